@@ -178,7 +178,11 @@ func (a *admission) now() disk.Identity {
 // votes reports whether the node may vote and confirm terms.
 func (a *admission) votes() bool {
 	id := a.now()
-	return a.isJudged() && id.Stopped == "" && (id.Status == disk.StatusMember || id.Status == disk.StatusBootstrap)
+	return a.isJudged() && mayVote(id)
+}
+
+func mayVote(id disk.Identity) bool {
+	return id.Stopped == "" && (id.Status == disk.StatusMember || id.Status == disk.StatusBootstrap)
 }
 
 // takesEntries reports whether the node may acknowledge entries.

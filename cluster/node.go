@@ -119,6 +119,7 @@ func Open(cfg Config) (*Node, error) {
 	n.start(n.joining.run)
 	n.start(n.joining.catchUp)
 	n.start(n.origin.learn)
+	n.start(n.watchRequests)
 	n.start(n.survey.run)
 	n.start(n.compaction.run)
 	n.start(func(ctx context.Context) {

@@ -58,6 +58,9 @@ func (m *peers) Members() (members.List, error) {
 
 // servers returns the members of the latest configuration, none if it is not available. The slice is raft's own: do not change it.
 func (m *peers) servers() []raft.Server {
+	if m.raft == nil { // a recovery dials the other members before raft starts
+		return nil
+	}
 	future := m.raft.GetConfiguration()
 	if future.Error() != nil {
 		return nil

@@ -22,74 +22,119 @@ import (
 // its majority for good. Consul, Nomad and Vault use the same file in the same place.
 const peersFile = "raft/peers.json"
 
-// recoverPeers sets the membership to that of peersFile, if the file exists, before raft starts. All entries of this node's log
+// recovery is an operator's decision to continue with other members.
+type recovery struct {
+	file    string // that asks for it
+	members raft.Configuration
+	holds   bool
+}
+
+// recoverPeers carries out the recovery that peersFile or requestFile asks for, before raft starts. All entries of this node's log
 // count as committed then, since there is no better copy. The file is renamed at the end. After a crash before that, the recovery
 // is repeated with the same result.
 func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 	if n.cfg.DataDir == "" {
 		return false, nil
 	}
-	path := filepath.Join(n.cfg.DataDir, peersFile)
 	id, found, err := n.stores.Identity.Load()
 	if err != nil {
-		return false, err
-	}
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return false, n.beginLineage(id) // in case the node crashed before this step
-	}
-	configuration, err := readPeers(path)
-	if err != nil {
-		return false, fmt.Errorf("%s cannot be used: %w: write a list such as [{\"id\": %q, \"address\": %q}], or remove the file",
-			path, err, n.cfg.NodeID, n.peerAddr)
-	}
-	in := false
-	for _, s := range configuration.Servers {
-		in = in || string(s.ID) == n.cfg.NodeID && s.Suffrage == raft.Voter
-	}
-	if !in {
-		return false, fmt.Errorf("%s does not name this node, %q, as a voter: a node that is not to be a member must not be started",
-			path, n.cfg.NodeID)
-	}
-	n.log.Warn("recovering the cluster: this node's log counts as committed", "file", path, "servers", configuration.Servers)
-	var broken error
-	// Raft applies the log to this temporary state and takes a snapshot of it. The node's own state is loaded from that snapshot
-	// later.
-	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), awake: n.awake.Now, fatal: func(err error) { broken = err },
-		understood: n.cfg.FeatureLevel}
-	err = n.stores.Recover(rc, scratch, n.transport, configuration)
-	if err = errors.Join(err, broken); err != nil {
-		return false, fmt.Errorf("recover the cluster by %s: %w", path, err)
-	}
-	if err := n.stores.SetOwner(n.cfg.NodeID); err != nil { // the operator may have given the node another name
-		return false, err
-	}
-	// The recorded progress may be ahead of the log that is now used, even for this node's own disk. The node would then distrust
-	// its disk at the next start.
-	if err := n.stores.SaveProgress(disk.Progress{}, true); err != nil {
-		return false, fmt.Errorf("forget what this node knew of the others: %w", err)
-	}
-	if err := n.stores.ForgetLostFile(); err != nil {
 		return false, err
 	}
 	if !found {
 		id = disk.NewIdentity(n.cfg.NodeID)
 	}
+	r, err := n.findRecovery(id)
+	if err != nil {
+		return false, err
+	}
+	if r == nil {
+		return false, n.beginLineage(id) // in case the node crashed before this step
+	}
+	n.log.Warn("recovering the cluster: this node's log counts as committed", "file", r.file, "servers", r.members.Servers)
+	id.Recovering = r.id(id.Recovery)
+	if err := n.recoverState(rc, r, id.Recovering); err != nil {
+		return false, fmt.Errorf("recover the cluster by %s: %w", r.file, err)
+	}
+	return true, n.finishRecovery(r, id)
+}
+
+// findRecovery returns nil if no recovery is to take place.
+func (n *Node) findRecovery(id disk.Identity) (*recovery, error) {
+	path := filepath.Join(n.cfg.DataDir, peersFile)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		servers, err := n.acceptRequest(id)
+		if len(servers) == 0 {
+			return nil, err
+		}
+		return &recovery{file: filepath.Join(n.cfg.DataDir, requestFile), members: raft.Configuration{Servers: servers}, holds: true}, nil
+	}
+	members, err := readPeers(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be used: %w: write a list such as [{\"id\": %q, \"address\": %q}], or remove the file",
+			path, err, n.cfg.NodeID, n.peerAddr)
+	}
+	if !slices.ContainsFunc(members.Servers, func(s raft.Server) bool { return string(s.ID) == n.self && s.Suffrage == raft.Voter }) {
+		return nil, fmt.Errorf("%s does not name this node, %q, as a voter: a node that is not to be a member must not be started",
+			path, n.cfg.NodeID)
+	}
+	return &recovery{file: path, members: members}, nil
+}
+
+// recoverState has raft apply the log to a temporary state and replace the log by a snapshot of it. The node's own state is loaded
+// from that snapshot later.
+func (n *Node) recoverState(rc *raft.Config, r *recovery, id string) error {
+	var broken error
+	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), awake: n.awake.Now, fatal: func(err error) { broken = err },
+		understood: n.cfg.FeatureLevel}
+	var state raft.ConfigurationStore = scratch
+	if r.holds {
+		state = heldState{scratch, id}
+	}
+	err := n.stores.Recover(rc, state, n.transport, r.members)
+	return errors.Join(err, broken)
+}
+
+// heldState puts the hold into the snapshot of a recovery, so that no leader ever sees the state without it. Nodes with equal logs
+// write equal snapshots. One with a shorter log gets the leader's snapshot, since the entries are gone.
+type heldState struct {
+	*adapter
+	recovery string
+}
+
+// Snapshot implements raft.FSM.
+func (s heldState) Snapshot() (raft.FSMSnapshot, error) {
+	s.state.HoldForRecovery(s.recovery)
+	return s.adapter.Snapshot()
+}
+
+// finishRecovery makes the node trust its disk as it is now, and renames the file.
+func (n *Node) finishRecovery(r *recovery, id disk.Identity) error {
+	if err := n.stores.SetOwner(n.cfg.NodeID); err != nil { // the operator may have given the node another name
+		return err
+	}
+	// The recorded progress may be ahead of the log that is now used, even for this node's own disk. The node would then distrust
+	// its disk at the next start.
+	if err := n.stores.SaveProgress(disk.Progress{}, true); err != nil {
+		return fmt.Errorf("forget what this node knew of the others: %w", err)
+	}
+	if err := n.stores.ForgetLostFile(); err != nil {
+		return err
+	}
 	// Everything that the operator decided must be on disk before the file is renamed, because after a crash there is no other
 	// record of it.
 	id.Status, id.CatchUpTo, id.Stopped = disk.StatusMember, 0, ""
-	id.Recovering = recoveryID(id.Recovery, configuration)
 	if err := n.stores.Identity.Save(id); err != nil {
-		return false, err
+		return err
 	}
-	done := path + "." + n.cfg.Wall().UTC().Format("20060102T150405.000") + ".done"
-	if err := errors.Join(os.Rename(path, done), disk.SyncDir(filepath.Dir(path))); err != nil { // else it may reappear
-		return false, fmt.Errorf("the cluster is recovered, but the recovery file cannot be renamed: %w", err)
+	done := r.file + "." + n.cfg.Wall().UTC().Format("20060102T150405.000") + ".done"
+	if err := errors.Join(os.Rename(r.file, done), disk.SyncDir(filepath.Dir(r.file))); err != nil { // else it may reappear
+		return fmt.Errorf("the cluster is recovered, but the recovery file cannot be renamed: %w", err)
 	}
 	if err := n.beginLineage(id); err != nil {
-		return false, err
+		return err
 	}
-	n.log.Warn("the cluster is recovered", "file_is_now", done, "recovery_id", id.Recovering)
-	return true, nil
+	n.log.Warn("the cluster is recovered", "file_is_now", done, "recovery_id", id.Recovering, "hold", r.holds)
+	return nil
 }
 
 // readPeers reads peersFile in any encoding. Raft checks the list, but reads it only from a file in UTF-8, so it gets a copy.
@@ -107,11 +152,14 @@ func readPeers(path string) (raft.Configuration, error) {
 	return raft.ReadConfigJSON(decoded)
 }
 
-// recoveryID returns the ID of a recovery. It is the same on all nodes whose data has gone through the same recoveries before and
+// id returns the ID of a recovery. It is the same on all nodes whose data has gone through the same recoveries before and
 // that get the same members. The cluster's own ID does not change, because it is part of the names of credentials.
-func recoveryID(before string, members raft.Configuration) string {
+func (r *recovery) id(before string) string {
 	list := []string{before}
-	for _, s := range members.Servers {
+	if r.holds { // a node without the hold has another state at the same index, and must be refused
+		list = append(list, "hold")
+	}
+	for _, s := range r.members.Servers {
 		list = append(list, fmt.Sprintf("%q %v", s.ID, s.Suffrage))
 	}
 	slices.Sort(list[1:])

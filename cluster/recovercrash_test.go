@@ -6,17 +6,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// TestS1_ARecoveryThatIsKilled: the process is killed after each durable step of a recovery by peers.json, and started again. The
+// TestS1_ARecoveryThatIsKilled: the process is killed after each durable step of a recovery, and started again. The
 // node must always end with the same lineage and with everything that was acknowledged, also if it had stopped for good before,
 // and after another restart.
 func TestS1_ARecoveryThatIsKilled(t *testing.T) {
 	t.Parallel()
+	for _, file := range []string{"raft/peers.json", "recover.json"} {
+		t.Run(file, func(t *testing.T) { killRecovery(t, file) })
+	}
+}
+
+func killRecovery(t *testing.T, file string) {
+	requested := file == "recover.json"
 	clustertest.Bubble(t, func(t *testing.T) {
 		configs := map[string]cluster.Config{}
 		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { configs[cfg.NodeID] = *cfg }})
@@ -36,7 +44,9 @@ func TestS1_ARecoveryThatIsKilled(t *testing.T) {
 		if err := knowMore(before, id); err != nil {
 			t.Fatal(err)
 		}
-		writePeers(t, before, fmt.Sprintf(`[{"id": %q, "address": %q}]`, id, addr))
+		if !requested {
+			writePeers(t, before, fmt.Sprintf(`[{"id": %q, "address": %q}]`, id, addr))
+		}
 
 		var lineage string
 		away := false
@@ -46,23 +56,32 @@ func TestS1_ARecoveryThatIsKilled(t *testing.T) {
 				if err := os.CopyFS(dir, os.DirFS(before)); err != nil {
 					t.Fatal(err)
 				}
+				if requested {
+					if _, err := cluster.RequestRecovery(t.Context(), dir, nil, time.Now()); err != nil {
+						t.Fatal(err)
+					}
+				}
 				died := openDying(t, cfg, dir, steps)
 				if alive = !died; alive {
 					break
 				}
-				done, _ := filepath.Glob(filepath.Join(dir, "raft", "peers.json.*.done"))
+				time.Sleep(2 * time.Hour) // a request that has begun does not expire
+				done, _ := filepath.Glob(filepath.Join(dir, file+".*.done"))
 				if putBack && (away || len(done) == 0) {
 					continue
 				}
 				if putBack { // as if the process had died slightly earlier
 					away = true
-					if err := os.Rename(done[0], filepath.Join(dir, "raft", "peers.json")); err != nil {
+					if err := os.Rename(done[0], filepath.Join(dir, file)); err != nil {
 						t.Fatal(err)
 					}
 				}
 				what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
 				for range 2 {
-					got := startRecovered(t, c, cfg, dir, what)
+					got, held := startRecovered(t, c, cfg, dir, what)
+					if held != requested {
+						t.Errorf("%s: held is %t, want %t", what, held, requested)
+					}
 					if lineage == "" {
 						lineage = got
 					} else if got != lineage {
@@ -97,7 +116,7 @@ func openDying(t *testing.T, cfg cluster.Config, dir string, steps int) (died bo
 }
 
 // startRecovered starts the node as an operator does, and returns its lineage when it leads with all its data.
-func startRecovered(t *testing.T, c *clustertest.Cluster, cfg cluster.Config, dir, what string) string {
+func startRecovered(t *testing.T, c *clustertest.Cluster, cfg cluster.Config, dir, what string) (lineage string, held bool) {
 	t.Helper()
 	cfg.DataDir, cfg.State = dir, fsm.New()
 	n, err := cluster.Open(cfg)
@@ -113,5 +132,5 @@ func startRecovered(t *testing.T, c *clustertest.Cluster, cfg cluster.Config, di
 	if recovery == "" {
 		t.Errorf("%s: the node is still of the lineage from before", what)
 	}
-	return recovery
+	return recovery, heldByRecovery(n)
 }

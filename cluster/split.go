@@ -14,8 +14,8 @@ import (
 // splitMemory is how long a node of the other side counts as running after the last contact. It spans several surveys.
 const splitMemory = 5 * surveyInterval
 
-// split notices that there are two clusters after a recovery by peers.json. No node can tell which side is the right one, so this
-// is a problem on both, and makes neither unhealthy. It is safe for concurrent use.
+// split notices that there are two clusters after a recovery from a lost majority. No node can tell which side is the right one, so
+// this is a problem on both, and makes neither unhealthy. It is safe for concurrent use.
 type split struct {
 	own func() peer.Identity
 	now func() time.Time

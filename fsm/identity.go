@@ -9,7 +9,7 @@ import (
 // the disks of the cluster that made the snapshot may still exist.
 type Identity struct {
 	Cluster  string // ID; "" before feature level 4
-	Recovery string // ID of the latest recovery by peers.json, "" if there was none
+	Recovery string // ID of the latest recovery from a lost majority, "" if there was none
 }
 
 func (id Identity) record() *command.Identify {

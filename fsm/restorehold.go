@@ -8,17 +8,44 @@ import (
 )
 
 // RestoreHold exists while nothing may be destroyed after a restore, because leases that were renewed after the snapshot look
-// expired (S23). It lasts until an operator releases it.
+// expired (S23). It lasts until an operator releases it. After a recovery, the end of the remaining log stands for the snapshot.
 type RestoreHold struct {
 	Restore       string // ID
 	Reason        string
 	Since         lease.Time
-	SnapshotIndex uint64     // raft index of the restored snapshot
+	SnapshotIndex uint64     // raft index of the restored snapshot; 0 after a recovery
 	SnapshotNow   lease.Time // log time of the restored snapshot
 	Cluster       string     // ID of the cluster into which it was restored, if the snapshot is from another one; else ""
 	Previous      string     // where the state from before was saved, "" if that is not known
 	SourceMembers []Node     // of the other clusters that the state comes from, which may still run
 	Extension     Extension
+}
+
+const recoveryReason = "recovered from a lost majority"
+
+var errRecoveryHold = &lease.Error{Code: lease.Conflict,
+	Message: "the cluster was recovered and nothing is destroyed until an operator releases the hold " +
+		"(leasehold operator raft snapshot release -extend): until then, ended leases are invalid, but their credentials remain"}
+
+// HoldForRecovery begins a hold without a log entry. It is only for the state from which a recovery writes its snapshot, and depends
+// on nothing but id and the applied commands. An existing hold stays, since it reaches further back.
+func (s *State) HoldForRecovery(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.core; c.restoreHold == nil && c.level >= LevelOf(&command.ReleaseHold{}) {
+		c.restoreHold = &RestoreHold{Restore: id, Reason: recoveryReason, Since: c.now, SnapshotNow: c.now}
+	}
+}
+
+// IsRecovery reports whether there is a hold that follows a recovery from a lost majority.
+func (h *RestoreHold) IsRecovery() bool { return h != nil && h.Reason == recoveryReason }
+
+// Refusal returns the error for what the hold prevents. h may be nil if it was released meanwhile.
+func (h *RestoreHold) Refusal() *lease.Error {
+	if h.IsRecovery() {
+		return errRecoveryHold
+	}
+	return lease.ErrRestoreHold
 }
 
 // IsForeign reports whether there is a hold, and its state comes from another cluster, which may still run.
@@ -58,7 +85,7 @@ func (c *core) mayEnd(epoch uint64) *lease.Error {
 	case epoch != c.epoch:
 		return lease.ErrStaleEpoch
 	case c.restoreHold != nil:
-		return lease.ErrRestoreHold
+		return c.restoreHold.Refusal()
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func (s *eventStream) add(b *events.Batch) {
 		e := client.LeaseEvent{Type: client.EventGap, Time: s.h.logTime().Std(), Missing: g.Missing,
 			Reason: "events were dropped since they were too old or too many"}
 		if g.Replaced {
-			e.Reason = "a snapshot was restored, or the last event is from another cluster: list the leases again"
+			e.Reason = "the cluster was restored or recovered, or the last event is from another cluster: list the leases again"
 		}
 		s.event(e, b.Begin)
 	}

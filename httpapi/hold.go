@@ -143,16 +143,18 @@ func (h *holdHandlers) extend(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	h.log.Warn("leases were extended by the time since the restored snapshot", "request_id", c.id, "leases", extended)
+	h.log.Warn("leases were extended by the time that the held state had missed", "request_id", c.id, "leases", extended)
 	return response{data: client.LeaseExtension{Leases: extended}, warnings: in.Warnings(), mountType: systemType}, nil
 }
 
-// restoreHoldWarning is the warning in a lookup while no credential is destroyed.
-const restoreHoldWarning = "a snapshot was restored: nothing is destroyed until an operator releases the hold"
-
+// warnAboutRestoreHold adds the warning in a lookup while no credential is destroyed.
 func warnAboutRestoreHold(state *fsm.State, warnings []string) []string {
-	if restoreHoldIn(state) != nil {
-		warnings = append(warnings, restoreHoldWarning)
+	const held = ": nothing is destroyed until an operator releases the hold"
+	switch hold := restoreHoldIn(state); {
+	case hold.IsRecovery():
+		return append(warnings, "the cluster was recovered"+held)
+	case hold != nil:
+		return append(warnings, "a snapshot was restored"+held)
 	}
 	return warnings
 }

@@ -13,7 +13,7 @@ import (
 // releaseChunk is the number of leases that PreviewRelease visits under one read lock.
 const releaseChunk = 500
 
-var errNoHold = lease.Errorf(lease.Conflict, "there is no hold: leases can be extended only between a restore and its release")
+var errNoHold = lease.Errorf(lease.Conflict, "there is no hold: leases can be extended only between a restore or recovery and its release")
 
 // ReleaseHold ends the hold after a restore: expired and revoked credentials are destroyed again. If restore is not "", it
 // must identify the restore that caused the hold. Without a hold it does nothing.

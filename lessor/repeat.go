@@ -237,11 +237,12 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	if err != nil && !errors.Is(err, lease.ErrLeaseNotFound) {
 		return err
 	}
-	ended, held, fence := false, false, res.Seq
+	ended, fence := false, res.Seq
+	var hold *fsm.RestoreHold
 	i.l.replica.Read(func(v *fsm.View) {
 		cur := v.Lease(le.ID)
 		ended = cur == nil || v.EffectiveStatus(cur, res.Now) != lease.Active
-		held = v.RestoreHold() != nil
+		hold = v.RestoreHold()
 		if cur != nil && cur.Ending != nil && cur.Ending.Claim != 0 {
 			fence = cur.Ending.Claim // with a higher one, the target would refuse that claim's call as if the log had gone back
 		}
@@ -249,8 +250,8 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	switch {
 	case !ended:
 		return nil
-	case held:
-		return lease.ErrRestoreHold // the credential is destroyed with the lease, or found as an orphan
+	case hold != nil:
+		return hold.Refusal() // the credential is destroyed with the lease, or found as an orphan
 	}
 	internal, err := i.l.barrier.OpenInternal(le)
 	if err == nil {

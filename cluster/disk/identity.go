@@ -71,9 +71,9 @@ func (s *starts) CountStart() { s.Starts, s.StartID = s.Starts+1, rand.Text() }
 // Origin identifies the cluster to which the data of a disk belongs.
 type Origin struct {
 	Cluster string `json:"cluster_id,omitempty"` // "": not known yet
-	// Recovery is the ID of the last recovery by peers.json in the history of the data.
+	// Recovery is the ID of the last recovery from a lost majority in the history of the data.
 	Recovery string `json:"recovery_id,omitempty"`
-	// Recovering is the ID of a recovery that is complete except that its peers.json has not been renamed yet.
+	// Recovering is the ID of a recovery that is complete except that its file has not been renamed yet.
 	Recovering string `json:"recovering,omitempty"`
 }
 
@@ -86,6 +86,11 @@ type IdentityStore interface {
 // NewIdentity returns the identity for an empty disk.
 func NewIdentity(node string) Identity {
 	return Identity{Node: node, Disk: rand.Text(), Status: StatusEmpty}
+}
+
+// ReadIdentity reads the identity in a data directory, whose node may be running.
+func ReadIdentity(dir string) (id Identity, found bool, err error) {
+	return identityFileStore{dir}.Load()
 }
 
 // identityFileStore stores the identity in a file of a data directory.

@@ -65,6 +65,31 @@ func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transpo
 	return s.raiseTerm()
 }
 
+// Membership returns the latest members in the log or the snapshots, and the last index. It is for the time before raft starts.
+func (s *Stores) Membership() (servers []raft.Server, lastIndex uint64, err error) {
+	list, err := s.Snapshots.List()
+	if err != nil {
+		return nil, 0, fmt.Errorf("list snapshots: %w", err)
+	}
+	var newest raft.SnapshotMeta
+	if len(list) > 0 {
+		newest = *list[0]
+	}
+	if lastIndex, err = s.Log.LastIndex(); err != nil {
+		return nil, 0, fmt.Errorf("read last index of the log: %w", err)
+	}
+	for i := lastIndex; i > newest.Index; i-- {
+		var entry raft.Log
+		if s.Log.GetLog(i, &entry) != nil || entry.Term < newest.Term {
+			break // the start or the recovery deals with such a log
+		}
+		if entry.Type == raft.LogConfiguration {
+			return raft.DecodeConfiguration(entry.Data).Servers, lastIndex, nil
+		}
+	}
+	return newest.Configuration.Servers, max(lastIndex, newest.Index), nil
+}
+
 // raiseTerm sets the term to that of the newest snapshot if it is lower, as after the loss of the log's file. Raft would count from
 // 1 again: the state would refuse such a leader, and its snapshots would pass for older ones.
 func (s *Stores) raiseTerm() error {

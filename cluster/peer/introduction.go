@@ -89,7 +89,7 @@ func (c Identity) mismatch(other Identity) error {
 			return nil
 		}
 	case c.RecoveredApartFrom(other):
-		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have continued from different recoveries by peers.json (%s here, "+
+		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have continued from different recoveries (%s here, "+
 			"%s there), so they are two clusters now: "+
 			"see \"Two clusters after a recovery\" in docs/operate/lost-majority.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
 	case c.Cluster == other.Cluster:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/dryrun"
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
@@ -55,13 +56,14 @@ func cliOptions() cli.Options {
 		MountTypes:  all.Types,
 		ImportAPI:   importAPI,
 		Audit:       []*cobra.Command{auditVerifyCommand()},
-		Machine:     operatorcmd.Machine{ReadNode: readNode, Dialer: machineDialer},
+		Machine:     operatorcmd.Machine{ReadNode: readNode, Dialer: machineDialer, RequestRecovery: cluster.RequestRecovery},
 	}
 }
 
 func readNode(file string) (operatorcmd.Node, error) {
 	c, err := config.LoadOffsite(file, os.Environ())
-	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload, SnapshotDir: c.Storage.SnapshotDir}, err
+	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload, SnapshotDir: c.Storage.SnapshotDir,
+		DataDir: c.DataDir()}, err
 }
 
 // checkPolicy parses a policy as the server does, and returns its warnings.

@@ -124,7 +124,7 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 		case l.replica.State.IsDrill():
 			err = lease.ErrDrill
 		case v.RestoreHold() != nil, v.Lineage() != lineage:
-			err = lease.ErrRestoreHold
+			err = v.RestoreHold().Refusal()
 		case m != nil && m.MovingTo != "":
 			err = errMoving
 		case m == nil, m.Tainted != 0:

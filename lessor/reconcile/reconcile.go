@@ -137,7 +137,8 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix boo
 	begun, seq := r.replica.Now(), r.highestFence()
 	lineage, held := r.replica.Restored()
 	if fix && held {
-		return nil, lease.ErrRestoreHold
+		r.replica.Read(func(v *fsm.View) { err = v.RestoreHold().Refusal() })
+		return nil, err
 	}
 	if fix && m.IsFrozen(begun) {
 		return nil, revocation.FrozenError(m, "compare without fix, or thaw the mount: nothing is destroyed while it is frozen")

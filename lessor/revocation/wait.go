@@ -20,7 +20,7 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 		case le == nil:
 			return true, nil
 		case v.RestoreHold() != nil:
-			return false, lease.ErrRestoreHold
+			return false, v.RestoreHold().Refusal()
 		case le.Ending != nil && le.Ending.Attempts > failures:
 			return false, lease.Errorf(lease.Invalid, "%s", failure(le.Ending.Error)).WithCode(lease.CodeRevocationFailed)
 		}
@@ -54,7 +54,7 @@ func WaitForJob(ctx context.Context, r *replica.Replica, id uint64) error {
 		case j == nil, j.State == lease.JobFinished:
 			return true, nil
 		case v.RestoreHold() != nil:
-			return false, lease.ErrRestoreHold
+			return false, v.RestoreHold().Refusal()
 		case j.FailedLease != "":
 			return false, lease.Errorf(lease.Invalid, "failed to revoke %q (%d / %d): %s",
 				j.FailedLease, j.FailedAt, max(j.Total, j.FailedAt), failure(j.Error)).WithCode(lease.CodeRevocationFailed)

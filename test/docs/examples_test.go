@@ -87,7 +87,6 @@ echo 'path "slots/*" { capabilities = ["read"] }' | leasehold policy write -ns=o
 		after: "leasehold policy read -ns=new moved"},
 	{page: "operate/backup.md", block: "snapshot save"},
 	{page: "operate/backup.md", block: "snapshot restore backup.snap", prints: `Held`},
-	{page: "operate/lost-majority.md", block: "save recovered.snap"},
 	{page: "operate/backup.md", block: "release -extend", prints: `Released the hold`},
 	{page: "operate/quotas.md", block: "-rate logins"},
 	{page: "engines/password-policies.md", block: "strict/generate", prints: `password +\S{24}\n`},

@@ -78,8 +78,16 @@ mkdir -p n4/etc; cp -r cluster/n4 n4/etc/leasehold; on n4 systemctl start leaseh
 	{page: "operate/members.md", block: "-cleanup-dead-servers"},
 	{page: "operate/lost-majority.md", block: "operator clock\n"},
 
+	// A lease runs out during the outage, and survives. The second run finds a leader, and only restarts the node.
+	{page: "operate/lost-majority.md", block: "raft recover -config", on: []string{"n1"}, refusals: []string{"has a leader"},
+		with: []string{"leasehold operator", "LEASEHOLD_STORAGE__PATH=$MY_DATA leasehold operator"},
+		before: `export MY_DATA=$SITE/n1/var/lib/leasehold MY_LEASE=$(leasehold write -format=json slots/outage ttl=15s | jq -r .lease_id)
+leasehold lease lookup $MY_LEASE; for n in n2 n4 n5; do on $n die; done; eventually eval '! leasehold status'`,
+		after: `eventually voters 1; eventually eval 'leasehold read -format=json sys/storage/raft/hold/preview | grep slots/'`},
+	{page: "operate/lost-majority.md", block: "release -extend", prints: `Held +recovered from a lost majority`,
+		after: "leasehold lease renew $MY_LEASE"},
 	{page: "operate/lost-majority.md", block: "peers.json", on: []string{"n1"}, with: []string{"10.0.0.1", "$HOST", "<<'END'", "<<END"},
-		before: "for n in n2 n4 n5; do on $n die; done; on n1 systemctl stop leasehold",
+		before: "on n1 systemctl stop leasehold",
 		after:  "on n1 systemctl start leasehold; eventually voters 1"},
 	// The whole recovery once more, with a file that was saved on Windows.
 	{page: "operate/lost-majority.md", block: "peers.json", on: []string{"n1"},
@@ -87,8 +95,8 @@ mkdir -p n4/etc; cp -r cluster/n4 n4/etc/leasehold; on n4 systemctl start leaseh
 		before: "on n1 systemctl stop leasehold",
 		after: `on n1 systemctl start leasehold; eventually voters 1; test ! -e n1/var/lib/leasehold/raft/peers.json
 test "$(leasehold kv get -field=password vault/db)" = hunter2`},
-	{page: "operate/lost-majority.md", block: "recovered.snap"},
-	{page: "operate/backup.md", block: "release -extend"},
+	{page: "operate/backup.md", block: "release -extend",
+		before: "leasehold operator raft snapshot save held.snap; leasehold operator raft snapshot restore held.snap"},
 
 	// The first restore replaces the token of the new cluster.
 	{page: "operate/backup.md", block: "restore -drill", prints: `Drill`, refusals: []string{"permission denied"},

@@ -81,7 +81,7 @@ func requestedRotation(req *backend.Request, name string, r *staticRole) *static
 	return &staticRotation{req: req, name: name, role: r, allowed: func() error {
 		switch {
 		case isHeld(req):
-			return lease.Errorf(lease.Conflict, "a snapshot was restored, and no password is rotated until an operator releases the hold "+
+			return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases the hold "+
 				"(leasehold operator raft snapshot release)")
 		case req.Mount.IsFrozen(req.Now):
 			return lease.Errorf(lease.Conflict, "%s is frozen, and no password is rotated until it is thawed", req.Mount.Path)

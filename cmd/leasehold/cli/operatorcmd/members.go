@@ -2,6 +2,8 @@ package operatorcmd
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,14 +71,7 @@ members' current problems follow.`,
 
 // explainMissing prints the last known state of members that do not respond, and what it means if there is no leader.
 func explainMissing(out *kit.Output, found client.HAStatus) {
-	voters, responding := 0, 0
 	for _, n := range found.Nodes {
-		if n.Role != "non-voter" {
-			voters++
-			if n.Answered {
-				responding++
-			}
-		}
 		if !n.Answered && n.AppliedIndex != 0 {
 			fmt.Fprintf(out.Stderr, "\n%s does not respond. %s ago it was in term %d and had applied entry %d; its log went to entry %d.\n",
 				n.NodeID, n.LastContact, n.Term, n.AppliedIndex, n.LastIndex)
@@ -87,15 +82,44 @@ func explainMissing(out *kit.Output, found client.HAStatus) {
 	}
 	fmt.Fprint(out.Stderr, "\nWarning: the cluster has no leader, so nothing is issued, renewed or revoked. "+
 		"This is what the node that you asked knows by itself.\n")
-	if need := voters/2 + 1; responding < need {
-		fmt.Fprintf(out.Stderr, "%d of %d voters respond, and %d are needed: start the missing ones with their data. "+
-			"If they are lost for good, see docs/operate/lost-majority.md.\n",
-			responding, voters, need)
-	} else {
-		fmt.Fprintf(out.Stderr, "%d of %d voters respond, which is enough: "+
-			"they elect a leader once they reach each other on their cluster_addr. Their logs say more.\n",
-			responding, voters)
+	fmt.Fprintln(out.Stderr, electionOutlook(found.Nodes))
+}
+
+// electionOutlook says what the members need to elect a leader.
+func electionOutlook(nodes []client.HANode) string {
+	var voters, responding int
+	var unable []string
+	for _, n := range nodes {
+		if n.Role == "non-voter" {
+			continue
+		}
+		voters++
+		if n.Answered {
+			responding++
+			if !helpsElect(n.Health) {
+				unable = append(unable, n.NodeID)
+			}
+		}
 	}
+	const remedy = `use "leasehold operator raft recover": see docs/operate/lost-majority.md.`
+	count := fmt.Sprintf("%d of %d voters respond", responding, voters)
+	switch need := voters/2 + 1; {
+	case responding-len(unable) >= need:
+		return count + ", which is enough if they reach each other on their cluster_addr. Their logs say more."
+	case responding < need:
+		return fmt.Sprintf("%s, and %d are needed: start the missing ones with their data. If they are lost for good, %s",
+			count, need, remedy)
+	default:
+		return fmt.Sprintf("%s, but %s cannot vote, and %d votes are needed. A node that has lost data gets its vote back only from a "+
+			"leader. If no more voters can be started with their data and a working disk, %s",
+			count, strings.Join(unable, ", "), need, remedy)
+	}
+}
+
+// helpsElect reports whether a voter may vote and can store its vote. Earlier releases do not say.
+func helpsElect(h *client.NodeHealth) bool {
+	cannotStore := func(p client.Problem) bool { return p.Kind == "disk_full" || p.Kind == "not_storing" }
+	return h == nil || h.Votes && !slices.ContainsFunc(h.Problems, cannotStore)
 }
 
 // logTimeOffset returns log time minus the closest clock of a member, because a single wrong clock says nothing about

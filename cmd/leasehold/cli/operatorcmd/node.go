@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,7 @@ type Node struct {
 	Keys        keystore.Settings
 	Bucket      bucket.Config
 	SnapshotDir string
+	DataDir     string
 }
 
 // Machine is what commands need that work with a node's own files, sources and bucket.
@@ -35,6 +37,8 @@ type Machine struct {
 	// ReadNode reads a configuration file, which may be "", and the LEASEHOLD_ variables.
 	ReadNode func(file string) (Node, error)
 	Dialer   dial.Dialer
+	// RequestRecovery is cluster.RequestRecovery.
+	RequestRecovery func(ctx context.Context, dir string, members []string, now time.Time) ([]string, error)
 }
 
 // nodeFlags say where a command finds the settings and the seal key of a node.

@@ -22,7 +22,7 @@ func Command(
 		`  leasehold operator raft list-peers
   leasehold operator raft snapshot save backup.snap`,
 		raftListPeersCommand(conn, out), raftRemovePeerCommand(conn, out, confirm), raftJoinTokenCommand(conn, out),
-		raftJoinCommand(conn, out), raftAutopilotCommand(conn, out),
+		raftJoinCommand(conn, out), raftAutopilotCommand(conn, out), raftRecoverCommand(conn, out, confirm, machine),
 		snapshotCommand(conn, out, in, confirm, machine))
 	return kit.NewGroup("operator", "Initialize and run a cluster",
 		`Commands for operators of the cluster.`,

@@ -27,7 +27,8 @@ func snapshotReleaseCommand(conn *kit.Connection, out *kit.Output, confirm kit.C
 		Short: "Release the hold that follows a restore",
 		Long: `Releases the hold that follows a restore: from now on, the credentials of expired leases are
 destroyed. The command first shows how many leases are affected. -extend adds the time since the
-snapshot to each lease, so that holders can still renew.
+snapshot to each lease, so that holders can still renew. It also releases the hold that follows
+"operator raft recover", where the time counts from the last write that was kept.
 
 After a restore from another cluster, the release is refused while a member of that cluster still
 responds, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
@@ -113,7 +114,7 @@ func (r *release) describe(p *client.ReleasePreview) string {
 			line += ", destroyed at the target"
 		}
 		if m.DestroysOrphans {
-			line += "; the next comparison destroys all credentials that were issued after the snapshot"
+			line += "; the next comparison destroys all credentials whose leases were lost"
 		}
 		if n > 0 || m.DestroysOrphans {
 			lines = append(lines, line)

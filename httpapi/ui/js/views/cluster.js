@@ -67,12 +67,20 @@ export const draw = (view) => [
   body(view, content),
 ];
 
+// helpsElect reports whether a voter may vote and can store its vote. Earlier releases do not say.
+const helpsElect = (health) => !health || (health.votes && !health.problems?.some((p) => ["disk_full", "not_storing"].includes(p.kind)));
+
 // remedy says what ends the time without a leader.
 function remedy(nodes) {
   const voters = nodes.filter((n) => n.role !== "non-voter"), answer = voters.filter((n) => n.answered).length;
   const need = Math.floor(voters.length / 2) + 1;
   const answering = `${count(answer)} of ${plural(voters.length, "voter")} ${answer === 1 ? "answers" : "answer"}`;
-  if (answer >= need) return `${answering}, which is enough: they elect a leader once they reach each other at their cluster_addr. Their logs say more.`;
+  const unable = voters.filter((n) => n.answered && !helpsElect(n.health));
+  if (answer - unable.length >= need) return `${answering}, which is enough if they reach each other at their cluster_addr. Their logs say more.`;
+  if (answer >= need) {
+    return `${answering}, but ${unable.map((n) => n.node_id).join(", ")} cannot vote, and ${count(need)} votes are needed. ` +
+      `If no more voters can be started with their data and a working disk, see docs/operate/lost-majority.md.`;
+  }
   return [`${answering}, and ${count(need)} are needed. Start the others with their data: `, voters.filter((n) => !n.answered).map((n, i) => [i ? ", " : "", h("strong", { class: "mono" }, n.node_id)]),
     ". If they are lost for good, see “When the majority is lost” in the manual (docs/operate/lost-majority.md)."];
 }

@@ -41,13 +41,13 @@ function content({ stats, cluster, largest, full, unrotated, failing }) {
     strip(cluster), most.draw(largest, stats.total), children(stats));
 }
 
-// held reports that no credential has been destroyed since a restore.
+// held reports that no credential has been destroyed since a restore or a recovery.
 function held(cluster) {
   const { health } = cluster ?? {};
   if (!health?.hold) return null;
   const reason = health.hold.reason ? ` (${health.hold.reason})` : "";
   return h("section", { class: "notice warn", key: "hold" }, icon("pending"), h("p", null, h("strong", null, "Nothing is destroyed: "),
-    `a restored snapshot is held${reason}. Release it with `, h("code", null, "leasehold operator raft snapshot release"), "."));
+    `${health.hold.snapshot_index ? "a restored snapshot" : "the state"} is held${reason}. Release it with `, h("code", null, "leasehold operator raft snapshot release"), "."));
 }
 
 // targetsDown names the targets that are down, with the error and the number of leases that wait for them.

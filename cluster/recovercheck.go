@@ -1,0 +1,178 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// recoveryCheckLimit is how long the other members have to respond before they count as lost.
+const recoveryCheckLimit = 2 * time.Second
+
+// survivor is what a node knows about itself when it checks a request for a recovery.
+type survivor struct {
+	servers   []raft.Server
+	lastIndex uint64
+	votes     bool
+}
+
+// acceptRequest returns the members of the recovery that was requested for this start. It returns none if there is no request, or if
+// it is refused: the node then starts as usual, since in a pod nobody could withdraw the request otherwise.
+func (n *Node) acceptRequest(id disk.Identity) (members []raft.Server, err error) {
+	r, err := readRequest(n.cfg.DataDir)
+	if err != nil || !r.pendingFor(id) {
+		return nil, err
+	}
+	servers, lastIndex, err := n.stores.Membership()
+	if err != nil {
+		return nil, err
+	}
+	if !r.Begun {
+		lost, err := n.stores.LostFile()
+		if err != nil {
+			return nil, err
+		}
+		n.admission.hold(id) // for the introductions
+		why := n.checkRequest(n.ctx, r, survivor{servers, lastIndex, lost == "" && mayVote(id)})
+		if why != nil {
+			n.refuseRequest(r, why)
+			return nil, nil
+		}
+		r.Begun = true
+		if err := r.save(n.cfg.DataDir); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range servers {
+		if string(s.ID) == n.self {
+			s.Address = raft.ServerAddress(n.peerAddr)
+		}
+		if slices.Contains(r.Members, string(s.ID)) {
+			members = append(members, raft.Server{ID: s.ID, Address: s.Address, Suffrage: raft.Voter})
+		}
+	}
+	return members, nil
+}
+
+// watchRequests refuses a request as soon as the running node sees a reason. The next start may not see it: the others may be
+// restarting too.
+func (n *Node) watchRequests(ctx context.Context) {
+	for ; n.cfg.DataDir != "" && ctx.Err() == nil; sleep(ctx, requestInterval) {
+		id := n.admission.now()
+		r, _ := readRequest(n.cfg.DataDir) // the next start reports a damaged file
+		if !r.pendingFor(id) {
+			continue
+		}
+		if leader := n.LeaderID(); leader != "" {
+			n.refuseRequest(r, fmt.Errorf("the cluster has a leader, %s, and needs no recovery", leader))
+		} else if why := n.checkRequest(ctx, r, survivor{n.servers(), n.raft.LastIndex(), mayVote(id)}); why != nil {
+			n.refuseRequest(r, why)
+		}
+	}
+}
+
+func (n *Node) refuseRequest(r *recoveryRequest, why error) {
+	n.log.Error("the requested recovery is refused", "reason", why)
+	r.Refused = why.Error()
+	if err := r.save(n.cfg.DataDir); err != nil {
+		n.log.Error("the refusal of the recovery cannot be stored", "err", err)
+	}
+}
+
+// checkRequest returns why a recovery must not take place, nil if nothing is known against it.
+func (n *Node) checkRequest(ctx context.Context, r *recoveryRequest, own survivor) error {
+	if n.cfg.Wall().Sub(r.Time).Abs() > requestTTL {
+		return fmt.Errorf("the request of %s has expired: repeat it if it is still needed", r.Time.UTC().Format(time.RFC3339))
+	}
+	if !slices.Contains(r.Members, n.self) {
+		return fmt.Errorf("the request does not name this node, %s", n.self)
+	}
+	for _, id := range r.Members {
+		if !slices.ContainsFunc(own.servers, func(s raft.Server) bool { return string(s.ID) == id }) {
+			return fmt.Errorf("%q is not a member: use the names that \"leasehold operator members\" shows", id)
+		}
+	}
+	if err := n.checkOthers(ctx, r, own); err != nil {
+		return err
+	}
+	// Recovering twice would separate this node from those that recover once.
+	if id := n.admission.now(); id.Recovering != "" || id.Recovery != "" && own.votes && len(r.Members) == len(own.servers) {
+		return errors.New("this node is recovered already: recover and start the other remaining nodes")
+	}
+	return nil
+}
+
+// checkOthers asks the other members, and returns an error if the recovery is unnecessary, or would leave a better copy behind.
+func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor) error {
+	var voters, present int
+	var longer string
+	for i, report := range n.askBeforeRecovery(ctx, own.servers) {
+		s := own.servers[i]
+		if report != nil && report.hasLeader(n.cfg.HeartbeatTimeout) {
+			return fmt.Errorf("the cluster has a leader, according to %s, and needs no recovery", s.ID)
+		}
+		intact := report != nil && hasIntactDisk(report)
+		if intact && report.LastIndex > own.lastIndex && !slices.Contains(r.Members, report.ID) {
+			longer = report.ID
+		}
+		if s.Suffrage == raft.Voter {
+			voters++
+			if intact || string(s.ID) == n.self && own.votes {
+				present++
+			}
+		}
+	}
+	if present > voters/2 {
+		return fmt.Errorf("%d of %d voters respond and have their data, so the majority is not lost", present, voters)
+	}
+	if longer != "" {
+		return fmt.Errorf("%s responds and has a longer log: name it too, or stop it to give up its data", longer)
+	}
+	for _, id := range n.split.met() {
+		if !slices.Contains(r.Members, id) {
+			return fmt.Errorf("%s continues from another recovery: let this node join it with an empty storage.path, or stop %[1]s", id)
+		}
+	}
+	return nil
+}
+
+// hasIntactDisk reports whether a member votes, or has just started and only waits for another member's response.
+func hasIntactDisk(r *memberReport) bool {
+	noVote := func(p health.Problem) bool { return p.Kind == health.NoVote }
+	return r.LastIndex > 0 && (r.Health == nil || !slices.ContainsFunc(r.Health.Problems, noVote))
+}
+
+// askBeforeRecovery returns a report for each server, nil for this node and those that do not respond. It works before raft has
+// started, and on connections of its own, which must not outlast the identity with which they were opened.
+func (n *Node) askBeforeRecovery(ctx context.Context, servers []raft.Server) []*memberReport {
+	calls := peer.NewClient(n.port.Dial, n.cfg.Now)
+	defer calls.Close()
+	ctx, cancel := context.WithTimeout(ctx, recoveryCheckLimit)
+	defer cancel()
+	reports := make([]*memberReport, len(servers))
+	var asked sync.WaitGroup
+	for i, s := range servers {
+		if string(s.ID) == n.self {
+			continue
+		}
+		asked.Go(func() {
+			var report memberReport
+			body, err := calls.Call(ctx, addrOf(s), peer.VerbMember, nil)
+			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == string(s.ID) {
+				reports[i] = &report
+			}
+		})
+	}
+	asked.Wait()
+	return reports
+}
