@@ -92,6 +92,12 @@ func (f *File) read() error {
 // Newest returns the newest of ReadDir's files that is of a cluster, given as for Header.Of. It never guesses: it fails if several
 // clusters match, and if a newer file is unreadable.
 func Newest(files []File, cluster string) (File, error) {
+	if len(files) == 0 {
+		return File{}, errors.New("there is no .snap or .backup file")
+	}
+	if !slices.ContainsFunc(files, func(f File) bool { return f.Header.Of(cluster) }) {
+		return File{}, fmt.Errorf("there is no backup of the cluster %q that can be read", cluster)
+	}
 	var newest []File // of each cluster
 	for _, f := range slices.Backward(files) {
 		switch {
@@ -101,12 +107,7 @@ func Newest(files []File, cluster string) (File, error) {
 			newest = append(newest, f)
 		}
 	}
-	switch {
-	case len(files) == 0:
-		return File{}, errors.New("there is no .snap or .backup file")
-	case len(newest) == 0:
-		return File{}, fmt.Errorf("there is no backup of the cluster %q", cluster)
-	case len(newest) == 1:
+	if len(newest) == 1 {
 		return newest[0], nil
 	}
 	var clusters strings.Builder
