@@ -105,6 +105,7 @@ func (n *Node) handlers() map[peer.Verb]peer.Handler {
 		peer.VerbProbeAudit: {Serve: n.serveProbeAudit},
 		peer.VerbProbeDisk:  {Serve: n.yield.serve},
 		peer.VerbSealKeys:   {Serve: n.serveSealKeys},
+		peer.VerbInspect:    {Serve: n.serveInspection},
 		peer.VerbReach:      {Serve: n.membership.serveReach},
 		peer.VerbSilence:    {Quick: true, Serve: n.silence.serve},
 	}

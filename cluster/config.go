@@ -77,6 +77,8 @@ type Config struct {
 	Sealed func() bool
 	// ServeSealKeys answers the requests of Node.CallSealKeys. It may be nil.
 	ServeSealKeys func(ctx context.Context, request []byte) ([]byte, error)
+	// ServeInspection answers the requests of Node.InspectMember. It may be nil.
+	ServeInspection func(ctx context.Context, request []byte) ([]byte, error)
 	// ProbeAudit returns why this node could not use an audit device. It may be nil.
 	ProbeAudit func(kind string, options map[string]string) error
 	// Memory returns this node's use of memory and its limit. It must be quick. If it is nil, they are unknown.

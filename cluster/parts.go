@@ -39,6 +39,7 @@ func (n *Node) makeParts(found startupState) {
 	n.survey = &survey{
 		peers: n.peers, holds: cfg.HoldFeatureLevel, split: n.split, origin: n.origin, gossip: n.discovery,
 		holders: make(map[string]bool), targetCalls: cfg.TargetCalls, callsUntil: make(map[string]lease.Time),
+		setups: &setups{peers: n.peers, own: cfg.Setup, now: cfg.Now, problems: cfg.Problems},
 	}
 	n.status = &memberStatus{
 		peers: n.peers, state: cfg.State, clock: n.clock, now: cfg.Now, wall: cfg.Wall, record: n.ownRecord(), ready: n.Ready,

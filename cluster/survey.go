@@ -25,11 +25,13 @@ type TargetCalls interface {
 }
 
 // survey asks the other nodes what concerns the whole cluster, so that the status of every node shows it: who holds the feature
-// level, who has met a second cluster, and how the last calls to targets ended. Unlike raft, it also connects followers with each other.
+// level, who has met a second cluster, whose settings differ, and how the last calls to targets ended. Unlike raft, it also
+// connects followers with each other.
 type survey struct {
 	*peers
 	holds  bool // this node holds the feature level
 	split  *split
+	setups *setups
 	origin *dataOrigin
 	gossip func() *gossip.Discovery
 
@@ -55,6 +57,7 @@ func (s *survey) run(ctx context.Context) {
 		s.noteLevels(reports)
 		s.split.noteReports(reports)
 		s.mergeCalls(reports)
+		s.setups.compare(reports)
 	}
 }
 
@@ -90,7 +93,7 @@ func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport
 	reports := make([]memberReport, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
-		request, _ := json.Marshal(memberRequest{CallsAfter: new(s.callsUntil[to.ID])}) // a number always encodes
+		request, _ := json.Marshal(memberRequest{CallsAfter: new(s.callsUntil[to.ID]), Setup: true}) // it always encodes
 		wg.Go(func() {
 			var report memberReport
 			body, err := s.calls.Call(ctx, to, peer.VerbMember, request)

@@ -117,6 +117,20 @@ func (k *Keyring) do(req request) (report, error) {
 	return report, nil
 }
 
+// WorksWith reports whether this keyring and one of the given keys can decrypt each other's messages.
+func (k *Keyring) WorksWith(keys [][]byte) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	own := k.list()
+	if len(own) == 0 || len(keys) == 0 {
+		return len(own) == len(keys)
+	}
+	has := func(ring [][]byte, key []byte) bool {
+		return slices.ContainsFunc(ring, func(other []byte) bool { return slices.Equal(other, key) })
+	}
+	return has(own, keys[0]) && has(keys, own[0])
+}
+
 func (k *Keyring) list() [][]byte {
 	if k.ring == nil {
 		return nil

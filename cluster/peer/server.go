@@ -43,6 +43,7 @@ const (
 	VerbSilence    Verb = 40 // between followers: asks whether the node finds the leader of a term silent too
 	VerbProbeDisk  Verb = 41 // from the leader: asks whether the node's disk finishes a write
 	VerbSealKeys   Verb = 42 // a request for the node's store of seal keys
+	VerbInspect    Verb = 43 // asks for a check or a report that an operator wants
 )
 
 const (

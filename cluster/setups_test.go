@@ -1,0 +1,52 @@
+package cluster_test
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+func TestADifferenceIsAProblemOnceItOutlastsARollout(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		var rolledOut atomic.Bool
+		c := clustertest.Start(t, 2, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			// Rare heartbeats make the minutes cheap.
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 5*time.Second, 5*time.Second, 5*time.Second
+			cfg.CommitTimeout, cfg.ReconcileInterval = time.Second, time.Second
+			first := cfg.NodeID == "n1"
+			cfg.Setup = func() health.Setup {
+				s := health.Setup{Settings: map[string]string{"bucket": "", "proxies": ""}}
+				if first || rolledOut.Load() {
+					s.Settings["bucket"] = "b"
+				}
+				return s
+			}
+		}})
+		after := func(wait time.Duration, want bool) {
+			t.Helper()
+			time.Sleep(wait)
+			for _, n := range c.Nodes() {
+				h := n.Health()
+				got := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
+					return p.Kind == health.SettingsDiffer && strings.Contains(p.Detail, "bucket is not set on n2, but b on n1")
+				})
+				if got != want || !h.Healthy || !h.Votes {
+					t.Errorf("%s: got %+v, want a healthy voter, and the problem: %v", n.ID(), h, want)
+				}
+			}
+		}
+		after(14*time.Minute, false)
+		if n := c.Node("n2"); !n.AnyMemberMaySet("bucket") || n.AnyMemberMaySet("proxies") {
+			t.Error("n2 does not know that a member has a bucket, and that none has proxies")
+		}
+		after(2*time.Minute, true)
+		rolledOut.Store(true)
+		after(10*time.Second, false)
+	})
+}
