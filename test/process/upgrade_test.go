@@ -3,12 +3,10 @@
 package process
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,56 +16,6 @@ import (
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/test/harness"
 )
-
-// git runs git in the repository.
-func (b oldBinary) git(args ...string) ([]byte, error) {
-	cmd := exec.Command("git", args...)
-	cmd.Dir = b.root
-	return cmd.Output()
-}
-
-// oldBinary is a release from which clusters are upgraded. scripts/upgrade-from lists their commits: for each storage format, the
-// last release that wrote it.
-type oldBinary struct{ root, commit string }
-
-// build builds the binary in dir. If a shallow clone lacks the commit, git fetches it from origin.
-func (b oldBinary) build(t *testing.T, dir string) string {
-	t.Helper()
-	if _, err := b.git("cat-file", "-e", b.commit+"^{commit}"); err != nil {
-		if _, err := b.git("fetch", "--quiet", "--depth=1", "origin", b.commit); err != nil {
-			t.Fatalf("this clone lacks %s, from which clusters are upgraded (scripts/upgrade-from): fetch it, or clone in full", b.commit)
-		}
-	}
-	source, err := b.git("archive", b.commit)
-	if err != nil {
-		t.Fatal(err)
-	}
-	untar := exec.Command("tar", "-x", "-C", dir)
-	untar.Stdin = bytes.NewReader(source)
-	if out, err := untar.CombinedOutput(); err != nil {
-		t.Fatalf("unpack %s: %v\n%s", b.commit, err, out)
-	}
-	// "go run" keeps the linked binary in the build cache, which "go build" does not. Instead of running it, cp copies it.
-	binary := filepath.Join(dir, "leasehold")
-	build := exec.Command("go", "run", "-trimpath", "-ldflags=-s -w -X main.version=before", "-exec=cp", "./cmd/leasehold", binary)
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", b.commit, err, out)
-	}
-	return binary
-}
-
-// featureLevel returns the highest feature level that the release supports. build must have been called.
-func (b oldBinary) featureLevel(t *testing.T) int {
-	t.Helper()
-	line, failed := b.git("grep", "-hE", "^const ([Ff]eatureLevel|Current) = ", b.commit, "--", "fsm", "cmd", "internal/feature")
-	_, number, _ := strings.Cut(string(line), "=")
-	level, err := strconv.Atoi(strings.TrimSpace(number))
-	if err != nil {
-		t.Fatalf("the feature level of %s: %v, %v", b.commit, failed, err)
-	}
-	return level
-}
 
 // roll restarts nodes one after the other with another binary, and waits for further writes after each.
 func (c *cluster) roll(l *load, binary string, nodes ...int) {
@@ -99,27 +47,18 @@ func (c *cluster) moveLeadership(node int) {
 // them leads. Until the last node is upgraded, the upgrade can be rolled back, and commands that old nodes do not know are
 // refused. Afterwards, a node of a lower feature level stops before it does any damage. (T30)
 func TestT30_RollingUpgrade(t *testing.T) {
-	text, err := os.ReadFile("../../scripts/upgrade-from")
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Parallel()
-	for _, commit := range strings.Fields(string(text)) {
-		t.Run(commit[:7], func(t *testing.T) {
+	for _, release := range harness.Releases(t) {
+		t.Run(release.Commit[:7], func(t *testing.T) {
 			t.Parallel()
-			upgradeFrom(t, commit)
+			upgradeFrom(t, release)
 		})
 	}
 }
 
 // While the feature level is that of the last release, a rollback must not cost the snapshots that were saved meanwhile.
 func TestTheLastReleaseRestoresASnapshotOfThisBuild(t *testing.T) {
-	text, err := os.ReadFile("../../scripts/upgrade-from")
-	if err != nil {
-		t.Fatal(err)
-	}
-	commits := strings.Fields(string(text))
-	old := oldBinary{root: "../..", commit: commits[len(commits)-1]}.build(t, t.TempDir())
+	old := harness.LastRelease(t).Build(t, t.TempDir())
 	c := started(t)(harness.StartBinary(old, 3, takePorts(t)))
 	l := c.startLoad(1)
 	c.roll(l, cmp.Or(os.Getenv("LEASEHOLD_BIN"), filepath.Join(c.Root, "bin/leasehold")), 1)
@@ -136,10 +75,9 @@ func TestTheLastReleaseRestoresASnapshotOfThisBuild(t *testing.T) {
 	})
 }
 
-func upgradeFrom(t *testing.T, commit string) {
+func upgradeFrom(t *testing.T, release harness.Release) {
 	current := os.Getenv("LEASEHOLD_BIN")
-	release := oldBinary{root: "../..", commit: commit}
-	old := release.build(t, t.TempDir())
+	old := release.Build(t, t.TempDir())
 	c := started(t)(harness.StartBinary(old, 3, takePorts(t)))
 	if current == "" {
 		current = filepath.Join(c.Root, "bin/leasehold")
@@ -177,7 +115,7 @@ func upgradeFrom(t *testing.T, commit string) {
 	eventually(t, "the data of all nodes says to which cluster it belongs", c.identified)
 
 	t.Log("node 3 is started with the old binary")
-	if release.featureLevel(t) == feature.Current {
+	if release.FeatureLevel(t) == feature.Current {
 		c.roll(l, old, 3)
 		c.moveLeadership(3)
 		l.awaitMore(t)
