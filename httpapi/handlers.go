@@ -34,6 +34,7 @@ type handlers struct {
 	audit        *auditHandlers
 	quotas       *quotaHandlers
 	profiles     *profileHandlers
+	inspection   *inspectionHandlers
 	spec         *specHandlers
 }
 
@@ -71,12 +72,13 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		hold: &holdHandlers{state: state, lessor: core.Lessor, engines: core.Router, dialer: cfg.Dialer, log: cfg.Log},
 		sealKey: &sealKeyHandlers{node: cfg.Operator, change: core.SealKeyChange, barrier: core.Barrier, keys: keys,
 			changing: make(chan struct{}, 1)},
-		clock:    &clockHandlers{node: cfg.Operator, state: state, barrier: core.Barrier, log: cfg.Log},
-		metrics:  &metricsHandlers{registry: cfg.Metrics, now: cfg.Now},
-		audit:    &auditHandlers{state: state, devices: core.AuditDevices, auditor: p.audit},
-		quotas:   &quotaHandlers{state: state, rules: core.Quotas},
-		profiles: &profileHandlers{enabled: cfg.Pprof},
-		spec:     &specHandlers{spec: specOf(routes)},
+		clock:      &clockHandlers{node: cfg.Operator, state: state, barrier: core.Barrier, log: cfg.Log},
+		metrics:    &metricsHandlers{registry: cfg.Metrics, now: cfg.Now},
+		audit:      &auditHandlers{state: state, devices: core.AuditDevices, auditor: p.audit},
+		quotas:     &quotaHandlers{state: state, rules: core.Quotas},
+		profiles:   &profileHandlers{enabled: cfg.Pprof},
+		inspection: &inspectionHandlers{inspector: cfg.Inspector},
+		spec:       &specHandlers{spec: specOf(routes)},
 	}
 }
 
@@ -89,6 +91,6 @@ func (h *handlers) routes() []route {
 		inRoot(h.members.routes()), inRoot(h.gossip.routes()), inRoot(h.join.routes()),
 		inRoot(h.snapshots.routes()), inRoot(h.hold.routes()), inRoot(h.sealKey.routes()), inRoot(h.clock.routes()),
 		inRoot(h.metrics.routes()), inRoot(h.audit.routes()), inRoot(h.quotas.routes()),
-		inRoot(h.quotas.rateRoutes()), inRoot(h.profiles.routes()),
+		inRoot(h.quotas.rateRoutes()), inRoot(h.profiles.routes()), inRoot(h.inspection.routes()),
 		h.spec.routes())
 }

@@ -54,14 +54,15 @@ const DefaultForwardHold = 1500 * time.Millisecond
 
 // Config configures a Server. All fields except TLS and ForwardHold must be set.
 type Config struct {
-	Node     Node
-	Operator Operator
-	SealKeys SealKeys // nil: they are in a key file, and not wrapped
-	State    *fsm.State
-	Core     *core.Core
-	Now      func() time.Time // wall time, for deadlines and for times in responses
-	Log      *slog.Logger
-	Version  string
+	Node      Node
+	Operator  Operator
+	SealKeys  SealKeys  // nil: they are in a key file, and not wrapped
+	Inspector Inspector // nil: none
+	State     *fsm.State
+	Core      *core.Core
+	Now       func() time.Time // wall time, for deadlines and for times in responses
+	Log       *slog.Logger
+	Version   string
 	// Dialer reaches other clusters: the one to join, and the one that a snapshot came from.
 	Dialer dial.Dialer
 	// TLS is for connections of clients; nil means plain text. Connections of peers are already protected.

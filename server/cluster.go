@@ -48,7 +48,7 @@ func (n *Node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	conf.HashJoinToken, conf.Metrics, conf.SealKeys = n.hashJoinToken, n.metrics, n.sealKeyIDs
 	conf.Sealed = n.Sealed
 	conf.PeerKeys, conf.Memory, conf.ProbeAudit = n.peerKeys(keys), n.machine.Memory, n.probeAudit
-	conf.ServeSealKeys, conf.Setup = n.keys.Serve, n.setup
+	conf.ServeSealKeys, conf.ServeInspection, conf.Setup = n.keys.Serve, n.serveInspection, n.setup
 	conf.Problems, conf.CertificateEnds, conf.LastBackup = &n.problems, n.certs.firstEnd, n.lastBackup
 	if n.machine.AdjustCluster != nil {
 		n.machine.AdjustCluster(conf)

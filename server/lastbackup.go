@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 // originInterval is how often a node checks whether a restore has changed the cluster's ID.
@@ -33,7 +34,7 @@ func (n *Node) noteSnapshotSent() {
 }
 
 // lastBackup returns the log time of this cluster's newest snapshot that this node has in its directory or has sent to a client;
-// zero for none. Where snapshots are uploaded, only one that it has verified in the store counts.
+// zero for none. If any member uploads, only one that this node has verified in the store counts.
 func (n *Node) lastBackup() (last time.Time) {
 	present := n.backups.origin.Load()
 	if present == nil {
@@ -41,6 +42,9 @@ func (n *Node) lastBackup() (last time.Time) {
 	}
 	if n.uploader != nil {
 		return n.uploader.Newest(present.ClusterID).Std()
+	}
+	if n.cluster.AnyMemberMaySet(config.BucketSetting) {
+		return last
 	}
 	if sent := n.backups.sent.Load(); sent != nil && sent.clusterID == present.ClusterID {
 		last = sent.at
@@ -64,7 +68,7 @@ func (n *Node) watchBackups(ctx context.Context) {
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "leasehold_last_backup_timestamp_seconds",
 		Help: "Log time of this cluster's newest snapshot that this node has verified in the store of uploads or, " +
-			"without uploads, has in its directory or has sent to a client; 0 if there is none.",
+			"if no member uploads, has in its directory or has sent to a client; 0 if there is none.",
 	}, func() float64 { return float64(max(n.lastBackup().Unix(), 0)) }))
 }
 

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
@@ -85,12 +87,16 @@ type Node struct {
 	uploader  *upload.Uploader   // nil: none
 	keys      *keystore.Store
 	keyInUse  atomic.Value // its fingerprint at the last noteKey
+
+	lifetime    context.Context    // of the background work
+	opened      atomic.Bool        // all fields are set; other members call before that
+	inspections singleflight.Group // by topic
 }
 
 // Open creates all components in dependency order, and starts them. The node's background work ends with ctx, but it
 // serves until Close.
 func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
-	n := &Node{config: c, machine: m, log: m.Log, metrics: m.Metrics, state: fsm.New()}
+	n := &Node{config: c, machine: m, log: m.Log, metrics: m.Metrics, state: fsm.New(), lifetime: ctx}
 	n.keys = n.newKeyStore()
 	keys, err := n.keys.Start(ctx)
 	if err != nil {
@@ -118,6 +124,7 @@ func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 	n.api = n.newAPI()
 	n.profile()
 	n.watchProblems()
+	n.opened.Store(true)
 	n.api.Open(n.listener, n.cluster.PeerListener())
 	return n, nil
 }
@@ -179,7 +186,7 @@ func (n *Node) newAPI() *httpapi.Server {
 		ProxyCertificate: c.ProxyCertificate(), Health: n.publicHealth, Problems: &n.problems, SnapshotSent: n.noteSnapshotSent,
 		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory, Awake: n.cluster.Awake(),
 		OpenMetrics: c.Listener.Telemetry.UnauthenticatedMetricsAccess, UI: c.UI, Pprof: c.EnablePprof, Tracer: n.tracer,
-		VaultStatusCodes: c.VaultStatusCodes,
+		VaultStatusCodes: c.VaultStatusCodes, Inspector: n,
 	})
 }
 

@@ -27,6 +27,10 @@ func (n operator) HAStatus(ctx context.Context) ([]client.HANode, error) {
 	if err != nil {
 		return nil, err
 	}
+	return describeMembers(members), nil
+}
+
+func describeMembers(members []cluster.Member) []client.HANode {
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	nodes := make([]client.HANode, len(members))
 	for i, m := range members {
@@ -48,7 +52,7 @@ func (n operator) HAStatus(ctx context.Context) ([]client.HANode, error) {
 			nodes[i].LastEcho = &last
 		}
 	}
-	return nodes, nil
+	return nodes
 }
 
 // ClockStatus implements httpapi.Operator.

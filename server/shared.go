@@ -1,9 +1,8 @@
 package server
 
 import (
-	"net/url"
-
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/health"
 )
 
@@ -18,13 +17,8 @@ func (n *Node) effectiveConfig() config.Config {
 func (n *Node) setup() health.Setup {
 	c := n.effectiveConfig()
 	api, peers := n.certs.api.Describe(), n.certs.peers.Describe()
-	host, _ := config.SplitAddr(c.ClusterAddr)
-	s := health.Setup{
-		Settings: c.Shared(), Hosts: []string{host},
+	return health.Setup{
+		Settings: c.Shared(), Hosts: diagnose.Hosts(c.APIAddr, c.ClusterAddr),
 		Certificates: health.Certificates{APINames: api.Names, PeerNames: peers.Names, Trusted: peers.Trusted, Issuers: peers.Issuers},
 	}
-	if u, err := url.Parse(c.APIAddr); err == nil {
-		s.Hosts = append(s.Hosts, u.Hostname())
-	}
-	return s
 }

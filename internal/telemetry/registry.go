@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/common/expfmt"
 )
 
 // DefaultPrefix is the default prefix of the series with Vault's names.
@@ -67,6 +69,20 @@ func (r *Registry) Prometheus() http.Handler {
 	return promhttp.HandlerFor(prometheus.Gatherers{r.Registry, r.events}, promhttp.HandlerOpts{
 		DisableCompression: true, EnableOpenMetrics: true,
 	})
+}
+
+// WriteText writes all series in Prometheus' text format.
+func (r *Registry) WriteText(w io.Writer) error {
+	families, err := prometheus.Gatherers{r.Registry, r.events}.Gather()
+	if err != nil {
+		return err
+	}
+	for _, family := range families {
+		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Sample is one of Vault's metrics for the duration of an event.

@@ -87,7 +87,7 @@ func (o *outputs) record(t *testing.T, c *cluster) {
 	c.must(204, 2, "PUT", "sys/audit/file", object(t, map[string]any{"type": "file", "options": map[string]string{"file_path": o.audit}}))
 }
 
-// scan searches the metrics and profiles of all nodes, the audit log and the traces.
+// scan searches the metrics and profiles of all nodes, the debug archive, the audit log and the traces.
 func (o *outputs) scan(t *testing.T, c *cluster, secrets canaries) {
 	t.Helper()
 	for node := range c.Nodes {
@@ -106,6 +106,18 @@ func (o *outputs) scan(t *testing.T, c *cluster, secrets canaries) {
 			secrets.find(t, fmt.Sprintf("profile %s of node %d", profile, node+1), []byte(r.body))
 		}
 	}
+	archive := filepath.Join(t.TempDir(), "debug.tar.gz")
+	printed, failure := c.cli(1, "debug", "-output="+archive)
+	packed, err := os.ReadFile(archive)
+	if err != nil {
+		t.Fatalf("debug: %v\n%s", failure, printed)
+	}
+	report := unpack(t, string(packed))
+	if !bytes.Contains(report, []byte(`mount="slots/"`)) {
+		t.Error("the debug archive lacks what is not secret: this scan sees nothing")
+	}
+	secrets.find(t, "debug archive", report)
+	secrets.find(t, "diagnosis", []byte(c.must(200, 1, "GET", "sys/diagnose", "").body))
 	recorded, err := os.ReadFile(o.audit)
 	if err != nil || !strings.Contains(string(recorded), "hooks/creds/r") {
 		t.Errorf("the audit log lacks what is not secret: this scan sees nothing (%v)", err)

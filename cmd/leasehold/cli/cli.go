@@ -164,6 +164,7 @@ func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out
 		tokencmd.PrintCommand(conn, out),
 		kvcmd.Command(conn, out, in),
 		operatorcmd.Command(conn, out, in, confirm, rep, options.Machine),
+		operatorcmd.DebugCommand(conn, out),
 		importcmd.Command(conn, out, options.ImportAPI),
 		pathcmd.PathHelpCommand(conn, out))
 	admin := admincmd.Options{Login: login.Command(conn, out, auth), Audit: options.Audit, CheckPolicy: options.CheckPolicy}

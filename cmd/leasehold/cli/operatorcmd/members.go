@@ -45,6 +45,7 @@ members' current problems follow.`,
 		}
 		out.Table(rows)
 		printHealth(out, found.Data.Nodes)
+		printDifferences(out, found.Data.Nodes)
 		printLevelHold(out, found.Data.Nodes)
 		printLevelWait(out, found.Data.Nodes)
 		explainMissing(out, found.Data)

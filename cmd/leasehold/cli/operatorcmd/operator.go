@@ -1,4 +1,4 @@
-// Package operatorcmd has "status" and the commands below "operator": members, snapshots, keys and log time.
+// Package operatorcmd has "status", "debug" and the commands below "operator": members, snapshots, keys and log time.
 package operatorcmd
 
 import (
@@ -31,7 +31,7 @@ func Command(
   leasehold operator step-down`,
 		operatorInitCommand(conn, out, rep), generateRootCommand(conn, out, machine),
 		operatorMembersCommand(conn, out), clockCommand(conn, out, confirm, machine), stepDownCommand(conn, out),
-		sealCommand(conn, out), unsealCommand(conn, out, in), keyStatusCommand(conn, out),
+		sealCommand(conn, out), unsealCommand(conn, out, in), keyStatusCommand(conn, out), diagnoseCommand(conn, out, rep),
 		gossipCommand(conn, out, in), sealKeyCommand(conn, out, machine), raft)
 }
 

@@ -1,0 +1,104 @@
+package operatorcmd
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// DebugCommand returns "debug".
+func DebugCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "debug",
+		Short: "Write an archive for a bug report",
+		Long: `Writes the members, and the status, effective settings, metrics and goroutines of each node, to one
+archive. One node collects them, so it works through a balancer, and without a leader. missing.txt
+in the archive says what could not be collected. It needs read and sudo on sys/debug.
+
+The archive contains no secret, but it has host names, addresses, and the paths of mounts.`,
+		Example: `  leasehold debug
+  leasehold debug -output=- > debug.tar.gz`,
+	}
+	cmd.Flags().StringVar(&output, "output", "", "the file to create, or - for standard output (default leasehold-debug-TIME.tar.gz)")
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.Debug(cmd.Context())
+		if err != nil {
+			return kit.Failed(err, "collecting the report")
+		}
+		now := time.Now().UTC().Truncate(time.Second)
+		dir := "leasehold-debug-" + now.Format("20060102T150405Z")
+		archive, err := debugArchive(found.Data, dir, now)
+		if err != nil {
+			return err
+		}
+		if len(found.Data.Missing) > 0 {
+			fmt.Fprintf(out.Stderr, "Warning: these files are missing:\n%s", listMissing(found.Data))
+		}
+		if output == "-" {
+			_, err := out.Stdout.Write(archive)
+			return err
+		}
+		name := cmp.Or(output, dir+".tar.gz")
+		if err := createArchive(name, archive); err != nil {
+			return kit.Local(err, "writing the archive", "-output with a new file, or -output=- for standard output.")
+		}
+		return out.Line("Success! Wrote "+name, map[string]string{"file": name})
+	})
+	return cmd
+}
+
+func listMissing(report client.DebugReport) (text string) {
+	for _, name := range slices.Sorted(maps.Keys(report.Missing)) {
+		text += name + ": " + report.Missing[name] + "\n"
+	}
+	return text
+}
+
+func debugArchive(report client.DebugReport, dir string, now time.Time) ([]byte, error) {
+	files := make(map[string]string)
+	maps.Copy(files, report.Files)
+	if len(report.Missing) > 0 {
+		files["missing.txt"] = listMissing(report)
+	}
+	var archive bytes.Buffer
+	packed := gzip.NewWriter(&archive)
+	w := tar.NewWriter(packed)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		header := tar.Header{Name: dir + path.Clean("/"+name), Mode: 0o600, Size: int64(len(files[name])), ModTime: now}
+		if err := w.WriteHeader(&header); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write([]byte(files[name])); err != nil {
+			return nil, err
+		}
+	}
+	err := errors.Join(w.Close(), packed.Close())
+	return archive.Bytes(), err
+}
+
+// createArchive overwrites no file, and leaves no partial one.
+func createArchive(name string, archive []byte) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(archive)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(name))
+	}
+	return nil
+}

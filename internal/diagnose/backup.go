@@ -1,0 +1,160 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// Backup is what a member finds when it reads the newest backup as a recovery would.
+type Backup struct {
+	Unknown string `json:"-"`               // why it was not checked
+	Fault   string `json:"fault,omitempty"` // why it cannot be found or used
+
+	Address  string        `json:"address,omitempty"` // "": there is none
+	Time     time.Time     `json:"time,omitzero"`
+	Every    time.Duration `json:"every"` // how often the member saves one
+	Uploaded bool          `json:"uploaded,omitempty"`
+
+	SealKey string   `json:"seal_key,omitempty"` // a fingerprint
+	Hash    string   `json:"hash,omitempty"`
+	KeyFile bool     `json:"key_file,omitempty"` // the member's key file has that key
+	Copies  []Copy   `json:"copies,omitempty"`
+	Lacks   []string `json:"lacks,omitempty"` // the member's sources for which it has no copy
+}
+
+// Copy is a wrapped copy of the seal key in a backup.
+type Copy struct {
+	Source  string `json:"source"`
+	Offline bool   `json:"offline,omitempty"` // no node can try it
+	Fault   string `json:"fault,omitempty"`   // why the source does not open it
+}
+
+// These say when a backup is too old, as in the alert LeaseholdBackupOld.
+const (
+	backupSlack  = 5 * time.Minute // after two periods
+	maxManualAge = 26 * time.Hour  // without a schedule
+)
+
+const (
+	fixBackups = "make the leader save and upload snapshots: docs/operate/backup.md"
+	wrapAgain  = "repair the sources; then this saves a new backup: leasehold operator seal-key wrap"
+)
+
+// BackupReaders returns the members that are to check the newest backup. If any uploads, only uploads count, and each bucket is read
+// once: by the leader if possible, whose access to it is in use.
+func BackupReaders(members []client.HANode) []string {
+	const upload = "storage.snapshot_upload."
+	var all []string
+	byBucket := make(map[[3]string]string)
+	for _, m := range members {
+		if m.Health == nil {
+			continue
+		}
+		all = append(all, m.NodeID)
+		s := m.Health.Settings
+		bucket := [3]string{s[upload+"aws_s3_bucket"], s[upload+"aws_s3_endpoint"], s[upload+"path_prefix"]}
+		if bucket[0] != "" && (byBucket[bucket] == "" || m.ActiveNode) {
+			byBucket[bucket] = m.NodeID
+		}
+	}
+	if len(byBucket) > 0 {
+		return slices.Sorted(maps.Values(byBucket))
+	}
+	return all
+}
+
+// judgeBackups returns the newest backup, if it is intact.
+func (r *report) judgeBackups(f Facts) *client.DiagnosedBackup {
+	if f.Drill {
+		r.recovery.add(failure, "", "this cluster is a drill, which saves no backups", "delete its data when you are done")
+		return nil
+	}
+	if f.Held {
+		r.recovery.add(warning, "", "the state is held, so nothing is uploaded", "release it: docs/operate/backup.md")
+	}
+	member, newest := r.findNewest(f)
+	switch {
+	case newest.Address == "":
+		return nil
+	case newest.Fault != "":
+		r.recovery.add(failure, member, newest.Address+" cannot be used: "+newest.Fault, "fix the cause, and check the next backup")
+		return nil
+	}
+	if age := f.Now.Sub(newest.Time); age > 2*newest.Every+backupSlack {
+		r.recovery.add(failure, "", fmt.Sprintf("backups have stopped: the newest is %s old", age.Round(time.Minute)), fixBackups)
+	}
+	if newest.SealKey != f.SealKey {
+		r.recovery.add(warning, "", "the backup needs the earlier seal key "+newest.SealKey,
+			"keep that key or its hash, and run: leasehold operator seal-key finish")
+	}
+	r.judgeKey(newest)
+	if newest.Uploaded {
+		member = ""
+		r.recovery.add(unchecked, "", "whether you can reach the bucket without these machines", "keep its settings and credentials elsewhere")
+	} else {
+		r.recovery.add(unchecked, "", "whether you have a copy of the backup off these machines", "upload or copy the snapshots")
+	}
+	return &client.DiagnosedBackup{Address: newest.Address, NodeID: member, Time: newest.Time, Hash: newest.Hash}
+}
+
+// findNewest reports why there is no backup, or why a newer one may have been missed.
+func (r *report) findNewest(f Facts) (member string, newest Backup) {
+	searched := true
+	for _, id := range slices.Sorted(maps.Keys(f.Backups)) {
+		switch b := f.Backups[id]; {
+		case b.Unknown != "":
+			searched = false
+			r.recovery.add(unknown, id, "its backups were not checked: "+b.Unknown, `run "leasehold operator raft snapshot inspect" there`)
+		case b.Address == "" && b.Fault != "":
+			searched = false
+			r.recovery.add(failure, id, "the backups cannot be listed: "+b.Fault, "repair its access to them")
+		case b.Time.After(newest.Time):
+			member, newest = id, b
+		}
+	}
+	sentRecently := func(m client.HANode) bool {
+		return m.Health != nil && m.Health.Settings["storage.snapshot_dir"] == "" && f.Now.Sub(m.Health.LastBackup) < maxManualAge
+	}
+	switch {
+	case newest.Address != "" || !searched:
+	case slices.ContainsFunc(f.Members, sentRecently):
+		r.recovery.add(unknown, "", "the newest snapshot went to a client, so no node can check it", fixBackups)
+	default:
+		r.recovery.add(failure, "", "there is no backup of this cluster", fixBackups)
+	}
+	return member, newest
+}
+
+// judgeKey reports what would open the backup once the nodes, which have its key in memory, are gone.
+func (r *report) judgeKey(b Backup) {
+	opens, offline := b.KeyFile, false
+	for _, c := range b.Copies {
+		switch {
+		case c.Offline:
+			offline = true
+			r.recovery.add(unchecked, "", "whether you have the offline key for "+c.Source, "use it in a drill: docs/operate/site-loss.md")
+		case c.Fault != "":
+			r.recovery.add(warning, "", c.Source+" does not open the backup: "+c.Fault, wrapAgain)
+		default:
+			opens = true
+		}
+	}
+	for _, source := range b.Lacks {
+		r.recovery.add(warning, "", "the backup has no key for "+source, wrapAgain)
+	}
+	switch {
+	case b.KeyFile:
+		r.recovery.add(unchecked, "", "whether you have the seal key "+b.SealKey+" off these machines", "keep a copy of the key file")
+	case opens:
+		r.recovery.add(unchecked, "", "whether you can reach a key source without these machines", "keep its settings and credentials elsewhere")
+	case offline:
+		r.recovery.add(unknown, "", "only the offline key may open the backup", wrapAgain)
+	default:
+		r.recovery.add(failure, "", "no key file and no source opens the backup", wrapAgain)
+	}
+	r.recovery.add(unchecked, "", "whether you have the hash "+b.Hash, "keep it away from the nodes and the backups")
+}

@@ -1,0 +1,173 @@
+// Package diagnose turns what the members report into the answers of "leasehold operator diagnose". It checks nothing itself: the
+// facts are the members' problems, and the results of the checks that a start and a recovery make.
+package diagnose
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// Facts is all that a diagnosis is based on.
+type Facts struct {
+	Now     time.Time // log time
+	Members []client.HANode
+	Starts  map[string]Start  // by member
+	Backups map[string]Backup // by member, for those of BackupReaders
+
+	SealKey        string // the fingerprint of the key in use
+	SealKeyChanges bool   // a change to it is not finished
+	Held, Drill    bool
+}
+
+// Judge answers the three questions.
+func Judge(f Facts) client.Diagnosis {
+	var r report
+	r.judgeMajority(f.Members)
+	r.judgeStarts(f)
+	backup := r.judgeBackups(f)
+	r.addProblems(f.Members)
+	for _, d := range Differences(f.Members) {
+		r.addDifference(d)
+	}
+	return client.Diagnosis{
+		NodeLoss: r.nodeLoss.verdict(), Restart: r.restart.verdict(), Recovery: r.recovery.verdict(),
+		Other: r.other.verdict().Findings, Backup: backup,
+	}
+}
+
+// Differences compares the members that have responded.
+func Differences(members []client.HANode) []health.Difference {
+	setups := make(map[string]health.Setup)
+	for _, m := range members {
+		s := health.Setup{Hosts: Hosts(m.APIAddress, m.ClusterAddress)}
+		if m.Health != nil {
+			s.Settings, s.Certificates = m.Health.Settings, health.Certificates(m.Health.Certificates)
+		}
+		setups[m.NodeID] = s
+	}
+	return health.Compare(setups)
+}
+
+// Hosts returns the hosts of a member's addresses.
+func Hosts(apiAddr, clusterAddr string) (hosts []string) {
+	if u, err := url.Parse(apiAddr); err == nil {
+		hosts = append(hosts, u.Hostname())
+	}
+	if host, _, err := net.SplitHostPort(clusterAddr); err == nil {
+		hosts = append(hosts, host)
+	}
+	return hosts
+}
+
+// report has the findings by question.
+type report struct{ nodeLoss, restart, recovery, other findings }
+
+type findings []client.Finding
+
+// The levels of findings.
+const (
+	failure   = client.FindingFailure
+	unknown   = client.FindingUnknown
+	warning   = client.FindingWarning
+	unchecked = client.FindingUnchecked
+)
+
+func (f *findings) add(level, member, detail, remedy string) {
+	*f = append(*f, client.Finding{Level: level, NodeID: member, Detail: strings.Join(strings.Fields(detail), " "), Remedy: remedy})
+}
+
+func (f findings) verdict() client.Verdict {
+	order := []string{failure, unknown, warning, unchecked}
+	v := client.Verdict{Answer: client.AnswerYes, Findings: append([]client.Finding{}, f...)}
+	slices.SortStableFunc(v.Findings, func(a, b client.Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
+	switch {
+	case len(v.Findings) == 0:
+	case v.Findings[0].Level == failure:
+		v.Answer = client.AnswerNo
+	case v.Findings[0].Level == unknown:
+		v.Answer = client.AnswerUnknown
+	}
+	return v
+}
+
+func (r *report) judgeMajority(members []client.HANode) {
+	voters, working := 0, 0
+	for _, m := range members {
+		if m.Role != "non-voter" {
+			voters++
+		}
+		switch {
+		case m.Health == nil:
+			r.nodeLoss.add(warning, m.NodeID, "it does not respond",
+				"start it or, if it is gone for good, run: leasehold operator raft remove-peer "+m.NodeID)
+		case m.Role == "non-voter" || !m.Health.Healthy || !m.Health.Votes:
+			r.nodeLoss.add(warning, m.NodeID, "it is not a healthy voter", "wait until it has caught up, or fix its problems")
+		default:
+			working++
+		}
+	}
+	if need := voters/2 + 1; working <= need {
+		r.nodeLoss.add(failure, "", fmt.Sprintf("%d of %d voters are healthy, and the cluster needs %d", working, voters, need),
+			"stop no node; repair, replace or add members: docs/operate/members.md")
+	}
+	if !slices.ContainsFunc(members, func(m client.HANode) bool { return m.ActiveNode }) {
+		r.nodeLoss.add(failure, "", "the cluster has no leader", "run: leasehold operator members")
+	}
+	r.nodeLoss.add(unchecked, "", "whether the machines fail independently, and whether clients reach and trust every node",
+		"stop each node once, and watch the clients")
+}
+
+// addProblems files each problem under the question that it concerns.
+func (r *report) addProblems(members []client.HANode) {
+	for _, m := range members {
+		if m.Health == nil {
+			continue
+		}
+		for _, p := range m.Health.Problems {
+			if question, level := r.placeOf(health.Kind(p.Kind)); question != nil {
+				question.add(level, m.NodeID, p.Kind+": "+p.Detail, p.Summary)
+			}
+		}
+	}
+}
+
+func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
+	switch kind {
+	case health.SettingsDiffer: // Judge reports the differences without waiting for the end of a rollout
+		return nil, ""
+	case health.TwoClusters, health.LeadershipFails, health.ListenerEnded:
+		return &r.nodeLoss, failure
+	case health.DiskFull, health.NotStoring, health.NotApplying, health.StateTooOld, health.StateDiffers, health.NoVote,
+		health.JoinRefused, health.NoSealKey:
+		return &r.nodeLoss, warning
+	case health.RestartWouldFail, health.SealSourceFails, health.CertificateEnds, health.ReloadFailed, health.GossipKeysUnsaved,
+		health.SnapshotDamaged, health.SnapshotFails, health.DiskErrors, health.DiskLow, health.MemoryLow:
+		return &r.restart, warning // the member's Start is newer, and decides
+	case health.BackupFails, health.UploadFails:
+		return &r.recovery, warning
+	}
+	return &r.other, warning
+}
+
+func (r *report) addDifference(d health.Difference) {
+	const sameSettings = "give all nodes the same settings, and restart them one at a time"
+	switch {
+	case strings.HasPrefix(d.Subject, "storage."):
+		r.recovery.add(warning, "", d.Detail, sameSettings)
+	case strings.HasPrefix(d.Subject, "seal."):
+		r.recovery.add(warning, "", d.Detail, "give all nodes the same sources, and run: leasehold operator seal-key wrap")
+	case strings.HasPrefix(d.Subject, health.NameSubject):
+		r.nodeLoss.add(warning, "", d.Detail, "create and install certificates with that name: docs/operate/tls.md")
+	case strings.HasPrefix(d.Subject, health.TrustSubject):
+		r.nodeLoss.add(failure, "", d.Detail, addCA)
+	default:
+		r.nodeLoss.add(warning, "", d.Detail, sameSettings)
+	}
+}

@@ -1,0 +1,120 @@
+package diagnose_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+const bucket = "storage.snapshot_upload.aws_s3_bucket"
+
+type facts struct {
+	diagnose.Facts
+	backup diagnose.Backup // what n1 finds
+}
+
+// sound returns three healthy members with an upload that KMS opens.
+func sound() *facts {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	f := &facts{
+		Facts: diagnose.Facts{Now: now, SealKey: "0a", Starts: map[string]diagnose.Start{}},
+		backup: diagnose.Backup{Address: "s3://b/x", Time: now.Add(-time.Hour), Every: time.Hour, Uploaded: true, SealKey: "0a",
+			Copies: []diagnose.Copy{{Source: "awskms"}}},
+	}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		f.Members = append(f.Members, client.HANode{NodeID: id, Role: "voter", ActiveNode: id == "n2",
+			Health: &client.NodeHealth{Healthy: true, Votes: true, Settings: map[string]string{bucket: "b"}}})
+	}
+	return f
+}
+
+// judge returns the three answers, and the findings that need an operator.
+func (f *facts) judge(t *testing.T) (answers, found string) {
+	f.Backups = map[string]diagnose.Backup{"n1": f.backup}
+	d := diagnose.Judge(f.Facts)
+	for _, one := range slices.Concat(d.NodeLoss.Findings, d.Restart.Findings, d.Recovery.Findings, d.Other) {
+		if one.Remedy == "" {
+			t.Errorf("%+v has no remedy", one)
+		}
+		if one.Level != client.FindingUnchecked {
+			found += one.Detail + "\n"
+		}
+	}
+	return d.NodeLoss.Answer + " " + d.Restart.Answer + " " + d.Recovery.Answer, found
+}
+
+var situations = []struct {
+	name, answers, finding string
+	change                 func(*facts)
+}{
+	{"all is well", "yes yes yes", "", func(*facts) {}},
+	{"a member is down", "no yes yes", "2 of 3 voters", func(f *facts) { f.Members[2].Health = nil }},
+	{"a member catches up", "no yes yes", "not a healthy voter", func(f *facts) { f.Members[2].Health.Votes = false }},
+	{"two voters were never removed", "no yes yes", "3 of 5 voters", func(f *facts) {
+		f.Members = append(f.Members, client.HANode{NodeID: "n4", Role: "voter"}, client.HANode{NodeID: "n5", Role: "voter"})
+	}},
+	{"a non-voter is down", "yes yes yes", "does not respond", func(f *facts) {
+		f.Members = append(f.Members, client.HANode{NodeID: "n4", Role: "non-voter"})
+	}},
+	{"nobody leads", "no yes yes", "no leader", func(f *facts) { f.Members[1].ActiveNode = false }},
+	{"a member does not upload", "yes yes yes", "not set on n3", func(f *facts) { f.Members[2].Health.Settings[bucket] = "" }},
+	{"a member runs an earlier release", "yes unknown yes", "earlier", func(f *facts) { f.Starts["n3"] = diagnose.Start{Unknown: "earlier"} }},
+	{"a setting awaits a restart", "yes yes yes", "ui", func(f *facts) { f.Starts["n3"] = diagnose.Start{Changed: []string{"ui"}} }},
+	{"a CA on disk is not trusted", "yes no yes", "n2 lacks the CA of n1", func(f *facts) {
+		f.Starts["n1"] = diagnose.Start{Certificates: health.Certificates{Trusted: []string{"old", "new"}, Issuers: []string{"new"}}}
+		f.Starts["n2"] = diagnose.Start{Certificates: health.Certificates{Trusted: []string{"old"}, Issuers: []string{"old"}}}
+	}},
+	{"there is no backup", "yes yes no", "no backup", func(f *facts) { f.backup = diagnose.Backup{} }},
+	{"a client saves the backups", "yes yes unknown", "went to a client", func(f *facts) {
+		f.backup, f.Members[0].Health.LastBackup = diagnose.Backup{}, f.Now
+	}},
+	{"the bucket refuses", "yes yes no", "denied", func(f *facts) { f.backup = diagnose.Backup{Fault: "denied"} }},
+	{"the bucket hangs", "yes yes unknown", "in time", func(f *facts) { f.backup = diagnose.Backup{Unknown: "not in time"} }},
+	{"the backup is damaged", "yes yes no", "checksum", func(f *facts) { f.backup.Fault = "checksum" }},
+	{"the backup is old", "yes yes no", "have stopped", func(f *facts) { f.Now = f.Now.Add(2 * time.Hour) }},
+	{"the backup has an earlier key", "yes yes yes", "earlier seal key 0a", func(f *facts) { f.SealKey = "0b" }},
+	{"the only source is lost", "yes yes no", "no source opens", func(f *facts) { f.backup.Copies[0].Fault = "deleted" }},
+	{"a key file is enough", "yes yes yes", "", func(f *facts) { f.backup.Copies, f.backup.KeyFile = nil, true }},
+	{"only the offline key is left", "yes yes unknown", "only the offline", func(f *facts) { f.backup.Copies[0].Offline = true }},
+	{"a new source is not in the backup", "yes yes yes", "no key for transit", func(f *facts) { f.backup.Lacks = []string{"transit"} }},
+}
+
+func TestAnswers(t *testing.T) {
+	for _, s := range situations {
+		f := sound()
+		s.change(f)
+		answers, found := f.judge(t)
+		if answers != s.answers || !strings.Contains(found, s.finding) || (s.finding == "" && found != "") {
+			t.Errorf("%s: got %q with %q, want %q with %q", s.name, answers, found, s.answers, s.finding)
+		}
+	}
+}
+
+func TestEveryProblemIsAFinding(t *testing.T) {
+	for _, kind := range health.Kinds() {
+		f := sound()
+		f.Members[0].Health.Problems = []client.Problem{{Kind: string(kind), Summary: kind.Summary()}}
+		if _, found := f.judge(t); !strings.Contains(found, string(kind)) && kind != health.SettingsDiffer {
+			t.Errorf("%s: got %q", kind, found)
+		}
+	}
+}
+
+func TestBackupReaders(t *testing.T) {
+	for buckets, want := range map[[3]string]string{
+		{"b", "b", "b"}: "n2", {"", "", "b"}: "n3", {"a", "b", "b"}: "n1 n2", {"", "", ""}: "n1 n2 n3",
+	} {
+		f := sound()
+		for i, name := range buckets {
+			f.Members[i].Health.Settings[bucket] = name
+		}
+		if got := strings.Join(diagnose.BackupReaders(f.Members), " "); got != want {
+			t.Errorf("%q: got %s, want %s", buckets, got, want)
+		}
+	}
+}

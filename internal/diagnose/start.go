@@ -1,0 +1,49 @@
+package diagnose
+
+import (
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// Start is what a member finds when it reads its settings, files and key sources as a start would.
+type Start struct {
+	Unknown      string              `json:"-"` // why it was not checked
+	Faults       []Fault             `json:"faults,omitempty"`
+	Changed      []string            `json:"changed,omitempty"` // the settings that the start would change
+	Certificates health.Certificates `json:"certificates"`      // as they are on disk
+}
+
+// Fault keeps a node from starting, or from serving afterwards.
+type Fault struct {
+	Detail string `json:"detail"`
+	Remedy string `json:"remedy"`
+}
+
+const addCA = `restart no node; add that CA with "leasehold tls ca add": docs/operate/tls.md`
+
+func (r *report) judgeStarts(f Facts) {
+	onDisk := make(map[string]health.Setup)
+	for _, m := range f.Members {
+		start := f.Starts[m.NodeID]
+		onDisk[m.NodeID] = health.Setup{Certificates: start.Certificates}
+		if start.Unknown != "" {
+			r.restart.add(unknown, m.NodeID, "it was not checked: "+start.Unknown, `run "leasehold validate" there`)
+		}
+		for _, fault := range start.Faults {
+			r.restart.add(failure, m.NodeID, fault.Detail, fault.Remedy)
+		}
+		if len(start.Changed) > 0 {
+			r.restart.add(warning, m.NodeID, "it would start with other settings: "+strings.Join(start.Changed, ", "),
+				"restart it while you watch, or undo the change")
+		}
+	}
+	for _, d := range health.CompareTrust(onDisk) {
+		r.restart.add(failure, "", d.Detail, addCA)
+	}
+	if f.SealKeyChanges {
+		r.restart.add(warning, "", "a change of the seal key is not finished", "run: leasehold operator seal-key finish")
+	}
+	r.restart.add(unchecked, "", "variables, flags and binaries that have changed since a node started, and damage to its data files",
+		`run "leasehold validate" with the new ones, and restart one node at a time`)
+}

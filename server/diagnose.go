@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// Diagnose implements httpapi.Inspector.
+func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
+	facts := diagnose.Facts{
+		Now: n.cluster.Now().Std(), Members: describeMembers(n.cluster.ViewMembers(ctx)), SealKey: n.core.Barrier.SealKeyID(),
+		Starts: make(map[string]diagnose.Start), Backups: make(map[string]diagnose.Backup),
+	}
+	n.state.Read(func(v *fsm.View) {
+		origin, change := v.Origin(), v.Cluster().SealChange
+		facts.Held, facts.Drill, facts.SealKeyChanges = origin.Held, origin.Drill, change != nil && change.Finished == 0
+	})
+	var questions []inspection
+	for _, m := range facts.Members {
+		q := inspection{member: m.NodeID, topic: topicStart}
+		if !m.Answered {
+			q.err = errNoResponse
+		}
+		questions = append(questions, q)
+	}
+	for _, id := range diagnose.BackupReaders(facts.Members) {
+		questions = append(questions, inspection{member: id, topic: topicBackup})
+	}
+	n.inspectAll(ctx, inspectionTimeout, questions)
+	for _, q := range questions {
+		switch q.topic {
+		case topicStart:
+			var start diagnose.Start
+			start.Unknown = q.decode(&start)
+			facts.Starts[q.member] = start
+		case topicBackup:
+			var backup diagnose.Backup
+			backup.Unknown = q.decode(&backup)
+			facts.Backups[q.member] = backup
+		}
+	}
+	return diagnose.Judge(facts)
+}
+
+func (n *Node) describeNewestBackup(ctx context.Context) diagnose.Backup {
+	found, err := n.checkNewestBackup(ctx)
+	b := diagnose.Backup{
+		Address: found.Address, Time: found.Time, Every: n.config.Storage.SnapshotEvery, Uploaded: found.Uploaded,
+		SealKey: found.Fingerprint, Hash: found.Hash,
+	}
+	if err != nil && !errors.Is(err, errNoBackup) {
+		b.Fault = err.Error()
+	}
+	if inFile, _, err := seal.LoadKeyFile(n.keys.Settings().KeyFile); err == nil {
+		b.KeyFile = inFile.Find(b.SealKey) != nil
+	}
+	for _, c := range found.Copies {
+		shown := diagnose.Copy{Source: c.Source, Offline: c.Offline}
+		if c.Err != nil {
+			shown.Fault = c.Err.Error()
+		}
+		b.Copies = append(b.Copies, shown)
+	}
+	for _, source := range n.keys.Sources() {
+		if !slices.ContainsFunc(b.Copies, func(c diagnose.Copy) bool { return c.Source == source.Name }) {
+			b.Lacks = append(b.Lacks, source.Name)
+		}
+	}
+	return b
+}

@@ -1,0 +1,93 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/snapshot"
+)
+
+// checkStart reads the settings and files as a start would, and compares them with what the running node uses.
+func (n *Node) checkStart(ctx context.Context) (start diagnose.Start) {
+	check := func(err error, remedy string) {
+		if err != nil {
+			start.Faults = append(start.Faults, diagnose.Fault{Detail: err.Error(), Remedy: "do not stop it; " + remedy})
+		}
+	}
+	if n.config.DataDir() == "" || n.machine.Reread == nil {
+		check(errors.New("it keeps its data only in memory"), "deploy nodes with disks: docs/operate/deploy.md")
+		return start
+	}
+	const fixFiles = `fix that, until "leasehold validate" passes there`
+	next, err := n.machine.Reread()
+	if err != nil {
+		check(fmt.Errorf("its settings cannot be used: %w", err), fixFiles)
+		return start
+	}
+	for _, fault := range CheckFiles(next) {
+		if !strings.HasPrefix(fault.Key, "seal.") { // those are tried below
+			check(errors.New(fault.Key+" "+fault.Text), fixFiles)
+		}
+	}
+	if err := n.keys.CheckStart(ctx, KeySettings(next)); err != nil {
+		check(fmt.Errorf("it would not get its seal key: %w", err), "repair its key file or a source: docs/operate/seal-key.md")
+	}
+	check(disk.CheckPresent(next.DataDir()), "set storage.path to the directory of its data")
+	check(checkSnapshotDir(next), "let it write to that directory")
+	check(n.checkGossipKeys(next), `put the present key into the file with "leasehold operator gossip save"`)
+	check(n.checkAuditDevices(), "provide the directory or the collector")
+	if (next.ClusterTLS.CertFile == "") != (n.certs.peers == nil) {
+		check(errors.New("it would turn cluster_tls on or off, and not reach the other nodes"), "undo that, or restart all nodes together")
+	}
+	start.Changed = slices.DeleteFunc(config.Changed(n.config, next), func(key string) bool {
+		return key == "api_addr" && next.APIAddr == "" // the system chooses the port
+	})
+	if store, err := peerFiles(&next).open(); err == nil {
+		onDisk := store.Describe()
+		start.Certificates = health.Certificates{Trusted: onDisk.Trusted, Issuers: onDisk.Issuers}
+	}
+	return start
+}
+
+// checkSnapshotDir returns the error with which openSchedule would stop a start.
+func checkSnapshotDir(c config.Config) error {
+	dir := c.Storage.SnapshotDir
+	if dir == "" || dir == config.PackageSnapshotDir {
+		return nil
+	}
+	if err := snapshot.NewSchedule(snapshot.ScheduleConfig{Dir: dir, Cluster: c.ClusterName, Node: c.NodeID}).Prepare(); err != nil {
+		return fmt.Errorf("storage.snapshot_dir: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) checkGossipKeys(next config.Config) error {
+	conf, err := clusterConfig(next)
+	if err != nil || next.Gossip.Address == "" || n.cluster.GossipsWith(conf.GossipKeys) { // CheckFiles reports the error
+		return nil
+	}
+	return errors.New("gossip.key_file does not have the keys in use, so it would not find members at new addresses")
+}
+
+// checkAuditDevices returns an error if there are devices and none opens. A file that is open works on after its directory is gone.
+func (n *Node) checkAuditDevices() error {
+	var devices []*fsm.AuditDevice
+	n.state.Read(func(v *fsm.View) { devices = v.AuditDevices() })
+	var failures []error
+	for _, d := range devices {
+		err := n.probeAudit(d.Type, d.Options)
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, fmt.Errorf("it would refuse requests, since the audit device %s does not open: %w", d.Path, err))
+	}
+	return errors.Join(failures...)
+}
