@@ -218,6 +218,7 @@ long_runs() {
   export LEASEHOLD_SEED=${LEASEHOLD_SEED:-random}
   LEASEHOLD_KILLS=100 step "long tests" run_files -tags=faults -timeout=3h -p=1 < <(tagged_files faults)
   step "new seeds" go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
+  LEASEHOLD_LIVES=20 step "lives of a cluster" go test -tags=system -count=1 -timeout=2h -run=TestTheLifeOfACluster ./test/docs
   step "replay of the simulation" scripts/simulate.sh replay
   LEASEHOLD_SIM_RUNS=1000 step "the simulation" scripts/simulate.sh
   LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 LEASEHOLD_FAULTS=20 \

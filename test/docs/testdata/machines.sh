@@ -3,9 +3,10 @@
 ROOT=$SITE/$NODE HOST=$NET.${NODE#n}
 mkdir -p "$ROOT"/{etc,var/lib,var/log}/leasehold
 
-# The package is tested in test/packaging. Here the binary is on the path, and there is one user.
+# The package is tested in test/packaging. Here there is one user, and a node runs the binary on the path or, if it was set when the
+# package was installed, MY_PACKAGE.
 scp() { :; }
-dpkg() { :; }
+dpkg() { [[ -z ${MY_PACKAGE:-} ]] || ln -sf "$MY_PACKAGE" "$ROOT/leasehold"; }
 chown() { :; }
 
 curl() { command curl --fail-with-body --silent --show-error --cacert "$VAULT_CACERT" "$@"; }
@@ -18,13 +19,18 @@ ssh() {
   on "n${host: -1}" eval "$2"
 }
 
+# INTERRUPT_AFTER presses Ctrl-C in a command that takes longer than so many seconds.
 leasehold() {
   case "$*" in
-    *-seal-key-file=*) ;;
+    *-seal-key-file=* | *-config=*) ;;
     "operator seal-key add"* | "operator seal-key remove"* | "operator generate-root"*)
       set -- "$@" -seal-key-file="$ROOT/etc/leasehold/seal.key" ;;
   esac
-  command leasehold "$@"
+  if [[ -z ${INTERRUPT_AFTER:-} ]]; then
+    command leasehold "$@"
+  else
+    timeout -s INT "$INTERRUPT_AFTER" leasehold "$@"
+  fi
 }
 
 # eventually COMMAND...: repeats a command until it succeeds.
@@ -58,6 +64,15 @@ die() {
   rm -f "$ROOT/pid"
 }
 
+# launch: starts the node's process.
+launch() {
+  sed -E "s#\"/(etc|var/lib|var/backups)/leasehold#\"$ROOT/\1/leasehold#" "$ROOT/etc/leasehold/leasehold.hcl" >"$ROOT/run.hcl"
+  command leasehold validate "$ROOT/run.hcl" || return
+  LEASEHOLD_REQUIRE_JOIN_TOKEN=true LEASEHOLD_ENABLE_PPROF=true GOMAXPROCS=1 PATH=$ROOT:$PATH \
+    setsid leasehold server -config="$ROOT/run.hcl" >/dev/null 2>>"$ROOT/log" </dev/null &
+  echo $! >"$ROOT/pid"
+}
+
 # systemctl does what packaging/leasehold.service says.
 systemctl() {
   case $1 in
@@ -65,12 +80,7 @@ systemctl() {
       ! running || return 0
       local ready=(responds)
       [[ -e $ROOT/var/lib/leasehold/raft.db ]] || ready=(listens) # a new node waits for the others
-      sed -E "s#\"/(etc|var/lib|var/backups)/leasehold#\"$ROOT/\1/leasehold#" "$ROOT/etc/leasehold/leasehold.hcl" >"$ROOT/run.hcl"
-      leasehold validate "$ROOT/run.hcl" || return
-      LEASEHOLD_REQUIRE_JOIN_TOKEN=true LEASEHOLD_ENABLE_PPROF=true GOMAXPROCS=1 \
-        setsid leasehold server -config="$ROOT/run.hcl" >/dev/null 2>>"$ROOT/log" </dev/null &
-      echo $! >"$ROOT/pid"
-      eventually "${ready[@]}"
+      launch && eventually "${ready[@]}"
       ;;
     stop)
       if running; then kill "$(<"$ROOT/pid")"; fi
