@@ -19,8 +19,8 @@ import (
 const (
 	sharedName = "leasehold.example.com"
 	loadPause  = 100 * time.Millisecond
-	// heldTTL is shorter than a life, and longer than any outage that a life may cause on a busy machine.
-	heldTTL = time.Minute
+	// heldTTL is shorter than a long life, and longer than any outage that a life may cause on a busy machine.
+	heldTTL = 2 * time.Minute
 )
 
 // startBalancer starts HAProxy at $NET.100. It passes TLS through, so the nodes must serve the shared name.

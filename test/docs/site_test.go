@@ -68,7 +68,11 @@ trap 'export -p | grep -E "^declare -x (VAULT|MY)_" >"$SITE/variables" || true' 
 
 func (s *site) must(where, machine, script string) string {
 	s.t.Helper()
+	begin := time.Now()
 	out, err := s.shell(machine, script)
+	if took := time.Since(begin); took > 15*time.Second {
+		s.t.Logf("%s took %.0f s: %.100q", where, took.Seconds(), script)
+	}
 	if err != nil {
 		s.t.Fatalf("%s: %v\n%s\n%s", where, err, script, out)
 	}
