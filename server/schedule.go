@@ -23,7 +23,7 @@ func (n *Node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 		return nil, nil
 	}
 	schedule := snapshot.NewSchedule(snapshot.ScheduleConfig{
-		Dir: s.SnapshotDir, Every: s.SnapshotEvery, Keep: s.SnapshotKeep,
+		Dir: s.SnapshotDir, Every: s.SnapshotEvery, Keep: s.SnapshotKeep, Budget: s.SnapshotBudget,
 		Cluster: n.config.ClusterName, Node: n.config.NodeID, Origin: n.origin,
 		Take: n.writeSnapshot, Now: func() lease.Time { return n.cluster.Now() }, Log: log.With("component", "snapshot"),
 	})

@@ -58,6 +58,7 @@ type Config struct {
 		SnapshotDir                       string
 		SnapshotEvery                     time.Duration
 		SnapshotKeep                      int
+		SnapshotBudget                    int64 // bytes; 0 if an operator has set SnapshotKeep
 		Upload                            bucket.Config
 	}
 	Gossip struct {
@@ -90,6 +91,7 @@ func Default() Config {
 	c.Storage.SnapshotInterval = 90 * time.Second
 	c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = 32768, 20480
 	c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = time.Hour, 120 // five days, for a mistake before a long weekend
+	c.Storage.SnapshotBudget = 1 << 30                               // the log may be on the same disk
 	c.Storage.SnapshotMaxSize = httpapi.DefaultMaxSnapshot >> 20
 	c.Telemetry.MetricsPrefix = telemetry.DefaultPrefix
 	return c

@@ -69,6 +69,9 @@ func Load(base Config, file string, environ []string, flags map[string]string) (
 			l.Config.Storage.FixedTimeouts = true
 		}
 	}
+	if _, given := l.origins["storage.snapshot_keep"]; given {
+		l.Config.Storage.SnapshotBudget = 0
+	}
 	l.Config.complete()
 	if readable { // after a syntax error other settings would only seem to be missing
 		for _, f := range append(l.Config.Validate(), l.Config.sourceFaults(l.sources...)...) {

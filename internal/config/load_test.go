@@ -116,7 +116,7 @@ func every() Config {
 	c.Storage.Path, c.Storage.HeartbeatTimeout, c.Storage.ElectionTimeout = "/data", 600*time.Millisecond, 700*time.Millisecond
 	c.Storage.LeaderLeaseTimeout, c.Storage.CommitTimeout = 550*time.Millisecond, 30*time.Millisecond
 	c.Storage.SnapshotInterval, c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = time.Minute, 10, 20
-	c.Storage.SnapshotMaxSize, c.Storage.FixedTimeouts = 30, true
+	c.Storage.SnapshotMaxSize, c.Storage.FixedTimeouts, c.Storage.SnapshotBudget = 30, true, 0
 	c.Storage.SnapshotDir, c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = "/backup", 2*time.Hour, 40
 	c.Gossip.Address, c.Gossip.AdvertiseAddr, c.Gossip.KeyFile = "0.0.0.0:3", "n1.test:3", "/k"
 	c.Gossip.RetryJoin, c.Seal.KeyFile = []string{"n2.test:3", "n3.test:3"}, "/seal"

@@ -21,12 +21,13 @@ func (s *Schedule) prune(ctx context.Context) error {
 		return nil
 	}
 	files, err := s.list()
-	if err != nil || len(files) <= s.cfg.Keep {
+	keep := s.toKeep(files)
+	if err != nil || len(files) <= keep {
 		return err
 	}
 	files = slices.DeleteFunc(files, func(file scheduled) bool { return !sameCluster(s.catalog.origin(ctx, file), present) })
 	var failures []error
-	for len(files) > s.cfg.Keep && ctx.Err() == nil && s.cfg.Origin() == present { // a slow disk may outlast a restore
+	for len(files) > keep && ctx.Err() == nil && s.cfg.Origin() == present { // a slow disk may outlast a restore
 		i := s.leastNeeded(ctx, files)
 		if err := os.Remove(filepath.Join(s.cfg.Dir, files[i].name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			failures = append(failures, fmt.Errorf("remove an old snapshot: %w", err))
@@ -34,6 +35,21 @@ func (s *Schedule) prune(ctx context.Context) error {
 		files = slices.Delete(files, i, i+1)
 	}
 	return errors.Join(failures...)
+}
+
+// minKept is how many archives stay whatever their size.
+const minKept = 30
+
+// toKeep returns Keep, or less if so many archives of the newest one's size would exceed Budget.
+func (s *Schedule) toKeep(files []scheduled) int {
+	if s.cfg.Budget == 0 || len(files) == 0 {
+		return s.cfg.Keep
+	}
+	newest, err := os.Stat(filepath.Join(s.cfg.Dir, files[len(files)-1].name))
+	if err != nil {
+		return s.cfg.Keep
+	}
+	return min(s.cfg.Keep, max(minKept, int(s.cfg.Budget/max(newest.Size(), 1))))
 }
 
 // leastNeeded prefers the first archive that was saved during a hold, so that a long hold does not displace those of earlier periods.

@@ -216,3 +216,17 @@ func TestAFollowerKnowsTheNewestOfItsCluster(t *testing.T) {
 		wantNewest("after the file was removed", time.Minute, 0)
 	})
 }
+
+func TestLargeArchivesAreKeptForLessLong(t *testing.T) {
+	for budget, want := range map[int64]int{1: 30, 1 << 30: 32} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newKeeper(t, "n1", t.TempDir())
+			k.Keep, k.Budget = 32, budget
+			defer lead(t, k.schedule(t))()
+			time.Sleep(34*time.Hour + time.Minute)
+			if got := len(names(t, k.Dir)); got != want {
+				t.Errorf("with %d bytes: got %d archives, want %d", budget, got, want)
+			}
+		})
+	}
+}

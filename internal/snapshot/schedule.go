@@ -29,6 +29,8 @@ type ScheduleConfig struct {
 	Dir   string        // may be shared with other nodes and other clusters
 	Every time.Duration // interval between two archives, in log time
 	Keep  int           // number of this cluster's archives to keep; older ones are removed
+	// Budget is the room for the archives in bytes, 0 for no limit. It lowers Keep, but not below minKept.
+	Budget int64
 	// Cluster begins the names of the files. Node separates the unfinished files of several nodes.
 	Cluster, Node string
 	// Take writes one archive of the current state and returns the raft index of that state.

@@ -9,4 +9,4 @@ spec:
   accessModes: [ReadWriteMany]
   resources:
     requests:
-      storage: 20Gi # for 121 snapshots of 160 MiB
+      storage: 20Gi # for 31 large snapshots
