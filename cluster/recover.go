@@ -80,6 +80,17 @@ func (n *Node) findRecovery(id disk.Identity) (*recovery, error) {
 	return &recovery{file: path, members: members}, nil
 }
 
+// CheckRecoveryFiles returns an error if a file in a data directory would stop the next start, or have it leave the cluster. A valid
+// requestFile does not: the node refuses it while it has a cluster.
+func CheckRecoveryFiles(dir string) error {
+	path := filepath.Join(dir, peersFile)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s would make it leave this cluster and form another", path)
+	}
+	_, err := readRequest(dir)
+	return err
+}
+
 // recoverState has raft apply the log to a temporary state and replace the log by a snapshot of it. The node's own state is loaded
 // from that snapshot later.
 func (n *Node) recoverState(rc *raft.Config, r *recovery, id string) error {

@@ -106,7 +106,7 @@ func (n *Node) checkRequest(ctx context.Context, r *recoveryRequest, own survivo
 		return err
 	}
 	// Recovering twice would separate this node from those that recover once.
-	if id := n.admission.now(); id.Recovering != "" || id.Recovery != "" && own.votes && len(r.Members) == len(own.servers) {
+	if id := n.admission.now(); id.Recovering != "" || (id.Recovery != "" && own.votes && len(r.Members) == len(own.servers)) {
 		return errors.New("this node is recovered already: recover and start the other remaining nodes")
 	}
 	return nil
@@ -115,19 +115,20 @@ func (n *Node) checkRequest(ctx context.Context, r *recoveryRequest, own survivo
 // checkOthers asks the other members, and returns an error if the recovery is unnecessary, or would leave a better copy behind.
 func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor) error {
 	var voters, present int
-	var longer string
+	var leftOut string
 	for i, report := range n.askBeforeRecovery(ctx, own.servers) {
 		s := own.servers[i]
 		if report != nil && report.hasLeader(n.cfg.HeartbeatTimeout) {
 			return fmt.Errorf("the cluster has a leader, according to %s, and needs no recovery", s.ID)
 		}
 		intact := report != nil && hasIntactDisk(report)
-		if intact && report.LastIndex > own.lastIndex && !slices.Contains(r.Members, report.ID) {
-			longer = report.ID
+		// An equal log counts too, or two survivors could each continue alone.
+		if intact && report.LastIndex >= own.lastIndex && !slices.Contains(r.Members, report.ID) {
+			leftOut = report.ID
 		}
 		if s.Suffrage == raft.Voter {
 			voters++
-			if intact || string(s.ID) == n.self && own.votes {
+			if intact || (string(s.ID) == n.self && own.votes) {
 				present++
 			}
 		}
@@ -135,8 +136,8 @@ func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor
 	if present > voters/2 {
 		return fmt.Errorf("%d of %d voters respond and have their data, so the majority is not lost", present, voters)
 	}
-	if longer != "" {
-		return fmt.Errorf("%s responds and has a longer log: name it too, or stop it to give up its data", longer)
+	if leftOut != "" {
+		return fmt.Errorf("%s responds and has at least as much of the log: name it too, or stop it to give up its data", leftOut)
 	}
 	for _, id := range n.split.met() {
 		if !slices.Contains(r.Members, id) {

@@ -80,7 +80,7 @@ func TestRequestedRecoveryOfTwoOfFive(t *testing.T) {
 				o.lose(rest[2], rest[3], leader.ID())
 				if behind {
 					o.Restart(a)
-					o.refuses("has a longer log", a)
+					o.refuses("name it too", a)
 				}
 				o.request(a, a, b)
 				o.request(b, b, a)
@@ -167,4 +167,18 @@ func TestRequestedRecoveryDoesNotSplitACluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTwoSurvivorsDoNotEachRecoverAlone(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		o := startSurvivors(t, 5)
+		leader := o.WaitLeader().ID()
+		rest := others(o.Cluster, leader)
+		o.lose(leader, rest[2], rest[3])
+		_, first := cluster.RequestRecovery(t.Context(), o.dirs[rest[0]], nil, time.Now())
+		_, second := cluster.RequestRecovery(t.Context(), o.dirs[rest[1]], nil, time.Now())
+		if first == nil && second == nil {
+			t.Error("both requests were accepted")
+		}
+	})
 }

@@ -62,12 +62,13 @@ func (s *Stores) inspect() {
 	s.problems.Report(health.SnapshotDamaged, "", damaged)
 }
 
-// CheckPresent returns an error unless a directory has the files of a node that has run.
+// CheckPresent returns an error unless a directory has the log and the identity of a node.
 func CheckPresent(dir string) error {
 	for _, name := range []string{logName, identityFileName} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("it would start without its data: %w", err)
 		}
 	}
-	return nil
+	_, _, err := ReadIdentity(dir)
+	return err
 }
