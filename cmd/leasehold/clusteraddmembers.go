@@ -23,6 +23,9 @@ func (n *newNode) survey() (err error) {
 		n.running = n.runningSettings()
 	case errors.Is(err, errNoAddress):
 		fmt.Fprintf(n.cmd.OutOrStdout(), "The directory %s is not compared with the running members: %v.\n", n.dir, err)
+	case askedWrongly(err): // no error, since the command has never needed a token
+		warnf(n.cmd, "the directory %s was not compared with the members, and may be out of date: %v", n.dir, err)
+		warnf(n.cmd, "do not start the node yet: run this command again, and %s", askAgain)
 	default:
 		warnf(n.cmd, "the cluster is unreachable, so everything is taken from the directory %s, which may be out of date: %v", n.dir, err)
 	}

@@ -26,7 +26,17 @@ const (
 	handshakeTimeout = 3 * time.Second
 )
 
-var errNoAddress = errors.New("neither VAULT_ADDR nor -address is set")
+var (
+	errNoAddress    = errors.New("neither VAULT_ADDR nor -address is set")
+	errOtherCluster = errors.New("another cluster, which shares no node and no CA with the directory")
+)
+
+const askAgain = "use this cluster's address, and a token that can read sys/ha-status"
+
+// askedWrongly reports whether askMembers has failed for the operator's address or token, and not because the cluster is down.
+func askedWrongly(err error) bool {
+	return errors.Is(err, client.ErrDenied) || errors.Is(err, errOtherCluster)
+}
 
 // liveMember is a member as the running cluster describes it.
 type liveMember struct {
@@ -68,7 +78,7 @@ func askMembers(ctx context.Context, conn *kit.Connection, stored []storedCert) 
 	}
 	known := func(m liveMember) bool { return len(stored) == 0 || slices.ContainsFunc(stored, m.belongsWith) }
 	if !slices.ContainsFunc(members, known) {
-		return nil, nil, fmt.Errorf("%s is another cluster, which shares no node and no CA with the directory", conn.AddressSource())
+		return nil, nil, fmt.Errorf("%s is %w", conn.AddressSource(), errOtherCluster)
 	}
 	return members, c, nil
 }

@@ -99,6 +99,9 @@ func (r *renewal) findMembers() (err error) {
 			break
 		}
 	}
+	if askedWrongly(err) {
+		return fmt.Errorf("%w\n\n%s, or unset VAULT_ADDR to rely on the directory", err, askAgain)
+	}
 	if err != nil {
 		warnf(r.cmd, "the cluster is unreachable, so the members are taken from the directory %s, which may be out of date: %v", r.dir, err)
 		r.members = storedMembers(r.stored, r.given.With(r.current...))
