@@ -26,6 +26,7 @@ type NodeHealth struct {
 // NodeCertificates describes the certificates that a node serves. A CA is given as the SHA-256 of its certificate, in hex.
 type NodeCertificates struct {
 	APINames  []string `json:"api_names,omitempty"` // DNS names and IP addresses
+	Dropped   []string `json:"dropped,omitempty"`   // the names that its API has lost since the node started
 	PeerNames []string `json:"peer_names,omitempty"`
 	Trusted   []string `json:"trusted,omitempty"` // the CAs of cluster_tls
 	Issuers   []string `json:"issuers,omitempty"` // those of them that its certificate for other nodes chains to

@@ -36,11 +36,11 @@ func CheckFiles(c config.Config) (faults []config.Fault) {
 		wrapped, err = keystore.ReadFile(KeySettings(c).WrappedFile)
 		check("storage.path", err)
 	}
+	_, _, keyFileErr := seal.LoadKeyFile(c.Seal.KeyFile)
 	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
-		_, _, err := seal.LoadKeyFile(c.Seal.KeyFile)
-		check("seal.key_file", err)
+		check("seal.key_file", keyFileErr)
 	}
-	if lacking, oneComplete := c.Seal.CheckFiles(); !oneComplete { // any one source is enough for a start
+	if lacking, oneComplete := c.Seal.CheckFiles(); !oneComplete && keyFileErr != nil { // the key file or any one source is enough for a start
 		for _, f := range lacking {
 			check("seal."+f.Setting, f.Err)
 		}

@@ -19,6 +19,8 @@ func (n *Node) setup() health.Setup {
 	api, peers := n.certs.api.Describe(), n.certs.peers.Describe()
 	return health.Setup{
 		Settings: c.Shared(), Hosts: diagnose.Hosts(c.APIAddr, c.ClusterAddr),
-		Certificates: health.Certificates{APINames: api.Names, PeerNames: peers.Names, Trusted: peers.Trusted, Issuers: peers.Issuers},
+		Certificates: health.Certificates{
+			APINames: api.Names, Dropped: api.Dropped, PeerNames: peers.Names, Trusted: peers.Trusted, Issuers: peers.Issuers,
+		},
 	}
 }

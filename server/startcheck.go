@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/config"
@@ -40,7 +41,8 @@ func (n *Node) checkStart(ctx context.Context) (start diagnose.Start) {
 	if err := n.keys.CheckStart(ctx, KeySettings(next)); err != nil {
 		check(fmt.Errorf("it would not get its seal key: %w", err), "repair its key file or a source: docs/operate/seal-key.md")
 	}
-	check(disk.CheckPresent(next.DataDir()), "set storage.path to the directory of its data")
+	check(disk.CheckPresent(next.DataDir()), "correct storage.path, or reset the node: docs/operate/lost-majority.md")
+	check(cluster.CheckRecoveryFiles(next.DataDir()), "delete that file, unless you are recovering from a lost majority")
 	check(checkSnapshotDir(next), "let it write to that directory")
 	check(n.checkGossipKeys(next), `put the present key into the file with "leasehold operator gossip save"`)
 	check(n.checkAuditDevices(), "provide the directory or the collector")

@@ -9,6 +9,7 @@ import (
 // Description is what a node tells the other members about a certificate.
 type Description struct {
 	Names   []string // DNS names and IP addresses
+	Dropped []string // the names that only earlier certificates of the Store had
 	Trusted []string // the Fingerprint of each authority in the CA file
 	Issuers []string // those of them that the certificate chains to
 }

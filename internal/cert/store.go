@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,10 +98,15 @@ func (s *Store) Read() (m *Material, changed bool, err error) {
 
 // Use makes what Read has returned the current material, and reports whether it differs from the one before.
 func (s *Store) Use(m *Material) bool {
-	if current := s.current.Load(); current != nil && current.hash == m.hash {
-		return false
+	next := *m
+	if current := s.current.Load(); current != nil {
+		if current.hash == m.hash {
+			return false
+		}
+		earlier := slices.Concat(current.description.Names, current.description.Dropped)
+		next.description.Dropped = slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(m.description.Names, name) })
 	}
-	s.current.Store(m)
+	s.current.Store(&next)
 	return true
 }
 

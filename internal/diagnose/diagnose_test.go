@@ -65,6 +65,9 @@ var situations = []struct {
 	{"a member does not upload", "yes yes yes", "not set on n3", func(f *facts) { f.Members[2].Health.Settings[bucket] = "" }},
 	{"a member runs an earlier release", "yes unknown yes", "earlier", func(f *facts) { f.Starts["n3"] = diagnose.Start{Unknown: "earlier"} }},
 	{"a setting awaits a restart", "yes yes yes", "ui", func(f *facts) { f.Starts["n3"] = diagnose.Start{Changed: []string{"ui"}} }},
+	{"an address awaits a restart", "yes unknown yes", "listener.address", func(f *facts) {
+		f.Starts["n3"] = diagnose.Start{Changed: []string{"listener.address"}}
+	}},
 	{"a CA on disk is not trusted", "yes no yes", "n2 lacks the CA of n1", func(f *facts) {
 		f.Starts["n1"] = diagnose.Start{Certificates: health.Certificates{Trusted: []string{"old", "new"}, Issuers: []string{"new"}}}
 		f.Starts["n2"] = diagnose.Start{Certificates: health.Certificates{Trusted: []string{"old"}, Issuers: []string{"old"}}}

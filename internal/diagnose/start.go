@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/health"
@@ -34,7 +35,7 @@ func (r *report) judgeStarts(f Facts) {
 			r.restart.add(failure, m.NodeID, fault.Detail, fault.Remedy)
 		}
 		if len(start.Changed) > 0 {
-			r.restart.add(warning, m.NodeID, "it would start with other settings: "+strings.Join(start.Changed, ", "),
+			r.restart.add(levelOfChange(start.Changed), m.NodeID, "it would start with other settings: "+strings.Join(start.Changed, ", "),
 				"restart it while you watch, or undo the change")
 		}
 	}
@@ -47,3 +48,14 @@ func (r *report) judgeStarts(f Facts) {
 	r.restart.add(unchecked, "", "variables, flags and binaries that have changed since a node started, and damage to its data files",
 		`run "leasehold validate" with the new ones, and restart one node at a time`)
 }
+
+// levelOfChange judges settings that await a restart. Only the start shows whether a new address or memory limit works.
+func levelOfChange(settings []string) string {
+	untried := func(s string) bool { return strings.HasSuffix(s, "address") || slices.Contains(untriedSettings, s) }
+	if slices.ContainsFunc(settings, untried) {
+		return unknown
+	}
+	return warning
+}
+
+var untriedSettings = []string{"cluster_addr", "gossip.advertise_addr", "memory_limit"}

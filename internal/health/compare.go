@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 )
@@ -68,32 +67,20 @@ func compareNames(setups map[string]Setup) (found []Difference) {
 }
 
 // sharedNames returns the names that stand for the whole cluster, such as a balancer's. Nothing marks them in a certificate. They are
-// those that several members serve and that belong to no single one.
-func sharedNames(setups map[string]Setup) (shared []string) {
-	servedBy := make(map[string][]string)
+// those that one member serves, that another serves or has dropped, and that belong to no single machine.
+func sharedNames(setups map[string]Setup) []string {
+	shared := make(map[string]bool)
 	for id, s := range setups {
-		for _, name := range s.Certificates.APINames {
-			if name = strings.ToLower(name); !isOfOneMachine(name, setups) && !slices.Contains(servedBy[name], id) {
-				servedBy[name] = append(servedBy[name], id)
+		for otherID, other := range setups {
+			theirs := slices.Concat(other.Certificates.APINames, other.Certificates.Dropped)
+			for _, name := range s.Certificates.APINames {
+				if otherID != id && slices.ContainsFunc(theirs, func(n string) bool { return strings.EqualFold(n, name) }) {
+					shared[strings.ToLower(name)] = true
+				}
 			}
 		}
 	}
-	alone := make(map[string][]string) // by member
-	for name, members := range servedBy {
-		if len(members) > 1 {
-			shared = append(shared, name)
-		} else if _, err := netip.ParseAddr(name); err != nil {
-			alone[members[0]] = append(alone[members[0]], name)
-		}
-	}
-	// If several members have a DNS name to themselves, these are aliases of the machines. If only one has, the others have dropped it.
-	if len(alone) == 1 {
-		for _, names := range alone {
-			shared = append(shared, names...)
-		}
-	}
-	slices.Sort(shared)
-	return shared
+	return slices.DeleteFunc(sortedKeys(shared), func(name string) bool { return isOfOneMachine(name, setups) })
 }
 
 func isOfOneMachine(name string, setups map[string]Setup) bool {

@@ -12,6 +12,7 @@ type Setup struct {
 // Certificates describes the certificates that a node serves. A CA is given as the SHA-256 of its certificate, in hex.
 type Certificates struct {
 	APINames  []string `json:"api_names,omitempty"` // DNS names and IP addresses
+	Dropped   []string `json:"dropped,omitempty"`   // the names that its API has lost since the node started
 	PeerNames []string `json:"peer_names,omitempty"`
 	Trusted   []string `json:"trusted,omitempty"` // the CAs of cluster_tls
 	Issuers   []string `json:"issuers,omitempty"` // those of them that its certificate for other nodes chains to

@@ -89,14 +89,16 @@ func (l *life) checkRestartFails(node string, repair func()) {
 		l.t.Fatalf("a step was left out on %s, but diagnose says %+v", node, found)
 	}
 	l.t.Logf("left out: %s", found.Findings[0].Detail)
-	l.must("a restart that should fail", node, "systemctl stop leasehold; launch || true; sleep 3; if responds; then exit 1; fi; die")
+	l.must("a restart that should fail", node, `die; : >"$ROOT/log"; launch
+eventually eval '! kill -0 "$(<"$ROOT/pid")" || grep -E "cannot start|keyring|seal key [0-9a-f]|tls: " "$ROOT/log"'
+if responds; then exit 1; fi; die`)
 	repair()
 	l.sh("on %s systemctl start leasehold", node)
 	l.awaitMembers()
 }
 
-// checkRecoveryForeseen opens the backup that diagnose has verified, with what is in the safe. If that fails, diagnose must have warned,
-// or have asked for a hash that the safe lacks.
+// checkRecoveryForeseen opens the backup that diagnose has verified, with what is in the safe. If that fails, diagnose must have warned
+// of the source, or have asked for a hash that the safe lacks.
 func (l *life) checkRecoveryForeseen() {
 	l.t.Helper()
 	d, source := l.diagnose(), l.keySource()
@@ -106,7 +108,8 @@ func (l *life) checkRecoveryForeseen() {
 	out, err := l.shell("", fmt.Sprintf("rm -rf trial; leasehold cluster create -out=trial n1=$NET.1\n"+
 		"leasehold operator raft snapshot prepare -dir=trial -hash=%s %s %s", l.hash, source, d.Backup.Address))
 	foreseen := slices.ContainsFunc(d.Recovery.Findings, func(f client.Finding) bool {
-		return f.Level == client.FindingWarning || (d.Backup.Hash != l.hash && strings.Contains(f.Detail, d.Backup.Hash))
+		otherHash := d.Backup.Hash != l.hash && strings.Contains(f.Detail, d.Backup.Hash)
+		return otherHash || strings.Contains(f.Detail, "has no key for "+l.source)
 	})
 	if err != nil && !foreseen {
 		l.t.Fatalf("the backup does not open with %s:\n%s\nbut diagnose says %+v", source, out, d.Recovery)

@@ -94,6 +94,7 @@ func (l *life) shrink() {
 
 func (l *life) renewCertificates() {
 	before := l.servedCertificates()
+	l.sh("if VAULT_TOKEN=expired leasehold cluster renew; then exit 1; fi")
 	l.do("", l.block("tls.md", "cluster renew -dir"))
 	l.installCertificates(l.members)
 	l.awaitNewCertificates(before)

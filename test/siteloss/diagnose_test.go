@@ -75,6 +75,10 @@ func TestDiagnoseFindsWhatRunningNodesHide(t *testing.T) {
 		c.diagnoses(mistake.code, mistake.finding)
 		must(t, os.WriteFile(path, []byte(before), 0o600))
 	}
+	peers := filepath.Join(n.data(), "raft/peers.json")
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(peers), 0o700), os.WriteFile(peers, nil, 0o600)))
+	c.diagnoses(2, "would make it leave this cluster")
+	must(t, os.Remove(peers))
 	must(t, os.Rename(auditDir, auditDir+".gone"))
 	c.diagnoses(2, "audit device file/ does not open")
 	must(t, os.Rename(auditDir+".gone", auditDir))
