@@ -165,6 +165,9 @@ var ErrPath = errors.New("path not allowed")
 // maxShownBody limits, in bytes, how much of an unexpected body an Error keeps.
 const maxShownBody = 512
 
+// maxErrorBody limits, in bytes, how much is read of an error that comes in place of a stream.
+const maxErrorBody = 64 << 10
+
 // errorOf turns a response of status 400 and above into an Error. query is that of the request.
 func errorOf(method, address string, query url.Values, status int, header http.Header, body []byte) *Error {
 	e := &Error{

@@ -147,7 +147,7 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(io.LimitReader(response.Body, maxShownBody))
+		body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody))
 		return false, errorOf(r.method, shown(target), target.Query(), response.StatusCode, response.Header, body)
 	}
 	lines := bufio.NewScanner(response.Body)

@@ -56,7 +56,7 @@ func (c *Client) streamed(ctx context.Context, r request, take func(*http.Respon
 			*r.begun = true
 			return take(response)
 		}
-		body, _ := io.ReadAll(io.LimitReader(response.Body, maxShownBody)) // best effort: the status is the error
+		body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody)) // best effort: the status is the error
 		return errorOf(r.method, shown(target), target.Query(), response.StatusCode, response.Header, body)
 	})
 }
