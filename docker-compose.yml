@@ -33,6 +33,7 @@ x-node: &node
 x-environment: &environment
   LEASEHOLD_BOOTSTRAP_EXPECT: "3"
   LEASEHOLD_BOOTSTRAP_ROOT_TOKEN_FILE: /run/leasehold/root-token
+  LEASEHOLD_JOIN_TOKEN_FILE: /run/leasehold/tls/join-token
   LEASEHOLD_LISTENER__ADDRESS: 0.0.0.0:8200
   LEASEHOLD_LISTENER__CLUSTER_ADDRESS: 0.0.0.0:8201
   LEASEHOLD_LISTENER__TLS_CERT_FILE: /run/leasehold/tls/node.pem
@@ -141,7 +142,6 @@ services:
       LEASEHOLD_BOOTSTRAP_EXPECT: "0"
       LEASEHOLD_NODE_ID: n4
       LEASEHOLD_API_ADDR: https://n4:8200
-      LEASEHOLD_JOIN_TOKEN_FILE: /run/leasehold/tls/join-token
       LEASEHOLD_CLUSTER_ADDR: n4:8201
       LEASEHOLD_GOSSIP__ADVERTISE_ADDR: n4:8301
     volumes:
@@ -163,7 +163,6 @@ services:
       LEASEHOLD_BOOTSTRAP_EXPECT: "0"
       LEASEHOLD_NODE_ID: n5
       LEASEHOLD_API_ADDR: https://n5:8200
-      LEASEHOLD_JOIN_TOKEN_FILE: /run/leasehold/tls/join-token
       LEASEHOLD_CLUSTER_ADDR: n5:8201
       LEASEHOLD_GOSSIP__ADVERTISE_ADDR: n5:8301
     volumes:
