@@ -8,7 +8,6 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // Diagnose implements httpapi.Inspector.
@@ -56,9 +55,6 @@ func (n *Node) describeNewestBackup(ctx context.Context) diagnose.Backup {
 	}
 	if err != nil && !errors.Is(err, errNoBackup) {
 		b.Fault = err.Error()
-	}
-	if inFile, _, err := seal.LoadKeyFile(n.keys.Settings().KeyFile); err == nil {
-		b.KeyFile = inFile.Find(b.SealKey) != nil
 	}
 	for _, c := range found.Copies {
 		shown := diagnose.Copy{Source: c.Source, Offline: c.Offline}

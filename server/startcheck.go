@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
@@ -26,6 +27,9 @@ func (n *Node) checkStart(ctx context.Context) (start diagnose.Start) {
 	if n.config.DataDir() == "" || n.machine.Reread == nil {
 		check(errors.New("it keeps its data only in memory"), "deploy nodes with disks: docs/operate/deploy.md")
 		return start
+	}
+	if inFile, _, err := seal.LoadKeyFile(n.keys.Settings().KeyFile); err == nil {
+		start.KeyFile = inFile.IDs()
 	}
 	const fixFiles = `fix that, until "leasehold validate" passes there`
 	next, err := n.machine.Reread()
@@ -41,7 +45,7 @@ func (n *Node) checkStart(ctx context.Context) (start diagnose.Start) {
 	if err := n.keys.CheckStart(ctx, KeySettings(next)); err != nil {
 		check(fmt.Errorf("it would not get its seal key: %w", err), "repair its key file or a source: docs/operate/seal-key.md")
 	}
-	check(disk.CheckPresent(next.DataDir()), "correct storage.path, or reset the node: docs/operate/lost-majority.md")
+	check(disk.CheckPresent(next.DataDir()), "correct storage.path and its permissions, or reset the node: docs/operate/lost-majority.md")
 	check(cluster.CheckRecoveryFiles(next.DataDir()), "delete that file, unless you are recovering from a lost majority")
 	check(checkSnapshotDir(next), "let it write to that directory")
 	check(n.checkGossipKeys(next), `put the present key into the file with "leasehold operator gossip save"`)

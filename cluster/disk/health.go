@@ -62,11 +62,20 @@ func (s *Stores) inspect() {
 	s.problems.Report(health.SnapshotDamaged, "", damaged)
 }
 
-// CheckPresent returns an error unless a directory has the log and the identity of a node.
+// CheckPresent returns an error unless a directory has the log and the identity of a node, and this user can open them.
 func CheckPresent(dir string) error {
 	for _, name := range []string{logName, identityFileName} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("it would start without its data: %w", err)
+		}
+	}
+	for _, name := range []string{logName, journalName} {
+		file, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
+		if err == nil {
+			err = file.Close()
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("it could not open its data: %w", err)
 		}
 	}
 	_, _, err := ReadIdentity(dir)

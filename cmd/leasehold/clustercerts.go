@@ -28,11 +28,11 @@ func readStoredCerts(dir string) (stored []storedCert, err error) {
 	if _, err := os.ReadDir(dir); err != nil {
 		return nil, fmt.Errorf("-dir: %w: name the folder that \"leasehold cluster create\" created", err)
 	}
-	for _, pattern := range []string{"[^.]*/tls/node.pem", secretFolder + "/*.pem", "*.pem"} {
+	for _, pattern := range []string{"[^.]*/tls/node.pem", "[^.]*/node.pem", secretFolder + "/*.pem", "*.pem"} {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // fails only for a malformed pattern
 		for _, name := range names {
 			s := storedCert{Files: filesAt(filepath.Join(dir, name)), node: strings.TrimSuffix(filepath.Base(name), ".pem")}
-			if folder, ok := strings.CutSuffix(name, "/tls/node.pem"); ok {
+			if folder, _, _ := strings.Cut(name, "/"); strings.HasSuffix(name, "/node.pem") { // compose has no folder tls
 				c, _ := config.ReadFile(filepath.Join(dir, folder, "leasehold.hcl")) // a folder may have only certificates
 				s.node, s.api = cmp.Or(c.NodeID, folder), c.APIAddr
 			}

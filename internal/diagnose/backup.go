@@ -21,7 +21,6 @@ type Backup struct {
 
 	SealKey string   `json:"seal_key,omitempty"` // a fingerprint
 	Hash    string   `json:"hash,omitempty"`
-	KeyFile bool     `json:"key_file,omitempty"` // the member's key file has that key
 	Copies  []Copy   `json:"copies,omitempty"`
 	Lacks   []string `json:"lacks,omitempty"` // the member's sources for which it has no copy
 }
@@ -91,7 +90,7 @@ func (r *report) judgeBackups(f Facts) *client.DiagnosedBackup {
 		r.recovery.add(warning, "", "the backup needs the earlier seal key "+newest.SealKey,
 			"keep that key or its hash, and run: leasehold operator seal-key finish")
 	}
-	r.judgeKey(newest)
+	r.judgeKey(newest, f.Starts)
 	if newest.Uploaded {
 		member = ""
 		r.recovery.add(unchecked, "", "whether you can reach the bucket without these machines", "keep its settings and credentials elsewhere")
@@ -121,6 +120,8 @@ func (r *report) findNewest(f Facts) (member string, newest Backup) {
 	}
 	switch {
 	case newest.Address != "" || !searched:
+	case slices.ContainsFunc(f.Members, func(m client.HANode) bool { return m.Health == nil }):
+		r.recovery.add(unknown, "", "the members that respond have no backup", "look in storage.snapshot_dir of the others")
 	case slices.ContainsFunc(f.Members, sentRecently):
 		r.recovery.add(unknown, "", "the newest snapshot went to a client, so no node can check it", fixBackups)
 	default:
@@ -130,8 +131,11 @@ func (r *report) findNewest(f Facts) (member string, newest Backup) {
 }
 
 // judgeKey reports what would open the backup once the nodes, which have its key in memory, are gone.
-func (r *report) judgeKey(b Backup) {
-	opens, offline := b.KeyFile, false
+func (r *report) judgeKey(b Backup, starts map[string]Start) {
+	var inKeyFile, opens, offline bool
+	for _, start := range starts {
+		inKeyFile = inKeyFile || slices.Contains(start.KeyFile, b.SealKey)
+	}
 	for _, c := range b.Copies {
 		switch {
 		case c.Offline:
@@ -147,7 +151,7 @@ func (r *report) judgeKey(b Backup) {
 		r.recovery.add(warning, "", "the backup has no key for "+source, wrapAgain)
 	}
 	switch {
-	case b.KeyFile:
+	case inKeyFile:
 		r.recovery.add(unchecked, "", "whether you have the seal key "+b.SealKey+" off these machines", "keep a copy of the key file")
 	case opens:
 		r.recovery.add(unchecked, "", "whether you can reach a key source without these machines", "keep its settings and credentials elsewhere")

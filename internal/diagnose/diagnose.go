@@ -106,7 +106,7 @@ func (r *report) judgeMajority(members []client.HANode) {
 		switch {
 		case m.Health == nil:
 			r.nodeLoss.add(warning, m.NodeID, "it does not respond",
-				"start it or, if it is gone for good, run: leasehold operator raft remove-peer "+m.NodeID)
+				"start it or, if it is gone for good, remove it: docs/operate/members.md")
 		case m.Role == "non-voter" || !m.Health.Healthy || !m.Health.Votes:
 			r.nodeLoss.add(warning, m.NodeID, "it is not a healthy voter", "wait until it has caught up, or fix its problems")
 		default:
@@ -118,7 +118,7 @@ func (r *report) judgeMajority(members []client.HANode) {
 			"stop no node; repair, replace or add members: docs/operate/members.md")
 	}
 	if !slices.ContainsFunc(members, func(m client.HANode) bool { return m.ActiveNode }) {
-		r.nodeLoss.add(failure, "", "the cluster has no leader", "run: leasehold operator members")
+		r.nodeLoss.add(failure, "", "the cluster has no leader", "start the missing members, or see docs/operate/lost-majority.md")
 	}
 	r.nodeLoss.add(unchecked, "", "whether the machines fail independently, and whether clients reach and trust every node",
 		"stop each node once, and watch the clients")

@@ -82,7 +82,12 @@ var situations = []struct {
 	{"the backup is old", "yes yes no", "have stopped", func(f *facts) { f.Now = f.Now.Add(2 * time.Hour) }},
 	{"the backup has an earlier key", "yes yes yes", "earlier seal key 0a", func(f *facts) { f.SealKey = "0b" }},
 	{"the only source is lost", "yes yes no", "no source opens", func(f *facts) { f.backup.Copies[0].Fault = "deleted" }},
-	{"a key file is enough", "yes yes yes", "", func(f *facts) { f.backup.Copies, f.backup.KeyFile = nil, true }},
+	{"any member's key file is enough", "yes yes yes", "", func(f *facts) {
+		f.backup.Copies, f.Starts["n3"] = nil, diagnose.Start{KeyFile: []string{"0a"}}
+	}},
+	{"a member that is down may have the backups", "no yes unknown", "that respond", func(f *facts) {
+		f.backup, f.Members[2].Health = diagnose.Backup{}, nil
+	}},
 	{"only the offline key is left", "yes yes unknown", "only the offline", func(f *facts) { f.backup.Copies[0].Offline = true }},
 	{"a new source is not in the backup", "yes yes yes", "no key for transit", func(f *facts) { f.backup.Lacks = []string{"transit"} }},
 }

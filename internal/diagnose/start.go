@@ -11,8 +11,9 @@ import (
 type Start struct {
 	Unknown      string              `json:"-"` // why it was not checked
 	Faults       []Fault             `json:"faults,omitempty"`
-	Changed      []string            `json:"changed,omitempty"` // the settings that the start would change
-	Certificates health.Certificates `json:"certificates"`      // as they are on disk
+	Changed      []string            `json:"changed,omitempty"`  // the settings that the start would change
+	KeyFile      []string            `json:"key_file,omitempty"` // the fingerprints of the seal keys in it
+	Certificates health.Certificates `json:"certificates"`       // as they are on disk
 }
 
 // Fault keeps a node from starting, or from serving afterwards.

@@ -70,7 +70,7 @@ var kinds = []description{
 	{BackupFails, "this node cannot save scheduled snapshots: check storage.snapshot_dir"},
 	{UploadFails, "backups do not reach the store: check storage.snapshot_upload"},
 	{SealSourceFails, "a source of the seal key does not work, or its token will end"},
-	{CertificateEnds, "a certificate has expired or expires soon: replace its files"},
+	{CertificateEnds, "a certificate or its CA has expired or expires soon: see leasehold cluster renew, and docs/operate/tls.md"},
 	{SettingsDiffer, "the members' settings differ: make them the same on every node"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},

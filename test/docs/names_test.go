@@ -15,7 +15,9 @@ var (
 	// source matches Go code, in which such a text is not a link.
 	source = regexp.MustCompile("(?ms)^```go\n.*?^```$")
 	// made are the files that a reader creates while following a page.
-	made = []string{"cluster/n1/seal.key", "seal.key", "gossip.key", "body", "leasehold.hcl"}
+	made = []string{
+		"cluster/n1/seal.key", "cluster/ca.pem", "cluster/old-ca.pem", "cluster/retired", "seal.key", "gossip.key", "body", "leasehold.hcl",
+	}
 )
 
 // TestLinks: the targets of all links exist, including headings.

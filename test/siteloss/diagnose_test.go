@@ -151,4 +151,13 @@ func TestTheDebugArchiveHasNoSecretOfTheSettings(t *testing.T) {
 	output := "-output=" + filepath.Join(c.dir, "debug.tar.gz")
 	c.succeeds("debug", output)
 	c.fails("exists", "debug", output)
+
+	c.nodes[0].kill()
+	c.nodes[1].kill()
+	c.env = append(c.env, "LEASEHOLD_FORWARD_HOLD=1s")
+	c.start(c.nodes[0])
+	harness.Eventually(t, "an archive from a node that was restarted without a majority", func() bool {
+		_, all, err := c.run(c.nodes[0], "debug", "-output=-")
+		return err == nil && strings.Contains(all, "files are missing")
+	})
 }

@@ -144,7 +144,7 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 			"one of its names in the address, or with -tls-server-name or VAULT_TLS_SERVER_NAME."
 	case invalid && outdated.Reason == x509.Expired:
 		return "the certificate of " + at + " has expired or is not valid yet.",
-			"check this machine's clock; if it is right, renew the node's certificate (\"leasehold tls cert create\")."
+			"check this machine's clock; if it is right, renew the node's certificate (\"leasehold cluster renew\")."
 	case strings.Contains(err.Error(), "tls: certificate required"):
 		return at + " requires a client certificate.", "-client-cert and -client-key, or VAULT_CLIENT_CERT and VAULT_CLIENT_KEY."
 	case certificate:

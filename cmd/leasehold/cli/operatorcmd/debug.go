@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,18 +37,18 @@ The archive contains no secret, but it has host names, addresses, and the paths 
 	}
 	cmd.Flags().StringVar(&output, "output", "", "the file to create, or - for standard output (default leasehold-debug-TIME.tar.gz)")
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
-		found, err := c.Debug(cmd.Context())
+		report, err := collectReport(cmd.Context(), c)
 		if err != nil {
 			return kit.Failed(err, "collecting the report")
 		}
 		now := time.Now().UTC().Truncate(time.Second)
 		dir := "leasehold-debug-" + now.Format("20060102T150405Z")
-		archive, err := debugArchive(found.Data, dir, now)
+		archive, err := debugArchive(report, dir, now)
 		if err != nil {
 			return err
 		}
-		if len(found.Data.Missing) > 0 {
-			fmt.Fprintf(out.Stderr, "Warning: these files are missing:\n%s", listMissing(found.Data))
+		if len(report.Missing) > 0 {
+			fmt.Fprintf(out.Stderr, "Warning: these files are missing:\n%s", listMissing(report))
 		}
 		if output == "-" {
 			_, err := out.Stdout.Write(archive)
@@ -59,6 +61,27 @@ The archive contains no secret, but it has host names, addresses, and the paths 
 		return out.Line("Success! Wrote "+name, map[string]string{"file": name})
 	})
 	return cmd
+}
+
+// collectReport settles for what needs no token if the node cannot check one, as after a restart without a majority.
+func collectReport(ctx context.Context, c *client.Client) (client.DebugReport, error) {
+	found, refusal := c.Debug(ctx)
+	if refusal == nil {
+		return found.Data, nil
+	}
+	if client.CodeOf(refusal) != client.Unavailable {
+		return client.DebugReport{}, refusal
+	}
+	health, _, err := c.Health(ctx)
+	if err != nil {
+		return client.DebugReport{}, refusal
+	}
+	text, err := json.MarshalIndent(health, "", "  ")
+	return client.DebugReport{
+		Files: map[string]string{"health.json": string(text)},
+		Missing: map[string]string{"all but health.json": "the node cannot serve the request, or check its token without a leader: " +
+			"ask a node that has not been restarted, and see docs/operate/lost-majority.md"},
+	}, err
 }
 
 func listMissing(report client.DebugReport) (text string) {
