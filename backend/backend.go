@@ -253,7 +253,7 @@ type Intent struct {
 	ExternalName string
 	Role         string
 	Generation   uint64
-	Fence        uint64 // fencing index: never decreases within a lease
+	Fence        lease.Fence // fencing index: never decreases within a lease
 	TTL          time.Duration
 	ExpireTime   time.Time // wall time at which the lease will end if it is activated now
 	Internal     []byte
@@ -286,7 +286,7 @@ type Renewal struct {
 	Role         string
 	Mount        *lease.Mount
 	Generation   uint64 // of the lease after this renewal
-	Fence        uint64
+	Fence        lease.Fence
 	TTL          time.Duration
 	ExpireTime   time.Time
 	Internal     []byte
@@ -300,8 +300,8 @@ type Destruction struct {
 	Role         string
 	Mount        *lease.Mount
 	Generation   uint64
-	Fence        uint64 // index of the log entry that claimed the revocation
-	Attempt      int    // from 1
+	Fence        lease.Fence // index of the log entry that claimed the revocation
+	Attempt      int         // from 1
 	ExpireTime   time.Time
 	Internal     []byte
 	Store        Store

@@ -66,7 +66,7 @@ func TestS14_ALateWorkerChangesNothing(t *testing.T) {
 			t.Errorf("the late outcome changed the lease: %+v", got)
 		}
 		// The old outcome has no effect even if it reaches the log.
-		old := r.destroyed()[0].Fence
+		old := uint64(r.destroyed()[0].Fence)
 		for _, res := range r.apply(&command.Finish{Id: "a/creds/1", Claim: old}, &command.Fail{Id: "a/creds/1", Claim: old}) {
 			if res.Err == nil {
 				t.Error("an outcome of an old claim was taken")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS14_FencesThatWentBack: after a loss of history, targets have seen higher fencing indexes than the log assigns. Credentials
@@ -16,7 +17,7 @@ func TestS14_FencesThatWentBack(t *testing.T) {
 		for i := range leases {
 			id := fmt.Sprintf("a/creds/%d", i)
 			r.target(id, time.Second)
-			r.backend.SawFence("x:"+id, 1<<30+uint64(i))
+			r.backend.SawFence("x:"+id, 1<<30+lease.Fence(i))
 		}
 		r.target("b/creds/1", time.Second)
 		r.backend.SawFence("x:b/creds/1", 1<<62) // refuses every index

@@ -93,8 +93,9 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	defer func() { span.End(err != nil) }()
 	d := &backend.Destruction{
 		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
-		Generation: uint64(l.Generation), Fence: l.Ending.Claim, Attempt: l.Ending.Attempts + 1, ExpireTime: l.ExpireTime.Std(),
-		Internal: internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
+		Generation: uint64(l.Generation), Fence: lease.Fence(l.Ending.Claim), Attempt: l.Ending.Attempts + 1,
+		ExpireTime: l.ExpireTime.Std(),
+		Internal:   internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
 	}
 	if err = target.Destroy(ctx, d); err == nil {
 		a.warning = d.Warning

@@ -41,7 +41,7 @@ func (c *core) newLease(r *Result, g *command.Grant, kind lease.Kind) (*lease.Le
 		wanted = g.DefaultTtl
 	}
 	l := &lease.Lease{
-		ID: g.Id, Renewable: g.Renewable, Seq: c.seq, Fence: c.seq,
+		ID: g.Id, Renewable: g.Renewable, Seq: c.seq, Fence: lease.Fence(c.seq),
 		Source: c.leases.SharedSource(lease.Source{Namespace: m.Namespace, MountID: m.ID, Role: g.Role, Kind: kind,
 			MaxTTL: time.Duration(g.MaxTtl)}),
 		Request: c.leases.SharedRequest(lease.Request{Owner: owner.Hash, Address: c.addressOf(g.Address, owner),
@@ -138,7 +138,7 @@ func (c *core) activate(r *Result, rec *leases.Record, internal []byte, limit ti
 	if len(internal) > 0 {
 		l.SetCredential(l.ExternalName(), internal)
 	}
-	l.Fence = c.seq
+	l.Fence = lease.Fence(c.seq)
 	c.replace(rec, &l)
 	c.noteIssued(&l)
 	return nil
@@ -164,7 +164,7 @@ func (c *core) applyRenew(r *Result, m *command.Renew) {
 	}
 	if m.Final {
 		l := *rec.Lease
-		l.Renewable, l.Fence = false, c.seq
+		l.Renewable, l.Fence = false, lease.Fence(c.seq)
 		l.Generation++
 		c.replace(rec, &l)
 		r.Lease = &l
@@ -200,7 +200,7 @@ func (c *core) renew(r *Result, rec *leases.Record, increment time.Duration, rol
 		return
 	}
 	r.Shortened = c.now.Add(ttl) < l.ExpireTime
-	l.ExpireTime, l.LastRenewal, l.Fence = c.now.Add(ttl), c.now, c.seq
+	l.ExpireTime, l.LastRenewal, l.Fence = c.now.Add(ttl), c.now, lease.Fence(c.seq)
 	l.Generation++
 	c.replace(rec, &l)
 	if l.IsLock() {

@@ -113,7 +113,7 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 	default:
 		c.host.activity.countEnd(l, cause)
 		next := *l
-		next.Status, next.Fence = lease.Revoking, c.seq
+		next.Status, next.Fence = lease.Revoking, lease.Fence(c.seq)
 		next.Ending = &lease.Ending{Cause: cause, Since: c.now, Force: force, Job: job, NextAttempt: c.firstAttempt(l, cause),
 			Requester: c.rememberRequester(l)}
 		c.replace(rec, &next)
@@ -174,7 +174,7 @@ func (c *core) applyClaim(r *Result, m *command.Claim) {
 		c.keys.ForgetDoneCreators(id, c.now)
 		l, e := *rec.Lease, *rec.Lease.Ending
 		e.Claim, e.Paced, e.NextAttempt = c.seq, false, c.now.Add(time.Duration(max(m.Timeout, 1)))
-		l.Ending, l.Fence = &e, c.seq
+		l.Ending, l.Fence = &e, lease.Fence(c.seq)
 		c.replace(rec, &l)
 		r.Leases = append(r.Leases, &l)
 	}

@@ -60,8 +60,8 @@ func TestARenamedIntentLeavesItsNameAndKeepsItsPlace(t *testing.T) {
 	const id, left = "db/creds/app/1", "db/creds/app/left"
 	first := ask(id).Lease
 	resumed := w.must(&command.Resume{Id: id, Timeout: int64(time.Second), ExternalName: "second", LeftoverId: left})[0].Lease
-	w.must(&command.Complete{Id: id, Fence: resumed.Fence})
-	if late := w.one(&command.Complete{Id: id, Fence: first.Fence}); late.Err == nil {
+	w.must(&command.Complete{Id: id, Fence: uint64(resumed.Fence)})
+	if late := w.one(&command.Complete{Id: id, Fence: uint64(first.Fence)}); late.Err == nil {
 		t.Error("the first creator has completed the lease too")
 	}
 	if w.lease(id).ExternalName() != "second" || w.lease(left).ExternalName() != "first" || ask("db/creds/app/2").Err == nil {

@@ -36,12 +36,12 @@ func (c *core) applyResume(r *Result, cmd *command.Resume) {
 	if cmd.ExternalName != "" || cmd.Fenced {
 		c.keys.DisarmCreators(cmd.Id)
 	}
-	c.keys.ReplaceCreator(cmd.Id, c.seq, deadline)
-	l.Fence = c.seq
+	l.Fence = lease.Fence(c.seq)
+	c.keys.ReplaceCreator(cmd.Id, l.Fence, deadline)
 	r.Lease = &l
 	c.seq++
 	kept := l
-	kept.Fence = c.seq
+	kept.Fence = l.Fence.AfterResume()
 	c.replace(rec, &kept)
 }
 
@@ -53,11 +53,11 @@ func (c *core) leaveName(l *lease.Lease, cmd *command.Resume, earliest lease.Tim
 	}
 	deadline := max(c.creatorDeadline(l), earliest)
 	left := &lease.Lease{
-		ID: cmd.LeftoverId, Source: l.Source, Request: l.Request, Status: lease.Pending, Seq: c.seq, Fence: c.seq,
+		ID: cmd.LeftoverId, Source: l.Source, Request: l.Request, Status: lease.Pending, Seq: c.seq, Fence: lease.Fence(c.seq),
 		IssueTime: c.now, ExpireTime: deadline,
 	}
 	left.With(lease.Details{Path: l.Path(), ExternalName: l.ExternalName(), Internal: cmd.LeftoverInternal, Labels: l.Labels()})
-	c.keys.ReplaceCreator(left.ID, c.seq, deadline)
+	c.keys.ReplaceCreator(left.ID, left.Fence, deadline)
 	c.leases.Insert(left)
 	c.end(c.leases.Get(left.ID), lease.CauseRenamed, 0, false)
 	return nil
@@ -75,7 +75,7 @@ func (c *core) creatorDeadline(l *lease.Lease) lease.Time {
 func (v *View) MayBeCreating(l *lease.Lease) bool { return v.c.creatorDeadline(l) != 0 }
 
 // leaseOfCreator returns the lease, provided that fence belongs to its latest creator.
-func (c *core) leaseOfCreator(id string, fence uint64) (*leases.Record, *lease.Error) {
+func (c *core) leaseOfCreator(id string, fence lease.Fence) (*leases.Record, *lease.Error) {
 	rec := c.leases.Get(id)
 	if rec == nil {
 		return nil, lease.ErrLeaseNotFound
@@ -89,7 +89,7 @@ func (c *core) leaseOfCreator(id string, fence uint64) (*leases.Record, *lease.E
 }
 
 func (c *core) applyComplete(r *Result, m *command.Complete) {
-	rec, err := c.leaseOfCreator(m.Id, m.Fence)
+	rec, err := c.leaseOfCreator(m.Id, lease.Fence(m.Fence))
 	if err != nil {
 		r.Err = err
 		return
@@ -103,7 +103,7 @@ func (c *core) applyComplete(r *Result, m *command.Complete) {
 		if len(m.Internal) > 0 {
 			l := *rec.Lease
 			l.SetCredential(l.ExternalName(), m.Internal)
-			l.Fence = c.seq
+			l.Fence = lease.Fence(c.seq)
 			c.replace(rec, &l)
 		}
 	default:
@@ -114,7 +114,7 @@ func (c *core) applyComplete(r *Result, m *command.Complete) {
 }
 
 func (c *core) applyAbandon(r *Result, m *command.Abandon) {
-	rec, err := c.leaseOfCreator(m.Id, m.Fence)
+	rec, err := c.leaseOfCreator(m.Id, lease.Fence(m.Fence))
 	if err != nil {
 		r.Err = err
 		return
@@ -125,8 +125,8 @@ func (c *core) applyAbandon(r *Result, m *command.Abandon) {
 	}
 	c.keys.CreatorDone(rec.Lease, c.now)
 	r.Lease = rec.Lease
-	// Only the first creator has the lease's own number as its fence, so no other has been at the target.
-	if m.NothingCreated && c.level >= feature.NothingCreated && pending && !m.Open && m.Fence == rec.Lease.Seq {
+	onlyCreator := lease.Fence(m.Fence) == rec.Lease.FirstFence() // so no other has been at the target
+	if m.NothingCreated && c.level >= feature.NothingCreated && pending && !m.Open && onlyCreator {
 		c.removeRevoked(rec, journal.Revoked, "")
 	}
 }

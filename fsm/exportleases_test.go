@@ -29,7 +29,7 @@ func (c *core) checkLeases(fail *failures) {
 		if (l.Status >= lease.Revoking) != (l.Ending != nil) || l.Kind == lease.Plain && l.Status != lease.Active {
 			fail.add("%s of kind %v is %s with ending %v", l.ID, l.Kind, l.Status, l.Ending)
 		}
-		if l.Fence < l.Seq || l.Seq > c.seq || l.Fence > c.seq {
+		if uint64(l.Fence) < l.Seq || l.Seq > c.seq || uint64(l.Fence) > c.seq {
 			fail.add("%s: seq %d, fence %d, state at %d", l.ID, l.Seq, l.Fence, c.seq)
 		}
 		if path := c.leases.RolePath(l.MountID, l.Role); l.Role != "" && !lease.Within(l.ID, path) {

@@ -52,7 +52,7 @@ func (c *core) applyExtendLeases(r *Result, m *command.ExtendLeases) {
 	for _, l := range step {
 		if end := c.extendedEnd(l, e.Until); end > l.ExpireTime {
 			next := *l
-			next.ExpireTime, next.Fence = end, c.seq
+			next.ExpireTime, next.Fence = end, lease.Fence(c.seq)
 			c.replace(c.leases.Get(l.ID), &next)
 			r.Count++
 		}

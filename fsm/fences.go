@@ -24,7 +24,7 @@ func (c *core) applyLeapFences(r *Result, m *command.LeapFences) {
 	case m.Id != "" && c.leases.ClaimedBy(m.Id, m.Claim) == nil:
 		r.Err = lease.ErrChanged
 	case m.Claim <= c.leap.seq:
-	case c.leap.at != 0 && c.now < c.leap.at.Add(leapPause) || c.seq > 1<<62:
+	case (c.leap.at != 0 && c.now < c.leap.at.Add(leapPause)) || c.seq > 1<<62:
 		r.Err = lease.Errorf(lease.Limited, "fencing indexes were already advanced: the target refuses for another reason")
 	default:
 		c.seq += foreignGap

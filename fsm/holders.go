@@ -27,7 +27,7 @@ func (c *core) grantIntent(r *Result, m *command.Acquire) {
 // dropUnclaimedIntent removes an intent that was granted to a caller who has left, unless a repeat of the call has taken it over.
 func (c *core) dropUnclaimedIntent(id string) {
 	if rec := c.leases.Get(id); rec != nil && rec.Lease.Status == lease.Pending {
-		c.applyAbandon(new(Result), &command.Abandon{Id: id, Fence: rec.Lease.Seq, NothingCreated: true})
+		c.applyAbandon(new(Result), &command.Abandon{Id: id, Fence: uint64(rec.Lease.FirstFence()), NothingCreated: true})
 	}
 }
 

@@ -60,7 +60,7 @@ func (m *model) resume(c *command.Resume, r fsm.Result) error {
 	if err := wantErr(r, ""); err != nil {
 		return err
 	}
-	if r.Lease.Fence+1 != r.Seq {
+	if uint64(r.Lease.Fence)+1 != r.Seq {
 		return fmt.Errorf("the fence is %d, want one below %d, which the lease keeps", r.Lease.Fence, r.Seq)
 	}
 	mk := m.creators[c.Id]
@@ -68,7 +68,7 @@ func (m *model) resume(c *command.Resume, r fsm.Result) error {
 		mk = new(mCreator)
 		m.creators[c.Id] = mk
 	}
-	mk.fence, mk.before, mk.until = r.Lease.Fence, max(mk.before, mk.until), m.now.Add(time.Duration(c.Timeout))
+	mk.fence, mk.before, mk.until = uint64(r.Lease.Fence), max(mk.before, mk.until), m.now.Add(time.Duration(c.Timeout))
 	return nil
 }
 

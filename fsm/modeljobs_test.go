@@ -16,7 +16,7 @@ func (m *model) claim(c *command.Claim, r fsm.Result) error {
 	granted := map[string]bool{}
 	for _, l := range r.Leases {
 		granted[l.ID] = true
-		if l.Ending.Claim != r.Seq || l.Fence != r.Seq {
+		if l.Ending.Claim != r.Seq || uint64(l.Fence) != r.Seq {
 			return fmt.Errorf("%s: claim %d and fence %d, want %d (S14)", l.ID, l.Ending.Claim, l.Fence, r.Seq)
 		}
 	}

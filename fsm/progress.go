@@ -14,24 +14,12 @@ type Progress struct {
 	Swapped []Swapped    // by a login
 	// LeaseID is that of the lease or token that the call has created or asked for. The state says what has become of it.
 	LeaseID string
-	Asked   lease.Time // when it first asked
-	Granted bool       // the lease has existed, and the call has not given it up
-	Fence   uint64     // that its last Resume or Complete has left on the lease; 0: there was none
-	Done    *Result    // of the step after which only the response is missing
+	Asked   lease.Time  // when it first asked; never changes once set
+	Granted bool        // the lease has existed, and the call has not given it up; implies a LeaseID
+	Fence   lease.Fence // that its last Resume or Complete has left on the lease; 0: there was none
+	Done    *Result     // of the step after which only the response is missing
 	// RevokedIn is the ID of the namespace in which that step has revoked a lease; nil for other steps. The call need not have named it.
 	RevokedIn *string
-}
-
-// TakenOver reports whether another call has become the creator of a lease's credential since this call was. If this call never
-// was, what counts is whether that happened at the sequence number since or later; 0 means never.
-func (p Progress) TakenOver(l *lease.Lease, since uint64) bool {
-	switch {
-	case p.Fence != 0:
-		return l.Fence != p.Fence
-	case p.LeaseID == l.ID:
-		return l.Fence != l.Seq
-	}
-	return since != 0 && l.Fence >= since
 }
 
 // Swapped is a value of a mount that a call has replaced.
@@ -141,7 +129,7 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	case *command.SwapEntry:
 		p.Swapped = append(slices.Clip(p.Swapped), *r.Replaced)
 	case *command.Resume:
-		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence+1 // see applyResume
+		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence.AfterResume()
 	case *command.Complete:
 		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence
 	case *command.Abandon, *command.Leave:

@@ -35,7 +35,7 @@ func DecodeProgress(data []byte) (*CallProgress, error) {
 
 func progressRecord(item uint32, p Progress) *command.Progress {
 	rec := &command.Progress{Item: item, LeaseId: p.LeaseID, Asked: int64(p.Asked), Granted: p.Granted, RevokedIn: p.RevokedIn,
-		Fence: p.Fence}
+		Fence: uint64(p.Fence)}
 	if p.Used != nil {
 		rec.Used = tokens.Record(p.Used)
 	}
@@ -49,7 +49,8 @@ func progressRecord(item uint32, p Progress) *command.Progress {
 }
 
 func progressFrom(rec *command.Progress) Progress {
-	p := Progress{LeaseID: rec.LeaseId, Asked: lease.Time(rec.Asked), Granted: rec.Granted, RevokedIn: rec.RevokedIn, Fence: rec.Fence}
+	p := Progress{LeaseID: rec.LeaseId, Asked: lease.Time(rec.Asked), Granted: rec.Granted, RevokedIn: rec.RevokedIn,
+		Fence: lease.Fence(rec.Fence)}
 	if rec.Used != nil {
 		p.Used = tokens.FromRecord(rec.Used)
 	}

@@ -71,7 +71,7 @@ var historyCommands = []struct {
 	}},
 	{ofLeases, 6, func(h *history) fsm.Command {
 		l := h.lease(isIntent)
-		return &command.Complete{Id: l.ID, Fence: oneOf(h, l.Seq, l.Fence-1), Internal: oneOf(h, nil, h.sealed())}
+		return &command.Complete{Id: l.ID, Fence: oneOf(h, l.Seq, uint64(l.Fence)-1), Internal: oneOf(h, nil, h.sealed())}
 	}},
 	{ofLeases, 2, func(h *history) fsm.Command {
 		return &command.Resume{Id: h.lease(isIntent).ID, Timeout: int64(time.Minute)}
@@ -85,7 +85,7 @@ var historyCommands = []struct {
 	}},
 	{ofLeases, 2, func(h *history) fsm.Command {
 		l := h.lease(isIntent)
-		return &command.Abandon{Id: l.ID, Fence: oneOf(h, l.Seq, l.Fence-1), Open: h.often()}
+		return &command.Abandon{Id: l.ID, Fence: oneOf(h, l.Seq, uint64(l.Fence)-1), Open: h.often()}
 	}},
 	{ofLeases, 8, func(h *history) fsm.Command {
 		l := h.mortal()

@@ -44,7 +44,7 @@ func (s *script) command(verb string, a *args) []string {
 			r := s.one(cmd)
 			s.note(name, r)
 			if r.Lease != nil && (verb == "resume" || verb == "reserve" && !r.Repeated) {
-				s.creators[r.Lease.ID], s.creators[name] = r.Lease.Fence, r.Lease.Fence
+				s.creators[r.Lease.ID], s.creators[name] = uint64(r.Lease.Fence), uint64(r.Lease.Fence)
 			}
 			return s.result(r)
 		}

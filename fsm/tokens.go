@@ -38,7 +38,8 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 	}
 	limit := tokenMaxTTL(t, t.Period, time.Duration(m.MaxTtl))
 	l := &lease.Lease{
-		ID: t.LeaseID, Status: lease.Active, Renewable: t.Renewable, Data: string(m.Data), IssueTime: c.now, Seq: c.seq, Fence: c.seq,
+		ID: t.LeaseID, Status: lease.Active, Renewable: t.Renewable, Data: string(m.Data), IssueTime: c.now,
+		Seq: c.seq, Fence: lease.Fence(c.seq),
 		Source: c.leases.SharedSource(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken,
 			MaxTTL: limit, Period: t.Period}),
 		Request: &lease.Request{Owner: t.Hash, Address: c.addressOf(m.Address, c.tokens.Get(t.Parent)), TTL: time.Duration(m.Ttl)},
@@ -143,7 +144,7 @@ func (c *core) applyUseToken(r *Result, m *command.UseToken) {
 		next.NumUses = lease.SpentUses
 		if end := c.now.Add(spentGrace); rec.Lease.ExpireTime == 0 || rec.Lease.ExpireTime > end {
 			l := *rec.Lease
-			l.ExpireTime, l.Fence = end, c.seq
+			l.ExpireTime, l.Fence = end, lease.Fence(c.seq)
 			c.replace(rec, &l)
 		}
 	}
@@ -191,7 +192,7 @@ func (c *core) markRevoked(t *lease.Token, j *lease.Job, orphanChildren bool) {
 	rec := c.leases.Get(t.LeaseID)
 	l := *rec.Lease
 	c.host.activity.countEnd(rec.Lease, j.Cause)
-	l.Status, l.Fence = lease.Revoking, c.seq
+	l.Status, l.Fence = lease.Revoking, lease.Fence(c.seq)
 	l.Ending = &lease.Ending{Cause: j.Cause, Since: c.now}
 	c.replace(rec, &l)
 	c.note(journal.Revoking, &l)

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -75,7 +76,7 @@ func TestPoliciesAreCompiledOnceForAllTokensThatCarryThem(t *testing.T) {
 	}
 	// A list that no token has for a while is created again in the state.
 	for _, n := range []*tokens.Created{one, two} {
-		if _, err := r.Tokens.Revoke(t.Context(), n.Token.Hash, false); err != nil {
+		if _, err := r.Tokens.Revoke(t.Context(), replica.Progress{}, n.Token.Hash, false); err != nil {
 			t.Fatal(err)
 		}
 	}

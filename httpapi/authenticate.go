@@ -69,7 +69,7 @@ func (a *authenticator) authenticate(c *call) error {
 	var err error
 	switch {
 	case c.earlierUse() != nil, c.committed():
-		err = a.recall(c)
+		err = a.reauthenticate(c)
 	case !c.useTaken: // which may have been the last
 		err = a.identify(c)
 	}

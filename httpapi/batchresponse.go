@@ -94,7 +94,7 @@ func (h *batchHandlers) record(it *batchItem) {
 	}
 	it.response = response{}
 	c.unrecorded = c.unrecorded || !c.requestRecorded && !it.isRecorded()
-	it.failure = p.refuse(c, c.truthful(it.err))
+	it.failure = p.refuse(c, c.uncertainIfBegun(it.err))
 }
 
 // writeResults writes the results bit by bit, so that a large response is in memory only once.

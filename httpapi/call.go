@@ -95,8 +95,8 @@ type call struct {
 	endLoginTurn func()
 	// held means that it has waited for a leader.
 	held bool
-	// arrived becomes replica.Attempt.Since once the call was held or its leader has changed.
-	arrived uint64
+	// arrivalSeq becomes replica.Progress.ArrivalSeq once the call was held or its leader has changed.
+	arrivalSeq uint64
 	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
 	streamBegan time.Time
 

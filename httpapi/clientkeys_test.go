@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // lossyTransport is a transport that loses the first response for a path, after calling a function with it.
@@ -58,7 +59,7 @@ func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
 						id := ids[slices.IndexFunc(ids, func(id string) bool {
 							return strings.HasPrefix(id, "db/") && r.Lease(id).Generation == 0
 						})]
-						if _, _, err := r.Lessor.Renew(t.Context(), "", id, 0); err != nil {
+						if _, _, err := r.Lessor.Renew(t.Context(), replica.Progress{}, "", id, 0); err != nil {
 							t.Error(err)
 						}
 					}

@@ -21,7 +21,7 @@ const maxIdempotencyKey = 256
 
 func (c *call) mountRequest() engines.Request {
 	return engines.Request{Mount: c.mount, Operation: c.op.backend(), Path: c.pathInMount, Params: c.params, Token: c.token,
-		ClientAddr: c.clientAddr(), Now: c.now}
+		ClientAddr: c.clientAddr(), Now: c.now, Earlier: c.earlier()}
 }
 
 // mountRoutes are the routes for all paths below a mount. The engine decides the class of a path.
@@ -151,7 +151,7 @@ func (q *request) readKey(req *engines.Request) error {
 		if err != nil {
 			return lease.Errorf(lease.Invalid, "Idempotency-Key-Attempt: %q is not a whole number: count from 1", text)
 		}
-		req.Attempt = uint32(n)
+		req.KeyAttempt = uint32(n)
 	}
 	return nil
 }

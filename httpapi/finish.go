@@ -24,26 +24,26 @@ type finishing uint8
 
 const (
 	_                 finishing = iota // they get 504
-	finished                           // the handler goes on from replica.Earlier
+	finished                           // the handler passes call.earlier to its operation
 	finishedWithToken                  // the same, and it creates a token, whose secret the entry node draws
 )
 
 // continuation is what the attempts of a call have in common.
 type continuation struct {
-	id      uint64
-	term    uint64 // that the latest attempt is meant for
-	bearer  string
-	earlier *fsm.CallProgress // nil: nothing was committed
-	since   uint64            // see replica.Attempt
+	id         uint64            // never 0
+	term       uint64            // that the latest attempt is meant for
+	bearer     string            // "" unless the route is finishedWithToken; never changes
+	earlier    *fsm.CallProgress // nil: nothing was committed. Replaced only between attempts
+	arrivalSeq uint64            // see replica.Progress
 
 	// Only on a node that makes an attempt:
 	beforeAttempt context.Context // the call's context without the attempt
 	itemRefusal   error           // why a batch that is partly committed is no longer allowed; its other items get this error
 
 	// Only on the node that the client reached:
-	route        *route // of the first attempt
-	followed     *fsm.FollowedCall
-	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
+	route        *route            // of the first attempt
+	followed     *fsm.FollowedCall // never nil there; stopped exactly once
+	refusedSince time.Time         // when the leader of term first refused an attempt; zero if it has not
 }
 
 // interruption ends an attempt whose leader was lost or has stopped leading.
@@ -75,8 +75,8 @@ type finisher struct {
 	hasLevel atomic.Bool // the cluster has reached feature.FinishedCalls, and never goes back
 }
 
-// aim prepares the next attempt of a client's call for a term, if the call is one that can be continued.
-func (f *finisher) aim(c *call, term uint64) (err error) {
+// prepareAttempt prepares the next attempt of a client's call for a term, if the call is one that can be continued.
+func (f *finisher) prepareAttempt(c *call, term uint64) (err error) {
 	if c.fromPeer {
 		return nil
 	}
@@ -91,8 +91,8 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 		c.continuation, err = f.follow(c.route)
 	}
 	k := c.continuation
-	if k != nil && (c.held || k.term != 0 && k.term != term) {
-		k.since = c.arrived
+	if k != nil && (c.held || (k.term != 0 && k.term != term)) {
+		k.arrivalSeq = c.arrivalSeq
 	}
 	if k != nil && k.term != term {
 		k.term, k.refusedSince = term, time.Time{}
@@ -102,8 +102,8 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 
 // noteArrival records where the log was when a client's call with a key first needed the leader.
 func (f *finisher) noteArrival(c *call) {
-	if c.arrived == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
-		f.state.Read(func(v *fsm.View) { c.arrived = v.Seq() + 1 })
+	if c.arrivalSeq == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
+		f.state.Read(func(v *fsm.View) { c.arrivalSeq = v.Seq() + 1 })
 	}
 }
 
@@ -136,7 +136,7 @@ func (f *finisher) finishes(c *call) bool {
 
 // begin begins an attempt on this node, which leads in c.term.
 func (f *finisher) begin(c *call) error {
-	if err := f.aim(c, c.term); err != nil || c.continuation == nil {
+	if err := f.prepareAttempt(c, c.term); err != nil || c.continuation == nil {
 		return err
 	}
 	if earlier := c.continuation.earlier; earlier != nil {
@@ -146,8 +146,7 @@ func (f *finisher) begin(c *call) error {
 			return errOutcomeUnknown
 		}
 	}
-	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term, Bearer: c.continuation.bearer, Earlier: c.continuation.earlier,
-		Since: c.continuation.since}
+	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term}
 	c.continuation.beforeAttempt = c.ctx
 	c.ctx = c.attempt.Begin(c.ctx)
 	return nil
@@ -169,8 +168,8 @@ func (f *finisher) interruption(c *call, err error) *interruption {
 	return &interruption{effective: c.attempt.Effective()}
 }
 
-// next waits until a client's call can have another attempt, and prepares it.
-func (f *finisher) next(c *call, stop *interruption) error {
+// awaitNextAttempt waits until a client's call can have another attempt, and prepares it.
+func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 	if c.attempt != nil {
 		c.ctx = c.continuation.beforeAttempt
 	}

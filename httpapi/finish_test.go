@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // withFailover runs a test with the client at the follower, which the next attempt also leaves.
@@ -75,7 +76,7 @@ func TestS31_AWaiterWithoutAKeyKeepsItsPlace(t *testing.T) {
 		}
 		f.Clock.Advance(20 * time.Second)
 		f.afterwards = func() {
-			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+			if _, err := f.Lessor.RevokeLease(t.Context(), replica.Progress{}, f.Root().Hash, "", held, false); err != nil {
 				t.Error(err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // atNext makes requests of root at the next leader, before the interrupted call is continued there.
@@ -156,7 +157,7 @@ func TestACommittedCallWritesNothingWithoutAuthorization(t *testing.T) {
 				token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
 				f.loseAt(0, lessortest.LoseAfter)
 				f.afterwards = func() {
-					if _, err := f.Tokens.Revoke(t.Context(), f.Token(token).Hash, false); err != nil {
+					if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, f.Token(token).Hash, false); err != nil {
 						t.Error(err)
 					}
 					disabled := make(chan error, 1)
@@ -191,7 +192,7 @@ func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 				id := f.must("GET", "db/creds/r", "").str("lease_id")
 				f.must("POST", "sys/leases/revoke/"+id, "") // its credential is not destroyed yet
 				f.afterwards = func() {
-					if _, err := f.Tokens.Revoke(t.Context(), f.Token(token).Hash, false); err != nil {
+					if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, f.Token(token).Hash, false); err != nil {
 						t.Error(err)
 					}
 				}

@@ -21,34 +21,35 @@ func (c *call) progress() *fsm.CallProgress {
 	return c.continuation.earlier
 }
 
-// earlier returns what earlier attempts have done for a call or an item.
-func (c *call) earlier() fsm.Progress {
-	if c.item != nil {
-		return c.progress().Of(uint32(c.item.index) + 1)
+// earlier returns what earlier attempts have done for a call or an item. The handler of a route that is finished must pass it on.
+func (c *call) earlier() replica.Progress {
+	k, item := c.continuation, uint32(0)
+	if k == nil {
+		return replica.Progress{}
 	}
-	return c.progress().Of(0)
+	if c.item != nil {
+		item = uint32(c.item.index) + 1
+	}
+	return replica.Progress{Progress: k.earlier.Of(item), Continuable: true, Bearer: k.bearer, ArrivalSeq: k.arrivalSeq}
 }
 
 // committed reports whether an earlier attempt has done what the call asks for, or a part of a batch. Then the call only responds,
 // whatever has become of its token since. The items of a batch decide each for itself.
 func (c *call) committed() bool {
-	return c.progress() != nil && (c.earlier().Done != nil || c.item == nil && c.progress().HasItems())
+	return c.progress() != nil && (c.earlier().Done != nil || (c.item == nil && c.progress().HasItems()))
 }
 
 // earlierUse returns the call's token after the use that an earlier attempt has taken for it, or nil.
 func (c *call) earlierUse() *lease.Token {
-	switch {
-	case c.progress() == nil:
-		return nil
-	case c.item != nil && c.item.hasBatchUse:
+	if c.item != nil && c.item.hasBatchUse {
 		return c.progress().Of(0).Used
 	}
 	return c.earlier().Used
 }
 
-// recall sets the token of a call that an earlier attempt has authenticated. Unless the call is committed, that token must not have
+// reauthenticate sets the token of a call that an earlier attempt has authenticated. Unless the call is committed, that token must not have
 // ended, except through its last use.
-func (a *authenticator) recall(c *call) error {
+func (a *authenticator) reauthenticate(c *call) error {
 	hash, err := c.hashToken(a.barrier)
 	if err != nil {
 		return err
@@ -59,7 +60,7 @@ func (a *authenticator) recall(c *call) error {
 		stored := v.Token(hash)
 		c.token = cmp.Or(used, stored, c.goneToken(hash))
 		home = v.Namespace(c.token.Namespace)
-		allowed = allowed || home != nil && (v.TokenAlive(stored, c.now) || c.isOnlySpent(v, stored))
+		allowed = allowed || (home != nil && (v.TokenAlive(stored, c.now) || c.isOnlySpent(v, stored)))
 	})
 	switch {
 	case !allowed:
@@ -101,11 +102,11 @@ func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
 	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
 }
 
-// truthful returns the error for a call whose earlier attempts or steps contradict that nothing was done.
-func (c *call) truthful(err error) error {
+// uncertainIfBegun turns an error that promises that nothing was done into an Uncertain one, if the call has done something.
+func (c *call) uncertainIfBegun(err error) error {
 	earlier := c.earlier()
 	created, charged := c.committed() || earlier.LeaseID != "", c.earlierUse() != nil || len(earlier.Swapped) > 0
-	if code := lease.CodeOf(err); code == lease.Unavailable && (created || charged) || code == lease.Limited && created {
+	if code := lease.CodeOf(err); (code == lease.Unavailable && (created || charged)) || (code == lease.Limited && created) {
 		return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
 	}
 	if refusal, ok := errors.AsType[*lease.Error](err); ok && refusal.Code == lease.Unavailable && c.hadEffect() {

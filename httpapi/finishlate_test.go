@@ -54,7 +54,7 @@ func TestS25_ALateRenewalEndsNoCredentialEarly(t *testing.T) {
 				if credential, left := target.Until(le.ExternalName()).Sub(f.Clock.Wall()), le.Remaining(f.Clock.Now()); credential < left {
 					var fences []uint64
 					for _, c := range target.Calls(fake.Renew) {
-						fences = append(fences, c.Fence)
+						fences = append(fences, uint64(c.Fence))
 					}
 					t.Errorf("the credential ends in %v and its lease in %v; the renewals had the fencing indexes %v", credential, left, fences)
 				}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 func batchBody(items ...string) string { return `{"items":[` + strings.Join(items, ",") + `]}` }
@@ -46,7 +47,7 @@ func TestARevokedTokenDoesNothingNewInAContinuedBatch(t *testing.T) {
 		victim, other := f.issue("plain/victim", "root", ""), f.issue("plain/other", "root", "")
 		f.loseAt(1, lessortest.LoseAfter) // the batch's use, then that of the second item
 		f.afterwards = func() {
-			if _, err := f.Tokens.Revoke(t.Context(), hash, false); err != nil {
+			if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, hash, false); err != nil {
 				t.Error(err)
 			}
 			f.wantCount("plain/victim/", 1)
@@ -63,7 +64,7 @@ func TestARevokedTokenDoesNothingNewWithItsLastUse(t *testing.T) {
 		f.issue("plain/victim", "root", "")
 		f.loseAt(0, lessortest.LoseAfter)
 		f.afterwards = func() {
-			if _, err := f.Tokens.Revoke(t.Context(), hash, false); err != nil {
+			if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, hash, false); err != nil {
 				t.Error(err)
 			}
 		}

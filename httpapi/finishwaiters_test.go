@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // The quota has room when the waiter arrives and when the lock is released, and is full in between.
@@ -48,7 +49,7 @@ func TestTheOnlyWaiterIsToldItsWholeWait(t *testing.T) {
 		f.awaitWaiters(1)
 		f.Clock.Advance(20 * time.Second)
 		f.afterwards = func() {
-			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+			if _, err := f.Lessor.RevokeLease(t.Context(), replica.Progress{}, f.Root().Hash, "", held, false); err != nil {
 				t.Error(err)
 			}
 		}
@@ -69,7 +70,7 @@ func TestARefusalDuringTheHandOverNamesNoRestore(t *testing.T) {
 		f.afterwards = func() {
 			term := f.Proposer.Term()
 			f.nodes["n1"].change(func(n *node) { n.leader, n.ready, n.term = "n1", true, term })
-			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+			if _, err := f.Lessor.RevokeLease(t.Context(), replica.Progress{}, f.Root().Hash, "", held, false); err != nil {
 				t.Error(err)
 			}
 			if got := f.root("POST", "mutex/job", ""); got.status != 409 || strings.Contains(got.text, "restore") {

@@ -13,7 +13,7 @@ import (
 
 // These are the headers between nodes for calls that are continued after a failover.
 const (
-	// headerCall has the call's ID, the term of the attempt, the length of the encoded progress, which precedes the body, and since.
+	// headerCall has the call's ID, the term of the attempt, the length of the encoded progress, which precedes the body, and arrivalSeq.
 	headerCall = "X-Leasehold-Call"
 	// headerBearer has the secret for the token that the call creates.
 	headerBearer = "X-Leasehold-New-Token"
@@ -40,7 +40,7 @@ func (k *continuation) attach(out *http.Request, body []byte) error {
 	text := strconv.AppendUint(make([]byte, 0, 48), k.id, 16)
 	text = strconv.AppendUint(append(text, ' '), k.term, 16)
 	text = strconv.AppendUint(append(text, ' '), uint64(len(progress)), 16)
-	text = strconv.AppendUint(append(text, ' '), k.since, 16)
+	text = strconv.AppendUint(append(text, ' '), k.arrivalSeq, 16)
 	out.Header[headerCall] = []string{string(text)}
 	if k.bearer != "" {
 		out.Header[headerBearer] = []string{k.bearer}
@@ -63,7 +63,7 @@ func (c *call) readContinuation() error {
 			return errBadCall
 		}
 	}
-	c.continuation = &continuation{id: numbers[0], term: numbers[1], since: numbers[3], bearer: c.r.Header.Get(headerBearer)}
+	c.continuation = &continuation{id: numbers[0], term: numbers[1], arrivalSeq: numbers[3], bearer: c.r.Header.Get(headerBearer)}
 	size := int64(min(numbers[2], maxProgress))
 	if size == 0 {
 		return nil
@@ -79,8 +79,8 @@ func (c *call) readContinuation() error {
 	return nil
 }
 
-// tell marks the response to another node.
-func (i *interruption) tell(h http.Header) {
+// setHeader marks the response to another node.
+func (i *interruption) setHeader(h http.Header) {
 	h[headerInterrupted] = []string{strconv.FormatBool(i.effective)}
 }
 

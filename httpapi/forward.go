@@ -225,7 +225,7 @@ var errHandingOver = errors.New("the leader is handing over")
 
 // sendTo forwards the request to a node. If it may have arrived, only the finisher sends it again (S25).
 func (f *forwarder) sendTo(c *call, leader string) error {
-	if err := f.finish.aim(c, f.node.Term()); err != nil {
+	if err := f.finish.prepareAttempt(c, f.node.Term()); err != nil {
 		return err
 	}
 	ctx, cancel := f.leaders.bind(c.ctx, leader)

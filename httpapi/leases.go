@@ -183,7 +183,7 @@ func (h *leaseHandlers) renewLease(c *call) (response, error) {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
-	le, warnings, err := h.lessor.Renew(c.ctx, c.ns.id, c.leaseID, increment)
+	le, warnings, err := h.lessor.Renew(c.ctx, c.earlier(), c.ns.id, c.leaseID, increment)
 	return h.renewed(c, le, warnings, err)
 }
 
@@ -216,7 +216,7 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 		together.Revoke(c.ctx, c.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
 		return response{}, errJoined
 	}
-	r, err := h.lessor.RevokeLease(c.ctx, c.token.Hash, c.ns.id, c.leaseID, sync)
+	r, err := h.lessor.RevokeLease(c.ctx, c.earlier(), c.token.Hash, c.ns.id, c.leaseID, sync)
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }
@@ -228,14 +228,14 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync})
+	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }
 
 // revokeForce serves sys/leases/revoke-force, which always waits.
 func (h *leaseHandlers) revokeForce(c *call) (response, error) {
-	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true})
+	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true, Earlier: c.earlier()})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, true, err)
 }

@@ -260,7 +260,7 @@ func (p *pipeline) decide(c *call) error {
 // run carries out a request, with as many attempts as it takes.
 func (p *pipeline) run(c *call) (response, error) {
 	if err := p.receive(c); err != nil {
-		return response{}, c.truthful(err)
+		return response{}, c.uncertainIfBegun(err)
 	}
 	for {
 		a, err := p.attempt(c)
@@ -269,14 +269,14 @@ func (p *pipeline) run(c *call) (response, error) {
 		case stop == nil && c.fromPeer && c.w.Header()[headerNotLeader] != nil:
 			return a, err
 		case stop == nil:
-			return a, c.truthful(err)
+			return a, c.uncertainIfBegun(err)
 		case c.fromPeer:
-			stop.tell(c.w.Header())
+			stop.setHeader(c.w.Header())
 			p.audit.recordInterruption(c)
 			return response{}, stop
 		}
-		if err := p.finish.next(c, stop); err != nil {
-			return response{}, c.truthful(err)
+		if err := p.finish.awaitNextAttempt(c, stop); err != nil {
+			return response{}, c.uncertainIfBegun(err)
 		}
 		p.audit.recordInterruption(c)
 		p.budget.release(c)

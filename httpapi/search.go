@@ -157,7 +157,7 @@ func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 // revokeFound serves sys/leases/revoke-search.
 func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 	in := c.reader()
-	k, how := criteriaOf(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0)}
+	k, how := criteriaOf(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0), Earlier: c.earlier()}
 	if k != (lessor.Criteria{}) { // otherwise the error says which criteria there are
 		c.refuseEmpty("nothing was revoked", append(revokeSearchFields.Pick("at_most"), criteriaFields...)...)
 	}

@@ -112,6 +112,7 @@ func (h *tokenHandlers) createToken(c *call) (response, error) {
 
 // makeToken creates a token and returns it with its secret.
 func (h *tokenHandlers) makeToken(c *call, req tokens.Request) (response, error) {
+	req.Earlier = c.earlier()
 	made, err := h.tokens.Create(c.ctx, c.token, req)
 	if err != nil {
 		return response{}, err
@@ -248,7 +249,7 @@ func (h *tokenHandlers) renew(c *call, t *lease.Token, bearer string) (response,
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	t, l, warnings, err := h.tokens.Renew(c.ctx, t, increment)
+	t, l, warnings, err := h.tokens.Renew(c.ctx, c.earlier(), t, increment)
 	if err != nil {
 		return response{}, err
 	}
@@ -291,7 +292,7 @@ func (h *tokenHandlers) renewAccessor(c *call) (response, error) {
 
 // revoke revokes a token. Everything that depends on it is unusable at once, and the response names its job.
 func (h *tokenHandlers) revoke(c *call, hash string, orphanChildren bool) (response, error) {
-	job, err := h.tokens.Revoke(c.ctx, hash, orphanChildren)
+	job, err := h.tokens.Revoke(c.ctx, c.earlier(), hash, orphanChildren)
 	a := noContent
 	a.job = job
 	return a, err

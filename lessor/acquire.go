@@ -8,7 +8,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 const (
@@ -24,8 +23,8 @@ var ErrWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and
 
 // acquired is a lease with a slot, as one call got it.
 type acquired struct {
-	plan     *plannedIssue
-	lease    *lease.Lease // an intent if the plan has a target; nil if its role has lost max_holders meanwhile
+	plan     *plannedIssue // the latest one; never nil
+	lease    *lease.Lease  // an intent if the plan has a target; nil if its role has lost max_holders meanwhile
 	slot     *fsm.LockSlot
 	waited   time.Duration // by this call
 	from     lease.Time    // the end of that wait, from which its caller may count
@@ -51,18 +50,20 @@ func (l *Lessor) takeLock(ctx context.Context, r engines.Request, p *plannedIssu
 // acquire gets a lease with a slot, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
 // state machine then says why, or puts the request back into the queue.
 func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue) (*acquired, error) {
-	earlier := replica.Earlier(ctx)
-	if got := l.grantedBefore(earlier, p); got != nil {
-		return got, nil
+	if r.Earlier.LeaseID != "" && !p.plan.Target { // an earlier attempt may have been granted the lock
+		if got, _ := l.grantOf(p, r.Earlier.LeaseID); got != nil {
+			return got, nil
+		}
 	}
-	first, wait := earlier.Asked, l.waitLeft(p, earlier.Asked)
+	first, wait := r.Earlier.Asked, l.waitLeft(p, r.Earlier.Asked)
 	for again := false; ; again = true {
 		cmd, err := l.acquireCommand(p, wait, again)
 		if err != nil {
 			return nil, err
 		}
-		if cmd.Followed = wait > 0 && replica.InAttempt(ctx); !again {
-			cmd.Replaces = earlier.LeaseID
+		cmd.Followed = wait > 0 && r.Earlier.Continuable
+		if !again {
+			cmd.Replaces = r.Earlier.LeaseID
 		}
 		request := leaseRequest(r, p.grant)
 		request.Keyed = request.Keyed || cmd.Replaces != ""
@@ -71,14 +72,14 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		switch {
 		case err != nil:
 		case !res.Waiting:
-			got = &acquired{lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
+			got = &acquired{plan: p, lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
 			if res.Slot != nil && !res.Repeated { // under an earlier leader
 				got.waited = res.Slot.Waited
 			}
 		default:
-			got, err = l.awaitGrant(ctx, p.grant.Id, wait)
+			got, err = l.awaitGrant(ctx, p, wait)
 		}
-		if ctx.Err() != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain) || err == ErrWaitCutOff {
+		if (ctx.Err() != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain)) || err == ErrWaitCutOff {
 			l.leave(ctx, p.grant)
 			return nil, ErrWaitCutOff
 		}
@@ -92,7 +93,6 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 			}
 		}
 		if got != nil {
-			got.plan = p
 			return got, nil
 		}
 		if first == 0 {
@@ -136,18 +136,12 @@ func (l *Lessor) acquireCommand(p *plannedIssue, wait time.Duration, again bool)
 }
 
 // awaitGrant waits until the request for a lease has left the queue. The result is nil if it has no valid lease then.
-func (l *Lessor) awaitGrant(ctx context.Context, id string, wait time.Duration) (got *acquired, err error) {
+func (l *Lessor) awaitGrant(ctx context.Context, p *plannedIssue, wait time.Duration) (got *acquired, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+waitGrace)
 	defer cancel()
 	for waits := true; waits && err == nil; {
-		changed, stop := l.replica.State.WatchLease(id)
-		now := l.replica.Now()
-		l.replica.Read(func(v *fsm.View) {
-			if waits = v.Waits(id); !waits {
-				got = grantOf(v, id, now)
-			}
-		})
-		if waits {
+		changed, stop := l.replica.State.WatchLease(p.grant.Id)
+		if got, waits = l.grantOf(p, p.grant.Id); waits {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -159,20 +153,25 @@ func (l *Lessor) awaitGrant(ctx context.Context, id string, wait time.Duration) 
 	return got, err
 }
 
-// grantOf returns the valid lease that a waiter was granted, or nil.
-func grantOf(v *fsm.View, id string, now lease.Time) *acquired {
-	le, slot := v.Lease(id), v.LockSlot(id)
-	if le != nil && le.Kind == lease.Target {
-		return &acquired{lease: le}
-	}
-	if le == nil || slot == nil || v.EffectiveStatus(le, max(now, v.Now())) != lease.Active {
-		return nil
-	}
-	got := &acquired{lease: le, slot: slot, waited: slot.Waited, from: max(le.IssueTime, le.LastRenewal)}
-	if ttl := le.Remaining(got.from); le.Generation == 0 && ttl < le.TTL {
-		got.warnings = (&lease.Cap{Wanted: le.TTL, Limit: ttl}).Warnings()
-	}
-	return got
+// grantOf returns the valid lease that a waiter was granted, or nil, and whether it is still in the queue.
+func (l *Lessor) grantOf(p *plannedIssue, id string) (got *acquired, waits bool) {
+	now := l.replica.Now()
+	l.replica.Read(func(v *fsm.View) {
+		if waits = v.Waits(id); waits {
+			return
+		}
+		switch le, slot := v.Lease(id), v.LockSlot(id); {
+		case le == nil:
+		case le.Kind == lease.Target:
+			got = &acquired{plan: p, lease: le}
+		case slot != nil && v.EffectiveStatus(le, max(now, v.Now())) == lease.Active:
+			got = &acquired{plan: p, lease: le, slot: slot, waited: slot.Waited, from: max(le.IssueTime, le.LastRenewal)}
+			if ttl := le.Remaining(got.from); le.Generation == 0 && ttl < le.TTL {
+				got.warnings = (&lease.Cap{Wanted: le.TTL, Limit: ttl}).Warnings()
+			}
+		}
+	})
+	return got, waits
 }
 
 // leave takes back a request whose caller gets no lease. If that fails, its wait or its lease runs out.

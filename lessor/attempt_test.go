@@ -20,7 +20,7 @@ func TestS20_ALateAttemptTakesNothingAway(t *testing.T) {
 		m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 		attempt := func(n uint32) (*lessor.Issued, error) {
 			r := keyed(w, m, "creds/ci", nil)
-			r.KeyTTL, r.Attempt = 10*time.Minute, n
+			r.KeyTTL, r.KeyAttempt = 10*time.Minute, n
 			return w.Lessor.Issue(t.Context(), r)
 		}
 		if _, err := attempt(2); err != nil {

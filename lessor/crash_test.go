@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // checkNoOrphans checks that every credential at the target belongs to an active lease.
@@ -98,7 +99,7 @@ func TestRenewCrashAtEachStep(t *testing.T) {
 					le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 					w.Fake.Observe(func(fake.Call) { checkLimit(t, w, le.ID) })
 					w.Proposer.CrashAt(step, outcome)
-					_, _, err := w.Lessor.Renew(context.Background(), "", le.ID, seconds(to))
+					_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, seconds(to))
 					if step == 0 && err == nil {
 						t.Error("got success from a proposer that failed")
 					}

@@ -12,6 +12,8 @@
 // can complete it. A target's own expiry is extended before a renewal is proposed and shortened only after it, so that it
 // is never earlier than the lease's.
 //
+// The request that may create a lease's credential is its creator. One that comes again can take that role over: see decide.
+//
 // Errors are *lease.Error. Unavailable guarantees that nothing happened; Uncertain means that it may have.
 //
 // Tokens, mounts and everything else that requests change have packages of their own below this one. Package core combines

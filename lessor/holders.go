@@ -2,13 +2,13 @@ package lessor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 var errRoleChanged = lease.Errorf(lease.Unavailable, "the role was changed while the request waited: nothing was created, try again")
@@ -28,37 +28,52 @@ func (l *Lessor) issueInTurn(ctx context.Context, r engines.Request, p *plannedI
 	if err != nil {
 		return nil, err
 	}
-	if got.lease.ID == replica.Earlier(ctx).LeaseID {
-		return i.finish(ctx, got.lease)
+	if got.lease.ID == r.Earlier.LeaseID {
+		return i.continueOwn(ctx, got.lease)
 	}
 	if got.lease.ID != i.id {
 		return i.repeat(ctx, got.lease)
 	}
 	unlock, err := l.locks.Lock(ctx, r.Mount.ID, i.id) // not earlier: a waiter must take no room from other calls to the target
 	if err != nil {
-		l.leave(ctx, got.plan.grant)
+		l.leave(ctx, i.grant)
 		return nil, err
 	}
 	defer unlock()
-	if err := i.stillWanted(ctx, got.lease); err != nil {
-		l.leave(ctx, got.plan.grant)
+	if err := i.checkAfterWait(ctx, got.lease); err != nil {
+		l.leave(ctx, i.grant)
 		return nil, err
 	}
-	made, err := i.create(ctx, got.lease)
-	if err == nil {
-		made.Warnings = append(made.Warnings, got.warnings...)
-	}
-	return made, err
+	return i.create(ctx, got.lease, got.warnings)
 }
 
-// stillWanted returns an error if a repeat of the request has taken its intent over, or if its plan is out of date.
-func (i *issue) stillWanted(ctx context.Context, intent *lease.Lease) error {
+// continueOwn creates the credential for a lease of an earlier attempt. A request that has waited for its turn gets none if its role has
+// changed, as in checkAfterWait.
+func (i *issue) continueOwn(ctx context.Context, le *lease.Lease) (*Issued, error) {
+	if i.plan.Exclusive == nil || le.Status != lease.Pending {
+		return i.repeat(ctx, le)
+	}
+	internal, err := i.l.barrier.OpenInternal(le)
+	if err != nil {
+		return nil, err
+	}
+	var n lease.Tally
+	i.l.replica.Read(func(v *fsm.View) { n = v.RoleCounts(le.MountID, le.Role) })
+	sameTerms := le.MaxTTL == i.plan.MaxTTL && le.TTL == cmp.Or(i.plan.TTL, i.plan.DefaultTTL) && le.Renewable == i.plan.Renewable
+	if !sameTerms || !bytes.Equal(internal, i.plan.Internal) || n.Of(lease.Pending)+n.Of(lease.Active) > i.plan.Exclusive.Limit {
+		return nil, errRoleChanged
+	}
+	return i.repeat(ctx, le)
+}
+
+// checkAfterWait returns an error if a repeat of the request has taken its intent over, or if its plan is out of date.
+func (i *issue) checkAfterWait(ctx context.Context, intent *lease.Lease) error {
 	var current *lease.Lease
 	i.l.replica.Read(func(v *fsm.View) { current = v.Lease(intent.ID) })
 	if current == nil || current.Status > lease.Active {
 		return i.endedDuringIssue()
 	}
-	if current.Fence != current.Seq {
+	if current.Fence != current.FirstFence() {
 		return lease.ErrSuperseded
 	}
 	now, err := i.l.planIssue(ctx, i.r)

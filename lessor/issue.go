@@ -3,6 +3,7 @@ package lessor
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -13,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/quotas"
-	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // Issued is a new lease with the data for the client.
@@ -30,16 +30,16 @@ type Issued struct {
 // is active. If either step fails, the credential is destroyed like that of a revoked lease.
 func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) {
 	measured := l.replica.Measure(l.metrics.register)
-	earlier := replica.Earlier(ctx)
-	if earlier.Done != nil {
-		return l.issuedBefore(ctx, r, earlier.Done)
-	}
-	unfinished, err := l.unfinished(earlier)
+	seen := l.observe(r.Earlier, r.Earlier.LeaseID, nil)
+	next, err := decide(seen)
 	if err != nil {
 		return nil, err
 	}
+	if next == respondAgain {
+		return l.issuedBefore(ctx, r)
+	}
 	p, err := l.planIssue(ctx, r)
-	if err == nil && p.plan.Exclusive != nil && unfinished == nil { // its wait has a metric of its own
+	if err == nil && p.plan.Exclusive != nil && next == askForLease { // its wait has a metric of its own
 		if p.plan.Target {
 			return l.issueInTurn(ctx, r, p)
 		}
@@ -60,22 +60,26 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	if err != nil {
 		return nil, err
 	}
-	if unfinished != nil {
-		return i.finish(ctx, unfinished)
+	if next == lockLease {
+		return i.continueOwn(ctx, seen.lease)
 	}
-	return i.run(ctx, p.grant)
+	return i.reserve(ctx)
 }
 
-func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
-	target, ok := l.backends.Target(r.Mount.Type)
-	if !ok {
-		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
+// issuedBefore returns the lease without a target that an earlier attempt has created.
+func (l *Lessor) issuedBefore(ctx context.Context, r engines.Request) (*Issued, error) {
+	done := *r.Earlier.Done
+	if done.Lease.MountID != r.Mount.ID {
+		return nil, errEndedMeanwhile
 	}
-	return &issue{l: l, r: r, plan: p.plan, target: target, req: p.req, id: p.grant.Id, name: p.externalName(),
-		key: p.grant.Idempotency}, nil
+	p, err := l.planIssue(ctx, r) // for the data of the response
+	if err != nil {
+		return nil, err
+	}
+	return l.issuedAtOnce(p, done, l.quotas.Warnings(done)), nil
 }
 
-// plannedIssue is a request for a lease that the backend has accepted, before anything is in the log.
+// plannedIssue is a request for a lease that the backend has accepted, before anything is in the log. All fields are set.
 type plannedIssue struct {
 	mount  *lease.Mount
 	req    *backend.Request
@@ -102,14 +106,14 @@ func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*plannedIssu
 
 // externalName returns the name of the credential at the target.
 func (p *plannedIssue) externalName() string {
-	return nameOf(p.plan, backend.Mark(p.req.Cluster), p.random)
+	return p.nameWith(backend.Mark(p.req.Cluster), p.random)
 }
 
-func nameOf(plan *backend.Plan, mark, random string) string {
-	if plan.ExternalName == nil {
+func (p *plannedIssue) nameWith(mark, random string) string {
+	if p.plan.ExternalName == nil {
 		return backend.DefaultName(mark, random)
 	}
-	return plan.ExternalName(mark, random)
+	return p.plan.ExternalName(mark, random)
 }
 
 // command returns the command that issues a lease without an external target.
@@ -125,32 +129,26 @@ func (l *Lessor) issuedAtOnce(p *plannedIssue, res fsm.Result, warnings []string
 }
 
 // grant converts a plan to the form that is put into a command.
-func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (*command.Grant, error) {
+func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (g *command.Grant, err error) {
 	path := r.Mount.Path + plan.Path
 	id := lease.NewID(path, random, r.Mount.Namespace)
 	if err := lease.CheckPath(id); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "this path cannot be used in a lease ID: %v", err)
 	}
-	g := &command.Grant{
+	g = &command.Grant{
 		Id: id, Namespace: r.Mount.Namespace, MountId: r.Mount.ID, Path: path, Role: plan.Role, Owner: r.Token.Hash,
 		Ttl: int64(plan.TTL), DefaultTtl: int64(plan.DefaultTTL), MaxTtl: int64(plan.MaxTTL),
 		Renewable: plan.Renewable, Labels: plan.Labels, Address: l.replica.ClientAddress(r.ClientAddr),
 	}
 	if len(plan.Keep) > 0 {
-		blob, err := l.barrier.Seal(seal.LeasePath(id, seal.LeaseData), plan.Keep)
-		if err != nil {
+		if g.Data, err = l.barrier.Seal(seal.LeasePath(id, seal.LeaseData), plan.Keep); err != nil {
 			return nil, err
 		}
-		g.Data = blob
 	}
 	if r.IdempotencyKey != "" {
-		key, err := l.idempotency(r, plan)
-		if err != nil {
-			return nil, err
-		}
-		g.Idempotency = key
+		g.Idempotency, err = l.idempotency(r, plan)
 	}
-	return g, nil
+	return g, err
 }
 
 // leaseRequest describes a lease for the quotas.
@@ -162,32 +160,33 @@ func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
 
 // issued returns the response at now, for the first request or for a repeated one with the same idempotency key.
 func (l *Lessor) issued(m *lease.Mount, le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
-	out := &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now}
-	for _, w := range warnings {
-		out.Warnings = append(out.Warnings, w...)
-	}
-	out.Warnings = append(out.Warnings, l.replica.TokenWarnings(le, now)...)
-	return out
+	all := append(slices.Concat(warnings...), l.replica.TokenWarnings(le, now)...)
+	return &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now, Warnings: all}
 }
 
 // issue is one attempt to create a lease that has an external target.
 type issue struct {
+	*plannedIssue
 	l      *Lessor
 	r      engines.Request
-	plan   *backend.Plan
-	target backend.Target
-	req    *backend.Request
-	key    *command.Idempotency // nil: none
-	id     string               // of the lease
-	name   string               // for the credential, unless the lease has one that it can keep
-	fence  uint64               // fencing index that the log assigned to this caller; 0 if there is none yet
+	target backend.Target // never nil
+	id     string         // of the planned lease, or of the one that repeat took over. Invariant: locked during calls to the target
+	fence  lease.Fence    // that the log gave this creator; 0 until it is one. Complete and Abandon count only with the latest
 	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
 	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
 	nothingCreated bool
 }
 
-// run locks the lease before it proposes the intent, so that a repeated request waits for this one.
-func (i *issue) run(ctx context.Context, grant *command.Grant) (*Issued, error) {
+func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
+	target, ok := l.backends.Target(r.Mount.Type)
+	if !ok {
+		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
+	}
+	return &issue{plannedIssue: p, l: l, r: r, target: target, id: p.grant.Id}, nil
+}
+
+// reserve proposes an intent and carries it out. It locks the lease first, so that a repeated request waits for this one.
+func (i *issue) reserve(ctx context.Context) (*Issued, error) {
 	unlock, err := i.l.locks.Lock(ctx, i.r.Mount.ID, i.id)
 	if err != nil {
 		return nil, err
@@ -198,30 +197,30 @@ func (i *issue) run(ctx context.Context, grant *command.Grant) (*Issued, error) 
 		return nil, err
 	}
 	res, warnings, err := i.l.quotas.Propose(ctx, &command.Reserve{
-		Grant: grant, ExternalName: i.name, Internal: blob, Deadline: int64(i.l.intentDeadline),
-	}, leaseRequest(i.r, grant))
+		Grant: i.grant, ExternalName: i.externalName(), Internal: blob, Deadline: int64(i.l.intentDeadline),
+	}, leaseRequest(i.r, i.grant))
 	switch {
 	case err != nil:
-		i.revokeIfUncertain(ctx, err)
+		if lease.CodeOf(err) == lease.Uncertain {
+			i.revokeUnlessKeyed(ctx)
+		}
 		return nil, err
 	case res.Repeated:
 		return i.repeat(ctx, res.Lease)
 	}
-	made, err := i.create(ctx, res.Lease)
-	if err == nil {
-		made.Warnings = append(made.Warnings, warnings...)
-	}
-	return made, err
+	return i.create(ctx, res.Lease, warnings)
 }
 
 // create carries out a committed intent. If a step fails, it rolls back everything that may have been created.
-func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error) {
+func (i *issue) create(ctx context.Context, intent *lease.Lease, warnings []string) (*Issued, error) {
 	i.fence = intent.Fence
 	asked := i.l.replica.Now()
 	if intent.Remaining(asked) < i.l.createTimeout { // this node was suspended: a credential created now might outlive the intent
 		return nil, i.rollBack(ctx, lease.Errorf(lease.Unavailable, "the node was delayed for too long and created nothing: try again"))
 	}
-	ttl, cut, err := i.ttl(intent, asked)
+	var lim lease.Limits
+	i.l.replica.Read(func(v *fsm.View) { lim = limits(v.Mount(intent.MountID), intent.MaxTTL) })
+	ttl, cut, err := lease.Grant(asked, asked, intent.TTL, lim)
 	if err != nil {
 		return nil, i.rollBack(ctx, err)
 	}
@@ -244,7 +243,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has responded
 		return nil, i.endedDuringIssue()
 	}
-	return i.l.issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings()), nil
+	return i.l.issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings(), warnings), nil
 }
 
 // activation returns the command that turns the intent into an active lease, with a TTL that the target allows.
@@ -260,14 +259,7 @@ func (i *issue) activation(made *backend.Created, ttl time.Duration, asked lease
 	if !i.l.supportsIssueFencing() {
 		return &command.Activate{Id: i.id, Internal: internal, Ttl: int64(left)}, nil
 	}
-	return &command.Complete{Id: i.id, Fence: i.fence, Internal: internal, Ttl: int64(left)}, nil
-}
-
-// ttl returns the TTL that the lease would get if it became active at now.
-func (i *issue) ttl(intent *lease.Lease, now lease.Time) (time.Duration, *lease.Cap, error) {
-	var lim lease.Limits
-	i.l.replica.Read(func(v *fsm.View) { lim = limits(v.Mount(intent.MountID), intent.MaxTTL) })
-	return lease.Grant(now, now, intent.TTL, lim)
+	return &command.Complete{Id: i.id, Fence: uint64(i.fence), Internal: internal, Ttl: int64(left)}, nil
 }
 
 // callCreate passes the lease's stored data and not that of the plan: a repeat was planned with the role as it is now, which may
@@ -282,7 +274,7 @@ func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Durati
 		made, err = i.target.Create(ctx, &backend.Intent{
 			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
 			TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req,
-			Living: living, Repeated: le.Fence != le.Seq,
+			Living: living, Repeated: le.Fence != le.FirstFence(),
 		})
 		return err
 	})

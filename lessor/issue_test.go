@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -238,7 +239,7 @@ func TestIssueRefusals(t *testing.T) {
 	lessortest.WantError(t, err, lease.NotFound, `no handler for route "db/creds/ci". route entry not found.`)
 
 	dead := w.NewToken(w.Root(), tokens.Request{})
-	if _, err := w.Tokens.Revoke(ctx, dead.Token.Hash, false); err != nil {
+	if _, err := w.Tokens.Revoke(ctx, replica.Progress{}, dead.Token.Hash, false); err != nil {
 		t.Fatal(err)
 	}
 	r := w.Request(m, backend.Read, "creds/ci")

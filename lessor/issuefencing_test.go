@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // TestS20_AFailedCallFreesItsKey checks that a repeated request with the same key is told to try later until the credential
@@ -207,7 +208,7 @@ func TestS14_ARenewalOutranksAnEarlierRepeat(t *testing.T) {
 	finish := hanging(t, w, m, a)
 	a.away.Store(true)
 	w.Proposer.Elect()
-	if _, _, err := b.Renew(t.Context(), "", first.Lease.ID, 2*time.Hour); err != nil {
+	if _, _, err := b.Renew(t.Context(), replica.Progress{}, "", first.Lease.ID, 2*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if err := finish(false); err == nil {

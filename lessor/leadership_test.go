@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // leader is a node that knows when its leadership ends.
@@ -34,7 +35,7 @@ func TestS24_IssuancesAndRenewalsEndWithTheLeadership(t *testing.T) {
 		defer w.Fake.Hang(fake.Renew)()
 		failed := make(chan error, 2)
 		renew := func() {
-			_, _, err := l.Renew(t.Context(), "", id, 0)
+			_, _, err := l.Renew(t.Context(), replica.Progress{}, "", id, 0)
 			failed <- err
 		}
 		go renew()

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 func TestLookup(t *testing.T) {
@@ -69,7 +70,7 @@ func TestLookupOfWhatIsNoLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	lessortest.WantError(t, lookup("", "db/creds/ci/intent"), lease.Invalid, "invalid lease")
-	_, _, err := w.Lessor.Renew(ctx, "", "db/creds/ci/intent", 0)
+	_, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "", "db/creds/ci/intent", 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease not found")
 }
 

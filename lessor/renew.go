@@ -16,10 +16,12 @@ import (
 
 // Renew sets the remaining time of a lease to increment, within the current limits of its role and mount. Zero asks for the TTL
 // of its issue, or for the default of its role if that has changed since. It returns the renewed lease and warnings.
-func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
+func (l *Lessor) Renew(
+	ctx context.Context, earlier replica.Progress, ns, id string, increment time.Duration,
+) (*lease.Lease, []string, error) {
 	defer l.replica.Measure(l.metrics.renew)()
-	if done := replica.Earlier(ctx).Done; done != nil {
-		return l.renewedBefore(ctx, done, increment)
+	if earlier.Done != nil {
+		return l.renewedBefore(ctx, earlier, increment)
 	}
 	found, err := l.renewable(ns, id)
 	if err != nil {
@@ -41,7 +43,7 @@ func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Durati
 		return nil, nil, err
 	}
 	defer unlock()
-	return l.renewTarget(ctx, target, ns, id, increment)
+	return l.renewTarget(ctx, earlier, target, ns, id, increment)
 }
 
 // lockRenewal lets one renewal of a lease at a time call the target. They are counted apart from calls that create credentials.
@@ -67,14 +69,12 @@ func (r toRenew) warnings(renewed *lease.Lease, cut *lease.Cap) []string {
 	return append(cut.Warnings(), renewed.TokenWarnings(renewed.LastRenewal, r.tokenEnd)...)
 }
 
-// fenced returns the lease with the fencing index for an extension. That reaches the target before the log, so a former leader may
-// have sent one with the lease's own index, which must lose if it arrives later. Older leaders would go back to that index.
-func (r toRenew) fenced() *lease.Lease {
-	le := *r.lease
-	if r.level >= feature.FinishedCalls {
-		le.Fence = max(le.Fence, r.seq)
+// extensionFence returns the fencing index for extending the lease at its target.
+func (r toRenew) extensionFence() lease.Fence {
+	if r.level < feature.FinishedCalls { // an older leader would go back to this index
+		return r.lease.Fence
 	}
-	return &le
+	return r.lease.Fence.ForExtension(r.seq)
 }
 
 // renewable returns the lease if it appears renewable; the state machine makes the final decision. The order of the checks
@@ -106,7 +106,7 @@ func (l *Lessor) renewable(ns, id string) (toRenew, error) {
 
 // renewTarget renews a lease whose target may enforce its own expiry. The caller holds the lease's lock.
 func (l *Lessor) renewTarget(
-	ctx context.Context, t backend.Target, ns, id string, increment time.Duration,
+	ctx context.Context, earlier replica.Progress, t backend.Target, ns, id string, increment time.Duration,
 ) (*lease.Lease, []string, error) {
 	found, err := l.renewable(ns, id) // again, because waiting for the lock may have taken long
 	if err != nil {
@@ -124,12 +124,17 @@ func (l *Lessor) renewTarget(
 	}
 	renew := &command.Renew{Id: id, Namespace: ns, Increment: int64(ttl), Limits: role}
 	if ttl < le.Remaining(now) {
-		if le, err = l.shorten(ctx, t, mount, renew); err != nil {
+		// The log comes first. If the target then fails, its expiry is later than the lease's end, which is what matters.
+		res, err := l.replica.Propose(ctx, renew)
+		if err != nil {
+			return nil, nil, err
+		}
+		if le, err = l.lowerAtTarget(ctx, earlier, t, mount, res.Lease, renew); err != nil {
 			return nil, nil, err
 		}
 		return le, found.warnings(le, cut), nil
 	}
-	allowed, err := l.callRenew(ctx, t, found.fenced(), mount, ttl)
+	allowed, err := l.callRenew(ctx, t, le, mount, ttl, uint64(le.Generation)+1, found.extensionFence())
 	if err == lease.ErrNotLeader {
 		return nil, nil, err
 	}
@@ -157,33 +162,51 @@ func (l *Lessor) renewTarget(
 	return res.Lease, found.warnings(res.Lease, cut), nil
 }
 
-// shorten moves the end of the lease first and the target's expiry after it. If the target then fails, its expiry is later
-// than the lease's end, which is what matters.
-func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mount, renew *command.Renew) (*lease.Lease, error) {
-	res, err := l.replica.Propose(ctx, renew)
+// renewedBefore returns the result of a renewal that an earlier attempt has committed.
+func (l *Lessor) renewedBefore(ctx context.Context, earlier replica.Progress, increment time.Duration) (*lease.Lease, []string, error) {
+	le, cut := earlier.Done.Lease, earlier.Done.Cap
+	if ttl := le.Remaining(le.LastRenewal).Round(time.Second); cut == nil && ttl < increment-targetTimeout {
+		cut = &lease.Cap{Wanted: increment, Limit: ttl} // at a target, the leader applies the limits before the log does
+	}
+	if earlier.Done.Shortened && le.Kind == lease.Target {
+		var err error
+		if le, err = l.finishShortening(ctx, earlier, le); err != nil {
+			return nil, nil, err
+		}
+	}
+	return le, append(cut.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...), nil
+}
+
+// finishShortening tells the target of a lease that was shortened, unless the lease has ended or was renewed since.
+func (l *Lessor) finishShortening(ctx context.Context, earlier replica.Progress, shortened *lease.Lease) (*lease.Lease, error) {
+	unlock, err := l.lockRenewal(ctx, shortened)
 	if err != nil {
 		return nil, err
 	}
-	return l.lowerAtTarget(ctx, t, mount, res.Lease, renew)
+	defer unlock()
+	found, ended := l.renewable(shortened.Namespace, shortened.ID)
+	if ended != nil || found.lease.Generation != shortened.Generation {
+		return shortened, nil
+	}
+	target, ok := l.backends.Target(found.mount.Type)
+	if !ok {
+		return shortened, nil
+	}
+	return l.lowerAtTarget(ctx, earlier, target, found.mount, found.lease, &command.Renew{Id: shortened.ID, Namespace: shortened.Namespace})
 }
 
 // lowerAtTarget tells the target of a lease that renew has shortened. If the target allows still less, the lease is shortened again.
 func (l *Lessor) lowerAtTarget(
-	ctx context.Context, t backend.Target, mount *lease.Mount, le *lease.Lease, renew *command.Renew,
+	ctx context.Context, earlier replica.Progress, t backend.Target, mount *lease.Mount, le *lease.Lease, renew *command.Renew,
 ) (*lease.Lease, error) {
-	// The lease has already been renewed, so the target must get the Generation of le. callRenew adds one for a renewal
-	// that is still to come.
-	before := *le
-	before.Generation--
-	before.Fence-- // the next extension has that of le, and must win if this call arrives after it
 	asked := l.replica.Now()
-	allowed, err := l.callRenew(ctx, t, &before, mount, le.Remaining(asked))
+	allowed, err := l.callRenew(ctx, t, le, mount, le.Remaining(asked), uint64(le.Generation), le.Fence.ForShortening())
 	switch {
 	case errors.Is(err, backend.ErrRefused):
 		if final := l.endRenewals(ctx, le); final != nil {
 			le = final
 		}
-	case err == lease.ErrNotLeader && replica.InAttempt(ctx):
+	case err == lease.ErrNotLeader && earlier.Continuable:
 		return nil, err
 	case err != nil:
 		l.log.Warn("a target's limit could not be lowered", "mount", mount.Path, "err", lease.ErrorText(err))
@@ -200,9 +223,9 @@ func (l *Lessor) lowerAtTarget(
 	return le, nil
 }
 
-// callRenew asks the target to set the expiry of le's credential to ttl from now.
+// callRenew asks the target to set the expiry of le's credential to ttl from now. generation is that of the lease once it is renewed.
 func (l *Lessor) callRenew(
-	ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration,
+	ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration, generation uint64, fence lease.Fence,
 ) (granted time.Duration, err error) {
 	internal, err := l.barrier.OpenInternal(le)
 	if err != nil {
@@ -211,7 +234,7 @@ func (l *Lessor) callRenew(
 	err = l.callTarget(ctx, "renew", mount, targetTimeout, func(ctx context.Context) (err error) {
 		granted, err = t.Renew(ctx, &backend.Renewal{
 			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: mount,
-			Generation: uint64(le.Generation) + 1, Fence: le.Fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
+			Generation: generation, Fence: fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
 			Internal: internal, Store: l.barrier.Store(le.MountID),
 		})
 		return err

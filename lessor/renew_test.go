@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -41,7 +42,7 @@ func TestRenewArithmetic(t *testing.T) {
 				m := w.Enable("m", mountType, lease.MountConfig{MaxTTL: 2 * time.Hour})
 				id := w.Issue(m, "creds/ci", w.Root(), map[string]any{"ttl": "1h"}).Lease.ID
 				w.Clock.Advance(tt.after)
-				le, warnings, err := w.Lessor.Renew(context.Background(), "", id, tt.increment)
+				le, warnings, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, tt.increment)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -65,14 +66,14 @@ func TestRenewRefusals(t *testing.T) {
 		w := lessortest.New(t)
 		m := w.Enable("m", mountType, lease.MountConfig{DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour})
 		renew := func(id string) error {
-			_, _, err := w.Lessor.Renew(ctx, "", id, 0)
+			_, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "", id, 0)
 			return err
 		}
 		lessortest.WantError(t, renew("m/creds/ci/nothing"), lease.Invalid, "lease not found")
 		fixed := w.Issue(m, "creds/ci", w.Root(), map[string]any{"renewable": false}).Lease
 		lessortest.WantError(t, renew(fixed.ID), lease.Invalid, "lease is not renewable")
 		live := w.Issue(m, "creds/ci", w.Root(), nil).Lease
-		_, _, err := w.Lessor.Renew(ctx, "elsewhere", live.ID, 0)
+		_, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "elsewhere", live.ID, 0)
 		lessortest.WantError(t, err, lease.Invalid, "lease not found")
 		lessortest.WantError(t, renew(w.Root().LeaseID), lease.Invalid, "lease is not renewable")
 		token := w.NewToken(w.Root(), tokens.Request{Policies: []string{"default"}})
@@ -95,7 +96,7 @@ func TestRenewPastTheMaxTTL(t *testing.T) {
 	if err := w.Mounts.Tune(context.Background(), "", "db", mounts.TuneRequest{Config: lower}); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := w.Lessor.Renew(context.Background(), "", id, 0)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Invalid, "past the max TTL, cannot renew")
 	if calls := w.Fake.Calls(fake.Renew); len(calls) != 0 {
 		t.Errorf("the target was asked %d times", len(calls))
@@ -107,7 +108,7 @@ func TestRenewOfAnIrrevocableLease(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	makeIrrevocable(t, w, id)
-	_, _, err := w.Lessor.Renew(context.Background(), "", id, 0)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease is expired and has failed previous revocation attempts")
 }
 
@@ -140,11 +141,11 @@ func TestRenewRaisesTheTargetBeforeAndLowersItAfter(t *testing.T) {
 	old := le.ExpireTime
 
 	w.Clock.Advance(30 * time.Minute)
-	raised, _, err := w.Lessor.Renew(context.Background(), "", le.ID, time.Hour)
+	raised, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	lowered, _, err := w.Lessor.Renew(context.Background(), "", le.ID, 10*time.Minute)
+	lowered, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 10*time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +184,7 @@ func TestTargetsEndWhatTheyMadeAfterTheLease(t *testing.T) {
 		t.Errorf("after the issue the target's limit is %s, want %s", got, want)
 	}
 	w.Clock.Advance(time.Minute)
-	le, _, err := w.Lessor.Renew(t.Context(), "", le.ID, time.Hour)
+	le, _, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", le.ID, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +209,7 @@ func TestRenewTargetMayShorten(t *testing.T) {
 			id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 			w.Fake.LimitTTL(90 * time.Minute)
 			w.Fake.Observe(func(fake.Call) { w.Clock.Advance(tt.took) })
-			le, _, err := w.Lessor.Renew(context.Background(), "", id, tt.increment)
+			le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, tt.increment)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -224,14 +225,14 @@ func TestRenewRefusedByTheTargetIsFinal(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 	w.Fake.Inject(fake.Fault{Action: fake.Renew, Err: fmt.Errorf("gone: %w", backend.ErrRefused)})
-	_, _, err := w.Lessor.Renew(context.Background(), "", le.ID, 0)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
 	after := w.Lease(le.ID)
 	if after.Renewable || after.ExpireTime != le.ExpireTime || after.Status != lease.Active {
 		t.Errorf("got %+v; want it active to its old end, and not renewable", after)
 	}
 	w.Fake.Heal()
-	_, _, err = w.Lessor.Renew(context.Background(), "", le.ID, 0)
+	_, _, err = w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
 }
 
@@ -240,7 +241,7 @@ func TestRenewRefusedWhileShortening(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Fake.Inject(fake.Fault{Action: fake.Renew, Err: backend.ErrRefused})
-	le, _, err := w.Lessor.Renew(context.Background(), "", id, time.Minute)
+	le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Minute)
 	if err != nil || le.Renewable || le.Remaining(w.Clock.Now()) != time.Minute {
 		t.Errorf("got %+v, %v; want a minute left and not renewable", le, err)
 	}
@@ -251,13 +252,13 @@ func TestRenewFailingTarget(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 	w.Fake.Inject(fake.Fault{Action: fake.Renew})
-	_, _, err := w.Lessor.Renew(context.Background(), "", le.ID, 2*time.Hour)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 2*time.Hour)
 	lessortest.WantError(t, err, lease.Invalid, "failed to renew entry: resp: (*logical.Response)(nil) err: fake: target is down")
 	if after := w.Lease(le.ID); after.Generation != 0 || after.ExpireTime != le.ExpireTime {
 		t.Errorf("the lease changed to %+v", after)
 	}
 	// A lease that is shorter than its target's expiry is fine.
-	if le, _, err := w.Lessor.Renew(context.Background(), "", le.ID, time.Minute); err != nil ||
+	if le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, time.Minute); err != nil ||
 		le.Remaining(w.Clock.Now()) != time.Minute {
 		t.Errorf("shortening: got %+v, %v; want a minute", le, err)
 	}
@@ -272,7 +273,7 @@ func TestS3_RenewThatComesTooLateIsRefusedByTheLog(t *testing.T) {
 			w.Clock.Advance(time.Minute)
 		}
 	})
-	_, _, err := w.Lessor.Renew(context.Background(), "", id, time.Hour)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Hour)
 	lessortest.WantError(t, err, lease.Invalid, "lease expired")
 	w.Settle()
 	checkNoOrphans(t, w)
@@ -294,7 +295,7 @@ func TestRenewOfALeaseThatIsRevokedMeanwhile(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		_, _, err := w.Lessor.Renew(context.Background(), "", id, time.Hour)
+		_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Hour)
 		lessortest.WantError(t, err, lease.Invalid, "lease expired")
 	}
 }
@@ -304,7 +305,7 @@ func TestRenewUnknownOutcome(t *testing.T) {
 	m := w.Enable("locks", "lease", lease.MountConfig{})
 	id := w.Issue(m, "x", w.Root(), nil).Lease.ID
 	w.Proposer.FailOn(&command.Renew{}, lessortest.LoseAfter)
-	_, _, err := w.Lessor.Renew(context.Background(), "", id, time.Minute)
+	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Minute)
 	lessortest.WantError(t, err, lease.Uncertain, "may have happened")
 }
 
@@ -317,7 +318,7 @@ func TestRenewOneAtATime(t *testing.T) {
 	var wait sync.WaitGroup
 	for i := range 50 {
 		wait.Go(func() {
-			if _, _, err := w.Lessor.Renew(context.Background(), "", id, time.Duration(i+1)*time.Minute); err != nil {
+			if _, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Duration(i+1)*time.Minute); err != nil {
 				t.Error(err)
 			}
 		})
@@ -339,7 +340,7 @@ func TestRenewWaitsNoLongerThanItsCaller(t *testing.T) {
 	release := w.Fake.Hang(fake.Renew)
 	first := make(chan error, 1)
 	go func() {
-		_, _, err := w.Lessor.Renew(lessortest.Patient(t), "", id, 0)
+		_, _, err := w.Lessor.Renew(lessortest.Patient(t), replica.Progress{}, "", id, 0)
 		first <- err
 	}()
 	if err := w.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return w.Fake.Running("") == 1 }); err != nil {
@@ -347,7 +348,7 @@ func TestRenewWaitsNoLongerThanItsCaller(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, _, err := w.Lessor.Renew(ctx, "", id, 0)
+	_, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Unavailable, "canceled")
 	release()
 	if err := <-first; err != nil {

@@ -39,7 +39,7 @@ func (l *Lessor) idempotency(r engines.Request, plan *backend.Plan) (*command.Id
 	if l.replica.FeatureLevel() < feature.ShortLivedKeys {
 		return k, nil // members with an earlier feature level would keep it for a day in any case
 	}
-	k.Attempt = r.Attempt
+	k.Attempt = r.KeyAttempt
 	if r.KeyTTL > 0 {
 		k.Ttl = int64(max(r.KeyTTL, l.intentDeadline)) // an intent never outlives its key
 	}
@@ -56,10 +56,26 @@ func digest(parts ...string) []byte {
 	return h.Sum(nil)
 }
 
-// repeat serves a request whose key or earlier attempt has already created a lease. The secret was not stored, so a new one is
-// created. That is not allowed after a renewal, which shows that the first secret is in use. An intent that the first
-// request left open is completed. In both cases a log entry comes first, which makes the remaining work of earlier requests
-// ineffective.
+// observe reads what decide needs of the state. id is "" for a request that knows of no lease, and key may be nil.
+func (l *Lessor) observe(earlier replica.Progress, id string, key *command.Idempotency) observation {
+	o := observation{earlier: earlier, createTimeout: l.createTimeout, keyed: key != nil, numbered: key.GetAttempt() != 0}
+	if id == "" {
+		return o
+	}
+	o.now = l.replica.Now()
+	l.replica.Read(func(v *fsm.View) {
+		o.level, o.superseded = v.FeatureLevel(), v.KeySuperseded(key)
+		if o.lease = v.Lease(id); o.lease != nil {
+			o.status, o.whyEnded = v.EffectiveStatus(o.lease, o.now), v.WhyEnded(id)
+			o.restored = v.RestoreHold() != nil && o.lease.IssueTime <= v.RestoreHold().Since
+			o.creating = v.MayBeCreating(o.lease)
+		}
+	})
+	return o
+}
+
+// repeat serves a request whose key or earlier attempt has already created a lease. If decide allows it, an intent is completed, and
+// an active lease gets a new secret, since the first one was not stored.
 func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error) {
 	unlock, err := i.l.locks.Lock(ctx, i.r.Mount.ID, first.ID)
 	if err != nil {
@@ -67,21 +83,45 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	}
 	defer unlock()
 	i.id = first.ID
-	found, now, err := i.repeatable(replica.Earlier(ctx), replica.Since(ctx))
+	engine := i.l.backends.OfType(i.req.Mount.Type)
+	seen := i.l.observe(i.r.Earlier, i.id, i.grant.Idempotency)
+	seen.locked, seen.targetFenced = true, engine.Fenced
+	seen.hasItem = seen.lease != nil && i.l.barrier.HasItem(engine, seen.lease)
+	next, err := decide(seen)
 	if err != nil {
 		return nil, err
 	}
-	le, err := i.resume(ctx, found)
+	le, err := i.becomeCreator(ctx, seen.lease, next)
 	if err != nil {
 		return nil, err
 	}
 	if le.Status == lease.Pending {
-		return i.create(ctx, le)
+		return i.create(ctx, le, nil)
 	}
+	return i.replaceSecret(ctx, le, seen)
+}
+
+// becomeCreator commits the entry that makes the remaining work of earlier creators ineffective, and returns the lease after it.
+func (i *issue) becomeCreator(ctx context.Context, le *lease.Lease, how action) (*lease.Lease, error) {
+	if !i.l.supportsIssueFencing() {
+		return le, nil
+	}
+	cmd := &command.Resume{Id: i.id, Timeout: int64(i.l.createTimeout), Fenced: how == resumeFenced}
+	if how == resumeRenamed {
+		if err := i.rename(cmd, le); err != nil {
+			return nil, err
+		}
+	}
+	res, err := i.l.replica.Propose(ctx, cmd)
+	return res.Lease, err
+}
+
+// replaceSecret creates the credential of an active lease again.
+func (i *issue) replaceSecret(ctx context.Context, le *lease.Lease, seen observation) (*Issued, error) {
 	i.fence = le.Fence
-	living := le.ExternalName() == found.ExternalName()
-	made, err := i.callCreate(ctx, le, le.Remaining(now), living)
-	ended := i.confirmActive(ctx, le, made, living && !i.mayStillArrive(err)) // in any case: a failed call may have created something
+	sameName := le.ExternalName() == seen.lease.ExternalName()
+	made, err := i.callCreate(ctx, le, le.Remaining(seen.now), sameName)
+	ended := i.confirmActive(ctx, le, made, sameName && !i.mayStillArrive(err)) // in any case: a failed call may have created something
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
@@ -91,7 +131,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	done := i.l.replica.Now()
 	issued := i.l.issued(i.r.Mount, le, made.Data, done, i.plan.Warnings, made.Warnings)
 	if made.TTL > 0 { // the target may grant the new secret less time than the lease has
-		issued.Duration = min(issued.Duration, max(made.TTL-done.Sub(now), 0).Round(time.Second))
+		issued.Duration = min(issued.Duration, max(made.TTL-done.Sub(seen.now), 0).Round(time.Second))
 	}
 	return issued, nil
 }
@@ -102,30 +142,6 @@ func (i *issue) mayStillArrive(err error) bool {
 		return false
 	}
 	return lease.CodeOf(lease.UpstreamError(err)) != lease.Conflict && !i.l.backends.OfType(i.req.Mount.Type).Fenced
-}
-
-// resume makes this caller the creator of a lease's credential, and returns the lease.
-func (i *issue) resume(ctx context.Context, le *lease.Lease) (*lease.Lease, error) {
-	if !i.l.supportsIssueFencing() {
-		return le, nil
-	}
-	cmd := &command.Resume{Id: i.id, Timeout: int64(i.l.createTimeout)}
-	contested := false
-	i.l.replica.Read(func(v *fsm.View) {
-		// The creator of an intent that is still open has not waited for the target, which may yet carry out its call.
-		contested = v.FeatureLevel() >= feature.FinishedCalls && (v.MayBeCreating(le) || le.Status == lease.Pending)
-	})
-	switch engine := i.l.backends.OfType(i.req.Mount.Type); {
-	case !contested:
-	case engine.Fenced, !i.l.barrier.HasItem(engine, le): // without an item, a late call has nothing to overwrite
-		cmd.Fenced = true
-	default:
-		if err := i.rename(cmd, le); err != nil {
-			return nil, err
-		}
-	}
-	res, err := i.l.replica.Propose(ctx, cmd)
-	return res.Lease, err
 }
 
 // rename gives the credential a new name. The call of an earlier creator may still arrive, from a process that was paused, and would
@@ -164,63 +180,11 @@ func (i *issue) otherName(le *lease.Lease) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		name := nameOf(i.plan, backend.Mark(i.req.Cluster)+"-"+tag, lease.RandomPart(le.ID))
+		name := i.nameWith(backend.Mark(i.req.Cluster)+"-"+tag, lease.RandomPart(le.ID))
 		if !strings.EqualFold(name, le.ExternalName()) {
 			return name, nil
 		}
 	}
-}
-
-// repeatable returns the lease if its credential may be created, for the first time or again.
-func (i *issue) repeatable(earlier fsm.Progress, since uint64) (*lease.Lease, lease.Time, error) {
-	own := earlier.LeaseID == i.id // so its caller has repeated nothing
-	if i.key.GetAttempt() != 0 {   // the numbers tell which call is the later one
-		since = 0
-	}
-	now := i.l.replica.Now()
-	var le *lease.Lease
-	var status lease.Status
-	var ended *lease.Error
-	restored := false // it may have been renewed after the restored snapshot was taken
-	superseded := false
-	i.l.replica.Read(func(v *fsm.View) {
-		superseded = v.KeySuperseded(i.key)
-		if le = v.Lease(i.id); le != nil {
-			status, ended = v.EffectiveStatus(le, now), v.WhyEnded(i.id)
-			restored = v.RestoreHold() != nil && le.IssueTime <= v.RestoreHold().Since
-		}
-	})
-	conflict := func(why string) (*lease.Lease, lease.Time, error) {
-		if own {
-			return nil, 0, errSecretLost
-		}
-		return nil, 0, lease.Errorf(lease.Conflict, "this Idempotency-Key already created the lease %q, which %s", i.id, why)
-	}
-	switch {
-	case superseded:
-		return nil, 0, lease.ErrSuperseded
-	case le == nil, status == lease.Pending && le.Remaining(now) < i.l.createTimeout:
-		return nil, 0, lease.ErrRollingBack
-	case i.key != nil && status <= lease.Active && earlier.TakenOver(le, since):
-		// Its client may have given up, and hold the secret of a repeat.
-		return nil, 0, lease.ErrSuperseded
-	case status == lease.Pending:
-	case own && (status != lease.Active || le.Remaining(now) < time.Second):
-		return nil, 0, errEndedMeanwhile
-	case status != lease.Active:
-		return nil, 0, ended
-	case restored:
-		return conflict("comes from a snapshot that was restored: its secret is not created again before the hold is released")
-	case le.Generation > 0:
-		return conflict("was renewed since: its secret is not created again")
-	case le.Remaining(now) < time.Second:
-		return conflict("is about to end: use another key")
-	}
-	// A backend without a named item for this lease would create a second credential.
-	if le.Status == lease.Active && !i.l.barrier.HasItem(i.l.backends.OfType(i.req.Mount.Type), le) {
-		return conflict("cannot be shown again: use a new key to get a new one")
-	}
-	return le, now, nil
 }
 
 // confirmActive checks that the lease did not end while its credential was created again, possibly after it had been
@@ -237,14 +201,14 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	if err != nil && !errors.Is(err, lease.ErrLeaseNotFound) {
 		return err
 	}
-	ended, fence := false, res.Seq
+	ended, fence := false, lease.Fence(res.Seq)
 	var hold *fsm.RestoreHold
 	i.l.replica.Read(func(v *fsm.View) {
 		cur := v.Lease(le.ID)
 		ended = cur == nil || v.EffectiveStatus(cur, res.Now) != lease.Active
 		hold = v.RestoreHold()
 		if cur != nil && cur.Ending != nil && cur.Ending.Claim != 0 {
-			fence = cur.Ending.Claim // with a higher one, the target would refuse that claim's call as if the log had gone back
+			fence = lease.Fence(cur.Ending.Claim) // with a higher one, the target would refuse that claim as if the log had gone back
 		}
 	})
 	switch {
@@ -270,15 +234,13 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 // reissueDone returns the entry that records that the target has responded for a lease that was already active. After a failure,
 // the creator counts as done only if the credential is settled: it has its old name, and no call can still change it. Otherwise the next
 // repeat starts over under another name.
-func (i *issue) reissueDone(made *backend.Created, settled bool) (fsm.Command, error) {
-	if !i.l.supportsIssueFencing() || made == nil && !settled {
+func (i *issue) reissueDone(made *backend.Created, settled bool) (_ fsm.Command, err error) {
+	if !i.l.supportsIssueFencing() || (made == nil && !settled) {
 		return &command.Tick{}, nil
 	}
-	done := &command.Complete{Id: i.id, Fence: i.fence}
-	if made == nil {
-		return done, nil
+	done := &command.Complete{Id: i.id, Fence: uint64(i.fence)}
+	if made != nil {
+		done.Internal, err = i.l.sealInternal(i.id, made.Internal)
 	}
-	var err error
-	done.Internal, err = i.l.sealInternal(i.id, made.Internal)
 	return done, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -83,7 +84,7 @@ func TestS20_RepeatTargetMakesTheSecretAnew(t *testing.T) {
 		t.Errorf("living: %v, want one", living)
 	}
 
-	if _, _, err := w.Lessor.Renew(ctx, "", first.Lease.ID, 0); err != nil {
+	if _, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "", first.Lease.ID, 0); err != nil {
 		t.Fatal(err)
 	}
 	calls := len(w.Fake.Calls(fake.Create))
@@ -307,7 +308,7 @@ func TestARepeatDoesNotOutdateTheClaimOfItsLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = w.Fake.Destroy(ctx, &backend.Destruction{
-		LeaseID: id, ExternalName: first.Lease.ExternalName(), Mount: m, Fence: claim, Attempt: 1, Internal: internal,
+		LeaseID: id, ExternalName: first.Lease.ExternalName(), Mount: m, Fence: lease.Fence(claim), Attempt: 1, Internal: internal,
 	})
 	if err != nil {
 		t.Errorf("the call of the claim: %v", err)

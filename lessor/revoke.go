@@ -19,7 +19,7 @@ type Revoked struct {
 
 // Revoke is RevokeLease without a caller and the number of leases.
 func (l *Lessor) Revoke(ctx context.Context, ns, id string, sync bool) (jobID uint64, err error) {
-	r, err := l.RevokeLease(ctx, "", ns, id, sync)
+	r, err := l.RevokeLease(ctx, replica.Progress{}, "", ns, id, sync)
 	return r.Job, err
 }
 
@@ -27,7 +27,7 @@ func (l *Lessor) Revoke(ctx context.Context, ns, id string, sync bool) (jobID ui
 // job revokes what depends on the token. With sync it returns when the lease is gone, or with Vault's error text if an
 // attempt to destroy the credential fails; even then the revocation is retried. caller is the hash of the asking token: if it
 // took a lock, this is the release.
-func (l *Lessor) RevokeLease(ctx context.Context, caller, ns, id string, sync bool) (r Revoked, err error) {
+func (l *Lessor) RevokeLease(ctx context.Context, earlier replica.Progress, caller, ns, id string, sync bool) (r Revoked, err error) {
 	defer l.replica.Measure(l.metrics.revoke)()
 	if lease.CheckPath(id) != nil {
 		return r, nil // a lease ID cannot look like this
@@ -36,12 +36,12 @@ func (l *Lessor) RevokeLease(ctx context.Context, caller, ns, id string, sync bo
 	l.replica.Read(func(v *fsm.View) {
 		if le := v.Lease(id); le != nil && le.Ending != nil && le.Namespace == ns {
 			failures, r.Leases = le.Ending.Attempts, 1
-			if done := replica.Earlier(ctx).Done; done != nil && le.Ending.Since >= done.Now { // all its failures are news to this call
+			if done := earlier.Done; done != nil && le.Ending.Since >= done.Now { // all its failures are news to this call
 				failures = 0
 			}
 		}
 	})
-	res, err := l.replica.ProposeLast(ctx, l.revocationOf(caller, ns, id))
+	res, err := l.replica.ProposeLast(ctx, earlier, l.revocationOf(caller, ns, id))
 	switch {
 	case err != nil:
 		return Revoked{}, err
@@ -86,8 +86,9 @@ func (l *Lessor) jobOf(res fsm.Result, id string) uint64 {
 
 // FoundOptions control how the results of a search are revoked.
 type FoundOptions struct {
-	Sync   bool // return when all leases are gone, or at the first failure
-	AtMost int  // end nothing if more leases would end, those that depend on tokens included; 0: no limit
+	Sync    bool // return when all leases are gone, or at the first failure
+	AtMost  int  // end nothing if more leases would end, those that depend on tokens included; 0: no limit
+	Earlier replica.Progress
 }
 
 // RevokeFound revokes all leases that meet criteria with one log entry, as RevokePrefix does for a prefix. display describes the
@@ -102,7 +103,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	var accessor string
 	l.replica.Read(func(v *fsm.View) { criteria, accessor, err = l.resolve(v, ns, k) })
 	switch {
-	case replica.Earlier(ctx).Done != nil: // what the criteria name may have ended with it
+	case o.Earlier.Done != nil: // what the criteria name may have ended with it
 	case err != nil:
 		return 0, err
 	case accessor != "":
@@ -118,7 +119,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	if err := l.replica.CheckLevel(cmd); err != nil {
 		return 0, err
 	}
-	res, err := l.replica.ProposeLast(ctx, cmd)
+	res, err := l.replica.ProposeLast(ctx, o.Earlier, cmd)
 	if err != nil {
 		return 0, err
 	}
@@ -133,7 +134,8 @@ type PrefixOptions struct {
 	Sync bool // return when all leases are gone, or at the first failure
 	// Force removes leases even if the one attempt to destroy their credentials fails. The call returns when all leases are
 	// gone.
-	Force bool
+	Force   bool
+	Earlier replica.Progress
 }
 
 // RevokePrefix is RevokeBelow without the number of leases.
@@ -157,7 +159,7 @@ func (l *Lessor) RevokeBelow(ctx context.Context, ns, prefix string, o PrefixOpt
 		cause, sample = lease.CauseForce, l.metrics.revokeForce
 	}
 	defer l.replica.Measure(sample)()
-	res, err := l.replica.ProposeLast(ctx, &command.OpenJob{
+	res, err := l.replica.ProposeLast(ctx, o.Earlier, &command.OpenJob{
 		Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Namespace: ns, Value: prefix, Display: prefix},
 		Cause:    string(cause), Force: o.Force,
 	})

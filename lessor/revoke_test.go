@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -30,7 +31,7 @@ func TestRevokeQueued(t *testing.T) {
 	if err != nil || f.EffectiveStatus != lease.Revoking || f.Renewable || f.TTL > 0 || f.Lease.Ending.Cause != lease.CauseRevoked {
 		t.Errorf("got %+v, %v; want it revoking at once", f, err)
 	}
-	_, _, err = w.Lessor.Renew(context.Background(), "", id, 0)
+	_, _, err = w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease expired")
 	w.Settle()
 	if w.Lease(id) != nil || len(w.Fake.Living()) != 0 {

@@ -19,61 +19,46 @@ func (l *Lessor) supportsIssueFencing() bool {
 // rollBack gives up the intent and returns the error for the caller. If the caller has disconnected and used a key, it may
 // come back: then the intent stays open until its deadline, so that a repeated request can complete it.
 func (i *issue) rollBack(ctx context.Context, failure error) error {
-	left := i.r.IdempotencyKey != "" && ctx.Err() != nil
-	err := i.abandon(ctx, &command.Abandon{Id: i.id, Fence: i.fence, Open: left, NothingCreated: i.nothingCreated})
-	if errors.Is(err, lease.ErrSuperseded) {
-		return err
+	keepOpen := i.r.IdempotencyKey != "" && ctx.Err() != nil
+	if i.l.supportsIssueFencing() {
+		abandon := &command.Abandon{Id: i.id, Fence: uint64(i.fence), Open: keepOpen, NothingCreated: i.nothingCreated}
+		if err := i.proposeCleanup(ctx, abandon); errors.Is(err, lease.ErrSuperseded) {
+			return err
+		}
+	} else {
+		i.revokeUnlessKeyed(ctx)
 	}
-	if left {
+	if keepOpen {
 		return &lease.Error{Code: lease.Unavailable, Err: failure,
 			Message: "the call ended before its target had finished: repeat it with the same Idempotency-Key"}
 	}
 	return failure
 }
 
-// abandon records that this caller makes no more calls to the target, even if the client has disconnected. If that fails,
-// the intent ends at its deadline.
-func (i *issue) abandon(ctx context.Context, cmd *command.Abandon) error {
-	if i.l.supportsIssueFencing() {
-		return i.clean(ctx, cmd)
+// revokeUnlessKeyed revokes a lease that its client will not get, whatever its status. With a key, a repeat may get it or have got it.
+func (i *issue) revokeUnlessKeyed(ctx context.Context) {
+	if i.r.IdempotencyKey == "" {
+		_ = i.proposeCleanup(ctx, &command.Revoke{Ids: []string{i.id}, Namespace: i.r.Mount.Namespace, Cause: string(lease.CauseAbandoned)})
 	}
-	if i.r.IdempotencyKey != "" {
-		return nil // a repeat may complete it or have done so; otherwise it ends at its deadline
-	}
-	return i.revoke(ctx)
 }
 
-// revoke revokes the lease in whatever state it is: only this caller knows of it.
-func (i *issue) revoke(ctx context.Context) error {
-	return i.clean(ctx, &command.Revoke{
-		Ids: []string{i.id}, Namespace: i.r.Mount.Namespace, Cause: string(lease.CauseAbandoned),
-	})
-}
-
-func (i *issue) clean(ctx context.Context, cmd fsm.Command) error {
+// proposeCleanup proposes cmd even if the client has disconnected, and logs a failure.
+func (i *issue) proposeCleanup(ctx context.Context, cmd fsm.Command) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	_, err := i.l.replica.Propose(ctx, cmd)
-	continued := replica.InAttempt(ctx) && errors.Is(err, lease.ErrNotLeader)
+	continued := i.r.Earlier.Continuable && errors.Is(err, lease.ErrNotLeader)
 	if err != nil && !errors.Is(err, lease.ErrSuperseded) && !continued {
 		i.l.log.Warn("an unfinished issuance will be rolled back at its deadline", "mount", i.r.Mount.Path, "role", i.plan.Role, "err", err)
 	}
 	return err
 }
 
-// revokeIfUncertain handles a command that may or may not be in the log. A lease whose client never gets the response is
-// revoked, unless the client can ask for it again with its key.
-func (i *issue) revokeIfUncertain(ctx context.Context, err error) {
-	if lease.CodeOf(err) == lease.Uncertain && i.r.IdempotencyKey == "" {
-		_ = i.revoke(ctx) // clean has already logged a failure
-	}
-}
-
 // activationFailed returns the error for a caller whose credential was created but whose lease was not activated.
 func (i *issue) activationFailed(ctx context.Context, err error) error {
 	switch {
 	case lease.CodeOf(err) == lease.Uncertain:
-		i.revokeIfUncertain(ctx, err)
+		i.revokeUnlessKeyed(ctx)
 		return err
 	case errors.Is(err, lease.ErrSuperseded):
 		return err
@@ -90,4 +75,30 @@ func (i *issue) endedDuringIssue() error {
 		return lease.ErrRollingBack
 	}
 	return lease.ErrChanged
+}
+
+// Discard ends the leases and tokens that earlier attempts have created for a call that has now failed, so that nobody will get them.
+// An intent is left to its deadline, since its creator may still be at work.
+func (l *Lessor) Discard(ctx context.Context, ids []string) {
+	var cmds []fsm.Command
+	l.replica.Read(func(v *fsm.View) {
+		for _, id := range ids {
+			switch le := v.Lease(id); {
+			case le == nil || le.Status != lease.Active:
+			case le.IsLock():
+				cmds = append(cmds, replica.AsStep(ctx, &command.Leave{Id: id}))
+			default:
+				revoke := &command.Revoke{Ids: []string{id}, Namespace: le.Namespace, Cause: string(lease.CauseAbandoned)}
+				cmds = append(cmds, replica.AsStep(ctx, revoke))
+			}
+		}
+	})
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	for _, res := range l.replica.ProposeAll(ctx, cmds) {
+		if res.Err != nil {
+			l.log.Warn("leases whose response was lost are left to expire", "first_lease_id", ids[0], "err", res.Err)
+			return
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -40,7 +41,7 @@ func orphan(t *testing.T, w *lessortest.World, m *lease.Mount, n int) []string {
 	for range n {
 		ids = append(ids, w.Issue(m, "creds/orphan", token.Token, nil).Lease.ID)
 	}
-	if _, err := w.Tokens.Revoke(context.Background(), token.Token.Hash, false); err != nil {
+	if _, err := w.Tokens.Revoke(context.Background(), replica.Progress{}, token.Token.Hash, false); err != nil {
 		t.Fatal(err)
 	}
 	return ids

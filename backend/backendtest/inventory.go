@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // listed skips a test of inventories if the backend has none.
@@ -114,7 +115,7 @@ func testInventoryDestroys(r *rig) {
 		}
 		r.must("destroy an orphan", r.call(func(ctx context.Context) error {
 			return r.engine.Target.Destroy(ctx, &backend.Destruction{
-				ExternalName: item.ExternalName, Role: item.Role, Mount: orphan.request.Mount, Fence: r.fence.Add(1),
+				ExternalName: item.ExternalName, Role: item.Role, Mount: orphan.request.Mount, Fence: lease.Fence(r.fence.Add(1)),
 				Attempt: 1, Internal: item.Internal, Store: orphan.request.Store,
 			})
 		}))

@@ -158,7 +158,7 @@ func (r *rig) create(c *credential) error {
 	return r.call(func(ctx context.Context) error {
 		made, err := r.engine.Target.Create(ctx, &backend.Intent{
 			LeaseID: c.leaseID, ExternalName: c.name, Role: c.plan.Role, Generation: c.generation,
-			Fence: r.index(c), TTL: c.expire.Sub(r.clock), ExpireTime: c.expire,
+			Fence: lease.Fence(r.index(c)), TTL: c.expire.Sub(r.clock), ExpireTime: c.expire,
 			Internal: c.plan.Internal, Request: c.request,
 		})
 		if err != nil {
@@ -178,7 +178,7 @@ func (r *rig) renew(c *credential) error {
 	return r.call(func(ctx context.Context) error {
 		ttl, err := r.engine.Target.Renew(ctx, &backend.Renewal{
 			LeaseID: c.leaseID, ExternalName: c.name, Role: c.plan.Role, Mount: c.request.Mount,
-			Generation: c.generation + 1, Fence: r.index(c), TTL: c.expire.Sub(r.clock),
+			Generation: c.generation + 1, Fence: lease.Fence(r.index(c)), TTL: c.expire.Sub(r.clock),
 			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store,
 		})
 		if err == nil && (ttl < 0 || ttl > c.expire.Sub(r.clock)) {
@@ -193,7 +193,7 @@ func (r *rig) destroy(c *credential) error {
 	return r.call(func(ctx context.Context) error {
 		return r.engine.Target.Destroy(ctx, &backend.Destruction{
 			LeaseID: c.leaseID, ExternalName: c.name, Role: c.plan.Role, Mount: c.request.Mount,
-			Generation: c.generation, Fence: r.index(c), Attempt: c.attempt,
+			Generation: c.generation, Fence: lease.Fence(r.index(c)), Attempt: c.attempt,
 			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store,
 		})
 	})

@@ -32,8 +32,8 @@ type Backend struct {
 
 	mu           sync.Mutex // guards the fields below
 	objects      map[string]*object
-	fences       map[string]uint64 // highest fencing index seen, by external name
-	ignoreFences bool              // fencing indexes are ignored
+	fences       map[string]lease.Fence // highest fencing index seen, by external name
+	ignoreFences bool                   // fencing indexes are ignored
 	calls        []Call
 	faults       []*Fault
 	changed      chan struct{} // closed and replaced at every recorded call
@@ -59,7 +59,7 @@ func New() *Backend {
 	return &Backend{
 		RouteTable: routes,
 
-		objects: map[string]*object{}, fences: map[string]uint64{}, changed: make(chan struct{}),
+		objects: map[string]*object{}, fences: map[string]lease.Fence{}, changed: make(chan struct{}),
 		running: map[string]int{}, peak: map[string]int{},
 	}
 }
@@ -254,7 +254,7 @@ func (b *Backend) LimitTTL(d time.Duration) {
 
 // SawFence makes the target remember a fencing index that is higher than those of the log, as after the restore of an older
 // state.
-func (b *Backend) SawFence(externalName string, fence uint64) {
+func (b *Backend) SawFence(externalName string, fence lease.Fence) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fences[externalName] = fence

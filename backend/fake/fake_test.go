@@ -59,7 +59,7 @@ func failAt(b *fake.Backend, step int) (reached func() bool) {
 	return func() bool { return len(b.Calls("")) > before }
 }
 
-func destruction(name string, fence uint64) *backend.Destruction {
+func destruction(name string, fence lease.Fence) *backend.Destruction {
 	return &backend.Destruction{
 		LeaseID: "fake/creds/ci/" + name, ExternalName: name, Mount: mount, Fence: fence, Attempt: 1, Internal: []byte("fake:planned"),
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Action is the kind of a call to the target.
@@ -61,7 +62,7 @@ type Call struct {
 	Role         string
 	Mount        string // path
 	Generation   uint64
-	Fence        uint64
+	Fence        lease.Fence
 	Attempt      int
 	TTL          time.Duration
 	ExpireTime   time.Time

@@ -86,7 +86,7 @@ type Lease struct {
 	LastRenewal Time // zero: never renewed
 
 	Seq   uint64 // sequence number of the command that created it; jobs cover older leases
-	Fence uint64 // sequence number of the last command about it; never decreases
+	Fence Fence  // of the last command about it. Invariant: at least Seq, and never decreases
 
 	Data    string   // sealed: the data that it was issued with, if that is kept for its owner
 	details *Details // nil: there are none to store

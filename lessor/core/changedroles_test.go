@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -121,7 +122,7 @@ func TestALeaseFollowsItsChangedRole(t *testing.T) {
 			id := w.Issue(w.hooks, "creds/r", w.Root(), nil).Lease.ID
 			upgrade()
 			w.write(w.hooks, "roles/r", c.after)
-			le, _, err := w.Lessor.Renew(w.t.Context(), "", id, c.increment)
+			le, _, err := w.Lessor.Renew(w.t.Context(), replica.Progress{}, "", id, c.increment)
 			c.check(w, upgraded, le, err)
 		})
 	}
@@ -133,7 +134,7 @@ func TestAChosenTTLStaysWhileTheDefaultDoes(t *testing.T) {
 	id := w.Issue(w.hooks, "creds/r", w.Root(), params{"ttl": "3h"}).Lease.ID
 	w.Clock.Advance(m)
 	w.write(w.hooks, "roles/r", params{"default_ttl": "1h", "max_ttl": "24h"})
-	le, _, err := w.Lessor.Renew(t.Context(), "", id, 0)
+	le, _, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", id, 0)
 	(&change{want: 3 * h}).check(w, true, le, err)
 }
 
@@ -158,7 +159,7 @@ func TestALoginFollowsItsChangedRole(t *testing.T) {
 			token := w.logIn()
 			upgrade()
 			w.write(w.login, "role/r", c.after)
-			_, le, _, err := w.Tokens.Renew(w.t.Context(), token, c.increment)
+			_, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, token, c.increment)
 			c.check(w, upgraded, le, err)
 		})
 	}
@@ -186,7 +187,7 @@ func TestATokenFollowsThePeriodOfItsRole(t *testing.T) {
 			if upgraded {
 				period = c.want
 			}
-			token, le, _, err := w.Tokens.Renew(w.t.Context(), made.Token, 0)
+			token, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, made.Token, 0)
 			(&change{want: cmp.Or(period, 3*h)}).check(w, true, le, err)
 			if err == nil && (token.Period != period || w.Token(made.Bearer).Period != period) {
 				w.t.Errorf("the token shows the period %v, want %v", token.Period, period)
@@ -228,7 +229,7 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 				issued := w.Issue(w.Enable("m", engine, lease.MountConfig{}), "creds/ci", owner, params{"ttl": "1h"})
 				want("issue", issued.Warnings, "3m")
 				w.Clock.Advance(m)
-				le, warnings, err := w.Lessor.Renew(t.Context(), "", issued.Lease.ID, 0)
+				le, warnings, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", issued.Lease.ID, 0)
 				if err != nil || issued.Duration != h || le.Remaining(w.Clock.Now()) != h {
 					t.Fatalf("got %v, then %+v, %v; want 1h both times", issued.Duration, le, err)
 				}
@@ -252,10 +253,10 @@ func TestTheWarningFollowsTheRoleOfALogin(t *testing.T) {
 		t.Errorf("got %q for a lease and %q for a child, want a warning each", issued.Warnings, child.Warnings)
 	}
 	w.write(w.login, "role/r", params{"token_max_ttl": "24h"})
-	if _, _, _, err := w.Tokens.Renew(t.Context(), token, 0); err != nil {
+	if _, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, token, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, warnings, err := w.Lessor.Renew(t.Context(), "", issued.Lease.ID, 0); err != nil || warnings != nil {
+	if _, warnings, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", issued.Lease.ID, 0); err != nil || warnings != nil {
 		t.Errorf("after the limit was raised: got %q, %v; want no warning", warnings, err)
 	}
 }

@@ -43,14 +43,15 @@ func NewRouter(
 type Request struct {
 	Mount          *lease.Mount
 	Operation      backend.Operation
-	Path           string         // within the mount, without slashes at either end
-	Params         map[string]any // decoded; numbers are json.Number
-	Token          *lease.Token   // the caller's token
-	IdempotencyKey string         // the client's key for Issue; "" if there is none
-	KeyTTL         time.Duration  // how long the key is kept; 0 for a day
-	Attempt        uint32         // the client's number of this attempt with the key; 0 if it does not count them
-	ClientAddr     netip.Addr     // the client's address; invalid if unknown
-	Now            lease.Time     // log time of the request; 0 for the node's current log time
+	Path           string           // within the mount, without slashes at either end
+	Params         map[string]any   // decoded; numbers are json.Number
+	Token          *lease.Token     // the caller's token
+	IdempotencyKey string           // the client's key for Issue; "" if there is none
+	KeyTTL         time.Duration    // how long the key is kept; 0 for a day
+	KeyAttempt     uint32           // the client's number of this attempt with the key; 0 if it does not count them
+	Earlier        replica.Progress // for Issue and Login
+	ClientAddr     netip.Addr       // the client's address; invalid if unknown
+	Now            lease.Time       // log time of the request; 0 for the node's current log time
 	// Reauthorize is called at the end of a wait, and returns why the caller may no longer make the request. It may be nil.
 	Reauthorize func() error
 }
@@ -193,11 +194,12 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 	if now == 0 {
 		now = r.replica.Now()
 	}
+	mountID := req.Mount.ID // a closure over req would move it to the heap
 	return &backend.Request{
 		Mount: req.Mount, Operation: req.Operation, Path: req.Path, Params: req.Params, Store: r.barrier.Store(req.Mount.ID),
 		Token: req.Token, Cluster: r.replica.ShortClusterID(), DevMode: r.devMode, Now: now, ClientAddr: req.ClientAddr,
 		Random: r.replica.Rand, Origin: r.replica, Features: r.replica, Passwords: r, Clock: r.replica.Now,
-		Log: r.rotations.log, Live: func(role string) int { return r.countLeases(req.Mount.ID, role) },
+		Log: r.rotations.log, Live: func(role string) int { return r.countLeases(mountID, role) },
 	}
 }
 

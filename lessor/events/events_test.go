@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/events"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // read returns what follows a position until there is no more, in steps of a few events, each from the text of the one before.
@@ -53,7 +54,7 @@ func TestPositionIsTheSameOnEveryNode(t *testing.T) {
 	var want, ids []string
 	for i := range 5 {
 		id := w.Issue(m, "a", w.Root(), map[string]any{"ttl": "1h"}).Lease.ID
-		if _, _, err := w.Lessor.Renew(t.Context(), "", id, 2*time.Hour-time.Duration(i)*time.Minute); err != nil {
+		if _, _, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", id, 2*time.Hour-time.Duration(i)*time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		want, ids = append(want, "issued "+id, "renewed "+id), append(ids, id)

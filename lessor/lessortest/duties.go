@@ -135,7 +135,7 @@ func (w *World) destroy(ctx context.Context, le *lease.Lease) (lease.Warning, er
 	}
 	d := &backend.Destruction{
 		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: m, Generation: uint64(le.Generation),
-		Fence: le.Ending.Claim, Attempt: le.Ending.Attempts + 1, ExpireTime: le.ExpireTime.Std(),
+		Fence: lease.Fence(le.Ending.Claim), Attempt: le.Ending.Attempts + 1, ExpireTime: le.ExpireTime.Std(),
 		Internal: internal, Store: w.Barrier.Store(m.ID), Rollback: le.Ending.Cause == lease.CauseAbandoned, Now: w.Clock.Now(),
 	}
 	err = target.Destroy(ctx, d)

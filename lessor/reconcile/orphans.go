@@ -81,7 +81,7 @@ const fencedAttempts = 3
 // destroyFenced destroys an orphan with the newest fencing index, and makes the indexes leap if the target has seen higher ones.
 func (r *Reconciler) destroyFenced(ctx context.Context, target backend.Target, orphan *backend.Destruction) (err error) {
 	destroy := func() error {
-		orphan.Fence = r.highestFence()
+		orphan.Fence = lease.Fence(r.highestFence())
 		orphan.Attempt++
 		return target.Destroy(ctx, orphan)
 	}
@@ -90,7 +90,7 @@ func (r *Reconciler) destroyFenced(ctx context.Context, target backend.Target, o
 			return err
 		}
 	}
-	res, leapErr := r.replica.Propose(ctx, &command.LeapFences{Claim: orphan.Fence})
+	res, leapErr := r.replica.Propose(ctx, &command.LeapFences{Claim: uint64(orphan.Fence)})
 	if leapErr != nil {
 		return err
 	}

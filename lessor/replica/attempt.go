@@ -11,18 +11,22 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Attempt is one leader's work on a call that the next leader can continue. Commands that are proposed with its context are steps of
-// that call, and take effect only in its term.
+// Progress tells an operation how far its call had come before a failover. The zero value is that of a call with only one attempt.
+type Progress struct {
+	fsm.Progress        // what earlier attempts have committed; it does not change during an attempt
+	Continuable  bool   // another attempt follows if this node stops leading. Invariant: if false, all other fields are zero
+	Bearer       string // the secret for a token that the call creates; the same in all attempts
+	ArrivalSeq   uint64 // the first sequence number after the call arrived; 0 unless it has an Idempotency-Key and a failover delayed it
+}
+
+// Attempt is one leader's work on a call that the next leader can continue. Commands that are proposed with its context, also by an
+// engine's store, are labelled as steps of that call and take effect only in its term. Operations read nothing from that context.
 type Attempt struct {
-	Call, Term uint64
-	Bearer     string            // the secret for a token that the call creates; the same in all attempts
-	Earlier    *fsm.CallProgress // of the earlier attempts; nil if they did nothing
-	// Since is the first sequence number after the arrival of a call with an Idempotency-Key, once a failover has delayed it; else 0.
-	Since uint64
+	Call, Term uint64 // as in fsm.Step
 
 	own         Context
-	effective   atomic.Bool
-	interrupted atomic.Bool
+	effective   atomic.Bool // never reset
+	interrupted atomic.Bool // never reset
 }
 
 // Context is the context of an attempt, or of one of its items.
@@ -67,42 +71,18 @@ func (a *Attempt) Effective() bool { return a.effective.Load() }
 // Interrupted reports whether a step has failed because this node stopped leading.
 func (a *Attempt) Interrupted() bool { return a.interrupted.Load() }
 
-// note records the outcome of a command.
-func (a *Attempt) note(err error) {
+// note records the outcome of a command. c may be nil.
+func (c *Context) note(err error) {
+	if c == nil {
+		return
+	}
 	uncertain := err != nil && lease.CodeOf(err) == lease.Uncertain
 	if err == nil || uncertain {
-		a.effective.Store(true)
+		c.attempt.effective.Store(true)
 	}
 	if uncertain || errors.Is(err, lease.ErrNotLeader) {
-		a.interrupted.Store(true)
+		c.attempt.interrupted.Store(true)
 	}
-}
-
-// InAttempt reports whether ctx belongs to an Attempt.
-func InAttempt(ctx context.Context) bool { return attemptOf(ctx) != nil }
-
-// Earlier returns what earlier attempts have done for the call or the item of ctx.
-func Earlier(ctx context.Context) fsm.Progress {
-	if c := attemptOf(ctx); c != nil {
-		return c.attempt.Earlier.Of(c.item)
-	}
-	return fsm.Progress{}
-}
-
-// Since returns that of the Attempt of ctx, 0 if there is none.
-func Since(ctx context.Context) uint64 {
-	if c := attemptOf(ctx); c != nil {
-		return c.attempt.Since
-	}
-	return 0
-}
-
-// Bearer returns the Bearer of the Attempt of ctx, "" if there is none.
-func Bearer(ctx context.Context) string {
-	if c := attemptOf(ctx); c != nil {
-		return c.attempt.Bearer
-	}
-	return ""
 }
 
 // AsStep returns a command as a step of the Attempt of ctx, if there is one. Propose does that by itself, ProposeAll does not.
@@ -121,9 +101,9 @@ func (c *Context) step(cmd fsm.Command) fsm.Command {
 }
 
 // ProposeLast is Propose for the last step of a call. If an earlier attempt has taken that step, it returns that result.
-func (r *Replica) ProposeLast(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	if done := Earlier(ctx).Done; done != nil {
-		return *done, nil
+func (r *Replica) ProposeLast(ctx context.Context, earlier Progress, cmd fsm.Command) (fsm.Result, error) {
+	if earlier.Done != nil {
+		return *earlier.Done, nil
 	}
 	return r.Propose(ctx, cmd)
 }

@@ -49,9 +49,7 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 	in := attemptOf(ctx)
 	res, err := r.Proposer.Propose(ctx, in.step(cmd))
 	witness.note(err)
-	if in != nil {
-		in.attempt.note(err)
-	}
+	in.note(err)
 	if err != nil {
 		return res, lease.AsError(err)
 	}
@@ -78,9 +76,7 @@ func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Resu
 	witness, in := witnessOf(ctx), attemptOf(ctx)
 	for i := range results {
 		witness.note(results[i].Failure())
-		if in != nil {
-			in.attempt.note(results[i].Failure())
-		}
+		in.note(results[i].Failure())
 	}
 	if refused == nil {
 		return results

@@ -1,7 +1,6 @@
 package tokens
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"unicode/utf8"
@@ -32,9 +31,8 @@ func (s *Store) authenticator(mount *lease.Mount, path string) (*backend.Auth, e
 // Login creates a token for a request of class Login. The token's lease belongs to the auth method's mount, so disabling
 // the mount or revoking the login path as a prefix revokes it.
 func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) {
-	earlier := replica.Earlier(ctx)
-	if earlier.Done != nil {
-		return s.createdBefore(ctx, earlier.Done, "")
+	if r.Earlier.Done != nil {
+		return s.createdBefore(r.Earlier.Done, r.Earlier.Bearer)
 	}
 	method, err := s.authenticator(r.Mount, r.Path)
 	if err != nil {
@@ -42,12 +40,12 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	}
 	req := s.router.BackendRequest(r)
 	written := &recordingStore{Store: req.Store}
-	if len(earlier.Swapped) > 0 {
-		written.Store = s.barrier.RewoundStore(r.Mount.ID, earlier.Swapped)
+	if len(r.Earlier.Swapped) > 0 {
+		written.Store = s.barrier.RewoundStore(r.Mount.ID, r.Earlier.Swapped)
 	}
 	req.Store, req.CacheStore = written, req.Store
 	req.CheckLogin = func(plan *backend.LoginPlan) error {
-		_, err := s.admitLogin(r, plan)
+		_, err := s.admitLogin(req, plan)
 		return err
 	}
 	ctx = replica.WithReserve(ctx) // who logs in is known only after the method has counted the attempt
@@ -55,11 +53,11 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	if err != nil {
 		return nil, written.loginError(lease.UpstreamError(err))
 	}
-	t, err := s.admitLogin(r, plan)
+	t, err := s.admitLogin(req, plan)
 	if err != nil {
 		return nil, err
 	}
-	made, err := s.propose(ctx, nil, t, "", &command.CreateToken{
+	made, err := s.propose(ctx, nil, t, r.Earlier.Bearer, &command.CreateToken{
 		Ttl: int64(plan.TTL), MountId: r.Mount.ID, MaxTtl: int64(plan.MaxTTL), Address: s.replica.ClientAddress(r.ClientAddr),
 	})
 	if err != nil {
@@ -70,7 +68,7 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 }
 
 // admitLogin returns the token for a plan, unless there is no memory for it.
-func (s *Store) admitLogin(r engines.Request, plan *backend.LoginPlan) (*lease.Token, error) {
+func (s *Store) admitLogin(r *backend.Request, plan *backend.LoginPlan) (*lease.Token, error) {
 	t, err := loginToken(r, plan)
 	if err != nil {
 		return nil, err
@@ -85,7 +83,7 @@ func (s *Store) admitLogin(r engines.Request, plan *backend.LoginPlan) (*lease.T
 }
 
 // loginToken returns the token for a plan, without its IDs yet.
-func loginToken(r engines.Request, plan *backend.LoginPlan) (*lease.Token, error) {
+func loginToken(r *backend.Request, plan *backend.LoginPlan) (*lease.Token, error) {
 	policies := cleanPolicies(plan.Policies, !plan.NoDefaultPolicy)
 	if slices.Contains(policies, policy.RootName) {
 		return nil, lease.Invalidf("auth methods cannot create root tokens")
@@ -122,7 +120,7 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	if err != nil {
 		return nil, err
 	}
-	if bearer, err = assignIDs(s.replica, ring, t, cmp.Or(bearer, replica.Bearer(ctx))); err != nil {
+	if bearer, err = assignIDs(s.replica, ring, t, bearer); err != nil {
 		return nil, err
 	}
 	if err := lease.CheckPath(t.LeaseID); err != nil {
@@ -140,9 +138,8 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	return s.created(res, bearer, warnings), nil
 }
 
-// createdBefore returns the token that an earlier attempt of the call has created. custom is the secret that its caller chose, or "".
-func (s *Store) createdBefore(ctx context.Context, done *fsm.Result, custom string) (*Created, error) {
-	bearer := cmp.Or(custom, replica.Bearer(ctx))
+// createdBefore returns the token that an earlier attempt of the call has created.
+func (s *Store) createdBefore(done *fsm.Result, bearer string) (*Created, error) {
 	if bearer == "" {
 		return nil, lease.Errorf(lease.Uncertain, "the leader was lost after it had created the token: ask for another one")
 	}

@@ -17,12 +17,14 @@ import (
 
 // Renew sets the remaining time of a token to increment, within the current limits of its role and mount. Zero asks for the
 // current TTL of its login's role, or else for its original TTL. It returns the token with its lease and warnings.
-func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Duration) (*lease.Token, *lease.Lease, []string, error) {
+func (s *Store) Renew(
+	ctx context.Context, earlier replica.Progress, t *lease.Token, increment time.Duration,
+) (*lease.Token, *lease.Lease, []string, error) {
 	defer s.replica.Measure(s.renew)()
 	cmd := &command.RenewToken{Hash: t.Hash, Increment: int64(max(increment, 0))}
 	var err error
 	switch byToken := strings.HasPrefix(t.Path, mounts.TokenPath); {
-	case replica.Earlier(ctx).Done != nil:
+	case earlier.Done != nil:
 	case byToken && t.Role != "":
 		err = s.limitByTokenRole(t, cmd)
 	case !byToken && strings.HasPrefix(t.Path, mounts.AuthPrefix):
@@ -31,7 +33,7 @@ func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Durati
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	res, err := s.replica.ProposeLast(ctx, cmd)
+	res, err := s.replica.ProposeLast(ctx, earlier, cmd)
 	if err != nil {
 		return nil, nil, nil, err
 	}

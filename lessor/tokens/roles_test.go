@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -319,13 +320,13 @@ func TestTokensOfAGoneRoleAreNotRenewed(t *testing.T) {
 	w := lessortest.New(t)
 	putRole(t, w, "r", tokens.Role{Renewable: true})
 	made := w.NewToken(w.Root(), tokens.Request{Path: "auth/token/create/r", Role: "r", Policies: []string{"a"}, TTL: time.Hour})
-	if _, _, _, err := w.Tokens.Renew(t.Context(), made.Token, 0); err != nil {
+	if _, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, made.Token, 0); err != nil {
 		t.Fatalf("while the role stands: %v", err)
 	}
 	if err := w.Roles.Delete(t.Context(), "", "r"); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err := w.Tokens.Renew(t.Context(), made.Token, 0)
+	_, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, made.Token, 0)
 	lessortest.WantError(t, err, lease.Invalid, `original token role "r" could not be found, not renewing`)
 }
 

@@ -9,13 +9,14 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // TestT28_GenerateRoot checks that, after the loss of all tokens, each request made with the seal key creates one root
 // token, and only once.
 func TestT28_GenerateRoot(t *testing.T) {
 	w := lessortest.New(t)
-	if _, err := w.Tokens.Revoke(t.Context(), w.Root().Hash, false); err != nil {
+	if _, err := w.Tokens.Revoke(t.Context(), replica.Progress{}, w.Root().Hash, false); err != nil {
 		t.Fatal(err)
 	}
 	request, bearer, err := w.SealKey.NewRootRequest(rand.Reader, w.Clock.Wall())
@@ -30,7 +31,7 @@ func TestT28_GenerateRoot(t *testing.T) {
 		t.Errorf("the token behind %s: got %+v, want the root token with accessor %s, which does not end",
 			bearer.Reveal(), got, made.Accessor)
 	}
-	if _, err := w.Tokens.Revoke(t.Context(), made.Hash, false); err != nil {
+	if _, err := w.Tokens.Revoke(t.Context(), replica.Progress{}, made.Hash, false); err != nil {
 		t.Fatal(err)
 	}
 	// Someone who saw the request cannot use it to get a token again after it was revoked.

@@ -3,6 +3,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -84,6 +85,7 @@ type Request struct {
 	Meta            map[string]string
 	EntityAlias     string
 	ClientAddr      netip.Addr // invalid if unknown
+	Earlier         replica.Progress
 }
 
 // Created is a token with its bearer secret, which cannot be retrieved later.
@@ -99,8 +101,9 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	if caller == nil {
 		return nil, lease.ErrDenied
 	}
-	if done := replica.Earlier(ctx).Done; done != nil {
-		return s.createdBefore(ctx, done, req.ID)
+	bearer := cmp.Or(req.ID, req.Earlier.Bearer)
+	if req.Earlier.Done != nil {
+		return s.createdBefore(req.Earlier.Done, bearer)
 	}
 	role, err := s.roles.asked(req)
 	if err != nil {
@@ -122,7 +125,7 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	case d.token.Parent != "" && ancestors > maxAncestors:
 		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
 	}
-	made, err := s.propose(ctx, caller, d.token, req.ID, &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: d.never,
+	made, err := s.propose(ctx, caller, d.token, bearer, &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: d.never,
 		Address: s.replica.ClientAddress(req.ClientAddr)})
 	if err != nil {
 		return nil, err
@@ -173,8 +176,8 @@ func (s *Store) missingPolicies(t *lease.Token) []string {
 // Revoke revokes a token with all its descendants and their leases. With orphanChildren it revokes only the token, and its
 // children become orphans. When it returns, all of them are unusable, and the job removes them; its ID is zero if nothing
 // depended on the token. An unknown token is not an error.
-func (s *Store) Revoke(ctx context.Context, hash string, orphanChildren bool) (jobID uint64, err error) {
-	return jobOf(s.replica.ProposeLast(ctx, &command.RevokeToken{
+func (s *Store) Revoke(ctx context.Context, earlier replica.Progress, hash string, orphanChildren bool) (jobID uint64, err error) {
+	return jobOf(s.replica.ProposeLast(ctx, earlier, &command.RevokeToken{
 		Hash: hash, Cause: string(lease.CauseTokenRevoked), OrphanChildren: orphanChildren,
 	}))
 }

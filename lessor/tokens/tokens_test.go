@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -184,13 +185,13 @@ func TestRenewToken(t *testing.T) {
 	ctx := context.Background()
 	got := w.NewToken(w.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour, ExplicitMaxTTL: 2 * time.Hour})
 	w.Clock.Advance(30 * time.Minute)
-	tok, le, warnings, err := w.Tokens.Renew(ctx, got.Token, 3*time.Hour)
+	tok, le, warnings, err := w.Tokens.Renew(ctx, replica.Progress{}, got.Token, 3*time.Hour)
 	if err != nil || tok.Hash != got.Token.Hash || le.Remaining(w.Clock.Now()) != 90*time.Minute || len(warnings) != 1 {
 		t.Errorf("got %+v, %q, %v; want 90m and a warning", le, warnings, err)
 	}
-	_, _, _, err = w.Tokens.Renew(ctx, w.Root(), time.Hour)
+	_, _, _, err = w.Tokens.Renew(ctx, replica.Progress{}, w.Root(), time.Hour)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
-	_, _, _, err = w.Tokens.Renew(ctx, &lease.Token{Hash: "nothing"}, 0)
+	_, _, _, err = w.Tokens.Renew(ctx, replica.Progress{}, &lease.Token{Hash: "nothing"}, 0)
 	lessortest.WantError(t, err, lease.Invalid, "token not found")
 
 	// A periodic token can outlive the mount's max TTL.
@@ -198,7 +199,8 @@ func TestRenewToken(t *testing.T) {
 	periodic := w.NewToken(w.Root(), tokens.Request{Policies: []string{"default"}, Period: week})
 	for range 8 {
 		w.Clock.Advance(6 * 24 * time.Hour)
-		if _, le, _, err = w.Tokens.Renew(ctx, periodic.Token, time.Minute); err != nil || le.Remaining(w.Clock.Now()) != week {
+		_, le, _, err = w.Tokens.Renew(ctx, replica.Progress{}, periodic.Token, time.Minute)
+		if err != nil || le.Remaining(w.Clock.Now()) != week {
 			t.Fatalf("got %+v, %v; want a week", le, err)
 		}
 	}
@@ -212,7 +214,7 @@ func TestRevokeToken(t *testing.T) {
 		child := w.NewToken(parent.Token, tokens.Request{})
 		orphan := w.NewToken(parent.Token, tokens.Request{Orphan: true})
 		own, below := w.Issue(m, "x", parent.Token, nil).Lease.ID, w.Issue(m, "x", child.Token, nil).Lease.ID
-		job, err := w.Tokens.Revoke(context.Background(), parent.Token.Hash, spare)
+		job, err := w.Tokens.Revoke(context.Background(), replica.Progress{}, parent.Token.Hash, spare)
 		if err != nil || job == 0 {
 			t.Fatalf("got job %d, %v", job, err)
 		}
@@ -231,7 +233,7 @@ func TestRevokeToken(t *testing.T) {
 		}
 	}
 	w := lessortest.New(t)
-	if job, err := w.Tokens.Revoke(context.Background(), "nothing", false); job != 0 || err != nil {
+	if job, err := w.Tokens.Revoke(context.Background(), replica.Progress{}, "nothing", false); job != 0 || err != nil {
 		t.Errorf("unknown: got %d, %v; want nothing", job, err)
 	}
 }

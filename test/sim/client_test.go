@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 const (
@@ -256,7 +257,7 @@ func (c *client) renew(ctx context.Context, l *life, id string) {
 	o := c.begin(kRenew, l, id)
 	o.Inc = c.ttl()
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) error {
-		le, _, err := on.core.Lessor.Renew(ctx, "", id, o.Inc)
+		le, _, err := on.core.Lessor.Renew(ctx, replica.Progress{}, "", id, o.Inc)
 		if err == nil {
 			o.Gen, o.Exp = uint64(le.Generation), c.s.logTime(le.ExpireTime)
 		}

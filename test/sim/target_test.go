@@ -45,7 +45,7 @@ func (g gate) pass(ctx context.Context, e event, work func(ctx context.Context) 
 
 // Create implements backend.Target.
 func (g gate) Create(ctx context.Context, in *backend.Intent) (out *backend.Created, err error) {
-	e := event{Action: string(fake.Create), ID: in.LeaseID, Name: in.ExternalName, Gen: in.Generation, Fence: in.Fence}
+	e := event{Action: string(fake.Create), ID: in.LeaseID, Name: in.ExternalName, Gen: in.Generation, Fence: uint64(in.Fence)}
 	err = g.pass(ctx, e, func(ctx context.Context) error {
 		most := time.Duration(1)
 		switch { // calls that arrive meanwhile must not overtake this one
@@ -68,7 +68,7 @@ func (g gate) Create(ctx context.Context, in *backend.Intent) (out *backend.Crea
 
 // Renew implements backend.Target.
 func (g gate) Renew(ctx context.Context, r *backend.Renewal) (ttl time.Duration, err error) {
-	e := event{Action: string(fake.Renew), ID: r.LeaseID, Name: r.ExternalName, Gen: r.Generation, Fence: r.Fence}
+	e := event{Action: string(fake.Renew), ID: r.LeaseID, Name: r.ExternalName, Gen: r.Generation, Fence: uint64(r.Fence)}
 	err = g.pass(ctx, e, func(ctx context.Context) error {
 		ttl, err = g.Backend.Renew(ctx, r)
 		return err
@@ -78,7 +78,7 @@ func (g gate) Renew(ctx context.Context, r *backend.Renewal) (ttl time.Duration,
 
 // Destroy implements backend.Target.
 func (g gate) Destroy(ctx context.Context, d *backend.Destruction) error {
-	e := event{Action: string(fake.Destroy), ID: d.LeaseID, Name: d.ExternalName, Gen: d.Generation, Fence: d.Fence}
+	e := event{Action: string(fake.Destroy), ID: d.LeaseID, Name: d.ExternalName, Gen: d.Generation, Fence: uint64(d.Fence)}
 	return g.pass(ctx, e, func(ctx context.Context) error {
 		if g.n.sim.opts.bug == leaks && g.n.sim.chance(20) {
 			return nil

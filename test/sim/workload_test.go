@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -95,7 +96,7 @@ func (c *client) revokeToken(ctx context.Context, l *life, t holder) {
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) error {
 		hash, err := on.core.Barrier.HashToken(t.bearer)
 		if err == nil {
-			_, err = on.core.Tokens.Revoke(ctx, hash, false)
+			_, err = on.core.Tokens.Revoke(ctx, replica.Progress{}, hash, false)
 		}
 		return err
 	})

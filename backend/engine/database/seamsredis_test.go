@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // behindSentinel returns a mount without persistence, whose role app issues users at one node.
@@ -40,7 +41,7 @@ func (s *statics) wantRepairedRenewedAndRevoked(l leased) {
 	s.write("repair/main", nil)
 	_ = s.compareUsers() // a rule with a quote is reported for as long as its lease lives
 	s.wantWorks(l.shown, true)
-	_, _, err := s.Lessor.Renew(s.t.Context(), "", l.id, 0)
+	_, _, err := s.Lessor.Renew(s.t.Context(), replica.Progress{}, "", l.id, 0)
 	must(s.t, err)
 	s.revokeLease(l)
 	must(s.t, s.compareUsers())

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The headers of a call.
@@ -47,7 +48,7 @@ type call struct {
 	TTL          int64           `json:"ttl,omitempty"` // seconds; absent in revoke
 	ExpireTime   string          `json:"expire_time,omitempty"`
 	Attempt      int             `json:"attempt"`
-	Fence        uint64          `json:"fencing_index"`
+	Fence        lease.Fence     `json:"fencing_index"`
 	Internal     json.RawMessage `json:"internal,omitempty"`
 
 	generation uint64
@@ -89,7 +90,7 @@ type response struct {
 func (b *Backend) post(ctx context.Context, cfg *config, k *leaseData, rawURL string, c *call) (*response, error) {
 	c.Params = k.params()
 	headers := map[string]string{
-		fencingHeader: strconv.FormatUint(c.Fence, 10), idempotencyHeader: c.idempotencyKey(),
+		fencingHeader: strconv.FormatUint(uint64(c.Fence), 10), idempotencyHeader: c.idempotencyKey(),
 	}
 	return b.send(ctx, cfg, k, rawURL, c.Action, c, headers)
 }

@@ -12,10 +12,10 @@ import (
 // latest creator counts. A credential that is destroyed while any of them may be at work is destroyed once more when all must
 // have finished.
 type creator struct {
-	fence        uint64     // the fencing index that it was given
-	until        lease.Time // its deadline; 0: it has finished
-	earlierUntil lease.Time // the latest deadline of all earlier creators
-	key          string     // set while the lease is an intent: the key becomes free again if the lease never becomes active
+	fence        lease.Fence // the fencing index that it was given
+	until        lease.Time  // its deadline; 0: it has finished
+	earlierUntil lease.Time  // the latest deadline of all earlier creators
+	key          string      // set while the lease is an intent: the key becomes free again if the lease never becomes active
 }
 
 // putCreator stores m, unless it holds nothing that must be kept.
@@ -35,7 +35,7 @@ func (t *Table) AddCreator(l *lease.Lease, k *command.Idempotency) {
 }
 
 // ReplaceCreator gives a lease a new creator, with its fencing index and its deadline.
-func (t *Table) ReplaceCreator(id string, fence uint64, until lease.Time) {
+func (t *Table) ReplaceCreator(id string, fence lease.Fence, until lease.Time) {
 	m, _ := t.creators.Get(id)
 	t.putCreator(id, creator{fence: fence, until: until, earlierUntil: max(m.earlierUntil, m.until), key: m.key})
 }
@@ -53,11 +53,11 @@ func (t *Table) HasCreator(id string) bool {
 }
 
 // CreatorFence returns the fencing index of a lease's latest creator.
-func (t *Table) CreatorFence(l *lease.Lease) uint64 {
+func (t *Table) CreatorFence(l *lease.Lease) lease.Fence {
 	if m, ok := t.creators.Get(l.ID); ok {
 		return m.fence
 	}
-	return l.Seq
+	return l.FirstFence()
 }
 
 // CreatorDeadline returns until when any creator of a lease may be at work, 0 if none is.
@@ -122,11 +122,12 @@ func (t *Table) WhyEnded(id string) *lease.Error {
 // FreezeCreators freezes the creators.
 func (t *Table) FreezeCreators() table.Frozen {
 	return table.Freeze(t.creators, func(id string, m creator) *command.Creator {
-		return &command.Creator{LeaseId: id, Fence: m.fence, Until: int64(m.until), EarlierUntil: int64(m.earlierUntil), Key: []byte(m.key)}
+		return &command.Creator{LeaseId: id, Fence: uint64(m.fence), Until: int64(m.until), EarlierUntil: int64(m.earlierUntil),
+			Key: []byte(m.key)}
 	})
 }
 
 // LoadCreator stores a creator from a snapshot.
 func (t *Table) LoadCreator(m *command.Creator) {
-	t.creators.Set(m.LeaseId, creator{m.Fence, lease.Time(m.Until), lease.Time(m.EarlierUntil), string(m.Key)})
+	t.creators.Set(m.LeaseId, creator{lease.Fence(m.Fence), lease.Time(m.Until), lease.Time(m.EarlierUntil), string(m.Key)})
 }

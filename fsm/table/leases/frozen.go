@@ -139,7 +139,7 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 		Kind: uint32(l.Kind), Status: uint32(l.Status), Renewable: l.Renewable,
 		IssueTime: int64(l.IssueTime), ExpireTime: int64(l.ExpireTime), LastRenewal: int64(l.LastRenewal),
 		Ttl: int64(l.TTL), MaxTtl: int64(l.MaxTTL), Period: int64(l.Period),
-		Generation: uint64(l.Generation), Seq: l.Seq, Fence: l.Fence,
+		Generation: uint64(l.Generation), Seq: l.Seq, Fence: uint64(l.Fence),
 		ExternalName: l.ExternalName(), Internal: l.Internal(), Data: data, Labels: table.Pairs(l.Labels()),
 	}
 	if l.Address != nil {
@@ -164,7 +164,7 @@ func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 		Source: shared.sources.of(lease.Source{Namespace: rec.Namespace, MountID: rec.MountId, Role: rec.Role,
 			Kind: lease.Kind(rec.Kind), MaxTTL: time.Duration(rec.MaxTtl), Period: time.Duration(rec.Period)}),
 		IssueTime: lease.Time(rec.IssueTime), ExpireTime: lease.Time(rec.ExpireTime), LastRenewal: lease.Time(rec.LastRenewal),
-		Generation: uint32(rec.Generation), Seq: rec.Seq, Fence: rec.Fence,
+		Generation: uint32(rec.Generation), Seq: rec.Seq, Fence: lease.Fence(rec.Fence),
 	}
 	l.SetData(rec.Data)
 	l.With(lease.Details{Path: rec.Path, ExternalName: rec.ExternalName, Internal: rec.Internal, Labels: table.FromPairs(rec.Labels)})

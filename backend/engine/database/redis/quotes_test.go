@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 const hasQuote = "has a quote"
@@ -57,7 +58,7 @@ func TestALeaseWithAQuoteOutlastsAChangeOfItsConnection(t *testing.T) {
 	srv.Do("ACL", "DELUSER", l.name)
 	wantText(t, m.tryRound(t.Context(), always), hasQuote, l.id)
 	l.wantAt(true, srv)
-	_, _, err := m.Lessor.Renew(t.Context(), "", l.id, 0)
+	_, _, err := m.Lessor.Renew(t.Context(), replica.Progress{}, "", l.id, 0)
 	must(t, err)
 	if failure := m.revoke(l); failure != "" {
 		t.Error(failure)

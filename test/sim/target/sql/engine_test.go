@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
 
@@ -27,7 +28,7 @@ func TestTheEngineIssuesRenewsAndRevokes(t *testing.T) {
 		}
 
 		m.Clock.Advance(time.Minute)
-		_, _, err = m.Lessor.Renew(t.Context(), "", issued.Lease.ID, time.Hour)
+		_, _, err = m.Lessor.Renew(t.Context(), replica.Progress{}, "", issued.Lease.ID, time.Hour)
 		must(t, err)
 		if got := s.account(user).Until.Sub(first.Until); s.flavour == sql.Postgres && got != time.Minute {
 			t.Errorf("the renewal has moved the expiry by %s, want a minute", got)

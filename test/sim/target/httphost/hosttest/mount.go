@@ -30,7 +30,7 @@ type Mount struct {
 	mount   *lease.Mount
 	store   backend.Store
 	cluster string
-	fence   uint64
+	fence   lease.Fence
 }
 
 // Lease is what the lessor knows of a credential.
