@@ -15,23 +15,21 @@ type removedFix struct {
 // removedFixes were chosen from the history before the first run of TestWorld. TestRemovedFixes shows which of them it finds.
 var removedFixes = []removedFix{
 	{
-		"2eae0aa7", "after a restore, the account that clients use is reset without an overlap", "backend/engine/database/staticcheck.go",
-		"use the other one\n\t\treturn s.replaceRefused(ctx, r.Current.Username)",
-		"use the other one\n\t\treturn s.replaceRefused(ctx, r.idleUsername())",
+		"2eae0aa7", "after a restore, the account that clients use is reset without an overlap", "backend/engine/database/staticplan.go",
+		"step{do: replaceRefused, username: r.Current.Username}", "step{do: replaceRefused, username: r.idleUsername()}",
 	},
 	{
 		"0ed11328", "after a failover of the database, the shown password is replaced, not set again",
-		"backend/engine/database/staticcheck.go",
-		"\tif len(r.Usernames) > 1 && r.Former == nil { // what has lost",
-		"\tif refused {\n\t\treturn s.replaceRefused(ctx, r.idleUsername())\n\t}\n\tif false { // what has lost",
+		"backend/engine/database/staticplan.go",
+		"case r.enforced(o.lineage) && !o.reset.tried:", "case false:",
 	},
 	{
-		"2e59b618", "after a failover of the database, the former password works again", "backend/engine/database/staticcheck.go",
-		"if len(r.Usernames) > 1 && r.Former == nil { // what has lost", "if false { // what has lost",
+		"2e59b618", "after a failover of the database, the former password works again", "backend/engine/database/staticrotation.go",
+		"if r.twoAccounts() && r.Former == nil {", "if false {",
 	},
 	{
 		"e2f2afd5", "an old password returns with a Redis node's file", "backend/engine/database/staticnodes.go",
-		"precautions := p.nodes.Unsettled(ctx, slices.Concat(users.exclusive...)), 0", "precautions := map[string]bool{}, 0",
+		"precautions := p.nodes.Unsettled(ctx, exclusive), 0", "precautions := map[string]bool{}, 0",
 	},
 	{
 		"8d18d048", "rotate-root locks out other connections with the same account", "backend/engine/database/sharers.go",

@@ -80,11 +80,11 @@ func usersOf(req *backend.Request, connection string) (logins, accounts []string
 			}
 		}
 	}
-	_ = eachStaticRole(req.Store, func(_ string, r *staticRole) error {
-		if r.Connection == connection && len(r.Statements) == 0 {
+	statics, _ := staticRolesByConnection(req.Store)
+	for _, r := range statics[connection] {
+		if len(r.Statements) == 0 {
 			accounts = append(accounts, r.Usernames...)
 		}
-		return nil
-	})
+	}
 	return logins, accounts
 }

@@ -67,7 +67,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		written                      *connection
 		warnings, advice, ofSchedule []string
 	)
-	claim := b.newClaim(req)
+	claim := &claim{engine: b, req: req}
 	defer claim.release()
 	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, _ bool) (err error) {
 		before := *c

@@ -3,7 +3,7 @@
 //
 // A mount has connections (config/<name>: the server and the account that manages its logins) and roles (roles/<name>: the
 // connection, and the statements that create and drop a login). A lease at creds/<role> is a login whose name is never used
-// again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticrotation.go.
+// again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticplan.go.
 //
 // This package makes all decisions about leases, passwords and restores. What differs between the kinds of databases is behind the
 // contract of package dialect; dialects.go lists the packages that implement it.

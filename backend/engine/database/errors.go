@@ -103,7 +103,7 @@ func messageOf(err error) string {
 }
 
 // failure returns the error for the caller of the API.
-func (s *staticRotation) failure(doing string, err error) *lease.Error {
+func (s *staticRun) failure(doing string, err error) *lease.Error {
 	if own, ok := errors.AsType[*uncommitted](err); ok {
 		if e, ok := errors.AsType[*lease.Error](own.error); ok {
 			copied := *e
@@ -126,9 +126,9 @@ func (s *staticRotation) failure(doing string, err error) *lease.Error {
 
 // loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,
 // does not count against the server.
-func (s *staticRotation) loginFailure(doing string, err error) *lease.Error {
+func (s *staticRun) loginFailure(doing string, err error) *lease.Error {
 	failure := s.failure(doing, err)
-	if class := s.pool.dialect.Classify(err); failure.Err != nil && (class.AtLimit || class.Code != "" && !class.Temporary) {
+	if class := s.pool.dialect.Classify(err); failure.Err != nil && (class.AtLimit || (class.Code != "" && !class.Temporary)) {
 		failure.Err = backend.Refusal(failure.Err)
 	}
 	return failure

@@ -41,30 +41,44 @@ type leasedUser struct {
 
 // compareNodes is the task that keeps the users of all dialect.Nodes of a mount in line with the leases.
 func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next lease.Time, err error) {
-	names, err := connections.Names(r.Store)
-	if err != nil || r.Cluster == "" { // without an ID there is no mark
-		return 0, err
+	if r.Cluster == "" { // without an ID there is no mark
+		return 0, nil
 	}
+	names, err := b.distributedConnections(r.Store)
+	if len(names) > 0 {
+		next = r.Now.Add(roundEvery)
+	}
+	return next, errors.Join(err, b.atEach(ctx, r, names, func(name string, p *pool) error {
+		if p.nodes == nil {
+			return nil
+		}
+		c := &comparison{Round: r, pool: p, name: name}
+		return errors.Join(c.run(ctx), c.storeAnnounced(ctx))
+	}))
+}
+
+// distributedConnections returns the connections to dialect.Nodes, also if others cannot be read.
+func (b *Backend) distributedConnections(store backend.Store) ([]string, error) {
+	names, failed := connections.Names(store)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		c, _, err := b.dialects.loadConnection(store, name)
+		failed = errors.Join(failed, err)
+		return err != nil || !c.distributed()
+	})
+	return names, failed
+}
+
+// atEach calls fn with the pool of each connection, concurrently.
+func (b *Backend) atEach(ctx context.Context, r *backend.Round, names []string, fn func(name string, p *pool) error) error {
 	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
-		if c, _, err := b.dialects.loadConnection(r.Store, name); err != nil || !c.distributed() {
-			errs[i] = err
-			continue
-		}
-		next = r.Now.Add(roundEvery)
 		wg.Go(func() {
-			errs[i] = b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, name}, func(p *pool) error {
-				if p.nodes != nil {
-					c := &comparison{Round: r, pool: p, name: name}
-					return errors.Join(c.run(ctx), c.storeAnnounced(ctx))
-				}
-				return nil
-			})
+			errs[i] = b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, name}, func(p *pool) error { return fn(name, p) })
 		})
 	}
 	wg.Wait()
-	return next, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 // comparison is one round at one connection.

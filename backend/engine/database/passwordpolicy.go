@@ -108,13 +108,14 @@ func (c *connection) checkPoliciesOfRoles(req *backend.Request, name string, bef
 			return err
 		}
 	}
-	return eachStaticRole(req.Store, func(role string, r *staticRole) error {
-		if r.Connection != name {
-			return nil
-		}
+	statics, err := staticRolesByConnection(req.Store)
+	for _, r := range statics[name] {
 		statements, _ := d.Parse(dialect.ForStatic, r.Statements) // the write of the role has refused faulty ones
-		return check(role, r.Policy, statements)
-	})
+		if err := check(r.name, r.Policy, statements); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // admitPolicy checks the statements of a role that is written against its policy or the connection's, as far as those exist yet.

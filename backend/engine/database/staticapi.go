@@ -76,26 +76,20 @@ func checkRoleName[T any](others stored.Collection[T], store backend.Store, name
 	return err
 }
 
-// requestedRotation returns the rotation of a role for a request.
-func requestedRotation(req *backend.Request, name string, r *staticRole) *staticRotation {
-	return &staticRotation{req: req, name: name, role: r, allowed: func() error {
-		switch {
-		case isHeld(req):
-			return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases the hold "+
-				"(leasehold operator raft snapshot release)")
-		case req.Mount.IsFrozen(req.Now):
+// requestedRun returns the run for a request.
+func requestedRun(req *backend.Request, name string, r *staticRole) *staticRun {
+	return &staticRun{req: req, name: name, role: r, allowed: func() error {
+		if origin, ok := req.Origin.(interface{ Restored() (string, bool) }); ok {
+			if _, held := origin.Restored(); held {
+				return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases "+
+					"the hold (leasehold operator raft snapshot release)")
+			}
+		}
+		if req.Mount.IsFrozen(req.Now) {
 			return lease.Errorf(lease.Conflict, "%s is frozen, and no password is rotated until it is thawed", req.Mount.Path)
 		}
 		return nil
 	}}
-}
-
-// isHeld reports whether the hold after a restore is active.
-func isHeld(req *backend.Request) (held bool) {
-	if origin, ok := req.Origin.(interface{ Restored() (string, bool) }); ok {
-		_, held = origin.Restored()
-	}
-	return held
 }
 
 // rotateRole serves rotate-role/<name>.
@@ -112,11 +106,11 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "no static role found for role name")
 	}
-	s := requestedRotation(req, name, r)
+	s := requestedRun(req, name, r)
 	if err := s.allowed(); err != nil {
 		return nil, err
 	}
-	if r.Former != nil && r.Former.Until > req.Now && !skipOverlap {
+	if r.inOverlap(req.Now) && !skipOverlap {
 		return nil, errInOverlap(r.Former)
 	}
 	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
@@ -130,40 +124,51 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 
 func errInOverlap(f *former) error {
 	return lease.Errorf(lease.Conflict, "clients may still use the old password until %s: rotate afterwards, or send "+
-		"skip_overlap=true", f.Until.Std().UTC().Format(time.RFC3339))
+		"skip_overlap=true", f.Until.Std().Format(time.RFC3339))
 }
 
 // onRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
-func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error {
-	// A request that comes before the check of a restored role must not end the password that clients may have got since.
-	if r := s.role; !skipOverlap && r.Lineage != s.req.Lineage() && (s.firstOverlapEnd() > s.req.Now || s.mayHaveLostOverlap(ctx)) {
+func (s *staticRun) onRequest(ctx context.Context, skipOverlap bool) error {
+	r := s.role
+	if r.Lineage != s.req.Lineage() && !skipOverlap && s.owesOverlap(ctx) {
 		stored := r.Current
-		if err := s.checkAfterRestore(ctx); err != nil || r.Current != stored {
+		if err := s.follow(ctx, restored, s.observe()); err != nil || r.Current != stored {
 			return err
 		}
 		if r.inOverlap(s.req.Now) {
 			return errInOverlap(r.Former)
 		}
 	}
-	if r := s.role; r.Former != nil && r.Lineage == s.req.Lineage() {
+	before, username := r.Rotated, r.idleUsername()
+	switch isRestored := r.Lineage != s.req.Lineage(); {
+	case !isRestored && r.Former != nil:
 		r.Former.Until = min(r.Former.Until, s.req.Now) // if this call fails, the leader's loop goes on at once
-		if err := s.retire(ctx); err != nil && !skipOverlap {
+		if err := s.follow(ctx, overlapOver, s.observe()); err != nil && !skipOverlap {
 			return err
 		} else if err != nil {
-			s.advice = append(s.advice, "sessions that used the password before the previous one may still be open: "+messageOf(err))
+			s.advise("sessions that used the password before the previous one may still be open: " + messageOf(err))
 		}
-	}
-	before, username := s.role.Rotated, s.role.idleUsername()
-	if r := s.role; r.Lineage != s.req.Lineage() && len(r.Usernames) > 1 { // see checkAfterRestore
-		var err error
-		if username, err = s.usernameAfterRestore(ctx); err != nil && !skipOverlap {
-			return err
+	case isRestored && r.twoAccounts(): // as in planRestored, take the account that clients are least likely to use
+		current, o := s.try(ctx, r.Current), s.observe()
+		if end, applies := r.firstOverlapEnd(o); current.refused || (applies && end <= o.now) {
+			username = r.Current.Username
+		} else if current.inconclusive() && !skipOverlap {
+			return current.err
 		}
 	}
 	err := s.rotate(ctx, username, skipOverlap)
-	if err != nil && s.role.Rotated != before {
+	if err != nil && r.Rotated != before {
 		return &lease.Error{Code: lease.Upstream, Err: err,
 			Message: "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)}
 	}
 	return err
+}
+
+// owesOverlap reports whether a rotation of a restored role could end a password that clients have got since the snapshot.
+func (s *staticRun) owesOverlap(ctx context.Context) bool {
+	r, o := s.role, s.observe()
+	if end, applies := r.firstOverlapEnd(o); applies {
+		return end > s.req.Now
+	}
+	return r.mayHaveLostOverlap(o.now) && !(r.overlapSkipped() && s.try(ctx, r.Former.Credential).ok)
 }

@@ -18,27 +18,9 @@ import (
 
 // claim holds the names of accounts from their check until the write that uses them is stored.
 type claim struct {
-	dialer   dial.Dialer
-	dialects *registry
-	locks    *backend.KeyedLock
-	req      *backend.Request
-	held     []func()
-}
-
-func (b *Backend) newClaim(req *backend.Request) *claim {
-	return &claim{dialer: b.dialer, dialects: b.dialects, locks: b.claims, req: req}
-}
-
-func (cl *claim) hold(ctx context.Context, usernames []string) error {
-	cl.release()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(usernames))) {
-		done, err := cl.locks.Lock(ctx, cl.req.Mount.Namespace, name)
-		if err != nil {
-			return err
-		}
-		cl.held = append(cl.held, done)
-	}
-	return nil
+	engine *Backend
+	req    *backend.Request
+	held   []func() // each unlocks one name; they were locked in sorted order
 }
 
 func (cl *claim) release() {
@@ -67,11 +49,6 @@ func (r *staticRole) uses(mount *lease.Mount, name string, via *connection) (lis
 	return list
 }
 
-// forRole returns an error if a role's accounts are in use.
-func (cl *claim) forRole(ctx context.Context, name string, r *staticRole, c *connection) error {
-	return cl.check(ctx, r.uses(cl.req.Mount, name, c))
-}
-
 // forConnection returns an error if a connection would use the account of a static role, or take its static roles to accounts
 // that are in use.
 func (cl *claim) forConnection(ctx context.Context, name string, before, c *connection) error {
@@ -79,43 +56,45 @@ func (cl *claim) forConnection(ctx context.Context, name string, before, c *conn
 		return nil
 	}
 	wanted := []accountUse{connectionUse(cl.req.Mount, name, c)}
-	err := eachStaticRole(cl.req.Store, func(role string, r *staticRole) error {
-		if r.Connection != name {
-			return nil
-		}
+	statics, err := staticRolesByConnection(cl.req.Store)
+	for _, r := range statics[name] {
 		if before.Plugin != "" && before.dialect() != c.dialect() {
-			return lease.Errorf(lease.Conflict, "plugin_name: static role %q needs this connection as it is: delete that first", role)
+			return lease.Errorf(lease.Conflict, "plugin_name: static role %q needs this connection as it is: delete that first", r.name)
 		}
 		if err := r.checkFor(c, ""); err != nil {
-			return lease.Errorf(lease.Conflict, "static role %q would not work with this connection: %s", role, messageOf(err))
+			return lease.Errorf(lease.Conflict, "static role %q would not work with this connection: %s", r.name, messageOf(err))
 		}
-		wanted = append(wanted, r.uses(cl.req.Mount, role, c)...)
-		return nil
-	})
+		wanted = append(wanted, r.uses(cl.req.Mount, r.name, c)...)
+	}
 	if err != nil {
 		return err
 	}
 	return cl.check(ctx, wanted)
 }
 
-// check compares wanted with each other, and with what is stored at other paths.
+// check locks the wanted accounts, and returns an error if they collide with each other or with what is stored at other paths.
 func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 	var usernames []string
 	replaced := map[string]bool{}
 	for _, use := range wanted {
 		usernames, replaced[use.path] = append(usernames, use.username), true
 	}
-	if err := cl.hold(ctx, usernames); err != nil {
-		return err
+	cl.release()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(usernames))) {
+		done, err := cl.engine.claims.Lock(ctx, cl.req.Mount.Namespace, name)
+		if err != nil {
+			return err
+		}
+		cl.held = append(cl.held, done)
 	}
-	others, err := cl.dialects.accountUses(cl.req)
+	others, err := cl.engine.dialects.accountUses(cl.req)
 	if err != nil {
 		return err
 	}
 	others = append(slices.DeleteFunc(others, func(use accountUse) bool { return replaced[use.path] }), wanted...)
 	for _, use := range wanted {
 		for _, other := range others {
-			if use.path == other.path || !use.collides(ctx, cl.dialer, other) {
+			if use.path == other.path || !use.collides(ctx, cl.engine.dialer, other) {
 				continue
 			}
 			if !use.static {
@@ -163,7 +142,10 @@ func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err e
 		if err != nil {
 			return nil, err
 		}
-		byName := map[string]*connection{}
+		statics, err := staticRolesByConnection(store)
+		if err != nil {
+			return nil, err
+		}
 		for _, name := range names {
 			c, _, err := reg.loadConnection(store, name)
 			if errors.As(err, new(*missingConnection)) {
@@ -171,16 +153,10 @@ func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err e
 			} else if err != nil {
 				return nil, err
 			}
-			byName[name], list = c, append(list, connectionUse(mount, name, c))
-		}
-		err = eachStaticRole(store, func(name string, r *staticRole) error {
-			if c := byName[r.Connection]; c != nil {
-				list = append(list, r.uses(mount, name, c)...)
+			list = append(list, connectionUse(mount, name, c))
+			for _, r := range statics[name] {
+				list = append(list, r.uses(mount, r.name, c)...)
 			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
 		}
 	}
 	return list, nil
@@ -188,13 +164,12 @@ func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err e
 
 // checkNoStaticRoles returns an error if a static role needs a connection.
 func checkNoStaticRoles(store backend.Store, connection string) error {
-	return eachStaticRole(store, func(name string, r *staticRole) error {
-		if r.Connection != connection {
-			return nil
-		}
+	statics, err := staticRolesByConnection(store)
+	if roles := statics[connection]; len(roles) > 0 {
 		return lease.Errorf(lease.Conflict, "connection %q is needed by static role %q: delete its static roles first, or delete it "+
-			"with force=true, which stops their rotation and their static-creds until it is written again", connection, name)
-	})
+			"with force=true, which stops their rotation and their static-creds until it is written again", connection, roles[0].name)
+	}
+	return err
 }
 
 // staticMoveAdvice warns if a connection with static roles no longer leads to the server was. Nothing is rotated unasked: the server may

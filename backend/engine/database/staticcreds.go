@@ -13,10 +13,10 @@ import (
 const (
 	// switchWait is how long a reader waits for a rotation that may have replaced the current password.
 	switchWait = 2 * time.Second
-	// maxRereading is the longest ttl of a role for which no rotation is planned.
-	maxRereading = 5 * time.Minute
-	// restoredRereading is the longest ttl of a password from before a restore, which may be replaced at any moment.
-	restoredRereading = 5 * time.Second
+	// maxUnplannedTTL is the longest ttl of a role for which no rotation is planned.
+	maxUnplannedTTL = 5 * time.Minute
+	// restoredTTL is the longest ttl of a password from before a restore, which may be replaced at any moment.
+	restoredTTL = 5 * time.Second
 )
 
 // readStaticCreds serves static-creds/<name>. It makes no lease.
@@ -34,28 +34,28 @@ func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, nam
 		return nil, err
 	case !c.allows(name):
 		return nil, errNotAllowed(name)
-	case r.Rotated == 0 && !r.unfinished():
+	case !r.everShown() && !r.unfinished():
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: it is paused, so resume or rotate it", name)
-	case r.Rotated == 0:
+	case !r.everShown():
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: its first rotation is not complete", name)
 	}
 	ttl := r.ttl(req.CurrentTime())
 	if r.Lineage != req.Lineage() {
-		ttl = min(ttl, restoredRereading)
-	} else if f := r.Former; f != nil && f.Restored && f.Username == r.Current.Username {
+		ttl = min(ttl, restoredTTL)
+	} else if f := r.Former; f != nil && f.Restored && r.formerSharesAccount() {
 		// The current password may be the account's second one. If the server refuses to reuse it, it is replaced when the overlap ends.
-		ttl = min(ttl, max(f.Until.Sub(req.CurrentTime()), restoredRereading))
+		ttl = min(ttl, max(f.Until.Sub(req.CurrentTime()), restoredTTL))
 	}
 	data := r.Schedule.Show(map[string]any{
-		"username": r.Current.Username, "password": r.Current.Password, "last_vault_rotation": r.lastRotation(),
+		"username": r.Current.Username, "password": r.Current.Password, "last_vault_rotation": r.Rotated.Std().Format(time.RFC3339Nano),
 		"ttl": int64(ttl / time.Second),
 	})
 	delete(data, pausedField)
 	delete(data, "imported_from")
 	if r.Schedule.Period == 0 { // consul-template obeys ttl only if there is a period
-		data["rotation_period"] = int64(max(r.Schedule.After(r.Rotated).Sub(r.Rotated), r.rereading()) / time.Second)
+		data["rotation_period"] = int64(max(r.Schedule.After(r.Rotated).Sub(r.Rotated), r.unplannedTTL()) / time.Second)
 	}
-	return &backend.Response{Data: data, Warnings: r.doubts(req)}, nil
+	return &backend.Response{Data: data, Warnings: r.warnings(req)}, nil
 }
 
 // awaitSwitch returns a role, after a short wait if the server may just have lost its current password.
@@ -76,20 +76,13 @@ func awaitSwitch(ctx context.Context, req *backend.Request, name string) (*stati
 	}
 }
 
-func (r *staticRole) lastRotation() string {
-	if r.Rotated == 0 {
-		return time.Time{}.Format(time.RFC3339)
-	}
-	return r.Rotated.Std().UTC().Format(time.RFC3339Nano)
-}
-
 // ttl returns when a client has to read again. It is 0 for as long as a rotation is due.
 func (r *staticRole) ttl(now lease.Time) time.Duration {
 	switch at := r.nextRotation(now); {
 	case r.unfinished(), r.Moved && !r.Schedule.Paused:
 		return 0
 	case at == 0:
-		return r.rereading()
+		return r.unplannedTTL()
 	default:
 		return max(at.Sub(now), 0)
 	}
@@ -108,24 +101,24 @@ func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
 	if r.Schedule.IsSet() {
 		untilRotation = r.longestTTL(now)
 	}
-	if before.Rotated == 0 || r.Overlap == 0 || before.longestTTL(now) < untilRotation+r.Overlap {
+	if !before.everShown() || r.Overlap == 0 || before.longestTTL(now) < untilRotation+r.Overlap {
 		return ""
 	}
 	return "clients that wait for their ttl to run out may read again only after the next overlap: make them read now"
 }
 
-// rereading is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.
-func (r *staticRole) rereading() time.Duration {
+// unplannedTTL is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.
+func (r *staticRole) unplannedTTL() time.Duration {
 	if r.Overlap > 0 {
-		return min(r.Overlap/2, maxRereading)
+		return min(r.Overlap/2, maxUnplannedTTL)
 	}
-	return maxRereading
+	return maxUnplannedTTL
 }
 
-// doubts returns why the current password may not work.
-func (r *staticRole) doubts(req *backend.Request) []string {
+// warnings returns why the current password may not work.
+func (r *staticRole) warnings(req *backend.Request) []string {
 	switch {
-	case r.Current.Password == "":
+	case !r.knowsPassword():
 		return []string{"the account was taken over without its password: there is none to show until the first rotation"}
 	case r.Lineage != req.Lineage() && r.Schedule.Paused:
 		return []string{"this password is from before a restore or recovery, and may be outdated: the role is paused, so if it fails, " +

@@ -67,7 +67,7 @@ func scheduleFields() []field.Field {
 func (r *staticRole) data() map[string]any {
 	data := r.Schedule.Show(map[string]any{
 		"db_name": r.Connection, "username": r.Usernames[0], "rotation_statements": notNil(r.Statements),
-		"credential_type": "password", "last_vault_rotation": r.lastRotation(),
+		"credential_type": "password", "last_vault_rotation": r.Rotated.Std().Format(time.RFC3339Nano),
 	})
 	if !r.Schedule.IsSet() {
 		data["rotation_period"] = 0
@@ -76,14 +76,14 @@ func (r *staticRole) data() map[string]any {
 	if r.Schedule.Paused {
 		data["paused"] = true
 	}
-	if len(r.Usernames) > 1 {
+	if r.twoAccounts() {
 		data["usernames"] = r.Usernames
 	}
 	if r.Overlap > 0 {
 		data["overlap"] = int64(r.Overlap / time.Second)
 	}
 	if r.Former != nil {
-		data["overlap_ends"] = r.Former.Until.Std().UTC().Format(time.RFC3339Nano)
+		data["overlap_ends"] = r.Former.Until.Std().Format(time.RFC3339Nano)
 	}
 	if r.Policy != "" {
 		data["credential_config"] = map[string]string{"password_policy": r.Policy}
@@ -110,19 +110,16 @@ func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]an
 	return resolved, advice
 }
 
-// read applies the settings that were sent. Errors that Vault has too have its texts.
+// read applies the settings that were sent, and returns the first error. Errors that Vault has too have its texts.
 func (r *staticRole) read(in *field.Reader, now lease.Time) error {
-	isNew := r.Usernames == nil
 	field.Update(in, "db_name", &r.Connection)
 	if r.Connection == "" {
-		return invalid(in, "database name is a required field")
+		in.Failf("database name is a required field")
 	}
-	if err := r.readUsernames(in); err != nil {
-		return err
-	}
+	r.readUsernames(in)
 	r.Schedule.Read(in, r.Rotated.Add(-r.Ahead), now)
-	if isNew && !r.Schedule.IsSet() && (in.Raw("rotation_period") == nil || in.Raw("rotation_period") == "") {
-		return invalid(in, "rotation_period is required to create static accounts: send it, or rotation_schedule, "+
+	if !r.isStored() && !r.Schedule.IsSet() && (in.Raw("rotation_period") == nil || in.Raw("rotation_period") == "") {
+		in.Failf("rotation_period is required to create static accounts: send it, or rotation_schedule, " +
 			"or rotation_period=0 to rotate only on request")
 	}
 	field.Update(in, "overlap", &r.Overlap)
@@ -135,38 +132,29 @@ func (r *staticRole) read(in *field.Reader, now lease.Time) error {
 	return in.Err()
 }
 
-// invalid returns the error of a value that could not be read, or else one with the text.
-func invalid(in *field.Reader, text string) error {
-	if err := in.Err(); err != nil {
-		return err
-	}
-	return lease.Errorf(lease.Invalid, "%s", text)
-}
-
 // readUsernames accepts username beside usernames if it is the first of them, which is how a role reads back.
-func (r *staticRole) readUsernames(in *field.Reader) error {
+func (r *staticRole) readUsernames(in *field.Reader) {
 	one, names := in.String("username"), in.Strings("usernames")
 	switch {
 	case len(names) > 0 && (len(names) != 2 || names[0] == names[1]):
-		return invalid(in, "usernames: send two different accounts, or one in username")
+		in.Failf("usernames: send two different accounts, or one in username")
 	case len(names) > 0 && one != "" && one != names[0]:
-		return invalid(in, "username: with usernames, leave it out")
-	case r.Usernames != nil && (one != "" && one != r.Usernames[0] || len(names) > 0 && !slices.Equal(names, r.Usernames)):
-		return invalid(in, "cannot update static account username")
-	case r.Usernames != nil:
+		in.Failf("username: with usernames, leave it out")
+	case r.isStored() && ((one != "" && one != r.Usernames[0]) || (len(names) > 0 && !slices.Equal(names, r.Usernames))):
+		in.Failf("cannot update static account username")
+	case r.isStored():
 	case len(names) > 0:
 		r.Usernames = names
 	case one != "":
 		r.Usernames = []string{one}
 	default:
-		return invalid(in, "username is a required field to create a static account")
+		in.Failf("username is a required field to create a static account")
 	}
-	return nil
 }
 
 func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
 	if r.Overlap == 0 {
-		if len(r.Usernames) > 1 {
+		if r.twoAccounts() {
 			in.Failf("overlap is required with usernames: send how long the former account works after a rotation, such as 10m")
 		}
 		return
@@ -186,13 +174,13 @@ func (r *staticRole) checkFor(c *connection, cluster string) error {
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "%s: %s", dialect.ForStatic.Field(), err)
 	}
-	if len(r.Usernames) > 1 && !statements.Empty() && !statements.UsesName() {
+	if r.twoAccounts() && !statements.Empty() && !statements.UsesName() {
 		return lease.Errorf(lease.Invalid, "rotation_statements: {{name}} is missing: with usernames, they must work for either account")
 	}
-	if r.Overlap > 0 && len(r.Usernames) == 1 && traits.Passwords == dialect.OnePassword {
+	if r.twoPasswords() && traits.Passwords == dialect.OnePassword {
 		return errOnePassword
 	}
-	if r.Overlap > 0 && len(r.Usernames) == 1 && !dialect.Blank(r.Statements) {
+	if r.twoPasswords() && !dialect.Blank(r.Statements) {
 		return lease.Errorf(lease.Invalid, "rotation_statements: an overlap with one account needs the default ones: leave them out")
 	}
 	mark, maxName := backend.Mark(cluster), min(cmp.Or(traits.MaxAccountName, MaxName), MaxName)

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -20,13 +20,11 @@ import (
 // During an overlap, clients may hold passwords that are not stored, so a node that accepts the current one loses none.
 
 const (
-	// mendPause is the pause of the task after a password could not be set again, for example because its user is off.
-	mendPause = 5 * time.Second
+	// repairPause is the pause of the task after a password could not be set again, for example because its user is off.
+	repairPause = 5 * time.Second
 	// maxPrecautions limits the roles of a round whose passwords are set although they work: they must not delay the next round.
 	maxPrecautions = 64
 )
-
-func (r *staticRole) inOverlap(now lease.Time) bool { return r.Former != nil && now < r.Former.Until }
 
 // passwordsOf returns the passwords that one of the role's accounts must have.
 func (r *staticRole) passwordsOf(username string, now lease.Time) dialect.Passwords {
@@ -58,101 +56,60 @@ func (r *staticRole) exclusiveUsers(now lease.Time) []string {
 	return r.Usernames
 }
 
-// staticUsers are the static roles of one connection to nodes.
-type staticUsers struct {
-	names     []string
-	logins    []dialect.Credential
-	exclusive [][]string // see exclusiveUsers
-}
-
-// checkStaticUsers is the task.
+// checkStaticUsers is the task. It also goes on for roles that are not enforced, since a rotation can change that.
 func (b *Backend) checkStaticUsers(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
-	byConnection, err := b.staticUsersOf(round.Request)
-	if len(byConnection) == 0 {
+	names, _ := b.distributedConnections(round.Store) // compareNodes reports the error
+	if len(names) == 0 {
+		return 0, nil
+	}
+	roles, err := staticRolesByConnection(round.Store)
+	if !slices.ContainsFunc(names, func(name string) bool { return len(roles[name]) > 0 }) {
 		return 0, err
 	}
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex // guards err and wait
-		wait = roundEvery
-	)
-	for name, users := range byConnection {
-		wg.Go(func() {
-			unmended, failed := b.checkStaticUsersAt(ctx, round, name, users)
-			mu.Lock()
-			defer mu.Unlock()
-			err = errors.Join(err, failed, unmended)
-			if unmended != nil {
-				wait = mendPause
-			}
-		})
+	var pause atomic.Bool
+	err = errors.Join(err, b.atEach(ctx, round, names, func(name string, p *pool) error {
+		unrepaired, err := b.checkStaticUsersAt(ctx, round, p, roles[name])
+		pause.CompareAndSwap(false, unrepaired != nil)
+		return errors.Join(err, unrepaired)
+	}))
+	if pause.Load() {
+		return round.Now.Add(repairPause), err
 	}
-	wg.Wait()
-	return round.Now.Add(wait), err
+	return round.Now.Add(roundEvery), err
 }
 
-// staticUsersOf has an entry for each connection to nodes with a static role, even if none is enforced now.
-func (b *Backend) staticUsersOf(req *backend.Request) (map[string]*staticUsers, error) {
-	names, err := connections.Names(req.Store)
-	distributed := map[string]bool{}
-	for _, name := range names {
-		if c, _, err := b.dialects.usable(req.Store, name); err == nil && c.distributed() {
-			distributed[name] = true
-		}
-	}
-	if len(distributed) == 0 {
-		return nil, err
-	}
-	found, lineage := map[string]*staticUsers{}, req.Lineage()
-	return found, eachStaticRole(req.Store, func(name string, r *staticRole) error {
-		if !distributed[r.Connection] {
-			return nil
-		}
-		users := cmp.Or(found[r.Connection], new(staticUsers))
-		found[r.Connection] = users
-		if r.enforced(lineage) {
-			users.names, users.logins = append(users.names, name), append(users.logins, r.Current)
-			users.exclusive = append(users.exclusive, r.exclusiveUsers(req.Now))
-		}
-		return nil
-	})
-}
-
-func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, name string, users *staticUsers) (unmended, err error) {
-	if len(users.names) == 0 {
+func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, p *pool, all []namedRole) (unrepaired, err error) {
+	roles := slices.DeleteFunc(slices.Clone(all), func(r namedRole) bool { return !r.enforced(round.Lineage()) })
+	if len(roles) == 0 || p.nodes == nil { // the connection may just have been replaced
 		return nil, nil
 	}
-	key := poolKey{round.Mount.ID, name}
-	p, err := b.pools.get(round.Store, key)
-	if err != nil {
-		return nil, err
+	var logins []dialect.Credential
+	var exclusive []string
+	for _, r := range roles {
+		logins, exclusive = append(logins, r.Current), append(exclusive, r.exclusiveUsers(round.Now)...)
 	}
-	defer b.pools.put(key, p)
-	if p.nodes == nil {
-		return nil, nil
-	}
-	refusals, err := p.nodes.Refusals(ctx, users.logins)
-	unsettled, precautions := p.nodes.Unsettled(ctx, slices.Concat(users.exclusive...)), 0
-	for i, role := range users.names {
+	refusals, err := p.nodes.Refusals(ctx, logins)
+	unsettled, precautions := p.nodes.Unsettled(ctx, exclusive), 0
+	for i, r := range roles {
 		if refusals[i] == nil {
-			doubtful := slices.ContainsFunc(users.exclusive[i], func(name string) bool { return unsettled[name] })
+			doubtful := slices.ContainsFunc(r.exclusiveUsers(round.Now), func(name string) bool { return unsettled[name] })
 			if precautions == maxPrecautions || !doubtful {
 				continue
 			}
 			precautions++
 		}
-		if err := b.mend(ctx, round, p, role, users.logins[i]); err != nil && unmended == nil {
-			unmended = fmt.Errorf("static role %q: %w", role, err)
+		if err := b.repairRole(ctx, round, p, r.name, r.Current); err != nil && unrepaired == nil {
+			unrepaired = fmt.Errorf("static role %q: %w", r.name, err)
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("connection %q: %w", name, err)
+		err = fmt.Errorf("connection %q: %w", roles[0].Connection, err)
 	}
-	return unmended, err
+	return unrepaired, err
 }
 
-// mend gives the accounts of a role their passwords again, if the one that was tried is still the current one.
-func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name string, tried dialect.Credential) error {
+// repairRole gives the accounts of a role their passwords again, if the one that was tried is still the current one.
+func (b *Backend) repairRole(ctx context.Context, round *backend.Round, p *pool, name string, tried dialect.Credential) error {
 	done, err := b.statics.Lock(ctx, round.Mount.ID, name)
 	if err != nil {
 		return err
@@ -169,7 +126,7 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name 
 	now := round.CurrentTime()
 	// The current account comes last: until then, its password shows which nodes need the repair.
 	for _, username := range slices.Compact([]string{r.idleUsername(), r.Current.Username}) {
-		err = cmp.Or(err, p.mendUser(ctx, r, username, now, leads))
+		err = cmp.Or(err, p.repairUser(ctx, r, username, now, leads))
 	}
 	if refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried}); refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
@@ -180,7 +137,7 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name 
 	return nil
 }
 
-func (p *pool) mendUser(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
+func (p *pool) repairUser(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
 	want := r.passwordsOf(username, now)
 	if r.inOverlap(now) {
 		return p.nodes.SetPasswordsByLogin(ctx, r.Current, dialect.Passwords{Username: username, List: want.List}, want, leads)

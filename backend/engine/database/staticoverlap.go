@@ -6,156 +6,144 @@ import (
 	"errors"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// retire ends the overlap. A former account gets a password that nobody is told.
-func (s *staticRotation) retire(ctx context.Context) error {
-	r, commit := s.role, func() error { return s.commit(ctx) }
-	oneAccount := r.Former.Username == r.Current.Username
-	if !oneAccount {
-		if err := s.closeAccount(ctx, r.Former.Username, commit); err != nil {
-			return err
-		}
+func (r *staticRole) beginRestoredOverlap(now lease.Time) {
+	until := now.Add(r.Overlap)
+	if r.Former != nil {
+		until = max(until, r.Former.Until) // the role's overlap may have been longer when this one began
 	}
-	change := &dialect.PasswordChange{Credential: r.Current, Commit: commit}
-	switch {
-	case s.pool.nodes != nil && (oneAccount || r.Former.Password == ""): // after a restore, the current user may have further passwords
-		if err := s.discardAtNodes(ctx, change); err != nil {
-			return s.failure("discard the old password", err)
-		}
-	case oneAccount:
-		if err := s.discardSecond(ctx, change); err != nil {
-			return err
-		}
+	r.Pending = nil
+	r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: until, Restored: true}
+}
+
+// endOverlap makes the former password invalid with one of the functions below, and then forgets it.
+func (s *staticRun) endOverlap(ctx context.Context, invalidate func(context.Context) error) error {
+	if err := invalidate(ctx); err != nil {
+		return err
 	}
-	r.Former = nil
+	s.role.Former = nil
 	return s.save(ctx)
 }
 
-// discardSecond ends the overlap of one account with a primary and a second password. A current password that is refused is not
-// made the primary one: somebody may have replaced it.
-func (s *staticRotation) discardSecond(ctx context.Context, change *dialect.PasswordChange) error {
+// discardSecondPassword does not make a refused current password the primary one: somebody may have replaced it.
+func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 	r := s.role
-	mayBeSecond := r.Former.Password == "" // as after a restore
-	refused, err := s.tryCurrent(ctx)
-	if err != nil && mayBeSecond && r.Schedule.Paused {
-		return err
+	current := s.try(ctx, r.Current)
+	mayBeSecond := r.Former.Password == "" && !current.refused // as after a restore
+	if current.inconclusive() && mayBeSecond && r.Schedule.Paused {
+		return current.err
 	}
-	works := err == nil && !refused
-	if works || err != nil && mayBeSecond { // a connection limit must not prolong the overlap
+	works := current.err == nil
+	change := &dialect.PasswordChange{Credential: r.Current, Commit: s.commit(ctx, r.Pending)}
+	if works || mayBeSecond { // a connection limit must not prolong the overlap
 		change.Current = r.Current.Password
 	}
 	change.KeepCurrent = works && r.Former.Restored && r.Schedule.Paused // a paused role would not replace a password that it loses
 	if err := s.pool.DiscardOldPassword(ctx, change); err != nil {
 		return s.failure("discard the old password", err)
 	}
-	if !works && s.works(ctx, r.Former.Credential) { // it is the primary one, so a failover has lost the rotation
-		return s.replaceFormer(ctx)
-	}
-	if mayBeSecond && !refused && r.CheckAt == 0 { // the server may have refused to make the current password the primary one
-		r.CheckAt = s.req.CurrentTime()
-	}
-	return nil
-}
-
-// replaceFormer sets the current password in place of the former one.
-func (s *staticRotation) replaceFormer(ctx context.Context) error {
-	change, err := s.change(s.role.Current)
-	if err != nil {
-		return err
-	}
-	change.Commit = func() error { return s.commit(ctx) }
-	if err := s.setPassword(ctx, change); err != nil {
-		return s.failure("set the password again", err)
+	if !works && s.try(ctx, r.Former.Credential).ok { // it is the primary one, so a failover has lost the rotation
+		change, err := s.change(ctx, r.Current)
+		if err != nil {
+			return err
+		}
+		if set := s.setPassword(ctx, "set the password again", change); !set.ok {
+			return set.err
+		}
+	} else if mayBeSecond { // the server may have refused to make the current password the primary one
+		r.CheckAt = cmp.Or(r.CheckAt, s.req.CurrentTime())
 	}
 	return nil
 }
 
-func (s *staticRotation) closeAccount(ctx context.Context, username string, commit func() error) error {
+// closingChange gives the former account a password that nobody is told.
+func (s *staticRun) closingChange(ctx context.Context) (*dialect.PasswordChange, error) {
 	password, err := s.draw()
 	if err != nil { // a policy that is gone must not keep the account open
 		password, err = newPassword(s.req.Random)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	change, err := s.change(dialect.Credential{Username: username, Password: password})
-	if err != nil {
-		return err
-	}
-	change.Commit = commit
-	if s.pool.nodes != nil {
-		return s.closeAtNodes(ctx, change)
-	}
-	return s.closeAtServer(ctx, change)
+	return s.change(ctx, dialect.Credential{Username: s.role.Former.Username, Password: password})
 }
 
-// closeAtServer ends the sessions also after statements that have failed, if they may have changed the password.
-func (s *staticRotation) closeAtServer(ctx context.Context, change *dialect.PasswordChange) error {
-	err := s.setPassword(ctx, change)
-	if errors.Is(err, dialect.ErrAbsent) {
-		return nil
-	}
-	var failure error
+// closeFormerAccount ends the sessions also after statements that have failed, if they may have changed the password.
+func (s *staticRun) closeFormerAccount(ctx context.Context) (failure error) {
+	change, err := s.closingChange(ctx)
 	if err != nil {
-		failure = s.failure("replace the password of the former account", err)
+		return err
 	}
-	switch {
-	case err == nil:
+	path, account := staticRoles.Prefix+s.name, "the former account "+change.Username
+	err = s.pool.SetPassword(ctx, change)
+	s.advise(change.Advice...)
+	switch set := s.resultOf("replace the password of the former account", err, s.failure); {
+	case set.ok:
+	case errors.Is(err, dialect.ErrAbsent):
+		return nil
 	case change.Effect == dialect.NoEffect:
-		return failure
-	case change.Effect == dialect.PasswordChanged && s.isRefusal(err): // a retry would get no further
-		text := "the former account " + change.Username + " has lost its password, but there was an error: " + messageOf(failure)
-		s.req.LogWarning(staticRoles.Prefix+s.name, text)
+		return set.err
+	case change.Effect == dialect.PasswordChanged && set.final: // a retry would get no further
+		text := account + " has lost its password, but there was an error: " + set.err.Message
+		s.req.LogWarning(path, text)
 		s.advise(text)
-		failure = nil
+	default:
+		failure = set.err
 	}
 	for _, text := range change.Advice {
-		s.req.LogWarning(staticRoles.Prefix+s.name, text)
+		s.req.LogWarning(path, text)
 	}
 	err = s.pool.EndSessions(ctx, change.Username)
 	if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
-		s.warnOfSession(change.Username, left)
+		text := account + " is disabled, but " + left.Error()
+		s.req.LogWarning(path, text)
+		if left.Minor {
+			s.advice = append(s.advice, text)
+		} else {
+			s.warnings = append(s.warnings, text)
+		}
 	} else if err != nil && failure == nil {
 		return s.failure("end the sessions of the former account", err)
 	}
 	return failure
 }
 
-// warnOfSession tells the log and the caller that a former account may have a session left.
-func (s *staticRotation) warnOfSession(username string, left *dialect.Unattributed) {
-	text := "the former account " + username + " is disabled, but " + left.Error()
-	s.req.LogWarning(staticRoles.Prefix+s.name, text)
-	if !left.Minor {
-		s.warnings = append(s.warnings, text)
-	} else {
-		s.advice = append(s.advice, text)
+// closeAtNodes works at each node that responds: one that is down must not keep the former password valid at the others.
+func (s *staticRun) closeAtNodes(ctx context.Context) error {
+	r := s.role
+	if !r.formerSharesAccount() {
+		change, err := s.closingChange(ctx)
+		if err != nil {
+			return err
+		}
+		if err = s.pool.DiscardOldPassword(ctx, change); !errors.As(err, new(*uncommitted)) {
+			err = cmp.Or(err, s.pool.EndSessions(ctx, change.Username))
+		}
+		if err != nil {
+			return s.failure("replace the password of the former account and end its sessions", err)
+		}
 	}
-}
-
-// closeAtNodes closes a former account at each node that responds: one that is down must not keep it open at the others.
-func (s *staticRotation) closeAtNodes(ctx context.Context, change *dialect.PasswordChange) error {
-	err := s.pool.DiscardOldPassword(ctx, change)
-	if !errors.As(err, new(*uncommitted)) {
-		err = cmp.Or(err, s.pool.EndSessions(ctx, change.Username))
-	}
-	if err != nil {
-		return s.failure("replace the password of the former account and end its sessions", err)
+	if r.formerSharesAccount() || r.Former.Password == "" { // after a restore, the current user may have further passwords
+		if err := s.discardAtNodes(ctx); err != nil {
+			return s.failure("discard the old password", err)
+		}
 	}
 	return nil
 }
 
 // discardAtNodes leaves the current account with one password. While the role is not enforced, a node that refuses that one does not
 // get it back, since somebody may have replaced it: it only loses the former one.
-func (s *staticRotation) discardAtNodes(ctx context.Context, change *dialect.PasswordChange) error {
-	r := s.role
+func (s *staticRun) discardAtNodes(ctx context.Context) error {
+	r, commit := s.role, s.commit(ctx, s.role.Pending)
 	if r.enforced(s.req.Lineage()) {
-		return s.pool.DiscardOldPassword(ctx, change)
+		return s.pool.DiscardOldPassword(ctx, &dialect.PasswordChange{Credential: r.Current, Commit: commit})
 	}
-	if err := change.Commit(); err != nil {
+	if err := commit(); err != nil {
 		return err
 	}
 	return s.pool.nodes.SetPasswordsByLogin(ctx, r.Current,
-		dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: true},
-		dialect.Passwords{Username: change.Username, Without: r.Former.Password}, change.Commit)
+		dialect.Passwords{Username: r.Current.Username, List: []string{r.Current.Password}, Only: true},
+		dialect.Passwords{Username: r.Current.Username, Without: r.Former.Password}, commit)
 }

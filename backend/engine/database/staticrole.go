@@ -1,14 +1,11 @@
 package database
 
 import (
-	"context"
-	"crypto/sha256"
-	"fmt"
+	"cmp"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
-	"github.com/leasehold/leasehold/backend/naming"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -18,10 +15,10 @@ import (
 var staticRoles = stored.Collection[staticRole]{Prefix: "static-roles/", Noun: "static role"}
 
 // staticRole keeps one or two existing accounts, and replaces their passwords. Its settings and the state of its rotation are one
-// value, so each step of a rotation is one entry of the log (see staticrotation.go).
+// value, so each step of a rotation is one entry of the log (see staticplan.go).
 type staticRole struct {
 	Connection string            `json:"connection"`
-	Usernames  []string          `json:"usernames"`
+	Usernames  []string          `json:"usernames"` // one or two, which never change; two need an Overlap
 	Statements []string          `json:"statements,omitempty"`
 	Policy     string            `json:"policy,omitempty"` // for passwords; "": the connection's
 	Schedule   rotation.Schedule `json:"schedule,omitzero"`
@@ -30,60 +27,54 @@ type staticRole struct {
 	// does no harm.
 	PauseEdit bool `json:"paused_by_edit,omitempty"`
 
-	Current   dialect.Credential `json:"current"`              // what static-creds shows; the password is "" if it is not known
-	Rotated   lease.Time         `json:"rotated,omitempty"`    // since when it does
-	Ahead     time.Duration      `json:"ahead,omitempty"`      // by how much show has postdated Rotated
-	TakenOver bool               `json:"taken_over,omitempty"` // the password is not from a rotation
-	Moved     bool               `json:"moved,omitempty"`      // it is from another connection, and has not worked at this one
+	// Current is what static-creds shows. Its account is one of Usernames. Its password is "" only before the first rotation.
+	Current   dialect.Credential `json:"current"`
+	Rotated   lease.Time         `json:"rotated,omitempty"`    // since when it is shown, each time in a later second; 0: nothing is yet
+	Ahead     time.Duration      `json:"ahead,omitempty"`      // Rotated minus the real time of the change; never negative
+	TakenOver bool               `json:"taken_over,omitempty"` // Current is from an operator; only a rotation clears it
+	Moved     bool               `json:"moved,omitempty"`      // Current has not worked at this connection yet; implies a CheckAt
 	Pending   *pending           `json:"pending,omitempty"`
 	Former    *former            `json:"former,omitempty"`
 
 	Lineage  string     `json:"lineage"`            // of the state in which Current was last known to be in force
-	CheckAt  lease.Time `json:"check_at,omitempty"` // when to try Current again
-	Revision string     `json:"revision"`           // changes with each save
+	CheckAt  lease.Time `json:"check_at,omitempty"` // when to try Current again; 0: no check is planned
+	Revision string     `json:"revision"`           // changes with each save; "" while the role is not stored
 }
 
-// pending is a new password that the server may have.
+// pending is a new password that the server may have. It is committed before it is sent, and kept while the outcome is unknown.
 type pending struct {
 	dialect.Credential
-	Since   lease.Time `json:"since"`
-	Lineage string     `json:"lineage"`
-	// Beside means that the current password stays valid beside it.
-	Beside      bool `json:"beside,omitempty"`
-	SkipOverlap bool `json:"skip_overlap,omitempty"`
-	// Confirmed means that the server has reported the change, although no login has worked. An earlier release ignores it.
-	Confirmed bool `json:"confirmed,omitempty"`
+	Since       lease.Time `json:"since"`                  // when it was drawn; retries do not move it
+	Lineage     string     `json:"lineage"`                // of the state in which it was drawn; it is sent in no other
+	Beside      bool       `json:"beside,omitempty"`       // Current stays valid beside it; always so for another account
+	SkipOverlap bool       `json:"skip_overlap,omitempty"` // older passwords end at once; retries keep it set
+	Confirmed   bool       `json:"confirmed,omitempty"`    // the server has reported the change, but refuses the login
 }
 
-// former is what static-creds showed before the last rotation, until the server has confirmed that it no longer works.
+// former is what static-creds showed before the last rotation, until the server has confirmed that it no longer works. Its password
+// is "" if clients may hold one that is not stored. No scheduled rotation begins while there is one.
 type former struct {
 	dialect.Credential
-	Until lease.Time `json:"until"` // the end of the overlap
-	// Restored means that the overlap is for a password which a restore may have lost.
-	Restored bool `json:"restored,omitempty"`
+	Until    lease.Time `json:"until"`              // the end of the overlap; not after Rotated if that was skipped
+	Restored bool       `json:"restored,omitempty"` // Current is from a snapshot, and the overlap is for a later password
 }
 
-var errRoleChanged = lease.Errorf(lease.Conflict, "the static role was changed at the same time: read it, then try again")
+func (r *staticRole) isStored() bool                 { return r.Revision != "" }
+func (r *staticRole) everShown() bool                { return r.Rotated != 0 }
+func (r *staticRole) knowsPassword() bool            { return r.Current.Password != "" }
+func (r *staticRole) twoAccounts() bool              { return len(r.Usernames) > 1 }
+func (r *staticRole) twoPasswords() bool             { return r.Overlap > 0 && !r.twoAccounts() }
+func (r *staticRole) pendingHasOverlap() bool        { return r.Pending.Beside || r.twoAccounts() }
+func (r *staticRole) formerSharesAccount() bool      { return r.Former.Username == r.Current.Username }
+func (r *staticRole) skipsOverlap() bool             { return r.Pending != nil && r.Pending.SkipOverlap }
+func (r *staticRole) overlapSkipped() bool           { return r.Former != nil && r.Former.Until <= r.Rotated }
+func (r *staticRole) inOverlap(now lease.Time) bool  { return r.Former != nil && now < r.Former.Until }
+func (r *staticRole) checkIsDue(now lease.Time) bool { return r.CheckAt != 0 && r.CheckAt <= now }
 
-// save stores the role, unless it has changed since it was read. It also proves that this node still leads.
-func (r *staticRole) save(ctx context.Context, req *backend.Request, name string) error {
-	next := *r
-	chance, err := naming.RandomText(req.Random, 16) // tells a role from a deleted one of the same name
-	if err != nil {
-		return err
-	}
-	next.Revision = fmt.Sprintf("%.16x", sha256.Sum256([]byte(r.Revision+chance)))
-	err = staticRoles.Update(ctx, req.Store, name, func(out *staticRole, _ bool) error {
-		if out.Revision != r.Revision {
-			return errRoleChanged
-		}
-		*out = next
-		return nil
-	})
-	if err == nil {
-		r.Revision = next.Revision
-	}
-	return err
+// enforced reports whether the server is brought in line with the role: not while somebody else may be setting the password, and not
+// with a password from another server or from before a restore, which may have been replaced for good reason.
+func (r *staticRole) enforced(lineage string) bool {
+	return !r.TakenOver && !r.Moved && !r.Schedule.Paused && r.knowsPassword() && r.Lineage == lineage
 }
 
 // idleUsername returns the account that gets the next password.
@@ -109,7 +100,7 @@ func (r *staticRole) show(c dialect.Credential, req *backend.Request) {
 // The first one goes on even after a refusal, since there is no password to show until then.
 func (r *staticRole) unfinished() bool {
 	if r.Pending == nil {
-		return r.Rotated == 0 && !r.Schedule.Paused
+		return !r.everShown() && !r.Schedule.Paused
 	}
 	return !(r.Schedule.Paused && r.Pending.Beside)
 }
@@ -123,7 +114,7 @@ func (r *staticRole) nextRotation(now lease.Time) lease.Time {
 	return at
 }
 
-// due returns what the role is waiting for. An old password that outlives its overlap is overdue like a rotation.
+// due returns when the role leaves the phase idle. An old password that outlives its overlap is overdue like a rotation.
 func (r *staticRole) due(req *backend.Request) backend.Due {
 	due := r.Schedule.Due(req.Now)
 	due.Server = r.Connection
@@ -139,20 +130,13 @@ func (r *staticRole) due(req *backend.Request) backend.Due {
 		due.At, due.Date = earlier(due.At, r.Pending.Since), earlier(due.Date, r.Pending.Since)
 	}
 	if r.Lineage != req.Lineage() {
-		due.At = earlier(due.At, r.Rotated, req.Now)
+		due.At = earlier(due.At, earlier(r.Rotated, req.Now))
 	}
 	return due
 }
 
-// earlier returns the earliest of the times, where 0 means never.
-func earlier(times ...lease.Time) (first lease.Time) {
-	for _, t := range times {
-		if t != 0 && (first == 0 || t < first) {
-			first = t
-		}
-	}
-	return first
-}
+// earlier returns the earlier of two times, where 0 means never.
+func earlier(a, b lease.Time) lease.Time { return cmp.Or(min(a, b), a, b) }
 
 // secrets returns the passwords that no error may contain.
 func (r *staticRole) secrets() []string {
@@ -166,20 +150,21 @@ func (r *staticRole) secrets() []string {
 	return list
 }
 
-// eachStaticRole calls fn for the static roles of a mount, until it returns an error.
-func eachStaticRole(store backend.Store, fn func(name string, r *staticRole) error) error {
+type namedRole struct {
+	name string
+	*staticRole
+}
+
+// staticRolesByConnection returns the static roles of a mount; after an error, those that were read before it.
+func staticRolesByConnection(store backend.Store) (map[string][]namedRole, error) {
 	names, err := staticRoles.Names(store)
-	if err != nil {
-		return err
-	}
+	found := map[string][]namedRole{}
 	for _, name := range names {
-		r, err := staticRoles.Get(store, name)
-		if r != nil {
-			err = fn(name, r)
-		}
-		if err != nil {
-			return err
+		if r, err := staticRoles.Get(store, name); err != nil {
+			return found, err
+		} else if r != nil {
+			found[r.Connection] = append(found[r.Connection], namedRole{name, r})
 		}
 	}
-	return nil
+	return found, err
 }

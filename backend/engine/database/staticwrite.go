@@ -46,7 +46,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err := req.RequireLevel(ctx, feature.Rotation); err != nil {
 		return nil, err
 	}
-	s, claim := requestedRotation(req, name, r), b.newClaim(req)
+	s, claim := requestedRun(req, name, r), &claim{engine: b, req: req}
 	defer claim.release()
 	if err := s.checkSettings(ctx, c, &before, claim); err != nil {
 		return nil, err
@@ -60,15 +60,14 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if r.Overlap > 0 && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
 		s.advice = append(s.advice, "an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
-	s.advise(ofPause)
-	s.advise(r.lockOutAdvice(&before, req.Now))
-	if before.Usernames == nil {
+	s.advise(ofPause, r.lockOutAdvice(&before, req.Now))
+	if !before.isStored() {
 		r.Current, r.Lineage = dialect.Credential{Username: r.Usernames[0], Password: password}, req.Lineage()
 	}
 	switch {
-	case before.Usernames == nil && !keep:
-		err = b.withServer(ctx, s, s.first)
-	case before.Usernames == nil, password != "" && password != r.Current.Password:
+	case !before.isStored() && !keep:
+		err = b.withServer(ctx, s, s.firstRotation)
+	case !before.isStored(), password != "" && password != r.Current.Password:
 		err = b.takeOver(ctx, s, &before, password)
 	default:
 		err = s.save(ctx)
@@ -80,7 +79,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 }
 
 // checkSettings checks a role against its connection and the other roles.
-func (s *staticRotation) checkSettings(ctx context.Context, c *connection, before *staticRole, claim *claim) error {
+func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *staticRole, claim *claim) error {
 	r, moved := s.role, s.role.Connection != before.Connection
 	switch {
 	case moved && !c.allows(s.name):
@@ -92,25 +91,22 @@ func (s *staticRotation) checkSettings(ctx context.Context, c *connection, befor
 	if err := r.checkFor(c, s.req.Cluster); err != nil {
 		return err
 	}
-	if err := s.checkPolicy(c, before); err != nil {
+	if err := s.checkPolicy(c, before); err != nil || !moved {
 		return err
-	}
-	if !moved {
-		return nil
 	}
 	advice, err := c.checkNewAccounts(r.Usernames)
 	if err != nil {
 		return err
 	}
 	s.advice = append(s.advice, advice...)
-	if before.Usernames != nil {
+	if before.isStored() {
 		r.CheckAt, r.Moved = s.req.Now, true
 	}
-	return claim.forRole(ctx, s.name, r, c)
+	return claim.check(ctx, r.uses(s.req.Mount, s.name, c))
 }
 
 // checkPolicy only warns if nothing but the password policy itself has changed, so that the role can still be paused.
-func (s *staticRotation) checkPolicy(c *connection, before *staticRole) error {
+func (s *staticRun) checkPolicy(c *connection, before *staticRole) error {
 	r := s.role
 	statements, _ := c.dialect().Parse(dialect.ForStatic, r.Statements) // checkFor has refused faulty ones
 	err := c.checkPolicy(s.req, r.Policy, statements)
@@ -124,11 +120,11 @@ func (s *staticRotation) checkPolicy(c *connection, before *staticRole) error {
 
 // checkAccounts asks the server only about what has changed, so that a role can be paused while the server is down. It trusts a
 // connection that was written with verify_connection=false.
-func (b *Backend) checkAccounts(ctx context.Context, s *staticRotation, c *connection, before *staticRole) error {
+func (b *Backend) checkAccounts(ctx context.Context, s *staticRun, c *connection, before *staticRole) error {
 	r := s.role
 	moved := r.Connection != before.Connection
 	limited := c.dialect().Traits().Passwords != dialect.ManyPasswords
-	needsTwo := r.Overlap > 0 && len(r.Usernames) == 1 && limited && (moved || before.Overlap == 0)
+	needsTwo := r.twoPasswords() && limited && (moved || before.Overlap == 0)
 	if !needsTwo && (!moved || c.Sent.Unverified) {
 		return nil
 	}
@@ -153,16 +149,16 @@ func (b *Backend) checkAccounts(ctx context.Context, s *staticRotation, c *conne
 	})
 }
 
-// first is the rotation that creates a role. If it fails, the role stays only for a password that the server may have.
-func (s *staticRotation) first(ctx context.Context) error {
+// firstRotation creates a role. If it fails, the role stays only for a password that the server may have.
+func (s *staticRun) firstRotation(ctx context.Context) error {
 	if err := s.allowed(); err != nil {
 		return err
 	}
 	err := s.rotate(ctx, s.role.idleUsername(), false)
 	switch r := s.role; {
-	case err == nil, r.Revision == "":
+	case err == nil, !r.isStored():
 		return err
-	case r.Rotated != 0:
+	case r.everShown():
 		s.advice = append(s.advice, "the old password will be invalidated later: "+messageOf(err))
 		return nil
 	case r.Pending != nil:
@@ -176,10 +172,10 @@ func (s *staticRotation) first(ctx context.Context) error {
 }
 
 // takeOver stores a role with a password that somebody else has set.
-func (b *Backend) takeOver(ctx context.Context, s *staticRotation, before *staticRole, password string) error {
+func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole, password string) error {
 	r := s.role
 	switch {
-	case before.Usernames != nil && !before.TakenOver && !before.Schedule.Paused:
+	case before.isStored() && !before.TakenOver && !before.Schedule.Paused:
 		return lease.Errorf(lease.Invalid, "password: the role has been rotated: leave it out, or pause the role first")
 	case r.Pending != nil || r.Former != nil:
 		return lease.Errorf(lease.Conflict, "password: a rotation or its overlap is not complete: write it afterwards")
@@ -187,7 +183,7 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRotation, before *stati
 	r.show(dialect.Credential{Username: r.Current.Username, Password: password}, s.req)
 	r.TakenOver = true
 	if password != "" {
-		rotated := before.Usernames != nil && !before.TakenOver // nobody could write that password again
+		rotated := before.isStored() && !before.TakenOver // nobody could write that password again
 		err := b.withServer(ctx, s, func(ctx context.Context) error {
 			if err := s.pool.Accepts(ctx, r.Current); err != nil {
 				rotated = rotated && !s.pool.dialect.Classify(s.pool.Accepts(ctx, before.Current)).Login
@@ -195,12 +191,10 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRotation, before *stati
 			}
 			return nil
 		})
-		switch {
-		case err == nil:
-		case rotated: // as when a tool sends the first password again with a pause
+		if err != nil && rotated { // as when a tool sends the first password again with a pause
 			return lease.Errorf(lease.Invalid, "password: it could not be verified, and the rotated one may still work: leave it out (%s)",
 				messageOf(err))
-		default:
+		} else if err != nil {
 			s.advice = append(s.advice, "the password is stored, but could not be verified: "+messageOf(err))
 		}
 	}

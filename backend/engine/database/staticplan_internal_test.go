@@ -1,0 +1,173 @@
+package database
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// These tests are internal because real servers cannot be made to give each combination of responses.
+
+const planNow = lease.Time(100 * time.Hour)
+
+// roleWith lists how a role differs from one whose only account, a, was rotated an hour ago.
+type roleWith []func(*staticRole)
+
+func (changes roleWith) build() *staticRole {
+	r := &staticRole{Usernames: []string{"a"}, Current: dialect.Credential{Username: "a", Password: "p"}, Rotated: planNow.Add(-time.Hour)}
+	for _, change := range changes {
+		change(r)
+	}
+	return r
+}
+
+func aPair(r *staticRole)      { r.Usernames, r.Overlap = []string{"a", "b"}, time.Minute }
+func aPause(r *staticRole)     { r.Schedule.Paused = true }
+func aDueDate(r *staticRole)   { r.Schedule.Next = planNow }
+func aDueCheck(r *staticRole)  { r.CheckAt = planNow }
+func aRestore(r *staticRole)   { r.Lineage = "earlier" }
+func aMove(r *staticRole)      { r.Moved = true }
+func aTakeover(r *staticRole)  { r.TakenOver = true }
+func noPassword(r *staticRole) { r.Current.Password = "" }
+func noRotation(r *staticRole) { r.Rotated = 0 }
+func itBeside(r *staticRole)   { r.Pending.Beside = true }
+
+func aPending(r *staticRole) {
+	r.Pending = &pending{Credential: dialect.Credential{Username: r.idleUsername()}, Beside: r.twoAccounts(), Lineage: r.Lineage}
+}
+
+func overlapLeft(d time.Duration) func(*staticRole) {
+	return func(r *staticRole) {
+		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: planNow.Add(d)}
+	}
+}
+
+func TestThePhaseOfAStaticRole(t *testing.T) {
+	for name, tc := range map[string]struct {
+		role roleWith
+		want phase
+	}{
+		"nothing is due":                     {nil, idle},
+		"its date has come":                  {roleWith{aDueDate, aDueCheck}, rotating},
+		"it has no password to show":         {roleWith{noRotation}, rotating},
+		"a restore comes first":              {roleWith{aRestore, aPending, aPause}, restored},
+		"a rotation waits for an overlap":    {roleWith{aDueDate, overlapLeft(1)}, idle},
+		"and for the server to end it":       {roleWith{aDueDate, overlapLeft(0)}, overlapOver},
+		"a check does not":                   {roleWith{aDueCheck, overlapLeft(1)}, checkDue},
+		"a pause stops rotations and checks": {roleWith{aPause, aDueDate, aDueCheck, aPair, aPending}, idle},
+		"but not the end of an overlap":      {roleWith{aPause, overlapLeft(0)}, overlapOver},
+		"nor a change of the only password":  {roleWith{aPause, aPending}, rotating},
+	} {
+		if got := tc.role.build().phase(planNow, ""); got != tc.want {
+			t.Errorf("%s: got phase %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+var (
+	callOK      = result{tried: true, ok: true}
+	callSkipped = result{tried: true}
+	callLost    = result{tried: true, err: &lease.Error{Message: "no response"}}
+	callDenied  = result{tried: true, err: &lease.Error{Message: "no privilege"}, final: true}
+	callRefused = result{tried: true, err: &lease.Error{Message: "wrong password"}, final: true, refused: true}
+)
+
+// planCase has the responses that a server would give, and the last step. plan must ask for exactly those responses.
+type planCase struct {
+	name     string
+	role     roleWith
+	server   observation
+	want     action
+	username string
+}
+
+var planCases = map[phase][]planCase{
+	rotating: {
+		{"it begins with the idle account", roleWith{aPair}, observation{}, rotate, "b"},
+		{"all goes well", roleWith{aPending}, observation{change: callOK, pending: callOK}, showPending, ""},
+		{"the response is lost", roleWith{aPending}, observation{change: callLost}, stop, ""},
+		{"the change is denied", roleWith{aPending}, observation{change: callDenied}, dropPending, ""},
+		{"only its repetition is", roleWith{aPending}, observation{change: callDenied, repeated: true, pending: callOK}, showPending, ""},
+		{"neither password works then", roleWith{aPending},
+			observation{change: callDenied, repeated: true, pending: callRefused, current: callRefused}, stop, ""},
+		{"but the hashes have changed", roleWith{aPending},
+			observation{change: callDenied, effect: dialect.PasswordChanged, pending: callRefused, current: callRefused},
+			showUnchecked, ""},
+		{"only another host has changed", roleWith{aPending},
+			observation{change: callDenied, effect: dialect.PartlyChanged, pending: callRefused, current: callOK, reset: callDenied},
+			dropPending, ""},
+		{"the idle account cannot log in", roleWith{aPair, aPending}, observation{change: callOK, pending: callRefused}, dropPending, ""},
+		{"a second password cannot", roleWith{aPending, itBeside}, observation{change: callOK, pending: callRefused}, confirmPending, ""},
+		{"no password can", roleWith{aPending}, observation{change: callOK, pending: callRefused, current: callRefused}, showUnchecked, ""},
+		{"a pooler keeps the old one", roleWith{aPending},
+			observation{change: callOK, pending: callRefused, current: callOK, reset: callOK}, dropPending, ""},
+		{"the server fails after the change", roleWith{aPending}, observation{change: callOK, pending: callLost}, showPending, ""},
+		{"an overlap needs a login", roleWith{aPair, aPending}, observation{change: callOK, pending: callLost}, stop, ""},
+	},
+	overlapOver: {
+		{"of two accounts", roleWith{aPair, overlapLeft(0)}, observation{}, closeAccount, ""},
+		{"of one account", roleWith{overlapLeft(0)}, observation{}, discardPassword, ""},
+		{"at nodes", roleWith{overlapLeft(0)}, observation{nodes: true}, closeAtNodes, ""},
+	},
+	checkDue: {
+		{"the password works", nil, observation{current: callOK}, confirmCurrent, ""},
+		{"nodes have their own check", nil, observation{nodes: true}, confirmCurrent, ""},
+		{"the server is down", nil, observation{current: callLost}, stop, ""},
+		{"the only account stays refused", nil, observation{current: callRefused, reset: callOK}, stop, ""},
+		{"one of two does", roleWith{aPair}, observation{current: callRefused, reset: callOK}, replaceRefused, "b"},
+		{"the password may not be reused", nil, observation{current: callRefused, reset: callDenied}, replaceRefused, "a"},
+		{"another server never gets it", roleWith{aMove}, observation{current: callRefused}, replaceRefused, "a"},
+	},
+	restored: {
+		{"the password works", nil, observation{current: callOK}, confirmCurrent, ""},
+		{"a later one may work too", roleWith{aPair}, observation{current: callOK}, beginOverlap, ""},
+		{"it was only taken over", roleWith{aPair, aTakeover}, observation{current: callOK}, confirmCurrent, ""},
+		{"a leaked one works", roleWith{aPair, overlapLeft(-time.Hour)}, observation{current: callOK, former: callOK}, confirmCurrent, ""},
+		{"the server is down", nil, observation{current: callLost}, stop, ""},
+		{"the password is refused", roleWith{aPair}, observation{current: callRefused}, replaceRefused, "a"},
+		{"it is in a pause", roleWith{aPause}, observation{current: callRefused}, stop, ""},
+		{"a rotation had begun", roleWith{aRestore, aPending}, observation{current: callOK}, rotate, "a"},
+		{"either account may be in use", roleWith{aPair, noPassword, aDueDate}, observation{current: callSkipped}, stop, ""},
+		{"nodes keep both", roleWith{aPair, noPassword, aDueDate}, observation{current: callSkipped, nodes: true}, replaceRefused, "a"},
+	},
+}
+
+func TestThePlanOfAStaticRole(t *testing.T) {
+	for p, cases := range planCases {
+		for _, tc := range cases {
+			tc.server.now = planNow
+			got, asked := lastStep(tc.role.build(), p, tc.server)
+			fails := tc.want == stop || tc.want == dropPending || tc.want == confirmPending
+			if got.do != tc.want || got.username != tc.username || (got.err != nil) != fails {
+				t.Errorf("phase %d, %s: got %+v, want action %d for %q, and an error: %v", p, tc.name, got, tc.want, tc.username, fails)
+			}
+			if asked != tc.server {
+				t.Errorf("phase %d, %s: it has observed %+v, want %+v", p, tc.name, asked, tc.server)
+			}
+		}
+	}
+}
+
+// lastStep gives plan the results that it asks for. If server lacks one, the step is the one that asks for it.
+func lastStep(r *staticRole, p phase, server observation) (step, observation) {
+	o := server
+	o.current, o.pending, o.former, o.reset = result{}, result{}, result{}, result{}
+	for {
+		next, before := r.plan(p, o), o
+		switch next.do {
+		case tryCurrent:
+			o.current = server.current
+		case tryPending:
+			o.pending = server.pending
+		case tryFormer:
+			o.former = server.former
+		case resetCurrent, repairCurrent:
+			o.reset = server.reset
+		}
+		if o == before {
+			return next, o
+		}
+	}
+}
