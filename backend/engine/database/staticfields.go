@@ -2,7 +2,6 @@ package database
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -91,21 +90,18 @@ func (r *staticRole) data() map[string]any {
 	return data
 }
 
-// resolvePause returns the parameters of a write with one name for the pause. A role that was read and is written back has both, and
-// the one that was edited counts. A read never has paused=false, so that resumes. With paused=true, either may have been edited: the
-// write pauses a running role, and resumes a paused one unless it repeats the write that paused it.
-func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]any, advice string) {
-	r.PauseEdit = r.PauseEdit && r.Schedule.Paused
+// resolvePause lets paused decide if a write has both names for the pause, as a role does that was read, edited and written back.
+func resolvePause(params map[string]any) (resolved map[string]any, advice string) {
+	other, both := params[pausedField]
 	paused, err1 := field.ParseBool(params["paused"])
-	disabled, err2 := field.ParseBool(params[pausedField])
-	if params["paused"] == nil || params[pausedField] == nil || err1 != nil || err2 != nil || paused == disabled {
+	disabled, err2 := field.ParseBool(other)
+	if !both || params["paused"] == nil || err1 != nil || (other != nil && err2 != nil) || paused == disabled {
 		return params, ""
 	}
-	r.PauseEdit = paused && (r.PauseEdit || !r.Schedule.Paused)
 	resolved = maps.Clone(params)
-	resolved[pausedField] = r.PauseEdit
-	if paused {
-		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, r.PauseEdit)
+	resolved[pausedField] = paused
+	if paused { // a read never has paused=false, so that is surely meant
+		advice = "paused and " + pausedField + " differ, and paused is now true: send only one of them"
 	}
 	return resolved, advice
 }

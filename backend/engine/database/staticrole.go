@@ -23,9 +23,6 @@ type staticRole struct {
 	Policy     string            `json:"policy,omitempty"` // for passwords; "": the connection's
 	Schedule   rotation.Schedule `json:"schedule,omitzero"`
 	Overlap    time.Duration     `json:"overlap,omitempty"`
-	// PauseEdit means that an ambiguous write has paused the role: see resolvePause. A leader of an earlier release drops it, which
-	// does no harm.
-	PauseEdit bool `json:"paused_by_edit,omitempty"`
 
 	// Current is what static-creds shows. Its account is one of Usernames. Its password is "" only before the first rotation.
 	Current   dialect.Credential `json:"current"`

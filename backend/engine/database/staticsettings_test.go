@@ -68,7 +68,7 @@ func TestANewPeriodCountsFromTheRealTimeOfTheLastRotation(t *testing.T) {
 	}
 }
 
-func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
+func TestPausedDecidesInARoleThatIsReadAndWrittenBack(t *testing.T) {
 	const long = "disable_automated_rotation"
 	s := newStatics(t, "mariadb")
 	s.create(nil)
@@ -80,11 +80,8 @@ func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
 		{"paused", true, true, []bool{true, true, true}},
 		{"paused", false, false, []bool{false, false}},
 		{long, true, false, []bool{true, true}},
-		{long, false, true, []bool{false}},
-		{"paused", true, true, []bool{true}},
+		{long, false, true, []bool{true, true}},
 		{"paused", false, false, []bool{false}},
-		{long, true, false, []bool{true}},
-		{long, false, true, []bool{false, true, true}}, // on a running role, this body pauses
 	} {
 		role := s.read("static-roles/app")
 		role[step.name] = step.value
@@ -94,6 +91,23 @@ func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
 			if got != want || warned != step.warned {
 				t.Errorf("step %d, write %d with %s=%v: got paused=%v and the warnings %q, want %v and a warning: %v",
 					i+1, n+1, step.name, step.value, got, warnings, want, step.warned)
+			}
+		}
+	}
+}
+
+func TestPausedDecidesWhateverItsOtherNameSays(t *testing.T) {
+	const long = "disable_automated_rotation"
+	s := newStatics(t, "mariadb")
+	s.create(nil)
+	for _, before := range []bool{true, false} {
+		for _, paused := range []bool{true, false} {
+			for _, other := range []any{true, false, "false", nil} {
+				s.write("static-roles/app", fields{long: before})
+				s.write("static-roles/app", fields{"paused": paused, long: other})
+				if got := s.read("static-roles/app")[long]; got != paused {
+					t.Errorf("paused=%v and %s=%v change the pause from %v to %v", paused, long, other, before, got)
+				}
 			}
 		}
 	}

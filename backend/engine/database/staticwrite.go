@@ -29,7 +29,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	params, ofPause := r.resolvePause(req.Params)
+	params, ofPause := resolvePause(req.Params)
 	before, in := *r, staticRoleFields.Read(params)
 	password := in.String("password")
 	if err := r.read(in, req.Now); err != nil {
