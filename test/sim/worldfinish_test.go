@@ -183,6 +183,9 @@ func (a *actor) expectPassword(m *mount, s judge.Static) {
 		if errors.Is(err, errWarned) || err != nil && strings.Contains(err.Error(), "it is paused") {
 			a.setPaused(m, s, "")
 		}
+		if errors.Is(err, errWarned) && strings.Contains(err.Error(), "the server refuses") { // as the warning asks
+			a.rotate(m, s, true)
+		}
 		return err == nil
 	})
 }

@@ -73,7 +73,7 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) (string, error
 		a.logIn(m, user, password)
 	}
 	if shown.Warned {
-		return now, errWarned
+		return now, fmt.Errorf("%w: %q", errWarned, secret.Warnings)
 	}
 	return now, nil
 }

@@ -85,6 +85,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Tasks: []backend.Task{
 			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.compareNodes},
 			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkStaticUsers},
+			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkPausedRoles},
 		},
 		Rotators: []backend.Rotator{b.rootRotator(), b.staticRotator()},
 	}

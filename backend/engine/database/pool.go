@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // DefaultIdleAfter is how long an unused pool, or an unused connection in a pool, is kept.
@@ -43,6 +44,8 @@ type pool struct {
 
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser
+	// tryPausedAt is when checkPausedRoles logs in next. Nothing else uses it.
+	tryPausedAt lease.Time
 }
 
 func newPools(dialer dial.Dialer, dialects *registry, idleAfter time.Duration) *pools {

@@ -17,6 +17,8 @@ const (
 	maxUnplannedTTL = 5 * time.Minute
 	// restoredTTL is the longest ttl of a password from before a restore, which may be replaced at any moment.
 	restoredTTL = 5 * time.Second
+
+	refusedWarning = "the server refuses this password: write the right one while the role is paused, or rotate the role"
 )
 
 // readStaticCreds serves static-creds/<name>. It makes no lease.
@@ -130,6 +132,8 @@ func (r *staticRole) warnings(req *backend.Request) []string {
 		return []string{"this password is from the role's former connection, and has not worked at this one yet"}
 	case r.Pending != nil && !r.Pending.Beside:
 		return []string{"a rotation is not complete, and this password may no longer work: read again"}
+	case r.Refused:
+		return []string{refusedWarning}
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ type staticRole struct {
 	Ahead     time.Duration      `json:"ahead,omitempty"`      // Rotated minus the real time of the change; never negative
 	TakenOver bool               `json:"taken_over,omitempty"` // Current is from an operator; only a rotation clears it
 	Moved     bool               `json:"moved,omitempty"`      // Current has not worked at this connection yet; implies a CheckAt
+	Refused   bool               `json:"refused,omitempty"`    // Current was refused in a pause, and has not worked since
 	Pending   *pending           `json:"pending,omitempty"`
 	Former    *former            `json:"former,omitempty"`
 
@@ -90,7 +91,7 @@ func (r *staticRole) show(c dialect.Credential, req *backend.Request) {
 	nextSecond := lease.At(r.Rotated.Std().Truncate(time.Second).Add(time.Second))
 	now := req.CurrentTime()
 	r.Current, r.Rotated, r.Ahead = c, max(now, nextSecond), max(nextSecond.Sub(now), 0)
-	r.Pending, r.Lineage, r.CheckAt, r.Moved = nil, req.Lineage(), 0, false
+	r.Pending, r.Lineage, r.CheckAt, r.Moved, r.Refused = nil, req.Lineage(), 0, false, false
 }
 
 // unfinished reports whether a rotation has begun and must go on. A pause holds it up only while the current password is safe.

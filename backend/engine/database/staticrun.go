@@ -152,8 +152,10 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			r.beginRestoredOverlap(o.now)
 			fallthrough
 		case confirmCurrent:
-			r.Lineage, r.CheckAt, r.Moved = o.lineage, 0, false
+			r.Lineage, r.CheckAt, r.Moved, r.Refused = o.lineage, 0, false, false
 			return s.save(ctx)
+		case recordLogin:
+			return s.update(ctx, func(r *staticRole) { r.Refused = o.current.refused })
 		case closeAccount:
 			return s.endOverlap(ctx, s.closeFormerAccount)
 		case discardPassword:

@@ -358,6 +358,20 @@ func TestRules(t *testing.T) {
 			r.set(40, judge.PausedKey("db", "shop"), "")
 			r.Showings[int(choose(wrong, 80, 65))].Warned = true
 		}, judge.Works},
+		{"static-creds does not warn of a password that Redis has lost in a pause", func(r run, wrong bool) {
+			r.Mounts[0].Repairs = true
+			r.change(0, "a", "a")
+			r.set(1, judge.PausedKey("db", "shop"), judge.On)
+			r.change(10, "a", "from its file").By = target.Call{}
+			r.show(20, 21, "a")
+			r.Showings[0].Warned = !wrong
+		}, judge.Works},
+		{"it warns in a pause although the password works", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.set(1, judge.PausedKey("db", "shop"), judge.On)
+			r.show(20, 21, "a")
+			r.Showings[0].Warned = wrong
+		}, judge.Works},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

@@ -61,7 +61,7 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	since := r.since(turn.At)
 	return []excuse{
 		oldFile.when(lost && redis && !r.calm(r.mount, t)),
-		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
+		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
 		deleted.when(lost && redis && r.recreated(since, t)),
 		lostChange.when(!redis && r.setBack(r.firstSet(s), t) && !r.mended(s, node, t)),
@@ -129,20 +129,18 @@ func (r staticRole) checkShown() {
 				continue
 			}
 			f := r.finding(Works, s, s.Got)
-			excuses := append(r.lostByTarget(s, node, s.Got),
-				pausedRestore.when(len(r.restored(0, s.Got)) > 0 && r.maybePaused(s.Sent-promptly, s.Got)))
-			if !r.excused(f, excuses...) {
+			if !r.excused(f, r.lostByTarget(s, node, s.Got)...) {
 				r.report(f, "is shown without a warning, and does not work at %s", node)
 			}
 		}
 	}
 }
 
-// checkWarnings is invariant 1 for reads with a warning, which promise nothing. The manual has two reasons for one: a rotation without
-// overlap that was interrupted, and a password from before a restore that has not been tried, or that a paused role cannot replace.
+// checkWarnings is invariant 1 for reads with a warning, which promise nothing. The manual has three reasons for one: a refusal in a
+// pause, an interrupted rotation without overlap, and a restored password that has not been tried, or that a paused role cannot replace.
 func (r staticRole) checkWarnings() {
 	for _, s := range r.shown {
-		if !s.Warned {
+		if !s.Warned || r.refusedInPause(s) {
 			continue
 		}
 		set := r.firstSet(s)
@@ -155,6 +153,21 @@ func (r staticRole) checkWarnings() {
 			r.report(f, "is shown with a warning, for which there is no reason")
 		}
 	}
+}
+
+// refusedInPause reports whether a role has been paused, and its password may have failed when Leasehold last tried it.
+func (r staticRole) refusedInPause(s Showing) bool {
+	set, from := r.firstSet(s), s.Sent-promptly
+	if !r.mount.Repairs {
+		from -= time.Minute
+	}
+	if from -= r.lag(from, s.Got); from < set || r.troubled(r.mount, from, s.Got) || r.heldWithin(from, s.Got) {
+		from = set
+	}
+	fails := func(t Time) bool {
+		return slices.ContainsFunc(r.mount.Nodes, func(node string) bool { return !r.works(node, s.User, s.Hash, t) })
+	}
+	return set <= s.Got && r.maybePaused(set, s.Got) && slices.ContainsFunc(r.samples(r.mount, from, s.Got+1, s.User), fails)
 }
 
 // awaitsRetry reports whether a restored password may have been refused while its role was paused, and not been tried since.
@@ -227,8 +240,10 @@ func (r staticRole) lastBeforeRestore(s Showing) (Restore, bool) {
 
 func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
 	f := r.finding(Works, s, t)
-	turn, _ := r.turn(node, s.User, s.Hash, t)
-	if !r.excused(f, append(r.lostByTarget(s, node, t), r.endedEarly(s, r.since(turn.At), end)...)...) {
+	turn, had := r.turn(node, s.User, s.Hash, t)
+	lostInPause := had && !byLeasehold(turn) && r.mount.Repairs && r.maybePaused(t-promptly, t)
+	excuses := append(r.lostByTarget(s, node, t), notSetAgain.when(lostInPause))
+	if !r.excused(f, append(excuses, r.endedEarly(s, r.since(turn.At), end)...)...) {
 		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
 	}
 }

@@ -1,0 +1,77 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// tryPausedEvery applies where each login needs a connection. dialect.Nodes are asked in every round.
+const tryPausedEvery = time.Minute
+
+// checkPausedRoles is a task that changes nothing at a server. It fails while a role is Refused, which raises a problem.
+func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
+	roles, rolesErr := staticRolesByConnection(round.Store)
+	names, err := connections.Names(round.Store)
+	for name := range roles {
+		roles[name] = slices.DeleteFunc(roles[name], func(r namedRole) bool { return !r.Schedule.Paused && !r.Refused })
+	}
+	if names = slices.DeleteFunc(names, func(name string) bool { return len(roles[name]) == 0 }); len(names) > 0 {
+		next = round.Now.Add(roundEvery)
+	}
+	return next, errors.Join(rolesErr, err, b.atEach(ctx, round, names, func(name string, p *pool) error {
+		return b.checkPausedRolesAt(ctx, round, p, roles[name])
+	}))
+}
+
+func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, p *pool, roles []namedRole) error {
+	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.phase(round.Now, round.Lineage()) != idle })
+	if len(roles) > 0 && (p.nodes != nil || round.Now >= p.tryPausedAt) {
+		p.tryPausedAt = round.Now.Add(tryPausedEvery)
+		for i, login := range p.tryAll(ctx, roles) {
+			done, err := b.statics.Lock(ctx, round.Mount.ID, roles[i].name)
+			if err != nil {
+				return err
+			}
+			s := &staticRun{req: round.Request, name: roles[i].name, role: roles[i].staticRole}
+			err = s.follow(ctx, idle, observation{current: login})
+			done()
+			if err != nil && !errors.Is(err, errRoleChanged) { // a change outdates the login
+				return err
+			}
+		}
+	}
+	if i := slices.IndexFunc(roles, func(r namedRole) bool { return r.Refused }); i >= 0 {
+		return fmt.Errorf("static role %q: %s", roles[i].name, refusedWarning)
+	}
+	return nil
+}
+
+// tryAll logs in with the current passwords. Its results have only ok and refused, and end early if the server hangs.
+func (p *pool) tryAll(ctx context.Context, roles []namedRole) (logins []result) {
+	if p.nodes != nil {
+		var list []dialect.Credential
+		for _, r := range roles {
+			list = append(list, r.Current)
+		}
+		refusals, err := p.nodes.Refusals(ctx, list)
+		for _, refusal := range refusals {
+			logins = append(logins, result{ok: refusal == nil && err == nil, refused: refusal != nil})
+		}
+		return logins
+	}
+	for _, r := range roles {
+		err := p.Accepts(ctx, r.Current)
+		if errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+		logins = append(logins, result{ok: err == nil, refused: p.dialect.Classify(err).Login})
+	}
+	return logins
+}

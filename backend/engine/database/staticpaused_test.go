@@ -1,0 +1,74 @@
+//go:build integration
+
+package database_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// wantRefusal runs all background work after a while. An error of a task is what raises the problem target_work_fails.
+func (s *statics) wantRefusal(after time.Duration, want bool) {
+	s.t.Helper()
+	const text = "the server refuses this password"
+	s.Clock.Advance(after)
+	must(s.t, s.work())
+	_ = s.checkNodes() // it fails while a node is down
+	_, err := s.Router.Jobs()[2].Run(s.t.Context(), s.mount, func() error { return nil })
+	if warnings := s.creds().warnings; (err != nil) != want || strings.Contains(warnings, text) != want {
+		s.t.Fatalf("got the problem %v and the warnings %q, want a refusal in both: %v", err, warnings, want)
+	}
+	if want {
+		wantPart(s.t, fmt.Sprint(err), `"app": `+text)
+	}
+}
+
+func TestARefusedPasswordOfAPausedRoleIsReportedAndNotRepaired(t *testing.T) {
+	everyKind(t, func(t *testing.T, s *statics) {
+		stored, byHand := s.create(fields{"paused": true}), shown{username: s.a, password: "set-by-its-owner"}
+		for _, remedy := range []func(){
+			func() {
+				s.setByHand(s.a, stored.password)
+				s.Clock.Advance(time.Minute)
+			},
+			func() { s.write("rotate-role/app", nil) },
+			func() { s.write("static-roles/app", fields{"password": byHand.password}) },
+		} {
+			s.wantRefusal(time.Minute, false)
+			s.setByHand(s.a, byHand.password)
+			s.wantRefusal(time.Minute, true)
+			s.wantRefusal(time.Second, true)
+			s.wantWorks(byHand, true)
+			s.wantWorks(s.creds(), false)
+			remedy()
+			s.wantRefusal(0, false)
+		}
+	})
+}
+
+func TestAResumedRoleWarnsUntilItsPasswordWorks(t *testing.T) {
+	everyKind(t, func(t *testing.T, s *statics) {
+		s.create(nil)
+		stored, repaired := s.after(time.Minute), s.kind == "redis"
+		s.write("static-roles/app", fields{"paused": true})
+		s.setByHand(s.a, "set-by-its-owner")
+		s.wantRefusal(0, true)
+		s.write("static-roles/app", fields{"paused": false})
+		s.wantRefusal(time.Minute, !repaired)
+		s.wantWorks(stored, repaired)
+		s.wantRefusal(time.Hour, false)
+	})
+}
+
+func TestANodeThatIsDownNeitherRefusesAPausedRoleNorHidesARefusal(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.create(fields{"paused": true})
+	s.nodes[0].Kill()
+	s.wantRefusal(time.Second, false)
+	s.nodes[1].Restart()
+	s.wantRefusal(time.Second, true)
+	s.nodes[1].Kill()
+	s.wantRefusal(time.Second, true)
+}
