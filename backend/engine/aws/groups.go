@@ -27,6 +27,11 @@ func (s *session) sessionPolicies(ctx context.Context, r *role) (document string
 		}
 		documents, managed = append(documents, own...), append(managed, attached...)
 	}
+	if len(r.Groups) > 0 && len(documents)+len(managed) == 0 {
+		// Without a session policy, AWS grants all rights of an assumed role.
+		return "", nil, lease.Errorf(lease.Invalid, "iam_groups: none of the groups has a policy to limit the session: "+
+			"attach one, or set policy_arns or policy_document")
+	}
 	slices.Sort(managed)
 	for _, arn := range slices.Compact(managed) {
 		arns = append(arns, types.PolicyDescriptorType{Arn: &arn})

@@ -199,3 +199,15 @@ func TestUnknownCredentialTypes(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupsWithoutPolicyGiveNoSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		m.server.AddGroup("empty", nil)
+		m.write("roles/bare", map[string]any{"credential_type": "assumed_role", "role_arns": roleARN, "iam_groups": "empty"})
+		_, err := m.create(t.Context(), m.engine, m.prepare("sts/bare", nil))
+		if code(err) != lease.Invalid || !strings.Contains(err.Error(), "iam_groups") || len(m.server.Sessions()) != 0 {
+			t.Errorf("got %v and the sessions %+v, want a refusal", err, m.server.Sessions())
+		}
+	})
+}
