@@ -36,6 +36,9 @@ type Route struct {
 	// Connection marks a call that shows or sets how the engine reaches its target and logs in there. It is also served while the
 	// mount is being moved or disabled, or its namespace deleted, which cannot end without that. It stores with CompareAndSwap.
 	Connection bool
+	// Stores marks the write of a role or configuration in an engine without Spec.Exists. It is the key in the store, up to the name.
+	// Either create or update may write a new value, and only update an existing one.
+	Stores string
 }
 
 // Handler serves a request of one route. name is the part of the path that matched the braces.

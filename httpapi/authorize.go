@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -124,6 +125,11 @@ func (a *authorizer) checkPolicies(c *call) error {
 		request.Sudo = c.route.access == sudo || c.tunesAuthMethod()
 	}
 	d, path := a.decide(c, request, c.policyPrefix())
+	if d.Allowed && toMount && c.route != nil && c.route.class != backend.Issue {
+		request.Capability = policy.Update
+		update, _ := a.decide(c, request, c.policyPrefix())
+		c.createOnly = !update.Allowed || update.OwnOnly
+	}
 	if !d.Allowed && toMount {
 		// A caller who may neither create nor update must not learn which of the two was required (T29).
 		request.Capability = policy.Create | policy.Update

@@ -119,6 +119,7 @@ type decided struct {
 	tokenNS   namespace
 	// ownOnly means that the rule that allowed the call is limited to leases of the token and its descendants.
 	ownOnly          bool
+	createOnly       bool           // the policies allow this write to a mount only if it creates something
 	auditCall        *audit.Request // the audit record; nil until it is created
 	requestRecorded  bool           // before the request was carried out
 	responseRecorded bool           // or no device accepted it

@@ -21,7 +21,7 @@ const maxIdempotencyKey = 256
 
 func (c *call) mountRequest() engines.Request {
 	return engines.Request{Mount: c.mount, Operation: c.op.backend(), Path: c.pathInMount, Params: c.params, Token: c.token,
-		ClientAddr: c.clientAddr(), Now: c.now, Earlier: c.earlier()}
+		ClientAddr: c.clientAddr(), Now: c.now, Earlier: c.earlier(), CreateOnly: c.createOnly}
 }
 
 // mountRoutes are the routes for all paths below a mount. The engine decides the class of a path.

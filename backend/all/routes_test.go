@@ -44,3 +44,19 @@ func TestEveryEngineServesItsTable(t *testing.T) {
 		t.Errorf("only %d writes succeeded: this shows little", warned)
 	}
 }
+
+// A change that can be read back stores something. Unless the engine says what, a token with only create could replace it.
+func TestEveryStoringRouteTellsCreateFromUpdate(t *testing.T) {
+	for _, s := range all.Specs() {
+		for _, engine := range append([]*backend.Spec{s}, s.Variants...) {
+			for _, r := range engine.Routes() {
+				if r.Operation != backend.Write || r.Class != backend.Change || engine.Exists != nil {
+					continue
+				}
+				if _, _, err := engine.Find(backend.Read, r.Path); (err == nil) != (r.Stores != "") {
+					t.Errorf("%s %s: Stores is %q, and reading gives %v", s.Type, r.Path, r.Stores, err)
+				}
+			}
+		}
+	}
+}

@@ -54,6 +54,8 @@ type Request struct {
 	Now            lease.Time       // log time of the request; 0 for the node's current log time
 	// Reauthorize is called at the end of a wait, and returns why the caller may no longer make the request. It may be nil.
 	Reauthorize func() error
+	// CreateOnly means that the caller of a write may not change what exists.
+	CreateOnly bool
 }
 
 // Route returns the class of a request to a path of mount. The error is NotFound for an unknown path, a type without a
@@ -120,8 +122,13 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	if route, _, err := b.Find(req.Operation, req.Path); err == nil && route.ChangesAccount && r.sharesAccounts() {
 		return nil, errSharedAccount
 	}
-	ctx, span := telemetry.BeginBackend(ctx, "handle", req.Mount.Type)
 	call := r.BackendRequest(req)
+	if req.CreateOnly {
+		if call.Store, err = createOnly(ctx, b, *call); err != nil {
+			return nil, err
+		}
+	}
+	ctx, span := telemetry.BeginBackend(ctx, "handle", req.Mount.Type)
 	if req.Operation == backend.Delete {
 		ctx = backend.ForRemoval(ctx)
 	}
@@ -229,15 +236,17 @@ func (r *Router) countLeases(mountID, role string) int {
 	return n
 }
 
-// Exists reports whether the resource that a write names exists, for backends that distinguish create from update. For all
-// others known is false.
+// Exists reports whether the resource that a write names exists. known is false if either create or update allows the write.
 func (r *Router) Exists(ctx context.Context, req Request) (exists, known bool, err error) {
 	b, err := r.backendFor(req.Mount, req.Operation, req.Path)
-	if err != nil || b.Exists == nil {
+	if err != nil {
 		return false, false, err
 	}
-	exists, err = b.Exists(ctx, r.BackendRequest(req))
-	return exists, true, err
+	if b.Exists == nil && storedKey(b, req.Path) == "" {
+		return false, false, nil
+	}
+	exists, err = resourceExists(ctx, b, r.BackendRequest(req))
+	return exists, exists || b.Exists != nil, err
 }
 
 // RoleLacksTTL reports whether a request has written a role that leaves the lifetime of its leases to the mount.

@@ -80,17 +80,17 @@ func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
 		{Path: "config/root", Operation: backend.Read, Output: rootFields, Serve: readRoot, Connection: true,
 			Help: "Reads the account and the endpoints, without the secret key."},
-		{Path: "config/root", Operation: backend.Write, Input: rootFields, Serve: writeRoot, Connection: true,
+		{Path: "config/root", Operation: backend.Write, Input: rootFields, Serve: writeRoot, Stores: rootConfig.Prefix, Connection: true,
 			Help: "Sets the key that manages the account, and the endpoints: access_key, secret_key, region, iam_endpoint, " +
 				"sts_endpoint, max_retries, username_template."},
 		{Path: "config/rotate-root", Operation: backend.Write, Output: accessKeyField, Serve: b.rotateRoot, ChangesAccount: true,
 			Help: "Replaces the key with a new one, whose secret is not shown."},
 		{Path: "config/lease", Operation: backend.Read, Output: limitsFields, Serve: readLimits, Help: "Reads the TTL of IAM users."},
-		{Path: "config/lease", Operation: backend.Write, Input: limitsFields, Serve: writeLimits,
+		{Path: "config/lease", Operation: backend.Write, Input: limitsFields, Serve: writeLimits, Stores: leaseConfig.Prefix,
 			Help: "Sets the TTL of IAM users: lease, lease_max."},
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
-		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole,
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Stores: roles.Prefix,
 			TTLs: []string{"default_sts_ttl", "max_sts_ttl"},
 			Help: "Creates or changes a role: credential_type, policy_arns, policy_document, role_arns, iam_groups, " +
 				"iam_tags, default_sts_ttl, max_sts_ttl and others."},

@@ -51,7 +51,8 @@ func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
 		{Path: "config/connection", Operation: backend.Read, Output: connectionFields, Serve: readConnection, Connection: true,
 			Help: "Reads the connection, without its password."},
-		{Path: "config/connection", Operation: backend.Write, Input: connectionFields, Serve: b.writeConnection, Connection: true,
+		{Path: "config/connection", Operation: backend.Write, Input: connectionFields, Serve: b.writeConnection,
+			Stores: connections.Prefix, Connection: true,
 			Help: "Sets the broker and the account that manages it: connection_uri, username, password, ca_cert, " +
 				"verify_connection, username_template, force."},
 		{Path: "config/check", Operation: backend.Write, Output: checkFields, Serve: b.check,
@@ -60,11 +61,11 @@ func (b *Backend) routes() []backend.Route {
 			Help: "Gives the connection's account a new password, which is not shown."},
 		{Path: "config/lease", Operation: backend.Read, Output: limitsFields, Serve: readLimits,
 			Help: "Reads the TTLs for all roles."},
-		{Path: "config/lease", Operation: backend.Write, Input: limitsFields, Serve: writeLimits,
+		{Path: "config/lease", Operation: backend.Write, Input: limitsFields, Serve: writeLimits, Stores: leaseConfig.Prefix,
 			Help: "Sets the TTLs for all roles: ttl, max_ttl."},
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
-		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole,
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Stores: roles.Prefix,
 			TTLs: []string{"default_ttl", "max_ttl"},
 			Help: "Creates or changes a role: tags, vhosts, vhost_topics, default_ttl, max_ttl."},
 		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: roles.ServeDelete,

@@ -67,7 +67,7 @@ func routes() []backend.Route {
 	return []backend.Route{
 		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig, Connection: true,
 			Help: "Reads the allowed hosts and the settings of calls."},
-		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig, Connection: true,
+		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig, Stores: settings.Prefix, Connection: true,
 			Help: "Sets the allowed hosts and how to call them: allowed_hosts, ca_cert, client_cert, client_key, " +
 				"tls_server_name, timeout, max_answer."},
 		// A role has the address of its service, and the secret.
@@ -75,7 +75,7 @@ func routes() []backend.Route {
 			Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Connection: true,
 			Help: "Reads a role."},
-		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Connection: true,
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Stores: roles.Prefix, Connection: true,
 			TTLs: []string{"default_ttl", "max_ttl"},
 			Help: "Creates or changes a role: issue_url, renew_url, revoke_url, inventory_url, secret, default_ttl, max_ttl, " +
 				"renewable, params."},
