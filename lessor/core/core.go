@@ -108,7 +108,7 @@ func New(c Config) *Core {
 	reconciler := reconcile.New(reconcile.Config{
 		Replica: r, Barrier: b, Backends: c.Backends, Locks: locks, Wall: c.Wall, Log: c.Log, IntentDeadline: c.IntentDeadline,
 	})
-	loop := periodic.New(r, c.Log, append(router.Jobs(), reconciler.Job()), router.Rotators())
+	loop := periodic.New(r, c.Log, append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob()), router.Rotators())
 	loop.Register(c.Metrics)
 	router.OnChange(loop.Changed)
 	return &Core{
