@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// probeLimit is how long a member may take to try the audit devices of a snapshot.
+// probeLimit is how long a member may take to try audit devices.
 const probeLimit = 5 * time.Second
 
 // auditProbe is an audit device in the body of VerbProbeAudit. The response lists why devices cannot be used.
@@ -28,19 +28,44 @@ type auditProbe struct {
 
 // CheckRestore asks all members whether they can use the audit devices of a snapshot. A node that can use none would refuse every
 // request afterwards, also the one that disables a device, so that is an error. Lesser faults are returned as warnings.
-func (n *Node) CheckRestore(ctx context.Context, state *fsm.State) (warnings []string, err error) {
+func (n *Node) CheckRestore(ctx context.Context, state *fsm.State, drill bool) (warnings []string, err error) {
 	var devices []auditProbe
+	diverted := false // a drill writes to a file in place of a collector
 	state.Read(func(v *fsm.View) {
 		for _, d := range v.AuditDevices() {
+			if drill && d.Type == "socket" {
+				diverted = true
+				continue
+			}
 			devices = append(devices, auditProbe{d.Path, d.Type, d.Options})
 		}
 	})
 	if len(devices) == 0 {
 		return nil, nil
 	}
+	warnings, unable, err := n.probeMembers(ctx, devices, "the snapshot's audit devices")
+	if len(unable) > 0 && !diverted {
+		return nil, lease.Errorf(lease.Invalid, "a node that can use none of the snapshot's audit devices would refuse every request: %s. "+
+			"Provide the directory or the collector there, then restore again. In a recovery, -audit-file names a replacement",
+			strings.Join(unable, "; "))
+	}
+	return append(warnings, unable...), err
+}
+
+// CheckAudit returns an error if a member cannot use a new audit device, and a warning for each member that does not respond.
+func (n *Node) CheckAudit(ctx context.Context, path, kind string, options map[string]string) (warnings []string, err error) {
+	warnings, unable, err := n.probeMembers(ctx, []auditProbe{{path, kind, options}}, "the audit device "+path)
+	if len(unable) > 0 {
+		return nil, lease.Errorf(lease.Invalid, "%s: provide the directory or the collector there", strings.Join(unable, "; "))
+	}
+	return warnings, err
+}
+
+// probeMembers has all members try the devices, which warnings call subject. unable describes the members that can use none.
+func (n *Node) probeMembers(ctx context.Context, devices []auditProbe, subject string) (warnings, unable []string, err error) {
 	body, err := json.Marshal(devices)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
@@ -51,24 +76,18 @@ func (n *Node) CheckRestore(ctx context.Context, state *fsm.State) (warnings []s
 		asking.Go(func() { faults[i], silent[i] = n.probeAudit(ctx, s, body) })
 	}
 	asking.Wait()
-	var grave []string
 	for i, s := range servers {
 		text := fmt.Sprintf("%s cannot use the audit device %s", s.ID, strings.Join(faults[i], ", nor "))
 		switch {
 		case silent[i] != nil:
-			warnings = append(warnings, fmt.Sprintf("it is not known whether %s can use the snapshot's audit devices", s.ID))
+			warnings = append(warnings, fmt.Sprintf("it is not known whether %s can use %s", s.ID, subject))
 		case len(faults[i]) == len(devices):
-			grave = append(grave, text)
+			unable = append(unable, text)
 		case len(faults[i]) > 0:
 			warnings = append(warnings, text)
 		}
 	}
-	if len(grave) > 0 {
-		return nil, lease.Errorf(lease.Invalid, "a node that can use none of the snapshot's audit devices would refuse every request: %s. "+
-			"Provide the directory or the collector there, then restore again. In a recovery, -audit-file names a replacement",
-			strings.Join(grave, "; "))
-	}
-	return warnings, nil
+	return warnings, unable, nil
 }
 
 func (n *Node) probeAudit(ctx context.Context, s raft.Server, body []byte) (faults []string, err error) {

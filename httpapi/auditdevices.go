@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -15,8 +16,15 @@ import (
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
+// AuditChecker tests an audit device at all members.
+type AuditChecker interface {
+	// CheckAudit returns an error if a member cannot use the device, and a warning for each that does not respond.
+	CheckAudit(ctx context.Context, path, kind string, options map[string]string) (warnings []string, err error)
+}
+
 // auditHandlers serve the paths of the audit devices, which are the same on all nodes.
 type auditHandlers struct {
+	node    AuditChecker
 	state   *fsm.State
 	devices *mounts.AuditDevices
 	auditor *auditor
@@ -86,7 +94,17 @@ func (h *auditHandlers) enableAudit(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	return noContent, h.devices.Enable(c.ctx, req, h.auditor.devices.Probe)
+	return noContent, h.devices.Enable(c.ctx, req, func(d audit.Device) error {
+		// Invalid options are reported once, and not for each member.
+		if err := h.auditor.devices.Probe(d); err != nil {
+			return err
+		}
+		warnings, err := h.node.CheckAudit(c.ctx, d.Path, d.Type, d.Options)
+		for _, text := range warnings {
+			c.advise(text)
+		}
+		return err
+	})
 }
 
 // disableAudit serves sys/audit/:path with DELETE.

@@ -74,7 +74,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 			changing: make(chan struct{}, 1)},
 		clock:      &clockHandlers{node: cfg.Operator, state: state, barrier: core.Barrier, log: cfg.Log},
 		metrics:    &metricsHandlers{registry: cfg.Metrics, now: cfg.Now},
-		audit:      &auditHandlers{state: state, devices: core.AuditDevices, auditor: p.audit},
+		audit:      &auditHandlers{node: cfg.Operator, state: state, devices: core.AuditDevices, auditor: p.audit},
 		quotas:     &quotaHandlers{state: state, rules: core.Quotas},
 		profiles:   &profileHandlers{enabled: cfg.Pprof},
 		inspection: &inspectionHandlers{inspector: cfg.Inspector},

@@ -16,6 +16,7 @@ type Node interface {
 
 // Operator carries out what "leasehold operator" asks of the cluster. Only the handlers of those routes call it, each its own part.
 type Operator interface {
+	AuditChecker
 	memberNode
 	gossipNode
 	joiningNode

@@ -179,7 +179,7 @@ func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive,
 		}
 		warnings = append(warnings, replaced)
 	}
-	faults, err := h.node.CheckRestore(ctx, archive.State)
+	faults, err := h.node.CheckRestore(ctx, archive.State, kind == restoreDrill || h.state.IsDrill())
 	return append(warnings, faults...), err
 }
 

@@ -28,7 +28,7 @@ type snapshotNode interface {
 	// revocations. With the code Uncertain it may have done so, with any other error it has not.
 	Restore(ctx context.Context, state *fsm.State, plan snapshot.Restore) error
 	// CheckRestore returns an error if a member could not serve with the settings of a snapshot.
-	CheckRestore(ctx context.Context, state *fsm.State) (warnings []string, err error)
+	CheckRestore(ctx context.Context, state *fsm.State, drill bool) (warnings []string, err error)
 }
 
 // snapshotHandlers save and replace the state of the cluster, and return its hash.

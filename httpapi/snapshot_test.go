@@ -33,7 +33,11 @@ func (n *node) Restore(_ context.Context, state *fsm.State, plan snapshot.Restor
 	return n.refuses
 }
 
-func (n *node) CheckRestore(context.Context, *fsm.State) ([]string, error) { return nil, nil }
+func (n *node) CheckRestore(context.Context, *fsm.State, bool) ([]string, error) { return nil, nil }
+
+func (n *node) CheckAudit(context.Context, string, string, map[string]string) ([]string, error) {
+	return nil, nil
+}
 
 func (n *node) Snapshot() (snapshot.Meta, io.ReadCloser, error) {
 	var buf bytes.Buffer

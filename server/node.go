@@ -159,7 +159,7 @@ func (n *Node) openState(keys seal.StaticKeys) error {
 		return openError(c, err)
 	}
 	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.machine.Dialer, Now: time.Now, Awake: n.cluster.Awake(),
-		Log: n.log.With("component", "audit")})
+		Log: n.log.With("component", "audit"), IsDrill: n.state.IsDrill, DrillDir: c.DataDir()})
 	n.backends = backend.NewRegistry(n.machine.Backends...).WithCalls(n.calls)
 	n.core = core.New(core.Config{
 		State: n.state, Proposer: n.cluster, Memory: n.cluster, Now: n.cluster.Now, Wall: n.machine.Wall, Backends: n.backends,

@@ -40,7 +40,8 @@ func (n *Node) runSchedule(ctx context.Context) error {
 
 // probeAudit returns why this node could not use an audit device.
 func (n *Node) probeAudit(kind string, options map[string]string) error {
-	log := audit.New(audit.Config{Node: n.config.NodeID, Dialer: n.machine.Dialer, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Node: n.config.NodeID, Dialer: n.machine.Dialer, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		IsDrill: n.state.IsDrill})
 	return errors.Join(log.Probe(audit.Device{Type: kind, Options: options}), log.Close())
 }
 

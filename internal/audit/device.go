@@ -49,6 +49,8 @@ type device struct {
 	hash *hasher
 	log  *slog.Logger
 
+	diverted bool // it writes to a file in place of its collector
+
 	mu     sync.Mutex // guards the queue
 	queue  []*record
 	bytes  int
@@ -80,11 +82,13 @@ type device struct {
 func start(d Device, cfg Config) *device {
 	dev := &device{
 		Device: d, hash: newHasher(d.Key), log: cfg.Log.With("device", d.Path), now: cfg.Now, wake: make(chan struct{}, 1),
-		reopened: make(chan chan error), ended: make(chan struct{}), kept: headFileOf(cfg.Dir, d.ID),
+		reopened: make(chan chan error), ended: make(chan struct{}), kept: headFileOf(cfg.Dir, d.ID), diverted: cfg.diverts(d),
 	}
 	var err error
 	if dev.settings, err = read(d); err != nil {
 		dev.sink = brokenSink{err}
+	} else if dev.diverted {
+		dev.sink = cfg.drillSink(d)
 	} else {
 		dev.sink = dev.settings.sink(cfg)
 	}

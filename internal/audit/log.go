@@ -25,6 +25,11 @@ type Config struct {
 	Awake   *awake.Clock // nil: pauses of the process are not noticed
 	Log     *slog.Logger
 	Timeout time.Duration // how long a device may take to write a record; 0 means two seconds
+
+	// IsDrill, which may be nil, reports whether the cluster is a drill. Its socket devices then write to files in DrillDir, or to
+	// standard output if that is "".
+	IsDrill  func() bool
+	DrillDir string
 }
 
 // ErrNotRecorded means that no device wrote the record.
@@ -79,7 +84,7 @@ func (l *Log) Configure(version uint64, list []Device) {
 	var next []*device
 	old := *l.devices.Load()
 	for _, d := range list {
-		i := slices.IndexFunc(old, func(dev *device) bool { return dev.ID == d.ID })
+		i := slices.IndexFunc(old, func(dev *device) bool { return dev.ID == d.ID && dev.diverted == l.cfg.diverts(d) })
 		if i >= 0 {
 			next = append(next, old[i])
 			continue
@@ -101,7 +106,7 @@ func (l *Log) Configure(version uint64, list []Device) {
 // Probe opens and closes a device before it is enabled, and returns why it cannot be used.
 func (l *Log) Probe(d Device) error {
 	s, err := read(d)
-	if err != nil {
+	if err != nil || l.cfg.diverts(d) {
 		return err
 	}
 	done := make(chan error, 1)

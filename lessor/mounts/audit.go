@@ -35,7 +35,7 @@ func NewAuditDevices(r *replica.Replica, b *barrier.Barrier) *AuditDevices {
 	return &AuditDevices{r, b}
 }
 
-// Enable creates an audit device. probe checks whether this node could use it; its error is returned to the caller.
+// Enable creates an audit device. probe checks whether the members could use it; its error is returned to the caller.
 func (a *AuditDevices) Enable(ctx context.Context, req AuditRequest, probe func(audit.Device) error) error {
 	path, err := auditPath(req.Path)
 	if err != nil {
