@@ -37,7 +37,7 @@ var routeParameter = regexp.MustCompile(`\{\w+\}`)
 // means that the other one, by itself, no longer creates an object.
 func looseWrites(m *mount) (patterns []string, gains, other string, exact bool) {
 	switch m.mountType {
-	case "aws", "rabbitmq": // Vault needs update for every write; here either is enough
+	case "aws", "rabbitmq": // Vault needs update for every write; here only to change what exists
 		for _, route := range m.spec.Routes() {
 			if route.Operation == backend.Write {
 				patterns = append(patterns, routeParameter.ReplaceAllString(route.Path, "+"))

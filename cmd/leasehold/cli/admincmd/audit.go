@@ -60,9 +60,11 @@ both:   log_raw, hmac_accessor, elide_list_responses (true or false), prefix`,
 			request.Options[name] = text
 		}
 		at := kit.CleanPath(cmp.Or(path, request.Type))
-		if err := c.EnableAudit(cmd.Context(), at, request); err != nil {
+		enabled, err := c.Write(cmd.Context(), "sys/audit/"+at, request)
+		if err != nil {
 			return kit.Failed(err, "enabling audit device")
 		}
+		out.Warn(enabled.Warnings)
 		out.Success("Success! Enabled the %s audit device at: %s/", request.Type, at)
 		return nil
 	})
