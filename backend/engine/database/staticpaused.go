@@ -67,6 +67,10 @@ func (p *pool) tryAll(ctx context.Context, roles []namedRole) (logins []result) 
 		return logins
 	}
 	for _, r := range roles {
+		if r.Refused { // more failed logins could lock the account for its owner
+			logins = append(logins, result{})
+			continue
+		}
 		err := p.Accepts(ctx, r.Current)
 		if errors.Is(err, context.DeadlineExceeded) {
 			break

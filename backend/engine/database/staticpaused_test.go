@@ -31,7 +31,8 @@ func TestARefusedPasswordOfAPausedRoleIsReportedAndNotRepaired(t *testing.T) {
 		for _, remedy := range []func(){
 			func() {
 				s.setByHand(s.a, stored.password)
-				s.Clock.Advance(time.Minute)
+				s.wantRefusal(time.Minute, s.kind != "redis") // at a SQL server, a refused password is not tried again
+				s.write("static-roles/app", fields{"password": stored.password})
 			},
 			func() { s.write("rotate-role/app", nil) },
 			func() { s.write("static-roles/app", fields{"password": byHand.password}) },
