@@ -32,7 +32,7 @@ func (c *Client) AuditDevices(ctx context.Context) (*Envelope[map[string]AuditDe
 	return call[map[string]AuditDevice](ctx, c, request{method: http.MethodGet, path: "sys/audit"})
 }
 
-// EnableAudit enables an audit device on all nodes. An unknown type or option, or a device that the leader cannot
+// EnableAudit enables an audit device on all nodes. An unknown type or option, or a device that a member cannot
 // open, gives an *Error of code Invalid that names the reason.
 func (c *Client) EnableAudit(ctx context.Context, path string, in AuditInput) error {
 	_, err := c.do(ctx, request{method: http.MethodPut, path: "sys/audit/" + path, body: in})
