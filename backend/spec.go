@@ -56,6 +56,8 @@ type Spec struct {
 	Accounts Accounts
 	// Tasks are the periodic work at the Target.
 	Tasks []Task
+	// DestroysOrphans reports whether the Tasks of a mount destroy credentials that have no lease. Nil means that they never do.
+	DestroysOrphans func(Store) bool
 	// Rotators replace stored passwords on a schedule.
 	Rotators []Rotator
 

@@ -76,7 +76,7 @@ func (l *Lessor) PreviewRelease(ctx context.Context) ([]*Released, error) {
 		v.EachMount(func(m *lease.Mount) {
 			atTarget := l.router.HasTarget(m)
 			byMount[m.ID] = &Released{Namespace: paths[m.Namespace], Mount: m, AtTarget: atTarget,
-				Reconciles: atTarget && m.Config.ReconcileInterval > 0 && !v.AwaitsReconcile(m.ID)}
+				Reconciles: atTarget && !v.AwaitsReconcile(m.ID)}
 		})
 	})
 	now := l.replica.Now()
@@ -90,6 +90,7 @@ func (l *Lessor) PreviewRelease(ctx context.Context) ([]*Released, error) {
 	}
 	var found []*Released
 	for _, r := range byMount {
+		r.Reconciles = r.Reconciles && (r.Mount.Config.ReconcileInterval > 0 || l.router.DestroysOrphans(r.Mount))
 		if r.Leases > 0 || r.Reconciles {
 			found = append(found, r)
 		}

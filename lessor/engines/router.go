@@ -82,6 +82,15 @@ func (r *Router) HasTarget(mount *lease.Mount) bool {
 	return r.backends.HasTarget(mount.Type)
 }
 
+// DestroysOrphans reports whether the engine of mount destroys credentials without a lease by itself.
+func (r *Router) DestroysOrphans(mount *lease.Mount) bool {
+	if !r.HasTarget(mount) {
+		return false
+	}
+	destroys := r.backends.OfType(mount.Type).DestroysOrphans
+	return destroys != nil && destroys(r.barrier.Store(mount.ID))
+}
+
 // Waits reports whether a call of an operation on a path within mount can ask to wait.
 func (r *Router) Waits(mount *lease.Mount, op backend.Operation, path string) bool {
 	route := r.find(mount, op, path)

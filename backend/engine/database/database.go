@@ -87,7 +87,8 @@ func (b *Backend) Spec() *backend.Spec {
 			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkStaticUsers},
 			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkPausedRoles},
 		},
-		Rotators: []backend.Rotator{b.rootRotator(), b.staticRotator()},
+		DestroysOrphans: b.comparesNodes,
+		Rotators:        []backend.Rotator{b.rootRotator(), b.staticRotator()},
 	}
 }
 

@@ -57,6 +57,12 @@ func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next leas
 	}))
 }
 
+// comparesNodes reports whether compareNodes has work at a mount.
+func (b *Backend) comparesNodes(store backend.Store) bool {
+	names, _ := b.distributedConnections(store) // it skips a connection that cannot be read
+	return len(names) > 0
+}
+
 // distributedConnections returns the connections to dialect.Nodes, also if others cannot be read.
 func (b *Backend) distributedConnections(store backend.Store) ([]string, error) {
 	names, failed := connections.Names(store)
