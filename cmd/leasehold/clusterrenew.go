@@ -18,7 +18,7 @@ import (
 )
 
 // reloadWait is how long a member may take to read a CA that was just added.
-const reloadWait = 7 * time.Second
+const reloadWait = 20 * time.Second
 
 // renewal is a run of "cluster renew".
 type renewal struct {

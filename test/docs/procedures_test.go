@@ -81,7 +81,7 @@ mkdir -p n4/etc; cp -r cluster/n4 n4/etc/leasehold; on n4 systemctl start leaseh
 	// A lease runs out during the outage, and survives. The second run finds a leader, and only restarts the node.
 	{page: "operate/lost-majority.md", block: "raft recover -config", on: []string{"n1"}, refusals: []string{"has a leader"},
 		with: []string{"leasehold operator", "LEASEHOLD_STORAGE__PATH=$MY_DATA leasehold operator"},
-		before: `export MY_DATA=$SITE/n1/var/lib/leasehold MY_LEASE=$(leasehold write -format=json slots/outage ttl=15s | jq -r .lease_id)
+		before: `export MY_DATA=$SITE/n1/var/lib/leasehold MY_LEASE=$(leasehold write -format=json slots/outage ttl=30s | jq -r .lease_id)
 leasehold lease lookup $MY_LEASE; for n in n2 n4 n5; do on $n die; done; eventually eval '! leasehold status'`,
 		after: `eventually voters 1; eventually eval 'leasehold read -format=json sys/storage/raft/hold/preview | grep slots/'`},
 	{page: "operate/lost-majority.md", block: "release -extend", prints: `Held +recovered from a lost majority`,

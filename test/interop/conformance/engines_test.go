@@ -220,7 +220,7 @@ func TestEveryPathOfSystem(t *testing.T) {
 			{"w", device, map[string]any{"type": "file", "options": map[string]any{"file_path": "discard"}}}, {"l", "sys/audit", nil},
 			{"l", "sys/policy", nil}, {"w", "auth/token/lookup-self", nil}, {"r", "sys/internal/ui/mounts", nil},
 			{"r", "sys/internal/specs/openapi", nil}, {"r", "sys/metrics", nil}, {"r", "sys/storage/raft/gossip-keyring", nil},
-			{"r", "sys/seal-key", nil}, {"d", device, nil},
+			{"r", "sys/seal-key", nil}, {"r", "sys/diagnose", nil}, {"r", "sys/debug", nil}, {"d", device, nil},
 		})
 		c := at(0)
 		c.Wrap("auth/token/lookup-self", "1m")
