@@ -40,16 +40,18 @@ func (s *Schedule) prune(ctx context.Context) error {
 // minKept is how many archives stay whatever their size.
 const minKept = 30
 
-// toKeep returns Keep, or less if so many archives of the newest one's size would exceed Budget.
+// toKeep returns Keep, or less if so many of the newest archives exceed Budget.
 func (s *Schedule) toKeep(files []scheduled) int {
-	if s.cfg.Budget == 0 || len(files) == 0 {
-		return s.cfg.Keep
+	var size int64
+	for i, file := range slices.Backward(files) {
+		if info, err := os.Stat(filepath.Join(s.cfg.Dir, file.name)); err == nil {
+			size += info.Size()
+		}
+		if fitting := len(files) - 1 - i; s.cfg.Budget > 0 && size > s.cfg.Budget {
+			return min(s.cfg.Keep, max(minKept, fitting))
+		}
 	}
-	newest, err := os.Stat(filepath.Join(s.cfg.Dir, files[len(files)-1].name))
-	if err != nil {
-		return s.cfg.Keep
-	}
-	return min(s.cfg.Keep, max(minKept, int(s.cfg.Budget/max(newest.Size(), 1))))
+	return s.cfg.Keep
 }
 
 // leastNeeded prefers the first archive that was saved during a hold, so that a long hold does not displace those of earlier periods.
