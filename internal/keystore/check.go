@@ -36,7 +36,7 @@ func (s *Store) Run(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if s.cfg.Rewrapped != nil && len(before.wrapped) > 0 && !reflect.DeepEqual(before.wrapped, after.wrapped) {
+		if s.cfg.Rewrapped != nil && !reflect.DeepEqual(before.wrapped, after.wrapped) {
 			s.cfg.Rewrapped()
 		}
 		wait := checkInterval

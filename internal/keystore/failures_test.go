@@ -95,6 +95,13 @@ func TestExchangingACommandsKeyWarns(t *testing.T) {
 			return keysource.Config{Command: keysource.Command{Wrap: wrap, Unwrap: unwrap}}
 		}
 		c.mustWrapFor(with("leaked"))
+		m := c.members[0]
+		next := m.settings
+		if next.Sources = with("new"); m.CheckStart(t.Context(), next) == nil {
+			t.Error("a start works with only the new key")
+		}
+		next.Sources.Previous.Unwrap = with("leaked").Command.Unwrap
+		must(t, m.CheckStart(t.Context(), next))
 		if warnings, err := c.wrapFor(with("new")); err != nil || !strings.Contains(warnings, "still opens earlier backups") {
 			t.Errorf("got %q, %v", warnings, err)
 		}

@@ -107,15 +107,17 @@ func TestTheTokenFileIsReadAgain(t *testing.T) {
 }
 
 func TestASourceIsExchangedByARestart(t *testing.T) {
-	for _, change := range []string{"key", "server", "type"} {
+	for _, change := range []string{"key", "mount", "server", "type"} {
 		run(t, func(t *testing.T, c *cluster) {
 			old, other := c.all.Transit, sourcetest.NewTransit()
 			routes := http.NewServeMux()
 			routes.Handle("/", c.transit)
-			routes.HandleFunc("/v1/transit/{verb}/new", func(w http.ResponseWriter, r *http.Request) {
+			otherKey := func(w http.ResponseWriter, r *http.Request) {
 				r.URL.Path = "/v1/transit/" + r.PathValue("verb") + "/leasehold"
 				other.ServeHTTP(w, r)
-			})
+			}
+			routes.HandleFunc("/v1/transit/{verb}/new", otherKey)
+			routes.HandleFunc("/v1/moved/{verb}/leasehold", otherKey)
 			old.Address = c.dialer.Serve(t, routes)
 			c.mustWrapFor(keysource.Config{Transit: old})
 			var during, after keysource.Config
@@ -124,6 +126,10 @@ func TestASourceIsExchangedByARestart(t *testing.T) {
 				after.Transit = old
 				after.Transit.KeyName = "new"
 				during = after
+			case "mount":
+				after.Transit = old
+				after.Transit.MountPath = "moved"
+				during.Transit, during.Previous.TransitMountPath = after.Transit, "transit"
 			case "server":
 				after.Transit = other.Config(c.dialer.Serve(t, other))
 				during.Transit, during.Previous = after.Transit, keysource.Previous{TransitAddress: old.Address, TransitToken: old.Token}
