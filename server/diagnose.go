@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/keysource"
 )
 
 // Diagnose implements httpapi.Inspector.
@@ -58,6 +59,7 @@ func (n *Node) describeNewestBackup(ctx context.Context) diagnose.Backup {
 	}
 	for _, c := range found.Copies {
 		shown := diagnose.Copy{Source: c.Source, Offline: c.Offline}
+		shown.Removed = !slices.ContainsFunc(n.keys.Sources(), func(s keysource.Source) bool { return s.Name == c.Source })
 		if c.Err != nil {
 			shown.Fault = c.Err.Error()
 		}

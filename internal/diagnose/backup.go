@@ -28,6 +28,7 @@ type Backup struct {
 // Copy is a wrapped copy of the seal key in a backup.
 type Copy struct {
 	Source  string `json:"source"`
+	Removed bool   `json:"removed,omitempty"` // it is no longer among the member's sources
 	Offline bool   `json:"offline,omitempty"` // no node can try it
 	Fault   string `json:"fault,omitempty"`   // why the source does not open it
 }
@@ -91,6 +92,8 @@ func (r *report) judgeBackups(f Facts) *client.DiagnosedBackup {
 			"keep that key or its hash, and run: leasehold operator seal-key finish")
 	}
 	r.judgeKey(newest, f.Starts)
+	r.recovery.add(unchecked, "", "whether new nodes have enough memory, and can use one of the audit devices",
+		"give them as much as these have, and recover with -audit-file if the devices are lost")
 	if newest.Uploaded {
 		member = ""
 		r.recovery.add(unchecked, "", "whether you can reach the bucket without these machines", "keep its settings and credentials elsewhere")
@@ -138,6 +141,10 @@ func (r *report) judgeKey(b Backup, starts map[string]Start) {
 	}
 	for _, c := range b.Copies {
 		switch {
+		case c.Offline && c.Removed:
+			offline = true
+			r.recovery.add(warning, "", c.Source+" is no longer configured, but still opens the backup",
+				"run: leasehold operator seal-key wrap; replace the seal key if you no longer trust its holder")
 		case c.Offline:
 			offline = true
 			r.recovery.add(unchecked, "", "whether you have the offline key for "+c.Source, "use it in a drill: docs/operate/site-loss.md")

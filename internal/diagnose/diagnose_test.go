@@ -89,6 +89,9 @@ var situations = []struct {
 		f.backup, f.Members[2].Health = diagnose.Backup{}, nil
 	}},
 	{"only the offline key is left", "yes yes unknown", "only the offline", func(f *facts) { f.backup.Copies[0].Offline = true }},
+	{"a former offline key opens the backup", "yes yes yes", "no longer configured", func(f *facts) {
+		f.backup.Copies = append(f.backup.Copies, diagnose.Copy{Source: "age", Offline: true, Removed: true})
+	}},
 	{"a new source is not in the backup", "yes yes yes", "no key for transit", func(f *facts) { f.backup.Lacks = []string{"transit"} }},
 }
 
