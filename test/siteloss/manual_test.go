@@ -111,6 +111,7 @@ func TestRecoveryInsideANode(t *testing.T) {
 	begin()
 	c.storeSecret()
 	loseCollector, hash := c.collectAudit(), c.keyStatus().Hash
+	c.succeeds("operator", "seal-key", "wrap") // so that the newest scheduled snapshot has the audit device too
 	c.succeeds(snapshot("save", backups+"/last.snap")...)
 	n.kill()
 	must(t, loseCollector())
@@ -120,6 +121,8 @@ func TestRecoveryInsideANode(t *testing.T) {
 	inside := fmt.Sprintf("TMPDIR=/nonexistent VAULT_ADDR=http://%s LEASEHOLD_STORAGE__PATH=%s LEASEHOLD_STORAGE__SNAPSHOT_DIR=%s "+
 		"LEASEHOLD_SEAL__KEY_FILE=%s leasehold operator raft snapshot ", n.api, n.data(), backups, keyFile)
 	wantIn(t, c.shell(inside+"list"), "last.snap", "empty.snap")
+	c.shell(inside + "prepare -identity=offline.key -output=- -hash=" + hash)
+	wantIn(t, c.shell("mkdir own; cp "+backups+"/empty.snap own; ! "+inside+"recover own"), "only snapshots of the running cluster")
 	c.shell("cat offline.key " + backups + "/last.snap | " + inside + "prepare -identity=- -output=- -hash=" + hash + " - >>seal.key")
 	n.kill()
 	c.start(n)

@@ -29,6 +29,7 @@ type backupFlags struct {
 	cluster string
 	// newCluster returns the ID of the cluster that is being recovered, whose own snapshots are not meant. It may be nil.
 	newCluster func() string
+	hash       string // of the seal key, if it is known; it tells clusters apart
 }
 
 func newBackupFlags(cmd *cobra.Command, m Machine) *backupFlags {
@@ -103,16 +104,34 @@ func (f *backupFlags) newestFile(ctx context.Context, dir string) (string, error
 	if err != nil {
 		return "", err
 	}
-	newest, err := backup.Newest(files, f.cluster)
-	if errors.Is(err, backup.ErrSeveralClusters) && f.newCluster != nil { // it may have initialized itself, and saves to the same volume
+	// The new cluster may have initialized itself, and save to the same volume.
+	if f.newCluster != nil && len(files) > 0 {
 		id := f.newCluster()
-		files = slices.DeleteFunc(files, func(file backup.File) bool { return file.Err == nil && file.Header.ClusterID == id })
-		newest, err = backup.Newest(files, f.cluster)
+		if files = withoutClusters(files, func(other string) bool { return other == id }); len(files) == 0 {
+			return "", errNoNewest(fmt.Errorf("%s has only snapshots of the running cluster itself", dir))
+		}
+	}
+	newest, err := backup.Newest(files, f.cluster)
+	if errors.Is(err, backup.ErrSeveralClusters) {
+		if matching := withoutClusters(files, func(id string) bool { return !usesKey(files, id, f.hash) }); len(matching) > 0 {
+			newest, err = backup.Newest(matching, f.cluster)
+		}
 	}
 	if err != nil {
 		return "", errNoNewest(fmt.Errorf("%s: %w", dir, err))
 	}
 	return newest.Path, nil
+}
+
+// withoutClusters keeps damaged files, which may be the newest of any cluster.
+func withoutClusters(files []backup.File, unwanted func(id string) bool) []backup.File {
+	return slices.DeleteFunc(slices.Clone(files), func(file backup.File) bool { return file.Err == nil && unwanted(file.Header.ClusterID) })
+}
+
+func usesKey(files []backup.File, clusterID, hash string) bool {
+	return hash == "" || slices.ContainsFunc(files, func(file backup.File) bool {
+		return file.Header.ClusterID == clusterID && strings.HasPrefix(hash, file.Header.SealKey.Fingerprint)
+	})
 }
 
 func errNoNewest(err error) error {

@@ -25,9 +25,9 @@ var fullHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
 // prepare is the command that gets the seal key out of a backup or a disk.
 type prepare struct {
 	*backupFlags
-	out                         *kit.Output
-	in                          *kit.Input
-	hash, identity, output, dir string
+	out                   *kit.Output
+	in                    *kit.Input
+	identity, output, dir string
 }
 
 func snapshotPrepareCommand(out *kit.Output, in *kit.Input, machine Machine) *cobra.Command {

@@ -111,10 +111,10 @@ func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at 
 	return err
 }
 
-// clusterID returns "" if the cluster has none or does not respond, which the recovery then reports.
+// clusterID returns "" if the cluster has none, is restored already or does not respond, which the recovery then reports.
 func clusterID(ctx context.Context, c *client.Client) string {
 	health, _, err := c.Health(ctx)
-	if err != nil {
+	if err != nil || health.Hold != nil {
 		return ""
 	}
 	return health.ClusterID
