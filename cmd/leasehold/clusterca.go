@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -99,12 +100,16 @@ func (s *signer) adopt(cmd *cobra.Command) error {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(s.current), ca.Equal)
+	// ca.pem may also have a CA that only signs the certificates of the API, and that clients still need.
+	replaced := slices.DeleteFunc(slices.Clone(others), func(old *x509.Certificate) bool {
+		return !slices.ContainsFunc(s.stored, func(c storedCert) bool { return cert.Bundle{old}.Signed(c.chain) })
+	})
 	for _, f := range []struct {
 		path string
 		text []byte
 	}{
 		{s.path(retiredFolder, "ca-key-"+cert.Fingerprint(oldKey)[:8]+".pem"), oldKey},
-		{s.path("old-ca.pem"), others.PEM()},
+		{s.path("old-ca.pem"), replaced.PEM()},
 		{s.path("ca-key.pem"), key},
 		{s.path("ca.pem"), cert.Bundle{ca}.With(others...).PEM()},
 	} {

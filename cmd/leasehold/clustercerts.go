@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -33,8 +32,10 @@ func readStoredCerts(dir string) (stored []storedCert, err error) {
 		for _, name := range names {
 			s := storedCert{Files: filesAt(filepath.Join(dir, name)), node: strings.TrimSuffix(filepath.Base(name), ".pem")}
 			if folder, _, _ := strings.Cut(name, "/"); strings.HasSuffix(name, "/node.pem") { // compose has no folder tls
-				c, _ := config.ReadFile(filepath.Join(dir, folder, "leasehold.hcl")) // a folder may have only certificates
-				s.node, s.api = cmp.Or(c.NodeID, folder), c.APIAddr
+				s.node = folder
+				if c, err := config.ReadFile(filepath.Join(dir, folder, "leasehold.hcl")); err == nil { // it may have only certificates
+					s.node, s.api = c.NodeID, c.APIAddr
+				}
 			}
 			if s.chain, err = cert.ReadBundle(s.Cert); err != nil || cert.ClusterOf(s.chain[0].DNSNames, s.node) == "" {
 				continue
