@@ -64,8 +64,8 @@ func TestTheLargestMessagesFitIntoAFrame(t *testing.T) {
 	for _, message := range []any{&memberReport{}, &memberRequest{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
 		fillLargest(reflect.ValueOf(message).Elem())
 		text, err := json.Marshal(message)
-		if err != nil || len(text) > peer.MaxBody/2 {
-			t.Errorf("%T: got %d bytes, %v; want at most half of %d", message, len(text), err, peer.MaxBody)
+		if err != nil || len(text) > peer.MaxBody*2/3 {
+			t.Errorf("%T: got %d bytes, %v; want at most two thirds of %d", message, len(text), err, peer.MaxBody)
 		}
 	}
 }

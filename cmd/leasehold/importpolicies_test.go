@@ -105,7 +105,7 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 
 	// The warnings are true of this server.
 	token := here.write(`auth/token/create {"policies":["queues","tokens"]}`).Auth.ClientToken
-	(&side{t, here.address, token}).write(`rabbitmq/roles/app {"tags":"management"}
+	(&side{t, here.address, token}).write(`rabbitmq/roles/new {"tags":"management"}
 		auth/token/roles/new {"orphan":true}`)
 	runImport(here, startSide(t), 0).warnsNotOf("folder", "queues", "tokens")
 }

@@ -6,7 +6,6 @@ import "strings"
 // covers all commands below it. They are listed so that nobody takes them for typing errors.
 var AbsentCommands = map[string]string{
 	"agent":                 "Programs get their credentials with \"leasehold run\"; Vault's own agent works against Leasehold, too.",
-	"debug":                 "\"leasehold operator members\", sys/metrics and, with enable_pprof, sys/pprof show the state of a node.",
 	"events":                "\"leasehold lease watch\" and \"leasehold lease history\" show what happens to leases.",
 	"monitor":               "A node writes its log to standard error; set log_level and send SIGHUP to change how much.",
 	"patch":                 "Only kv values can be patched: \"leasehold kv patch\" and \"leasehold kv metadata patch\".",
@@ -17,7 +16,6 @@ var AbsentCommands = map[string]string{
 	"transform":             "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"transit":               "There is no engine of that type: Leasehold manages leases and does not process data.",
 	"auth help":             "\"leasehold login -help\" explains how to log in, and \"leasehold path-help auth/NAME\" describes a path.",
-	"operator diagnose":     "\"leasehold validate FILE\" checks a configuration, and \"leasehold operator members\" checks a cluster.",
 	"operator migrate":      "Move data with a snapshot: \"leasehold operator raft snapshot save\" and \"restore\".",
 	"operator rekey":        "Each node reads the seal key from a file: see docs/operate/rotate.md.",
 	"operator rotate":       "Each node reads the seal key from a file: see docs/operate/rotate.md.",
