@@ -54,7 +54,11 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 		return one.Err == nil && one.Header.StorageID == cluster || one.Err != nil && one.Folder() == b.FolderOf(cluster)
 	}
 	if i := slices.IndexFunc(all, hasStorageID); i >= 0 && cluster != "" {
-		matching = all[i : i+1]
+		// The storage ID of a cluster's first site is also its ID, which later sites keep.
+		successor := func(one Backup) bool { return one.Header.ClusterID == cluster && one.Taken.After(all[i].Taken) }
+		if !slices.ContainsFunc(all, successor) {
+			matching = all[i : i+1]
+		}
 	}
 	switch {
 	case len(all) == 0:
