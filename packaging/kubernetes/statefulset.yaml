@@ -99,6 +99,8 @@ spec:
               value: /etc/leasehold/gossip.key
             - name: LEASEHOLD_GOSSIP__RETRY_JOIN
               value: leasehold-0.leasehold-nodes.$(NAMESPACE).svc:8301,leasehold-1.leasehold-nodes.$(NAMESPACE).svc:8301,leasehold-2.leasehold-nodes.$(NAMESPACE).svc:8301
+            - name: LEASEHOLD_JOIN_TOKEN_FILE # only a node that is no member needs the file
+              value: /etc/leasehold/$(LEASEHOLD_NODE_ID).join-token
             - name: LEASEHOLD_SEAL__KEY_FILE
               value: /etc/leasehold/seal.key
             - name: LEASEHOLD_LOG_FORMAT
