@@ -89,7 +89,7 @@ func (r *report) judgeBackups(f Facts) *client.DiagnosedBackup {
 	}
 	if newest.SealKey != f.SealKey {
 		r.recovery.add(warning, "", "the backup needs the earlier seal key "+newest.SealKey,
-			"keep that key or its hash, and run: leasehold operator seal-key finish")
+			"keep that key or its hash until the backup that follows the end of the change")
 	}
 	r.judgeKey(newest, f.Starts)
 	r.recovery.add(unchecked, "", "whether new nodes have enough memory, and can use one of the audit devices",

@@ -164,7 +164,8 @@ func (r *report) addDifference(d health.Difference) {
 	case strings.HasPrefix(d.Subject, "seal."):
 		r.recovery.add(warning, "", d.Detail, "give all nodes the same sources, and run: leasehold operator seal-key wrap")
 	case strings.HasPrefix(d.Subject, health.NameSubject):
-		r.nodeLoss.add(warning, "", d.Detail, "create and install certificates with that name: docs/operate/tls.md")
+		r.nodeLoss.add(warning, "", d.Detail,
+			`add it with "leasehold cluster renew -name"; to give it up, drop it on all nodes and restart them: docs/operate/tls.md`)
 	case strings.HasPrefix(d.Subject, health.TrustSubject):
 		r.nodeLoss.add(failure, "", d.Detail, addCA)
 	default:

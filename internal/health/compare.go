@@ -67,13 +67,13 @@ func compareNames(setups map[string]Setup) (found []Difference) {
 }
 
 // sharedNames returns the names that stand for the whole cluster, such as a balancer's. Nothing marks them in a certificate. They are
-// those that one member serves, that another serves or has dropped, and that belong to no single machine.
+// those that several members serve or have dropped, and that belong to no single machine.
 func sharedNames(setups map[string]Setup) []string {
 	shared := make(map[string]bool)
 	for id, s := range setups {
 		for otherID, other := range setups {
 			theirs := slices.Concat(other.Certificates.APINames, other.Certificates.Dropped)
-			for _, name := range s.Certificates.APINames {
+			for _, name := range slices.Concat(s.Certificates.APINames, s.Certificates.Dropped) {
 				if otherID != id && slices.ContainsFunc(theirs, func(n string) bool { return strings.EqualFold(n, name) }) {
 					shared[strings.ToLower(name)] = true
 				}

@@ -17,7 +17,7 @@ func TestSharedNames(t *testing.T) {
 		{"all serve the balancer's name", [3]string{"lb.test", "LB.test", "lb.test"}, ""},
 		{"one has dropped it", [3]string{"", "lb.test", "lb.test"}, "n1 lacks the name lb.test"},
 		{"two have dropped it", [3]string{"-lb.test", "", "lb.test"}, "n1, n2 lacks the name lb.test"},
-		{"all have dropped it", [3]string{"-lb.test", "-lb.test", "-lb.test"}, ""},
+		{"all have dropped it", [3]string{"-lb.test", "-lb.test", "-lb.test"}, "n1, n2, n3 lacks the name lb.test"},
 		{"one has dropped its address", [3]string{"10.0.0.9", "", "10.0.0.9"}, "n2 lacks the name 10.0.0.9"},
 		{"a wildcard covers it", [3]string{"*.a.test", "*.a.test lb.a.test", "*.a.test lb.a.test"}, ""},
 		{"a machine has an alias", [3]string{"rack7.test", "", ""}, ""},
