@@ -78,7 +78,7 @@ func TestRecoveryByTheManual(t *testing.T) {
 		return strings.Contains(c.nodes[0].log()+c.nodes[1].log()+c.nodes[2].log(), "msg=leading")
 	})
 	wantIn(t, o.shell(recovery+release+"leasehold read kv/canary; leasehold operator seal-key status"),
-		"restored and held", "Root Token", "Released the hold", "only-in-the-backup", hash)
+		"restored and held", "Root Token", "Released the hold", "only-in-the-backup", hash, "will open no new backup")
 }
 
 // collectAudit enables an audit device whose collector is lost with the site.

@@ -137,7 +137,7 @@ func usesKey(files []backup.File, clusterID, hash string) bool {
 func errNoNewest(err error) error {
 	try := `"leasehold operator raft snapshot list" shows what is there.`
 	if errors.Is(err, backup.ErrSeveralClusters) {
-		try = "-cluster with one of these IDs."
+		try = `-cluster with one of these IDs, or name a backup that "leasehold operator raft snapshot list" shows.`
 	}
 	return kit.Local(err, "finding the newest backup", try)
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/backup"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
 )
@@ -58,7 +60,11 @@ Without SNAPSHOT it is the newest backup in the node's bucket, or else in its sn
 				return err
 			}
 		}
-		if err := recoverSnapshot(ctx, c, out, at, keys, request); err != nil {
+		h, err := checkBackup(at, keys)
+		if err != nil {
+			return err
+		}
+		if err := recoverSnapshot(ctx, c, out, at, h, keys, request); err != nil {
 			return err
 		}
 		var token rootToken
@@ -67,26 +73,35 @@ Without SNAPSHOT it is the newest backup in the node's bucket, or else in its sn
 			return &kit.Failure{Doing: "creating a root token", Err: err, Outcome: "The snapshot is restored, and its tokens work.",
 				Try: "leasehold operator generate-root"}
 		}
+		if !request.Drill {
+			warnOfLostSettings(ctx, c.WithToken(token.RootToken), out, h)
+		}
 		return token.print(out)
 	})
 	return cmd
 }
 
-func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at location, keys seal.StaticKeys, request client.Recovery,
-) error {
+// checkBackup returns the header of a backup that needs one of the keys.
+func checkBackup(at location, keys seal.StaticKeys) (backup.Header, error) {
 	h, object, err := at.describe()
 	if err != nil {
-		return err
+		return h, err
 	}
 	if needed := h.SealKey.Fingerprint; needed != "" && keys.Find(needed) == nil {
-		return kit.Local(fmt.Errorf("%s needs the seal key %s, which is not here", at.name, charset.Escape(needed)), "reading the seal key",
-			"leasehold operator raft snapshot prepare")
+		return h, kit.Local(fmt.Errorf("%s needs the seal key %s, which is not here", at.name, charset.Escape(needed)),
+			"reading the seal key", "leasehold operator raft snapshot prepare")
 	}
 	if object != nil {
 		if _, err := object.Authenticate(keys); err != nil {
-			return errUnreadable(err)
+			return h, errUnreadable(err)
 		}
 	}
+	return h, nil
+}
+
+func recoverSnapshot(
+	ctx context.Context, c *client.Client, out *kit.Output, at location, h backup.Header, keys seal.StaticKeys, request client.Recovery,
+) error {
 	fmt.Fprint(out.Stderr, at.name+"\n"+summary(h))
 	storageID, err := awaitCluster(ctx, c)
 	if err != nil {
@@ -109,6 +124,25 @@ func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at 
 		failure.Try = `see "If it fails" in docs/operate/site-loss.md.`
 	}
 	return err
+}
+
+// warnOfLostSettings names what has made this recovery possible, and what the new nodes lack for the next one.
+func warnOfLostSettings(ctx context.Context, c *client.Client, out *kit.Output, h backup.Header) {
+	members, err := c.HAStatus(ctx)
+	if err != nil { // the recovery has succeeded all the same
+		return
+	}
+	lacks := func(setting string) bool {
+		return slices.ContainsFunc(members.Data.Nodes, func(n client.HANode) bool {
+			return n.Health != nil && n.Health.Settings != nil && n.Health.Settings[setting] == ""
+		})
+	}
+	if h.StorageID != "" && lacks("storage.snapshot_upload.aws_s3_bucket") {
+		fmt.Fprintln(out.Stderr, "Warning: the lost cluster uploaded its backups, but this one does not: add snapshot_upload on every node.")
+	}
+	if slices.ContainsFunc(h.SealKey.Copies, func(c seal.Copy) bool { return c.Type == "age" }) && lacks("seal.age.recipients") {
+		fmt.Fprintln(out.Stderr, `Warning: your offline key will open no new backup: add seal "age" on every node.`)
+	}
 }
 
 // clusterID returns "" if the cluster has none, is restored already or does not respond, which the recovery then reports.
