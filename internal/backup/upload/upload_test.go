@@ -104,6 +104,7 @@ func (s *site) lead() *leader {
 	ctx, cancel := context.WithCancel(context.Background())
 	var duties sync.WaitGroup
 	duties.Go(func() { _ = l.schedule.Run(ctx) })
+	synctest.Wait() // or the uploader may ask for a second snapshot while the first is written
 	duties.Go(func() { _ = l.Run(ctx) })
 	l.stop = func() { cancel(); duties.Wait() }
 	s.t.Cleanup(l.stop)
