@@ -67,7 +67,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	switch {
 	case !before.isStored() && !keep:
 		err = b.withServer(ctx, s, s.firstRotation)
-	case !before.isStored(), password != "" && password != r.Current.Password:
+	case !before.isStored(), password != "" && (password != r.Current.Password || (before.Refused && before.Schedule.Paused)):
 		err = b.takeOver(ctx, s, &before, password)
 	default:
 		err = s.save(ctx)
