@@ -80,7 +80,7 @@ func TestThreeContainers(t *testing.T) {
 func (s *stack) recoverSite() *stack {
 	s.cli("operator raft snapshot save backup.snap")
 	s.down()
-	s.run("sh", "-c", "mv .compose/seal.key kept.key && rm -r .compose")
+	s.run("sh", "-c", "mv .compose/seal.key kept.key && rm -r .compose dist")
 	s.asOwner(imageScript)
 	s.run("bin/leasehold", "operator", "raft", "snapshot", "prepare", "-dir=.compose", "-seal-key-file=kept.key", "backup.snap")
 	s.compose("up", "-d")
