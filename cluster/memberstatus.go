@@ -152,8 +152,7 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	if request.Setup && s.setup != nil {
 		report.Setup = s.setup()
-	}
-	if request.Leaderships && s.ready() {
+	} else if request.Leaderships && s.ready() { // nobody needs both, and each can be large
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })
 	}
 	return json.Marshal(report)

@@ -61,11 +61,13 @@ func fillLargest(v reflect.Value) {
 // TestTheLargestMessagesFitIntoAFrame covers the calls whose size varies, with fields that are added later. It is in the package
 // because the messages are not exported. The other calls carry a few numbers, a list of founders, or at most gossip.MaxKeys keys.
 func TestTheLargestMessagesFitIntoAFrame(t *testing.T) {
-	for _, message := range []any{&memberReport{}, &memberRequest{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
+	var withSetup, withLeaderships memberReport // memberStatus.serve never sends both
+	for _, message := range []any{&withSetup, &withLeaderships, &memberRequest{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
 		fillLargest(reflect.ValueOf(message).Elem())
+		withSetup.Leaderships, withLeaderships.Setup = nil, memberReport{}.Setup
 		text, err := json.Marshal(message)
-		if err != nil || len(text) > peer.MaxBody*2/3 {
-			t.Errorf("%T: got %d bytes, %v; want at most two thirds of %d", message, len(text), err, peer.MaxBody)
+		if err != nil || len(text) > peer.MaxBody/2 {
+			t.Errorf("%T: got %d bytes, %v; want at most half of %d", message, len(text), err, peer.MaxBody)
 		}
 	}
 }
