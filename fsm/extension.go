@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -69,6 +70,11 @@ func (c *core) extendedEnd(l *lease.Lease, until lease.Time) lease.Time {
 		return l.ExpireTime
 	}
 	end := l.ExpireTime.Add(until.Sub(from))
+	if h.IsRecovery() && h.Extension.Done == 0 && c.level >= feature.LostRenewals {
+		// A holder whose renewal was lost counts on a whole new term, and may not renew again before the old one ends.
+		lastTerm := l.ExpireTime.Sub(max(l.IssueTime, l.LastRenewal))
+		end = until.Add(max(lastTerm, l.TTL))
+	}
 	if latest := c.mounts.LatestEnd(l); latest != 0 {
 		return min(end, latest)
 	}

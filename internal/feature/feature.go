@@ -7,7 +7,7 @@ package feature
 
 // Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
 // does.
-const Current = 11
+const Current = 12
 
 // The feature levels, with what each brought.
 const (
@@ -75,4 +75,8 @@ const (
 	// Level 11: commands may be steps of a call.
 
 	FinishedCalls = 11 // a call is continued after a failover; its waiter keeps its place, and its credential may get a new name
+
+	// Level 12: no commands.
+
+	LostRenewals = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
 )

@@ -28,7 +28,7 @@ func snapshotReleaseCommand(conn *kit.Connection, out *kit.Output, confirm kit.C
 		Long: `Releases the hold that follows a restore: from now on, the credentials of expired leases are
 destroyed. The command first shows how many leases are affected. -extend adds the time since the
 snapshot to each lease, so that holders can still renew. It also releases the hold that follows
-"operator raft recover", where the time counts from the last write that was kept.
+"operator raft recover", where -extend gives each lease as much time as a renewal would.
 
 After a restore from another cluster, the release is refused while a member of that cluster still
 responds, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
