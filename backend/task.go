@@ -19,6 +19,8 @@ type Task struct {
 	Timeout time.Duration // of a round; required
 	// DespiteBreaker lets rounds begin while the mount's breaker is open, for a target whose servers fail one by one.
 	DespiteBreaker bool
+	// DespiteFreeze lets rounds begin while the mount is frozen, to put back what is missing. They must ask Round.MayDestroy.
+	DespiteFreeze bool
 	// Run does what is due, and returns the log time at which it wants to run next; 0: not until something changes. The next leader
 	// does not know that time, so Run must derive it from the store. After an error it runs again within a few seconds.
 	Run func(ctx context.Context, r *Round) (next lease.Time, err error)
@@ -31,6 +33,8 @@ type Round struct {
 	// Allowed returns an error once the round must stop, because it could not begin now or a restore has replaced the state. A
 	// round that takes long calls it before each change at the target.
 	Allowed func() error
+	// MayDestroy is Allowed for a change that takes something away: an account, a password or a session. It also fails in a freeze.
+	MayDestroy func() error
 	// Leases yields the leases and intents with an object at a target, of all mounts, since they may share a target: first those of
 	// this mount, then those of its type. It reads the current state: an object that was listed before and has none of them is an orphan.
 	Leases iter.Seq[*lease.Lease]

@@ -1,6 +1,7 @@
 package engines
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/leasehold/leasehold/backend"
@@ -15,7 +16,7 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 	for mountType, tasks := range r.backends.Tasks() {
 		for _, task := range tasks {
 			jobs = append(jobs, &periodic.Job{
-				Name: task.Name, Timeout: task.Timeout, DespiteBreaker: task.DespiteBreaker, OnChange: true,
+				Name: task.Name, Timeout: task.Timeout, DespiteBreaker: task.DespiteBreaker, DespiteFreeze: task.DespiteFreeze, OnChange: true,
 				Applies: func(m *lease.Mount) bool { return m.Type == mountType },
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
@@ -36,6 +37,7 @@ func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error
 	r.equipForChange(ctx, req)
 	req.Report = r.reporter(ctx, m, 1)
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
+	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkNotFrozen(m.ID)) }
 	round.Barrier = func(ctx context.Context) error {
 		_, err := r.replica.Propose(ctx, &command.Tick{})
 		return err
@@ -50,6 +52,16 @@ func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error
 		}
 	}
 	return round
+}
+
+func (r *Router) checkNotFrozen(mountID string) (err error) {
+	now := r.replica.Now()
+	r.replica.Read(func(v *fsm.View) {
+		if m := v.Mount(mountID); m != nil && m.IsFrozen(now) {
+			err = periodic.ErrFrozen
+		}
+	})
+	return err
 }
 
 func (r *Router) activeLease(id string) (le *lease.Lease) {

@@ -48,6 +48,7 @@ type Job struct {
 
 	OnChange       bool // it also runs after a change through the mount's API, and after a restore
 	DespiteBreaker bool // it runs while the mount's breaker is open
+	DespiteFreeze  bool // it runs while the mount is frozen, and destroys nothing then
 	OnlyLooks      bool // it runs after a restore from another cluster, and changes nothing until an operator has consented
 }
 
@@ -129,8 +130,8 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 			err = errMoving
 		case m == nil, m.Tainted != 0:
 			err = errGone
-		case m.IsFrozen(now):
-			err = errFrozen
+		case m.IsFrozen(now) && !j.DespiteFreeze:
+			err = ErrFrozen
 		case m.Down != nil && !j.DespiteBreaker:
 			err = errDown
 		case v.AwaitsReconcile(mountID) && !j.OnlyLooks:
@@ -140,10 +141,12 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 	return m, err
 }
 
+// ErrFrozen is why nothing is destroyed or rotated at a frozen mount.
+var ErrFrozen = errors.New("the mount is frozen")
+
 var (
 	errGone    = errors.New("the mount is gone, or is being disabled")
 	errMoving  = errors.New("the mount is being moved, which waits for its leases to be revoked")
-	errFrozen  = errors.New("the mount is frozen")
 	errDown    = errors.New("the mount's target does not respond")
 	errForeign = errors.New("the state comes from another cluster, and no operator has compared the mount with its target")
 )

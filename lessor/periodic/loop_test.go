@@ -31,10 +31,14 @@ type work func(*backend.Round) (lease.Time, error)
 func everySecond(r *backend.Round) (lease.Time, error) { return r.Now.Add(time.Second), nil }
 
 func newRig(t *testing.T, despiteBreaker bool, run work) *rig {
+	return newRigFor(t, backend.Task{DespiteBreaker: despiteBreaker}, run)
+}
+
+func newRigFor(t *testing.T, rules backend.Task, run work) *rig {
 	r := &rig{t: t}
 	engine := fake.New().Spec()
 	engine.Type = "busy"
-	engine.Tasks = []backend.Task{{Name: "work", Timeout: time.Minute, DespiteBreaker: despiteBreaker,
+	engine.Tasks = []backend.Task{{Name: "work", Timeout: time.Minute, DespiteBreaker: rules.DespiteBreaker, DespiteFreeze: rules.DespiteFreeze,
 		Run: func(_ context.Context, round *backend.Round) (lease.Time, error) {
 			r.rounds.Add(1)
 			return run(round)
@@ -175,6 +179,35 @@ func TestNoRoundBeginsOrGoesOnAgainstAnObstacle(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestARepairGoesOnInAFreezeUnlessThereIsAnotherObstacle(t *testing.T) {
+	for name, begin := range obstacles {
+		synctest.Test(t, func(t *testing.T) {
+			var destructive atomic.Int32
+			r := newRigFor(t, backend.Task{DespiteFreeze: true}, func(round *backend.Round) (lease.Time, error) {
+				if round.MayDestroy() == nil {
+					destructive.Add(1)
+				}
+				return everySecond(round)
+			})
+			end := begin(r)
+			if end != nil {
+				obstacles["freeze"](r)
+			}
+			r.lead()
+			if n := r.pass(10); (n > 0) != (name == "freeze") || destructive.Load() > 0 {
+				t.Errorf("%s: %d rounds began, and %d could destroy", name, n, destructive.Load())
+			}
+			if name != "freeze" {
+				return
+			}
+			end()
+			if r.pass(2); destructive.Load() == 0 {
+				t.Error("no round could destroy after the thaw")
+			}
+		})
 	}
 }
 
