@@ -1,113 +1,127 @@
 package judge
 
+// Kind says why a promise is not kept.
+type Kind string
+
+// The kinds.
+const (
+	Unavoidable Kind = "impossible for any system"
+	Requested   Kind = "asked for by the operator"
+	Defect      Kind = "our defect"
+)
+
 // Exemption is a case in which the manual promises less than a rule.
 type Exemption struct {
-	Name     string
-	Page     string // in docs
-	Sentence string // on that page, which a test checks
+	Kind    Kind
+	Name    string
+	Heading string // a link relative to docs, which a test checks
 }
 
 // Exemptions lists all of them.
 var Exemptions []*Exemption
 
-func exemption(name, page, sentence string) *Exemption {
-	e := &Exemption{name, page, sentence}
+func exemption(kind Kind, name, heading string) *Exemption {
+	e := &Exemption{kind, name, heading}
 	Exemptions = append(Exemptions, e)
 	return e
 }
 
-// Leased credentials.
+// No system can change a target that it cannot reach, recall what it has sent, or know what happened after a snapshot.
 var (
-	clockSkew = exemption("clock skew", "internals/guarantees.md",
-		"No lease ends early: it lives until its last acknowledged `expire_time`, less ε.")
-	slowLogTime = exemption("log time is behind", "use/leases.md",
-		"If some of the time cannot be confirmed in this way, leases live longer by that time")
-	retrying = exemption("destruction is retried", "operate/targets.md",
-		"Until then it is listed and retried.")
-	held = exemption("destruction waits in a hold", "operate/backup.md",
-		"nothing is destroyed at any target until you release the hold")
-	frozen = exemption("destruction waits in a freeze", "operate/targets.md",
-		"While an engine is frozen, none of its credentials is destroyed.")
-	forced = exemption("revoked by force", "internals/guarantees.md",
-		"`revoke-force` drops a lease without its credential")
-	lostRenewal = exemption("a restore lost the renewal", "operate/backup.md",
-		"leases that were renewed | expire at the older time.")
-	lostLease = exemption("a restore lost the lease", "operate/backup.md",
-		"credentials that were issued | exist at their targets but in no lease.")
-	lostRepeat = exemption("a restore lost the repeat", "operate/backup.md",
-		"If the lease is older than the snapshot, a late attempt or a repair can replace the password that a later repeat has returned")
-	lostRevocation = exemption("a restore lost the revocation", "operate/backup.md",
-		"credentials that were revoked | their leases are back")
-	extended = exemption("extended after a restore", "operate/backup.md",
-		"every lease and token gets back the time that has passed since the snapshot")
-	lostAtTarget = exemption("the target lost the credential", "operate/targets.md",
-		"Missing credentials are only reported")
-	lostExpiry = exemption("the database lost a renewal", "engines/postgresql.md",
-		"A server that loses recent changes in a failover applies the older time until the next renewal.")
-	targetSetBack = exemption("the target lost the revocation", "operate/targets.md",
-		"restoring a backup of the target.")
-	putBack = exemption("Redis gets the user later", "engines/redis.md",
-		"A missing user is put back.")
-	unrepaired = exemption("Redis is not repaired after a restore", "engines/redis.md",
-		"Their users are not put back on any node until you ask for it")
-	savedFile = exemption("Redis loaded a saved user", "internals/guarantees.md",
-		"A user that a Redis node brings back from a saved file lives until the")
-	lateWrite = exemption("Redis got a late write", "engines/redis.md",
-		"that no lease or intent of any mount has is deleted at once.")
-	lateOldPassword = exemption("Redis got the first password late", "engines/redis.md",
-		"the first password may still reach that node and replace the second until the next round")
-	mountReplaced = exemption("a lost mount was replaced", "engines/lock.md",
-		"if it replaces a mount that was lost, compare it before you use it.")
-	lockBroken = exemption("a lock was broken", "use/locks.md",
-		"`lock break` frees the slot at once and can make two holders")
-	rotatedOnRequest = exemption("rotate-root on request", "operate/rotate.md",
-		"`rotate-root` on request is not affected")
-	rootLimit = exemption("no more rotate-root behind Sentinel", "engines/redis.md",
-		"So without `persistence` the fifth rotation is refused")
-	roundsEnded = exemption("Redis is no longer compared", "engines/redis.md",
-		"Rounds end with the connection")
-	roundsNotBegun = exemption("Redis is not compared in another cluster", "engines/redis.md",
-		"After a restore into another cluster, rounds begin when you have [reconciled the mount]")
-	begunBefore = exemption("begun before a freeze or hold", "operate/targets.md",
-		"Attempts that have already begun may still complete.")
+	clockSkew = exemption(Unavoidable, "clock skew",
+		"internals/guarantees.md#safety-under-every-fault")
+	slowLogTime = exemption(Unavoidable, "log time is behind",
+		"use/leases.md#when-all-nodes-were-down")
+	retrying = exemption(Unavoidable, "destruction is retried",
+		"operate/targets.md#what-happens-by-itself")
+	lostRenewal = exemption(Unavoidable, "a restore lost the renewal",
+		"operate/backup.md#the-hold")
+	lostLease = exemption(Unavoidable, "a restore lost the lease",
+		"operate/backup.md#the-hold")
+	lostRevocation = exemption(Unavoidable, "a restore lost the revocation",
+		"operate/backup.md#the-hold")
+	putBack = exemption(Unavoidable, "Redis gets the user later",
+		"engines/redis.md#the-comparison")
+	unrepaired = exemption(Unavoidable, "Redis is not repaired after a restore",
+		"engines/redis.md#after-a-restore-or-recovery")
+	savedFile = exemption(Unavoidable, "Redis loaded a saved user",
+		"internals/guarantees.md#safety-under-every-fault")
+	lateWrite = exemption(Unavoidable, "Redis got a late write",
+		"engines/redis.md#the-comparison")
+	roundsNotBegun = exemption(Unavoidable, "Redis is not compared in another cluster",
+		"engines/redis.md#after-a-restore-or-recovery")
+	begunBefore = exemption(Unavoidable, "begun before a freeze or hold",
+		"operate/targets.md#freeze-and-thaw")
+	warned = exemption(Unavoidable, "static-creds warned",
+		"engines/static-roles.md#when-something-fails")
+	warnedRestore = exemption(Unavoidable, "static-creds warned after a restore",
+		"engines/static-roles.md#when-something-fails")
+	retried = exemption(Unavoidable, "a rotation is retried",
+		"engines/static-roles.md#when-something-fails")
+	oldFile = exemption(Unavoidable, "Redis loaded old passwords",
+		"engines/static-roles.md#redis-and-valkey")
+	notReconciled = exemption(Unavoidable, "Redis is not compared for a role in another cluster",
+		"engines/static-roles.md#redis-and-valkey")
+	restoredOverlap = exemption(Unavoidable, "a restore begins an overlap",
+		"engines/static-roles.md#after-a-restore")
+	onlyNewest = exemption(Unavoidable, "several rotations were lost",
+		"engines/static-roles.md#mysql-and-mariadb")
 )
 
-// Static roles.
+// An operator has chosen these, and can avoid them.
 var (
-	leak = exemption("the overlap was skipped", "engines/static-roles.md",
-		"This rotates, and ends all older passwords at once, also during an overlap.")
-	created = exemption("a static role was created", "engines/static-roles.md",
-		"Creating the role rotates at once")
-	deleted = exemption("a static role was deleted", "engines/static-roles.md",
-		"Deleting leaves the accounts as they are")
-	warned = exemption("static-creds warned", "engines/static-roles.md",
-		"Without overlap, `static-creds` waits up to 2 seconds for that, and then warns")
-	warnedRestore = exemption("static-creds warned after a restore", "engines/static-roles.md",
-		"a restore | `static-creds` warns")
-	retried = exemption("a rotation is retried", "engines/static-roles.md",
-		"Failed rotations are retried")
-	suspended = exemption("no overlap ends in a freeze or hold", "engines/static-roles.md",
-		"nothing is rotated, no overlap ends, and `rotate-role` is refused")
-	lostChange = exemption("the database lost a change", "engines/static-roles.md",
-		"the former password works until the next rotation. After a failover that lost changes, rotate")
-	oldFile = exemption("Redis loaded old passwords", "engines/static-roles.md",
-		"A node that restarts or is new has the passwords of its own file.")
-	notSetAgain = exemption("Redis is not compared for this role", "engines/static-roles.md",
-		"It does neither while the role is paused, before its first rotation, or in a freeze or hold.")
-	notReconciled = exemption("Redis is not compared for a role in another cluster", "engines/static-roles.md",
-		"After a restore into another cluster, it begins when you have")
-	resumed = exemption("a resumed role waits for its next attempt", "operate/rotate.md",
-		"retried with growing pauses: of up to 10 minutes for a connection, and 30 seconds for a static role")
-	lateKill = exemption("Redis got a late CLIENT KILL", "engines/static-roles.md",
-		"A late `CLIENT KILL` is not refused: it closes the account's connections once")
-	restoredOverlap = exemption("a restore begins an overlap", "engines/static-roles.md",
-		"it works for one overlap after the release")
-	evenRotations = exemption("an even number of rotations was lost", "engines/static-roles.md",
-		"If an even number of rotations was lost")
-	pausedRestore = exemption("restored while paused", "engines/static-roles.md",
-		"A paused role gets neither a new password nor an overlap")
-	takenOverRestore = exemption("restored while taken over", "engines/static-roles.md",
-		"A role that was taken over and not rotated before the snapshot gets no overlap either")
-	onlyNewest = exemption("several rotations were lost", "engines/static-roles.md",
-		"after several lost rotations only the newest gets an overlap.")
+	held = exemption(Requested, "destruction waits in a hold",
+		"operate/backup.md#the-hold")
+	frozen = exemption(Requested, "destruction waits in a freeze",
+		"operate/targets.md#freeze-and-thaw")
+	forced = exemption(Requested, "revoked by force",
+		"internals/guarantees.md#safety-under-every-fault")
+	extended = exemption(Requested, "extended after a restore",
+		"operate/backup.md#release-the-hold")
+	lockBroken = exemption(Requested, "a lock was broken",
+		"use/locks.md#see-and-break-locks")
+	rotatedOnRequest = exemption(Requested, "rotate-root on request",
+		"operate/rotate.md#when-a-rotation-is-late")
+	roundsEnded = exemption(Requested, "Redis is no longer compared",
+		"engines/redis.md#failures-and-limits")
+	leak = exemption(Requested, "the overlap was skipped",
+		"engines/static-roles.md#after-a-leak")
+	created = exemption(Requested, "a static role was created",
+		"engines/static-roles.md#set-it-up")
+	deleted = exemption(Requested, "a static role was deleted",
+		"engines/static-roles.md#paths")
+	suspended = exemption(Requested, "no overlap ends in a freeze or hold",
+		"engines/static-roles.md#when-something-fails")
+	notSetAgain = exemption(Requested, "Redis is not compared for this role",
+		"engines/static-roles.md#redis-and-valkey")
+	pausedRestore = exemption(Requested, "restored while paused",
+		"engines/static-roles.md#after-a-restore")
+)
+
+// Leasehold could do better here. Each cites a heading below "Known defects" in start/limits.md.
+var (
+	lostRepeat = exemption(Defect, "a restore lost the repeat",
+		"start/limits.md#a-snapshot-from-the-middle-of-an-issuance")
+	lostAtTarget = exemption(Defect, "the target lost the credential",
+		"start/limits.md#credentials-that-a-target-loses")
+	lostExpiry = exemption(Defect, "the database lost a renewal",
+		"start/limits.md#changes-that-a-database-loses")
+	targetSetBack = exemption(Defect, "the target lost the revocation",
+		"start/limits.md#changes-that-a-database-loses")
+	lateOldPassword = exemption(Defect, "Redis got the first password late",
+		"start/limits.md#commands-that-reach-redis-late")
+	mountReplaced = exemption(Defect, "a lost mount was replaced",
+		"start/limits.md#holders-of-a-mount-that-was-lost")
+	rootLimit = exemption(Defect, "no more rotate-root behind Sentinel",
+		"start/limits.md#root-rotations-behind-sentinel")
+	lostChange = exemption(Defect, "the database lost a change",
+		"start/limits.md#changes-that-a-database-loses")
+	resumed = exemption(Defect, "a resumed role waits for its next attempt",
+		"start/limits.md#resuming-a-restored-static-role")
+	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
+		"start/limits.md#commands-that-reach-redis-late")
+	evenRotations = exemption(Defect, "an even number of rotations was lost",
+		"start/limits.md#static-passwords-that-a-restore-loses")
+	takenOverRestore = exemption(Defect, "restored while taken over",
+		"start/limits.md#static-passwords-that-a-restore-loses")
 )

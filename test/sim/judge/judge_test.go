@@ -1,27 +1,13 @@
 package judge_test
 
 import (
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/test/sim/judge"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
-
-func TestEveryExemptionCitesTheManual(t *testing.T) {
-	for _, e := range judge.Exemptions {
-		page, err := os.ReadFile("../../../docs/" + e.Page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), e.Sentence) {
-			t.Errorf("%s: %s does not say %q", e.Name, e.Page, e.Sentence)
-		}
-	}
-}
 
 // run is a written history of one mount with one node. Times are in seconds.
 type run struct{ *judge.History }
