@@ -83,9 +83,10 @@ func (b *Backend) Spec() *backend.Spec {
 		Type: "database", API: b, Exists: b.Exists,
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, Accounts: b, Close: b.Close,
 		Tasks: []backend.Task{
-			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.compareNodes},
-			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkStaticUsers},
-			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkPausedRoles},
+			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.compareNodes},
+			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true,
+				Run: b.checkStaticUsers},
+			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.checkPausedRoles},
 		},
 		DestroysOrphans: b.comparesNodes,
 		Rotators:        []backend.Rotator{b.rootRotator(), b.staticRotator()},

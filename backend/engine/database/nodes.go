@@ -110,7 +110,11 @@ func (c *comparison) run(ctx context.Context) error {
 		if err := c.Barrier(ctx); err != nil {
 			return err
 		}
-		failed = c.listing.Repair(ctx, c.goal(), c.Allowed, c.wanted)
+		goal, allowed := c.goal(), c.MayDestroy
+		if goal.OnlyAdd {
+			allowed = c.Allowed
+		}
+		failed = c.listing.Repair(ctx, goal, allowed, c.wanted)
 	}
 	if c.Allowed() == nil {
 		failed = errors.Join(failed, c.listing.Save(ctx))
@@ -176,6 +180,9 @@ func (c *comparison) goal() *dialect.Goal {
 	}
 	c.pool.leased = leased
 	maps.Copy(goal.Absent, unclaimed)
+	if c.MayDestroy() != nil {
+		goal.Absent, goal.OnlyAdd = nil, true
+	}
 	return goal
 }
 

@@ -18,6 +18,7 @@ import (
 // current passwords at all nodes every second, and sets them again where they are refused.
 // A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
 // During an overlap, clients may hold passwords that are not stored, so a node that accepts the current one loses none.
+// In a freeze, the task only adds the passwords that clients may hold. The others go after the thaw.
 
 const (
 	// repairPause is the pause of the task after a password could not be set again, for example because its user is off.
@@ -93,7 +94,7 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 	for i, r := range roles {
 		if refusals[i] == nil {
 			doubtful := slices.ContainsFunc(r.exclusiveUsers(round.Now), func(name string) bool { return unsettled[name] })
-			if precautions == maxPrecautions || !doubtful {
+			if precautions == maxPrecautions || !doubtful || round.MayDestroy() != nil {
 				continue
 			}
 			precautions++
@@ -115,7 +116,11 @@ func (b *Backend) repairRole(ctx context.Context, round *backend.Round, p *pool,
 		return err
 	}
 	defer done()
-	leads := func() error { return cmp.Or(round.Barrier(ctx), round.Allowed()) }
+	repair, allowed, frozen := p.repairUser, round.MayDestroy, round.MayDestroy() != nil
+	if frozen {
+		repair, allowed = p.addShownPasswords, round.Allowed
+	}
+	leads := func() error { return cmp.Or(round.Barrier(ctx), allowed()) }
 	if err := leads(); err != nil {
 		return err
 	}
@@ -126,12 +131,12 @@ func (b *Backend) repairRole(ctx context.Context, round *backend.Round, p *pool,
 	now := round.CurrentTime()
 	// The current account comes last: until then, its password shows which nodes need the repair.
 	for _, username := range slices.Compact([]string{r.idleUsername(), r.Current.Username}) {
-		err = cmp.Or(err, p.repairUser(ctx, r, username, now, leads))
+		err = cmp.Or(err, repair(ctx, r, username, now, leads))
 	}
 	if refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried}); refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
 	}
-	if err != nil && len(p.nodes.Unsettled(ctx, r.exclusiveUsers(now))) > 0 { // not only a node that is down
+	if err != nil && !frozen && len(p.nodes.Unsettled(ctx, r.exclusiveUsers(now))) > 0 { // not only a node that is down
 		return err
 	}
 	return nil
@@ -147,4 +152,15 @@ func (p *pool) repairUser(ctx context.Context, r *staticRole, username string, n
 		err = cmp.Or(err, p.EndSessions(ctx, username))
 	}
 	return err
+}
+
+// addShownPasswords is repairUser for a freeze: it takes nothing away, and does not advance a rotation.
+func (p *pool) addShownPasswords(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
+	shown := *r
+	shown.Pending = nil
+	list := shown.passwordsOf(username, now).List
+	if len(list) == 0 {
+		return nil
+	}
+	return p.nodes.SetPasswords(ctx, dialect.Passwords{Username: username, List: list}, leads)
 }

@@ -36,7 +36,7 @@ type Nodes interface {
 	// was not asked.
 	Refusals(ctx context.Context, list []Credential) (refusals []error, err error)
 	// Unsettled returns those of the accounts that may have further passwords at a node that responds, because they were not set
-	// with Passwords.Only since that node may have restarted.
+	// with Passwords.Only since that node may have restarted, or were last set without it.
 	Unsettled(ctx context.Context, usernames []string) map[string]bool
 	// SetPasswords changes an account on all nodes that respond and have it, and fails unless that is all. leads must fail on a
 	// deposed leader, and is called before a node is changed, one call at a time: a late change must not replace that of a later leader.
@@ -68,6 +68,8 @@ type Listing interface {
 type Goal struct {
 	Present map[string]*User
 	Absent  map[string]bool
+	// OnlyAdd means that a user keeps its other passwords, until a later goal without it. Absent is then empty.
+	OnlyAdd bool
 }
 
 // User is the login of a lease as it must be on each node.

@@ -142,7 +142,7 @@ func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 	var rewrites, repeats []*dialect.User
 	for name, u := range goal.Present {
 		switch w, tried := n.users.written[name]; {
-		case w.settles(u, n.names[name], l.begun):
+		case l.settled(n, u, goal):
 		case n.names[name] && w.hash == u.Hash && w.confirmed:
 			repeats = append(repeats, u)
 		case tried || u.Replaced || !n.names[name]:
@@ -156,6 +156,12 @@ func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 		return goal.Present[name] == nil && l.begun.Sub(w.at) > commitTime
 	})
 	return slices.Concat(list, rewrites, repeats[:min(len(repeats), maxRewrites-len(rewrites))])
+}
+
+// settled reports whether a goal needs no write of u to a node. n.users.mu is held.
+func (l *listing) settled(n listed, u *dialect.User, goal *dialect.Goal) bool {
+	w := n.users.written[u.Name]
+	return w.settles(u, n.names[u.Name], l.begun) && (goal.OnlyAdd || !w.onlyAdded)
 }
 
 // settles reports whether u need not be written again after w.
@@ -190,7 +196,7 @@ func (l *listing) Repair(ctx context.Context, goal *dialect.Goal, allowed func()
 			if err := allowed(); err != nil {
 				return err
 			}
-			first = cmp.Or(first, l.restore(ctx, n, list, wanted))
+			first = cmp.Or(first, l.restore(ctx, n, goal, list, wanted))
 		}
 		return first
 	})
@@ -198,26 +204,30 @@ func (l *listing) Repair(ctx context.Context, goal *dialect.Goal, allowed func()
 }
 
 // restore writes users to a node. One that the node refuses does not keep the others from being written.
-func (l *listing) restore(ctx context.Context, n listed, list []*dialect.User, wanted func(*dialect.User) bool) error {
+func (l *listing) restore(ctx context.Context, n listed, goal *dialect.Goal, list []*dialect.User, wanted func(*dialect.User) bool) error {
 	if err := n.users.order.Acquire(ctx, alone); err != nil {
 		return err
 	}
 	defer n.users.order.Release(alone)
 	n.users.mu.Lock()
-	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return n.users.written[u.Name].settles(u, n.names[u.Name], l.begun) })
+	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return l.settled(n, u, goal) })
 	n.users.mu.Unlock()
 	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return !wanted(u) })
 	if len(list) == 0 {
 		return nil
 	}
+	commandFor := setUser
+	if goal.OnlyAdd {
+		commandFor = addToUser
+	}
 	cmds := make([]command, len(list))
 	for i, u := range list {
-		cmds[i] = setUser(u)
+		cmds[i] = commandFor(u)
 	}
 	replies, err := n.do(ctx, cmds...)
 	n.users.changes.Add(1)
 	for i, reply := range replies {
-		n.users.note(list[i].Name, write{hash: list[i].Hash, confirmed: reply.Err() == nil, repair: true})
+		n.users.note(list[i].Name, write{hash: list[i].Hash, confirmed: reply.Err() == nil, repair: true, onlyAdded: goal.OnlyAdd})
 	}
 	return err
 }

@@ -54,6 +54,8 @@ func (m member) setPasswords(ctx context.Context, f *fence, p dialect.Passwords)
 	var rules command
 	if p.Only {
 		rules = append(rules, "resetpass")
+	} else {
+		m.users.forgetExclusive(p.Username)
 	}
 	if p.Without != "" { // Redis refuses to remove a password that the user lacks
 		rules = append(rules, "#"+Hash(p.Without), "!"+Hash(p.Without))
@@ -114,6 +116,12 @@ func (u *users) noteExclusive(name string, loads uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.exclusive[name] = loads
+}
+
+func (u *users) forgetExclusive(name string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.exclusive, name)
 }
 
 func (u *users) isExclusive(name string) bool {

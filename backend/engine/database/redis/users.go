@@ -25,8 +25,14 @@ func Hash(password string) string {
 }
 
 // setUser begins with reset, because SETUSER adds to what a user has. Before Redis 7, reset grants all channels.
-func setUser(u *dialect.User) command {
-	cmd := command{"ACL", "SETUSER", u.Name, "reset", "resetchannels", "on", "#" + u.Hash}
+func setUser(u *dialect.User) command { return setUserAfter("reset", u) }
+
+// addToUser leaves a user its other passwords. It has the rules too, since the node may just have lost the user. Redis refuses a key
+// pattern for a user that has all keys, so those are set anew.
+func addToUser(u *dialect.User) command { return setUserAfter("resetkeys", u) }
+
+func setUserAfter(reset string, u *dialect.User) command {
+	cmd := command{"ACL", "SETUSER", u.Name, reset, "resetchannels", "on", "#" + u.Hash}
 	for _, rule := range u.Rules {
 		cmd = append(cmd, rule)
 	}
@@ -64,6 +70,7 @@ type write struct {
 	replaces  bool      // this process has sent another hash before
 	confirmed bool
 	repair    bool
+	onlyAdded bool // the user may have further passwords; implies repair
 }
 
 func newUsers() *users {

@@ -49,14 +49,14 @@ func TestALateFirstPasswordIsReplacedWhenRoundsGoOn(t *testing.T) {
 		m.compareFor(d)
 		m.env.Net.Restore("leasehold", "redis-2")
 	}
-	freeze := func(_ *mount, d time.Duration) { time.Sleep(d) } // no round runs in one
+	outage := func(_ *mount, d time.Duration) { time.Sleep(d) } // no round runs in one
 	for _, test := range []struct {
 		name  string
 		pause func(*mount, time.Duration)
 		lasts time.Duration
 	}{
-		{"a short freeze", freeze, time.Minute},
-		{"a long freeze", freeze, 3 * time.Minute},
+		{"a short outage of Leasehold", outage, time.Minute},
+		{"a long outage of Leasehold", outage, 3 * time.Minute},
 		{"a short cut of the link", cut, time.Minute},
 		{"a long cut of the link", cut, 3 * time.Minute},
 	} {
