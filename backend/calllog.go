@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -73,7 +74,7 @@ func (l *CallLog) Last(mountID string) (last Call, known bool) {
 // have all failed. connections names those, first the one that has failed longest. Down reads the state, so it must not be called
 // inside a view.
 func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []string) {
-	failing := slices.DeleteFunc(l.of(m.ID), func(c Call) bool { return c.Failures < downAfter || !l.exists(m.ID, c.Connection) })
+	failing := l.failing(m.ID)
 	slices.SortFunc(failing, func(a, b Call) int { return cmp.Compare(a.FailingSince, b.FailingSince) })
 	down = m.Down
 	for _, call := range failing {
@@ -83,6 +84,24 @@ func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []st
 		}
 	}
 	return down, connections
+}
+
+// DownAndIdle returns the connections of a mount that are down and have had no call for a while, the longest idle first. "" stands
+// for the only one. Like Down, it reads the state.
+func (l *CallLog) DownAndIdle(mountID string, idle time.Duration) (connections []string) {
+	failing := l.failing(mountID)
+	slices.SortFunc(failing, func(a, b Call) int { return cmp.Compare(a.Time, b.Time) })
+	for _, call := range failing {
+		if l.now().Sub(call.Time) >= idle {
+			connections = append(connections, call.Connection)
+		}
+	}
+	return connections
+}
+
+// failing returns the last call through each connection of a mount that is down.
+func (l *CallLog) failing(mountID string) []Call {
+	return slices.DeleteFunc(l.of(mountID), func(c Call) bool { return c.Failures < downAfter || !l.exists(mountID, c.Connection) })
 }
 
 // of returns the last call through each connection of a mount.

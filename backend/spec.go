@@ -54,6 +54,9 @@ type Spec struct {
 	Fenced bool
 	// Accounts is set if the engine logs in at its Target with stored credentials, which a restore may outdate.
 	Accounts Accounts
+	// Probe tests whether the Target responds again at a connection, which is named as for NoteContactAt. It changes nothing, and its
+	// error has no secrets. Without it, a mount stays down until it is used.
+	Probe func(ctx context.Context, store Store, connection string) error
 	// Tasks are the periodic work at the Target.
 	Tasks []Task
 	// DestroysOrphans reports whether the Tasks of a mount destroy credentials that have no lease. Nil means that they never do.

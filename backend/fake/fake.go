@@ -71,7 +71,7 @@ func (b *Backend) Spec() *backend.Spec {
 
 // With declares the engine with another target, which usually wraps b.
 func (b *Backend) With(target backend.Target) *backend.Spec {
-	return &backend.Spec{Type: "fake", API: b, Target: target, Inventory: b.Inventory}
+	return &backend.Spec{Type: "fake", API: b, Target: target, Inventory: b.Inventory, Probe: b.probe}
 }
 
 // routes has config, a value in the mount's store, and creds/{path}, which issues leases. The path is the role.

@@ -4,41 +4,55 @@ import (
 	"context"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/periodic"
 )
 
-// probeAfter is how long a mount that is down goes without a call before its target is tested.
-const probeAfter = 30 * time.Second
+const (
+	// probeAfter is how long a connection that is down goes without a call before its target is tested.
+	probeAfter = 30 * time.Second
+	// maxProbes is the number of connections of a mount that are tested at a time.
+	maxProbes = 16
+)
 
-// ProbeJob returns the job that lists the target of an idle mount that is down, since only a call can show that it has recovered.
+// ProbeJob returns the job that tests idle connections that are down, since only a call can show that a target has recovered.
 func (r *Reconciler) ProbeJob() *periodic.Job {
 	return &periodic.Job{
-		Name: "probe", Timeout: time.Minute, OnlyLooks: true, Applies: r.hasInventory, Every: r.probeInterval, Run: r.probe,
+		Name: "probe", Timeout: probeAfter, OnlyLooks: true, DespiteFreeze: true, DespiteBreaker: true,
+		Applies: r.hasProbe, Every: r.probeInterval, Run: r.probe,
 		First: func(*lease.Mount, bool) lease.Time { return 0 },
 	}
 }
 
+func (r *Reconciler) hasProbe(m *lease.Mount) bool {
+	b := r.backends.OfType(m.Type)
+	return b != nil && b.Probe != nil
+}
+
 func (r *Reconciler) probeInterval(m *lease.Mount) time.Duration {
-	calls := r.backends.Calls()
-	down, connections := calls.Down(m)
-	if down == nil {
-		return 0
-	}
-	// Calls through a connection that works say nothing about the others.
-	last, _ := calls.Last(m.ID)
-	if (len(connections) == 0 || last.Result == backend.CallFailed) && r.replica.Now().Sub(last.Time) < probeAfter {
+	if len(r.backends.Calls().DownAndIdle(m.ID, probeAfter)) == 0 {
 		return 0
 	}
 	return probeAfter
 }
 
-func (r *Reconciler) probe(ctx context.Context, m *lease.Mount, _ func() error) (lease.Time, error) {
-	req := &backend.InventoryRequest{Mount: m, Store: r.barrier.Store(m.ID), Mark: backend.Mark(r.replica.ShortClusterID())}
-	// A failure shows in the mount's status, and needs no early retry.
-	_ = r.backends.Calls().Observe(ctx, m.ID, backend.CallCheck, func(ctx context.Context) error {
-		return r.backends.OfType(m.Type).Inventory(ctx, req, func(backend.Item) error { return nil })
-	})
+func (r *Reconciler) probe(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
+	calls, engine := r.backends.Calls(), r.backends.OfType(m.Type)
+	var probes errgroup.Group
+	probes.SetLimit(maxProbes)
+	for _, connection := range calls.DownAndIdle(m.ID, probeAfter) {
+		probes.Go(func() error {
+			if err := allowed(); err != nil { // if the time is up, this connection comes first in the next run
+				return err
+			}
+			return calls.Observe(ctx, m.ID, backend.CallCheck, func(ctx context.Context) error {
+				return engine.Probe(ctx, r.barrier.Store(m.ID), connection)
+			})
+		})
+	}
+	_ = probes.Wait() // a failure shows in the mount's status, and needs no early retry
 	return 0, nil
 }

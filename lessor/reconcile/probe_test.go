@@ -3,10 +3,12 @@ package reconcile_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -27,9 +29,40 @@ func TestProbeFindsThatAnIdleMountHasRecovered(t *testing.T) {
 	if job.Every(m) == 0 {
 		t.Fatal("an idle mount that is down is not probed")
 	}
-	_, err := job.Run(t.Context(), m, nil)
+	_, err := job.Run(t.Context(), m, t.Context().Err)
 	w.Clock.Advance(time.Minute)
 	if down, _ := w.Calls.Down(m); err != nil || down != nil || job.Every(m) != 0 {
 		t.Errorf("after the probe: %v, down %+v, next in %v", err, down, job.Every(m))
+	}
+}
+
+func TestConnectionsThatStillFailDoNotHideOneThatHasRecovered(t *testing.T) {
+	unreachable := errors.New("unreachable")
+	engine := fake.New().Spec()
+	engine.Type = "several"
+	engine.Probe = func(ctx context.Context, _ backend.Store, connection string) error {
+		backend.NoteContactAt(ctx, connection)
+		return map[string]error{"broken": unreachable}[connection]
+	}
+	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}})
+	m, job := w.Enable("idle/", "several", lease.MountConfig{}), w.Reconciler.ProbeJob()
+	for _, connection := range []string{"broken", "recovered", "in-use"} {
+		w.Clock.Advance(time.Minute)
+		if err := w.Barrier.Store(m.ID).Put(t.Context(), connection, []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+		for range 5 {
+			_ = w.Calls.Observe(t.Context(), m.ID, backend.CallIssue, func(ctx context.Context) error {
+				backend.NoteContactAt(ctx, connection)
+				return unreachable
+			})
+		}
+	}
+	if job.Every(m) == 0 {
+		t.Fatal("the idle connections are not probed")
+	}
+	_, err := job.Run(t.Context(), m, t.Context().Err)
+	if _, down := w.Calls.Down(m); err != nil || !slices.Equal(down, []string{"broken", "in-use"}) {
+		t.Errorf("got %v, and %v are down; want broken and in-use", err, down)
 	}
 }

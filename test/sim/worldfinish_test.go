@@ -15,6 +15,9 @@ import (
 // that a new user does not exist.
 const healLimit = 8 * time.Minute
 
+// probeLimit is how long an idle mount may stay down after healing: a probe that still hangs, the pause, and the next one.
+const probeLimit = 75 * time.Second
+
 const healer = "after healing"
 
 // finish heals all faults, does what is left to an operator, and checks invariant 6.
@@ -38,6 +41,7 @@ func (w *world) finish() {
 	// The judge lets a rotation wait for two overlaps. Until then, one by hand would hide that it is stuck.
 	w.awaitHealed(2*longestOverlap*time.Second+4*readInterval+5*time.Second, time.Second, func() bool { return !w.rotationDue() })
 	for _, m := range w.mounts {
+		a.expectUp(m)
 		a.useOwnAccount(m)
 		a.empty(m)
 		a.useSlots(m)
@@ -144,6 +148,19 @@ func (a *actor) putInOrder(m *mount) bool {
 		}
 	}
 	return a.provide(m) && (len(a.facts.Restores) == 0 || a.repair(m))
+}
+
+// expectUp checks that a mount is no longer reported down, before the operator's own calls reach its target.
+func (a *actor) expectUp(m *mount) {
+	var down any
+	if !a.awaitHealed(probeLimit, 5*time.Second, func() bool {
+		list := a.locate(m)
+		shown, _ := list[a.pathOf(m)+"/"].(map[string]any)
+		down = shown["target_down"]
+		return list != nil && down == nil
+	}) {
+		a.find(judge.Healed, nil, "%s is still reported down: %v", m.Name, down)
+	}
 }
 
 // useOwnAccount proves that Leasehold can still do everything at a target.

@@ -60,7 +60,9 @@ func (b *Backend) Close() error {
 
 // Spec declares the engine.
 func (b *Backend) Spec() *backend.Spec {
-	return &backend.Spec{Type: "webhook", API: b, Target: b, Fenced: true, Limits: b.Limits, Inventory: b.Inventory, Close: b.Close}
+	return &backend.Spec{
+		Type: "webhook", API: b, Target: b, Fenced: true, Limits: b.Limits, Inventory: b.Inventory, Probe: b.Probe, Close: b.Close,
+	}
 }
 
 func routes() []backend.Route {
