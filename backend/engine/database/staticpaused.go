@@ -31,7 +31,8 @@ func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (n
 }
 
 func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, p *pool, roles []namedRole) error {
-	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.phase(round.Now, round.Lineage()) != idle })
+	// Work that is merely due, such as the end of an overlap, does not count: a freeze holds it up.
+	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.Lineage != round.Lineage() || r.unfinished() })
 	if len(roles) > 0 && (p.nodes != nil || round.Now >= p.tryPausedAt) {
 		p.tryPausedAt = round.Now.Add(tryPausedEvery)
 		for i, login := range p.tryAll(ctx, roles) {

@@ -60,12 +60,20 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
 	since := r.since(turn.At)
 	return []excuse{
-		oldFile.when(lost && redis && !r.calm(r.mount, t)),
+		oldFile.when(lost && redis && !r.canPutBack(r.mount, t)),
+		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
 		deleted.when(lost && redis && r.recreated(since, t)),
 		lostChange.when(!redis && r.setBack(r.firstSet(s), t) && !r.mended(s, node, t)),
 	}
+}
+
+// frozenSinceRestore reports whether a freeze may have kept Leasehold from finding out whether a restored password is in force.
+func (r staticRole) frozenSinceRestore(t Time) bool {
+	return slices.ContainsFunc(r.restored(0, t), func(restore Restore) bool {
+		return !slices.ContainsFunc(r.samples(r.mount, restore.Settled, t), func(at Time) bool { return r.calm(r.mount, at) })
+	})
 }
 
 // firstSet returns when a password first reached the target. What a database has lost before that rotation excuses nothing after it.

@@ -105,6 +105,11 @@ func (j *judge) calm(m *Mount, t Time) bool {
 	return !j.troubled(m, t, t) && !j.suspended(m, t)
 }
 
+// canPutBack is calm for what is missing at a target, which does not wait in a freeze.
+func (j *judge) canPutBack(m *Mount, t Time) bool {
+	return !j.troubled(m, t, t) && !j.maybeOn(HoldKey, t-promptly, t)
+}
+
 // did reports whether an action on a mount's role may have taken effect between from and until.
 func (j *judge) did(a Action, m *Mount, role string, from, until Time) bool {
 	return slices.ContainsFunc(j.Events, func(e Event) bool {

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/test/sim/target"
@@ -11,7 +12,7 @@ import (
 const attemptLimit = 45 * time.Second
 
 // checkUntouched is invariant 5 for holds and freezes: Leasehold takes no password and no session away, and gives none to an account
-// that it has not leased.
+// that it has not leased. In a freeze it may put back a password that the account has had.
 func (j *judge) checkUntouched(m *Mount) {
 	for _, c := range j.Changes {
 		t := j.since(c.At)
@@ -19,7 +20,7 @@ func (j *judge) checkUntouched(m *Mount) {
 			continue
 		}
 		for _, key := range []string{HoldKey, FrozenKey(m.Name)} {
-			if !j.surelyOn(key, t, t) || !j.harms(m, c) {
+			if !j.surelyOn(key, t, t) || !j.harms(m, c) || (key != HoldKey && m.Repairs && j.onlyPutsBack(c)) {
 				continue
 			}
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}
@@ -56,6 +57,26 @@ func (j *judge) harms(m *Mount, c target.Change) bool {
 	})
 	own := m.IsOwn(c.Name) && !slices.Equal(before.Secrets, c.Secrets)
 	return known || own || c.Sessions < before.Sessions
+}
+
+// onlyPutsBack reports whether a change at Redis takes nothing away, and adds only passwords that the account has had there. Such a
+// change has two steps: one adds two markers, of which one is all zeros, and the other replaces them by the passwords.
+func (j *judge) onlyPutsBack(c target.Change) bool {
+	t, marker := j.since(c.At), strings.Repeat("0", 64)
+	before := j.state(c.Node, c.Name, t-1)
+	removed := slices.DeleteFunc(slices.Clone(before.Secrets), func(hash string) bool { return slices.Contains(c.Secrets, hash) })
+	switch {
+	case c.Sessions < before.Sessions:
+		return false
+	case len(removed) == 0 && slices.Contains(c.Secrets, marker):
+		return true
+	case len(removed) > 0 && (len(removed) != 2 || !slices.Contains(removed, marker)):
+		return false
+	}
+	return !slices.ContainsFunc(c.Secrets, func(hash string) bool {
+		_, had := j.turn(c.Node, c.Name, hash, t-1)
+		return !had
+	})
 }
 
 // checkForeignOrphan is invariant 5 after a restore into another cluster: the old one may still run, so what it has issued after the

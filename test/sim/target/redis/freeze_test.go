@@ -56,7 +56,7 @@ func (m *mount) revoke(id string) {
 
 func (m *mount) createStatic() {
 	m.handle(backend.Write, "static-roles/app",
-		map[string]any{"db_name": "main", "usernames": "a,b", "rotation_period": "1h", "rotation_overlap": "10s"})
+		map[string]any{"db_name": "main", "usernames": "a,b", "rotation_period": "1h", "overlap": "10s"})
 }
 
 func TestAFreezePutsLeasedUsersBackAndTakesNothingAway(t *testing.T) {
