@@ -18,6 +18,7 @@ var operatorOperations = []operation{
 	{name: "change a connection", times: 3, share: 20, run: onMount((*actor).changeConnection)},
 	{name: "delete a connection", times: 2, share: 8, run: onMount((*actor).deleteConnection)},
 	{name: "freeze", times: 2, share: 25, run: onMount((*actor).freeze)},
+	{name: "maintain Redis", times: 1, share: 25, run: onMount((*actor).maintainRedis)},
 	{name: "reconcile", times: 3, share: 20, run: onMount(func(a *actor, m *mount) { a.reconcile(m) })},
 	{name: "tune", times: 2, share: 8, run: onMount((*actor).tune)},
 	{name: "move a mount", times: 2, share: 10, run: onMount((*actor).move)},
@@ -87,9 +88,27 @@ func (a *actor) deleteConnection(m *mount) {
 }
 
 func (a *actor) freeze(m *mount) {
+	a.whileFrozen(m, func() { a.wait(2*time.Second, 20*time.Second) })
+}
+
+// maintainRedis restarts a node in a freeze that outlasts the time for its repair.
+func (a *actor) maintainRedis(m *mount) {
+	if !m.repairs {
+		return
+	}
+	a.whileFrozen(m, func() {
+		a.wait(time.Second, 3*time.Second)
+		end := a.trouble(m.Name)
+		restartHost(a, m)()
+		end(recoveryTime)
+		time.Sleep(recoveryTime + 5*time.Second)
+	})
+}
+
+func (a *actor) whileFrozen(m *mount, do func()) {
 	path := a.pathOf(m)
 	a.set(a.write(m.root(), "sys/mounts/"+path+"/freeze", map[string]any{"reason": "a test"}).Call, judge.FrozenKey(m.Name), judge.On)
-	a.wait(2*time.Second, 20*time.Second)
+	do()
 	a.thaw(m)
 }
 

@@ -55,7 +55,7 @@ func (m *mount) revoke(id string) {
 }
 
 func (m *mount) createStatic() {
-	m.handle(backend.Write, "static-roles/app",
+	m.handle(backend.Write, "static-roles/shop",
 		map[string]any{"db_name": "main", "usernames": "a,b", "rotation_period": "1h", "overlap": "10s"})
 }
 
@@ -97,7 +97,7 @@ func TestAFreezePutsAStaticPasswordBackAndTakesNothingAway(t *testing.T) {
 				m, node := newLedMount(t)
 				m.createStatic()
 				m.pass(15)
-				shown := m.handle(backend.Read, "static-creds/app", nil)
+				shown := m.handle(backend.Read, "static-creds/shop", nil)
 				user, password := shown["username"].(string), shown["password"].(string)
 				idle := map[string]string{"a": "b", "b": "a"}[user]
 
@@ -125,13 +125,13 @@ func TestAPausedRoleIsReportedAndNotRepairedInAFreeze(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, node := newLedMount(t)
 				m.createStatic()
-				m.handle(backend.Write, "static-roles/app", map[string]any{"paused": true})
+				m.handle(backend.Write, "static-roles/shop", map[string]any{"paused": true})
 				m.pass(before)
 				m.freeze()
 				m.pass(15)
 				node.restart()
 				m.pass(3)
-				shown, err := m.Router.Handle(t.Context(), m.Request(m.mount, backend.Read, "static-creds/app"))
+				shown, err := m.Router.Handle(t.Context(), m.Request(m.mount, backend.Read, "static-creds/shop"))
 				must(t, err)
 				m.wantLogin(shown.Data["username"].(string), shown.Data["password"].(string), false)
 				for _, report := range []any{shown.Warnings, m.Periodic.Failing()} {
