@@ -40,7 +40,7 @@ func CheckFiles(c config.Config) (faults []config.Fault) {
 	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
 		check("seal.key_file", keyFileErr)
 	}
-	if lacking, oneComplete := c.Seal.CheckFiles(); !oneComplete && keyFileErr != nil { // the key file or any one source is enough for a start
+	if lacking, mayUnwrap := c.Seal.CheckFiles(); !mayUnwrap && keyFileErr != nil { // the key file or any one source is enough for a start
 		for _, f := range lacking {
 			check("seal."+f.Setting, f.Err)
 		}

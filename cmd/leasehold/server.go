@@ -95,7 +95,7 @@ it checks the variables alone, as a container has them.`,
 			}
 			lacking, _ := l.Config.Seal.CheckFiles()
 			for _, f := range lacking {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: seal.%s cannot be used, so a start needs another source: %v\n", f.Setting, f.Err)
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: seal.%s cannot be used: %v\n", f.Setting, f.Err)
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Success! %s is a valid configuration.\n", checked)
 			return nil
