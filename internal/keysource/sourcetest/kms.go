@@ -19,6 +19,8 @@ const (
 
 // KMS serves Encrypt and Decrypt. It has one alias.
 type KMS struct {
+	region string
+
 	mu      sync.Mutex
 	keys    map[string]cipher.AEAD // by ARN
 	made    int
@@ -26,8 +28,11 @@ type KMS struct {
 }
 
 // NewKMS returns a KMS with one key.
-func NewKMS() *KMS {
-	k := &KMS{keys: make(map[string]cipher.AEAD)}
+func NewKMS() *KMS { return NewKMSIn("eu-west-1") }
+
+// NewKMSIn is NewKMS for a region.
+func NewKMSIn(region string) *KMS {
+	k := &KMS{region: region, keys: make(map[string]cipher.AEAD)}
 	k.MoveAlias()
 	return k
 }
@@ -35,7 +40,7 @@ func NewKMS() *KMS {
 // Config returns the settings for this KMS at an endpoint.
 func (k *KMS) Config(endpoint string) keysource.KMS {
 	return keysource.KMS{
-		KeyID: alias, Access: awsconfig.Access{Region: "eu-west-1", Endpoint: endpoint, AccessKey: accessKey, SecretKey: "kms-secret"},
+		KeyID: alias, Access: awsconfig.Access{Region: k.region, Endpoint: endpoint, AccessKey: accessKey, SecretKey: "kms-secret"},
 	}
 }
 
@@ -44,7 +49,7 @@ func (k *KMS) MoveAlias() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.made++
-	k.aliased = fmt.Sprintf("arn:aws:kms:eu-west-1:111122223333:key/%d", k.made)
+	k.aliased = fmt.Sprintf("arn:aws:kms:%s:111122223333:key/%d", k.region, k.made)
 	k.keys[k.aliased] = newKey()
 }
 
