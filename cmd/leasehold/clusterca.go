@@ -83,44 +83,56 @@ func (s *signer) known(members []liveMember) cert.Bundle {
 }
 
 // adopt makes another CA that of the directory, and lists the previous ones in old-ca.pem. It becomes the first of ca.pem in the last
-// step, so that an interrupted run is repeated.
+// step, so that an interrupted run is repeated. Its key stays where the operator keeps it.
 func (s *signer) adopt(cmd *cobra.Command) error {
-	ca := s.authority.Certificate()
-	oldKey, err := cert.ReadPEM(s.path("ca-key.pem"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	_, mismatch := cert.ParseAuthority(cert.Bundle{ca}.PEM(), oldKey)
-	otherKey := len(oldKey) > 0 && mismatch != nil // the operator may keep the key elsewhere
-	if s.ca+s.caKey == "" || slices.IndexFunc(s.current, ca.Equal) == 0 && !otherKey {
+	if s.ca == "" && s.caKey == "" {
 		return nil
 	}
-	_, key, err := s.authority.PEM()
-	if err != nil {
+	if err := s.retireOtherKey(cmd); err != nil {
 		return err
+	}
+	ca := s.authority.Certificate()
+	if slices.IndexFunc(s.current, ca.Equal) == 0 {
+		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(s.current), ca.Equal)
 	// ca.pem may also have a CA that only signs the certificates of the API, and that clients still need.
 	replaced := slices.DeleteFunc(slices.Clone(others), func(old *x509.Certificate) bool {
 		return !slices.ContainsFunc(s.stored, func(c storedCert) bool { return cert.Bundle{old}.Signed(c.chain) })
 	})
-	for _, f := range []struct {
-		path string
-		text []byte
-	}{
-		{s.path(retiredFolder, "ca-key-"+cert.Fingerprint(oldKey)[:8]+".pem"), oldKey},
-		{s.path("old-ca.pem"), replaced.PEM()},
-		{s.path("ca-key.pem"), key},
-		{s.path("ca.pem"), cert.Bundle{ca}.With(others...).PEM()},
-	} {
-		if len(f.text) == 0 {
-			continue
-		}
-		if err := putFile(f.path, f.text); err != nil {
+	if len(replaced) > 0 {
+		if err := putFile(s.path("old-ca.pem"), replaced.PEM()); err != nil {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s now has this CA and its key. Earlier keys are in %s.\n", s.dir, s.path(retiredFolder))
+	if err := putFile(s.path("ca.pem"), cert.Bundle{ca}.With(others...).PEM()); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s now has this CA. Keep its key: later commands need it in -ca-key, or as %s.\n",
+		s.dir, s.path("ca-key.pem"))
+	return err
+}
+
+// retireOtherKey moves the key of another CA away, or the next command would sign with that CA again.
+func (s *signer) retireOtherKey(cmd *cobra.Command) error {
+	key, err := cert.ReadPEM(s.path("ca-key.pem"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, mismatch := cert.ParseAuthority(cert.Bundle{s.authority.Certificate()}.PEM(), key); mismatch == nil {
+		return nil
+	}
+	retired := s.path(retiredFolder, "ca-key-"+cert.Fingerprint(key)[:8]+".pem")
+	if err := os.MkdirAll(filepath.Dir(retired), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(s.path("ca-key.pem"), retired); err != nil { // it may be a link to a key that must not be copied
+		return err
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "The key of the previous CA is now %s.\n", retired)
 	return err
 }
 

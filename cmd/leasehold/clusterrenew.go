@@ -45,7 +45,8 @@ of "cluster create", with the names that it serves now. If the members are unrea
 nodes and names from the folder, and says so. It changes no node: copy each certificate to its node,
 and run "leasehold tls cert install" there.
 
-It refuses a CA that a member does not trust. A CA in -ca and -ca-key becomes that of the folder.`,
+It refuses a CA that a member does not trust. A CA in -ca becomes that of the folder. The key in
+-ca-key is not copied there.`,
 		Example: "  leasehold cluster renew\n  leasehold cluster renew -dir=production -ca=new/ca.pem -ca-key=new/ca-key.pem",
 		Args:    kit.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return r.run() },
