@@ -72,13 +72,15 @@ func TestRecoveryByTheManual(t *testing.T) {
 	for _, source := range []string{"-config=kms.hcl", "-seal-key-file=new/n2/seal.key"} {
 		wantIn(t, o.shell(strings.Replace(prepare, "-identity=offline.key", source, 1)), "The seal key "+hash[:8])
 	}
+	unused := strings.Fields(o.shell("leasehold operator seal-key generate new/n1/seal.key 2>/dev/null"))[1]
 	c.install("new")
 	c.start(c.nodes...)
 	harness.Eventually(t, "a node leads", func() bool {
 		return strings.Contains(c.nodes[0].log()+c.nodes[1].log()+c.nodes[2].log(), "msg=leading")
 	})
 	wantIn(t, o.shell(recovery+release+"leasehold read kv/canary; leasehold operator seal-key status"),
-		"restored and held", "Root Token", "Released the hold", "only-in-the-backup", hash, "will open no new backup")
+		"restored and held", "Root Token", "Released the hold", "only-in-the-backup", hash, "will open no new backup",
+		"seal-key remove "+unused)
 }
 
 // collectAudit enables an audit device whose collector is lost with the site.

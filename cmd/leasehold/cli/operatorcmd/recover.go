@@ -75,6 +75,7 @@ Without SNAPSHOT it is the newest backup in the node's bucket, or else in its sn
 		}
 		if !request.Drill {
 			warnOfLostSettings(ctx, c.WithToken(token.RootToken), out, h)
+			noteUnusedKeys(ctx, c.WithToken(token.RootToken), out)
 		}
 		return token.print(out)
 	})
@@ -142,6 +143,27 @@ func warnOfLostSettings(ctx context.Context, c *client.Client, out *kit.Output, 
 	}
 	if slices.ContainsFunc(h.SealKey.Copies, func(c seal.Copy) bool { return c.Type == "age" }) && lacks("seal.age.recipients") {
 		fmt.Fprintln(out.Stderr, `Warning: your offline key will open no new backup: add seal "age" on every node.`)
+	}
+}
+
+// noteUnusedKeys names the keys that the new nodes were created with. "prepare" must leave them, since it cannot tell whether a cluster
+// has used them.
+func noteUnusedKeys(ctx context.Context, c *client.Client, out *kit.Output) {
+	status, err := c.SealKeyStatus(ctx)
+	if err != nil { // the recovery has succeeded all the same
+		return
+	}
+	var inFiles []string
+	for _, m := range status.Data.Members {
+		if !m.Wrapped {
+			inFiles = append(inFiles, m.Keys...)
+		}
+	}
+	slices.Sort(inFiles)
+	for _, id := range slices.Compact(inFiles) {
+		if id != status.Data.Key {
+			fmt.Fprintf(out.Stderr, "The key files also have an unused key. To remove it: leasehold operator seal-key remove %s\n", id)
+		}
 	}
 }
 
