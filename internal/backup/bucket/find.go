@@ -54,8 +54,11 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 		return one.Err == nil && one.Header.StorageID == cluster || one.Err != nil && one.Folder() == b.FolderOf(cluster)
 	}
 	if i := slices.IndexFunc(all, hasStorageID); i >= 0 && cluster != "" {
-		// The storage ID of a cluster's first site is also its ID, which later sites keep.
-		successor := func(one Backup) bool { return one.Header.ClusterID == cluster && one.Taken.After(all[i].Taken) }
+		// The storage ID of a cluster's first site is also its ID, which later sites keep. An unreadable backup may be of one.
+		firstSite := all[i].Header.ClusterID == cluster
+		successor := func(one Backup) bool {
+			return one.Taken.After(all[i].Taken) && (one.Header.ClusterID == cluster || (firstSite && one.Err != nil))
+		}
 		if !slices.ContainsFunc(all, successor) {
 			matching = all[i : i+1]
 		}

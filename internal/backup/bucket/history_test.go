@@ -66,3 +66,23 @@ func TestNoNameOfAClusterSelectsAnOutdatedBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedBackupOfALaterSiteDoesNotSelectTheFirstSite(t *testing.T) {
+	s, dialer := buckettest.New(), dialtest.InMemory()
+	b, err := bucket.Open(t.Context(), s.Config(dialer.Serve(t, s)), dialer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	key, _ := seal.NewStaticKey(crand.Reader)
+	var object bytes.Buffer
+	if err := backup.Write(&object, backup.Header{ClusterID: "first", StorageID: "first"}, key, strings.NewReader("x")); err != nil {
+		t.Fatal(err)
+	}
+	lost := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	s.Put(b.KeyOf("first", "name", lost, 1), object.Bytes())
+	s.Put(b.KeyOf("second", "name", lost.AddDate(1, 0, 0), 1), []byte("damaged"))
+	if got, err := b.Newest(t.Context(), "first"); err == nil || !strings.Contains(err.Error(), "cannot be read") {
+		t.Errorf("got %q, %v, want a refusal that names the damaged backup", got.Key, err)
+	}
+}
