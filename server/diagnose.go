@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/keysource"
 )
@@ -16,6 +17,7 @@ func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 	facts := diagnose.Facts{
 		Now: n.cluster.Now().Std(), Members: describeMembers(n.cluster.ViewMembers(ctx)), SealKey: n.core.Barrier.SealKeyID(),
 		Starts: make(map[string]diagnose.Start), Backups: make(map[string]diagnose.Backup),
+		MayUpload: n.cluster.AnyMemberMaySet(config.BucketSetting),
 	}
 	n.state.Read(func(v *fsm.View) {
 		origin, change := v.Origin(), v.Cluster().SealChange

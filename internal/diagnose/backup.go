@@ -121,9 +121,12 @@ func (r *report) findNewest(f Facts) (member string, newest Backup) {
 	sentRecently := func(m client.HANode) bool {
 		return m.Health != nil && m.Health.Settings["storage.snapshot_dir"] == "" && f.Now.Sub(m.Health.LastBackup) < maxManualAge
 	}
+	anyDown := slices.ContainsFunc(f.Members, func(m client.HANode) bool { return m.Health == nil })
 	switch {
+	case newest.Address != "" && !newest.Uploaded && f.MayUpload && anyDown:
+		r.recovery.add(unknown, "", "the uploads were not checked: no member that responds is set to upload", fixBackups)
 	case newest.Address != "" || !searched:
-	case slices.ContainsFunc(f.Members, func(m client.HANode) bool { return m.Health == nil }):
+	case anyDown:
 		r.recovery.add(unknown, "", "the members that respond have no backup", "look in storage.snapshot_dir of the others")
 	case slices.ContainsFunc(f.Members, sentRecently):
 		r.recovery.add(unknown, "", "the newest snapshot went to a client, so no node can check it", fixBackups)

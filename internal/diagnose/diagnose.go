@@ -24,6 +24,7 @@ type Facts struct {
 	SealKey        string // the fingerprint of the key in use
 	SealKeyChanges bool   // a change to it is not finished
 	Held, Drill    bool
+	MayUpload      bool // a member was set to upload when it last responded, or that is not known yet
 }
 
 // Judge answers the three questions.

@@ -88,6 +88,12 @@ var situations = []struct {
 	{"a member that is down may have the backups", "no yes unknown", "that respond", func(f *facts) {
 		f.backup, f.Members[2].Health = diagnose.Backup{}, nil
 	}},
+	{"the only member that uploads is down", "no yes unknown", "uploads were not checked", func(f *facts) {
+		f.MayUpload, f.backup.Uploaded, f.Members[2].Health = true, false, nil
+	}},
+	{"the state is held", "yes yes yes", "is held", func(f *facts) { f.Held = true }},
+	{"the cluster is a drill", "yes yes no", "is a drill", func(f *facts) { f.Drill = true }},
+	{"the seal key is being replaced", "yes yes yes", "not finished", func(f *facts) { f.SealKeyChanges = true }},
 	{"only the offline key is left", "yes yes unknown", "only the offline", func(f *facts) { f.backup.Copies[0].Offline = true }},
 	{"a former offline key opens the backup", "yes yes yes", "no longer configured", func(f *facts) {
 		f.backup.Copies = append(f.backup.Copies, diagnose.Copy{Source: "age", Offline: true, Removed: true})
