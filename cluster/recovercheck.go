@@ -21,9 +21,8 @@ const recoveryCheckLimit = 2 * time.Second
 
 // survivor is what a node knows about itself when it checks a request for a recovery.
 type survivor struct {
-	servers   []raft.Server
-	lastIndex uint64
-	votes     bool
+	servers []raft.Server
+	votes   bool
 }
 
 // acceptRequest returns the members of the recovery that was requested for this start. It returns none if there is no request, or if
@@ -33,7 +32,7 @@ func (n *Node) acceptRequest(id disk.Identity) (members []raft.Server, err error
 	if err != nil || !r.pendingFor(id) {
 		return nil, err
 	}
-	servers, lastIndex, err := n.stores.Membership()
+	servers, err := n.stores.Membership()
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +42,7 @@ func (n *Node) acceptRequest(id disk.Identity) (members []raft.Server, err error
 			return nil, err
 		}
 		n.admission.hold(id) // for the introductions
-		why := n.checkRequest(n.ctx, r, survivor{servers, lastIndex, lost == "" && mayVote(id)})
+		why := n.checkRequest(n.ctx, r, survivor{servers, lost == "" && mayVote(id)})
 		if why != nil {
 			n.refuseRequest(r, why)
 			return nil, nil
@@ -75,7 +74,7 @@ func (n *Node) watchRequests(ctx context.Context) {
 		}
 		if leader := n.LeaderID(); leader != "" {
 			n.refuseRequest(r, fmt.Errorf("the cluster has a leader, %s, and needs no recovery", leader))
-		} else if why := n.checkRequest(ctx, r, survivor{n.servers(), n.raft.LastIndex(), mayVote(id)}); why != nil {
+		} else if why := n.checkRequest(ctx, r, survivor{n.servers(), mayVote(id)}); why != nil {
 			n.refuseRequest(r, why)
 		}
 	}
@@ -112,7 +111,7 @@ func (n *Node) checkRequest(ctx context.Context, r *recoveryRequest, own survivo
 	return nil
 }
 
-// checkOthers asks the other members, and returns an error if the recovery is unnecessary, or would leave a better copy behind.
+// checkOthers asks the other members, and returns an error if the recovery is unnecessary, or would leave a copy behind.
 func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor) error {
 	var voters, present int
 	var leftOut string
@@ -122,8 +121,8 @@ func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor
 			return fmt.Errorf("the cluster has a leader, according to %s, and needs no recovery", s.ID)
 		}
 		intact := report != nil && hasIntactDisk(report)
-		// An equal log counts too, or two survivors could each continue alone.
-		if intact && report.LastIndex >= own.lastIndex && !slices.Contains(r.Members, report.ID) {
+		// A shorter log may be the better one, since that of a deposed leader ends in entries that were never committed.
+		if intact && !slices.Contains(r.Members, report.ID) {
 			leftOut = report.ID
 		}
 		if s.Suffrage == raft.Voter {
@@ -137,7 +136,7 @@ func (n *Node) checkOthers(ctx context.Context, r *recoveryRequest, own survivor
 		return fmt.Errorf("%d of %d voters respond and have their data, so the majority is not lost", present, voters)
 	}
 	if leftOut != "" {
-		return fmt.Errorf("%s responds and has at least as much of the log: name it too, or stop it to give up its data", leftOut)
+		return fmt.Errorf("%s responds and has its data: name it too, or stop it to give that up", leftOut)
 	}
 	for _, id := range n.split.met() {
 		if !slices.Contains(r.Members, id) {

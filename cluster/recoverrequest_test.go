@@ -81,6 +81,7 @@ func TestRequestedRecoveryOfTwoOfFive(t *testing.T) {
 				if behind {
 					o.Restart(a)
 					o.refuses("name it too", a)
+					o.refuses("name it too", b) // a longer log is not always the newer one
 				}
 				o.request(a, a, b)
 				o.request(b, b, a)

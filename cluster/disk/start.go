@@ -65,18 +65,19 @@ func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transpo
 	return s.raiseTerm()
 }
 
-// Membership returns the latest members in the log or the snapshots, and the last index. It is for the time before raft starts.
-func (s *Stores) Membership() (servers []raft.Server, lastIndex uint64, err error) {
+// Membership returns the latest members in the log or the snapshots. It is for the time before raft starts.
+func (s *Stores) Membership() ([]raft.Server, error) {
 	list, err := s.Snapshots.List()
 	if err != nil {
-		return nil, 0, fmt.Errorf("list snapshots: %w", err)
+		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	var newest raft.SnapshotMeta
 	if len(list) > 0 {
 		newest = *list[0]
 	}
-	if lastIndex, err = s.Log.LastIndex(); err != nil {
-		return nil, 0, fmt.Errorf("read last index of the log: %w", err)
+	lastIndex, err := s.Log.LastIndex()
+	if err != nil {
+		return nil, fmt.Errorf("read last index of the log: %w", err)
 	}
 	for i := lastIndex; i > newest.Index; i-- {
 		var entry raft.Log
@@ -84,10 +85,10 @@ func (s *Stores) Membership() (servers []raft.Server, lastIndex uint64, err erro
 			break // the start or the recovery deals with such a log
 		}
 		if entry.Type == raft.LogConfiguration {
-			return raft.DecodeConfiguration(entry.Data).Servers, lastIndex, nil
+			return raft.DecodeConfiguration(entry.Data).Servers, nil
 		}
 	}
-	return newest.Configuration.Servers, max(lastIndex, newest.Index), nil
+	return newest.Configuration.Servers, nil
 }
 
 // raiseTerm sets the term to that of the newest snapshot if it is lower, as after the loss of the log's file. Raft would count from
