@@ -180,6 +180,14 @@ func (n *node) SealKeyMembers(context.Context) ([]barrier.SealKeyMember, error) 
 	return n.sealKeys, nil
 }
 
+func (n *node) Diagnose(context.Context) client.Diagnosis {
+	return client.Diagnosis{Restart: client.Verdict{Answer: client.AnswerYes}}
+}
+
+func (n *node) Debug(context.Context) client.DebugReport {
+	return client.DebugReport{Files: map[string]string{"members.json": "[]"}}
+}
+
 func (n *node) HasState() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -241,7 +249,7 @@ func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
 	r.t.Cleanup(r.collector.stop) // first, or a write that hangs would delay Close
 	return httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-		Dialer: r.dialer, VaultStatusCodes: r.vaultStatusCodes,
+		Dialer: r.dialer, VaultStatusCodes: r.vaultStatusCodes, Inspector: n,
 	})
 }
 

@@ -113,6 +113,7 @@ func (w *seamWorld) start(n *node, leaderTimeout time.Duration) *httpapi.Server 
 	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet, Timeout: lessortest.Patience})
 	s := httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: leaderTimeout,
+		Inspector: n,
 	})
 	w.t.Cleanup(func() { s.Close(context.Background()); log.Close() })
 	return s

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
@@ -106,6 +107,31 @@ func TestDiagnoseFindsWhatRunningNodesHide(t *testing.T) {
 	c.diagnoses(1, "permission denied")
 }
 
+func TestDiagnoseAndDebugWhileTheMajorityIsFrozen(t *testing.T) {
+	t.Parallel()
+	c := newOutside(t).machines(3)
+	c.configure(c.kmsBlock)
+	c.start(c.nodes[1:]...)
+	c.env = append(c.env, "LEASEHOLD_FORWARD_HOLD=5s")
+	c.start(c.nodes[0])
+	c.initialize()
+	c.succeeds("secrets", "enable", "lease")
+	c.diagnoses(0, "verified")
+	for _, n := range c.nodes[1:] {
+		must(t, n.process.Process.Signal(syscall.SIGSTOP))
+	}
+	c.diagnoses(2, "the cluster has no leader")
+	c.diagnoses(2, "Could it be recovered from the newest backup? yes")
+	said := c.succeeds("debug", "-output="+filepath.Join(c.dir, "debug.tar.gz"))
+	if !strings.Contains(said, "n2/goroutines.txt") || strings.Contains(said, "n1/") {
+		t.Errorf("want only the files of the frozen nodes to be missing:\n%s", said)
+	}
+	for _, n := range c.nodes[1:] {
+		must(t, n.process.Process.Signal(syscall.SIGCONT))
+	}
+	c.diagnoses(0, "verified")
+}
+
 // TestTheDebugArchiveHasNoSecretOfTheSettings adds to TestT1_T10_T12_T13_T24_NoSecretGetsOut, which plants the stored secrets.
 func TestTheDebugArchiveHasNoSecretOfTheSettings(t *testing.T) {
 	t.Parallel()
@@ -114,6 +140,7 @@ func TestTheDebugArchiveHasNoSecretOfTheSettings(t *testing.T) {
 	c.configure(c.kmsBlock, c.transitBlock, "seal \"command\" {\nwrap = "+echoes+"\nunwrap = "+echoes+"\n}\n")
 	c.env = append(c.env, "LEASEHOLD_JOIN_TOKEN=canary-join", "OTHER=canary-variable", "OTEL_SDK_DISABLED=true",
 		"LEASEHOLD_SEAL__AWSKMS__SESSION_TOKEN=canary-kms", "LEASEHOLD_STORAGE__SNAPSHOT_UPLOAD__AWS_SESSION_TOKEN=canary-s3",
+		"LEASEHOLD_SEAL__TRANSIT__PREVIOUS_TOKEN=canary-previous",
 		"LEASEHOLD_TELEMETRY__OTLP_ENDPOINT=http://"+c.nodes[0].api+"/canary-path")
 	c.start(c.nodes...)
 	c.initialize()

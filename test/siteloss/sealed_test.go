@@ -3,11 +3,16 @@
 package siteloss
 
 import (
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/test/harness"
@@ -34,6 +39,7 @@ func TestInitShowsTheHashAndANodeWithoutTheKeyIsNotReady(t *testing.T) {
 	n.kill()
 	must(t, os.Remove(filepath.Join(n.data(), "seal-keys.json")))
 	c.configure(c.transitBlock)
+	manager := c.listenAsSystemd()
 	c.start(n)
 	harness.Eventually(t, "status says why the node is not ready", func() bool {
 		_, all, err := c.run(n, "status")
@@ -46,4 +52,69 @@ func TestInitShowsTheHashAndANodeWithoutTheKeyIsNotReady(t *testing.T) {
 	if err != nil || response.StatusCode != http.StatusServiceUnavailable || !health.Sealed || health.Health.Healthy {
 		t.Errorf("got %d, %+v, %v", response.StatusCode, health, err)
 	}
+	// The first message comes when a node that only waits for others would count as started.
+	if got := manager.await(t, "lacks the seal key"); strings.Contains(got, "READY=1") {
+		t.Errorf("systemd was told that the node is ready:\n%s", got)
+	}
+	c.configure(c.kmsBlock)
+	must(t, n.process.Process.Signal(syscall.SIGHUP))
+	manager.await(t, "READY=1\nSTATUS=")
+	c.awaitServing()
+}
+
+// notifySocket receives what nodes tell systemd.
+type notifySocket struct{ net.PacketConn }
+
+// listenAsSystemd applies to the nodes that are started from now on.
+func (c *cluster) listenAsSystemd() notifySocket {
+	dir, err := os.MkdirTemp("", "notify") // the path of a socket is limited to 107 bytes
+	must(c.t, err)
+	c.t.Cleanup(func() { os.RemoveAll(dir) })
+	conn, err := net.ListenPacket("unixgram", filepath.Join(dir, "socket"))
+	must(c.t, err)
+	c.t.Cleanup(func() { conn.Close() })
+	c.env = append(c.env, "NOTIFY_SOCKET="+conn.LocalAddr().String())
+	return notifySocket{conn}
+}
+
+// await returns the messages up to and including the first with a text.
+func (s notifySocket) await(t *testing.T, text string) (messages string) {
+	t.Helper()
+	must(t, s.SetReadDeadline(time.Now().Add(harness.WaitLimit)))
+	for buf := make([]byte, 4096); !strings.Contains(messages, text); {
+		n, _, err := s.ReadFrom(buf)
+		if err != nil {
+			t.Fatalf("no message has %q: %v\n%s", text, err, messages)
+		}
+		messages += string(buf[:n]) + "\n"
+	}
+	return messages
+}
+
+func TestANodeBehindAProxyThatAddsTheTransitToken(t *testing.T) {
+	t.Parallel()
+	c := newOutside(t).machines(1)
+	n, transit := c.nodes[0], c.transit.Config("")
+	var stalls atomic.Bool
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if stalls.Load() {
+			<-t.Context().Done()
+			return
+		}
+		r.Header.Set("X-Vault-Token", transit.Token)
+		c.transit.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	c.configure(block(`seal "transit"`, "address", proxy.URL, "key_name", transit.KeyName))
+	c.start(n)
+	c.initialize()
+	c.storeSecret()
+	c.succeeds("validate", n.config()) // or systemd would refuse a reload
+	n.kill()
+	c.start(n)
+	c.diagnoses(2, "Would every node start again? yes")
+
+	stalls.Store(true)
+	c.diagnoses(2, "n1: it would not get its seal key")
+	c.wantSecret()
 }
