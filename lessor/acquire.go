@@ -1,6 +1,7 @@
 package lessor
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -23,125 +24,127 @@ var ErrWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and
 
 // acquired is a lease with a slot, as one call got it.
 type acquired struct {
-	plan     *plannedIssue // the latest one; never nil
-	lease    *lease.Lease  // an intent if the plan has a target; nil if its role has lost max_holders meanwhile
-	slot     *fsm.LockSlot
+	lease    *lease.Lease  // never nil; an intent if the plan has a target
+	slot     *fsm.LockSlot // never nil for a lock
 	waited   time.Duration // by this call
 	from     lease.Time    // the end of that wait, from which its caller may count
 	warnings []string
 }
 
 // takeLock serves a request for a lock.
-func (l *Lessor) takeLock(ctx context.Context, r engines.Request, p *plannedIssue) (*Issued, error) {
-	got, err := l.acquire(ctx, r, p)
+func (i *issue) takeLock(ctx context.Context) (*Issued, error) {
+	got, err := i.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	l.metrics.lockWait.Observe(got.waited.Seconds())
+	i.l.metrics.lockWait.Observe(got.waited.Seconds())
 	left := got.lease.Remaining(got.from)
-	out := l.issued(p.mount, got.lease, map[string]any{
-		"fencing_token": got.slot.FencingToken, "slot": got.slot.Number, "limit": p.plan.Exclusive.Limit,
+	out := i.issued(got.lease, map[string]any{
+		"fencing_token": got.slot.FencingToken, "slot": got.slot.Number, "limit": i.plan.Exclusive.Limit,
 		"ttl_ms": left.Milliseconds(), "waited_ms": (got.waited - got.waited/fastShare).Milliseconds(),
-	}, got.from, p.plan.Warnings, got.warnings)
+	}, got.from, got.warnings)
 	out.Duration = left // not rounded up
 	return out, nil
 }
 
 // acquire gets a lease with a slot, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
 // state machine then says why, or puts the request back into the queue.
-func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue) (*acquired, error) {
-	if r.Earlier.LeaseID != "" && !p.plan.Target { // an earlier attempt may have been granted the lock
-		if got, _ := l.grantOf(p, r.Earlier.LeaseID); got != nil {
+func (i *issue) acquire(ctx context.Context) (*acquired, error) {
+	if i.r.Earlier.LeaseID != "" && !i.plan.Target { // an earlier attempt may have been granted the lock
+		if got, _ := i.grantOf(i.r.Earlier.LeaseID); got != nil {
 			return got, nil
 		}
 	}
-	first, wait := r.Earlier.Asked, l.waitLeft(p, r.Earlier.Asked)
+	first, wait := i.r.Earlier.Asked, i.waitLeft(i.r.Earlier.Asked)
 	for again := false; ; again = true {
-		cmd, err := l.acquireCommand(p, wait, again)
+		cmd, err := i.acquireCommand(wait, again)
 		if err != nil {
 			return nil, err
 		}
-		cmd.Followed = wait > 0 && r.Earlier.Continuable
+		cmd.Followed = wait > 0 && i.r.Earlier.Continuable
 		if !again {
-			cmd.Replaces = r.Earlier.LeaseID
+			cmd.Replaces = i.r.Earlier.LeaseID
 		}
-		request := leaseRequest(r, p.grant)
+		request := i.quotaRequest()
 		request.Keyed = request.Keyed || cmd.Replaces != ""
-		res, warnings, err := l.quotas.Propose(ctx, cmd, request)
+		res, warnings, err := i.l.quotas.Propose(ctx, cmd, request)
 		var got *acquired
 		switch {
 		case err != nil:
 		case !res.Waiting:
-			got = &acquired{plan: p, lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
+			got = &acquired{lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
 			if res.Slot != nil && !res.Repeated { // under an earlier leader
 				got.waited = res.Slot.Waited
 			}
 		default:
-			got, err = l.awaitGrant(ctx, p, wait)
+			got, err = i.awaitGrant(ctx, wait)
 		}
 		if (ctx.Err() != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain)) || err == ErrWaitCutOff {
-			l.leave(ctx, p.grant)
+			i.leave(ctx)
 			return nil, ErrWaitCutOff
 		}
 		if err != nil {
 			return nil, err
 		}
-		if res.Waiting && r.Reauthorize != nil {
-			if err := r.Reauthorize(); err != nil {
-				l.leave(ctx, p.grant)
+		if res.Waiting && i.r.Reauthorize != nil {
+			if err := i.r.Reauthorize(); err != nil {
+				i.leave(ctx)
 				return nil, err
 			}
 		}
 		if got != nil {
 			return got, nil
 		}
-		if first == 0 {
-			first = res.Now
-		}
-		wait = l.waitLeft(p, first)
-		if p, err = l.planAgain(ctx, r); err != nil {
+		first = cmp.Or(first, res.Now)
+		wait = i.waitLeft(first)
+		if err := i.planAgain(ctx); err != nil {
 			return nil, err
-		}
-		if p.plan.Exclusive == nil {
-			return &acquired{plan: p}, nil
 		}
 	}
 }
 
 // waitLeft returns how long a request may still wait. first is when it first asked, 0 if it has not.
-func (l *Lessor) waitLeft(p *plannedIssue, first lease.Time) time.Duration {
+func (i *issue) waitLeft(first lease.Time) time.Duration {
 	if first == 0 {
-		return p.plan.Exclusive.Wait
+		return i.plan.Exclusive.Wait
 	}
-	return max(p.plan.Exclusive.Wait-l.replica.Now().Sub(first), 0)
+	return max(i.plan.Exclusive.Wait-i.l.replica.Now().Sub(first), 0)
 }
 
 // planAgain plans a request that has waited. It gets another ID, since the last one may have had a lease.
-func (l *Lessor) planAgain(ctx context.Context, r engines.Request) (*plannedIssue, error) {
+func (i *issue) planAgain(ctx context.Context) error {
 	var mount *lease.Mount
-	l.replica.Read(func(v *fsm.View) { mount = v.Mount(r.Mount.ID) })
-	if mount == nil || mount.Path != r.Mount.Path {
-		return nil, engines.NoRoute(r.Mount.Path + r.Path)
+	i.l.replica.Read(func(v *fsm.View) { mount = v.Mount(i.r.Mount.ID) })
+	if mount == nil || mount.Path != i.r.Mount.Path {
+		return engines.NoRoute(i.r.Mount.Path + i.r.Path)
 	}
-	return l.planIssue(ctx, r)
+	next, err := i.l.planIssue(ctx, i.r)
+	if err != nil {
+		return err
+	}
+	if next.plan.Exclusive == nil { // its role has lost max_holders
+		return errRoleChanged
+	}
+	*i = *next
+	return nil
 }
 
-func (l *Lessor) acquireCommand(p *plannedIssue, wait time.Duration, again bool) (cmd *command.Acquire, err error) {
-	cmd = &command.Acquire{Grant: p.grant, Limit: uint32(p.plan.Exclusive.Limit), Wait: int64(wait), Again: again}
-	if p.plan.Target {
-		cmd.ExternalName, cmd.Deadline = p.externalName(), int64(l.intentDeadline)
-		cmd.Internal, err = l.sealInternal(p.grant.Id, p.plan.Internal)
+func (i *issue) acquireCommand(wait time.Duration, again bool) (cmd *command.Acquire, err error) {
+	cmd = &command.Acquire{Grant: i.grant, Limit: uint32(i.plan.Exclusive.Limit), Wait: int64(wait), Again: again}
+	if i.plan.Target {
+		cmd.ExternalName, cmd.Deadline = i.externalName(""), int64(i.l.intentDeadline)
+		cmd.Internal, err = i.l.sealInternal(i.id, i.plan.Internal)
 	}
 	return cmd, err
 }
 
 // awaitGrant waits until the request for a lease has left the queue. The result is nil if it has no valid lease then.
-func (l *Lessor) awaitGrant(ctx context.Context, p *plannedIssue, wait time.Duration) (got *acquired, err error) {
+func (i *issue) awaitGrant(ctx context.Context, wait time.Duration) (got *acquired, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+waitGrace)
 	defer cancel()
 	for waits := true; waits && err == nil; {
-		changed, stop := l.replica.State.WatchLease(p.grant.Id)
-		if got, waits = l.grantOf(p, p.grant.Id); waits {
+		changed, stop := i.l.replica.State.WatchLease(i.id)
+		if got, waits = i.grantOf(i.id); waits {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -154,18 +157,18 @@ func (l *Lessor) awaitGrant(ctx context.Context, p *plannedIssue, wait time.Dura
 }
 
 // grantOf returns the valid lease that a waiter was granted, or nil, and whether it is still in the queue.
-func (l *Lessor) grantOf(p *plannedIssue, id string) (got *acquired, waits bool) {
-	now := l.replica.Now()
-	l.replica.Read(func(v *fsm.View) {
+func (i *issue) grantOf(id string) (got *acquired, waits bool) {
+	now := i.l.replica.Now()
+	i.l.replica.Read(func(v *fsm.View) {
 		if waits = v.Waits(id); waits {
 			return
 		}
 		switch le, slot := v.Lease(id), v.LockSlot(id); {
 		case le == nil:
 		case le.Kind == lease.Target:
-			got = &acquired{plan: p, lease: le}
+			got = &acquired{lease: le}
 		case slot != nil && v.EffectiveStatus(le, max(now, v.Now())) == lease.Active:
-			got = &acquired{plan: p, lease: le, slot: slot, waited: slot.Waited, from: max(le.IssueTime, le.LastRenewal)}
+			got = &acquired{lease: le, slot: slot, waited: slot.Waited, from: max(le.IssueTime, le.LastRenewal)}
 			if ttl := le.Remaining(got.from); le.Generation == 0 && ttl < le.TTL {
 				got.warnings = (&lease.Cap{Wanted: le.TTL, Limit: ttl}).Warnings()
 			}
@@ -175,11 +178,11 @@ func (l *Lessor) grantOf(p *plannedIssue, id string) (got *acquired, waits bool)
 }
 
 // leave takes back a request whose caller gets no lease. If that fails, its wait or its lease runs out.
-func (l *Lessor) leave(ctx context.Context, g *command.Grant) {
+func (i *issue) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitGrace)
 	defer cancel()
-	if _, err := l.replica.Propose(ctx, &command.Leave{Id: g.Id, Idempotency: g.Idempotency}); err != nil {
-		l.log.Debug("a waiter that has left stays in the queue", "path", g.Path, "err", err)
+	if _, err := i.l.replica.Propose(ctx, &command.Leave{Id: i.grant.Id, Idempotency: i.grant.Idempotency}); err != nil {
+		i.l.log.Debug("a waiter that has left stays in the queue", "path", i.grant.Path, "err", err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -31,27 +32,27 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 	if b.l.router.HasTarget(r.Mount) {
 		return false, nil
 	}
-	p, err := b.l.planIssue(ctx, r)
+	i, err := b.l.planIssue(ctx, r)
 	if err != nil {
 		return true, err
 	}
-	if p.plan.Target || p.plan.Exclusive != nil {
+	if i.plan.Target || i.plan.Exclusive != nil {
 		return false, nil
 	}
-	w := leaseRequest(r, p.grant)
+	cmd, w := &command.Issue{Grant: i.grant}, i.quotaRequest()
 	if err := b.l.quotas.Admit(w); err != nil {
 		return true, err
 	}
-	b.add(ctx, p.command(), b.l.metrics.register, func(res fsm.Result) {
+	b.add(ctx, cmd, b.l.metrics.register, func(res fsm.Result) {
 		err := res.Failure()
 		if err != nil && b.l.quotas.Exempts(w, err) {
-			res, err = b.l.replica.Propose(ctx, p.command())
+			res, err = b.l.replica.Propose(ctx, cmd)
 		}
 		if err != nil {
 			then(nil, err)
 			return
 		}
-		then(b.l.issuedAtOnce(p, res, b.l.quotas.Warnings(res)), nil)
+		then(i.issuedAtOnce(res, b.l.quotas.Warnings(res)), nil)
 	})
 	return true, nil
 }

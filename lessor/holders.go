@@ -8,40 +8,32 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 var errRoleChanged = lease.Errorf(lease.Unavailable, "the role was changed while the request waited: nothing was created, try again")
 
-// issueInTurn serves a request for a credential of a role with max_holders. The log stores its intent once the role has room.
-func (l *Lessor) issueInTurn(ctx context.Context, r engines.Request, p *plannedIssue) (*Issued, error) {
-	arrived := l.replica.Now()
-	got, err := l.acquire(ctx, r, p)
+// reserveInTurn serves a request for a credential of a role with max_holders. The log stores its intent once the role has room.
+func (i *issue) reserveInTurn(ctx context.Context) (*Issued, error) {
+	arrived := i.l.replica.Now()
+	got, err := i.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if got.lease == nil {
-		return nil, errRoleChanged
-	}
-	l.metrics.lockWait.Observe(l.replica.Now().Sub(arrived).Seconds())
-	i, err := l.newIssue(r, got.plan)
-	if err != nil {
-		return nil, err
-	}
-	if got.lease.ID == r.Earlier.LeaseID {
+	i.l.metrics.lockWait.Observe(i.l.replica.Now().Sub(arrived).Seconds())
+	if got.lease.ID == i.r.Earlier.LeaseID {
 		return i.continueOwn(ctx, got.lease)
 	}
 	if got.lease.ID != i.id {
 		return i.repeat(ctx, got.lease)
 	}
-	unlock, err := l.locks.Lock(ctx, r.Mount.ID, i.id) // not earlier: a waiter must take no room from other calls to the target
+	unlock, err := i.l.locks.Lock(ctx, i.r.Mount.ID, i.id) // not earlier: a waiter must take no room from other calls to the target
 	if err != nil {
-		l.leave(ctx, i.grant)
+		i.leave(ctx)
 		return nil, err
 	}
 	defer unlock()
 	if err := i.checkAfterWait(ctx, got.lease); err != nil {
-		l.leave(ctx, i.grant)
+		i.leave(ctx)
 		return nil, err
 	}
 	return i.create(ctx, got.lease, got.warnings)

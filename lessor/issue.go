@@ -1,6 +1,7 @@
 package lessor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -35,97 +36,88 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	if err != nil {
 		return nil, err
 	}
-	if next == respondAgain {
-		return l.issuedBefore(ctx, r)
-	}
-	p, err := l.planIssue(ctx, r)
-	if err == nil && p.plan.Exclusive != nil && next == askForLease { // its wait has a metric of its own
-		if p.plan.Target {
-			return l.issueInTurn(ctx, r, p)
-		}
-		return l.takeLock(ctx, r, p)
-	}
-	defer measured()
-	if err != nil {
-		return nil, err
-	}
-	if !p.plan.Target {
-		res, warnings, err := l.quotas.Propose(ctx, p.command(), leaseRequest(r, p.grant))
-		if err != nil {
-			return nil, err
-		}
-		return l.issuedAtOnce(p, res, warnings), nil
-	}
-	i, err := l.newIssue(r, p)
-	if err != nil {
-		return nil, err
-	}
-	if next == lockLease {
-		return i.continueOwn(ctx, seen.lease)
-	}
-	return i.reserve(ctx)
-}
-
-// issuedBefore returns the lease without a target that an earlier attempt has created.
-func (l *Lessor) issuedBefore(ctx context.Context, r engines.Request) (*Issued, error) {
-	done := *r.Earlier.Done
-	if done.Lease.MountID != r.Mount.ID {
+	if next == respondAgain && r.Earlier.Done.Lease.MountID != r.Mount.ID {
 		return nil, errEndedMeanwhile
 	}
-	p, err := l.planIssue(ctx, r) // for the data of the response
+	i, err := l.planIssue(ctx, r)
+	mayWait := err == nil && i.plan.Exclusive != nil && next == askForLease
+	if !mayWait && next != respondAgain { // a wait has a metric of its own
+		defer measured()
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case next == respondAgain:
+		return i.issuedAtOnce(*r.Earlier.Done, l.quotas.Warnings(*r.Earlier.Done)), nil
+	case i.plan.Target && mayWait:
+		return i.reserveInTurn(ctx)
+	case i.plan.Target && next == lockLease:
+		return i.continueOwn(ctx, seen.lease)
+	case i.plan.Target:
+		return i.reserve(ctx)
+	case mayWait:
+		return i.takeLock(ctx)
+	}
+	res, warnings, err := l.quotas.Propose(ctx, &command.Issue{Grant: i.grant}, i.quotaRequest())
 	if err != nil {
 		return nil, err
 	}
-	return l.issuedAtOnce(p, done, l.quotas.Warnings(done)), nil
+	return i.issuedAtOnce(res, warnings), nil
 }
 
-// plannedIssue is a request for a lease that the backend has accepted, before anything is in the log. All fields are set.
-type plannedIssue struct {
-	mount  *lease.Mount
-	req    *backend.Request
-	plan   *backend.Plan
-	random string // part of the lease ID
-	grant  *command.Grant
+// issue is one attempt at a request for a lease that the backend has accepted.
+type issue struct {
+	l      *Lessor
+	r      engines.Request
+	req    *backend.Request // r as the backend sees it
+	plan   *backend.Plan    // replaced only by planAgain, with all other fields
+	grant  *command.Grant   // plan as the log sees it
+	target backend.Target   // never nil if the plan has a target
+	id     string           // of the planned lease, or of the one that repeat took over. Invariant: locked during calls to the target
+	fence  lease.Fence      // that the log gave this creator; 0 until it is one. Complete and Abandon count only with the latest
+	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
+	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
+	nothingCreated bool
 }
 
-func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*plannedIssue, error) {
+// planIssue asks the backend for its plan. It puts nothing into the log.
+func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*issue, error) {
 	b, err := l.router.Backend(r.Mount, r.Path)
 	if err != nil {
 		return nil, err
 	}
-	p := &plannedIssue{mount: r.Mount, req: l.router.BackendRequest(r)}
-	if p.plan, err = b.Prepare(ctx, p.req); err != nil {
+	i := &issue{l: l, r: r, req: l.router.BackendRequest(r)}
+	if i.plan, err = b.Prepare(ctx, i.req); err != nil {
 		return nil, lease.UpstreamError(err)
 	}
-	if p.random, err = l.replica.RandomText(lease.RandomLen); err != nil {
+	if i.target, _ = l.backends.Target(r.Mount.Type); i.plan.Target && i.target == nil {
+		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
+	}
+	random, err := l.replica.RandomText(lease.RandomLen)
+	if err != nil {
 		return nil, err
 	}
-	p.grant, err = l.grant(r, p.plan, p.random)
-	return p, err
+	i.grant, err = l.grant(r, i.plan, random)
+	i.id = i.grant.GetId()
+	return i, err
 }
 
-// externalName returns the name of the credential at the target.
-func (p *plannedIssue) externalName() string {
-	return p.nameWith(backend.Mark(p.req.Cluster), p.random)
-}
-
-func (p *plannedIssue) nameWith(mark, random string) string {
-	if p.plan.ExternalName == nil {
+// externalName returns a name for the credential at the target, with the lease's random part. A tag follows the cluster's mark.
+func (i *issue) externalName(tag string) string {
+	mark, random := backend.Mark(i.req.Cluster)+tag, lease.RandomPart(i.id)
+	if i.plan.ExternalName == nil {
 		return backend.DefaultName(mark, random)
 	}
-	return p.plan.ExternalName(mark, random)
+	return i.plan.ExternalName(mark, random)
 }
 
-// command returns the command that issues a lease without an external target.
-func (p *plannedIssue) command() fsm.Command { return &command.Issue{Grant: p.grant} }
-
 // issuedAtOnce returns the response to a request without a target, once its command is applied. The warnings are those of the quotas.
-func (l *Lessor) issuedAtOnce(p *plannedIssue, res fsm.Result, warnings []string) *Issued {
+func (i *issue) issuedAtOnce(res fsm.Result, warnings []string) *Issued {
 	now := res.Lease.IssueTime
 	if res.Repeated {
 		now = res.Now
 	}
-	return l.issued(p.mount, res.Lease, p.plan.ResponseData, now, p.plan.Warnings, res.Cap.Warnings(), warnings)
+	return i.issued(res.Lease, i.plan.ResponseData, now, res.Cap.Warnings(), warnings)
 }
 
 // grant converts a plan to the form that is put into a command.
@@ -151,38 +143,18 @@ func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (g 
 	return g, err
 }
 
-// leaseRequest describes a lease for the quotas.
-func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
+// quotaRequest describes the planned lease for the quotas.
+func (i *issue) quotaRequest() quotas.LeaseRequest {
+	g := i.grant
 	source := &lease.Source{Namespace: g.Namespace, MountID: g.MountId, Role: g.Role}
 	planned := (&lease.Lease{ID: g.Id, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: g.Path})
-	return quotas.LeaseRequest{Lease: planned, Owner: r.Token, Caller: r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
+	return quotas.LeaseRequest{Lease: planned, Owner: i.r.Token, Caller: i.r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
 }
 
 // issued returns the response at now, for the first request or for a repeated one with the same idempotency key.
-func (l *Lessor) issued(m *lease.Mount, le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
-	all := append(slices.Concat(warnings...), l.replica.TokenWarnings(le, now)...)
-	return &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now, Warnings: all}
-}
-
-// issue is one attempt to create a lease that has an external target.
-type issue struct {
-	*plannedIssue
-	l      *Lessor
-	r      engines.Request
-	target backend.Target // never nil
-	id     string         // of the planned lease, or of the one that repeat took over. Invariant: locked during calls to the target
-	fence  lease.Fence    // that the log gave this creator; 0 until it is one. Complete and Abandon count only with the latest
-	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
-	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
-	nothingCreated bool
-}
-
-func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
-	target, ok := l.backends.Target(r.Mount.Type)
-	if !ok {
-		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
-	}
-	return &issue{plannedIssue: p, l: l, r: r, target: target, id: p.grant.Id}, nil
+func (i *issue) issued(le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
+	all := slices.Concat(i.plan.Warnings, slices.Concat(warnings...), i.l.replica.TokenWarnings(le, now))
+	return &Issued{Lease: le, Mount: i.r.Mount, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now, Warnings: all}
 }
 
 // reserve proposes an intent and carries it out. It locks the lease first, so that a repeated request waits for this one.
@@ -197,8 +169,8 @@ func (i *issue) reserve(ctx context.Context) (*Issued, error) {
 		return nil, err
 	}
 	res, warnings, err := i.l.quotas.Propose(ctx, &command.Reserve{
-		Grant: i.grant, ExternalName: i.externalName(), Internal: blob, Deadline: int64(i.l.intentDeadline),
-	}, leaseRequest(i.r, i.grant))
+		Grant: i.grant, ExternalName: i.externalName(""), Internal: blob, Deadline: int64(i.l.intentDeadline),
+	}, i.quotaRequest())
 	switch {
 	case err != nil:
 		if lease.CodeOf(err) == lease.Uncertain {
@@ -243,7 +215,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease, warnings []stri
 	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has responded
 		return nil, i.endedDuringIssue()
 	}
-	return i.l.issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings(), warnings), nil
+	return i.issued(res.Lease, made.Data, res.Lease.IssueTime, made.Warnings, cut.Warnings(), warnings), nil
 }
 
 // activation returns the command that turns the intent into an active lease, with a TTL that the target allows.
@@ -284,10 +256,7 @@ func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Durati
 	if i.r.Mount.Down != nil {
 		i.l.recovered.add(i.r.Mount.ID)
 	}
-	if made == nil {
-		made = new(backend.Created)
-	}
-	return made, nil
+	return cmp.Or(made, new(backend.Created)), nil
 }
 
 func (l *Lessor) sealInternal(leaseID string, plaintext []byte) ([]byte, error) {

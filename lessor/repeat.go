@@ -129,7 +129,7 @@ func (i *issue) replaceSecret(ctx context.Context, le *lease.Lease, seen observa
 		return nil, ended
 	}
 	done := i.l.replica.Now()
-	issued := i.l.issued(i.r.Mount, le, made.Data, done, i.plan.Warnings, made.Warnings)
+	issued := i.issued(le, made.Data, done, made.Warnings)
 	if made.TTL > 0 { // the target may grant the new secret less time than the lease has
 		issued.Duration = min(issued.Duration, max(made.TTL-done.Sub(seen.now), 0).Round(time.Second))
 	}
@@ -144,8 +144,11 @@ func (i *issue) mayStillArrive(err error) bool {
 	return lease.CodeOf(lease.UpstreamError(err)) != lease.Conflict && !i.l.backends.OfType(i.req.Mount.Type).Fenced
 }
 
+// nameTagLen is short, because MySQL allows only 32 characters in a name.
+const nameTagLen = 3
+
 // rename gives the credential a new name. The call of an earlier creator may still arrive, from a process that was paused, and would
-// overwrite the secret that this one returns.
+// overwrite the secret that this one returns. The name keeps the lease's random part, by which people find the lease of a login.
 func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
 	random, err := i.l.replica.RandomText(lease.RandomLen)
 	if err != nil {
@@ -155,8 +158,12 @@ func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
 	if err != nil {
 		return err
 	}
-	if cmd.ExternalName, err = i.otherName(le); err != nil {
-		return err
+	for cmd.ExternalName == "" || strings.EqualFold(cmd.ExternalName, le.ExternalName()) {
+		tag, err := i.l.replica.RandomText(nameTagLen)
+		if err != nil {
+			return err
+		}
+		cmd.ExternalName = i.externalName("-" + tag)
 	}
 	cmd.LeftoverId = lease.NewID(le.Path(), random, le.Namespace)
 	if cmd.LeftoverInternal, err = i.l.sealInternal(cmd.LeftoverId, internal); err != nil {
@@ -167,24 +174,6 @@ func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
 	}
 	cmd.Internal, err = i.l.sealInternal(le.ID, internal)
 	return err
-}
-
-// nameTagLen is short, because MySQL allows only 32 characters in a name.
-const nameTagLen = 3
-
-// otherName returns a new name for the credential of a lease. It still has the lease's random part, by which people find the lease of a
-// login, and differs by a tag after the mark.
-func (i *issue) otherName(le *lease.Lease) (string, error) {
-	for {
-		tag, err := i.l.replica.RandomText(nameTagLen)
-		if err != nil {
-			return "", err
-		}
-		name := i.nameWith(backend.Mark(i.req.Cluster)+"-"+tag, lease.RandomPart(le.ID))
-		if !strings.EqualFold(name, le.ExternalName()) {
-			return name, nil
-		}
-	}
 }
 
 // confirmActive checks that the lease did not end while its credential was created again, possibly after it had been
