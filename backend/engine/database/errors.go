@@ -53,7 +53,7 @@ func (c *connection) failure(doing string, err error, made ...string) *lease.Err
 	e := &lease.Error{Code: lease.Upstream, Err: c.scrub(doing, err, made...)}
 	v := c.dialect().Classify(err)
 	var unfit *dialect.OperatorError
-	if errors.As(err, &unfit) || !refusesConnection(v, err) && (v.Permanent || v.Locked || v.Busy || v.Code != "" && !v.Temporary) {
+	if errors.As(err, &unfit) || (!refusesConnection(v, err) && (v.Permanent || v.Locked || v.Busy || (v.Code != "" && !v.Temporary))) {
 		e.Err = backend.Refusal(e.Err)
 	}
 	switch {

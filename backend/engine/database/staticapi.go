@@ -114,7 +114,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 		return nil, errInOverlap(r.Former)
 	}
 	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
-		s.advice = append(s.advice, "clients that wait for their ttl to run out will read again only after the overlap: make them read now")
+		s.advise("clients that wait for their ttl to run out will read again only after the overlap: make them read now")
 	}
 	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {
 		return nil, err

@@ -94,25 +94,23 @@ func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 	others = append(slices.DeleteFunc(others, func(use accountUse) bool { return replaced[use.path] }), wanted...)
 	for _, use := range wanted {
 		for _, other := range others {
-			if use.path == other.path || !use.collides(ctx, cl.engine.dialer, other) {
-				continue
-			}
+			role := use
 			if !use.static {
-				use, other = other, use
+				role, other = other, use
 			}
-			return lease.Errorf(lease.Invalid, "%s and %s would both use the account %q, and a rotation would lock one out: "+
-				"use another account", use.path, other.path, use.username)
+			if role.locksOut(ctx, cl.engine.dialer, other) {
+				return lease.Errorf(lease.Invalid, "%s and %s would both use the account %q, and a rotation would lock one out: "+
+					"use another account", role.path, other.path, role.username)
+			}
 		}
 	}
 	return nil
 }
 
-func (use accountUse) collides(ctx context.Context, dialer dial.Dialer, other accountUse) bool {
+func (use accountUse) locksOut(ctx context.Context, dialer dial.Dialer, other accountUse) bool {
 	switch {
-	case !use.static && !other.static, use.via.dialect() != other.via.dialect():
+	case !use.static, use.path == other.path, use.via.dialect() != other.via.dialect():
 		return false
-	case !use.static:
-		return other.collides(ctx, dialer, use)
 	case use.username != other.username && (other.static || use.username != other.via.Username):
 		return false
 	case use.via.address() == other.via.address():

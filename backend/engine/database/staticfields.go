@@ -95,7 +95,7 @@ func resolvePause(params map[string]any) (resolved map[string]any, advice string
 	other, both := params[pausedField]
 	paused, err1 := field.ParseBool(params["paused"])
 	disabled, err2 := field.ParseBool(other)
-	if !both || params["paused"] == nil || err1 != nil || (other != nil && err2 != nil) || paused == disabled {
+	if !both || params["paused"] == nil || err1 != nil || err2 != nil || paused == disabled {
 		return params, ""
 	}
 	resolved = maps.Clone(params)
@@ -163,7 +163,7 @@ func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
 	}
 }
 
-// checkFor returns an error for settings that cannot work with a connection.
+// checkFor returns an error for settings that cannot work with a connection. With a cluster's ID, it also refuses names with its mark.
 func (r *staticRole) checkFor(c *connection, cluster string) error {
 	traits := c.dialect().Traits()
 	statements, err := c.dialect().Parse(dialect.ForStatic, r.Statements)

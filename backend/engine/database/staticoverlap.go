@@ -36,7 +36,7 @@ func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 		return current.err
 	}
 	works := current.err == nil
-	change := &dialect.PasswordChange{Credential: r.Current, Commit: s.commit(ctx, r.Pending)}
+	change := s.change(ctx, r.Current)
 	if works || mayBeSecond { // a connection limit must not prolong the overlap
 		change.Current = r.Current.Password
 	}
@@ -45,11 +45,7 @@ func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 		return s.failure("discard the old password", err)
 	}
 	if !works && s.try(ctx, r.Former.Credential).ok { // it is the primary one, so a failover has lost the rotation
-		change, err := s.change(ctx, r.Current)
-		if err != nil {
-			return err
-		}
-		if set := s.setPassword(ctx, "set the password again", change); !set.ok {
+		if set := s.setPassword(ctx, "set the password again", s.change(ctx, r.Current)); !set.ok {
 			return set.err
 		}
 	} else if mayBeSecond { // the server may have refused to make the current password the primary one
@@ -64,10 +60,8 @@ func (s *staticRun) closingChange(ctx context.Context) (*dialect.PasswordChange,
 	if err != nil { // a policy that is gone must not keep the account open
 		password, err = newPassword(s.req.Random)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return s.change(ctx, dialect.Credential{Username: s.role.Former.Username, Password: password})
+	s.drawn = append(s.drawn, password) // closeAtNodes sends it without setPassword
+	return s.change(ctx, dialect.Credential{Username: s.role.Former.Username, Password: password}), err
 }
 
 // closeFormerAccount ends the sessions also after statements that have failed, if they may have changed the password.
@@ -77,11 +71,9 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) (failure error) {
 		return err
 	}
 	path, account := staticRoles.Prefix+s.name, "the former account "+change.Username
-	err = s.pool.SetPassword(ctx, change)
-	s.advise(change.Advice...)
-	switch set := s.resultOf("replace the password of the former account", err, s.failure); {
+	switch set := s.setPassword(ctx, "replace the password of the former account", change); {
 	case set.ok:
-	case errors.Is(err, dialect.ErrAbsent):
+	case set.absent:
 		return nil
 	case change.Effect == dialect.NoEffect:
 		return set.err
@@ -100,7 +92,7 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) (failure error) {
 		text := account + " is disabled, but " + left.Error()
 		s.req.LogWarning(path, text)
 		if left.Minor {
-			s.advice = append(s.advice, text)
+			s.advise(text)
 		} else {
 			s.warnings = append(s.warnings, text)
 		}
@@ -138,7 +130,7 @@ func (s *staticRun) closeAtNodes(ctx context.Context) error {
 func (s *staticRun) discardAtNodes(ctx context.Context) error {
 	r, commit := s.role, s.commit(ctx, s.role.Pending)
 	if r.enforced(s.req.Lineage()) {
-		return s.pool.DiscardOldPassword(ctx, &dialect.PasswordChange{Credential: r.Current, Commit: commit})
+		return s.pool.DiscardOldPassword(ctx, s.change(ctx, r.Current))
 	}
 	if err := commit(); err != nil {
 		return err

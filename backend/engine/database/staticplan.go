@@ -52,6 +52,7 @@ type result struct {
 	tried, ok bool
 	err       *lease.Error // nil if ok
 	refused   bool         // err is a refused login
+	absent    bool         // err says that the account does not exist
 	final     bool         // err is a response that the server would give again
 }
 

@@ -35,11 +35,7 @@ func (s *staticRun) setPending(ctx context.Context, username string, skipOverlap
 	if err != nil {
 		return err
 	}
-	change, err := s.change(ctx, next.Credential)
-	if err != nil {
-		return err
-	}
-	change.Commit = s.commit(ctx, next)
+	change := &dialect.PasswordChange{Credential: next.Credential, Commit: s.commit(ctx, next)}
 	change.Retain = next.Beside && next.Username == r.Current.Username
 	switch {
 	case !change.Retain:
@@ -83,7 +79,7 @@ func (s *staticRun) nextPassword(o observation, username string, skipOverlap boo
 }
 
 func (s *staticRun) statements() dialect.Script {
-	statements, _ := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements) // change reports faulty ones
+	statements, _ := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements) // setPassword reports faulty ones
 	return statements
 }
 
@@ -92,9 +88,14 @@ func (s *staticRun) draw() (string, error) {
 	return password, err
 }
 
-// change returns the change that sets a password.
-func (s *staticRun) change(ctx context.Context, to dialect.Credential) (*dialect.PasswordChange, error) {
-	change := &dialect.PasswordChange{Credential: to, Secret: to.Password, Commit: s.commit(ctx, s.role.Pending)}
+// change returns a change to a password that leaves the pending one as it is.
+func (s *staticRun) change(ctx context.Context, to dialect.Credential) *dialect.PasswordChange {
+	return &dialect.PasswordChange{Credential: to, Commit: s.commit(ctx, s.role.Pending)}
+}
+
+// setPassword renders the role's statements for a change, and sends them.
+func (s *staticRun) setPassword(ctx context.Context, doing string, change *dialect.PasswordChange) result {
+	to := change.Credential
 	statements, err := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements)
 	if err == nil {
 		err = s.pool.conn.checkPassword(to.Password, statements)
@@ -107,13 +108,9 @@ func (s *staticRun) change(ctx context.Context, to dialect.Credential) (*dialect
 	}
 	s.drawn = append(s.drawn, to.Password, change.Secret)
 	if err != nil {
-		return nil, s.failure(dialect.ForStatic.Field(), &dialect.OperatorError{Err: err})
+		return s.resultOf(dialect.ForStatic.Field(), &dialect.OperatorError{Err: err}, s.failure)
 	}
-	return change, nil
-}
-
-func (s *staticRun) setPassword(ctx context.Context, doing string, change *dialect.PasswordChange) result {
-	err := s.pool.SetPassword(ctx, change)
+	err = s.pool.SetPassword(ctx, change)
 	s.advise(change.Advice...)
 	return s.resultOf(doing, err, s.failure)
 }
@@ -146,10 +143,7 @@ func (s *staticRun) resetCurrent(ctx context.Context) result {
 	if !s.pool.conn.allows(s.name) {
 		return s.resultOf(doing, &uncommitted{errNotAllowed(s.name)}, s.failure)
 	}
-	change, err := s.change(ctx, r.Current)
-	if err != nil {
-		return s.resultOf(doing, &dialect.OperatorError{Err: err}, s.failure)
-	}
+	change := s.change(ctx, r.Current)
 	if r.Former != nil && r.formerSharesAccount() {
 		// The server may not have lost anything, and would then retain the current password.
 		change.Retain, change.Current = true, r.Former.Password

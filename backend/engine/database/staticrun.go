@@ -183,7 +183,7 @@ func (s *staticRun) resultOf(doing string, err error, describe func(doing string
 	}
 	class := s.pool.dialect.Classify(err)
 	final := class.Permanent || dialect.NeedsOperator(s.pool.dialect, err)
-	return result{tried: true, err: describe(doing, err), refused: class.Login, final: final}
+	return result{tried: true, err: describe(doing, err), refused: class.Login, absent: errors.Is(err, dialect.ErrAbsent), final: final}
 }
 
 // advise adds the texts that are not empty and have not been given.

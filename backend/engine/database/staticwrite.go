@@ -58,7 +58,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 		return nil, lease.Errorf(lease.Invalid, "password: %s", err)
 	}
 	if r.Overlap > 0 && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
-		s.advice = append(s.advice, "an overlap of less than 2 minutes is too short for clients that pause between retries")
+		s.advise("an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
 	s.advise(ofPause, r.lockOutAdvice(&before, req.Now))
 	if !before.isStored() {
@@ -98,7 +98,7 @@ func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *st
 	if err != nil {
 		return err
 	}
-	s.advice = append(s.advice, advice...)
+	s.advise(advice...)
 	if before.isStored() {
 		r.CheckAt, r.Moved = s.req.Now, true
 	}
@@ -112,7 +112,7 @@ func (s *staticRun) checkPolicy(c *connection, before *staticRole) error {
 	err := c.checkPolicy(s.req, r.Policy, statements)
 	same := r.Connection == before.Connection && r.Policy == before.Policy && slices.Equal(r.Statements, before.Statements)
 	if err != nil && (same || errors.Is(err, backend.ErrNoPasswordPolicy)) {
-		s.advice = append(s.advice, messageOf(err))
+		s.advise(messageOf(err))
 		return nil
 	}
 	return err
@@ -134,7 +134,7 @@ func (b *Backend) checkAccounts(ctx context.Context, s *staticRun, c *connection
 			case errors.Is(err, dialect.ErrAbsent):
 				return lease.Errorf(lease.Invalid, "%s", s.failure(fmt.Sprintf("username %q", username), err).Message)
 			case err != nil && !needsTwo: // a role that takes its account over can be written before its connection works
-				s.advice = append(s.advice, s.failure("look for the account", err).Message)
+				s.advise(s.failure("look for the account", err).Message)
 				return nil
 			case err != nil:
 				return s.failure("look for the account", err)
@@ -159,7 +159,7 @@ func (s *staticRun) firstRotation(ctx context.Context) error {
 	case err == nil, !r.isStored():
 		return err
 	case r.everShown():
-		s.advice = append(s.advice, "the old password will be invalidated later: "+messageOf(err))
+		s.advise("the old password will be invalidated later: " + messageOf(err))
 		return nil
 	case r.Pending != nil:
 		return &lease.Error{Code: lease.Upstream, Err: err,
@@ -195,7 +195,7 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole
 			return lease.Errorf(lease.Invalid, "password: it could not be verified, and the rotated one may still work: leave it out (%s)",
 				messageOf(err))
 		} else if err != nil {
-			s.advice = append(s.advice, "the password is stored, but could not be verified: "+messageOf(err))
+			s.advise("the password is stored, but could not be verified: " + messageOf(err))
 		}
 	}
 	return s.save(ctx)
