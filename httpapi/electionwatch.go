@@ -21,6 +21,7 @@ type electionWatch struct {
 	hold time.Duration // without a majority (L14)
 
 	majorityAt atomic.Pointer[time.Time] // when a majority could last have elected a leader; nil: never
+	unreached  chan struct{}             // holds an element if a request has not reached the leader since run last looked
 }
 
 // limit returns how long a request may wait that began to wait at a time. It never shrinks: a leader that was just elected ends the
@@ -59,14 +60,26 @@ func (w *leaderWait) extendForHandOver(c *call) {
 
 func (w *leaderWait) left() time.Duration { return w.watch.limit(w.begin) - w.watch.now().Sub(w.begin) }
 
-// run asks the voters whenever there is no leader, until ctx ends.
+// noteUnreached reports that a request could not be delivered to the leader. Raft may name a lost leader for up to three heartbeat
+// time-outs, which can be all of a request's wait.
+func (w *electionWatch) noteUnreached() {
+	select {
+	case w.unreached <- struct{}{}:
+	default:
+	}
+}
+
+// run asks the voters whenever there is no leader or requests do not reach it, until ctx ends.
 func (w *electionWatch) run(ctx context.Context) {
+	var askUntil time.Time
 	for {
 		changed := w.node.LeaderChanged()
-		if !w.leaderless() {
+		if !w.leaderless() && !w.now().Before(askUntil) {
 			select {
 			case <-changed:
 				continue
+			case <-w.unreached:
+				askUntil = w.now().Add(w.hold)
 			case <-ctx.Done():
 				return
 			}

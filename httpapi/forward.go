@@ -98,6 +98,7 @@ func newForwarder(
 		node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials),
 	}
 	f.elections.node, f.elections.now, f.elections.hold = node, now, leaderTimeout
+	f.elections.unreached = make(chan struct{}, 1)
 	f.gate.node, f.gate.log = node, log
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
@@ -156,7 +157,9 @@ func (f *forwarder) reachLeader(c *call) error {
 			switch err := f.sendTo(c, leader); {
 			case errors.Is(err, errHandingOver):
 				wait.extendForHandOver(c)
-			case !errors.Is(err, errNotSent):
+			case errors.Is(err, errNotSent):
+				f.elections.noteUnreached()
+			default:
 				return err
 			}
 			if c.streamed.begun() {

@@ -296,6 +296,23 @@ func TestALeaderThatIsLostAtOnceRestartsTheWait(t *testing.T) {
 	})
 }
 
+// Raft still names the lost leader when the usual wait ends, as after two stalls in a row.
+func TestL14_AnElectionIsAwaitedWhileALostLeaderIsStillNamed(t *testing.T) {
+	for majority, status := range map[bool]int{true: 200, false: 503} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.follower.change(func(n *node) { n.leader, n.alone = "n3", true })
+			p.second.Open(p.listen(), nil)
+			response := later(func() reply { return p.via("POST", "locks/x", "root", "") })
+			time.Sleep(time.Second)
+			p.follower.change(func(n *node) { n.alone = !majority })
+			time.Sleep(time.Second)
+			p.follower.change(func(n *node) { n.leader = "n1" })
+			want(t, "with a majority: "+strconv.FormatBool(majority), <-response, status)
+		})
+	}
+}
+
 func TestL14_NoLeaderIsToldSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
