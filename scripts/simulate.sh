@@ -3,7 +3,7 @@
 #
 #   scripts/simulate.sh [FIRST_SEED [COUNT]]          runs the seeds; a seed without a count runs alone
 #   scripts/simulate.sh replay [FIRST_SEED [COUNT]]   runs each seed twice, and fails if fewer than 99 of 100 give the same trace
-#   scripts/simulate.sh fixes [FIRST_SEED [COUNT]]    takes ten past fixes out, one at a time, and prints the first seed that fails
+#   scripts/simulate.sh coverage [FIRST_SEED [COUNT]] prints the functions that the seeds never reach, and their statement coverage
 #   scripts/simulate.sh failover [FIRST_SEED [COUNT]] runs seeds of TestFailover, in which clients never retry
 #   scripts/simulate.sh build FILE                    only builds the test binary
 #
@@ -14,7 +14,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w" # as in scripts/test.sh
 
 usage() {
-  echo "usage: scripts/simulate.sh [replay | fixes | failover] [FIRST_SEED [COUNT]] | build FILE" >&2
+  echo "usage: scripts/simulate.sh [replay | coverage | failover] [FIRST_SEED [COUNT]] | build FILE" >&2
   exit 2
 }
 
@@ -29,7 +29,32 @@ build() {
   go test -c -tags=manual -overlay="$overlay" -o "$1" ./test/sim
 }
 
-test=TestWorld
+simulate() {
+  build "$dir/sim.test"
+  cd test/sim
+  "$dir/sim.test" -test.run="^$test\$" -test.timeout=0
+}
+
+# coverage needs no overlay. Each seed is a process, and writes its own profile.
+coverage() {
+  local status=0 module packages
+  module=$(go list -m)
+  packages=$(go list ./lessor/... ./expiration/... ./fsm/... ./backend/engine/... | grep -v 'test$' | paste -sd,)
+  go test -c -coverpkg="$packages" -o "$dir/sim.test" ./test/sim
+  (cd test/sim && LEASEHOLD_SIM_COVERAGE=$dir LEASEHOLD_SIM_REDUCE=0 "$dir/sim.test" -test.run='^TestWorld$' -test.timeout=0) |
+    grep -v '^coverage:' || status=$?
+  awk 'FNR > 1 { reached[$1 " " $2] += $3 }
+    END { print "mode: set"; for (block in reached) print block, (reached[block] > 0) }' "$dir"/*.cover >"$dir/profile"
+  echo "Functions that were never reached:"
+  go tool cover -func="$dir/profile" | sed "s|^$module/||" | awk '$3 == "0.0%" { print "  " $1, $2 }'
+  echo "Statements that were reached:"
+  sed -E "1d; s|^$module/||; s|/[^/ ]* | |" "$dir/profile" |
+    awk '{ all[$1] += $2; reached[$1] += $2 * $3; all["total"] += $2; reached["total"] += $2 * $3 }
+      END { for (p in all) printf "  %-45s %5.1f %% of %d\n", p, 100 * reached[p] / all[p], all[p] }' | sort
+  return "$status"
+}
+
+run=simulate test=TestWorld
 case "${1:-}" in
   build)
     (($# == 2)) || usage
@@ -44,8 +69,8 @@ case "${1:-}" in
     test=TestFailover
     shift
     ;;
-  fixes)
-    test=TestRemovedFixes
+  coverage)
+    run=coverage
     shift
     ;;
 esac
@@ -55,6 +80,4 @@ for number; do [[ $number =~ ^[1-9][0-9]*$ ]] || usage; done
 
 dir=$(mktemp -d)
 trap 'rm -r "$dir"' EXIT
-build "$dir/sim.test"
-cd test/sim
-"$dir/sim.test" -test.run="^$test\$" -test.timeout=0
+"$run"

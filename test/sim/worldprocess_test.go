@@ -42,12 +42,13 @@ type runReport struct {
 
 // runPlan runs a plan in a process of its own: what earlier runs leave in memory would keep it from replaying, and a node that
 // panics ends its process.
-func runPlan(p plan) runReport { return runPlanWith(os.Args[0], p) }
-
-func runPlanWith(binary string, p plan) (o runReport) {
+func runPlan(p plan) (o runReport) {
 	text, _ := json.Marshal(p) // never fails for this type
-	cmd := exec.Command(binary, "-test.run=^TestOnePlan$")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestOnePlan$")
 	cmd.Env = append(os.Environ(), planVariable+"="+string(text), "HTTP_PROXY=", "http_proxy=") // the engine aws would use a proxy
+	if dir := os.Getenv("LEASEHOLD_SIM_COVERAGE"); dir != "" {
+		cmd.Args = append(cmd.Args, fmt.Sprintf("-test.coverprofile=%s/%d.cover", dir, p.Seed))
+	}
 	if replays() {
 		cmd.Env = append(cmd.Env, "LEASEHOLD_SIM_REPLAY=1", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off")
 	} else {
