@@ -44,6 +44,7 @@ type host struct {
 	booting bool // guarded by sim.mu
 	id      string
 	disk    *disk         // of the current life
+	dataDir string        // "" except at a start that finds a request for a recovery there
 	new     bool          // the disk is not the first one of the node
 	wall    atomic.Int64  // error of its wall clock in nanoseconds
 	life    *life         // nil if the node is down; guarded by sim.mu
@@ -277,7 +278,7 @@ func (l *life) machine() server.Machine {
 
 // adjustCluster gives the cluster the simulated network and disk, and lets the run watch it.
 func (l *life) adjustCluster(cfg *cluster.Config) {
-	l.state, cfg.DataDir = cfg.State, ""
+	l.state, cfg.DataDir = cfg.State, l.host.dataDir
 	cfg.Network, cfg.Stores, cfg.Applied = l.net, l.disk.stores(), l.applied
 	cfg.Stabilization, cfg.CompareInterval = 2*time.Second, 3*time.Second
 	cfg.Duties = append(cfg.Duties, l.noteLeadership)

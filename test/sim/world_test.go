@@ -44,6 +44,9 @@ type world struct {
 	snapshots []savedSnapshot
 	retired   seal.StaticKeys // which older snapshots need
 	copies    int
+
+	mismatches []judge.Mismatch // of exercises
+	ownTargets []*ownTarget     // of exercises
 }
 
 func newWorld(p plan) (*world, error) {
@@ -89,6 +92,7 @@ func (w *world) run() {
 		w.runFailover()
 		return
 	}
+	w.background.Go(w.watchStates)
 	w.startReaders()
 	if w.plan.Contenders {
 		w.actor("steady contender", w.plan.Seed).contendFor(func() time.Duration { return busyTime })
@@ -190,6 +194,9 @@ func (w *world) close() {
 	for _, m := range w.mounts {
 		m.model.Close()
 	}
+	for _, t := range w.ownTargets {
+		t.model.Close()
+	}
 	w.audit.close(w)
 	w.site.close()
 	time.Sleep(time.Minute) // libraries end some goroutines by timers
@@ -201,6 +208,11 @@ func (w *world) verdict() judge.Verdict {
 	h.Changes, h.Outages, h.Calls = w.env.Ledger.Changes(), w.env.Ledger.Outages(), w.env.Gate.Calls()
 	v := judge.Check(h)
 	v.Violations = append(v.Violations, w.findings...)
+	for _, m := range w.mismatches {
+		if m.Counts(h) {
+			v.Violations = append(v.Violations, m.Violation)
+		}
+	}
 	cluster := indexedHistory{history: &w.hist}
 	for _, broken := range slices.Concat(cluster.auditResults(), cluster.auditStuck()) {
 		v.Violations = append(v.Violations, judge.Violation{Rule: judge.Healed, At: h.End, Text: broken.String()})

@@ -37,6 +37,8 @@ type actor struct {
 	stuck bool     // it has given up a step that it must persist in
 	nodes []string // the addresses that it calls; nil: those of the cluster
 	key   *ownKey  // replaces the keys of the Go client
+
+	exercises bool // its calls matter only to its own story
 }
 
 func (w *world) actor(name string, seed uint64) *actor {

@@ -50,7 +50,7 @@ var faultsOfKind = map[string][]fault{
 
 // causeFaults plays the faults of the plan, one after the other and sometimes two at once, and returns at the end of the busy time.
 func (w *world) causeFaults() {
-	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, failsOver, losesChanges, setsBack, backsUp})
+	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, majorityLost, failsOver, losesChanges, setsBack, backsUp})
 	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
 	stop, stopAt := func() {}, judge.Never
 	until := func(t judge.Time) {
@@ -68,7 +68,7 @@ func (w *world) causeFaults() {
 			continue
 		}
 		until(w.begin + st.At)
-		if all[i].name == clusterLost.name && stopAt != judge.Never {
+		if (st.Name == clusterLost.name || st.Name == majorityLost.name) && stopAt != judge.Never {
 			until(stopAt)
 		}
 		n.rng, n.overlapping = rand.New(rand.NewPCG(st.Seed, 3)), stopAt != judge.Never

@@ -62,6 +62,7 @@ func operationGroups() []operationGroup {
 		{"access", accessOperations},
 		{"tokens", tokenOperations},
 		{"backups", backupOperations},
+		{"exercises", exerciseOperations},
 		{"site", siteOperations},
 	}
 }
@@ -148,7 +149,7 @@ func (p *plan) crowd() {
 
 // addLoss gives the plan a target that has something to lose, and one step that loses it.
 func (p *plan) addLoss(rng *rand.Rand) {
-	switch rng.IntN(4) {
+	switch rng.IntN(5) {
 	case 0:
 		p.Statics = true
 		p.add(rng, undoChanges, 1, "")
@@ -158,6 +159,8 @@ func (p *plan) addLoss(rng *rand.Rand) {
 	case 2:
 		p.Kinds, p.Statics = []string{pick(rng, []string{"redis", "sentinel"})}, true
 		p.add(rng, setsBack.name, 1, "")
+	case 3:
+		p.add(rng, majorityLost.name, 1, "")
 	default:
 		p.Kinds, p.Statics = []string{pick(rng, []string{"postgres", "mysql"})}, true
 		p.add(rng, losesChanges.name, 1, "")
@@ -194,6 +197,9 @@ func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, style
 	}
 	if rng.IntN(4) == 0 {
 		p.add(rngOf(clusterLost.name), clusterLost.name, 1, saveSnapshot)
+	}
+	if rng.IntN(8) == 0 {
+		p.add(rngOf(majorityLost.name), majorityLost.name, 1, "")
 	}
 }
 

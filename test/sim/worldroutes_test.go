@@ -60,7 +60,7 @@ func writingRoutes(t *testing.T) (routes []string) {
 }
 
 // mountPaths are the paths at which operations mount engines.
-var mountPaths = []string{homePath, otherPath, locksPath}
+var mountPaths = []string{homePath, otherPath, locksPath, kvPath}
 
 var parameter = regexp.MustCompile(`\{\w+\}`)
 

@@ -23,6 +23,7 @@ const (
 	faultLine
 	accountLine
 	failedCallLine
+	exerciseLine
 )
 
 // line is one line of a run's story.
@@ -47,6 +48,8 @@ func (a *actor) tell(format string, args ...any) {
 		kind = setUpLine
 	} else if a.name == healer {
 		kind = persistLine
+	} else if a.exercises {
+		kind = exerciseLine
 	}
 	text := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ") // errors have several lines
 	a.addLine(line{at: a.since(), kind: kind, step: a.name, text: a.name + ": " + text})
@@ -174,6 +177,11 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 			clear(failed)
 		}
 		switch {
+		case l.kind == exerciseLine:
+			if l.at <= v.At && strings.HasPrefix(v.Text, l.step) {
+				fmt.Fprintf(&text, "%8.3f %s\n", l.at.Seconds(), strings.TrimPrefix(l.text, l.step+": "))
+			}
+		case v.Rule == judge.Specified && l.kind != faultLine:
 		case l.kind == persistLine && told[variable.ReplaceAllString(l.text, "")]:
 		case l.kind == persistLine && l.at < v.At && strings.HasSuffix(l.text, "-> ok"):
 		case l.kind == persistLine && aboutLease.MatchString(l.text) && !matters(l, v, leaseIDs):

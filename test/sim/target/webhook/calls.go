@@ -55,8 +55,7 @@ func (m *Model) serve(w http.ResponseWriter, r *httphost.Request) {
 	case c.Action == "inventory":
 		httphost.WriteJSON(w, http.StatusOK, m.list(c))
 	default:
-		status, body := m.change(c, r.Call)
-		httphost.WriteJSON(w, status, body)
+		m.serveChange(w, c, r.Call)
 	}
 }
 

@@ -33,6 +33,7 @@ type Model struct {
 
 	accounts  map[string]*account // by external name
 	fences    map[string]uint64   // the highest index for each external name
+	overrides map[string]Override // by action
 	passwords int                 // how many it has made
 }
 
@@ -48,7 +49,7 @@ func New(env target.Env, name string, opts Options) *Model {
 	config, cert := selfSigned(name)
 	m := &Model{
 		Setup: Setup{URL: "https://" + name, CACert: cert}, ledger: env.Ledger, node: name, opts: opts,
-		accounts: make(map[string]*account), fences: make(map[string]uint64),
+		accounts: make(map[string]*account), fences: make(map[string]uint64), overrides: make(map[string]Override),
 	}
 	env.Ledger.Set(name, target.Account{Name: ownAccount, Secrets: []string{target.Hash(SigningKey)}, Rights: "sign calls"}, target.Call{})
 	m.Host = httphost.New(env, name, httphost.Service{Port: 443, TLS: config, Describe: describe, Serve: m.serve})
