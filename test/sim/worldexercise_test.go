@@ -44,6 +44,11 @@ var exerciseOperations = []operation{
 	exerciseOf("interrupt an issuance", 35, (*exercise).interruptIssuance),
 	exerciseOf("obey a service", 25, (*exercise).obeyService),
 	exerciseOf("limit a session", 12, (*exercise).limitSession),
+	exerciseOf("guard an engine's settings", 45, (*exercise).guardSettings),
+	exerciseOf("delay a renewal", 30, (*exercise).delayRenewal),
+	exerciseOf("block a slot", 20, (*exercise).blockSlot),
+	exerciseOf("read events", 15, (*exercise).readEvents),
+	exerciseOf("inspect a hold", 10, (*exercise).inspectHold),
 }
 
 // exercise is a client with a namespace and a target of its own. Nobody else changes them, so it knows what each call must do, whatever
@@ -61,7 +66,7 @@ func exerciseOf(name string, share int, steps func(*exercise)) operation {
 	return operation{name: name, times: 1, share: share, run: func(a *actor) {
 		e := &exercise{actor: a, as: asRoot(""), began: a.since()}
 		namespace := fmt.Sprintf("x%08x", a.rng.Uint32())
-		a.name, a.exercises = name+" in "+namespace, true
+		a.name, a.exercises, a.flaky = name+" in "+namespace, true, false
 		a.count("exercises begun")
 		e.deadline = e.now().Add(exerciseLimit)
 		if e.get("sys/storage/raft/hold").text("data.held") == "true" {

@@ -91,6 +91,9 @@ func (e *exercise) send(method, path string, fields params) response {
 	if len(nodes) == 0 {
 		return r
 	}
+	if e.chance(2) { // only the leader responds before a job has swept what the last call revoked
+		nodes = []*life{leader}
+	}
 	ctx, cancel := context.WithTimeout(e.ending, clientTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, apiOf(pick(e.rng, nodes).id)+"/v1/"+path, bytes.NewReader(body))
@@ -191,8 +194,8 @@ func (e *exercise) expectActive(id string) {
 }
 
 func (e *exercise) expectEnded(id string) {
-	e.refused(400, "sys/leases/renew", params{"lease_id": id})
 	e.check(e.lookup(id).text("data.status") != "active", "%s has ended, and is shown as active", id)
+	e.refused(400, "sys/leases/renew", params{"lease_id": id})
 }
 
 func (e *exercise) expectToken(token string, valid bool) {

@@ -18,7 +18,8 @@ const (
 // ownTarget is the target of an exercise. It has no faults but those that the exercise causes.
 type ownTarget struct {
 	mount
-	env target.Env
+	env        target.Env
+	latestEnds map[string]time.Time // that the lease of each account has had
 }
 
 // leased is a credential at an ownTarget.
@@ -33,7 +34,7 @@ func (e *exercise) anyKind() string {
 
 // connect starts a target, and enables an engine with one role for it.
 func (e *exercise) connect(kind string, config params) {
-	t := &ownTarget{env: target.NewEnv(e.net)}
+	t := &ownTarget{env: target.NewEnv(e.net), latestEnds: make(map[string]time.Time)}
 	var err error
 	t.model, err = targetKinds[kind].start(t.env, kind+e.as.namespace, e.rng)
 	e.check(err == nil, "start %s: %v", kind, err)

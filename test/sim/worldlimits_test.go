@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target/aws"
 )
 
 // ttlRules are the manual's rules for a TTL, written down independently of the product. Zero is not set. (S4)
@@ -117,14 +119,18 @@ func (e *exercise) changeRoleLimits(rules *ttlRules) {
 	}
 }
 
-// expectTargetExpiry checks the target's own limit, if it has one: it is a few seconds after the lease's end.
+// expectTargetExpiry checks the target's own limit, if it has one: it is a few seconds after the lease's end. PostgreSQL's is
+// never lowered.
 func (e *exercise) expectTargetExpiry(c leased, end time.Time) {
 	until := e.target.account(c.user).Until
-	if e.now().Sub(time.Now()).Abs() > time.Second || e.awaitLeader().host.wall.Load() != 0 {
+	if !e.target.isDatabase() || end.After(e.target.latestEnds[c.user]) {
+		e.target.latestEnds[c.user] = end
+	}
+	if until.IsZero() || time.Until(e.now()).Abs() > time.Second || e.awaitLeader().host.wall.Load() != 0 {
 		return
 	}
-	slack := until.Sub(end)
-	e.checkTimed(until.IsZero() || (slack > 0 && slack < 8*time.Second), "the target ends %s %v after its lease", c.user, slack)
+	fits := until.After(end) && until.Sub(e.target.latestEnds[c.user]) < 8*time.Second
+	e.checkTimed(fits, "the target ends %s %v after its lease", c.user, until.Sub(end))
 }
 
 func (e *exercise) limitCredentials() {
@@ -163,13 +169,12 @@ func (e *exercise) limitCredentials() {
 
 // limitSession leases a credential of STS, which can be neither renewed nor revoked.
 func (e *exercise) limitSession() {
-	const arn = "arn:aws:iam::123456789012:role/audit"
 	rules := ttlRules{byDefault: 20 * time.Minute, mountMax: 15*time.Minute + e.someMax(), roleMax: 15*time.Minute + e.someMax()}
 	e.connect("aws", params{"max_lease_ttl": rules.mountMax})
 	e.put(homePath+"/roles/session", params{
-		"credential_type": "assumed_role", "role_arns": arn, "default_sts_ttl": rules.byDefault, "max_sts_ttl": rules.roleMax,
+		"credential_type": "assumed_role", "role_arns": aws.SessionRole, "default_sts_ttl": rules.byDefault, "max_sts_ttl": rules.roleMax,
 	})
-	e.refused(400, homePath+"/sts/session", params{"role_arn": arn + "or"})
+	e.refused(400, homePath+"/sts/session", params{"role_arn": aws.SessionRole + "or"})
 	for _, asked := range []time.Duration{0, time.Hour} {
 		s, now := e.put(homePath+"/sts/session", params{"ttl": asked}), time.Now()
 		got, want := time.Duration(s.number("lease_duration"))*time.Second, rules.end(now, now, asked).Sub(now)

@@ -12,27 +12,24 @@ import (
 // excusedRoutes are the writing routes that no operation calls, by the reason. Each is a regular expression for "METHOD path".
 var excusedRoutes = map[string][]string{
 	"it changes nothing": {
-		`POST /auth/token/(lookup.*|tidy)`, `POST /sys/(audit-hash/.*|capabilities.*|leases/(preview|tidy)|wrapping/lookup)`,
+		`POST /auth/token/(lookup-.*|tidy)`, `POST /sys/(audit-hash/.*|capabilities.*)`,
 	},
 	"it is another spelling of a generated route, and httpapi tests that all spellings act alike": {
 		`POST /sys/(renew|revoke).*`, `POST /sys/leases/(renew|revoke)/{lease_id}`, `.* /sys/policy/{name}`,
-		`POST /{mount_path}/creds/{name}`,
 	},
 	"TestSimulation generates it, under the same faults of the cluster": {
-		`POST /sys/leases/(batch|jobs/{id})`, `POST /sys/storage/raft/remove-peer`,
+		`POST /sys/storage/raft/remove-peer`,
 	},
 	"it only decides who gets a token, or for how long; what a token may do and what ends with it is generated": {
-		`.* /auth/{mount_path}/.*`, `.* /sys/auth/.*`, `.* /auth/token/(create-orphan|create/.*|renew.*|revoke-orphan|roles/.*)`,
-		`POST /sys/(generate-root|wrapping/(wrap|rewrap|unwrap))`,
+		`.* /auth/{mount_path}/.*`, `POST /sys/generate-root`,
 	},
 	"the fault \"all disks lost\" calls it":              {`POST /sys/storage/raft/snapshot-recover`},
-	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/.*`},
+	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/(config|rate-limit/.*)`},
 	"it stores data that reaches no target": {
-		`.* /{mount_path}/(data|delete|destroy|metadata|undelete)/{path}`, `DELETE /{mount_path}/{path}`,
+		`DELETE /{mount_path}/data/{path}`, `PATCH /{mount_path}/metadata/{path}`,
 		`PATCH /sys/namespaces/{path}`, `POST /sys/leases/history/config`, `DELETE /sys/audit/{path}`,
 	},
-	"the models accept every password":                  {`.* /sys/policies/password/{name}`},
-	"nothing can end an STS credential before its time": {`POST /{mount_path}/sts/{name}`},
+	"the models accept every password": {`DELETE /sys/policies/password/{name}`},
 	"simulated nodes have no gossip, and the faults change the members and the clocks directly": {
 		`POST /sys/storage/raft/(gossip-keyring/.*|join|join-token|autopilot/configuration|clock)`,
 	},

@@ -55,6 +55,9 @@ func (e *exercise) selectLeases() {
 		e.expectActive(ended[0])
 		e.put("sys/leases/revoke-prefix/"+prefix+pick(e.rng, []string{"", "/"}), nil)
 	}
+	if len(ended) > 0 {
+		e.expectEnded(pick(e.rng, ended))
+	}
 	later := owner.put(prefix, params{"ttl": 30 * time.Hour, "labels": params{"team": "red"}})
 	living = append(slices.DeleteFunc(living, covered), namedLease{later.id(), "red", 30 * time.Hour})
 	e.sameSet("the active leases", e.search("status=active&mount="+plainPath), idsOf(living, nil))

@@ -55,7 +55,8 @@ func (e *exercise) pruneTokenTree() {
 		if spared && host == t {
 			host = nil
 		}
-		if e.chance(2) {
+		if last := tree[len(tree)-1]; e.chance(2) {
+			e.equal("the validity of "+last.leaseID, e.in(last.namespace).lookup(last.leaseID).text("data.status") == "active", last.valid())
 			e.put("sys/leases/tidy", nil)
 		}
 		e.expectTree(tree)

@@ -23,6 +23,9 @@ import (
 	"github.com/leasehold/leasehold/test/sim/target/httphost"
 )
 
+// SessionRole is the only role that can be assumed.
+const SessionRole = "arn:aws:iam::" + awstest.Account + ":role/audit"
+
 // Options choose among the behaviours that IAM has.
 type Options struct {
 	Lag time.Duration // of reads behind writes, and until calls find a new user; keys work and end at once
@@ -50,6 +53,7 @@ func New(env target.Env, name string, opts Options) *Model {
 		return awstest.Key{ID: "AKIA" + strings.ToUpper(digits[:16]), Secret: digits[24:]}
 	})
 	iam.AddGroup(group, nil)
+	iam.AddRole(awstest.Role{ARN: SessionRole})
 	iam.Lag(awstest.Lags{Reads: opts.Lag, Users: opts.Lag})
 	m := &Model{
 		ledger: env.Ledger, node: name, iam: iam, written: iam.Key,
