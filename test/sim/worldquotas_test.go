@@ -39,7 +39,7 @@ func (e *exercise) fillQuota() {
 	outlive := e.hurry()
 	user.put("sys/leases/renew", params{"lease_id": second, "increment": briefTTL})
 	outlive(e.lookup(second).time("data.expire_time").Add(dueLimit))
-	e.in("").put(e.quotaPath(), params{"max_leases": limit + 1})
+	e.in("").put(e.quotaPath(), params{"path": e.as.namespace + "/" + scope, "max_leases": limit + 1})
 	expectRoom(2)
 	e.must(method, path, nil) // root is exempt
 	e.in("").must("DELETE", e.quotaPath(), nil)
