@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // excusedRoutes are the writing routes that no operation calls, by the reason. Each is a regular expression for "METHOD path".
@@ -79,6 +80,10 @@ func planOfEverything(seed uint64, kinds ...string) plan {
 	p, rngOf := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true, Offsite: seed%2 == 1}, generators(seed)
 	for _, o := range operations() {
 		rng := rngOf(o.name)
+		if slices.ContainsFunc(exerciseOperations, func(e operation) bool { return e.name == o.name }) { // once, before a hold stops it
+			p.Steps = append(p.Steps, planStep{between(rng, 0, 10*time.Second), o.name, rng.Uint64()})
+			continue
+		}
 		for range 4 {
 			p.Steps = append(p.Steps, planStep{between(rng, 0, busyTime), o.name, rng.Uint64()})
 		}
