@@ -51,6 +51,8 @@ type Due struct {
 	Date lease.Time
 	// Server names the account's server within the mount, for example by its connection. Only a few runs at a time go to one.
 	Server string
+	// Settings stands for what an operator may correct after a failed Run. When it changes, the pause before the retry ends.
+	Settings string
 }
 
 // Rotation is the outcome of an attempt to replace a password.

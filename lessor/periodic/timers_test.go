@@ -34,6 +34,7 @@ type rotating struct {
 	begun     map[string][]lease.Time
 	audited   []audit.Event
 	checkAt   lease.Time // when accounts have other work than their rotation; 0: never
+	settings  string
 }
 
 // newRotating returns a rig whose rotations call target.
@@ -49,7 +50,7 @@ func newRotating(t *testing.T, level uint32, target func(ctx context.Context, pa
 		Due: func(req *backend.Request, path string) (due backend.Due, _ error) {
 			r.locked(func() {
 				due = r.schedules[path].Due(req.Now)
-				due.At = cmp.Or(r.checkAt, due.At)
+				due.At, due.Settings = cmp.Or(r.checkAt, due.At), r.settings
 			})
 			due.Server, _, _ = strings.Cut(path, "/")
 			return due, nil
@@ -264,6 +265,26 @@ func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 		if first, last := r.audited[0], r.audited[n-1]; first.Kind != audit.RotateFailed || first.Error != "refused" ||
 			last.Kind != audit.Rotated || last.Attempt != n || last.Path != "db/main/a0" || last.ExternalName != "login" {
 			t.Errorf("got the audit records %+v and %+v", first, last)
+		}
+	})
+}
+
+func TestOnlyNewSettingsEndThePauseAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRotating(t, 0, func(context.Context, string) error { return errors.New("refused") })
+		r.add("main/a", 1, 5*time.Second)
+		r.lead()
+		const failures = 6 // the pause is then 15 s or more
+		for len(r.starts("")) < failures {
+			r.pass(1)
+		}
+		for retries, settings := range []string{"", "corrected"} {
+			r.locked(func() { r.settings = settings })
+			r.Periodic.Changed(r.mount.ID)
+			r.wait(500*time.Millisecond, 100*time.Millisecond)
+			if got := len(r.starts("")) - failures; got != retries {
+				t.Errorf("with the settings %q: got %d retries, want %d", settings, got, retries)
+			}
 		}
 	})
 }

@@ -2,6 +2,7 @@ package database
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -115,7 +116,7 @@ func (r *staticRole) nextRotation(now lease.Time) lease.Time {
 // due returns when the role leaves the phase idle. An old password that outlives its overlap is overdue like a rotation.
 func (r *staticRole) due(req *backend.Request) backend.Due {
 	due := r.Schedule.Due(req.Now)
-	due.Server = r.Connection
+	due.Server, due.Settings = r.Connection, fmt.Sprint(r.Connection, r.Schedule.Paused, r.Policy, r.Statements)
 	if r.Former != nil {
 		due.At, due.Date = r.Former.Until, r.Former.Until
 	}

@@ -116,8 +116,6 @@ var (
 		"start/limits.md#root-rotations-behind-sentinel")
 	lostChange = exemption(Defect, "the database lost a change",
 		"start/limits.md#changes-that-a-database-loses")
-	resumed = exemption(Defect, "a resumed role waits for its next attempt",
-		"start/limits.md#resuming-a-restored-static-role")
 	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
 		"start/limits.md#commands-that-reach-redis-late")
 	evenRotations = exemption(Defect, "an even number of rotations was lost",

@@ -156,8 +156,7 @@ func (r staticRole) checkWarnings() {
 		overlap, _ := r.overlaps(r.mount, r.Name, set, s.Got)
 		interrupted := hindered && (overlap == 0 || r.happened(SkipOverlap, set, s.Got))
 		restored := len(r.restored(set, s.Got)) > 0 && (hindered || r.maybePaused(s.Sent-promptly, s.Got))
-		if f := r.finding(Works, s, s.Got); !r.excused(f, warned.when(interrupted), warnedRestore.when(restored),
-			resumed.when(r.awaitsRetry(s))) {
+		if f := r.finding(Works, s, s.Got); !r.excused(f, warned.when(interrupted), warnedRestore.when(restored)) {
 			r.report(f, "is shown with a warning, for which there is no reason")
 		}
 	}
@@ -176,12 +175,6 @@ func (r staticRole) refusedInPause(s Showing) bool {
 		return slices.ContainsFunc(r.mount.Nodes, func(node string) bool { return !r.works(node, s.User, s.Hash, t) })
 	}
 	return set <= s.Got && r.maybePaused(set, s.Got) && slices.ContainsFunc(r.samples(r.mount, from, s.Got+1, s.User), fails)
-}
-
-// awaitsRetry reports whether a restored password may have been refused while its role was paused, and not been tried since.
-func (r staticRole) awaitsRetry(s Showing) bool {
-	const longestPause = 30 * time.Second
-	return len(r.restored(r.firstSet(s), s.Got)) > 0 && r.maybePaused(s.Sent-longestPause-promptly-r.lag(s.Sent-longestPause, s.Got), s.Got)
 }
 
 // checkOverlaps is invariant 1 after a read: the password works for one more overlap, and for its ttl unless an operator interferes.

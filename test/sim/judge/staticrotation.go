@@ -58,8 +58,7 @@ func (r staticRole) checkSchedule() {
 		}
 		f := r.finding(Dead, s, s.Got)
 		if period == 0 || r.maybePaused(due.Sent, s.Got) ||
-			r.excused(f, suspended.when(r.heldWithin(due.Sent, s.Got)), retried.when(r.troubled(r.mount, due.Sent, s.Got)),
-				resumed.when(s.Warned && r.awaitsRetry(s))) {
+			r.excused(f, suspended.when(r.heldWithin(due.Sent, s.Got)), retried.when(r.troubled(r.mount, due.Sent, s.Got))) {
 			due = s
 			continue
 		}
