@@ -66,6 +66,13 @@ func (n *Network) IsCut(from, to string) bool {
 	return n.links[direction{from, to}].cut
 }
 
+// IsPerfect reports whether what one host sends to another is neither held back, delayed nor lost.
+func (n *Network) IsPerfect(from, to string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.links[direction{from, to}] == link{}
+}
+
 // TravelTime draws the time that one message takes from one host to another.
 func (n *Network) TravelTime(from, to string) time.Duration {
 	n.mu.Lock()

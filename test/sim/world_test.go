@@ -23,6 +23,7 @@ type world struct {
 	transport *http.Transport // of all clients
 	audit     *collector
 	struck    string     // the one mount that the newest fault affects, or ""; only for the goroutine of the run
+	struckAt  string     // likewise the one node of its target, if that fails without making calls wait
 	aimedAt   string     // likewise the mount whose target it is aimed at, even if it affects the cluster
 	begin     judge.Time // of the plan's first moment
 
@@ -87,7 +88,7 @@ func (w *world) run() {
 		return
 	}
 	w.begin = w.since()
-	w.background.Go(w.watchLogTime)
+	w.background.Go(w.watchLeader)
 	if w.plan.Failover {
 		w.runFailover()
 		return
@@ -120,17 +121,6 @@ func (w *world) startOperations() {
 				a.flaky = w.plan.Flaky && a.rng.IntN(2) == 0
 				all[i].run(a)
 			})
-		}
-	}
-}
-
-// watchLogTime records log time, since leases live longer if it falls behind.
-func (w *world) watchLogTime() {
-	for w.sleep(time.Second) {
-		if l := w.leader(); l != nil {
-			w.site.noteKey(l)
-			reading := judge.Reading{At: w.since(), LogTime: w.logTime(l.node.Now())}
-			w.record(func(h *judge.History) { h.Clock = append(h.Clock, reading) })
 		}
 	}
 }
@@ -168,12 +158,20 @@ func (w *world) event(c judge.Call, action judge.Action, mount, role string) {
 
 // trouble begins a time of faults at a mount, or at all for "". The function that it returns ends it, after a time to recover.
 func (w *world) trouble(mount string) (end func(recovery time.Duration)) {
+	return w.troubleAt(mount, "")
+}
+
+// troubleAt is trouble for one host of a mount's target, or all for "".
+func (w *world) troubleAt(mount, host string) (end func(recovery time.Duration)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := len(w.facts.Troubles)
-	w.facts.Troubles = append(w.facts.Troubles, judge.Trouble{Mount: mount, From: w.since(), Until: judge.Never, Ended: judge.Never})
+	w.facts.Troubles = append(w.facts.Troubles, judge.Trouble{Mount: mount, Host: host, From: w.since(), Until: judge.Never, Ended: judge.Never})
 	return func(recovery time.Duration) {
-		w.record(func(h *judge.History) { h.Troubles[i].Ended, h.Troubles[i].Until = w.since(), w.since()+recovery })
+		w.record(func(h *judge.History) {
+			t := &h.Troubles[i]
+			t.Ended, t.Until, t.Retried = w.since(), w.since()+recovery, recovery == recoveryTime
+		})
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // recoveryTime is how long after a fault everything must be in order again. Calls to targets time out after 30 s, an intent ends
-// after 20 s here, and a static role is retried every 30 s.
+// after 20 s here, and a static role is retried every 30 s. The judge allows only as much of it as the fault explains.
 const recoveryTime = 40 * time.Second
 
 // clusterFaults returns the faults of nodes, networks, disks and clocks.
@@ -91,15 +91,16 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 	endTrouble := w.trouble("") // a scenario takes its time
 	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
 	defer cancel()
-	w.struck, w.aimedAt = "", ""
+	w.struck, w.struckAt, w.aimedAt = "", "", ""
 	end := f.start(ctx, n)
 	if end == nil {
 		endTrouble(0)
 		return func() {}
 	}
+	downtime := 8 * time.Second // a node may stay down for so long
 	if w.struck != "" {
 		endTrouble(0)
-		endTrouble = w.trouble(w.struck)
+		endTrouble, downtime = w.troubleAt(w.struck, w.struckAt), 0
 	}
 	name := f.name
 	if w.aimedAt != "" {
@@ -110,7 +111,7 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 		end()
 		a.tell("%q ends", name)
 		w.background.Go(func() {
-			w.sleep(8 * time.Second) // a node may stay down for so long
+			w.sleep(downtime)
 			endTrouble(recoveryTime)
 		})
 	}
@@ -128,7 +129,11 @@ func atTarget(name string, start func(*actor, *mount) (stop func())) fault {
 func restartHost(a *actor, m *mount) (start func()) {
 	host := pick(a.rng, m.model.Hosts())
 	a.tell("%s stops", host)
-	m.model.Stop(host, a.chance(3))
+	silently := a.chance(3)
+	if !silently && slices.Contains(m.Nodes, host) {
+		a.struckAt = host
+	}
+	m.model.Stop(host, silently)
 	return func() { m.model.Start(host) }
 }
 
@@ -207,6 +212,9 @@ func inject(f target.Fault) func(*actor, *mount) func() {
 	return func(a *actor, m *mount) func() {
 		f := f
 		f.Hosts = a.someHosts(m)
+		if !f.Hang && len(f.Hosts) == 1 && slices.Contains(m.Nodes, f.Hosts[0]) {
+			a.struckAt = f.Hosts[0]
+		}
 		return a.env.Gate.Inject(f)
 	}
 }
@@ -296,7 +304,7 @@ func killCaller(a *actor, _ *mount, _ *target.Fault) (func(target.Call), func())
 }
 
 // deposeCaller cuts a node off from the others, but not from the target, where its call hangs until the fault ends.
-func deposeCaller(a *actor, _ *mount, f *target.Fault) (func(target.Call), func()) {
+func deposeCaller(a *actor, m *mount, f *target.Fault) (func(target.Call), func()) {
 	a.struck = ""
 	n := &nemesis{s: a.sim}
 	f.Hang = a.chance(2)
@@ -307,11 +315,13 @@ func deposeCaller(a *actor, _ *mount, f *target.Fault) (func(target.Call), func(
 			cut <- l.id
 		}
 	}
-	strike := depose
+	strike, endHang := depose, func(time.Duration) {}
 	if f.Hang {
+		endHang = a.trouble(m.Name)
 		f.Arrives, strike = depose, func(target.Call) {}
 	}
 	return strike, func() {
+		endHang(recoveryTime)
 		select {
 		case id := <-cut:
 			n.cuts(id, true, true, false)

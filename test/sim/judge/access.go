@@ -9,7 +9,10 @@ import (
 func (j *judge) checkAccesses() {
 	for _, a := range j.Accesses {
 		from := a.Sent
-		if a.Waited && !j.troubled(&Mount{Name: a.Mount}, a.Sent, a.Got) {
+		slow := slices.ContainsFunc(j.Troubles, func(t Trouble) bool { // also at a follower, which may carry the response
+			return t.affects(&Mount{Name: a.Mount}) && t.From <= a.Got && a.Sent < t.Until
+		})
+		if a.Waited && !slow {
 			from = max(from, a.Got-a.responseTime())
 		}
 		allowed := slices.ContainsFunc(j.possible(TokenKey(a.Token), from, a.Got), func(policy string) bool {

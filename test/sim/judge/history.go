@@ -1,5 +1,6 @@
 // Package judge decides whether a run of whole servers kept Leasehold's promises. It compares what clients and operators were told
-// with what the targets recorded, at every change and at least twice a second. Of the servers themselves it reads only log time.
+// with what the targets recorded, at every change and at least twice a second. Of the servers themselves it reads only log time and
+// who leads.
 //
 // A call's outcome may be unknown, and calls overlap. So each rule asks what was surely promised, or what may have happened, whichever
 // favours the product. Where the manual promises less than a rule, an Exemption cites it.
@@ -125,8 +126,10 @@ type Restore struct {
 // Trouble is a time of faults, with the time that recovering from them may take. An empty mount stands for all.
 type Trouble struct {
 	Mount       string
+	Host        string // the only node of its target that is affected; "": any
 	From, Until Time
 	Ended       Time // the faults, without that time
+	Retried     bool // recovering takes only a leader and the next attempt, so it may end before Until
 }
 
 // Access is a request that was granted, and the setting that had to allow it.
@@ -156,7 +159,10 @@ type Holding struct {
 }
 
 // Reading is the leader's log time at a time.
-type Reading struct{ At, LogTime Time }
+type Reading struct {
+	At, LogTime Time
+	Steady      bool // it has led since the reading before, and no fault has touched it or its majority
+}
 
 // History is everything that is known of a run.
 type History struct {

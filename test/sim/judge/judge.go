@@ -50,6 +50,7 @@ type judge struct {
 	restores  []Restore // that may have happened
 	timelines map[accountAt]timeline
 	writes    map[string][]write
+	delays    map[work][]span
 	counted   map[string]bool
 	verdict   Verdict
 }
@@ -57,7 +58,7 @@ type judge struct {
 // Check judges a history. Each subject is reported once for a rule, with the oldest violation first.
 func Check(h *History) Verdict {
 	j := &judge{History: h, timelines: map[accountAt]timeline{}, writes: map[string][]write{}, counted: map[string]bool{}}
-	j.verdict.Exempted = map[string]int{}
+	j.delays, j.verdict.Exempted = map[work][]span{}, map[string]int{}
 	j.restores = slices.DeleteFunc(slices.Clone(h.Restores), func(r Restore) bool { return r.Outcome == Refused })
 	for _, c := range h.Changes {
 		at := accountAt{c.Node, c.Name}

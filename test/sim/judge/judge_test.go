@@ -216,14 +216,16 @@ func TestRules(t *testing.T) {
 			r.change(0, "a", "a")
 			r.show(1, 100, "a")
 			r.restore(5, 20, 30)
-			r.Showings[int(choose(wrong, 50, 25))].Warned = true
+			r.warn(20, choose(wrong, 50, 25))
 		}, judge.Works},
 		{"static-creds warns in a fault, although the role has an overlap", func(r run, wrong bool) {
 			r.set(0.5, judge.OverlapKey("db", "shop"), map[bool]string{true: "10", false: "0"}[wrong])
 			r.change(0.7, "a", "a")
 			r.show(1, 100, "a")
 			r.Troubles = []judge.Trouble{{From: at(20), Until: at(60)}}
-			r.Showings[25].Warned = true
+			r.Mounts[0].Statics[0].Accounts = []string{"a"}
+			r.event(25.5, judge.Rotate, judge.Unknown)
+			r.warn(26, 27)
 		}, judge.Works},
 		{"a deleted role issues", func(r run, wrong bool) {
 			r.set(choose(wrong, 80, 95), judge.DeletedKey("db", "app"), judge.On)
@@ -342,7 +344,7 @@ func TestRules(t *testing.T) {
 			r.set(1, judge.PausedKey("db", "shop"), judge.On)
 			r.restore(5, 20, 30)
 			r.set(40, judge.PausedKey("db", "shop"), "")
-			r.Showings[int(choose(wrong, 80, 65))].Warned = true
+			r.warn(20, choose(wrong, 47, 43))
 		}, judge.Works},
 		{"static-creds does not warn of a password that Redis has lost in a pause", func(r run, wrong bool) {
 			r.Mounts[0].Repairs = true

@@ -135,7 +135,7 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		lostRepeat.when(replaced && j.savedDuring(c.Issue, t)),
 		lostRenewal.when(j.renewalLost(c, died)),
 		lostRevocation.when(!lost && c.hadExpired(died) && len(j.restored(died, Never)) > 0),
-		putBack.when(lost && m.Repairs && elsewhere && (!j.canPutBack(m, t) || t >= end-skew)),
+		putBack.when(lost && m.Repairs && elsewhere && (!j.canPutBack(m, node, t) || t >= end-skew)),
 		roundsNotBegun.when(lost && m.Repairs && elsewhere && j.mayAwaitReconcile(m, t-promptly)),
 		lateOldPassword.when(replaced && m.Repairs && j.faulty(m, t)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),

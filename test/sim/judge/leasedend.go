@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// ends returns when a credential's lease has surely ended, and when Leasehold has said that it is destroyed. Only calls after since
-// count as revocations.
-func (j *judge) ends(c *Credential, since Time) (ended, confirmed Time) {
-	restored := len(j.restores) > 0 // then an earlier term may count again, or a token that had ended
+// ends returns when a credential's lease has surely ended, and when Leasehold has said that it is destroyed. Revocations that a restore
+// may have lost by t do not count.
+func (j *judge) ends(c *Credential, t Time) (ended, confirmed Time) {
+	last := c.lastTerm()
+	kept := !j.mayBeLost(last.Call, Never) // or an earlier term may count again
 	for _, term := range c.Terms {
-		if replaced := !restored && term.Settled < c.lastTerm().Sent; term.Outcome != Refused && !replaced {
+		if replaced := kept && term.Settled < last.Sent; term.Outcome != Refused && !replaced {
 			ended = max(ended, term.Settled+term.TTL+time.Second) // a TTL is rounded down to seconds
 		}
 	}
-	if !restored {
+	if len(j.restores) == 0 { // a restore can bring back a token that had ended
 		ended = min(ended, max(j.tokenEnd(c), c.Issue.Got))
 	}
 	confirmed = Never
 	for _, e := range j.Endings {
-		if e.Outcome == OK && e.Sent >= max(c.Issue.Got, since) && e.Covers(c) {
+		if e.Outcome == OK && e.Sent >= c.Issue.Got && e.Covers(c) && !j.mayBeLost(e.Call, t) {
 			ended = min(ended, e.Got)
 			if e.Confirmed {
 				confirmed = min(confirmed, e.Got)
@@ -56,7 +57,7 @@ func (j *judge) checkDead(m *Mount, c *Credential) {
 			case j.excused(f, append(j.survival(m, c, node, t), lostLease.when(j.staysForgotten(m, c, t)))...):
 			case t >= confirmed && !j.revived(m, c, node, t) && !j.remembered(c, confirmed, t):
 				j.report(f, "is usable at %s, although Leasehold said at %s that it is destroyed", node, seconds(confirmed))
-			case !j.excused(f, j.delay(m, c, t, ended)...):
+			case !j.excused(f, j.delay(m, c, node, t, ended)...):
 				j.report(f, "is usable at %s, although its lease had ended by %s", node, seconds(ended))
 			}
 		}
@@ -64,10 +65,19 @@ func (j *judge) checkDead(m *Mount, c *Credential) {
 }
 
 // staysForgotten reports whether a credential may be an orphan of a restore that only a comparison removes. Redis is compared all
-// the time, unless the cluster is another one.
+// the time; in another cluster, from the first comparison on.
 func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
-	foreign := slices.ContainsFunc(j.restored(0, t), func(r Restore) bool { return r.Foreign })
-	return j.mayBeUnknown(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t)) && !j.reconciled(m, c, t)
+	if !j.mayBeUnknown(c, t) || j.reconciled(m, c, t) {
+		return false
+	}
+	return !m.Repairs || !j.calm(m, t) || j.mayAwaitReconcile(m, t-promptly) || j.mayBeDisconnected(m, 0, t)
+}
+
+// mayBeDisconnected reports whether a mount may have been deleted since a time, and has not shown by t that it works again.
+func (j *judge) mayBeDisconnected(m *Mount, since, t Time) bool {
+	return j.did(Delete, m, "", since, t) && !slices.ContainsFunc(j.Credentials, func(c *Credential) bool {
+		return c.Mount == m.Name && c.Issue.Got+promptly < t && !j.did(Delete, m, "", c.Issue.Sent, t) && len(j.restored(c.Issue.Sent, t)) == 0
+	})
 }
 
 // reconciled reports whether an operator's comparison must have destroyed an orphan by a time. Not every target tells an account's age,
@@ -115,7 +125,7 @@ func (j *judge) lastRestore(c *Credential, t Time) (last Time) {
 // revived reports whether a restore has brought the lease back, and its user has returned to Redis from a file or on request.
 func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
 	restores := j.restored(c.Issue.Sent, t)
-	if _, confirmed := j.ends(c, j.lastRestore(c, t)); !m.Repairs || len(restores) == 0 || confirmed <= t {
+	if _, confirmed := j.ends(c, t); !m.Repairs || len(restores) == 0 || confirmed <= t {
 		return false
 	}
 	turn, _ := j.turn(node, c.User, c.Hash, t)
@@ -131,27 +141,28 @@ func (j *judge) remembered(c *Credential, said, t Time) bool {
 func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse {
 	turn, _ := j.turn(node, c.User, c.Hash, t)
 	returned := j.works(node, c.User, c.Hash, t) && j.since(turn.At) > c.Issue.Got
+	noRound := j.delayedAt(m, node, roundPause, t) || j.suspended(m, t)
 	return []excuse{
 		forced.when(slices.ContainsFunc(j.Endings, func(e Ending) bool {
 			failed := j.troubled(m, e.Sent, e.Settled) // or its one attempt has destroyed the credential
 			return e.Forced && failed && e.Outcome != Refused && e.Sent <= t && e.Settled >= c.Issue.Sent && e.Covers(c)
 		})),
-		savedFile.when(returned && m.Repairs && !byLeasehold(turn) && !j.calm(m, t)),
+		savedFile.when(returned && m.Repairs && !byLeasehold(turn) && noRound),
 		roundsNotBegun.when(returned && m.Repairs && !byLeasehold(turn) && j.mayAwaitReconcile(m, t-promptly)),
-		roundsEnded.when(returned && m.Repairs && j.did(Delete, m, "", c.Issue.Sent, t)),
-		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && !j.calm(m, t)),
+		roundsEnded.when(returned && m.Repairs && j.mayBeDisconnected(m, c.Issue.Sent, t)),
+		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && noRound),
 		targetSetBack.when(returned && !m.Repairs && !byLeasehold(turn)),
 	}
 }
 
 // delay returns the excuses for a credential that is still usable after the end of its lease.
-func (j *judge) delay(m *Mount, c *Credential, t, ended Time) []excuse {
-	endedAgain, _ := j.ends(c, j.lastRestore(c, t))
+func (j *judge) delay(m *Mount, c *Credential, node string, t, ended Time) []excuse {
+	endedAgain, _ := j.ends(c, t)
 	grace := promptly + j.lag(c.Issue.Sent, t)
 	return []excuse{
 		held.when(j.maybeOn(HoldKey, t-promptly, t)),
 		frozen.when(j.suspended(m, t)),
-		retrying.when(j.troubled(m, t, t)),
+		retrying.when(j.delayedAt(m, node, destructionPause, t)),
 		slowLogTime.when(t < ended+grace),
 		lostRevocation.when(t < endedAgain+grace),
 		extended.when(t < endedAgain+j.extension(c.Issue.Sent, t)+grace),

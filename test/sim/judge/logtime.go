@@ -31,7 +31,7 @@ func (j *judge) loss(i int) (lost, allowed time.Duration) {
 	disturbed := slices.ContainsFunc(j.Troubles, func(t Trouble) bool {
 		return t.Mount == "" && t.From < t.Until && t.From <= until.At && from.At < t.Ended+promptly
 	})
-	if disturbed || len(j.restored(from.At, until.At)) > 0 {
+	if (disturbed && !until.Steady) || len(j.restored(from.At, until.At)) > 0 {
 		return lost, max(lost, 0)
 	}
 	return lost, passed / slewShare

@@ -60,7 +60,7 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
 	since := r.since(turn.At)
 	return []excuse{
-		oldFile.when(lost && redis && !r.canPutBack(r.mount, t)),
+		oldFile.when(lost && redis && !r.canPutBack(r.mount, node, t)),
 		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
@@ -154,12 +154,38 @@ func (r staticRole) checkWarnings() {
 		set := r.firstSet(s)
 		hindered := r.troubled(r.mount, s.Sent, s.Got) || r.heldWithin(s.Sent-promptly, s.Got)
 		overlap, _ := r.overlaps(r.mount, r.Name, set, s.Got)
-		interrupted := hindered && (overlap == 0 || r.happened(SkipOverlap, set, s.Got))
-		restored := len(r.restored(set, s.Got)) > 0 && (hindered || r.maybePaused(s.Sent-promptly, s.Got))
+		interrupted := hindered && !r.mount.Repairs && len(r.Accounts) == 1 && r.mayBeRotating(s) &&
+			(overlap == 0 || r.happened(SkipOverlap, set, s.Got))
+		restored := r.mayBeUntried(s) && (hindered || r.maybePaused(s.Sent-promptly, s.Got))
 		if f := r.finding(Works, s, s.Got); !r.excused(f, warned.when(interrupted), warnedRestore.when(restored)) {
 			r.report(f, "is shown with a warning, for which there is no reason")
 		}
 	}
+}
+
+// mayBeRotating reports whether the replacement of a password may have begun: on request, by the schedule, or because it was lost.
+func (r staticRole) mayBeRotating(s Showing) bool {
+	set := r.firstSet(s)
+	due := slices.ContainsFunc(r.possible(PeriodKey(r.mount.Name, r.Name), set, s.Got), func(text string) bool {
+		period, _ := time.ParseDuration(text + "s")
+		return period > 0 && set+period-skew <= s.Got
+	})
+	return due || r.happened(Rotate, r.lastUnwarned(s).Sent, s.Got) || r.setBack(set, s.Got) || len(r.restored(set, s.Got)) > 0
+}
+
+// mayBeUntried reports whether a restore may have brought a password back since Leasehold last vouched for one.
+func (r staticRole) mayBeUntried(s Showing) bool {
+	return len(r.restored(max(r.firstSet(s), r.lastUnwarned(s).Sent), s.Got)) > 0
+}
+
+// lastUnwarned returns the last response without a warning before another one.
+func (r staticRole) lastUnwarned(s Showing) (last Showing) {
+	for _, earlier := range r.shown {
+		if !earlier.Warned && earlier.Got <= s.Sent {
+			last = earlier
+		}
+	}
+	return last
 }
 
 // refusedInPause reports whether a role has been paused, and its password may have failed when Leasehold last tried it.
@@ -259,15 +285,15 @@ func (r staticRole) explainCut(s Showing, node string, t, end Time) {
 // endedEarly returns the excuses for a password, or its sessions, that Leasehold has ended before the promised time.
 func (r staticRole) endedEarly(s Showing, died, end Time) []excuse {
 	restores := r.restored(s.Sent, died)
-	restored := len(restores) > 0
+	restored, lost := len(restores) > 0, r.mayBeLost(s.Call, died) && r.mayBeLost(r.firstShown(s).Call, died)
 	return []excuse{
 		clockSkew.when(died >= end-skew),
 		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
 		created.when(r.happened(Create, s.Sent, died) || restored && r.recreated(restores[0].Snapshot.Sent, died)),
 		pausedRestore.when(r.restoredPaused(s, died)),
-		takenOverRestore.when(restored && r.takenOver(died)),
-		evenRotations.when(restored && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
-		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)),
+		takenOverRestore.when(lost && r.takenOver(died)),
+		evenRotations.when(lost && !r.mount.Repairs && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
+		onlyNewest.when(lost && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)),
 	}
 }
 

@@ -55,15 +55,18 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 	returned := r.mount.Repairs && !byLeasehold(turn)
 	restores := r.restored(old.Sent, t)
 	restored := len(restores) > 0
+	lost := slices.ContainsFunc(r.shown, func(s Showing) bool { // the account's sessions may be those of a later password
+		return s.User == old.User && s.Sent >= old.Sent && r.mayBeLost(s.Call, t)
+	})
 	if !r.excused(f,
 		suspended.when(r.suspended(r.mount, t)),
-		retried.when(r.troubled(r.mount, t, t)),
+		retried.when(r.delayedAt(r.mount, node, rotationPause, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.lag(successor.Sent, t)),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),
 		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
 		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
 		notReconciled.when(returned && r.mayAwaitReconcile(r.mount, t-promptly)),
-		pausedRestore.when(restored && r.maybePaused(restores[0].Sent, t)),
+		pausedRestore.when(lost && r.restoredPaused(old, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
 		lostChange.when(!r.mount.Repairs && r.setBack(max(old.Sent, r.firstSet(successor)), t) && !r.mended(successor, node, t)),
 	) {

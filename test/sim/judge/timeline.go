@@ -82,19 +82,6 @@ func (j *judge) samples(m *Mount, from, until Time, names ...string) (times []Ti
 	return slices.Compact(times)
 }
 
-// affects reports whether a trouble concerns a mount, or any mount for nil.
-func (t Trouble) affects(m *Mount) bool { return t.Mount == "" || m == nil || t.Mount == m.Name }
-
-// troubled reports whether a mount had a fault, or was recovering from one, at some time between from and until.
-func (j *judge) troubled(m *Mount, from, until Time) bool {
-	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From <= until && from < t.Until })
-}
-
-// faulty reports whether a mount had a fault at a time, or just before.
-func (j *judge) faulty(m *Mount, at Time) bool {
-	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From <= at && at < t.Ended+promptly })
-}
-
 // suspended reports whether a hold or a freeze may have kept Leasehold from working at a mount shortly before a time.
 func (j *judge) suspended(m *Mount, t Time) bool {
 	return j.maybeOn(HoldKey, t-promptly, t) || j.maybeOn(FrozenKey(m.Name), t-promptly, t)
@@ -106,8 +93,8 @@ func (j *judge) calm(m *Mount, t Time) bool {
 }
 
 // canPutBack is calm for what is missing at a target, which does not wait in a freeze.
-func (j *judge) canPutBack(m *Mount, t Time) bool {
-	return !j.troubled(m, t, t) && !j.maybeOn(HoldKey, t-promptly, t)
+func (j *judge) canPutBack(m *Mount, node string, t Time) bool {
+	return !j.delayedAt(m, node, roundPause, t) && !j.maybeOn(HoldKey, t-promptly, t)
 }
 
 // did reports whether an action on a mount's role may have taken effect between from and until.
@@ -129,6 +116,11 @@ func (j *judge) restored(from, until Time) (list []Restore) {
 		}
 	}
 	return list
+}
+
+// mayBeLost reports whether a restore may have undone a call by a time: one of a snapshot that is not surely younger.
+func (j *judge) mayBeLost(c Call, t Time) bool {
+	return slices.ContainsFunc(j.restored(c.Sent, t), func(r Restore) bool { return r.Snapshot.Sent < c.Got })
 }
 
 // sessionCuts returns the times between from and until at which Leasehold ended sessions of an account, and left it a password.

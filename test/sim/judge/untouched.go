@@ -41,7 +41,8 @@ func (j *judge) mayBeDelayed(m *Mount, at Time) bool {
 	if slices.ContainsFunc(j.restores, func(r Restore) bool { return r.Foreign && r.Got == at }) {
 		return false
 	}
-	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From < at && at < t.Ended+promptly })
+	return j.troubled(m, at, at) &&
+		slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From < at && at < t.Ended+promptly })
 }
 
 // harms reports whether a change destroys or rotates something that somebody may have.
