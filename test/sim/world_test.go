@@ -166,7 +166,8 @@ func (w *world) troubleAt(mount, host string) (end func(recovery time.Duration))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := len(w.facts.Troubles)
-	w.facts.Troubles = append(w.facts.Troubles, judge.Trouble{Mount: mount, Host: host, From: w.since(), Until: judge.Never, Ended: judge.Never})
+	w.facts.Troubles = append(w.facts.Troubles,
+		judge.Trouble{Mount: mount, Host: host, From: w.since(), Until: judge.Never, Ended: judge.Never})
 	return func(recovery time.Duration) {
 		w.record(func(h *judge.History) {
 			t := &h.Troubles[i]

@@ -76,7 +76,8 @@ func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
 // mayBeDisconnected reports whether a mount may have been deleted since a time, and has not shown by t that it works again.
 func (j *judge) mayBeDisconnected(m *Mount, since, t Time) bool {
 	return j.did(Delete, m, "", since, t) && !slices.ContainsFunc(j.Credentials, func(c *Credential) bool {
-		return c.Mount == m.Name && c.Issue.Got+promptly < t && !j.did(Delete, m, "", c.Issue.Sent, t) && len(j.restored(c.Issue.Sent, t)) == 0
+		return c.Mount == m.Name && c.Issue.Got+promptly < t &&
+			!j.did(Delete, m, "", c.Issue.Sent, t) && len(j.restored(c.Issue.Sent, t)) == 0
 	})
 }
 
