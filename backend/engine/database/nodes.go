@@ -180,7 +180,7 @@ func (c *comparison) goal() *dialect.Goal {
 	}
 	c.pool.leased = leased
 	maps.Copy(goal.Absent, unclaimed)
-	if c.MayDestroy() != nil {
+	if c.MayDestroy() != nil && c.Allowed() == nil { // a freeze; anything else stops the repair
 		goal.Absent, goal.OnlyAdd = nil, true
 	}
 	return goal
