@@ -10,6 +10,7 @@ import (
 
 // Task is periodic work of an engine at its target, such as a comparison. The leader runs it for each mount, one round at a time:
 // when it finds the mount, at the time that the last round asked for, and soon after each change through the mount's API.
+// It runs at least once a minute, whatever it has asked for.
 //
 // No round begins in a drill, during the hold after a restore, while the mount is frozen or being disabled or its breaker is open,
 // or after a restore from another cluster until an operator has compared the mount with its target. So an engine with tasks needs an
@@ -21,7 +22,7 @@ type Task struct {
 	DespiteBreaker bool
 	// DespiteFreeze lets rounds begin while the mount is frozen, to put back what is missing. They must ask Round.MayDestroy.
 	DespiteFreeze bool
-	// Run does what is due, and returns the log time at which it wants to run next; 0: not until something changes. The next leader
+	// Run does what is due, and returns the log time at which it wants to run next; 0: nothing is planned. The next leader
 	// does not know that time, so Run must derive it from the store. After an error it runs again within a few seconds.
 	Run func(ctx context.Context, r *Round) (next lease.Time, err error)
 }

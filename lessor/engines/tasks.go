@@ -3,6 +3,7 @@ package engines
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
@@ -10,6 +11,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/periodic"
 )
+
+// maxTaskPause limits the time between two rounds. A write whose caller has left may be committed after the round that it caused.
+const maxTaskPause = time.Minute
 
 // Jobs returns the tasks of all engines as jobs for the leader's loop.
 func (r *Router) Jobs() (jobs []*periodic.Job) {
@@ -19,6 +23,7 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 				Name: task.Name, Timeout: task.Timeout, DespiteBreaker: task.DespiteBreaker, DespiteFreeze: task.DespiteFreeze, OnChange: true,
 				Applies: func(m *lease.Mount) bool { return m.Type == mountType },
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
+				Every:   func(*lease.Mount) time.Duration { return maxTaskPause },
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
 					return task.Run(ctx, r.round(ctx, m, allowed))
 				},

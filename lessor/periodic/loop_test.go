@@ -114,6 +114,23 @@ func TestAnIdleTaskRunsAfterAChangeOrARestore(t *testing.T) {
 	})
 }
 
+// A write whose caller has left is committed after its request has told the loop of a change.
+func TestAnIdleTaskFindsAChangeThatWasCommittedLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var found atomic.Bool
+		r := newRig(t, false, func(round *backend.Round) (lease.Time, error) {
+			_, exists, err := round.Store.Get("late")
+			found.Store(exists)
+			return 0, err
+		})
+		r.lead()
+		r.must(r.Barrier.Store(r.mount.ID).Put(t.Context(), "late", []byte("{}")))
+		if r.pass(61); !found.Load() {
+			t.Error("no round has seen the change within a minute")
+		}
+	})
+}
+
 // obstacles keep tasks from running until their end is called; nil: they have none.
 var obstacles = map[string]func(*rig) (end func()){
 	"freeze": func(r *rig) func() {
