@@ -293,6 +293,9 @@ type Renewal struct {
 	Store        Store
 }
 
+// ExpirySlack is how much later than the lease a target's own expiry is set, because clocks differ and a commit takes time.
+const ExpirySlack = 5 * time.Second
+
 // Destruction asks a target to destroy a lease's object.
 type Destruction struct {
 	LeaseID      string

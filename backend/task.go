@@ -46,4 +46,16 @@ type Round struct {
 	Barrier func(context.Context) error
 	// Internal decrypts what a lease keeps for its engine.
 	Internal func(*lease.Lease) ([]byte, error)
+	// WallEnd returns the end of a lease in the wall time by which targets expire their objects.
+	WallEnd func(*lease.Lease) time.Time
+	// History calls fn with the leases that had an object at a target and are gone, oldest first, as far as the history still has them:
+	// those of this mount, and those of paths in its namespace that no longer have a mount. After a restore, one may exist again.
+	History func(fn func(EndedLease)) error
+}
+
+// EndedLease is a lease in the history.
+type EndedLease struct {
+	ID     string
+	Role   string // "" if the lease is of another path
+	Forced bool   // it was revoked by force; otherwise the target has confirmed that its object is destroyed
 }

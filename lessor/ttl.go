@@ -3,13 +3,13 @@ package lessor
 import (
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// targetSlack is how much later than the lease a target's own expiry is set, because clocks differ and a commit takes time.
-const targetSlack = 5 * time.Second
+const targetSlack = backend.ExpirySlack
 
 // commitSlack is the part of targetSlack reserved for the commit. If the target takes longer than the rest, the excess is
 // subtracted from the lease, so that the target's expiry is never earlier.

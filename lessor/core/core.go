@@ -102,7 +102,7 @@ func New(c Config) *Core {
 	r := &replica.Replica{State: c.State, Proposer: c.Proposer, Now: c.Now, Rand: c.Rand, Memory: c.Memory}
 	b := barrier.New(r, c.SealKey)
 	locks := keylock.New(maxLockCallers)
-	router := engines.NewRouter(r, b, c.Backends, c.DevMode, c.Snapshot, engines.NewRotationLog(r, c.Audit, c.Log, c.Metrics))
+	router := engines.NewRouter(r, b, c.Backends, c.DevMode, c.Snapshot, engines.NewRotationLog(r, c.Audit, c.Log, c.Metrics), c.Wall)
 	keeper := quotas.New(r, c.Log, c.Metrics)
 	store := tokens.New(r, b, router, keeper, c.Wall, c.Metrics)
 	reconciler := reconcile.New(reconcile.Config{

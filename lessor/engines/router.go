@@ -24,6 +24,7 @@ type Router struct {
 	devMode   bool
 	snapshot  func(context.Context) error
 	rotations *RotationLog
+	wall      func() time.Time
 	changed   func(mountID string) // see OnChange
 
 	passwords parsedPolicies
@@ -33,9 +34,9 @@ type Router struct {
 // schedule.
 func NewRouter(
 	r *replica.Replica, b *barrier.Barrier, backends backend.Registry, devMode bool, snapshot func(context.Context) error,
-	rotations *RotationLog,
+	rotations *RotationLog, wall func() time.Time,
 ) *Router {
-	return &Router{replica: r, barrier: b, backends: backends, devMode: devMode, snapshot: snapshot, rotations: rotations,
+	return &Router{replica: r, barrier: b, backends: backends, devMode: devMode, snapshot: snapshot, rotations: rotations, wall: wall,
 		changed: func(string) {}}
 }
 

@@ -43,6 +43,11 @@ func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error
 	req.Report = r.reporter(ctx, m, 1)
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
 	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkNotFrozen(m.ID)) }
+	round.History = func(fn func(backend.EndedLease)) error { return r.history(m, fn) }
+	round.WallEnd = func(le *lease.Lease) time.Time {
+		behind := max(lease.At(r.wall()).Sub(r.replica.Now()), 0) // as log time is after an outage of all nodes
+		return le.ExpireTime.Add(behind).Std()
+	}
 	round.Barrier = func(ctx context.Context) error {
 		_, err := r.replica.Propose(ctx, &command.Tick{})
 		return err

@@ -87,6 +87,7 @@ func (b *Backend) Spec() *backend.Spec {
 			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true,
 				Run: b.checkStaticUsers},
 			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.checkPausedRoles},
+			{Name: "repair after a failover", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.repairFailovers},
 		},
 		DestroysOrphans: b.comparesNodes,
 		Rotators:        []backend.Rotator{b.rootRotator(), b.staticRotator()},

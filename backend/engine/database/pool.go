@@ -46,6 +46,9 @@ type pool struct {
 	leased map[string]*leasedUser
 	// tryPausedAt is when checkPausedRoles logs in next. Nothing else uses it.
 	tryPausedAt lease.Time
+	// identifyAt is when repairFailovers asks the server next, and failoverErr is its result until then. Nothing else uses them.
+	identifyAt  lease.Time
+	failoverErr error
 }
 
 func newPools(dialer dial.Dialer, dialects *registry, idleAfter time.Duration) *pools {

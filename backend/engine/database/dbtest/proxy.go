@@ -23,11 +23,11 @@ type Fault struct {
 type Proxy struct {
 	Addr string // address on which it listens
 
-	target   string
 	listener net.Listener
 	wg       sync.WaitGroup
 
 	mu        sync.Mutex // guards all fields below
+	target    string
 	fault     *Fault
 	healed    chan struct{} // closed by Heal
 	open      map[net.Conn]bool
@@ -88,6 +88,13 @@ func (p *Proxy) hang(healed <-chan struct{}) {
 	p.hangs++
 	p.mu.Unlock()
 	<-healed
+}
+
+// Redirect sends new connections to another server. Open ones stay, as after a change in DNS.
+func (p *Proxy) Redirect(target string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = target
 }
 
 // Cut closes all connections.
@@ -188,7 +195,10 @@ func (p *Proxy) end(client, server net.Conn) {
 
 // serve forwards the data of both sides until one of them ends.
 func (p *Proxy) serve(client net.Conn) {
-	server, err := net.Dial("tcp", p.target)
+	p.mu.Lock()
+	target := p.target
+	p.mu.Unlock()
+	server, err := net.Dial("tcp", target)
 	if err != nil {
 		client.Close()
 		return

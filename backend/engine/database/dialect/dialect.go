@@ -2,8 +2,8 @@
 // leases, pending passwords, overlaps and restores; a dialect carries out single steps at a server, and says what its errors mean.
 // A dialect sees neither the engine's store nor its leases.
 //
-// Every dialect implements Dialect, Server and Session. The interfaces in optional.go and nodes.go are optional: the engine looks
-// for them with a type assertion, and never asks which dialect it has.
+// Every dialect implements Dialect, Server and Session. The interfaces in optional.go, failover.go and nodes.go are optional: the engine
+// looks for them with a type assertion, and never asks which dialect it has.
 //
 // To add a kind of database, write a package that implements the contract, and add its row to the engine's dialects.go. A test
 // passes its own dialect in database.Options.

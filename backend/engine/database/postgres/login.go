@@ -130,8 +130,7 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
 	var names []string
 	err := s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := query(ctx, conn, "SELECT rolname FROM pg_catalog.pg_roles WHERE strpos(rolname, "+syntax.QuoteText(mark)+
-			`) > 0 AND rolname COLLATE "C" > `+syntax.QuoteText(after)+` ORDER BY rolname COLLATE "C" LIMIT `+strconv.Itoa(limit))
+		results, err := query(ctx, conn, pageQuery("rolname", mark, after, limit))
 		if err != nil {
 			return err
 		}
@@ -141,4 +140,10 @@ func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]st
 		return nil
 	})
 	return names, err
+}
+
+// pageQuery selects columns of the logins that Names returns.
+func pageQuery(columns, mark, after string, limit int) string {
+	return "SELECT " + columns + " FROM pg_catalog.pg_roles WHERE strpos(rolname, " + syntax.QuoteText(mark) +
+		`) > 0 AND rolname COLLATE "C" > ` + syntax.QuoteText(after) + ` ORDER BY rolname COLLATE "C" LIMIT ` + strconv.Itoa(limit)
 }

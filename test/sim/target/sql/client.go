@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/test/sim/target"
 )
 
@@ -112,6 +113,8 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 		}
 	case opIdentify:
 		resp.Server = m.identity()
+	case opRun:
+		resp.Server = fmt.Sprint(m.options.Name, " ", m.starts)
 	case opLock:
 		c.claim(r.Name)
 		c.idle = r.Idle
@@ -123,6 +126,11 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 	case opList:
 		names := slices.DeleteFunc(m.names(), func(name string) bool { return !strings.Contains(name, r.Name) || name <= r.After })
 		resp.Names = names[:min(len(names), r.Limit)]
+		for _, name := range resp.Names {
+			a := m.accounts[name]
+			closed := m.options.Flavour == Postgres && a.disabled && c.process.sessions[name] == 0
+			resp.Logins = append(resp.Logins, dialect.LoginState{Name: name, Until: a.until, Closed: closed})
+		}
 	case opKill:
 		c.kill(r.Name)
 		m.record(r.Name, call)

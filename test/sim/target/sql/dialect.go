@@ -106,12 +106,26 @@ func (p *pool) Ping(ctx context.Context) error {
 func (p *pool) Check(ctx context.Context) (problems []string, err error) { return nil, p.Ping(ctx) }
 
 func (p *pool) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
-	var resp response
-	err := p.use(ctx, func(c *conn) (err error) {
-		resp, err = c.call(ctx, request{Op: opList, Name: mark, After: after, Limit: limit})
+	resp, err := p.call(ctx, request{Op: opList, Name: mark, After: after, Limit: limit})
+	return resp.Names, err
+}
+
+func (p *pool) LoginStates(ctx context.Context, mark, after string, limit int) ([]dialect.LoginState, error) {
+	resp, err := p.call(ctx, request{Op: opList, Name: mark, After: after, Limit: limit})
+	return resp.Logins, err
+}
+
+func (p *pool) RunID(ctx context.Context) (string, error) {
+	resp, err := p.call(ctx, request{Op: opRun})
+	return resp.Server, err
+}
+
+func (p *pool) call(ctx context.Context, r request) (resp response, err error) {
+	err = p.use(ctx, func(c *conn) error {
+		resp, err = c.call(ctx, r)
 		return err
 	})
-	return resp.Names, err
+	return resp, err
 }
 
 func (p *pool) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {

@@ -14,6 +14,7 @@ const (
 	opLogIn    op = "log in"   // as Name with Password; the first request of a connection
 	opPing     op = "ping"     // does nothing
 	opIdentify op = "identify" // returns the server's identity
+	opRun      op = "run"      // returns what differs after each start
 	opLock     op = "lock"     // waits for the lock Name, for at most Wait
 	opUnlock   op = "unlock"   // releases the connection's locks, as a rollback does
 	opLook     op = "look up"  // returns the account Name
@@ -50,13 +51,14 @@ func (r *request) describe() string {
 
 // response is a line from the server.
 type response struct {
-	Err     failure   `json:",omitzero"`
-	Exists  bool      `json:",omitzero"`
-	Until   time.Time `json:",omitzero"`
-	Salt    int       `json:",omitzero"` // of the primary password: it differs after each change, as a salted hash does
-	Names   []string  `json:",omitzero"`
-	Server  string    `json:",omitzero"`
-	Session int       `json:",omitzero"` // after a login
+	Err     failure              `json:",omitzero"`
+	Exists  bool                 `json:",omitzero"`
+	Until   time.Time            `json:",omitzero"`
+	Salt    int                  `json:",omitzero"` // of the primary password: it differs after each change, as a salted hash does
+	Names   []string             `json:",omitzero"`
+	Logins  []dialect.LoginState `json:",omitzero"` // one for each of Names
+	Server  string               `json:",omitzero"`
+	Session int                  `json:",omitzero"` // after a login
 }
 
 // failure is an error of the server; "" is none.

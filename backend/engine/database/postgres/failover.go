@@ -1,0 +1,47 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+var _ dialect.Replicated = (*server)(nil)
+
+// RunID stays the same when the server recovers from the crash of one process, which loses nothing that was written to the WAL.
+func (s *server) RunID(ctx context.Context) (id string, err error) {
+	err = s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := query(ctx, conn, "SELECT "+serverIdentity+" WHERE NOT pg_catalog.pg_is_in_recovery()")
+		id = value(results)
+		return err
+	})
+	return id, err
+}
+
+func (s *server) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
+	const columns = "rolname, CASE WHEN isfinite(rolvaliduntil) THEN extract(epoch FROM rolvaliduntil)::bigint END, " +
+		"NOT rolcanlogin AND oid NOT IN (SELECT usesysid FROM pg_catalog.pg_stat_activity WHERE usesysid IS NOT NULL)"
+	err = s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := query(ctx, conn, pageQuery(columns, mark, after, limit))
+		if err != nil {
+			return err
+		}
+		for _, row := range results[0].Rows {
+			if len(row) != 3 {
+				return errors.New("the database did not return every column")
+			}
+			login := dialect.LoginState{Name: string(row[0]), Closed: string(row[2]) == "t"}
+			if seconds, err := strconv.ParseInt(string(row[1]), 10, 64); err == nil {
+				login.Until = time.Unix(seconds, 0)
+			}
+			logins = append(logins, login)
+		}
+		return nil
+	})
+	return logins, err
+}

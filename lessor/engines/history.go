@@ -1,0 +1,37 @@
+package engines
+
+import (
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/journal"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// history implements backend.Round.History.
+func (r *Router) history(m *lease.Mount, fn func(backend.EndedLease)) error {
+	var parts []journal.Part
+	others := map[string]bool{}
+	r.replica.Read(func(v *fsm.View) {
+		parts, _ = v.Journal(fsm.History, 0)
+		for _, other := range v.Mounts(m.Namespace) {
+			others[other.Path] = other.ID != m.ID
+		}
+	})
+	for _, part := range parts {
+		err := part.Each(func(rec journal.Record) bool {
+			if rec.Plain || rec.Token || rec.Namespace != m.Namespace || others[rec.Mount] {
+				return true
+			}
+			ended := backend.EndedLease{ID: rec.ID, Forced: rec.Kind == journal.Forgotten || rec.Cause == lease.CauseForce}
+			if rec.Mount == m.Path {
+				ended.Role = rec.Role
+			}
+			fn(ended)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
