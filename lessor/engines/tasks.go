@@ -25,7 +25,11 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
 				Every:   func(*lease.Mount) time.Duration { return maxTaskPause },
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
-					return task.Run(ctx, r.round(ctx, m, allowed))
+					round := r.round(ctx, m, allowed)
+					round.Warn = func(path, text string) {
+						r.rotations.log.Warn("periodic work has a warning", "work", task.Name, "mount", m.Path, "path", path, "warning", text)
+					}
+					return task.Run(ctx, round)
 				},
 			})
 		}

@@ -6,11 +6,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
+
+// begunDrops has the names of the logins that a repair has begun to end. It tells one that an interrupted repair has left closed from one
+// that revocation statements keep on purpose.
+var begunDrops = stored.Collection[struct{}]{Prefix: "failover/logins/", Noun: "drop of the login", TTL: 24 * time.Hour}
 
 // loginStates are logins with the cluster's mark, by name.
 type loginStates map[string]dialect.LoginState
@@ -131,12 +137,6 @@ func (f *failoverRound) endedLogins(logins loginStates, seen *seenServer) (ended
 }
 
 func (f *failoverRound) endAgain(ctx context.Context, ended []endedLogin) error {
-	if len(ended) == 0 {
-		return nil
-	}
-	if err := f.Barrier(ctx); err != nil { // a deposed leader would know of no freeze or restore
-		return err
-	}
 	return repairEach(ctx, f.Now, ended, func(ctx context.Context, login endedLogin) error {
 		if err := f.end(ctx, login); err != nil {
 			return fmt.Errorf("lease %s: %w", login.leaseID, err)
@@ -150,6 +150,10 @@ func (f *failoverRound) end(ctx context.Context, login endedLogin) error {
 	if data == nil {
 		return err
 	}
+	// The write also fails on a deposed leader, which would know of no freeze or restore.
+	if err := begunDrops.Update(ctx, f.Store, login.Name, func(*struct{}, bool) error { return nil }); err != nil {
+		return err
+	}
 	if err := f.MayDestroy(); err != nil {
 		return err
 	}
@@ -158,16 +162,17 @@ func (f *failoverRound) end(ctx context.Context, login endedLogin) error {
 		ExpireTime: f.Now.Std(), Internal: data, Store: f.Store, Now: f.CurrentTime(),
 	}
 	err = f.engine.Destroy(ctx, d)
-	if login.irrevocable != nil && backend.IsPermanent(err) { // the lease reports that
-		return nil
-	}
-	if err == nil {
+	switch {
+	case login.irrevocable != nil && backend.IsPermanent(err): // the lease reports that
+	case err != nil:
+		return err
+	case d.Warning.Text != "":
+		f.warn(d.Warning.Text)
+		fallthrough
+	default:
 		f.warn("the login of the ended lease " + login.leaseID + " was found at the database, and was ended again")
 	}
-	if d.Warning.Text != "" {
-		f.warn(d.Warning.Text)
-	}
-	return err
+	return f.Store.Delete(ctx, begunDrops.Prefix+login.Name)
 }
 
 // dataToEnd returns the data for Destroy; nil if this connection must leave the login alone.
@@ -175,8 +180,8 @@ func (f *failoverRound) dataToEnd(ctx context.Context, login endedLogin) ([]byte
 	if login.irrevocable != nil {
 		return f.dataOf(login.irrevocable)
 	}
-	if login.Closed { // the statements of that time may have kept it on purpose
-		return nil, nil
+	if begun, err := begunDrops.Exists(f.Store, login.Name); login.Closed && !begun {
+		return nil, err
 	}
 	r, err := roles.Get(f.Store, login.role)
 	if err != nil {
