@@ -159,7 +159,7 @@ func loseChanges(a *actor, m *mount) func() {
 			return
 		}
 		a.tell("%s loses the changes since %.3f s", m.Name, since.Seconds())
-		a.trouble(m.Name)(time.Minute + 10*time.Second) // a static password is tried again a minute after its rotation
+		a.trouble(m.Name)(15 * time.Second) // calls that it has cut are retried
 		a.record(func(*judge.History) { m.orphans = true })
 		if lostAccount {
 			a.suspect(m)

@@ -40,6 +40,8 @@ var (
 		"operate/backup.md#the-hold")
 	lostRevocation = exemption(Unavoidable, "a restore lost the revocation",
 		"operate/backup.md#the-hold")
+	repairPending = exemption(Unavoidable, "a database's failover is not repaired yet",
+		"engines/database.md#after-a-failover")
 	putBack = exemption(Unavoidable, "Redis gets the user later",
 		"engines/redis.md#the-comparison")
 	unrepaired = exemption(Unavoidable, "Redis is not repaired after a restore",
@@ -82,7 +84,7 @@ var (
 		"use/locks.md#see-and-break-locks")
 	rotatedOnRequest = exemption(Requested, "rotate-root on request",
 		"operate/rotate.md#when-a-rotation-is-late")
-	roundsEnded = exemption(Requested, "Redis is no longer compared",
+	roundsEnded = exemption(Requested, "the target of a deleted mount is no longer compared",
 		"engines/redis.md#failures-and-limits")
 	leak = exemption(Requested, "the overlap was skipped",
 		"engines/static-roles.md#after-a-leak")
@@ -92,7 +94,7 @@ var (
 		"engines/static-roles.md#paths")
 	suspended = exemption(Requested, "no overlap ends in a freeze or hold",
 		"engines/static-roles.md#when-something-fails")
-	notSetAgain = exemption(Requested, "Redis is not compared for this role",
+	notSetAgain = exemption(Requested, "the passwords of this role are not set again",
 		"engines/static-roles.md#redis-and-valkey")
 	pausedRestore = exemption(Requested, "restored while paused",
 		"engines/static-roles.md#after-a-restore")
@@ -104,18 +106,12 @@ var (
 		"start/limits.md#a-snapshot-from-the-middle-of-an-issuance")
 	lostAtTarget = exemption(Defect, "the target lost the credential",
 		"start/limits.md#credentials-that-a-target-loses")
-	lostExpiry = exemption(Defect, "the database lost a renewal",
-		"start/limits.md#changes-that-a-database-loses")
-	targetSetBack = exemption(Defect, "the target lost the revocation",
-		"start/limits.md#changes-that-a-database-loses")
 	lateOldPassword = exemption(Defect, "Redis got the first password late",
 		"start/limits.md#commands-that-reach-redis-late")
 	mountReplaced = exemption(Defect, "a lost mount was replaced",
 		"start/limits.md#holders-of-a-mount-that-was-lost")
 	rootLimit = exemption(Defect, "no more rotate-root behind Sentinel",
 		"start/limits.md#root-rotations-behind-sentinel")
-	lostChange = exemption(Defect, "the database lost a change",
-		"start/limits.md#changes-that-a-database-loses")
 	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
 		"start/limits.md#commands-that-reach-redis-late")
 	evenRotations = exemption(Defect, "an even number of rotations was lost",

@@ -193,24 +193,16 @@ func TestRules(t *testing.T) {
 			r.show(1, 20, "a")
 			r.Showings[18].TTL = at(choose(wrong, 60, 42))
 		}, judge.Dead},
-		{"a password dies a rotation after the database lost a change", func(r run, wrong bool) {
-			r.rotate(30.2)
-			r.change(choose(wrong, 40, 85), "a", "lost").By = target.Call{}
-			r.Showings = r.Showings[:79]
-			r.change(80, "a", "next")
-			r.change(90, "b", "unknown")
-			r.Showings = append(r.Showings, judge.Showing{Call: call(95), Mount: "db", Role: "shop", User: "a", Hash: target.Hash("next")})
-			r.change(92, "a", "unknown")
-			r.sortChanges()
+		{"a password that the database has lost is not set again", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.show(1, 100, "a")
+			r.change(40, "a", "older").By = target.Call{}
+			r.change(choose(wrong, 70, 50), "a", "a")
 		}, judge.Works},
-		{"an overlap does not end a rotation after the database lost a change", func(r run, wrong bool) {
-			r.change(0, "b", "first")
-			r.rotate(60)
-			r.change(choose(wrong, 5, 25), "b", "b", "lost").By = target.Call{}
-			if wrong {
-				r.Changes[len(r.Changes)-1].Secrets = []string{target.Hash("lost")}
-			}
-			r.sortChanges()
+		{"the end of an overlap that the database has lost is not repeated", func(r run, wrong bool) {
+			r.rotate(30.2)
+			r.change(40, "a", "a").By = target.Call{}
+			r.change(choose(wrong, 70, 50), "a", "unknown")
 		}, judge.Dead},
 		{"static-creds warns in a calm time", func(r run, wrong bool) {
 			r.change(0, "a", "a")

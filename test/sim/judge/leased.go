@@ -140,22 +140,11 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		lateOldPassword.when(replaced && m.Repairs && j.faulty(m, t)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),
 		lostAtTarget.when(lost && !m.Repairs && had),
-		lostExpiry.when(expired && j.expirySetBack(c, node, t)),
+		repairPending.when(expired && j.awaitsExpiry(m, c, node, t)),
 	) {
 		return
 	}
 	j.report(f, "does not work at %s, although it is promised until %s", node, seconds(end))
-}
-
-// expirySetBack reports whether the target itself was the last to change a credential's expiry, and no renewal has followed.
-func (j *judge) expirySetBack(c *Credential, node string, t Time) bool {
-	past := j.until(node, c.User, t)
-	for i := len(past) - 1; i > 0; i-- {
-		if !past[i].Until.Equal(past[i-1].Until) {
-			return !byLeasehold(past[i]) && !c.renewedBetween(j.since(past[i].At), t)
-		}
-	}
-	return false
 }
 
 // endIn returns the earliest end that a lease may have in a snapshot.

@@ -123,10 +123,10 @@ func (j *judge) lastRestore(c *Credential, t Time) (last Time) {
 	return last
 }
 
-// revived reports whether a restore has brought the lease back, and its user has returned to Redis from a file or on request.
+// revived reports whether a restore has brought the lease back, and its user has returned from a file, in a failover or on request.
 func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
 	restores := j.restored(c.Issue.Sent, t)
-	if _, confirmed := j.ends(c, t); !m.Repairs || len(restores) == 0 || confirmed <= t {
+	if _, confirmed := j.ends(c, t); len(restores) == 0 || confirmed <= t {
 		return false
 	}
 	turn, _ := j.turn(node, c.User, c.Hash, t)
@@ -152,7 +152,9 @@ func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse 
 		roundsNotBegun.when(returned && m.Repairs && !byLeasehold(turn) && j.mayAwaitReconcile(m, t-promptly)),
 		roundsEnded.when(returned && m.Repairs && j.mayBeDisconnected(m, c.Issue.Sent, t)),
 		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && noRound),
-		targetSetBack.when(returned && !m.Repairs && !byLeasehold(turn)),
+		repairPending.when(returned && !byLeasehold(turn) && j.mayNotTakeAway(m, j.since(turn.At), t)),
+		roundsEnded.when(returned && !m.Repairs && !byLeasehold(turn) && j.mayBeDisconnected(m, c.Issue.Sent, t)),
+		forced.when(returned && !m.Repairs && !byLeasehold(turn) && j.mayBeForced(c, t)),
 	}
 }
 

@@ -59,14 +59,13 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	turn, had := r.turn(node, s.User, s.Hash, t)
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
 	since := r.since(turn.At)
-	return []excuse{
+	return append(r.afterFailover(r.firstSet(s), t),
 		oldFile.when(lost && redis && !r.canPutBack(r.mount, node, t)),
 		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
 		deleted.when(lost && redis && r.recreated(since, t)),
-		lostChange.when(!redis && r.setBack(r.firstSet(s), t) && !r.mended(s, node, t)),
-	}
+	)
 }
 
 // frozenSinceRestore reports whether a freeze may have kept Leasehold from finding out whether a restored password is in force.
@@ -86,43 +85,6 @@ func (r staticRole) firstSet(s Showing) Time {
 		}
 	}
 	return first
-}
-
-// mended reports whether a database has lost a password so soon after its rotation that Leasehold must have set it again by a time.
-func (r staticRole) mended(s Showing, node string, t Time) bool {
-	const noticed = 50 * time.Second
-	set := Never
-	for _, c := range r.until(node, s.User, t) {
-		switch has := slices.Contains(c.Secrets, s.Hash); {
-		case has && set == Never:
-			set = r.since(c.At)
-		case !has && set != Never && !byLeasehold(c):
-			lost := r.since(c.At)
-			return lost-set < noticed && r.calm(r.mount, t) && !r.setBack(lost+1, t) && len(r.restored(set, t)) == 0 &&
-				!r.maybePaused(set, t) && !r.heldWithin(set, t) && !r.recreated(lost, t) && r.lastShown(lost).Hash == s.Hash
-		}
-	}
-	return false
-}
-
-func (r staticRole) lastShown(t Time) Showing {
-	before, _ := r.around(t, t)
-	return before
-}
-
-// setBack reports whether a database has changed the role's accounts by itself between from and until.
-func (r staticRole) setBack(from, until Time) bool {
-	for _, node := range r.mount.Nodes {
-		for _, name := range r.Accounts {
-			past := r.until(node, name, until)
-			for i := 1; i < len(past); i++ {
-				if !byLeasehold(past[i]) && r.since(past[i].At) >= from && !slices.Equal(past[i].Secrets, past[i-1].Secrets) {
-					return true
-				}
-			}
-		}
-	}
-	return false
 }
 
 // checkShown is invariant 1 at the moment of a read: the password that is shown works.

@@ -68,8 +68,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 		notReconciled.when(returned && r.mayAwaitReconcile(r.mount, t-promptly)),
 		pausedRestore.when(lost && r.restoredPaused(old, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
-		lostChange.when(!r.mount.Repairs && r.setBack(max(old.Sent, r.firstSet(successor)), t) && !r.mended(successor, node, t)),
-	) {
+	) && !r.excused(f, r.afterFailover(max(old.Sent, r.firstSet(successor)), t)...) {
 		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
 	}
 }
