@@ -27,7 +27,8 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
 					round := r.round(ctx, m, allowed)
 					round.Warn = func(path, text string) {
-						r.rotations.log.Warn("periodic work has a warning", "work", task.Name, "mount", m.Path, "path", path, "warning", text)
+						r.rotations.log.Warn("periodic work has a warning",
+							"work", task.Name, "mount", m.Path, "path", path, "warning", text)
 					}
 					return task.Run(ctx, round)
 				},

@@ -67,6 +67,10 @@ func (m repaired) revoke(l leased) {
 	m.Settle()
 }
 
+func (m repaired) createStatic() {
+	m.handle(backend.Write, "static-roles/static", map[string]any{"db_name": "main", "username": static.Name, "rotation_period": "1h"})
+}
+
 func (m repaired) staticPassword() string {
 	return m.handle(backend.Read, "static-creds/static", nil)["password"].(string)
 }
@@ -81,7 +85,7 @@ func TestAfterAFailoverAFreezeOnlyGetsExpiriesBack(t *testing.T) {
 			must(t, err)
 			until = s.account(renewed.user).Until
 			m.revoke(revoked)
-			m.handle(backend.Write, "static-roles/static", map[string]any{"db_name": "main", "username": static.Name, "rotation_period": "1h"})
+			m.createStatic()
 		})
 		s.env.Gate.Inject(target.Fault{Before: func(c target.Call) {
 			if strings.Contains(c.What, untouched.user) {
@@ -153,7 +157,9 @@ func TestAfterAFailoverAnIrrevocableLoginIsEndedAgain(t *testing.T) {
 		l := m.issue()
 		_, err := m.Lessor.Revoke(t.Context(), "", l.id, false)
 		must(t, err)
-		claim, err := m.Proposer.Propose(t.Context(), &command.Claim{Epoch: m.Proposer.Term(), Ids: []string{l.id}, Timeout: int64(time.Minute)})
+		claim, err := m.Proposer.Propose(t.Context(), &command.Claim{
+			Epoch: m.Proposer.Term(), Ids: []string{l.id}, Timeout: int64(time.Minute),
+		})
 		must(t, err)
 		_, err = m.Proposer.Propose(t.Context(), &command.Fail{
 			Id: l.id, Claim: claim.Leases[0].Ending.Claim, Error: "it owns a table", RetryAfter: int64(time.Hour), Permanent: true,
@@ -172,7 +178,7 @@ func TestAfterAFailoverAPausedRoleWaits(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		m := newRepaired(t, s)
 		m.lose(func() {
-			m.handle(backend.Write, "static-roles/static", map[string]any{"db_name": "main", "username": static.Name, "rotation_period": "1h"})
+			m.createStatic()
 			m.handle(backend.Write, "static-roles/static", map[string]any{"paused": true})
 		})
 		must(t, m.repair())
