@@ -21,6 +21,8 @@ const (
 	plainPath = "names"
 )
 
+const inspectHold = "inspect a hold"
+
 var exerciseOperations = []operation{
 	exerciseOf("limit plain leases", 35, (*exercise).limitPlainLeases),
 	exerciseOf("limit credentials", 70, (*exercise).limitCredentials),
@@ -48,7 +50,7 @@ var exerciseOperations = []operation{
 	exerciseOf("delay a renewal", 30, (*exercise).delayRenewal),
 	exerciseOf("block a slot", 20, (*exercise).blockSlot),
 	exerciseOf("read events", 15, (*exercise).readEvents),
-	exerciseOf("inspect a hold", 10, (*exercise).inspectHold),
+	exerciseOf(inspectHold, 10, (*exercise).inspectHold),
 }
 
 // exercise is a client with a namespace and a target of its own. Nobody else changes them, so it knows what each call must do, whatever

@@ -236,7 +236,10 @@ func (e *exercise) appRole(name string, fields params) params {
 	path := "auth/apps/role/" + name
 	fields["token_policies"] = "admin"
 	e.put(path, fields)
-	return params{"role_id": e.get(path + "/role-id").text("data.role_id"), "secret_id": e.put(path+"/secret-id", nil).text("data.secret_id")}
+	return params{
+		"role_id":   e.get(path + "/role-id").text("data.role_id"),
+		"secret_id": e.put(path+"/secret-id", nil).text("data.secret_id"),
+	}
 }
 
 func (e *exercise) limitLogins() {

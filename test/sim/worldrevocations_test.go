@@ -74,7 +74,8 @@ func (e *exercise) expectIrrevocable(c leased, attempts int) {
 	})
 	e.equal("the status", shown.text("data.status"), "irrevocable")
 	made, next := shown.number("data.attempts"), shown.time("data.next_attempt").Sub(e.now())
-	e.checkTimed(made == attempts && next.Round(time.Minute) == time.Hour, "attempt %d follows in %v, want %d in 1h", made+1, next, attempts+1)
+	e.checkTimed(made == attempts && next.Round(time.Minute) == time.Hour,
+		"attempt %d follows in %v, want %d in 1h", made+1, next, attempts+1)
 	e.refused(400, "sys/leases/renew", params{"lease_id": c.id()})
 	listed := e.get("sys/leases?type=irrevocable").each("data.leases", "lease_id")
 	e.check(slices.Contains(listed, c.id()), "%s is not listed as irrevocable", c.id())

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // excusedRoutes are the writing routes that no operation calls, by the reason. Each is a regular expression for "METHOD path".
@@ -75,13 +74,12 @@ func routeOf(request string, routes []string) (best string) {
 	return best
 }
 
-// planOfEverything has each operation several times, and no fault.
+// planOfEverything has each operation but the exercises several times, and no fault.
 func planOfEverything(seed uint64, kinds ...string) plan {
 	p, rngOf := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true, Offsite: seed%2 == 1}, generators(seed)
 	for _, o := range operations() {
 		rng := rngOf(o.name)
-		if slices.ContainsFunc(exerciseOperations, func(e operation) bool { return e.name == o.name }) { // once, before a hold stops it
-			p.Steps = append(p.Steps, planStep{between(rng, 0, 10*time.Second), o.name, rng.Uint64()})
+		if slices.ContainsFunc(exerciseOperations, func(e operation) bool { return e.name == o.name }) {
 			continue
 		}
 		for range 4 {
@@ -91,11 +89,22 @@ func planOfEverything(seed uint64, kinds ...string) plan {
 	return p
 }
 
+// planOfExercises has the exercises that leave the others alone. In a plan of everything, restores would stop most of them.
+func planOfExercises(seed uint64) plan {
+	p, rngOf := plan{Seed: seed, Kinds: []string{"postgres"}, SlowTimers: true}, generators(seed)
+	for _, o := range exerciseOperations {
+		if o.name != inspectHold {
+			p.add(rngOf(o.name), o.name, 2, "")
+		}
+	}
+	return p
+}
+
 // routePlans limits the plans that are run to reach all routes. Only a route that no operation calls makes the test run them all.
-const routePlans = 60
+const routePlans = 150
 
 // judgedPlans is the number of first plans that always run, and must break no rule. How many follow depends on the routes.
-const judgedPlans = 4
+const judgedPlans = 6
 
 // A new route must join the simulation, or say why it need not.
 func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
@@ -116,6 +125,9 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	// Whether a call succeeds depends on the steps before it, so some routes take several plans.
 	for seed := 0; seed < judgedPlans || len(missing) > 0 && seed < routePlans; seed++ {
 		p := planOfEverything(uint64(seed), kinds[seed%len(kinds)]...)
+		if seed >= len(kinds) && seed%3 != 0 {
+			p = planOfExercises(uint64(seed))
+		}
 		report := runPlan(p)
 		if seed < judgedPlans && report.Story != "" {
 			t.Fatalf("plan %d of every operation, at %v:\n%s", seed, p.Kinds, report.Story)
@@ -135,7 +147,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 		for pattern := range excuses {
 			excuses[pattern] = slices.DeleteFunc(excuses[pattern], isCalled)
 		}
-		t.Logf("after plan %d, %d routes are missing", seed, len(missing))
+		t.Logf("after plan %d, these routes are missing: %q", seed, missing)
 	}
 	for _, route := range missing {
 		t.Errorf("no operation succeeds at %s in %d plans: add one, or a reason to excusedRoutes", route, routePlans)

@@ -129,7 +129,9 @@ func (e *exercise) endManyLeases() {
 		e.passLogTime(e.now().Add(briefTTL))
 	}
 	statuses := e.put("sys/leases/batch", params{"items": []params{
-		{"operation": "renew", "lease_id": last}, {"operation": "renew", "lease_id": bystander}, {"operation": "lookup", "lease_id": bystander},
+		{"operation": "renew", "lease_id": last},
+		{"operation": "renew", "lease_id": bystander},
+		{"operation": "lookup", "lease_id": bystander},
 	}}).each("data.results", "status")
 	e.checkTimed(slices.Equal(statuses, []string{"400", "200", "200"}), "a batch has the statuses %v", statuses)
 	e.soon(dueLimit, "all leases are gone", func() bool { return e.get("sys/leases/stats?prefix="+path).number("data.total") == 0 })

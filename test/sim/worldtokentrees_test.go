@@ -56,7 +56,8 @@ func (e *exercise) pruneTokenTree() {
 			host = nil
 		}
 		if last := tree[len(tree)-1]; e.chance(2) {
-			e.equal("the validity of "+last.leaseID, e.in(last.namespace).lookup(last.leaseID).text("data.status") == "active", last.valid())
+			status := e.in(last.namespace).lookup(last.leaseID).text("data.status")
+			e.equal("the validity of "+last.leaseID, status == "active", last.valid())
 			e.put("sys/leases/tidy", nil)
 		}
 		e.expectTree(tree)
