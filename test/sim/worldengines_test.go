@@ -23,8 +23,7 @@ func (e *exercise) guardSettings() {
 	for _, secret := range []any{settings["password"], settings["secret_key"], roleFields["secret"], c.at("data.password")} {
 		e.check(secret == nil || !strings.Contains(shown, fmt.Sprint(secret)), "reads show the secret %v", secret)
 	}
-	e.put("sys/policies/acl/creator", params{"policy": `path "*" { capabilities = ["create"] }`})
-	creator := e.by(e.put(createTokenPath, params{"policies": []string{"creator"}}).token())
+	creator := e.creator()
 	creator.refused(403, role, roleFields)
 	creator.refused(403, connection, settings)
 	switch kind {
@@ -50,11 +49,19 @@ func (e *exercise) guardSettings() {
 	}
 }
 
+// creator returns a copy that may create everything, and update nothing.
+func (e *exercise) creator() *exercise {
+	e.put("sys/policies/acl/creator", params{"policy": `path "*" { capabilities = ["create"] }`})
+	return e.by(e.put(createTokenPath, params{"policies": []string{"creator"}}).token())
+}
+
 // guardStaticAccounts checks that no account gets two owners, which would lock each other out.
 func (e *exercise) guardStaticAccounts() {
 	create := func(role, account string) response {
-		return e.try("POST", homePath+"/static-roles/"+role, params{"db_name": "main", "username": account, "rotation_period": time.Hour})
+		return e.send("POST", homePath+"/static-roles/"+role, params{"db_name": "main", "username": account, "rotation_period": time.Hour})
 	}
+	e.put(homePath+"/config/main", params{"allowed_roles": "app,first,second"})
+	e.check(!create("third", staticAccounts[1]).ok(), "a static role uses a connection that does not allow it")
 	first := create("first", staticAccounts[0])
 	e.checkTimed(first.ok(), "%v", first)
 	for _, account := range []string{staticAccounts[0], "leasehold"} {

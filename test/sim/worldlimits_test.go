@@ -182,6 +182,8 @@ func (e *exercise) limitSession() {
 		e.checkTimed(got > want-10*time.Second, "a session lasts %v, want %v", got, want)
 		e.refused(400, "sys/leases/renew", params{"lease_id": s.id()})
 	}
+	e.put(homePath+"/roles/session", params{"iam_groups": aws.Group})
+	e.check(!e.send("POST", homePath+"/sts/session", nil).ok(), "a session whose groups have no policy gets all rights of its role")
 }
 
 func (e *exercise) lookupToken(token string) response {

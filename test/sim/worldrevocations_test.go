@@ -153,6 +153,7 @@ func (e *exercise) pauseJob() {
 	job := "sys/leases/jobs/" + e.put(revokeOwnCreds, nil).job
 	later := e.credentials(1)[0]
 	e.put(job, params{"paused": true})
+	e.equal("the pauses of the listed jobs", e.get("sys/leases/jobs").each("data.jobs", "paused"), []string{"true"})
 	e.put(ownMount+"/thaw", nil)
 	switch e.rng.IntN(4) {
 	case 0:

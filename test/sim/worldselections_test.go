@@ -84,9 +84,13 @@ func (e *exercise) revokeFound(criteria params, matches int) {
 // expectListed takes the leases in the order of their issuance.
 func (e *exercise) expectListed(living []namedLease) {
 	const all = "prefix=" + plainPath
-	e.equal("the leases by issuance", e.search(all+"&sort=issue_time"), idsOf(living, nil))
+	sorted := func(order string) []string { // without a criterion, a search takes other indexes
+		ids := e.search(pick(e.rng, []string{"", all + "&"}) + "sort=" + order)
+		return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, plainPath+"/") })
+	}
+	e.equal("the leases by issuance", sorted("issue_time"), idsOf(living, nil))
 	byEnd := slices.SortedFunc(slices.Values(living), func(a, b namedLease) int { return int((b.ttl - a.ttl).Hours()) })
-	e.equal("the leases by expiry", e.search(all+"&sort=-expire_time"), idsOf(byEnd, nil))
+	e.equal("the leases by expiry", sorted("-expire_time"), idsOf(byEnd, nil))
 	early := idsOf(living, func(l namedLease) bool { return l.ttl <= 4*time.Hour })
 	e.sameSet("the leases that end early", e.search(all+"&expires_before=%2B270m"), early)
 	e.sameSet("the leases of a label", e.search(all+"&label=team:red"), idsOf(living, func(l namedLease) bool { return l.team == "red" }))
@@ -102,6 +106,12 @@ func (e *exercise) expectListed(living []namedLease) {
 	e.sameSet("the keys below "+prefix, e.pages("sys/leases/lookup/"+prefix+"?list=true", "data.keys", ""), slices.Compact(keys))
 	e.sameSet("the counts by mount", e.get("sys/leases/stats?by=mount").each("data.groups", "total"),
 		[]string{"1", "1", fmt.Sprint(len(living))}) // the owner's token, and the neighbour
+	want := map[string]int{"display_name": len(living) + 2, "auth": len(living) + 2, "role": 0, "label:team": len(living) + 1}
+	by, total := pick(e.rng, []string{"display_name", "auth", "role", "label:team"}), 0
+	for _, n := range e.get("sys/leases/stats?by="+by).each("data.groups", "total") {
+		total += document{n}.number("")
+	}
+	e.equal("the sum of the counts by "+by, total, want[by])
 }
 
 // endManyLeases ends more leases than one step of a job or of the scheduler does.
@@ -153,7 +163,9 @@ func (e *exercise) repeatKey() {
 	e.equal("its end", e.lookup(id).text("data.expire_time"), end)
 	e.equal("the leases", e.search("prefix="+plainPath), []string{id})
 	e.check(keyed.by(e.adminToken()).put(path, fields).id() != id, "another token gets the lease of a key")
-	e.put("sys/leases/revoke", params{"lease_id": id})
+	revoked := e.put("sys/leases/batch", params{"items": []params{{"operation": "revoke", "lease_id": id}}}).each("data.results", "status")
+	e.checkTimed(slices.Equal(revoked, []string{"202"}), "a batch has the statuses %v", revoked)
+	e.expectEnded(id)
 	e.check(keyed.try("POST", path, fields).id() != id, "a repeat gets a revoked lease")
 
 	e.connect(e.anyKind(), nil)

@@ -42,6 +42,7 @@ func (e *exercise) pruneTokenTree() {
 	e.in(below).enable(plainPath, "lease", nil)
 	e.in(below).putAdminPolicy()
 	tree := e.growTokenTree(below)
+	e.expectPreview(tree)
 	host := pick(e.rng, tree)
 	guest := e.by(host.token()).in(below).adminToken()
 	e.by(guest).refused(403, plainPath+"/above", nil)
@@ -66,6 +67,20 @@ func (e *exercise) pruneTokenTree() {
 	e.must("DELETE", "sys/namespaces/below", nil)
 	e.soon(dueLimit, "the namespace below is removed", func() bool { return !e.try("GET", "sys/namespaces/below", nil).ok() })
 	e.expectToken(guest, false)
+}
+
+// expectPreview asks what the revocation of a token would end.
+func (e *exercise) expectPreview(tree []*treeToken) {
+	top, want := pick(e.rng, tree), 0
+	top.ended = true
+	for _, t := range tree {
+		if !t.valid() {
+			want += 2 // the token and its lease
+		}
+	}
+	top.ended = false
+	e.equal("the preview", e.put("auth/token/revoke", params{"token": top.token(), "preview": true}).number("data.leases"), want)
+	e.refused(409, "sys/leases/revoke-search", params{"accessor": top.text("auth.accessor"), "at_most": want - 1})
 }
 
 // endToken reports whether it has spared the children.

@@ -41,4 +41,19 @@ func (e *exercise) keepVersions() {
 	e.must("DELETE", kvPath+"/metadata/a", nil)
 	e.equal("the keys", e.pages(kvPath+"/metadata/?list=true", "data.keys", ""), []string{"a/"})
 	e.equal("the value below", e.get(data+"/b").number("data.data.n"), 7)
+	e.deleteLatestVersions()
+}
+
+// deleteLatestVersions deletes one secret by a call, and one by its age. Before that, a token with only create must not replace it.
+func (e *exercise) deleteLatestVersions() {
+	const data = kvPath + "/data/"
+	e.must("DELETE", data+"a/b", nil)
+	e.equal("the status of a deleted version", e.try("GET", data+"a/b", nil).status, 404)
+	e.put(kvPath+"/config", params{"cas_required": false, "delete_version_after": briefTTL})
+	creator, value := e.creator(), params{"data": params{"n": 1}}
+	won := creator.race(2, "POST", data+"new", value)
+	e.equal("the writers that create one secret", len(won), 1)
+	creator.refused(403, data+"new", value)
+	e.passLogTime(won[0].time("data.created_time").Add(briefTTL))
+	e.equal("the status of an old version", e.try("GET", data+"new", nil).status, 404)
 }

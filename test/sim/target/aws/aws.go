@@ -52,7 +52,7 @@ func New(env target.Env, name string, opts Options) *Model {
 		digits := target.Hash(fmt.Sprintf("%s/%d", name, serial))
 		return awstest.Key{ID: "AKIA" + strings.ToUpper(digits[:16]), Secret: digits[24:]}
 	})
-	iam.AddGroup(group, nil)
+	iam.AddGroup(Group, nil)
 	iam.AddRole(awstest.Role{ARN: SessionRole})
 	iam.Lag(awstest.Lags{Reads: opts.Lag, Users: opts.Lag})
 	m := &Model{

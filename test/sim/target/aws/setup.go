@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// group is the only group of the account.
-const group = "staff"
+// Group is the only group of the account. It has no policy.
+const Group = "staff"
 
 // MountType implements httphost.Setup.
 func (*Model) MountType() string { return "aws" }
@@ -39,7 +39,7 @@ func policiesOf(variant int) (attached, inline, groups []string) {
 		return attached, nil, nil
 	}
 	document := fmt.Sprintf(`{"Statement":[{"Action":"s3:Get*","Effect":"Allow","Resource":"arn:aws:s3:::v%d"}]}`, variant)
-	return attached, []string{document}, []string{group}
+	return attached, []string{document}, []string{Group}
 }
 
 // Credential implements httphost.Setup.
