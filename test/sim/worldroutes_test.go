@@ -26,7 +26,7 @@ var excusedRoutes = map[string][]string{
 	"the fault \"all disks lost\" calls it":              {`POST /sys/storage/raft/snapshot-recover`},
 	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/(config|rate-limit/.*)`},
 	"it stores data that reaches no target": {
-		`DELETE /{mount_path}/data/{path}`, `PATCH /{mount_path}/metadata/{path}`,
+		`PATCH /{mount_path}/metadata/{path}`,
 		`PATCH /sys/namespaces/{path}`, `POST /sys/leases/history/config`, `DELETE /sys/audit/{path}`,
 	},
 	"the models accept every password": {`DELETE /sys/policies/password/{name}`},
