@@ -3,7 +3,6 @@ package fsm
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
@@ -104,6 +103,10 @@ func (c *core) applyBreakLock(r *Result, m *command.BreakLock) {
 func (c *core) moveLocks(m *lease.Mount) {
 	c.dismissWaitersOf(m.ID)
 	from, to := c.lockName(m.Namespace, m.Path), c.lockName(m.Namespace, m.MovingTo)
+	if c.level >= feature.LockDelays {
+		c.keepNoGrants(m)
+		c.delayGrants(to, c.noGrantsUntil(m))
+	}
 	for _, old := range c.locksBelow(from) {
 		l := c.locks.Get(to + old.Name[len(from):])
 		if l.Limit == 0 || old.Limit < l.Limit {
@@ -127,47 +130,6 @@ func (c *core) locksBelow(prefix string) (found []locks.Lock) {
 		found = append(found, l)
 	}
 	return found
-}
-
-// forgetLocks follows a restore or a recovery, which may have lost grants, renewals and releases. known is the state from before.
-func (c *core) forgetLocks(known *core) {
-	if c.level < feature.Locks {
-		return
-	}
-	c.locks.Forget(c.now, &known.locks)
-	c.forgetHolders()
-	for _, w := range c.locks.Waiters() {
-		c.dismiss(w)
-	}
-	for _, l := range c.locksBelow("") {
-		for _, p := range l.Slots {
-			if rec := c.leases.Get(p.LeaseID); rec != nil && !p.Blocked {
-				next := *rec.Lease
-				next.Renewable = false
-				c.replace(rec, &next)
-			}
-		}
-	}
-}
-
-// noGrantsUntil returns when the locks of a mount that were forgotten have run out, which may be long ago.
-func (c *core) noGrantsUntil(m *lease.Mount) lease.Time {
-	common := c.locks.Common()
-	if common.ForgottenAt == 0 || m == nil || m.Type != lease.LockType {
-		return 0
-	}
-	return max(common.ForgottenUntil, common.ForgottenAt.Add(longestLock(m)))
-}
-
-func longestLock(m *lease.Mount) time.Duration {
-	return min(m.Config.WithDefaults().MaxTTL, lease.MaxLockTTL)
-}
-
-// keepNoGrants is called for a mount that goes or gets a lower maximum, which does not shorten its forgotten locks.
-func (c *core) keepNoGrants(m *lease.Mount) {
-	if until := c.noGrantsUntil(m); until > c.now {
-		c.locks.ExtendForgotten(until)
-	}
 }
 
 func (c *core) applyTuneMount(r *Result, m *command.TuneMount) {

@@ -77,6 +77,7 @@ func (c *core) listRecordTypes() []recordType {
 			dropMount: c.dismissWaitersOf, sealed: c.locks.EachSealed, reseal: c.locks.Reseal},
 		{number: 70, freeze: c.passwordPolicies.Freeze, load: decode(c.passwordPolicies.Load),
 			dropNamespace: c.passwordPolicies.DropNamespace},
+		{number: 53, freeze: c.locks.FreezeDelays, load: decode(c.locks.LoadDelay)},
 	}
 }
 

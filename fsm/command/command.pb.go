@@ -8722,6 +8722,59 @@ func (x *QuotaUse) GetMax() int64 {
 	return 0
 }
 
+// LockDelay says how long holders that a restore or a recovery has forgotten may last.
+type LockDelay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // of a Lock, or a prefix of such names that ends in a slash
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockDelay) Reset() {
+	*x = LockDelay{}
+	mi := &file_command_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockDelay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockDelay) ProtoMessage() {}
+
+func (x *LockDelay) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockDelay.ProtoReflect.Descriptor instead.
+func (*LockDelay) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{117}
+}
+
+func (x *LockDelay) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LockDelay) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
@@ -9473,7 +9526,10 @@ const file_command_proto_rawDesc = "" +
 	"\bQuotaUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x03R\x03maxB,Z*github.com/leasehold/leasehold/fsm/commandb\x06proto3"
+	"\x03max\x18\x03 \x01(\x03R\x03max\"5\n" +
+	"\tLockDelay\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05untilB,Z*github.com/leasehold/leasehold/fsm/commandb\x06proto3"
 
 var (
 	file_command_proto_rawDescOnce sync.Once
@@ -9487,7 +9543,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -9606,17 +9662,18 @@ var file_command_proto_goTypes = []any{
 	(*Outcome)(nil),              // 114: leasehold.command.Outcome
 	(*Cap)(nil),                  // 115: leasehold.command.Cap
 	(*QuotaUse)(nil),             // 116: leasehold.command.QuotaUse
-	nil,                          // 117: leasehold.command.Grant.LabelsEntry
-	nil,                          // 118: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 119: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 120: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 121: leasehold.command.PutAudit.OptionsEntry
+	(*LockDelay)(nil),            // 117: leasehold.command.LockDelay
+	nil,                          // 118: leasehold.command.Grant.LabelsEntry
+	nil,                          // 119: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 120: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 121: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 122: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
 	93,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
 	67,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	117, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	118, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -9632,14 +9689,14 @@ var file_command_proto_depIdxs = []int32{
 	93,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
 	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
 	62,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	118, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	119, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
 	66,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	119, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	120, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
 	66,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	120, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	121, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
 	78,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
 	67,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	121, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	122, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
 	86,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
 	85,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
 	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
@@ -9692,7 +9749,7 @@ func file_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   122,
+			NumMessages:   123,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -79,4 +79,5 @@ const (
 	// Level 12: no commands.
 
 	LostRenewals = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
+	LockDelays   = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
 )

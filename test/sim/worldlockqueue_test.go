@@ -5,16 +5,12 @@ import "time"
 // queueForLock checks a lock's TTL, the order of its waiters, and who can free it early. (S4, S28, S29, S31)
 func (e *exercise) queueForLock() {
 	const path = locksPath + "/a"
-	const most = 20 * time.Second // after a restore, the longest lock of any mount delays the grants of all
-	config := params{"default_lease_ttl": most, "max_lease_ttl": most}
-	e.enable(locksPath, "lock", config)
+	most := e.someDefault()
+	e.enable(locksPath, "lock", params{"default_lease_ttl": most, "max_lease_ttl": most})
 	if e.get(path).text("data.no_grants_until") != "" {
 		return
 	}
 	user := e.by(e.adminToken())
-	usual := e.deadline
-	e.deadline = e.now().Add(most - time.Second)
-	user.deadline = e.deadline
 	held := user.put(path, params{"ttl": time.Hour})
 	e.expectTerm(held, e.lookup(held.id()), ttlRules{mountMax: most}, time.Hour)
 	user.refused(409, path, nil)
@@ -45,11 +41,10 @@ func (e *exercise) queueForLock() {
 		user.put("auth/token/revoke-self", nil)
 	default:
 		e.must("DELETE", "sys/mounts/"+locksPath, nil)
-		e.enable(locksPath, "lock", config)
+		e.enable(locksPath, "lock", nil)
 	}
 	e.expectEnded(held.id())
 	e.refused(409, path, params{"wait": "2s"})
-	e.deadline = usual
 	e.put("sys/locks/break/"+path, nil)
 	e.put(path, params{"ttl": time.Second})
 	next := e.try("POST", path, params{"ttl": time.Second, "wait": "3s"})

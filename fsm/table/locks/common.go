@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ type Common struct {
 	LastToken uint64 // the highest fencing token so far
 	// ForgottenAt is the time of the last restore or recovery, after which there may be holders that the table does not know.
 	// ForgottenUntil is the time before which some of them are known not to have run out. Both are 0 if there was none.
+	// ForgottenUntil is only extended below feature.LockDelays; from then on, Table.Delay says which names are concerned.
 	ForgottenAt, ForgottenUntil lease.Time
 	Jumps                       []lease.Time // to which log time is about to jump, sorted
 }
@@ -30,14 +32,9 @@ func (t *Table) Forget(now lease.Time, known *Table) {
 	t.common.LastToken, t.common.Jumps = max(t.common.LastToken, known.common.LastToken), known.common.Jumps
 	t.common.ForgottenAt = now
 	t.ExtendForgotten(known.common.ForgottenUntil)
-	for l := range known.From("") {
-		for _, p := range l.Slots {
-			t.ExtendForgotten(p.Until)
-		}
-	}
 }
 
-// ExtendForgotten records that forgotten holders may last until a time.
+// ExtendForgotten records that forgotten holders of any lock may last until a time.
 func (t *Table) ExtendForgotten(until lease.Time) {
 	t.common.ForgottenUntil = max(t.common.ForgottenUntil, until)
 }
@@ -52,6 +49,7 @@ func (t *Table) ExpectJump(to lease.Time) {
 // Advance follows log time from one entry to the next. If that is an expected jump, all times move with it: the holders' own clocks
 // have not jumped.
 func (t *Table) Advance(from, to lease.Time) {
+	t.dropDelays(from)
 	jumps := t.common.Jumps
 	if len(jumps) == 0 || jumps[0] > to {
 		return
@@ -65,6 +63,10 @@ func (t *Table) Advance(from, to lease.Time) {
 		}
 	}
 	move(&t.common.ForgottenAt, &t.common.ForgottenUntil)
+	for name, until := range maps.Collect(t.Delays()) {
+		move(&until)
+		t.delays.Set(name, until)
+	}
 	for _, l := range t.byName.Values() {
 		l.Slots = slices.Clone(l.Slots)
 		for i := range l.Slots {

@@ -105,6 +105,7 @@ func newDeadlines() ordered.Tree[deadline] {
 type Table struct {
 	sealed *table.SealedCounts
 	common Common
+	delays ordered.Map[string, lease.Time] // see Delay
 
 	byName        ordered.Map[string, Lock]
 	byLease       map[string]string // the name of a lock by the lease IDs of its slots
@@ -126,7 +127,7 @@ func New(sealed *table.SealedCounts) Table {
 		sealed: sealed, byName: ordered.NewMap[string, Lock](), byLease: make(map[string]string), due: newDeadlines(),
 		waiters: ordered.NewMap[string, *Waiter](), byKey: make(map[string]*Waiter), queued: make(map[string]int),
 		queues:     ordered.NewTree(func(a, b *Waiter) bool { return a.Name < b.Name || a.Name == b.Name && a.Ticket < b.Ticket }),
-		waitersDue: newDeadlines(),
+		waitersDue: newDeadlines(), delays: ordered.NewMap[string, lease.Time](),
 	}
 }
 

@@ -29,6 +29,16 @@ func (t *Table) LoadCommon(m *command.LockCommon) {
 	}
 }
 
+// FreezeDelays freezes the delays.
+func (t *Table) FreezeDelays() table.Frozen {
+	return table.Freeze(t.delays, func(name string, until lease.Time) *command.LockDelay {
+		return &command.LockDelay{Name: name, Until: int64(until)}
+	})
+}
+
+// LoadDelay stores a delay from a snapshot.
+func (t *Table) LoadDelay(m *command.LockDelay) { t.Delay(m.Name, lease.Time(m.Until)) }
+
 // Freeze freezes the locks.
 func (t *Table) Freeze() table.Frozen {
 	return table.Freeze(t.byName, func(_ string, l Lock) *command.Lock {

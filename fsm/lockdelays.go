@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"maps"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/table/locks"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// After a restore or a recovery, a lock mount grants nothing for its maximum TTL, and longer where holders are known to last longer.
+// Such delays are stored by path, as locks are, so that they hold for any mount that gets the path later.
+
+// forgetLocks follows a restore or a recovery, which may have lost grants, renewals and releases. known is the state from before.
+func (c *core) forgetLocks(known *core) {
+	if c.level < feature.Locks {
+		return
+	}
+	if c.level >= feature.LockDelays {
+		c.delayOwnMounts(known)
+	} else {
+		c.delayAllMounts(known)
+	}
+	c.locks.Forget(c.now, &known.locks)
+	c.forgetHolders()
+	for _, w := range c.locks.Waiters() {
+		c.dismiss(w)
+	}
+	for _, l := range c.locksBelow("") {
+		for _, p := range l.Slots {
+			if rec := c.leases.Get(p.LeaseID); rec != nil && !p.Blocked {
+				next := *rec.Lease
+				next.Renewable = false
+				c.replace(rec, &next)
+			}
+		}
+	}
+}
+
+func (c *core) delayAllMounts(known *core) {
+	for l := range known.locks.From("") {
+		for _, p := range l.Slots {
+			c.locks.ExtendForgotten(p.Until)
+		}
+	}
+}
+
+// delayOwnMounts delays the grants at the paths where known has holders, and at the paths that their mounts have now.
+func (c *core) delayOwnMounts(known *core) {
+	for name, until := range known.lastHolders() {
+		c.delayGrants(name, until)
+	}
+	restored := map[string]lease.Time{} // stored afterwards, since one mount may have the former path of another
+	for _, m := range c.mounts.Where(isLockMount) {
+		former := c.lockName(m.Namespace, "") // one that was disabled may have been moved anywhere in its namespace first
+		if was, ok := known.mounts.Get(m.ID); ok {
+			former = known.lockPrefix(was)
+		}
+		restored[c.lockPrefix(m)] = c.locks.DelayedUntil(former)
+	}
+	for prefix, until := range restored {
+		c.delayGrants(prefix, until)
+	}
+}
+
+// lastHolders returns until when there may be holders, those that are already forgotten included. The key is the prefix of a mount,
+// or the name of a lock whose mount is gone.
+func (c *core) lastHolders() map[string]lease.Time {
+	last := map[string]lease.Time{}
+	for _, m := range c.mounts.Where(isLockMount) {
+		last[c.lockPrefix(m)] = c.noGrantsUntil(m)
+	}
+	mounted := maps.Clone(last)
+	for l := range c.locks.From("") {
+		name := l.Name
+		for parent := range locks.Parents(l.Name) {
+			if _, ok := mounted[parent]; ok {
+				name = parent
+			}
+		}
+		for _, p := range l.Slots {
+			last[name] = max(last[name], p.Until)
+		}
+	}
+	for name, until := range c.locks.Delays() {
+		last[name] = max(last[name], until)
+	}
+	return last
+}
+
+func isLockMount(m *lease.Mount) bool { return m.Type == lease.LockType }
+
+// lockPrefix returns what the names of a mount's locks begin with.
+func (c *core) lockPrefix(m *lease.Mount) string { return c.lockName(m.Namespace, m.Path) }
+
+// noGrantsUntil returns when the locks of a mount that were forgotten have run out, which may be long ago.
+func (c *core) noGrantsUntil(m *lease.Mount) lease.Time {
+	common := c.locks.Common()
+	if common.ForgottenAt == 0 || m == nil || !isLockMount(m) {
+		return 0
+	}
+	return max(common.ForgottenUntil, common.ForgottenAt.Add(longestLock(m)), c.locks.DelayedUntil(c.lockPrefix(m)))
+}
+
+func longestLock(m *lease.Mount) time.Duration {
+	return min(m.Config.WithDefaults().MaxTTL, lease.MaxLockTTL)
+}
+
+// keepNoGrants is called for a mount that leaves its path or gets a lower maximum, which does not shorten its forgotten locks.
+func (c *core) keepNoGrants(m *lease.Mount) { c.delayGrants(c.lockPrefix(m), c.noGrantsUntil(m)) }
+
+// delayGrants records that a lock, or those with a prefix, may have forgotten holders until a time.
+func (c *core) delayGrants(name string, until lease.Time) {
+	switch {
+	case until <= c.now:
+	case c.level >= feature.LockDelays:
+		c.locks.Delay(name, until)
+	default:
+		c.locks.ExtendForgotten(until)
+	}
+}
