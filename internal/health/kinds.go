@@ -46,7 +46,7 @@ type description struct {
 	summary string
 }
 
-// kinds describes every kind, the gravest first.
+// kinds describes every kind, the most severe first.
 var kinds = []description{
 	{TwoClusters, "there are two clusters after a recovery: stop the nodes of one side, see docs/operate/lost-majority.md"},
 	{DiskFull, "the disk is full: free up space in storage.path"},
@@ -82,7 +82,7 @@ var kinds = []description{
 	{LogTimeOff, "log time, which expires leases, is far from the clocks: see leasehold operator clock"},
 }
 
-// Kinds returns all kinds, the gravest first.
+// Kinds returns all kinds, the most severe first.
 func Kinds() []Kind {
 	all := make([]Kind, len(kinds))
 	for i, d := range kinds {

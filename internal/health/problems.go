@@ -78,7 +78,7 @@ func (p *Problems) Watch(kind Kind, run func() error) {
 	p.checks = append(p.checks, check{kind, run})
 }
 
-// List returns the current problems, the gravest kinds first.
+// List returns the current problems, the most severe kinds first.
 func (p *Problems) List() []Problem {
 	if p == nil {
 		return nil

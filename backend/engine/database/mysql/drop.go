@@ -37,7 +37,7 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	}
 	atReplica, replicaErr := s.endReplicaSessions(ctx, l)
 	atPrimary, watchErr := sessions.watch(ctx)
-	left := gravest(atPrimary, atReplica)
+	left := mostSevere(atPrimary, atReplica)
 	if err := errors.Join(replicaErr, err, watchErr); err != nil {
 		return left.addTo(err)
 	}

@@ -154,7 +154,7 @@ func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, ot
 		}
 		return true, err
 	})
-	return gravest(left...), err
+	return mostSevere(left...), err
 }
 
 // closedAt reports whether a replica has learned that a user is closed. That is so if it has reached the primary's position.

@@ -69,7 +69,7 @@ func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
 	if err := errors.Join(replicaErr, err); err != nil {
 		return err
 	}
-	return gravest(atPrimary, atReplica).asError()
+	return mostSevere(atPrimary, atReplica).asError()
 }
 
 // instance is the primary or a replica, with what the drops there have learned.

@@ -63,8 +63,8 @@ func (u *unattributed) addTo(err error) error {
 	return &dialect.WaitError{Err: err}
 }
 
-// gravest returns the one to report of several that may be nil.
-func gravest(list ...*unattributed) (found *unattributed) {
+// mostSevere returns the one to report of several that may be nil.
+func mostSevere(list ...*unattributed) (found *unattributed) {
 	for _, u := range list {
 		if u != nil && (found == nil || !found.inProgram) {
 			found = u
