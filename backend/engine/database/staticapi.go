@@ -113,7 +113,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if r.inOverlap(req.Now) && !skipOverlap {
 		return nil, errInOverlap(r.Former)
 	}
-	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
+	if r.hasOverlap() && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
 		s.advise("clients that wait for their ttl to run out will read again only after the overlap: make them read now")
 	}
 	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {
@@ -127,48 +127,13 @@ func errInOverlap(f *former) error {
 		"skip_overlap=true", f.Until.Std().Format(time.RFC3339))
 }
 
-// onRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
 func (s *staticRun) onRequest(ctx context.Context, skipOverlap bool) error {
-	r := s.role
-	if r.Lineage != s.req.Lineage() && !skipOverlap && s.owesOverlap(ctx) {
-		stored := r.Current
-		if err := s.follow(ctx, restored, s.observe()); err != nil || r.Current != stored {
-			return err
-		}
-		if r.inOverlap(s.req.Now) {
-			return errInOverlap(r.Former)
-		}
-	}
-	before, username := r.Rotated, r.idleUsername()
-	switch isRestored := r.Lineage != s.req.Lineage(); {
-	case !isRestored && r.Former != nil:
-		r.Former.Until = min(r.Former.Until, s.req.Now) // if this call fails, the leader's loop goes on at once
-		if err := s.follow(ctx, overlapOver, s.observe()); err != nil && !skipOverlap {
-			return err
-		} else if err != nil {
-			s.advise("sessions that used the password before the previous one may still be open: " + messageOf(err))
-		}
-	case isRestored && r.twoAccounts(): // as in planRestored, take the account that clients are least likely to use
-		current, o := s.try(ctx, r.Current), s.observe()
-		if end, applies := r.firstOverlapEnd(o); current.refused || (applies && end <= o.now) {
-			username = r.Current.Username
-		} else if current.inconclusive() && !skipOverlap {
-			return current.err
-		}
-	}
-	err := s.rotate(ctx, username, skipOverlap)
-	if err != nil && r.Rotated != before {
+	before, o := s.role.Rotated, s.observe()
+	o.requestedAt, o.skipOverlap = s.req.Now, skipOverlap
+	err := s.follow(ctx, requested, o)
+	if err != nil && s.role.Rotated != before {
 		return &lease.Error{Code: lease.Upstream, Err: err,
 			Message: "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)}
 	}
 	return err
-}
-
-// owesOverlap reports whether a rotation of a restored role could end a password that clients have got since the snapshot.
-func (s *staticRun) owesOverlap(ctx context.Context) bool {
-	r, o := s.role, s.observe()
-	if end, applies := r.firstOverlapEnd(o); applies {
-		return end > s.req.Now
-	}
-	return r.mayHaveLostOverlap(o.now) && !(r.overlapSkipped() && s.try(ctx, r.Former.Credential).ok)
 }

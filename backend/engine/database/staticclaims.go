@@ -171,9 +171,9 @@ func checkNoStaticRoles(store backend.Store, connection string) error {
 }
 
 // staticMoveAdvice warns if a connection with static roles no longer leads to the server was. Nothing is rotated unasked: the server may
-// just have a new name, and clients would keep the old passwords until their ttl ends. New nodes get the passwords anyway.
+// just have a new name, and clients would keep the old passwords until their ttl ends. A polled one gets them anyway.
 func (c *connection) staticMoveAdvice(store backend.Store, name, was string) []string {
-	if was == "" || was == c.address() || c.distributed() || checkNoStaticRoles(store, name) == nil {
+	if was == "" || was == c.address() || c.strategy().polled || checkNoStaticRoles(store, name) == nil {
 		return nil
 	}
 	return []string{fmt.Sprintf("the static roles of this connection have the passwords of %s, which stay valid there: unless %s has "+

@@ -42,7 +42,7 @@ func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, nam
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: its first rotation is not complete", name)
 	}
 	ttl := r.ttl(req.CurrentTime())
-	if r.Lineage != req.Lineage() {
+	if r.isRestored(req.Lineage()) {
 		ttl = min(ttl, restoredTTL)
 	} else if f := r.Former; f != nil && f.Restored && r.formerSharesAccount() {
 		// The current password may be the account's second one. If the server refuses to reuse it, it is replaced when the overlap ends.
@@ -83,7 +83,7 @@ func (r *staticRole) ttl(now lease.Time) time.Duration {
 	switch at := r.nextRotation(now); {
 	case r.unfinished(), r.Moved && !r.Schedule.Paused:
 		return 0
-	case at == 0:
+	case at == never:
 		return r.unplannedTTL()
 	default:
 		return max(at.Sub(now), 0)
@@ -103,7 +103,7 @@ func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
 	if r.Schedule.IsSet() {
 		untilRotation = r.longestTTL(now)
 	}
-	if !before.everShown() || r.Overlap == 0 || before.longestTTL(now) < untilRotation+r.Overlap {
+	if !before.everShown() || !r.hasOverlap() || before.longestTTL(now) < untilRotation+r.Overlap {
 		return ""
 	}
 	return "clients that wait for their ttl to run out may read again only after the next overlap: make them read now"
@@ -111,7 +111,7 @@ func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
 
 // unplannedTTL is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.
 func (r *staticRole) unplannedTTL() time.Duration {
-	if r.Overlap > 0 {
+	if r.hasOverlap() {
 		return min(r.Overlap/2, maxUnplannedTTL)
 	}
 	return maxUnplannedTTL
@@ -122,10 +122,10 @@ func (r *staticRole) warnings(req *backend.Request) []string {
 	switch {
 	case !r.knowsPassword():
 		return []string{"the account was taken over without its password: there is none to show until the first rotation"}
-	case r.Lineage != req.Lineage() && r.Schedule.Paused:
+	case r.isRestored(req.Lineage()) && r.Schedule.Paused:
 		return []string{"this password is from before a restore or recovery, and may be outdated: the role is paused, so if it fails, " +
 			"write the right one or rotate the role"}
-	case r.Lineage != req.Lineage():
+	case r.isRestored(req.Lineage()):
 		return []string{"this password is from before a restore or recovery, and may be outdated: it is tried once no hold is active, " +
 			"and replaced if it fails"}
 	case r.Moved:

@@ -78,7 +78,7 @@ func (r *staticRole) data() map[string]any {
 	if r.twoAccounts() {
 		data["usernames"] = r.Usernames
 	}
-	if r.Overlap > 0 {
+	if r.hasOverlap() {
 		data["overlap"] = int64(r.Overlap / time.Second)
 	}
 	if r.Former != nil {
@@ -149,14 +149,10 @@ func (r *staticRole) readUsernames(in *field.Reader) {
 }
 
 func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
-	if r.Overlap == 0 {
-		if r.twoAccounts() {
-			in.Failf("overlap is required with usernames: send how long the former account works after a rotation, such as 10m")
-		}
-		return
-	}
 	switch shortest := r.Schedule.ShortestInterval(now); {
-	case r.Overlap < MinOverlap:
+	case !r.hasOverlap() && r.twoAccounts():
+		in.Failf("overlap is required with usernames: send how long the former account works after a rotation, such as 10m")
+	case r.hasOverlap() && r.Overlap < MinOverlap:
 		in.Failf("overlap must be %d seconds or more, so that clients can read again during a failover", MinOverlap/time.Second)
 	case shortest > 0 && r.Overlap >= shortest:
 		in.Failf("overlap must be shorter than the time between two rotations, which can be %s", lease.FormatTTL(shortest))

@@ -39,7 +39,7 @@ func (r *staticRole) passwordsOf(username string, now lease.Time) dialect.Passwo
 	}
 	for _, c := range valid {
 		switch {
-		case c.Password == "": // it is not known, may be of either account, and must stay until the overlap ends
+		case c.Password == unknownPassword: // it may be of either account, and must stay until the overlap ends
 			p.Only = false
 		case c.Username == username:
 			p.List = append(p.List, c.Password)

@@ -19,8 +19,8 @@ func (r *staticRole) beginRestoredOverlap(now lease.Time) {
 }
 
 // endOverlap makes the former password invalid with one of the functions below, and then forgets it.
-func (s *staticRun) endOverlap(ctx context.Context, invalidate func(context.Context) error) error {
-	if err := invalidate(ctx); err != nil {
+func (s *staticRun) endOverlap(ctx context.Context, invalidate func(*staticRun, context.Context) error) error {
+	if err := invalidate(s, ctx); err != nil {
 		return err
 	}
 	s.role.Former = nil
@@ -31,7 +31,7 @@ func (s *staticRun) endOverlap(ctx context.Context, invalidate func(context.Cont
 func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 	r := s.role
 	current := s.try(ctx, r.Current)
-	mayBeSecond := r.Former.Password == "" && !current.refused // as after a restore
+	mayBeSecond := !r.knowsFormerPassword() && !current.refused // as after a restore
 	if current.inconclusive() && mayBeSecond && r.Schedule.Paused {
 		return current.err
 	}
@@ -117,7 +117,7 @@ func (s *staticRun) closeAtNodes(ctx context.Context) error {
 			return s.failure("replace the password of the former account and end its sessions", err)
 		}
 	}
-	if r.formerSharesAccount() || r.Former.Password == "" { // after a restore, the current user may have further passwords
+	if r.formerSharesAccount() || !r.knowsFormerPassword() { // after a restore, the current user may have further passwords
 		if err := s.discardAtNodes(ctx); err != nil {
 			return s.failure("discard the old password", err)
 		}

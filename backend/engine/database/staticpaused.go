@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// tryPausedEvery applies where each login needs a connection. dialect.Nodes are asked in every round.
+// tryPausedEvery applies to servers that are not polled, where each login needs a connection.
 const tryPausedEvery = time.Minute
 
 // checkPausedRoles is a task that changes nothing at a server. It fails while a role is Refused, which raises a problem.
@@ -32,10 +32,10 @@ func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (n
 
 func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, p *pool, roles []namedRole) error {
 	// Work that is merely due, such as the end of an overlap, does not count: a freeze holds it up.
-	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.Lineage != round.Lineage() || r.unfinished() })
-	if len(roles) > 0 && (p.nodes != nil || round.Now >= p.tryPausedAt) {
+	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.isRestored(round.Lineage()) || r.unfinished() })
+	if server := p.conn.strategy(); len(roles) > 0 && (server.polled || round.Now >= p.tryPausedAt) {
 		p.tryPausedAt = round.Now.Add(tryPausedEvery)
-		for i, login := range p.tryAll(ctx, roles) {
+		for i, login := range server.tryAll(p, ctx, roles) {
 			done, err := b.statics.Lock(ctx, round.Mount.ID, roles[i].name)
 			if err != nil {
 				return err
@@ -54,19 +54,20 @@ func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, 
 	return nil
 }
 
-// tryAll logs in with the current passwords. Its results have only ok and refused, and end early if the server hangs.
-func (p *pool) tryAll(ctx context.Context, roles []namedRole) (logins []result) {
-	if p.nodes != nil {
-		var list []dialect.Credential
-		for _, r := range roles {
-			list = append(list, r.Current)
-		}
-		refusals, err := p.nodes.Refusals(ctx, list)
-		for _, refusal := range refusals {
-			logins = append(logins, result{ok: refusal == nil && err == nil, refused: refusal != nil})
-		}
-		return logins
+func (p *pool) tryAtNodes(ctx context.Context, roles []namedRole) (logins []result) {
+	var list []dialect.Credential
+	for _, r := range roles {
+		list = append(list, r.Current)
 	}
+	refusals, err := p.nodes.Refusals(ctx, list)
+	for _, refusal := range refusals {
+		logins = append(logins, result{ok: refusal == nil && err == nil, refused: refusal != nil})
+	}
+	return logins
+}
+
+// tryInTurn returns fewer results if the server hangs.
+func (p *pool) tryInTurn(ctx context.Context, roles []namedRole) (logins []result) {
 	for _, r := range roles {
 		if r.Refused { // more failed logins could lock the account for its owner
 			logins = append(logins, result{})

@@ -17,11 +17,13 @@ const (
 	rotating                 // a new password is due, or is pending
 	overlapOver              // the former password must stop working
 	checkDue                 // the current password must be tried, after a rotation or a change of the connection
+	requested                // not stored: an operator waits for a rotation, whatever else is due
+	sending                  // not stored: a rotation has chosen its password, and the server is about to get it
 )
 
 func (r *staticRole) phase(now lease.Time, lineage string) phase {
 	switch {
-	case r.Lineage != lineage:
+	case r.isRestored(lineage):
 		return restored
 	case r.unfinished(), r.Former == nil && r.Schedule.IsDue(now):
 		return rotating
@@ -37,7 +39,7 @@ func (r *staticRole) phase(now lease.Time, lineage string) phase {
 type observation struct {
 	name, lineage string // of the role; of the cluster's state
 	now           lease.Time
-	nodes         bool // the server is a dialect.Nodes, such as Redis: passwords add up, and a task repairs them
+	server        *strategy // nil only in the phase idle
 
 	current, pending, former result // of logins with these passwords
 
@@ -45,6 +47,14 @@ type observation struct {
 	effect   dialect.Effect // of that change, if it failed
 	repeated bool           // an earlier attempt may have set a pending password too
 	reset    result         // of setting the current password again
+
+	requestedAt lease.Time // when the operator asked; never after now
+	skipOverlap bool       // the operator wants all older passwords to end at once
+	preparation action     // checkRestored or cutOverlap, whichever ran last for the request
+	cutErr      error      // of cutOverlap
+
+	next             *pending // what is to be sent; never nil in the phase sending
+	statementsRetain bool     // the role's own statements keep the old password
 }
 
 // result is the outcome of a call to the server. A login without a known password is tried, but has neither ok nor err.
@@ -63,6 +73,7 @@ func (r result) inconclusive() bool { return r.err != nil && !r.refused }
 type step struct {
 	do       action
 	username string // for rotate and replaceRefused
+	keep     string // for addPassword: the one to retain; if unknownPassword, the primary one
 	err      error  // for the caller, with stop, dropPending and confirmPending
 	advice   string // for the caller, with any action
 }
@@ -76,13 +87,17 @@ const (
 	tryFormer
 	resetCurrent  // set the current password again, to undo a change
 	repairCurrent // set it again because the server has lost it
+	checkRestored // go through the phase restored; the last step if that fails or rotates
+	cutOverlap    // end the overlap now
 
 	// These are the last step.
 	stop
-	rotate         // commit a pending password and set it; plan then decides about the outcome
-	replaceRefused // rotate, and forget the overlap: its end would set the refused password, or close the account that clients use
-	showPending    // make the pending password the current one, and check it later
-	showUnchecked  // the same without the check, since the account cannot log in from here
+	rotate          // choose the next password, and go on with the phase sending
+	replaceRefused  // rotate, and forget the overlap: its end would set the refused password, or close the account that clients use
+	replacePassword // commit the next password as pending and set it; the phase rotating then decides about the outcome
+	addPassword     // the same, and the account retains an older one
+	showPending     // make the pending password the current one, and check it later
+	showUnchecked   // the same without the check, since the account cannot log in from here
 	dropPending
 	confirmPending  // record that the server has reported the change
 	confirmCurrent  // record that the current password is in force
@@ -90,7 +105,6 @@ const (
 	beginOverlap    // for a password that a restore may have lost
 	closeAccount    // end the overlap of two accounts
 	discardPassword // end that of one account with two passwords
-	closeAtNodes    // end either at dialect.Nodes
 )
 
 // plan decides the next step. It changes nothing and calls nothing outside. In each switch below, the first row that fits counts.
@@ -100,8 +114,12 @@ func (r *staticRole) plan(p phase, o observation) step {
 		return r.planRestored(o)
 	case p == rotating:
 		return r.planRotation(o)
-	case p == overlapOver && o.nodes:
-		return step{do: closeAtNodes}
+	case p == requested && r.isRestored(o.lineage):
+		return r.planRestoredRequest(o)
+	case p == requested:
+		return r.planRequest(o)
+	case p == sending:
+		return r.planSending(o)
 	case p == overlapOver && r.formerSharesAccount():
 		return step{do: discardPassword}
 	case p == overlapOver:
@@ -112,6 +130,55 @@ func (r *staticRole) plan(p phase, o observation) step {
 		return step{do: recordLogin}
 	}
 	return step{do: stop}
+}
+
+// planRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
+func (r *staticRole) planRequest(o observation) step {
+	switch {
+	case o.preparation == checkRestored && r.inOverlap(o.requestedAt):
+		return step{do: stop, err: errInOverlap(r.Former)}
+	case o.preparation != cutOverlap && r.Former != nil:
+		return step{do: cutOverlap}
+	case o.cutErr == nil:
+		return step{do: rotate, username: r.idleUsername()}
+	case o.skipOverlap:
+		return step{do: rotate, username: r.idleUsername(),
+			advice: "sessions that used the password before the previous one may still be open: " + messageOf(o.cutErr)}
+	}
+	return step{do: stop, err: o.cutErr}
+}
+
+// planPending keeps the pending password if it can. One from before a restore may have been shown and replaced since, one that does
+// not fit the statements as they are now could never be sent, and after a leak none that is stored can be trusted.
+func (r *staticRole) planPending(o observation, username string, pendingFits bool) (next pending, needsPassword bool) {
+	if pendingFits && !o.skipOverlap && r.Pending.Lineage == o.lineage {
+		return *r.Pending, false
+	}
+	next = pending{Credential: dialect.Credential{Username: username}, Since: o.now, Lineage: o.lineage}
+	next.SkipOverlap = o.skipOverlap || r.skipsOverlap()
+	next.Beside = username != r.Current.Username || (r.twoPasswords() && !next.SkipOverlap) || o.server.addsPasswords
+	return next, true
+}
+
+// planSending takes care that an account with room for two passwords retains the one that clients hold.
+func (r *staticRole) planSending(o observation) step {
+	switch second := o.next.Beside && o.next.Username == r.Current.Username; {
+	case !second && (!o.statementsRetain || o.next.SkipOverlap):
+		return step{do: replacePassword}
+	case !second, o.server.addsPasswords:
+		return step{do: addPassword}
+	case r.knowsPassword() && !o.current.tried:
+		return step{do: tryCurrent}
+	case r.knowsPassword() && !o.current.refused:
+		return step{do: addPassword, keep: r.Current.Password}
+	case r.Pending == nil, o.next.Password != r.Pending.Password, o.pending.refused && !o.next.Confirmed: // the server does not have it
+		return step{do: addPassword}
+	case !o.pending.tried: // adding it twice would push out the password that clients hold
+		return step{do: tryPending}
+	case o.pending.ok:
+		return step{do: showPending}
+	}
+	return step{do: stop, err: o.pending.err}
 }
 
 func (r *staticRole) planRotation(o observation) step {
@@ -184,7 +251,7 @@ func (r *staticRole) planFailedLogin(o observation) step {
 // planCheck prefers setting a lost password again to replacing it: clients would not learn of another one before their ttl ends.
 func (r *staticRole) planCheck(o observation) step {
 	switch {
-	case r.enforced(o.lineage) && o.nodes: // checkStaticUsers looks after it
+	case r.enforced(o.lineage) && o.server.polled:
 		return step{do: confirmCurrent}
 	case o.reset.err != nil && (!o.reset.final || o.reset.refused):
 		return step{do: stop, err: o.reset.err}
@@ -228,14 +295,32 @@ func (r *staticRole) planRestored(o observation) step {
 	return step{do: confirmCurrent}
 }
 
+// planRestoredRequest spares a password that clients may have got since the snapshot, and takes the account that planRestored would.
+func (r *staticRole) planRestoredRequest(o observation) step {
+	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
+	switch owesOverlap := !o.skipOverlap && (r.mayHaveLostOverlap(o.now) || (inFirstRotation && firstEnd > o.requestedAt)); {
+	case owesOverlap && !inFirstRotation && r.overlapSkipped() && !o.former.tried:
+		return step{do: tryFormer}
+	case owesOverlap && !o.former.ok:
+		return step{do: checkRestored}
+	case r.twoAccounts() && !o.current.tried:
+		return step{do: tryCurrent}
+	case o.current.refused, inFirstRotation && firstEnd <= o.now:
+		return step{do: rotate, username: r.Current.Username}
+	case o.current.inconclusive() && !o.skipOverlap:
+		return step{do: stop, err: o.current.err}
+	}
+	return step{do: rotate, username: r.idleUsername()}
+}
+
 // firstOverlapEnd applies to a restored role of two accounts that knows no password, and whose first rotation has begun or is due.
 // No login shows whether that took place, so clients may use the first account until the rotation would have closed it.
 func (r *staticRole) firstOverlapEnd(o observation) (end lease.Time, applies bool) {
 	begunOrDue := r.Pending != nil || (r.everShown() && r.Schedule.IsDue(o.now))
 	switch {
 	case !r.twoAccounts(), r.knowsPassword(), r.Schedule.Paused, r.skipsOverlap(), !begunOrDue:
-		return 0, false
-	case o.nodes: // a new password takes none away, so there is no need to wait
+		return never, false
+	case o.server.addsPasswords: // a new password takes none away, so there is no need to wait
 		return o.now, true
 	case r.Pending != nil:
 		return r.Pending.Since.Add(r.Overlap), true
@@ -246,7 +331,7 @@ func (r *staticRole) firstOverlapEnd(o observation) (end lease.Time, applies boo
 // mayHaveLostOverlap reports whether clients may hold a password from after the snapshot beside the stored one.
 func (r *staticRole) mayHaveLostOverlap(now lease.Time) bool {
 	switch {
-	case r.Overlap == 0, !r.everShown(), !r.knowsPassword(), r.skipsOverlap():
+	case !r.hasOverlap(), !r.everShown(), !r.knowsPassword(), r.skipsOverlap():
 		return false
 	case r.Former != nil: // even if no rotation has followed: the restore of an older snapshot may have shown the former password again
 		return true

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -30,8 +31,9 @@ func aDueCheck(r *staticRole)  { r.CheckAt = planNow }
 func aRestore(r *staticRole)   { r.Lineage = "earlier" }
 func aMove(r *staticRole)      { r.Moved = true }
 func aTakeover(r *staticRole)  { r.TakenOver = true }
-func noPassword(r *staticRole) { r.Current.Password = "" }
-func noRotation(r *staticRole) { r.Rotated = 0 }
+func noPassword(r *staticRole) { r.Current.Password = unknownPassword }
+func noRotation(r *staticRole) { r.Rotated = never }
+func aRetry(r *staticRole)     { r.Pending = secondPassword }
 func itBeside(r *staticRole)   { r.Pending.Beside = true }
 
 func aPending(r *staticRole) {
@@ -72,13 +74,21 @@ var (
 	callLost    = result{tried: true, err: &lease.Error{Message: "no response"}}
 	callDenied  = result{tried: true, err: &lease.Error{Message: "no privilege"}, final: true}
 	callRefused = result{tried: true, err: &lease.Error{Message: "wrong password"}, final: true, refused: true}
+
+	adding = &strategy{addsPasswords: true}
+
+	onlyPassword    = &pending{Credential: dialect.Credential{Username: "a", Password: "new"}}
+	afterLeak       = &pending{Credential: onlyPassword.Credential, SkipOverlap: true}
+	secondPassword  = &pending{Credential: onlyPassword.Credential, Beside: true}
+	confirmedSecond = &pending{Credential: onlyPassword.Credential, Beside: true, Confirmed: true}
+	forOtherAccount = &pending{Credential: dialect.Credential{Username: "b", Password: "new"}, Beside: true}
 )
 
 // planCase has the responses that a server would give, and the last step. plan must ask for exactly those responses.
 type planCase struct {
 	name     string
 	role     roleWith
-	server   observation
+	seen     observation
 	want     action
 	username string
 }
@@ -106,14 +116,46 @@ var planCases = map[phase][]planCase{
 		{"the server fails after the change", roleWith{aPending}, observation{change: callOK, pending: callLost}, showPending, ""},
 		{"an overlap needs a login", roleWith{aPair, aPending}, observation{change: callOK, pending: callLost}, stop, ""},
 	},
+	requested: {
+		{"it takes the idle account", roleWith{aPair}, observation{}, rotate, "b"},
+		{"an overlap ends first", roleWith{aPair, overlapLeft(1)}, observation{skipOverlap: true}, cutOverlap, ""},
+		{"that fails", roleWith{overlapLeft(0)}, observation{preparation: cutOverlap, cutErr: callLost.err}, stop, ""},
+		{"a leak does not wait for it", roleWith{overlapLeft(0)},
+			observation{preparation: cutOverlap, cutErr: callLost.err, skipOverlap: true}, rotate, "a"},
+		{"a restored role has no overlap", roleWith{aRestore}, observation{}, rotate, "a"},
+		{"it may have lost one", roleWith{aRestore, aPair}, observation{}, checkRestored, ""},
+		{"which then begins", roleWith{aPair, overlapLeft(1)}, observation{preparation: checkRestored}, stop, ""},
+		{"a leak waits for neither that nor a login", roleWith{aRestore, aPair},
+			observation{skipOverlap: true, current: callLost}, rotate, "b"},
+		{"a leaked password still works", roleWith{aRestore, aPair, overlapLeft(-time.Hour)},
+			observation{former: callOK, current: callOK}, rotate, "b"},
+		{"it does not", roleWith{aRestore, aPair, overlapLeft(-time.Hour)}, observation{former: callRefused}, checkRestored, ""},
+		{"clients use the other account", roleWith{aRestore, aPair, aPause}, observation{current: callRefused}, rotate, "a"},
+		{"nobody knows which", roleWith{aRestore, aPair, aPause}, observation{current: callLost}, stop, ""},
+		{"the first overlap may be running", roleWith{aRestore, aPair, noPassword, aDueDate}, observation{}, checkRestored, ""},
+		{"it is over", roleWith{aRestore, aPair, noPassword, aPending}, observation{current: callSkipped}, rotate, "a"},
+	},
+	sending: {
+		{"there is no overlap", nil, observation{next: onlyPassword}, replacePassword, ""},
+		{"another account has it", roleWith{aPair}, observation{next: forOtherAccount}, replacePassword, ""},
+		{"the statements retain", nil, observation{next: onlyPassword, statementsRetain: true}, addPassword, ""},
+		{"but not after a leak", nil, observation{next: afterLeak, statementsRetain: true}, replacePassword, ""},
+		{"nothing can be pushed out", nil, observation{next: secondPassword, server: adding}, addPassword, ""},
+		{"the current password works", roleWith{aRetry}, observation{next: secondPassword, current: callOK}, addPassword, ""},
+		{"it is refused", nil, observation{next: secondPassword, current: callRefused}, addPassword, ""},
+		{"an earlier attempt has arrived", roleWith{noPassword, aRetry},
+			observation{next: secondPassword, pending: callOK}, showPending, ""},
+		{"it has not", roleWith{noPassword, aRetry}, observation{next: secondPassword, pending: callRefused}, addPassword, ""},
+		{"it may have", roleWith{noPassword, aRetry}, observation{next: secondPassword, pending: callLost}, stop, ""},
+		{"the server said so", roleWith{noPassword, aRetry}, observation{next: confirmedSecond, pending: callRefused}, stop, ""},
+	},
 	overlapOver: {
 		{"of two accounts", roleWith{aPair, overlapLeft(0)}, observation{}, closeAccount, ""},
 		{"of one account", roleWith{overlapLeft(0)}, observation{}, discardPassword, ""},
-		{"at nodes", roleWith{overlapLeft(0)}, observation{nodes: true}, closeAtNodes, ""},
 	},
 	checkDue: {
 		{"the password works", nil, observation{current: callOK}, confirmCurrent, ""},
-		{"nodes have their own check", nil, observation{nodes: true}, confirmCurrent, ""},
+		{"nodes have their own check", nil, observation{server: &strategy{polled: true}}, confirmCurrent, ""},
 		{"the server is down", nil, observation{current: callLost}, stop, ""},
 		{"the only account stays refused", nil, observation{current: callRefused, reset: callOK}, stop, ""},
 		{"one of two does", roleWith{aPair}, observation{current: callRefused, reset: callOK}, replaceRefused, "b"},
@@ -130,22 +172,43 @@ var planCases = map[phase][]planCase{
 		{"it is in a pause", roleWith{aPause}, observation{current: callRefused}, stop, ""},
 		{"a rotation had begun", roleWith{aRestore, aPending}, observation{current: callOK}, rotate, "a"},
 		{"either account may be in use", roleWith{aPair, noPassword, aDueDate}, observation{current: callSkipped}, stop, ""},
-		{"nodes keep both", roleWith{aPair, noPassword, aDueDate}, observation{current: callSkipped, nodes: true}, replaceRefused, "a"},
+		{"nodes keep both", roleWith{aPair, noPassword, aDueDate}, observation{current: callSkipped, server: adding}, replaceRefused, "a"},
 	},
 }
 
 func TestThePlanOfAStaticRole(t *testing.T) {
 	for p, cases := range planCases {
 		for _, tc := range cases {
-			tc.server.now = planNow
-			got, asked := lastStep(tc.role.build(), p, tc.server)
+			tc.seen.now, tc.seen.requestedAt = planNow, planNow
+			tc.seen.server = cmp.Or(tc.seen.server, &strategy{})
+			got, asked := lastStep(tc.role.build(), p, tc.seen)
 			fails := tc.want == stop || tc.want == dropPending || tc.want == confirmPending
 			if got.do != tc.want || got.username != tc.username || (got.err != nil) != fails {
 				t.Errorf("phase %d, %s: got %+v, want action %d for %q, and an error: %v", p, tc.name, got, tc.want, tc.username, fails)
 			}
-			if asked != tc.server {
-				t.Errorf("phase %d, %s: it has observed %+v, want %+v", p, tc.name, asked, tc.server)
+			if want := got.do == addPassword && asked.current.ok; (got.keep == "p") != want {
+				t.Errorf("phase %d, %s: it keeps %q, want the current password: %v", p, tc.name, got.keep, want)
 			}
+			if asked != tc.seen {
+				t.Errorf("phase %d, %s: it has observed %+v, want %+v", p, tc.name, asked, tc.seen)
+			}
+		}
+	}
+}
+
+func TestAPendingPasswordIsKeptIfItCanBe(t *testing.T) {
+	for name, tc := range map[string]struct {
+		role                roleWith
+		fits, leak, wantNew bool
+	}{
+		"it fits":               {role: roleWith{aPending}, fits: true},
+		"it does not":           {role: roleWith{aPending}, wantNew: true},
+		"it may have leaked":    {role: roleWith{aPending}, fits: true, leak: true, wantNew: true},
+		"it is from a snapshot": {role: roleWith{aRestore, aPending}, fits: true, wantNew: true},
+	} {
+		next, isNew := tc.role.build().planPending(observation{server: adding, skipOverlap: tc.leak}, "a", tc.fits)
+		if isNew != tc.wantNew || next.SkipOverlap != tc.leak {
+			t.Errorf("%s: got %+v, which is new: %v, want %+v", name, next, isNew, tc)
 		}
 	}
 }

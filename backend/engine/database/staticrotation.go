@@ -19,63 +19,41 @@ func (s *staticRun) rotate(ctx context.Context, username string, skipOverlap boo
 	s.reported = true
 	s.req.ReportRotation(ctx, backend.Rotation{Path: staticRoles.Prefix + s.name, Role: s.name, Account: username, Err: err,
 		Connection: connections.Prefix + s.role.Connection, Warnings: s.advice})
-	if f := s.role.Former; err == nil && f != nil && f.Until <= s.req.CurrentTime() {
+	if err == nil && s.role.Former != nil && !s.role.inOverlap(s.req.CurrentTime()) {
 		return s.follow(ctx, overlapOver, s.observe())
 	}
 	return err
 }
 
-func (s *staticRun) setPending(ctx context.Context, username string, skipOverlap bool) error {
+func (s *staticRun) setPending(ctx context.Context, username string, skipOverlap bool) (err error) {
 	if !s.pool.conn.allows(s.name) {
 		return errNotAllowed(s.name)
 	}
 	r, o := s.role, s.observe()
-	o.repeated = r.Pending != nil
-	next, err := s.nextPassword(o, username, skipOverlap)
-	if err != nil {
-		return err
-	}
-	change := &dialect.PasswordChange{Credential: next.Credential, Commit: s.commit(ctx, next)}
-	change.Retain = next.Beside && next.Username == r.Current.Username
-	switch {
-	case !change.Retain:
-		retainer, ok := s.pool.dialect.(dialect.Retainer)
-		change.Retain = ok && !next.SkipOverlap && retainer.Retains(r.Statements)
-	case o.nodes: // no password is pushed out
-	case r.knowsPassword() && !s.try(ctx, r.Current).refused:
-		change.Current = r.Current.Password
-	case o.repeated && next.Password == r.Pending.Password: // retaining twice would push out the password that clients hold
-		if login := s.logIn(ctx, "log in with the new password", next.Credential); login.ok {
-			return s.showPending(ctx, s.req.CurrentTime().Add(checkAfter))
-		} else if next.Confirmed || !login.refused {
-			return login.err
+	o.skipOverlap = skipOverlap
+	pendingFits := r.Pending != nil && s.pool.conn.checkPassword(r.Pending.Password, s.statements()) == nil
+	next, needsPassword := r.planPending(o, username, pendingFits)
+	if needsPassword {
+		if next.Password, err = s.draw(); err != nil {
+			return err
 		}
 	}
+	retainer, ok := s.pool.dialect.(dialect.Retainer)
+	o.next, o.statementsRetain = &next, ok && retainer.Retains(r.Statements)
+	return s.follow(ctx, sending, o)
+}
+
+func (s *staticRun) send(ctx context.Context, next *pending, how step) error {
+	o := s.observe() // without earlier logins, which the change outdates
+	o.repeated = s.role.Pending != nil
+	change := &dialect.PasswordChange{Credential: next.Credential, Commit: s.commit(ctx, next)}
+	change.Retain, change.Current = how.do == addPassword, how.keep
 	o.change = s.setPassword(ctx, "set the new password", change)
-	if !o.change.ok && r.Pending != next { // it was not committed, so nothing was sent
+	if !o.change.ok && s.role.Pending != next { // it was not committed, so nothing was sent
 		return o.change.err
 	}
 	o.effect = change.Effect
 	return s.follow(ctx, rotating, o)
-}
-
-// nextPassword returns the pending password, or a new one. One from before a restore may have been shown and replaced since,
-// one that does not fit the statements as they are now could never be sent, and after a leak none that is stored can be trusted.
-func (s *staticRun) nextPassword(o observation, username string, skipOverlap bool) (*pending, error) {
-	r := s.role
-	skips := skipOverlap || r.skipsOverlap()
-	next := pending{Credential: dialect.Credential{Username: username}, Since: o.now, Lineage: o.lineage}
-	// Nodes always get the password beside the old one: otherwise one that fails would leave no password that works at all.
-	next.Beside = username != r.Current.Username || (r.twoPasswords() && !skips) || o.nodes
-	var err error
-	p := r.Pending
-	if p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
-		next = *p
-	} else {
-		next.Password, err = s.draw()
-	}
-	next.SkipOverlap = skips
-	return &next, err
 }
 
 func (s *staticRun) statements() dialect.Script {
@@ -124,7 +102,7 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 			if !p.SkipOverlap {
 				r.Former.Until = now.Add(r.Overlap)
 			}
-			doubted := r.Lineage != p.Lineage || r.checkIsDue(now)
+			doubted := r.isRestored(p.Lineage) || r.checkIsDue(now)
 			if r.Former.Username == r.Current.Username && !doubted {
 				r.Former.Password = r.Current.Password
 			}

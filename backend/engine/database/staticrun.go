@@ -25,9 +25,27 @@ type staticRun struct {
 	pool     *pool        // valid only inside withServer
 	allowed  func() error // fails if the server must not be changed now
 	drawn    []string     // what was sent as a password, which no error may contain
-	advice   []string
-	warnings []string // unlike advice, they change the status of the response
-	reported bool     // a rotation was attempted, and is the connection's last call
+	advice   []string     // for the response; each text once
+	warnings []string     // unlike advice, they change the status of the response
+	reported bool         // a rotation was attempted, and is the connection's last call
+}
+
+// strategy is how static roles treat a kind of server: one that stores its accounts, or nodes that may each fail or forget them.
+type strategy struct {
+	addsPasswords bool // a new password never takes one away: otherwise a node that fails would leave none that works at all
+	polled        bool // passwords are tried in every round, and checkStaticUsers sets the enforced ones again
+
+	closeAccount, discardPassword func(*staticRun, context.Context) error            // the actions of these names
+	tryAll                        func(*pool, context.Context, []namedRole) []result // the current passwords; sets only ok and refused
+}
+
+func (c *connection) strategy() *strategy {
+	if c.distributed() {
+		return &strategy{addsPasswords: true, polled: true, tryAll: (*pool).tryAtNodes,
+			closeAccount: (*staticRun).closeAtNodes, discardPassword: (*staticRun).closeAtNodes}
+	}
+	return &strategy{tryAll: (*pool).tryInTurn,
+		closeAccount: (*staticRun).closeFormerAccount, discardPassword: (*staticRun).discardSecondPassword}
 }
 
 func (b *Backend) staticRotator() backend.Rotator {
@@ -101,7 +119,7 @@ func (s *staticRun) doWhatIsDue(ctx context.Context) error {
 	own, _ := errors.AsType[*lease.Error](err)
 	succeeded := err == nil && p != idle && s.role.knowsPassword()
 	failed := own != nil && own.Code == lease.Upstream && own.Err != nil && !backend.IsRefusal(err)
-	if (succeeded || failed) && !s.reported && !o.nodes { // the comparison of nodes is recorded each second
+	if (succeeded || failed) && !s.reported && !o.server.polled { // each poll is recorded anyway
 		s.req.ReportCheck(ctx, connections.Prefix+s.role.Connection, err)
 	}
 	return err
@@ -109,7 +127,7 @@ func (s *staticRun) doWhatIsDue(ctx context.Context) error {
 
 // observe returns what is known without a call to the server.
 func (s *staticRun) observe() observation {
-	return observation{name: s.name, lineage: s.req.Lineage(), now: s.req.CurrentTime(), nodes: s.pool.nodes != nil}
+	return observation{name: s.name, lineage: s.req.Lineage(), now: s.req.CurrentTime(), server: s.pool.conn.strategy()}
 }
 
 // follow does what plan says, up to its last step for a phase.
@@ -130,17 +148,28 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			o.reset = s.resetCurrent(ctx)
 		case repairCurrent:
 			o.reset, o.current = s.repairCurrent(ctx)
+		case checkRestored:
+			stored := r.Current
+			if err := s.follow(ctx, restored, s.observe()); err != nil || r.Current != stored {
+				return err
+			}
+			o.preparation = checkRestored
+		case cutOverlap:
+			r.Former.Until = min(r.Former.Until, o.requestedAt) // if this call fails, the leader's loop goes on at once
+			o.preparation, o.cutErr = cutOverlap, s.follow(ctx, overlapOver, s.observe())
 		case stop:
 			return next.err
 		case rotate:
-			return s.rotate(ctx, next.username, false)
+			return s.rotate(ctx, next.username, o.skipOverlap)
 		case replaceRefused:
 			r.Former = nil
-			return s.rotate(ctx, next.username, false)
+			return s.rotate(ctx, next.username, o.skipOverlap)
+		case replacePassword, addPassword:
+			return s.send(ctx, o.next, next)
 		case showPending:
 			return s.showPending(ctx, o.now.Add(checkAfter))
 		case showUnchecked:
-			return s.showPending(ctx, 0)
+			return s.showPending(ctx, never)
 		case dropPending:
 			_ = s.update(ctx, func(r *staticRole) { r.Pending = nil }) // next.err says more
 			return next.err
@@ -152,16 +181,14 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			r.beginRestoredOverlap(o.now)
 			fallthrough
 		case confirmCurrent:
-			r.Lineage, r.CheckAt, r.Moved, r.Refused = o.lineage, 0, false, false
+			r.Lineage, r.CheckAt, r.Moved, r.Refused = o.lineage, never, false, false
 			return s.save(ctx)
 		case recordLogin:
 			return s.update(ctx, func(r *staticRole) { r.Refused = o.current.refused })
 		case closeAccount:
-			return s.endOverlap(ctx, s.closeFormerAccount)
+			return s.endOverlap(ctx, o.server.closeAccount)
 		case discardPassword:
-			return s.endOverlap(ctx, s.discardSecondPassword)
-		case closeAtNodes:
-			return s.endOverlap(ctx, s.closeAtNodes)
+			return s.endOverlap(ctx, o.server.discardPassword)
 		}
 	}
 }
@@ -171,7 +198,7 @@ func (s *staticRun) try(ctx context.Context, c dialect.Credential) result {
 }
 
 func (s *staticRun) logIn(ctx context.Context, doing string, c dialect.Credential) result {
-	if c.Password == "" {
+	if c.Password == unknownPassword {
 		return result{tried: true}
 	}
 	return s.resultOf(doing, s.pool.Accepts(ctx, c), s.loginFailure)

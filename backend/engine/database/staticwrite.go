@@ -57,17 +57,17 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err := dialect.CheckText("password", password); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "password: %s", err)
 	}
-	if r.Overlap > 0 && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
+	if r.hasOverlap() && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
 		s.advise("an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
 	s.advise(ofPause, r.lockOutAdvice(&before, req.Now))
 	if !before.isStored() {
 		r.Current, r.Lineage = dialect.Credential{Username: r.Usernames[0], Password: password}, req.Lineage()
 	}
-	switch {
+	switch refusedInPause := before.Refused && before.Schedule.Paused; {
 	case !before.isStored() && !keep:
 		err = b.withServer(ctx, s, s.firstRotation)
-	case !before.isStored(), password != "" && (password != r.Current.Password || (before.Refused && before.Schedule.Paused)):
+	case !before.isStored(), password != unknownPassword && (password != r.Current.Password || refusedInPause):
 		err = b.takeOver(ctx, s, &before, password)
 	default:
 		err = s.save(ctx)
@@ -84,7 +84,7 @@ func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *st
 	switch {
 	case moved && !c.allows(s.name):
 		return errNotAllowed(s.name)
-	case (moved || (r.Overlap > 0) != (before.Overlap > 0)) && (r.Pending != nil || r.Former != nil):
+	case (moved || r.hasOverlap() != before.hasOverlap()) && (r.Pending != nil || r.Former != nil):
 		return lease.Errorf(lease.Conflict,
 			"a rotation or its overlap is not complete: change db_name or turn overlap on or off afterwards")
 	}
@@ -124,7 +124,7 @@ func (b *Backend) checkAccounts(ctx context.Context, s *staticRun, c *connection
 	r := s.role
 	moved := r.Connection != before.Connection
 	limited := c.dialect().Traits().Passwords != dialect.ManyPasswords
-	needsTwo := r.twoPasswords() && limited && (moved || before.Overlap == 0)
+	needsTwo := r.twoPasswords() && limited && (moved || !before.hasOverlap())
 	if !needsTwo && (!moved || c.Sent.Unverified) {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole
 	}
 	r.show(dialect.Credential{Username: r.Current.Username, Password: password}, s.req)
 	r.TakenOver = true
-	if password != "" {
+	if r.knowsPassword() {
 		rotated := before.isStored() && !before.TakenOver // nobody could write that password again
 		err := b.withServer(ctx, s, func(ctx context.Context) error {
 			if err := s.pool.Accepts(ctx, r.Current); err != nil {
