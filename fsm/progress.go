@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -34,9 +35,9 @@ type CallProgress struct {
 	Route   string // that the call's path led to; set by the node that follows it
 	Spent   bool   // the call has ended its token after the last use
 
-	own   Progress
-	items map[uint32]Progress
-	begun bool
+	own   Progress            // of item 0
+	items map[uint32]Progress // those with a committed step, counted from 1
+	begun bool                // own or items were written; never reset
 }
 
 // Begun reports whether any step was committed. p may be nil.
@@ -56,11 +57,8 @@ func (p *CallProgress) Of(item uint32) Progress {
 	return p.items[item]
 }
 
-// LeaseIDs returns the LeaseID of the call and of each item that has one. p may be nil.
+// LeaseIDs returns the LeaseID of the call and of each item that has one.
 func (p *CallProgress) LeaseIDs() (ids []string) {
-	if p == nil {
-		return nil
-	}
 	for _, item := range append(slices.Sorted(maps.Keys(p.items)), 0) {
 		if id := p.Of(item).LeaseID; id != "" {
 			ids = append(ids, id)
@@ -95,9 +93,6 @@ func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
 	}
 	of := p.Of(item)
 	ok := of.add(cmd, r)
-	if m, named := cmd.(*command.Revoke); named {
-		of.RevokedIn = &m.Namespace
-	}
 	p.put(item, of)
 	return ok
 }
@@ -121,6 +116,7 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	case *command.Acquire:
 		p.ask(m.GetGrant().GetId(), r)
 	case *command.Revoke:
+		p.RevokedIn = &m.Namespace
 		return p.revoke(lease.Cause(m.Cause), r)
 	case *command.RevokeToken:
 		return p.revoke(lease.Cause(m.Cause), r)
@@ -146,9 +142,7 @@ func (p *Progress) ask(id string, r *Result) {
 		return
 	}
 	p.LeaseID, p.Granted, p.Fence = id, r.Lease != nil, 0
-	if p.Asked == 0 {
-		p.Asked = r.Now
-	}
+	p.Asked = cmp.Or(p.Asked, r.Now)
 }
 
 func (p *Progress) revoke(cause lease.Cause, r *Result) (continuable bool) {

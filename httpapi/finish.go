@@ -179,12 +179,9 @@ func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 	if !stop.effective {
 		return f.pause(c, stop)
 	}
-	if !f.awaitLaterTerm(c) {
-		f.metrics.interrupted.WithLabelValues(resultUnknown).Inc()
-		return stop
-	}
+	termEnded := f.awaitLaterTerm(c)
 	progress, known := c.continuation.followed.Progress()
-	if !known {
+	if !termEnded || !known {
 		f.metrics.interrupted.WithLabelValues(resultUnknown).Inc()
 		return stop
 	}

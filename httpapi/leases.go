@@ -228,14 +228,14 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
+	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }
 
 // revokeForce serves sys/leases/revoke-force, which always waits.
 func (h *leaseHandlers) revokeForce(c *call) (response, error) {
-	r, err := h.lessor.RevokeBelow(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true, Earlier: c.earlier()})
+	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true, Earlier: c.earlier()})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, true, err)
 }

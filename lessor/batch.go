@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -18,7 +19,7 @@ type Batch struct {
 	l       *Lessor
 	cmds    []fsm.Command
 	samples map[*telemetry.Sample]int // how many commands each counts
-	then    []func(fsm.Result)
+	then    []func(fsm.Result)        // one for each of cmds, in the same order
 }
 
 // NewBatch returns an empty collection with room for n requests.
@@ -106,7 +107,8 @@ func (b *Batch) Run(ctx context.Context) error {
 	}
 	begin := b.l.replica.Now()
 	results := b.l.replica.ProposeAll(ctx, b.cmds)
-	if allRefused(results) {
+	proposed := func(res fsm.Result) bool { return res.Err == nil || !res.Err.Is(lease.ErrNotLeader) }
+	if !slices.ContainsFunc(results, proposed) {
 		return lease.ErrNotLeader
 	}
 	took := max(b.l.replica.Now().Sub(begin), 0)
@@ -117,14 +119,4 @@ func (b *Batch) Run(ctx context.Context) error {
 		b.then[i](res)
 	}
 	return nil
-}
-
-// allRefused reports whether no command was proposed because the node does not lead.
-func allRefused(results []fsm.Result) bool {
-	for _, res := range results {
-		if res.Err == nil || !res.Err.Is(lease.ErrNotLeader) {
-			return false
-		}
-	}
-	return true
 }

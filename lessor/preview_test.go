@@ -73,7 +73,7 @@ func TestPreviewCountsWhatForceForgets(t *testing.T) {
 	db := w.Enable("db", "fake", lease.MountConfig{})
 	w.Issue(db, "creds/ci", w.Root(), nil)
 	w.Issue(db, "creds/ci", w.Root(), nil)
-	if _, err := w.Lessor.RevokeBelow(t.Context(), "", "db", lessor.PrefixOptions{}); err != nil {
+	if _, err := w.Lessor.RevokePrefix(t.Context(), "", "db", lessor.PrefixOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	w.Issue(db, "creds/ci", w.Root(), nil)

@@ -135,19 +135,16 @@ func (l *Lessor) renewTarget(
 		return le, found.warnings(le, cut), nil
 	}
 	allowed, err := l.callRenew(ctx, t, le, mount, ttl, uint64(le.Generation)+1, found.extensionFence())
-	if err == lease.ErrNotLeader {
-		return nil, nil, err
-	}
 	if err != nil {
-		if _, ended := l.renewable(ns, id); ended != nil {
-			return nil, nil, ended // the lease was revoked meanwhile, so the target refused
+		switch _, ended := l.renewable(ns, id); {
+		case err == lease.ErrNotLeader:
+			return nil, nil, err
+		case ended != nil: // the lease was revoked meanwhile, so the target refused
+			return nil, nil, ended
+		case errors.Is(err, backend.ErrRefused):
+			l.endRenewals(ctx, le)
+			return nil, nil, lease.ErrNotRenewable
 		}
-	}
-	if errors.Is(err, backend.ErrRefused) {
-		l.endRenewals(ctx, le)
-		return nil, nil, lease.ErrNotRenewable
-	}
-	if err != nil {
 		return nil, nil, renewFailure(err)
 	}
 	left := remainingTTL(ttl, allowed, now, l.replica.Now())
@@ -203,9 +200,7 @@ func (l *Lessor) lowerAtTarget(
 	allowed, err := l.callRenew(ctx, t, le, mount, le.Remaining(asked), uint64(le.Generation), le.Fence.ForShortening())
 	switch {
 	case errors.Is(err, backend.ErrRefused):
-		if final := l.endRenewals(ctx, le); final != nil {
-			le = final
-		}
+		le = l.endRenewals(ctx, le)
 	case err == lease.ErrNotLeader && earlier.Continuable:
 		return nil, err
 	case err != nil:
@@ -243,12 +238,12 @@ func (l *Lessor) callRenew(
 }
 
 // endRenewals records that the target refused the renewal: the lease stays valid until its end but is no longer renewable.
-// It returns the changed lease, nil if it could not be recorded; then the next renewal asks the target again.
+// It returns the lease, unchanged if that could not be recorded; then the next renewal asks the target again.
 func (l *Lessor) endRenewals(ctx context.Context, le *lease.Lease) *lease.Lease {
 	res, err := l.replica.Propose(ctx, &command.Renew{Id: le.ID, Namespace: le.Namespace, Final: true})
 	if err != nil {
 		l.log.Warn("a target's refusal could not be recorded", "mount_id", le.MountID, "err", err)
-		return nil
+		return le
 	}
 	return res.Lease
 }

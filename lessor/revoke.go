@@ -119,14 +119,8 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	if err := l.replica.CheckLevel(cmd); err != nil {
 		return 0, err
 	}
-	res, err := l.replica.ProposeLast(ctx, o.Earlier, cmd)
-	if err != nil {
-		return 0, err
-	}
-	if o.Sync {
-		err = revocation.WaitForJob(ctx, l.replica, res.Job.ID)
-	}
-	return res.Job.ID, err
+	r, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
+	return r.Job, err
 }
 
 // PrefixOptions control how a prefix is revoked.
@@ -138,15 +132,9 @@ type PrefixOptions struct {
 	Earlier replica.Progress
 }
 
-// RevokePrefix is RevokeBelow without the number of leases.
-func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOptions) (jobID uint64, err error) {
-	r, err := l.RevokeBelow(ctx, ns, prefix, o)
-	return r.Job, err
-}
-
-// RevokeBelow revokes all leases below prefix with one log entry. When it returns they are unusable, and the job that it
+// RevokePrefix revokes all leases below prefix with one log entry. When it returns they are unusable, and the job that it
 // returns destroys their credentials. The prefix may also be the ID of one lease. It is not an error if nothing matches.
-func (l *Lessor) RevokeBelow(ctx context.Context, ns, prefix string, o PrefixOptions) (Revoked, error) {
+func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOptions) (Revoked, error) {
 	prefix = strings.TrimSuffix(prefix, "/")
 	if prefix == "" {
 		return Revoked{}, lease.Errorf(lease.Invalid, "prefix must be specified")
@@ -159,14 +147,18 @@ func (l *Lessor) RevokeBelow(ctx context.Context, ns, prefix string, o PrefixOpt
 		cause, sample = lease.CauseForce, l.metrics.revokeForce
 	}
 	defer l.replica.Measure(sample)()
-	res, err := l.replica.ProposeLast(ctx, o.Earlier, &command.OpenJob{
+	return l.openJob(ctx, o.Earlier, &command.OpenJob{
 		Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Namespace: ns, Value: prefix, Display: prefix},
 		Cause:    string(cause), Force: o.Force,
-	})
+	}, o.Sync || o.Force)
+}
+
+func (l *Lessor) openJob(ctx context.Context, earlier replica.Progress, cmd fsm.Command, wait bool) (Revoked, error) {
+	res, err := l.replica.ProposeLast(ctx, earlier, cmd)
 	if err != nil {
 		return Revoked{}, err
 	}
-	if o.Sync || o.Force {
+	if wait {
 		err = revocation.WaitForJob(ctx, l.replica, res.Job.ID)
 	}
 	return Revoked{Job: res.Job.ID, Leases: res.Count}, err

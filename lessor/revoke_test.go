@@ -182,9 +182,9 @@ func TestRevokePrefix(t *testing.T) {
 		in = append(in, w.Issue(m, "creds/r", w.Root(), nil).Lease.ID, w.Issue(m, "creds/r/sub", w.Root(), nil).Lease.ID)
 		out = append(out, w.Issue(m, "creds/r2", w.Root(), nil).Lease.ID)
 	}
-	job, err := w.Lessor.RevokePrefix(context.Background(), "", "db/creds/r/", lessor.PrefixOptions{})
-	if err != nil || job == 0 {
-		t.Fatalf("got job %d, %v", job, err)
+	revoked, err := w.Lessor.RevokePrefix(context.Background(), "", "db/creds/r/", lessor.PrefixOptions{})
+	if err != nil || revoked.Job == 0 {
+		t.Fatalf("got job %d, %v", revoked.Job, err)
 	}
 	for _, id := range in {
 		if f, err := w.Lessor.Lookup("", id, w.Clock.Now()); err != nil || f.EffectiveStatus != lease.Revoking {
@@ -197,12 +197,12 @@ func TestRevokePrefix(t *testing.T) {
 			t.Errorf("%s is %+v, want it active", id, w.Lease(id))
 		}
 	}
-	j, err := w.Lessor.Job("", job)
+	j, err := w.Lessor.Job("", revoked.Job)
 	if err != nil || j.State != lease.JobFinished || j.Done != len(in) || j.Selector.Display != "db/creds/r" ||
 		j.Cause != lease.CausePrefix {
 		t.Errorf("got job %+v, %v; want %d done", j, err, len(in))
 	}
-	_, err = w.Lessor.Job("elsewhere", job)
+	_, err = w.Lessor.Job("elsewhere", revoked.Job)
 	lessortest.WantError(t, err, lease.NotFound, "no revocation job")
 }
 
@@ -223,10 +223,10 @@ func TestRevokePrefixSync(t *testing.T) {
 	}
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
-	job, err := w.Lessor.RevokePrefix(ctx, "", id, sync)
+	revoked, err := w.Lessor.RevokePrefix(ctx, "", id, sync)
 	lessortest.WantError(t, err, lease.Invalid,
 		fmt.Sprintf("failed to revoke %q (1 / 1): failed to revoke entry: resp: (*logical.Response)(nil) err: fake: target is down", id))
-	if job == 0 {
+	if revoked.Job == 0 {
 		t.Error("got no job beside the failure")
 	}
 	if _, err := w.Lessor.RevokePrefix(ctx, "", id, sync); err != nil || w.Lease(id) != nil {
@@ -249,13 +249,13 @@ func TestS15_ARepeatedPrefixIsTriedAtOnce(t *testing.T) {
 	w.Issue(m, "creds/ci", w.Root(), nil)
 	again, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync)
 	lessortest.WantError(t, err, lease.Invalid, "failed to revoke \""+stubborn.ID)
-	if j, err := w.Lessor.Job("", first); again != first || err != nil || j.State == lease.JobFinished {
-		t.Errorf("the repeat is job %d, and job %d is %+v, %v; want one that goes on", again, first, j, err)
+	if j, err := w.Lessor.Job("", first.Job); again.Job != first.Job || err != nil || j.State == lease.JobFinished {
+		t.Errorf("the repeat is job %d, and job %d is %+v, %v; want one that goes on", again.Job, first.Job, j, err)
 	}
-	if last, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync); last != first || err != nil {
-		t.Errorf("when the target works: job %d, %v", last, err)
+	if last, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync); last.Job != first.Job || err != nil {
+		t.Errorf("when the target works: job %d, %v", last.Job, err)
 	}
-	if j, err := w.Lessor.Job("", first); err != nil || j.State != lease.JobFinished || j.Done != 2 {
+	if j, err := w.Lessor.Job("", first.Job); err != nil || j.State != lease.JobFinished || j.Done != 2 {
 		t.Errorf("got %+v, %v; want both leases gone", j, err)
 	}
 }
@@ -289,11 +289,11 @@ func TestRevokeForce(t *testing.T) {
 	before := len(w.Fake.Calls(fake.Destroy))
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(errors.New("no"))})
 	w.Lead()
-	job, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", lessor.PrefixOptions{Force: true})
+	revoked, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", lessor.PrefixOptions{Force: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if j, err := w.Lessor.Job("", job); err != nil || j.State != lease.JobFinished || j.Cause != lease.CauseForce {
+	if j, err := w.Lessor.Job("", revoked.Job); err != nil || j.State != lease.JobFinished || j.Cause != lease.CauseForce {
 		t.Errorf("got job %+v, %v; want it finished", j, err)
 	}
 	if keys, _, _ := w.Lessor.List("", "db", "", 0); keys != nil {
@@ -311,10 +311,10 @@ func TestRevokePrefixTimeout(t *testing.T) {
 		w.Issue(m, "creds/ci", w.Root(), nil)
 		for _, o := range []lessor.PrefixOptions{{Sync: true}, {Force: true}} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			job, err := w.Lessor.RevokePrefix(ctx, "", "db", o)
+			revoked, err := w.Lessor.RevokePrefix(ctx, "", "db", o)
 			cancel()
 			lessortest.WantError(t, err, lease.Uncertain, "the revocation of db was accepted and continues")
-			if job == 0 {
+			if revoked.Job == 0 {
 				t.Error("got no job")
 			}
 		}
@@ -325,11 +325,11 @@ func TestJobsNewestFirst(t *testing.T) {
 	w := lessortest.New(t)
 	var want []uint64
 	for _, prefix := range []string{"a", "b", "c"} {
-		job, err := w.Lessor.RevokePrefix(context.Background(), "", prefix, lessor.PrefixOptions{})
+		revoked, err := w.Lessor.RevokePrefix(context.Background(), "", prefix, lessor.PrefixOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		want = append([]uint64{job}, want...)
+		want = append([]uint64{revoked.Job}, want...)
 	}
 	if _, err := w.Lessor.RevokePrefix(context.Background(), "elsewhere", "d", lessor.PrefixOptions{}); err != nil {
 		t.Fatal(err)

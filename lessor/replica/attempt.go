@@ -20,7 +20,8 @@ type Progress struct {
 }
 
 // Attempt is one leader's work on a call that the next leader can continue. Commands that are proposed with its context, also by an
-// engine's store, are labelled as steps of that call and take effect only in its term. Operations read nothing from that context.
+// engine's store, are labelled as steps of that call and take effect only in its term. Like a deadline, the label must reach every
+// command, through code that knows nothing of it. No operation can read it: they decide by Progress (decision 0024).
 type Attempt struct {
 	Call, Term uint64 // as in fsm.Step
 
@@ -32,8 +33,8 @@ type Attempt struct {
 // Context is the context of an attempt, or of one of its items.
 type Context struct {
 	context.Context
-	attempt *Attempt
-	item    uint32
+	attempt *Attempt // never nil once it is in use
+	item    uint32   // 0 for the call itself
 
 	first     fsm.InCall // most have a single step, which then needs no allocation
 	firstUsed atomic.Bool

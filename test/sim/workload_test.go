@@ -256,7 +256,9 @@ func (c *client) revokeRole(ctx context.Context, l *life, role string, search bo
 		if search {
 			started.id, err = on.core.Lessor.RevokeFound(ctx, "", criteria, role, limit)
 		} else {
-			started.id, err = on.core.Lessor.RevokePrefix(ctx, "", o.ID, lessor.PrefixOptions{})
+			var revoked lessor.Revoked
+			revoked, err = on.core.Lessor.RevokePrefix(ctx, "", o.ID, lessor.PrefixOptions{})
+			started.id = revoked.Job
 		}
 		return err
 	})
