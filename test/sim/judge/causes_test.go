@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/test/sim/judge"
+	"github.com/leasehold/leasehold/test/sim/target"
 )
 
 // warn gives a warning to the responses between two times.
@@ -67,6 +68,35 @@ func TestAnExemptionNeedsItsCause(t *testing.T) {
 			r.fault("db", "", 20, 30)
 			r.event(25.5, judge.Rotate, either(cause, judge.Unknown, judge.Refused))
 			r.warn(26, 30)
+		},
+		"a new role gives its first account an overlap": func(r run, cause bool) {
+			user := either(cause, "b", "a")
+			r.change(0, user, user)
+			r.show(1, 10, user)
+			r.event(10, judge.Delete, judge.OK)
+			r.event(11, judge.Create, judge.OK)
+			r.change(11.05, user, "new")
+		},
+		"a new role ends the passwords of a deleted one": func(r run, cause bool) {
+			r.Mounts[0].Statics[0].FirstHash = "original"
+			r.event(19.5, judge.Delete, judge.OK)
+			r.event(20, judge.Create, judge.OK)
+			r.rotate(either(cause, 30.2, 90))
+		},
+		"a deletion must have taken effect": func(r run, cause bool) {
+			r.Mounts[0].Repairs = true
+			r.change(0, "a", "a")
+			r.show(1, either(cause, 10.0, 100), "a")
+			r.change(9.5, "a", "first").By = target.Call{} // a restart
+			r.event(9.5, judge.Delete, judge.Unknown)
+		},
+		"a restore must lose the creation": func(r run, cause bool) {
+			r.Mounts[0].Repairs = true
+			r.change(0, "a", "a")
+			r.event(3, either(cause, judge.Create, judge.Delete), judge.Unknown)
+			r.show(4, 10, "a")
+			r.restore(2, 10, 11)
+			r.change(12, "a", "new")
 		},
 		"the warning of a restore does not return": func(r run, cause bool) {
 			r.change(0, "a", "a")

@@ -45,7 +45,7 @@ func (j *judge) mayBeForced(c *Credential, t Time) bool {
 }
 
 // afterFailover returns the excuses for wrong passwords at t, if a database has lost changes of the role's accounts since from.
-func (r staticRole) afterFailover(from, t Time) []excuse {
+func (r staticRole) afterFailover(wanted Showing, from, t Time) []excuse {
 	lost, found := r.lastSetBack(t)
 	if r.mount.Repairs || !found || lost < from {
 		return nil
@@ -53,7 +53,7 @@ func (r staticRole) afterFailover(from, t Time) []excuse {
 	return []excuse{
 		repairPending.when(r.mayNotTakeAway(r.mount, lost, t)),
 		notSetAgain.when(r.maybePaused(r.roundBefore(t), t) || r.takenOver(t)),
-		deleted.when(r.recreated(from, t)),
+		deleted.when(r.forgot(wanted, from, t)),
 	}
 }
 

@@ -35,11 +35,6 @@ func (r staticRole) happened(a Action, from, until Time) bool {
 	return r.did(a, r.mount, r.Name, from, until)
 }
 
-// recreated reports whether the role may have been deleted or created.
-func (r staticRole) recreated(from, until Time) bool {
-	return r.happened(Delete, from, until) || r.happened(Create, from, until)
-}
-
 // takenOver reports whether the role may not have been rotated yet at a time, in the history that restores have left.
 func (r staticRole) takenOver(t Time) bool {
 	known := t
@@ -59,12 +54,12 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	turn, had := r.turn(node, s.User, s.Hash, t)
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
 	since := r.since(turn.At)
-	return append(r.afterFailover(r.firstSet(s), t),
+	return append(r.afterFailover(s, r.firstSet(s), t),
 		oldFile.when(lost && redis && !r.canPutBack(r.mount, node, t)),
 		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
-		deleted.when(lost && redis && r.recreated(since, t)),
+		deleted.when(lost && redis && r.forgot(s, since, t)),
 	)
 }
 
@@ -247,11 +242,11 @@ func (r staticRole) explainCut(s Showing, node string, t, end Time) {
 // endedEarly returns the excuses for a password, or its sessions, that Leasehold has ended before the promised time.
 func (r staticRole) endedEarly(s Showing, died, end Time) []excuse {
 	restores := r.restored(s.Sent, died)
-	restored, lost := len(restores) > 0, r.mayBeLost(s.Call, died) && r.mayBeLost(r.firstShown(s).Call, died)
+	lost := r.mayBeLost(s.Call, died) && r.mayBeLost(r.firstShown(s).Call, died)
 	return []excuse{
 		clockSkew.when(died >= end-skew),
 		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
-		created.when(r.happened(Create, s.Sent, died) || restored && r.recreated(restores[0].Snapshot.Sent, died)),
+		created.when(r.endedByCreation(s, died) || r.lostCreation(restores)),
 		pausedRestore.when(r.restoredPaused(s, died)),
 		takenOverRestore.when(lost && r.takenOver(died)),
 		evenRotations.when(lost && !r.mount.Repairs && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),

@@ -63,12 +63,12 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 		retried.when(r.delayedAt(r.mount, node, rotationPause, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.lag(successor.Sent, t)),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),
-		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
+		deleted.when(r.forgot(successor, old.Sent, t) || r.lostCreation(restores)),
 		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
 		notReconciled.when(returned && r.mayAwaitReconcile(r.mount, t-promptly)),
 		pausedRestore.when(lost && r.restoredPaused(old, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
-	) && !r.excused(f, r.afterFailover(max(old.Sent, r.firstSet(successor)), t)...) {
+	) && !r.excused(f, r.afterFailover(successor, max(old.Sent, r.firstSet(successor)), t)...) {
 		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
 	}
 }
