@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -20,6 +21,10 @@ import (
 
 const (
 	identifyEvery = 10 * time.Second
+	// unidentifiedRun is how long a run is taken to last at a server that refuses to identify itself.
+	unidentifiedRun = 10 * time.Minute
+	// unidentified begins the ID of such a run.
+	unidentified = "unidentified since "
 	// failoverSettles is how long logins are compared after a change: what the former server has confirmed may reach the log later.
 	failoverSettles = time.Minute
 	// repairTimeout limits each kind of repair in a round, so that one that hangs does not starve the others.
@@ -129,7 +134,10 @@ func (f *failoverRound) identify(ctx context.Context, p *pool) string {
 	defer fresh.Close()
 	id, err := fresh.(dialect.Replicated).RunID(ctx)
 	if p.dialect.Classify(err).AtLimit {
-		id, _ = pooled.RunID(ctx)
+		id, err = pooled.RunID(ctx)
+	}
+	if dialect.NeedsOperator(p.dialect, err) && !refusesConnection(p.dialect.Classify(err), err) {
+		return unidentified + f.Now.Std().UTC().Truncate(unidentifiedRun).Format(time.RFC3339)
 	}
 	return id[:min(len(id), dialect.MaxText)]
 }
@@ -143,7 +151,7 @@ func (f *failoverRound) noteRun(ctx context.Context, id string) (*seenServer, er
 	known := slices.Contains(seen.Runs, id)
 	if len(seen.Runs) > 0 {
 		f.engine.pools.drop(f.key())
-		if !known {
+		if !known && !strings.HasPrefix(id, unidentified) {
 			f.warn("the database has restarted or failed over: its logins and static roles are checked for lost changes")
 		}
 	}

@@ -125,6 +125,25 @@ func TestAFailoverThatLosesChangesIsRepaired(t *testing.T) {
 	})
 }
 
+func TestAServerThatRefusesToIdentifyItselfIsRepairedPeriodically(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	f.srv.Exec(t, "REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time FROM PUBLIC")
+	living, revoked := f.lease("reader"), f.lease("reader")
+	f.stopReplication()
+	f.revokeLease(revoked)
+	f.repair()
+	f.repair()
+
+	f.promote()
+	f.moveTo(f.replica)
+	f.wantWorks(revoked.shown, true)
+	f.Clock.Advance(10 * time.Minute)
+	f.repair()
+	f.wantWorks(revoked.shown, false)
+	f.wantWorks(living.shown, true)
+}
+
 func TestAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
