@@ -56,7 +56,7 @@ type Spec struct {
 	Accounts Accounts
 	// Probe tests whether the Target responds again at a connection, which is named as for NoteContactAt. It changes nothing, and its
 	// error has no secrets. Without it, a mount stays down until it is used.
-	Probe func(ctx context.Context, store Store, connection string) error
+	Probe func(ctx context.Context, mountID string, store Store, connection string) error
 	// Tasks are the periodic work at the Target.
 	Tasks []Task
 	// DestroysOrphans reports whether the Tasks of a mount destroy credentials that have no lease. Nil means that they never do.

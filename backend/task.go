@@ -48,9 +48,9 @@ type Round struct {
 	Internal func(*lease.Lease) ([]byte, error)
 	// WallEnd returns the end of a lease in the wall time by which targets expire their objects.
 	WallEnd func(*lease.Lease) time.Time
-	// History calls fn with the leases that had an object at a target and are gone, oldest first, as far as the history still has them:
+	// History returns the leases that are gone and whose objects had these names, by name, as far as the history still has them:
 	// those of this mount, and those of paths in its namespace that no longer have a mount. After a restore, one may exist again.
-	History func(fn func(EndedLease)) error
+	History func(names []string) (map[string]EndedLease, error)
 }
 
 // EndedLease is a lease in the history.

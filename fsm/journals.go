@@ -105,6 +105,9 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, wa
 		rec.Error, rec.Warned = warning, true
 	}
 	c.noteEvent(&rec)
+	if name := l.ExternalName(); name != "" && c.level >= feature.FailoverRepairs {
+		rec.Name = journal.DigestOf(name)
+	}
 	c.journals.history.Append(&rec)
 }
 

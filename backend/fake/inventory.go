@@ -54,6 +54,6 @@ func (b *Backend) Remove(externalName string) bool {
 }
 
 // probe fails when an inventory of any mount would.
-func (b *Backend) probe(ctx context.Context, _ backend.Store, _ string) error {
+func (b *Backend) probe(ctx context.Context, _ string, _ backend.Store, _ string) error {
 	return b.do(ctx, Call{Action: Inventory, Attempt: 1}, func(bool) error { return nil })
 }

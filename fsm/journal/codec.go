@@ -88,7 +88,13 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 	if r.Warned {
 		flags |= 4
 	}
+	var name []byte
+	if r.Name != (NameDigest{}) {
+		flags |= 8
+		name = r.Name[:]
+	}
 	buf = append(buf, byte(r.Kind), flags)
+	buf = append(buf, name...)
 	buf = binary.AppendUvarint(buf, r.Seq)
 	buf = binary.AppendUvarint(buf, uint64(r.Time))
 	cut := strings.LastIndexByte(r.ID, '/') + 1
@@ -174,6 +180,9 @@ func (d *decoder) record(number uint64) Record {
 		return Record{}
 	}
 	r := Record{Number: number, Kind: Kind(head[0]), Plain: head[1]&1 != 0, Token: head[1]&2 != 0, Warned: head[1]&4 != 0}
+	if head[1]&8 != 0 {
+		copy(r.Name[:], d.take(uint64(len(r.Name))))
+	}
 	r.Seq, r.Time = d.number(), lease.Time(d.number())
 	directory := d.text()
 	r.Namespace, r.Mount, r.Role = d.text(), d.text(), d.text()

@@ -43,6 +43,7 @@ func read(t *testing.T, parts []journal.Part) (all []journal.Record) {
 func TestRecordsComeBackAsTheyWere(t *testing.T) {
 	j := journal.New(1 << 30)
 	want := []journal.Record{{Kind: journal.Frozen, ID: "no-slash"}, {Kind: journal.Issued, Time: 5, Issued: 5, Expires: 1}}
+	want = append(want, journal.Record{Kind: journal.Revoked, Time: 5, Name: journal.DigestOf("v-app")})
 	for n := range 3000 {
 		want = append(want, sample(n))
 	}

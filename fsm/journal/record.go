@@ -1,6 +1,10 @@
 package journal
 
-import "github.com/leasehold/leasehold/internal/lease"
+import (
+	"crypto/sha256"
+
+	"github.com/leasehold/leasehold/internal/lease"
+)
 
 // Kind says what happened to a lease, or to the mount of leases.
 type Kind uint8
@@ -47,8 +51,9 @@ type Record struct {
 	Mount     string // path
 	Role      string
 	From      lease.Origin
-	Plain     bool // the lease has no credential at a target
-	Token     bool // it is the lease of a token
+	Plain     bool       // the lease has no credential at a target
+	Token     bool       // it is the lease of a token
+	Name      NameDigest // of its object at a target; only in the history, and zero if unknown
 
 	Issued      lease.Time
 	Expires     lease.Time // zero: never
@@ -60,4 +65,13 @@ type Record struct {
 	Attempts uint32      // failed attempts to destroy its credential
 	Error    string      // of the last one
 	Warned   bool        // Error is the warning of the attempt that succeeded
+}
+
+// NameDigest stands for the external name of a lease, which would take about as much room as the rest of a record.
+type NameDigest [8]byte
+
+// DigestOf returns the digest of an external name.
+func DigestOf(name string) NameDigest {
+	sum := sha256.Sum256([]byte(name))
+	return NameDigest(sum[:])
 }

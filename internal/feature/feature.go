@@ -78,6 +78,7 @@ const (
 
 	// Level 12: no commands.
 
-	LostRenewals = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
-	LockDelays   = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
+	LostRenewals    = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
+	LockDelays      = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
+	FailoverRepairs = 12 // the history identifies the objects of leases, and the database engine stores what it must repair
 )

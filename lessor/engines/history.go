@@ -8,7 +8,11 @@ import (
 )
 
 // history implements backend.Round.History.
-func (r *Router) history(m *lease.Mount, fn func(backend.EndedLease)) error {
+func (r *Router) history(m *lease.Mount, names []string) (map[string]backend.EndedLease, error) {
+	wanted, latest := map[journal.NameDigest]string{}, map[string]backend.EndedLease{}
+	for _, name := range names {
+		wanted[journal.DigestOf(name)] = name
+	}
 	var parts []journal.Part
 	others := map[string]bool{}
 	r.replica.Read(func(v *fsm.View) {
@@ -19,19 +23,20 @@ func (r *Router) history(m *lease.Mount, fn func(backend.EndedLease)) error {
 	})
 	for _, part := range parts {
 		err := part.Each(func(rec journal.Record) bool {
-			if rec.Plain || rec.Token || rec.Namespace != m.Namespace || others[rec.Mount] {
+			name, isWanted := wanted[rec.Name]
+			if !isWanted || rec.Namespace != m.Namespace || others[rec.Mount] {
 				return true
 			}
 			ended := backend.EndedLease{ID: rec.ID, Forced: rec.Kind == journal.Forgotten || rec.Cause == lease.CauseForce}
 			if rec.Mount == m.Path {
 				ended.Role = rec.Role
 			}
-			fn(ended)
+			latest[name] = ended
 			return true
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return latest, nil
 }

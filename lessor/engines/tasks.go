@@ -48,7 +48,7 @@ func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error
 	req.Report = r.reporter(ctx, m, 1)
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
 	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkNotFrozen(m.ID)) }
-	round.History = func(fn func(backend.EndedLease)) error { return r.history(m, fn) }
+	round.History = func(names []string) (map[string]backend.EndedLease, error) { return r.history(m, names) }
 	round.WallEnd = func(le *lease.Lease) time.Time {
 		behind := max(lease.At(r.wall()).Sub(r.replica.Now()), 0) // as log time is after an outage of all nodes
 		return le.ExpireTime.Add(behind).Std()

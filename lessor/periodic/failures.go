@@ -29,7 +29,7 @@ func (l *Loop) noteOutcome(e *entry, err error) {
 		l.failures.Delete(e.key)
 		return
 	}
-	l.failures.Store(e.key, fmt.Sprintf("%s: %s: %s", e.path, e.job.Name, lease.CauseText(err)))
+	l.failures.Store(e.key, fmt.Sprintf("%s: %s: %s", e.path, e.job.Name, causeOf(err)))
 }
 
 // causeOf is lease.CauseText without the steps that both an error's message and its cause begin with. A problem has little room.

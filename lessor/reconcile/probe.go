@@ -49,7 +49,7 @@ func (r *Reconciler) probe(ctx context.Context, m *lease.Mount, allowed func() e
 				return err
 			}
 			return calls.Observe(ctx, m.ID, backend.CallCheck, func(ctx context.Context) error {
-				return engine.Probe(ctx, r.barrier.Store(m.ID), connection)
+				return engine.Probe(ctx, m.ID, r.barrier.Store(m.ID), connection)
 			})
 		})
 	}

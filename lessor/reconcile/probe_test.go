@@ -40,7 +40,7 @@ func TestConnectionsThatStillFailDoNotHideOneThatHasRecovered(t *testing.T) {
 	unreachable := errors.New("unreachable")
 	engine := fake.New().Spec()
 	engine.Type = "several"
-	engine.Probe = func(ctx context.Context, _ backend.Store, connection string) error {
+	engine.Probe = func(ctx context.Context, _ string, _ backend.Store, connection string) error {
 		backend.NoteContactAt(ctx, connection)
 		return map[string]error{"broken": unreachable}[connection]
 	}

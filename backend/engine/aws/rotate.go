@@ -120,6 +120,10 @@ func (*Backend) Connections(store backend.Store) ([]string, error) {
 	return []string{rootKey}, nil
 }
 
+func (b *Backend) probe(ctx context.Context, _ string, store backend.Store, path string) error {
+	return b.TryConnection(ctx, store, path)
+}
+
 // TryConnection makes the one call to AWS that needs no permission.
 func (b *Backend) TryConnection(ctx context.Context, store backend.Store, _ string) error {
 	s, err := b.open(ctx, store)

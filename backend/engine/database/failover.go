@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -37,10 +39,12 @@ const (
 var seenServers = stored.Collection[seenServer]{Prefix: "failover/servers/", Noun: "server of the connection"}
 
 type seenServer struct {
-	Runs     runs       `json:"runs"`               // the first is the current one; never empty once stored
-	Since    lease.Time `json:"since"`              // when that became the current one
-	Compared bool       `json:"compared,omitempty"` // all logins were right, at least failoverSettles after Since
-	Retried  bool       `json:"retried,omitempty"`  // irrevocable leases have had an attempt since a new run was last added
+	Address   string     `json:"address"`              // of the connection when it last reached the current run
+	Runs      runs       `json:"runs"`                 // the first is the current one; never empty once stored
+	Since     lease.Time `json:"since"`                // when that became the current one
+	Compared  bool       `json:"compared,omitempty"`   // all logins were right, at least failoverSettles after Since
+	Retried   bool       `json:"retried,omitempty"`    // irrevocable leases have had an attempt since a new run was last added
+	RolesDone bool       `json:"roles_done,omitempty"` // no roleCheck of the connection is due
 }
 
 // runs are results of dialect.Replicated.RunID: the latest first, none twice, and at most maxRuns.
@@ -55,13 +59,16 @@ func (r runs) with(id string) runs {
 type failoverRound struct {
 	*backend.Round
 	engine *Backend
-	name   string // of the connection
+	name   string     // of the connection
+	began  lease.Time // not before Round.Now
+
+	usedCandidate bool // the last login was not with the connection's confirmed password
 }
 
 // repairFailovers is the task.
 func (b *Backend) repairFailovers(ctx context.Context, r *backend.Round) (next lease.Time, err error) {
 	names, err := connections.Names(r.Store)
-	if err != nil || r.Cluster == "" { // without an ID there is no mark
+	if err != nil || r.Cluster == "" || !r.HasLevel(feature.FailoverRepairs) { // without an ID there is no mark
 		return 0, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
@@ -69,19 +76,48 @@ func (b *Backend) repairFailovers(ctx context.Context, r *backend.Round) (next l
 		return err != nil || c.distributed()
 	})
 	due := make([]lease.Time, len(names))
-	err = b.atEach(ctx, r, names, func(name string, p *pool) error {
-		if r.Now >= p.identifyAt { // each write to the mount begins a round
-			f := &failoverRound{Round: r, engine: b, name: name}
-			p.identifyAt, p.failoverErr = r.Now.Add(identifyEvery), f.run(ctx, p)
-		}
-		due[slices.Index(names, name)] = p.identifyAt
-		return p.failoverErr
+	err = repeatUntilAllReturn(ctx, len(names), func(i int) error {
+		f := &failoverRound{Round: r, engine: b, name: names[i], began: r.CurrentTime()}
+		return b.pools.use(ctx, r.Store, f.key(), func(p *pool) error {
+			if f.began >= p.identifyAt { // each write to the mount begins a round
+				p.identifyAt, p.failoverErr = f.began.Add(identifyEvery), f.run(ctx, p)
+			}
+			due[i] = p.identifyAt
+			return p.failoverErr
+		})
 	})
 	for _, at := range due {
 		next = earlier(next, at)
 	}
 	return next, errors.Join(err, forgetDeleted(ctx, r.Store, seenServers.Prefix, connections.Prefix),
 		forgetDeleted(ctx, r.Store, roleChecks.Prefix, staticRoles.Prefix))
+}
+
+// repeatUntilAllReturn makes n calls concurrently, and returns their last errors. While one hangs, no other round can begin, so it
+// repeats the others.
+func repeatUntilAllReturn(ctx context.Context, n int, call func(i int) error) error {
+	waiting, stop := context.WithCancel(ctx)
+	errs := make([]error, n)
+	var first, all sync.WaitGroup
+	first.Add(n)
+	for i := range n {
+		all.Go(func() {
+			errs[i] = call(i)
+			first.Done()
+			for {
+				select {
+				case <-waiting.Done():
+					return
+				case <-time.After(roundEvery):
+					errs[i] = call(i)
+				}
+			}
+		})
+	}
+	first.Wait()
+	stop()
+	all.Wait()
+	return errors.Join(errs...)
 }
 
 // forgetDeleted deletes the values below prefix whose names do not exist below ownerPrefix.
@@ -104,13 +140,12 @@ func (f *failoverRound) key() poolKey { return poolKey{f.Mount.ID, f.name} }
 func (f *failoverRound) warn(text string) { f.LogWarning(connections.Prefix+f.name, text) }
 
 func (f *failoverRound) run(ctx context.Context, p *pool) error {
-	id := f.identify(ctx, p)
-	if id == "" {
-		return nil
-	}
-	seen, err := f.noteRun(ctx, id)
-	if err == nil {
-		err = f.repair(ctx, seen)
+	id, err := f.identify(ctx, p)
+	if id != "" {
+		var seen *seenServer
+		if seen, err = f.noteRun(ctx, p.conn.address(), id); err == nil {
+			err = f.repair(ctx, seen)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("connection %q: %w", f.name, err)
@@ -118,35 +153,66 @@ func (f *failoverRound) run(ctx context.Context, p *pool) error {
 	return nil
 }
 
-// identify opens a connection of its own, since those of the pool may still lead to a former primary. It returns "" if there is no
-// server to repair now, which the calls that need one report.
-func (f *failoverRound) identify(ctx context.Context, p *pool) string {
+// identify returns the ID of the server's run. It returns neither that nor an error for a server that is read-only or down, which the
+// calls that need it report.
+func (f *failoverRound) identify(ctx context.Context, p *pool) (id string, err error) {
 	pooled, ok := p.Server.(dialect.Replicated)
 	if !ok {
-		return ""
+		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*dialect.ConnectTimeout)
 	defer cancel()
-	fresh, err := p.dialect.Open(f.engine.dialer, p.conn.settings())
-	if err != nil {
-		return ""
-	}
-	defer fresh.Close()
-	id, err := fresh.(dialect.Replicated).RunID(ctx)
+	err = p.logInUnasked(func() (err error) {
+		id, err = f.freshRunID(ctx, p)
+		return err
+	})
 	if p.dialect.Classify(err).AtLimit {
 		id, err = pooled.RunID(ctx)
 	}
-	if dialect.NeedsOperator(p.dialect, err) && !refusesConnection(p.dialect.Classify(err), err) {
-		return unidentified + f.Now.Std().UTC().Truncate(unidentifiedRun).Format(time.RFC3339)
+	switch class := p.dialect.Classify(err); {
+	case class.WrongPassword:
+		return "", fmt.Errorf("%s: write its password, or write %sreset/%s to try again",
+			dialect.Cause(p.dialect, err), f.Mount.Path, f.name)
+	case !class.Login && !dialect.NeedsOperator(p.dialect, err):
+		return id[:min(len(id), dialect.MaxText)], nil
+	case refusesConnection(class, err):
+		return "", p.conn.failure("connect", err)
 	}
-	return id[:min(len(id), dialect.MaxText)]
+	return unidentified + f.began.Std().UTC().Truncate(unidentifiedRun).Format(time.RFC3339) + " at " + p.conn.address(), nil
+}
+
+// freshRunID opens a connection of its own, since those of the pool may still lead to a former primary. Unlike a pool, it tries each
+// password only once.
+func (f *failoverRound) freshRunID(ctx context.Context, p *pool) (id string, err error) {
+	for _, password := range p.conn.passwords() {
+		settings := p.conn.settings()
+		settings.Password, settings.Passwords = password, []string{password}
+		var fresh dialect.Server
+		if fresh, err = p.dialect.Open(f.engine.dialer, settings); err != nil {
+			return "", &dialect.ConnectError{Err: err}
+		}
+		id, err = fresh.(dialect.Replicated).RunID(ctx)
+		fresh.Close()
+		f.usedCandidate = password != p.conn.Password
+		if !p.dialect.Classify(err).Login {
+			break
+		}
+	}
+	return id, err
 }
 
 // noteRun records a change of the server, with the work that follows from it. The first run counts as one: nothing is known of the past.
-func (f *failoverRound) noteRun(ctx context.Context, id string) (*seenServer, error) {
+func (f *failoverRound) noteRun(ctx context.Context, address, id string) (*seenServer, error) {
 	seen, err := seenServers.GetOrDefault(f.Store, f.name)
-	if err != nil || slices.Index(seen.Runs, id) == 0 {
-		return seen, err
+	if err != nil {
+		return nil, err
+	}
+	moved := len(seen.Runs) > 0 && seen.Address != address
+	if same := slices.Index(seen.Runs, id) == 0; same && moved { // the server only has a new name
+		seen.Address = address
+		return seen, f.save(ctx, seen)
+	} else if same {
+		return seen, nil
 	}
 	known := slices.Contains(seen.Runs, id)
 	if len(seen.Runs) > 0 {
@@ -155,10 +221,13 @@ func (f *failoverRound) noteRun(ctx context.Context, id string) (*seenServer, er
 			f.warn("the database has restarted or failed over: its logins and static roles are checked for lost changes")
 		}
 	}
-	if err := f.markStaticRoles(ctx, id); err != nil {
+	if !known && f.usedCandidate {
+		f.warn("the database may have lost a rotate-root, since it accepts another password than the last one: write rotate-root again")
+	}
+	if err := f.markStaticRoles(ctx, id, moved); err != nil {
 		return nil, err
 	}
-	seen = &seenServer{Runs: seen.Runs.with(id), Since: f.CurrentTime(), Retried: seen.Retried && known}
+	seen = &seenServer{Address: address, Runs: seen.Runs.with(id), Since: f.CurrentTime(), Retried: seen.Retried && known}
 	return seen, f.save(ctx, seen)
 }
 
@@ -172,20 +241,20 @@ func (f *failoverRound) save(ctx context.Context, seen *seenServer) error {
 // repair begins with what locks clients out.
 func (f *failoverRound) repair(ctx context.Context, seen *seenServer) error {
 	if seen.Compared {
-		return f.repairStaticRoles(ctx, seen.Runs[0])
+		return f.repairStaticRoles(ctx, seen)
 	}
 	logins, err := f.listLogins(ctx)
 	if err != nil {
-		return errors.Join(err, f.repairStaticRoles(ctx, seen.Runs[0]))
+		return errors.Join(err, f.repairStaticRoles(ctx, seen))
 	}
 	expiryErr := f.restoreExpiries(ctx, logins)
-	staticErr := f.repairStaticRoles(ctx, seen.Runs[0])
+	staticErr := f.repairStaticRoles(ctx, seen)
 	ended, err := f.endedLogins(logins, seen)
 	if len(ended) > 0 && f.MayDestroy() != nil { // they wait for the thaw
 		return errors.Join(expiryErr, staticErr, err)
 	}
 	err = errors.Join(expiryErr, err, f.endAgain(ctx, ended))
-	if settled := f.Now.Sub(seen.Since) >= failoverSettles; err == nil && (settled || !seen.Retried) {
+	if settled := f.began.Sub(seen.Since) >= failoverSettles; err == nil && (settled || !seen.Retried) {
 		seen.Compared, seen.Retried = settled, true
 		err = f.save(ctx, seen)
 	}

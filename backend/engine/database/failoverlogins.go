@@ -69,11 +69,12 @@ func (f *failoverRound) restoreExpiries(ctx context.Context, logins loginStates)
 		if le.MountID != f.Mount.ID {
 			break
 		}
-		if until := logins[le.ExternalName()].Until; !until.IsZero() && until.Before(f.WallEnd(le)) {
+		// An expiry before the issuance is no lost renewal: somebody has locked the login out.
+		if until := logins[le.ExternalName()].Until; until.After(le.IssueTime.Std()) && until.Before(f.WallEnd(le)) {
 			early = append(early, le.ID)
 		}
 	}
-	return repairEach(ctx, f.Now, early, f.restoreExpiry)
+	return repairEach(ctx, f.began, early, f.restoreExpiry)
 }
 
 func (f *failoverRound) restoreExpiry(ctx context.Context, leaseID string) error {
@@ -86,7 +87,9 @@ func (f *failoverRound) restoreExpiry(ctx context.Context, leaseID string) error
 	}
 	return f.engine.pools.use(ctx, f.Store, f.key(), func(p *pool) error {
 		err := p.Renew(ctx, &dialect.Login{Name: le.ExternalName(), Until: f.WallEnd(le).Add(backend.ExpirySlack)})
-		if err != nil && !errors.Is(err, dialect.ErrAbsent) {
+		if err == nil {
+			f.warn("the login of the lease " + le.ID + " would have expired early, so its expiry was set again")
+		} else if !errors.Is(err, dialect.ErrAbsent) {
 			return p.conn.failure("renew the login", err)
 		}
 		return nil
@@ -119,12 +122,7 @@ func (f *failoverRound) endedLogins(logins loginStates, seen *seenServer) (ended
 		return ended, nil
 	}
 	names := slices.Sorted(maps.Keys(orphans))
-	index, latest := indexNames(names), map[string]backend.EndedLease{}
-	err = f.History(func(le backend.EndedLease) {
-		for _, name := range index.ofLease(le.ID) {
-			latest[name] = le
-		}
-	})
+	latest, err := f.History(names)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +135,7 @@ func (f *failoverRound) endedLogins(logins loginStates, seen *seenServer) (ended
 }
 
 func (f *failoverRound) endAgain(ctx context.Context, ended []endedLogin) error {
-	return repairEach(ctx, f.Now, ended, func(ctx context.Context, login endedLogin) error {
+	return repairEach(ctx, f.began, ended, func(ctx context.Context, login endedLogin) error {
 		if err := f.end(ctx, login); err != nil {
 			return fmt.Errorf("lease %s: %w", login.leaseID, err)
 		}
@@ -159,7 +157,7 @@ func (f *failoverRound) end(ctx context.Context, login endedLogin) error {
 	}
 	d := &backend.Destruction{
 		LeaseID: login.leaseID, ExternalName: login.Name, Role: login.role, Mount: f.Mount,
-		ExpireTime: f.Now.Std(), Internal: data, Store: f.Store, Now: f.CurrentTime(),
+		ExpireTime: f.began.Std(), Internal: data, Store: f.Store, Now: f.CurrentTime(),
 	}
 	err = f.engine.Destroy(ctx, d)
 	switch {

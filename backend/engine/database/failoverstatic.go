@@ -1,23 +1,51 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
+	"time"
 
-	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// saveTimeout limits storing a roleCheck, which must not be skipped when a server has used up repairTimeout.
+const saveTimeout = 5 * time.Second
+
 // roleChecks has a value for each static role whose server has changed. Only the task in failover.go uses it.
 var roleChecks = stored.Collection[roleCheck]{Prefix: "failover/static-roles/", Noun: "check of the static role"}
 
-// roleCheck remembers where a role was repaired, so that a load balancer that alternates between servers causes no endless repairs.
+// roleCheck is what a change of server has left to do for a role, and what must not be repeated.
 type roleCheck struct {
-	Due       bool        `json:"due,omitempty"` // the server has changed since the last repair
-	Passwords passwordSet `json:"passwords"`     // at the last repair
-	Runs      runs        `json:"runs"`          // those that are known to have Passwords
+	PasswordsDue bool `json:"passwords_due,omitempty"` // the valid passwords may be lost
+	OverlapDue   bool `json:"overlap_due,omitempty"`   // the end of the last overlap may be lost
+	// Moved means that an operator has pointed the connection at a server whose accounts may be somebody else's. It excludes the two
+	// above, and lasts until the role's password works there or is replaced.
+	Moved bool `json:"moved,omitempty"`
+
+	Passwords passwordSet `json:"passwords"`
+	Runs      runs        `json:"runs"` // known to have Passwords, so that a load balancer causes no endless repairs
+
+	Revision string   `json:"revision"`          // of the role
+	Refused  []string `json:"refused,omitempty"` // accounts that are not tried again at that revision, which could lock them
+}
+
+func (c *roleCheck) due() bool { return c.PasswordsDue || c.OverlapDue || c.Moved }
+
+// forgetOutdated drops what was known about an earlier state of the role.
+func (c *roleCheck) forgetOutdated(r *staticRole, now lease.Time) {
+	if r.Rotated != c.Passwords.Rotated {
+		c.Moved = false
+	}
+	if set := r.passwordSet(now); set != c.Passwords || r.Pending != nil {
+		c.Passwords, c.Runs = set, nil
+	}
+	if r.Revision != c.Revision {
+		c.Revision, c.Refused = r.Revision, nil
+	}
 }
 
 // passwordSet changes whenever other passwords of a role must work.
@@ -31,17 +59,22 @@ func (r *staticRole) passwordSet(now lease.Time) passwordSet {
 }
 
 // markStaticRoles makes the connection's roles due, unless a run is known to have their passwords.
-func (f *failoverRound) markStaticRoles(ctx context.Context, run string) error {
+func (f *failoverRound) markStaticRoles(ctx context.Context, run string, moved bool) error {
 	roles, err := staticRolesByConnection(f.Store)
 	if err != nil {
 		return err
 	}
 	for _, r := range roles[f.name] {
 		err := roleChecks.Update(ctx, f.Store, r.name, func(c *roleCheck, _ bool) error {
-			if c.Due || (r.Pending == nil && c.Passwords == r.passwordSet(f.CurrentTime()) && slices.Contains(c.Runs, run)) {
+			c.forgetOutdated(r.staticRole, f.CurrentTime())
+			switch {
+			case moved:
+				*c = roleCheck{Moved: true, Passwords: c.Passwords}
+			case c.Moved, c.PasswordsDue && c.OverlapDue, slices.Contains(c.Runs, run):
 				return stored.ErrKeep
+			default:
+				c.PasswordsDue, c.OverlapDue = true, true
 			}
-			c.Due = true
 			return nil
 		})
 		if err != nil {
@@ -51,85 +84,53 @@ func (f *failoverRound) markStaticRoles(ctx context.Context, run string) error {
 	return nil
 }
 
-// repairStaticRoles waits for the end of a freeze: at an SQL server, setting a password takes another one away.
-func (f *failoverRound) repairStaticRoles(ctx context.Context, run string) error {
-	names, err := roleChecks.Names(f.Store)
-	if err != nil || f.MayDestroy() != nil {
-		return err
+func (f *failoverRound) repairStaticRoles(ctx context.Context, seen *seenServer) error {
+	if seen.RolesDone {
+		return nil
 	}
-	return repairEach(ctx, f.Now, names, func(ctx context.Context, name string) error {
-		if err := f.repairStaticRole(ctx, name, run); err != nil {
-			return fmt.Errorf("static role %q: %w", name, err)
+	roles, err := staticRolesByConnection(f.Store)
+	done := true
+	err = cmp.Or(err, repairEach(ctx, f.began, roles[f.name], func(ctx context.Context, r namedRole) error {
+		check, err := roleChecks.GetOrDefault(f.Store, r.name)
+		if err == nil && check.due() {
+			err = f.repairStaticRole(ctx, r.name, check, seen)
+			done = done && !check.due()
+		}
+		if err != nil {
+			return fmt.Errorf("static role %q: %w", r.name, err)
 		}
 		return nil
-	})
-}
-
-// repairStaticRole leaves a role due while it is not enforced, or a rotation may have replaced its password.
-func (f *failoverRound) repairStaticRole(ctx context.Context, name, run string) error {
-	check, err := roleChecks.Get(f.Store, name)
-	if check == nil || !check.Due {
+	}))
+	if err != nil || !done {
 		return err
 	}
+	seen.RolesDone = true
+	return f.save(ctx, seen)
+}
+
+// repairStaticRole stores its progress in check, also after an error.
+func (f *failoverRound) repairStaticRole(ctx context.Context, name string, check *roleCheck, seen *seenServer) error {
 	done, err := f.engine.statics.Lock(ctx, f.Mount.ID, name)
 	if err != nil {
 		return err
 	}
 	defer done()
 	r, err := staticRoles.Get(f.Store, name)
-	if r == nil || r.Connection != f.name || !r.enforced(f.Lineage()) || (r.Pending != nil && r.Pending.Username == r.Current.Username) {
+	if r == nil || r.Connection != f.name {
 		return err
 	}
-	if set := r.passwordSet(f.CurrentTime()); set != check.Passwords {
-		check = &roleCheck{Passwords: set}
+	before := *check
+	check.forgetOutdated(r, f.CurrentTime())
+	s := &roleRepair{staticRun: &staticRun{req: f.Request, name: name, role: r}, round: f, check: check, seen: seen}
+	err = f.engine.withServer(ctx, s.staticRun, s.run)
+	check.Revision = r.Revision
+	if !check.due() {
+		check.Runs = check.Runs.with(seen.Runs[0])
 	}
-	s := &staticRun{req: f.Request, name: name, role: r, allowed: f.MayDestroy}
-	if err := f.engine.withServer(ctx, s, s.redoLostChanges); err != nil || r.Pending != nil {
+	if reflect.DeepEqual(before, *check) {
 		return err
 	}
-	check.Due, check.Runs = false, check.Runs.with(run)
-	return roleChecks.Put(ctx, f.Store, name, check)
-}
-
-// redoLostChanges gives the accounts of an enforced role exactly the passwords that must work.
-func (s *staticRun) redoLostChanges(ctx context.Context) error {
-	r, now := s.role, s.req.CurrentTime()
-	if r.Former != nil && r.formerSharesAccount() && !r.inOverlap(now) { // resetCurrent would set the former password too
-		if err := s.follow(ctx, overlapOver, s.observe()); err != nil {
-			return err
-		}
-	}
-	if err := s.setIfRefused(ctx, r.Current, s.resetCurrent); err != nil {
-		return err
-	}
-	switch {
-	case r.Pending != nil: // the other account is being rotated
-		return nil
-	case r.inOverlap(now) && !r.formerSharesAccount():
-		return s.setIfRefused(ctx, r.Former.Credential, s.resetFormer)
-	case r.inOverlap(now), r.Overlap == 0:
-		return nil
-	case r.Former == nil: // its password is forgotten, so no login can show whether the end of the overlap was lost
-		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: now}
-	}
-	return s.follow(ctx, overlapOver, s.observe())
-}
-
-// setIfRefused does not log in again afterwards, since the account may not be allowed to do so from here.
-func (s *staticRun) setIfRefused(ctx context.Context, c dialect.Credential, set func(context.Context) result) error {
-	outcome := s.try(ctx, c)
-	if outcome.refused || outcome.final {
-		outcome = set(ctx)
-	}
-	switch {
-	case outcome.err != nil:
-		return outcome.err
-	case s.role.Refused:
-		return s.follow(ctx, idle, observation{current: outcome})
-	}
-	return nil
-}
-
-func (s *staticRun) resetFormer(ctx context.Context) result {
-	return s.setPassword(ctx, "set the password again", s.change(ctx, s.role.Former.Credential))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
+	defer cancel()
+	return cmp.Or(err, roleChecks.Put(ctx, f.Store, name, check))
 }

@@ -2,13 +2,11 @@ package database
 
 import (
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/naming"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Limits of names.
@@ -108,24 +106,4 @@ func checkNameTemplate(text string) error {
 	n := namer{template: text, display: "token", role: "role", now: time.Unix(0, 0), random: naming.Zeros}
 	_, err := n.expand("lh-00000000", strings.Repeat("0", minNameRandom))
 	return err
-}
-
-// nameIndex finds logins by their leases' IDs. A template may put the random part anywhere, so it has each name under all its
-// substrings of minNameRandom bytes.
-type nameIndex map[string][]string
-
-func indexNames(names []string) nameIndex {
-	index := nameIndex{}
-	for _, name := range names {
-		for rest := name; len(rest) >= minNameRandom; rest = rest[1:] {
-			index[rest[:minNameRandom]] = append(index[rest[:minNameRandom]], name)
-		}
-	}
-	return index
-}
-
-func (x nameIndex) ofLease(id string) []string {
-	random := lease.RandomPart(id)
-	random = random[:min(len(random), minNameRandom)]
-	return slices.Concat(x[random], x[dialect.PlainName(random)])
 }

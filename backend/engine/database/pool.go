@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -39,8 +40,9 @@ type pool struct {
 	version backend.Version
 	users   int
 	retired bool
-	idle    *time.Timer   // runs while users is 0
-	changes chan struct{} // see change
+	idle    *time.Timer           // runs while users is 0
+	changes chan struct{}         // see change
+	refusal atomic.Pointer[error] // see logInUnasked
 
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser
@@ -78,12 +80,13 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 		if d == nil {
 			return nil, errors.New("the connection's plugin is not known to this version")
 		}
-		srv, err := d.Open(ps.dialer, c.settings())
-		if err != nil {
+		p = &pool{dialect: d, conn: c, version: version, changes: make(chan struct{}, max(c.maxOpen()-1, 1))}
+		settings := c.settings()
+		settings.LoggedIn = func() { p.refusal.Store(nil) }
+		if p.Server, err = d.Open(ps.dialer, settings); err != nil {
 			return nil, err
 		}
-		p = &pool{Server: srv, dialect: d, conn: c, version: version, changes: make(chan struct{}, max(c.maxOpen()-1, 1))}
-		p.nodes, _ = srv.(dialect.Nodes)
+		p.nodes, _ = p.Server.(dialect.Nodes)
 		ps.open[key] = p
 	}
 	p.users++

@@ -162,6 +162,10 @@ func (*Backend) Connections(store backend.Store) ([]string, error) {
 	return []string{connectionPath}, nil
 }
 
+func (b *Backend) probe(ctx context.Context, _ string, store backend.Store, path string) error {
+	return b.TryConnection(ctx, store, path)
+}
+
 // TryConnection logs in with the connection's account.
 func (b *Backend) TryConnection(ctx context.Context, store backend.Store, _ string) error {
 	s, err := b.open(store)

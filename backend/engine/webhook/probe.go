@@ -14,7 +14,7 @@ import (
 const probe = "probe"
 
 // Probe succeeds if the services of all roles respond. Deleted roles count only if there are no others: their service may be gone.
-func (b *Backend) Probe(ctx context.Context, store backend.Store, _ string) error {
+func (b *Backend) Probe(ctx context.Context, _ string, store backend.Store, _ string) error {
 	cfg, err := loadConfig(store)
 	if err != nil {
 		return err

@@ -18,11 +18,11 @@ func TestAProbeNeedsNoInventoryAndCannotChangeAnything(t *testing.T) {
 		}))
 		m := forServiceVia(t, dialer, srv)
 		m.write("roles/ci", map[string]any{"inventory_url": ""})
-		if err := m.engine.Probe(t.Context(), m.store, ""); (err == nil) != up {
+		if err := m.engine.Probe(t.Context(), "m", m.store, ""); (err == nil) != up {
 			t.Errorf("status %d: got %v, want success: %v", status, err, up)
 		}
 		srv.Close()
-		if m.engine.Probe(t.Context(), m.store, "") == nil {
+		if m.engine.Probe(t.Context(), "m", m.store, "") == nil {
 			t.Error("the probe of a stopped service has succeeded")
 		}
 	}

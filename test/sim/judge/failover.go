@@ -3,6 +3,8 @@ package judge
 import (
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
 )
 
 // identifyEvery is how often Leasehold asks a database whether it has changed.
@@ -51,10 +53,28 @@ func (r staticRole) afterFailover(wanted Showing, from, t Time) []excuse {
 		return nil
 	}
 	return []excuse{
-		repairPending.when(r.mayNotTakeAway(r.mount, lost, t)),
+		repairPending.when(r.mayNotPutBack(r.mount, lost, t)),
+		warnedRestore.when(r.frozenSinceRestore(t)),
 		notSetAgain.when(r.maybePaused(r.roundBefore(t), t) || r.takenOver(t)),
 		deleted.when(r.forgot(wanted, from, t)),
 	}
+}
+
+// endAwaitsThaw reports whether a database has lost changes of the role's accounts since from, and a freeze may keep an overlap from
+// being ended again at t.
+func (r staticRole) endAwaitsThaw(from, t Time) bool {
+	return !r.mount.Repairs && r.setBack(from, t) && r.maybeOn(FrozenKey(r.mount.Name), r.roundBefore(t), t)
+}
+
+// setsLostPassword reports whether a change at a database gives an account a password that the database itself had taken away, and
+// ends no session.
+func (j *judge) setsLostPassword(c target.Change) bool {
+	t := j.since(c.At)
+	before := j.state(c.Node, c.Name, t-1)
+	return c.Sessions >= before.Sessions && slices.ContainsFunc(c.Secrets, func(hash string) bool {
+		turn, had := j.turn(c.Node, c.Name, hash, t-1)
+		return had && !byLeasehold(turn) && !slices.Contains(before.Secrets, hash)
+	})
 }
 
 // setBack reports whether a database has changed the role's passwords by itself between from and until.

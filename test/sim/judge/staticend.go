@@ -60,6 +60,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 	})
 	if !r.excused(f,
 		suspended.when(r.suspended(r.mount, t)),
+		repairPending.when(r.endAwaitsThaw(max(old.Sent, r.firstSet(successor)), t)),
 		retried.when(r.delayedAt(r.mount, node, rotationPause, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.lag(successor.Sent, t)),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),

@@ -20,7 +20,10 @@ func (j *judge) checkUntouched(m *Mount) {
 			continue
 		}
 		for _, key := range []string{HoldKey, FrozenKey(m.Name)} {
-			if !j.surelyOn(key, t, t) || !j.harms(m, c) || (key != HoldKey && m.Repairs && j.onlyPutsBack(c)) {
+			if !j.surelyOn(key, t, t) || !j.harms(m, c) {
+				continue
+			}
+			if key != HoldKey && ((m.Repairs && j.onlyPutsBack(c)) || (!m.Repairs && j.setsLostPassword(c))) {
 				continue
 			}
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}

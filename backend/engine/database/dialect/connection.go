@@ -36,6 +36,8 @@ type Connection struct {
 
 	Options   Options  // see Configurable
 	Announced []string // what Nodes.Announced last returned
+
+	LoggedIn func() // may be nil; a Server that reports ErrorClass.WrongPassword calls it for each new connection that is accepted
 }
 
 // TLS has the certificates of a connection, in PEM.

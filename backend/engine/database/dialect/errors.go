@@ -8,15 +8,16 @@ import (
 // ErrorClass is the meaning of a server's error. An error with a Code that is not Temporary counts as a refusal, which only an
 // operator can resolve.
 type ErrorClass struct {
-	Code      string // the server's error code, such as "SQLSTATE 42501"; "" if the server did not respond
-	Reason    string // describes the error without the server's words; "" if only the code does
-	Remedy    string // what an operator can do, also without the server's words; may be ""
-	Permanent bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
-	Login     bool   // the account or its password was refused
-	Temporary bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
-	Locked    bool   // it waited too long for another session's lock
-	Busy      bool   // a concurrent change of the same rows of the catalog: a retry may succeed
-	AtLimit   bool   // too many connections, which may be the limit of one account
+	Code          string // the server's error code, such as "SQLSTATE 42501"; "" if the server did not respond
+	Reason        string // describes the error without the server's words; "" if only the code does
+	Remedy        string // what an operator can do, also without the server's words; may be ""
+	Permanent     bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
+	Login         bool   // the account or its password was refused
+	WrongPassword bool   // Login, and for no other reason; an SQL server may lock the account after a few
+	Temporary     bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
+	Locked        bool   // it waited too long for another session's lock
+	Busy          bool   // a concurrent change of the same rows of the catalog: a retry may succeed
+	AtLimit       bool   // too many connections, which may be the limit of one account
 }
 
 // NeedsOperator reports whether statements failed with an error that only an operator can fix.

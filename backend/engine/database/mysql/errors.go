@@ -54,12 +54,13 @@ func classify(err error) dialect.ErrorClass {
 	}
 	fromProxy := e.Number/1000 == 2 || e.Number/1000 == 9 // the ranges of the client library and ProxySQL: the server was not reached
 	return dialect.ErrorClass{
-		Code:      "error " + strconv.Itoa(int(e.Number)),
-		Remedy:    remedy(e),
-		Permanent: slices.Contains(permanentNumbers, e.Number),
-		Login:     e.Number == errAccessDenied || e.Number == 1698,
-		Temporary: fromProxy || slices.Contains(temporaryNumbers, e.Number),
-		Locked:    e.Number == errLockWait || e.Number == errTimeLimit,
+		Code:          "error " + strconv.Itoa(int(e.Number)),
+		Remedy:        remedy(e),
+		Permanent:     slices.Contains(permanentNumbers, e.Number),
+		Login:         e.Number == errAccessDenied || e.Number == 1698,
+		WrongPassword: e.Number == errAccessDenied,
+		Temporary:     fromProxy || slices.Contains(temporaryNumbers, e.Number),
+		Locked:        e.Number == errLockWait || e.Number == errTimeLimit,
 	}
 }
 

@@ -75,8 +75,9 @@ func classify(err error) dialect.ErrorClass {
 	switch {
 	case strings.HasPrefix(e.Code, "28"):
 		v.Login = true
+		v.WrongPassword = e.Code == "28P01" || e.Routine == "auth_failed" // the latter also for LDAP and the like
 	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
-		v.Login = true
+		v.Login, v.WrongPassword = true, true
 	case strings.HasPrefix(e.Code, "42"), strings.HasPrefix(e.Code, "0A"), strings.HasPrefix(e.Code, "2B"):
 		v.Permanent, v.Remedy = true, remedy(e)
 	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):

@@ -13,7 +13,7 @@ import (
 
 // Open opens a limited pool. It connects with the first connector whose account is accepted, and remembers which one that was.
 func Open(c *dialect.Connection, d dialect.Dialect, connectors []driver.Connector) *sql.DB {
-	db := sql.OpenDB(&fallback{d: d, connectors: connectors})
+	db := sql.OpenDB(&fallback{d: d, connectors: connectors, loggedIn: c.LoggedIn})
 	db.SetMaxOpenConns(c.MaxOpen)
 	db.SetMaxIdleConns(c.MaxIdle)
 	db.SetConnMaxLifetime(c.MaxLifetime)
@@ -25,6 +25,7 @@ func Open(c *dialect.Connection, d dialect.Dialect, connectors []driver.Connecto
 type fallback struct {
 	d           dialect.Dialect
 	connectors  []driver.Connector
+	loggedIn    func()       // may be nil
 	worked      atomic.Int32 // index of the last one that succeeded
 	probeFailed atomic.Pointer[time.Time]
 }
@@ -46,6 +47,9 @@ func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 		conn, err := f.connectors[at].Connect(ctx)
 		if err == nil {
 			f.worked.Store(int32(at))
+			if f.loggedIn != nil {
+				f.loggedIn()
+			}
 			return &probedConn{Conn: conn.(Conn), failed: &f.probeFailed}, nil
 		}
 		if refused == nil {

@@ -93,7 +93,7 @@ func expiry(t *testing.T, s *subject) {
 	s.create(srv, l) // unlike a renewal, it sets the expiry as it is
 	s.wantLogin(l.Name, l.Secret, !s.postgres)
 	if s.postgres {
-		s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: l.Name, Password: l.Secret}), dialect.ErrorClass{Login: true})
+		s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: l.Name, Password: l.Secret}), wrongPassword)
 		s.wantSessions(l.Name, 2)
 	}
 }
@@ -122,7 +122,7 @@ func absentAccounts(t *testing.T, s *subject) {
 		}
 	}
 	must(t, srv.EndSessions(t.Context(), s.static))
-	s.wantClass(srv.Accepts(t.Context(), change.Credential), dialect.ErrorClass{Login: true})
+	s.wantClass(srv.Accepts(t.Context(), change.Credential), wrongPassword)
 }
 
 func sessionsSurvive(t *testing.T, s *subject) {
@@ -132,7 +132,7 @@ func sessionsSurvive(t *testing.T, s *subject) {
 		must(t, srv.SetPassword(t.Context(), change))
 		must(t, srv.Accepts(t.Context(), change.Credential))
 	}
-	s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: s.static, Password: "second"}), dialect.ErrorClass{Login: true})
+	s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: s.static, Password: "second"}), wrongPassword)
 	s.wantSessions(s.static, 1)
 	must(t, srv.EndSessions(t.Context(), s.static))
 	s.wantSessions(s.static, 0)
@@ -211,15 +211,17 @@ func secondPassword(t *testing.T, s *subject) {
 	}
 }
 
+var wrongPassword = dialect.ErrorClass{Login: true, WrongPassword: true}
+
 func knownPasswords(t *testing.T, s *subject) {
 	must(t, s.openWith("former", sql.InitialPassword, "candidate").Ping(t.Context()))
 	_, err := s.openWith("former", "candidate").Create(t.Context(), s.login("a"))
-	s.wantClass(err, dialect.ErrorClass{Login: true})
+	s.wantClass(err, wrongPassword)
 	if !errors.As(err, new(*dialect.Unsent)) || !errors.As(err, new(*dialect.ConnectError)) {
 		t.Errorf("got %#v, want an error of connecting, with nothing sent", err)
 	}
 	_, err = s.dialect.LogIn(t.Context(), s.dialer, s.connection(sql.InitialPassword), "candidate")
-	s.wantClass(err, dialect.ErrorClass{Login: true})
+	s.wantClass(err, wrongPassword)
 }
 
 func changeAndRestore(t *testing.T, s *subject) {

@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"bytes"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -34,13 +35,15 @@ func newRepaired(t *testing.T, s *simulated) repaired {
 }
 
 // repair runs a round a minute later, on a leader that has just started.
-func (m repaired) repair() error {
+func (m repaired) repair() error { return m.repairWith(nil) }
+
+func (m repaired) repairWith(log *slog.Logger) error {
 	m.Clock.Advance(time.Minute)
 	engine := database.New(database.Options{Dialer: m.s.dialer, Dialects: sql.Dialects()})
 	defer engine.Close()
 	next := *m.World
 	next.Backends = backend.NewRegistry(engine)
-	jobs := next.NewCore(nil).Router.Jobs()
+	jobs := next.NewCore(log).Router.Jobs()
 	job := jobs[slices.IndexFunc(jobs, func(j *periodic.Job) bool { return j.Name == "repair after a failover" })]
 	_, err := job.Run(m.t.Context(), m.mount.mount, func() error { return nil })
 	return err
@@ -75,7 +78,7 @@ func (m repaired) staticPassword() string {
 	return m.handle(backend.Read, "static-creds/static", nil)["password"].(string)
 }
 
-func TestAfterAFailoverAFreezeOnlyGetsExpiriesBack(t *testing.T) {
+func TestAfterAFailoverAFreezeGetsExpiriesAndPasswordsBack(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		m := newRepaired(t, s)
 		renewed, revoked, untouched := m.issue(), m.issue(), m.issue()
@@ -99,7 +102,7 @@ func TestAfterAFailoverAFreezeOnlyGetsExpiriesBack(t *testing.T) {
 			t.Errorf("the login expires at %s, want %s", got, until)
 		}
 		s.wantLogin(revoked.user, revoked.password, true)
-		s.wantLogin(static.Name, static.Password, true)
+		s.wantLogin(static.Name, m.staticPassword(), true)
 
 		must(t, m.Mounts.Thaw(t.Context(), "", "sql/"))
 		must(t, m.repair())
@@ -188,5 +191,33 @@ func TestAfterAFailoverAPausedRoleWaits(t *testing.T) {
 		m.handle(backend.Write, "static-roles/static", map[string]any{"paused": false})
 		must(t, m.repair())
 		s.wantLogin(static.Name, m.staticPassword(), true)
+	})
+}
+
+func TestALostEndOfAnOverlapWaitsForAThawButNotForAResume(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		other := sql.New(s.env, sql.Options{Name: "other", Flavour: s.flavour, Users: []sql.User{static, {Name: "b", Password: "b"}}})
+		defer other.Close()
+		m := newRepaired(t, s)
+		m.handle(backend.Write, "config/other", other.Connection())
+		m.handle(backend.Write, "static-roles/static", map[string]any{
+			"db_name": "other", "usernames": static.Name + ",b", "rotation_period": "1h", "overlap": "1m",
+		})
+		m.lead()
+		m.handle(backend.Write, "static-roles/static", map[string]any{"paused": true})
+		m.pass(80)
+		wantFormer := func(when string, want bool) {
+			if got := other.LogIn("other", static.Name, static.Password); got != want {
+				t.Errorf("%s, the former password works: %v", when, got)
+			}
+		}
+		wantFormer("after the overlap", false)
+		must(t, m.Mounts.Freeze(t.Context(), "", "sql/", "a test", 0))
+		other.FailOverLosing(time.Minute)
+		m.pass(30)
+		wantFormer("in the freeze", true)
+		must(t, m.Mounts.Thaw(t.Context(), "", "sql/"))
+		m.pass(30)
+		wantFormer("after the thaw", false)
 	})
 }

@@ -79,10 +79,11 @@ func (f failure) Error() string { return string(f) }
 // class returns what the flavour's real dialect makes of the same error.
 func (f failure) class(flavour Flavour) dialect.ErrorClass {
 	return dialect.ErrorClass{
-		Code:      string(f),
-		Login:     f == errDenied || f == errDisabled && flavour == Postgres,
-		Permanent: f == errSyntax || (f == errExists || f == errNoAccount) && flavour == Postgres,
-		Temporary: f == errOverloaded || f == errLockTimeout,
-		Locked:    f == errLockTimeout,
+		Code:          string(f),
+		Login:         f == errDenied || f == errDisabled && flavour == Postgres,
+		WrongPassword: f == errDenied,
+		Permanent:     f == errSyntax || (f == errExists || f == errNoAccount) && flavour == Postgres,
+		Temporary:     f == errOverloaded || f == errLockTimeout,
+		Locked:        f == errLockTimeout,
 	}
 }
