@@ -126,7 +126,7 @@ func resultOf(err error) string {
 	switch {
 	case err == nil:
 		return CallOK
-	case errors.As(err, new(unusableError)):
+	case IsUnusable(err):
 		return CallFailed
 	case IsRefusal(err), IsPermanent(err), IsWaiting(err), IsStale(err), errors.Is(err, ErrRefused), isOwn && own.Code == lease.Invalid:
 		return CallRefused

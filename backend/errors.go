@@ -63,6 +63,9 @@ func (e unusableError) Unwrap() error { return e.err }
 // mount's status.
 func Unusable(err error) error { return unusableError{err} }
 
+// IsUnusable reports whether err is marked by Unusable.
+func IsUnusable(err error) bool { return errors.As(err, new(unusableError)) }
+
 type nothingCreatedError struct{ err error }
 
 func (e nothingCreatedError) Error() string { return e.err.Error() }

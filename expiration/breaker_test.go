@@ -138,3 +138,56 @@ func (f flakyTarget) Destroy(ctx context.Context, d *backend.Destruction) error 
 	}
 	return f.Backend.Destroy(ctx, d)
 }
+
+func TestATargetThatRespondsWithARefusalIsNoLongerDown(t *testing.T) {
+	refusal := backend.Permanent(errors.New("it owns a table"))
+	for response, wantDown := range map[error]bool{refusal: false, backend.Unusable(refusal): true} {
+		bubble(t, func(r *rig) {
+			repair := r.down()
+			r.issueMany(100, time.Second, 0)
+			r.lead(2, nil)
+			time.Sleep(20 * time.Minute)
+			repair()
+			r.backend.Inject(fake.Fault{Action: fake.Destroy, Err: response})
+			time.Sleep(6 * time.Minute)
+			if down := r.mount("a").Down; (down != nil) != wantDown {
+				t.Errorf("after a %T: got %+v, want it down: %v", response, down, wantDown)
+			}
+		})
+	}
+}
+
+// One server of a mount may go on refusing a lease while another is down.
+func TestARepeatedRefusalClosesTheBreakerOnlyIfNoConnectionIsDown(t *testing.T) {
+	bubble(t, func(r *rig) {
+		const refused, waiting = "a/creds/refused", "a/creds/waiting"
+		r.backend.Inject(fake.Fault{Action: fake.Destroy, Name: "x:" + refused, Err: backend.Permanent(errors.New("it owns a table"))})
+		r.down()
+		r.target(refused, time.Second)
+		r.target(waiting, time.Minute)
+		calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
+		for range 5 {
+			noteCheck(calls, "other", context.DeadlineExceeded)
+		}
+		r.lead(2, func(cfg *expiration.Config) { cfg.Backends = cfg.Backends.WithCalls(calls) })
+		time.Sleep(70 * time.Minute) // the refused lease is tried every hour
+		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 1 {
+			t.Errorf("%d reports, want only that of the outage", len(reports))
+		}
+		r.must(&command.OpenJob{Cause: string(lease.CauseForce), Force: true,
+			Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: waiting}})
+		noteCheck(calls, "other", nil)
+		time.Sleep(6 * time.Minute)
+		if down := r.mount("a").Down; down != nil {
+			t.Errorf("only the refused lease is left, and the mount is down with %q", down.Error)
+		}
+	})
+}
+
+// noteCheck records the result of a check of a connection of the mount "a".
+func noteCheck(calls *backend.CallLog, connection string, err error) {
+	_ = calls.Observe(context.Background(), "a", backend.CallCheck, func(ctx context.Context) error {
+		backend.NoteContactAt(ctx, connection)
+		return err
+	})
+}

@@ -1,9 +1,11 @@
 package expiration_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
@@ -86,6 +88,35 @@ func TestAFrozenMountIsNotProbed(t *testing.T) {
 			t.Errorf("%d calls at a frozen mount", got)
 		}
 		repair()
+		r.must(&command.ThawMount{Id: "a"})
+		near(t, "all are gone", r.waitEmpty("a", time.Hour), 0, time.Second)
+	})
+}
+
+func TestInAFreezeAnyCallThatSucceedsClosesTheBreaker(t *testing.T) {
+	bubble(t, func(r *rig) {
+		calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
+		check := func(err error, wantDown bool) {
+			t.Helper()
+			noteCheck(calls, "", err)
+			time.Sleep(time.Minute)
+			if reports, _ := proposed[*command.SetMountHealth](r); (len(reports) == 1) != wantDown {
+				t.Errorf("after a check with the result %v: %d reports, want it still down: %v", err, len(reports), wantDown)
+			}
+		}
+		r.issueMany(100, time.Second, 0)
+		repair := r.down()
+		r.lead(2, func(cfg *expiration.Config) { cfg.Backends = cfg.Backends.WithCalls(calls) })
+		time.Sleep(20 * time.Minute)
+		check(nil, true)
+		check(context.DeadlineExceeded, true)
+		r.must(&command.FreezeMount{Id: "a"})
+		check(context.DeadlineExceeded, true)
+		repair()
+		check(nil, false)
+		if left, down := r.counts("a").Total(), r.mount("a").Down; left != 100 || down != nil {
+			t.Errorf("before the thaw: %d leases, down %+v; want 100 and nil", left, down)
+		}
 		r.must(&command.ThawMount{Id: "a"})
 		near(t, "all are gone", r.waitEmpty("a", time.Hour), 0, time.Second)
 	})

@@ -49,7 +49,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	}
 	out.err = err
 	switch {
-	case backend.IsWaiting(err):
+	case backend.IsWaiting(err), reached && a.refusalCounts(err):
 		out.verdict = works
 	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
@@ -117,6 +117,21 @@ type attempt struct {
 	warning     lease.Warning // of a call that succeeded
 
 	earlierEnds []chan struct{} // see expectEnds
+}
+
+// refusalCounts reports whether err refuses only this lease, and so shows that the target works. An irrevocable lease does not count
+// while others wait or a connection is down: it would close the breaker again and again, at the cost of the leases of another server.
+func (a *attempt) refusalCounts(err error) bool {
+	if !backend.IsPermanent(err) || backend.IsUnusable(err) {
+		return false
+	}
+	if a.lease.Status != lease.Irrevocable {
+		return true
+	}
+	var othersWait bool
+	a.State.Read(func(v *fsm.View) { othersWait = v.MountCounts(a.lease.MountID).Of(lease.Revoking) > 0 })
+	_, down := a.Backends.Calls().Down(a.mount)
+	return !othersWait && len(down) == 0
 }
 
 // leap makes the fencing indexes leap ahead after a target has refused a claim's index that is still valid: the log must have

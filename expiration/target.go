@@ -47,7 +47,7 @@ type Target struct {
 type verdict uint8
 
 const (
-	inconclusive verdict = iota // nothing: the target was not reached, or it refuses only this lease, permanently
+	inconclusive verdict = iota // nothing: the target was not reached, or its refusal does not count
 	works                       // the target works
 	fails                       // as far as can be known, the target does not work
 )

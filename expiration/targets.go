@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -21,7 +22,7 @@ func (r *run) takeOver() {
 }
 
 // updateTargets adds the requested retries. It also forgets targets whose mount is gone or of which nothing is worth keeping, and
-// closes the breaker if no lease is left that could be used as a probe.
+// closes the breaker if no lease is left that could be used as a probe, or the target has recovered in a freeze.
 func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[string][]string) {
 	for id, t := range r.busy.Targets {
 		if v.Mount(id) == nil {
@@ -34,7 +35,8 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[string][]
 			}
 			continue
 		}
-		if r.busy.Mounts[id] == 0 && v.MountCounts(id).Of(lease.Revoking)+v.MountCounts(id).Of(lease.Irrevocable) == 0 {
+		waiting := v.MountCounts(id).Of(lease.Revoking) + v.MountCounts(id).Of(lease.Irrevocable)
+		if r.busy.Mounts[id] == 0 && (waiting == 0 || r.recoveredInFreeze(v.Mount(id), now)) {
 			t.responded(now)
 			continue
 		}
@@ -42,6 +44,15 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[string][]
 		t.RequestedRetries = slices.DeleteFunc(t.RequestedRetries, func(id string) bool { return !waits(v.Lease(id), now) })
 		t.RequestedRetries = t.RequestedRetries[:min(len(t.RequestedRetries), maxRequestedRetries)]
 	}
+}
+
+// recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe.
+func (r *run) recoveredInFreeze(m *lease.Mount, now lease.Time) bool {
+	if !m.IsFrozen(now) || m.Down == nil {
+		return false
+	}
+	last, _ := r.Backends.Calls().Last(m.ID)
+	return last.Result == backend.CallOK && last.Time > m.Down.Since
 }
 
 // begin records that the attempt at a claimed lease begins.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -34,6 +36,31 @@ func TestProbeFindsThatAnIdleMountHasRecovered(t *testing.T) {
 	if down, _ := w.Calls.Down(m); err != nil || down != nil || job.Every(m) != 0 {
 		t.Errorf("after the probe: %v, down %+v, next in %v", err, down, job.Every(m))
 	}
+}
+
+func TestTheLeaderProbesAFrozenMountWhoseBreakerIsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lessortest.New(t)
+		m := w.Enable("idle/", "fake", lease.MountConfig{})
+		for range 5 {
+			_ = w.Calls.Observe(t.Context(), m.ID, backend.CallRevoke, func(ctx context.Context) error {
+				backend.NoteContact(ctx)
+				return errors.New("unreachable")
+			})
+		}
+		_, err := w.Proposer.Propose(t.Context(), &command.SetMountHealth{Id: m.ID, Error: "unreachable", Epoch: 1})
+		if err = errors.Join(err, w.Mounts.Freeze(t.Context(), "", "idle/", "maintenance", 0)); err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = w.Periodic.Run(t.Context()) }()
+		for range 3 {
+			w.Clock.Advance(time.Minute)
+			time.Sleep(time.Minute)
+		}
+		if last, _ := w.Calls.Last(m.ID); last.Kind != backend.CallCheck || last.Result != backend.CallOK {
+			t.Errorf("the last call is %+v, want a check that has succeeded", last)
+		}
+	})
 }
 
 func TestConnectionsThatStillFailDoNotHideOneThatHasRecovered(t *testing.T) {
