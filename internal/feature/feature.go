@@ -81,4 +81,5 @@ const (
 	LostRenewals    = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
 	LockDelays      = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
 	FailoverRepairs = 12 // the history identifies the objects of leases, and the database engine stores what it must repair
+	StaticChecks    = 12 // a static role stores whether its password is refused or cannot be tried, and whether an overlap has no others
 )

@@ -117,3 +117,39 @@ func TestThePasswordsOfSeveralRolesAreRepairedInOneRound(t *testing.T) {
 	s.wantWorks(current, true)
 	s.wantWorks(shown{username: s.b, password: firstPassword}, false)
 }
+
+func TestAFreezePutsPasswordsBackAndTheNextLeaderEndsThoseOfTheFile(t *testing.T) {
+	for name, tc := range map[string]struct{ before, frozen time.Duration }{
+		"without an overlap":         {},
+		"during an overlap":          {before: time.Hour},
+		"a rotation is due at first": {frozen: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, "redis")
+			node := s.nodes[1]
+			node.Do("CONFIG", "REWRITE")
+			s.create(fields{"overlap": "10m"})
+			held := []shown{s.after(10 * time.Minute), s.after(tc.before)}
+			check := func(frozen bool) {
+				t.Helper()
+				must(t, s.checkNodes())
+				for _, c := range held {
+					s.wantWorks(c, true)
+				}
+				if got := node.Accepts(s.a, firstPassword); got != frozen {
+					t.Errorf("the password from the file works: %v, want %v", got, frozen)
+				}
+			}
+
+			must(t, s.Mounts.Freeze(t.Context(), "", "db", "maintenance", 0))
+			node.Restart()
+			check(true)
+			s.write("reset/main", nil) // like a new leader, the engine then knows nothing about the nodes
+			s.Clock.Advance(tc.frozen)
+			check(true)
+			must(t, s.Mounts.Thaw(t.Context(), "", "db"))
+			held = append(held, s.after(0))
+			check(false)
+		})
+	}
+}

@@ -17,7 +17,7 @@ import (
 // dialect.Nodes have no lock for an account, and a node that restarts or is new has the passwords of its own file. So a task tries the
 // current passwords at all nodes every second, and sets them again where they are refused.
 // A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
-// During an overlap, clients may hold passwords that are not stored, so a node that accepts the current one loses none.
+// During an overlap in which clients may hold passwords that are not stored, a node that accepts the current one loses none.
 // In a freeze, the task only adds the passwords that clients may hold. The others go after the thaw.
 
 const (
@@ -48,10 +48,9 @@ func (r *staticRole) passwordsOf(username string, now lease.Time) dialect.Passwo
 	return p
 }
 
-// exclusiveUsers returns the role's accounts, unless they may have valid passwords that are not stored. An overlap needs no
-// precaution: a file that has the current password is from that overlap.
+// exclusiveUsers returns the role's accounts, unless they may have valid passwords that are not stored.
 func (r *staticRole) exclusiveUsers(now lease.Time) []string {
-	if r.inOverlap(now) {
+	if r.inOverlap(now) && !r.Former.Only {
 		return nil
 	}
 	return r.Usernames
@@ -144,7 +143,7 @@ func (b *Backend) repairRole(ctx context.Context, round *backend.Round, p *pool,
 
 func (p *pool) repairUser(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
 	want := r.passwordsOf(username, now)
-	if r.inOverlap(now) {
+	if r.exclusiveUsers(now) == nil {
 		return p.nodes.SetPasswordsByLogin(ctx, r.Current, dialect.Passwords{Username: username, List: want.List}, want, leads)
 	}
 	err := p.nodes.SetPasswords(ctx, want, leads)

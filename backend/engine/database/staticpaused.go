@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -17,6 +18,9 @@ const tryPausedEvery = time.Minute
 
 // checkPausedRoles is a task that changes nothing at a server. It fails while a role is Refused, which raises a problem.
 func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
+	if !round.HasLevel(feature.StaticChecks) {
+		return 0, nil
+	}
 	roles, rolesErr := staticRolesByConnection(round.Store)
 	names, err := connections.Names(round.Store)
 	for name := range roles {
@@ -69,7 +73,7 @@ func (p *pool) tryAtNodes(ctx context.Context, roles []namedRole) (logins []resu
 // tryInTurn returns fewer results if the server hangs.
 func (p *pool) tryInTurn(ctx context.Context, roles []namedRole) (logins []result) {
 	for _, r := range roles {
-		if r.Refused { // more failed logins could lock the account for its owner
+		if r.Refused || r.Unchecked { // more failed logins could lock the account for its owner
 			logins = append(logins, result{})
 			continue
 		}

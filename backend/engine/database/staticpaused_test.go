@@ -30,6 +30,8 @@ func TestARefusedPasswordOfAPausedRoleIsReportedAndNotRepaired(t *testing.T) {
 		stored, byHand := s.create(fields{"paused": true}), shown{username: s.a, password: "set-by-its-owner"}
 		for _, remedy := range []func(){
 			func() {
+				s.write("static-roles/app", fields{"password": stored.password})
+				s.wantRefusal(0, true)
 				s.setByHand(s.a, stored.password)
 				s.wantRefusal(time.Minute, s.kind != "redis") // at a SQL server, a refused password is not tried again
 				s.write("static-roles/app", fields{"password": stored.password})
@@ -72,4 +74,15 @@ func TestANodeThatIsDownNeitherRefusesAPausedRoleNorHidesARefusal(t *testing.T) 
 	s.wantRefusal(time.Second, true)
 	s.nodes[1].Kill()
 	s.wantRefusal(time.Second, true)
+}
+
+func TestAPauseRaisesNoAlarmForAnAccountForOtherHosts(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.srv.Exec(t, "RENAME USER "+s.a+" TO "+s.a+"@'192.0.2.%'")
+	s.create(fields{"paused": true, "skip_import_rotation": true, "password": firstPassword})
+	s.wantRefusal(time.Minute, false)
+	s.write("rotate-role/app", nil)
+	s.wantRefusal(time.Minute, false)
+	s.write("static-roles/app", fields{"paused": false})
+	s.wantRefusal(time.Minute, false)
 }

@@ -37,6 +37,7 @@ type staticRole struct {
 	TakenOver bool               `json:"taken_over,omitempty"` // Current is from an operator; only a rotation clears it
 	Moved     bool               `json:"moved,omitempty"`      // Current has not worked at this connection yet; implies a CheckAt
 	Refused   bool               `json:"refused,omitempty"`    // Current was refused in a pause or by a new server, and has not worked since
+	Unchecked bool               `json:"unchecked,omitempty"`  // Current has never logged in from here, so a refusal says nothing
 	Pending   *pending           `json:"pending,omitempty"`    // nil unless a rotation has begun; for one of Usernames
 	Former    *former            `json:"former,omitempty"`     // nil unless an older password may work; for one of Usernames
 
@@ -61,6 +62,7 @@ type former struct {
 	dialect.Credential
 	Until    lease.Time `json:"until"`              // the end of the overlap; not after Rotated if that was skipped
 	Restored bool       `json:"restored,omitempty"` // Current is from a snapshot, and the overlap is for a later password
+	Only     bool       `json:"only,omitempty"`     // clients hold no other old password; implies that this one is known
 }
 
 func (r *staticRole) isStored() bool                 { return r.Revision != "" }

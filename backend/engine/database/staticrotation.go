@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -96,6 +97,7 @@ func (s *staticRun) setPassword(ctx context.Context, doing string, change *diale
 // showPending makes the pending password the current one. If the one before it still works, that becomes the former one.
 func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 	p, now := s.role.Pending, s.req.CurrentTime()
+	hasLevel := s.req.HasLevel(feature.StaticChecks)
 	return s.update(ctx, func(r *staticRole) {
 		if r.pendingHasOverlap() {
 			r.Former = &former{Credential: dialect.Credential{Username: r.otherUsername(p.Username)}, Until: now}
@@ -105,6 +107,7 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 			doubted := r.isRestored(p.Lineage) || r.checkIsDue(now)
 			if r.Former.Username == r.Current.Username && !doubted {
 				r.Former.Password = r.Current.Password
+				r.Former.Only = hasLevel && r.everShown() && r.enforced(p.Lineage) && s.role.Former == nil
 			}
 		} else if f := r.Former; f != nil { // its overlap goes on, but the current password is no longer the restored one
 			r.Former = &former{Credential: f.Credential, Until: f.Until}
@@ -112,6 +115,7 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 		r.show(p.Credential, s.req)
 		r.Schedule.Rotated(now)
 		r.TakenOver, r.CheckAt = false, checkAt
+		r.Unchecked = hasLevel && checkAt == never
 	})
 }
 

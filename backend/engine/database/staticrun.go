@@ -181,7 +181,8 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			r.beginRestoredOverlap(o.now)
 			fallthrough
 		case confirmCurrent:
-			r.Lineage, r.CheckAt, r.Moved, r.Refused = o.lineage, never, false, false
+			r.Lineage, r.CheckAt = o.lineage, never
+			r.Moved, r.Refused, r.Unchecked = false, false, false
 			return s.save(ctx)
 		case recordLogin:
 			return s.update(ctx, func(r *staticRole) { r.Refused = o.current.refused })

@@ -64,11 +64,15 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if !before.isStored() {
 		r.Current, r.Lineage = dialect.Credential{Username: r.Usernames[0], Password: password}, req.Lineage()
 	}
-	switch refusedInPause := before.Refused && before.Schedule.Paused; {
+	switch {
 	case !before.isStored() && !keep:
 		err = b.withServer(ctx, s, s.firstRotation)
-	case !before.isStored(), password != unknownPassword && (password != r.Current.Password || refusedInPause):
+	case !before.isStored(), password != unknownPassword && password != r.Current.Password:
 		err = b.takeOver(ctx, s, &before, password)
+	case password == r.Current.Password && r.Refused:
+		err = b.withServer(ctx, s, func(ctx context.Context) error {
+			return s.update(ctx, func(r *staticRole) { r.Refused = !s.try(ctx, r.Current).ok })
+		})
 	default:
 		err = s.save(ctx)
 	}
@@ -181,11 +185,13 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole
 		return lease.Errorf(lease.Conflict, "password: a rotation or its overlap is not complete: write it afterwards")
 	}
 	r.show(dialect.Credential{Username: r.Current.Username, Password: password}, s.req)
-	r.TakenOver = true
+	r.TakenOver, r.Unchecked = true, false
 	if r.knowsPassword() {
 		rotated := before.isStored() && !before.TakenOver // nobody could write that password again
 		err := b.withServer(ctx, s, func(ctx context.Context) error {
 			if err := s.pool.Accepts(ctx, r.Current); err != nil {
+				neverWorked := !before.knowsPassword() || before.Unchecked
+				r.Unchecked = neverWorked && s.pool.dialect.Classify(err).Login && s.req.HasLevel(feature.StaticChecks)
 				rotated = rotated && !s.pool.dialect.Classify(s.pool.Accepts(ctx, before.Current)).Login
 				return s.loginFailure("log in with the password", err)
 			}

@@ -143,3 +143,44 @@ func TestAPausedRoleIsReportedAndNotRepairedInAFreeze(t *testing.T) {
 		})
 	}
 }
+
+func TestAnOldPasswordFromAFileEndsWithTheThawDuringAnOverlap(t *testing.T) {
+	for name, frozen := range map[string]bool{"without a freeze": false, "in a freeze": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m, node := newLedMount(t)
+				m.createStatic()
+				m.pass(15)
+				m.handle(backend.Write, "static-roles/shop", map[string]any{"rotation_period": "720h", "overlap": "24h"})
+				m.handle(backend.Write, "rotate-role/shop", nil)
+				thaw := func() {}
+				if frozen {
+					thaw = m.freeze()
+				}
+				node.restart()
+				m.pass(3)
+				thaw()
+				m.pass(120)
+				m.wantLogin("a", "first", false)
+				m.wantLogin("b", "first", false)
+			})
+		})
+	}
+}
+
+func TestARoleThatIsResumedWithItsOwnPasswordIsRepaired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, node := newLedMount(t)
+		m.createStatic()
+		m.pass(15)
+		shown := m.handle(backend.Read, "static-creds/shop", nil)
+		user, password := shown["username"].(string), shown["password"].(string)
+		m.handle(backend.Write, "static-roles/shop", map[string]any{"paused": true})
+		node.restart()
+		m.pass(3)
+		m.handle(backend.Write, "static-roles/shop", map[string]any{"paused": false, "password": password})
+		m.pass(120)
+		m.wantLogin(user, password, true)
+		m.wantLogin(user, "first", false)
+	})
+}
