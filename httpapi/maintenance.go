@@ -79,6 +79,10 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 		warnings = append(warnings, strconv.Itoa(r.Young)+" of the orphans may belong to an issuance that is in progress: "+
 			"call again in two minutes")
 	}
+	if r.Unlisted > 0 {
+		warnings = append(warnings, "the target does not list the credentials of "+strconv.Itoa(r.Unlisted)+" of the newest leases, "+
+			"which do not count as missing yet: call again in five minutes")
+	}
 	return response{data: data, warnings: warnings, mountType: systemType}, nil
 }
 

@@ -81,6 +81,8 @@ type Report struct {
 	// Missing are leases that were active before the inventory was read but have no item in it.
 	Missing []string
 	Missed  int
+	// Unlisted counts the leases that would be missing, but are so new that the target may not list their items yet.
+	Unlisted int
 }
 
 // ErrNoInventory is returned for mounts whose backend cannot list the items at its target.
@@ -201,8 +203,12 @@ func (r *Reconciler) matchLeases(ctx context.Context, report *Report, items map[
 			delete(items, le.ExternalName())
 			continue
 		}
-		if le.Status != lease.Active || le.IssueTime.Add(settleTime) > begun || !r.barrier.HasItem(engine, le) {
-			continue // it is being created or destroyed, or the target may not list it yet
+		if le.Status != lease.Active || le.IssueTime > begun || !r.barrier.HasItem(engine, le) {
+			continue // it is being created or destroyed
+		}
+		if le.IssueTime.Add(settleTime) > begun {
+			report.Unlisted++
+			continue
 		}
 		report.Missed++
 		if len(report.Missing) < MaxReported {

@@ -41,7 +41,7 @@ func TestReconcile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Items != 2 || r.Leases != 2 || r.Orphaned != 1 || r.Young != 1 || r.Destroyed != 0 || r.Missed != 0 {
+	if r.Items != 2 || r.Leases != 2 || r.Orphaned != 1 || r.Young != 1 || r.Destroyed != 0 || r.Missed != 0 || r.Unlisted != 1 {
 		t.Errorf("at once: got %+v, want one young orphan, left alone, and nothing missing yet", r)
 	}
 	w.Clock.Advance(10 * time.Minute)
