@@ -57,3 +57,25 @@ func TestEveryMemberTriesTheAuditDevicesOfASnapshot(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberThatHangsInTheTestOfAnAuditDeviceOnlyCausesAWarning(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			id := cfg.NodeID
+			cfg.ProbeAudit = func(_ string, options map[string]string) error {
+				if options["hangs_on"] == id {
+					<-t.Context().Done()
+				}
+				return nil
+			}
+		}})
+		leader := c.WaitLeader()
+		follower, begun := others(c, leader.ID())[0], time.Now()
+		warnings, err := leader.CheckAudit(within(t, time.Minute), "a/", "file", map[string]string{"hangs_on": follower})
+		want := "it is not known whether " + follower + " can use the audit device a/"
+		if took := time.Since(begun); err != nil || strings.Join(warnings, "\n") != want || took > 6*time.Second {
+			t.Errorf("got %q and %v after %s, want the warning %q after 5 s", warnings, err, took, want)
+		}
+	})
+}

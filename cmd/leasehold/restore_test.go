@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -99,6 +100,55 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	production.says(1, `there is no \.snap or \.backup file`, snapshotCommand+"restore "+t.TempDir())
 	if saved, _ := os.ReadDir(backups); calls.Load() != 1 || len(saved) > 0 {
 		t.Errorf("the target had %d calls, want production's one; the drill has saved %v", calls.Load(), saved)
+	}
+}
+
+func TestADrillSendsNothingToTheCollector(t *testing.T) {
+	t.Parallel()
+	collector, err := net.Listen("tcp", "127.0.0.1:0") // the kernel queues its connections, and the few records
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer collector.Close()
+	production, drill := newSite(t), newSite(t)
+	production.says(0, "", "audit enable socket address="+collector.Addr().String())
+	backup := production.backUp()
+	production.stop()
+	if queuedConnections(t, collector) == 0 {
+		t.Fatal("production has not connected to the collector")
+	}
+	drill.says(0, "as a drill", snapshotCommand+"restore -drill "+backup)
+	drill.says(0, "", "secrets enable -path=before-restart kv")
+	drill.stop()
+	drill.process = startServer(t, drill.args...)
+	drill.addr = drill.serves()
+	drill.says(0, "", "secrets enable -path=after-restart kv")
+	drill.stop()
+	if n := queuedConnections(t, collector); n > 0 {
+		t.Errorf("the drill has connected to the collector %d times", n)
+	}
+	records, err := os.ReadFile(filepath.Join(drill.dir, "data", "drill-audit-socket.log"))
+	if !regexp.MustCompile(`(?s)before-restart.*after-restart`).Match(records) {
+		t.Errorf("the drill's file has %q (%v), want both requests", records, err)
+	}
+}
+
+// queuedConnections empties the queue of a listener. A connection of its own marks the end.
+func queuedConnections(t *testing.T, l net.Listener) int {
+	last, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer last.Close()
+	for n := 0; ; n++ {
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Close()
+		if conn.RemoteAddr().String() == last.LocalAddr().String() {
+			return n
+		}
 	}
 }
 
