@@ -46,6 +46,9 @@ func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {
 		return nil, err
 	}
 	m.Nodes, m.Repairs, m.IsOwn = m.model.Nodes(), m.repairs, m.model.IsOwnAccount
+	if redis, is := m.model.(redisModel); is {
+		m.UnsavedBehindSentinel = len(redis.Hosts()) > len(m.Nodes) && redis.persistence == "none"
+	}
 	for _, name := range bystanders {
 		m.Bystanders = append(m.Bystanders, m.model.Bystander(name, firstPassword)...)
 		for _, node := range m.Nodes {

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -39,38 +38,24 @@ func (c *connection) knownPasswords() []string {
 	return c.passwords()
 }
 
-// replaceSavedPasswords makes nodes that also save by themselves save the current password, if their connection is about to forget an
-// older one. Any password that was once in force may be in a node's file, and be the only one that works there after a restart.
-func (r *rootRotation) replaceSavedPasswords(ctx context.Context) error {
-	d, ok := r.dialect.(dialect.Distributed)
-	if !ok || r.own.conn.persistence().Always {
+// checkSavedPasswords refuses a rotation that no node saves, if a connection whose nodes also save by themselves would forget a
+// password for it. Any password that was once in force may be in a node's file, and be the only one that works there after a restart.
+func (r *rootRotation) checkSavedPasswords() error {
+	if r.own.conn.persistence().Always {
 		return nil
 	}
 	for _, h := range r.holders() {
-		p := h.conn.persistence()
-		if p.Also == "" || !r.forgetsPassword(h.conn) {
-			continue
-		}
-		switch err := d.SavePassword(ctx, r.dialer, h.conn.settings(), r.old); {
-		case err == nil:
-		case r.dialect.Classify(err).Permanent:
-			return lease.Errorf(lease.Invalid, "another rotation would forget a password that %s may have made a node save: "+
-				"%s in connection %q, or let Leasehold save the current one, which failed: %s",
-				p.Also, p.Remedy, r.own.name, dialect.Cause(r.dialect, err))
-		default:
-			return r.failure("rotate the root password", err)
+		after := *h.conn
+		after.Candidates = slices.Clone(after.Candidates)
+		after.promote(r.old)
+		after.addCandidate(r.new)
+		forgotten := func(password string) bool { return !slices.Contains(after.knownPasswords(), password) }
+		if p := h.conn.persistence(); p.Also != "" && slices.ContainsFunc(h.conn.passwords(), forgotten) {
+			return lease.Errorf(lease.Invalid, "another rotation would forget a password that %s may have made a node save, "+
+				"and lock Leasehold out after that node's restart: %s in connection %q", p.Also, p.Remedy, r.own.name)
 		}
 	}
 	return nil
-}
-
-// forgetsPassword reports whether c has no room for the new password beside those that it has.
-func (r *rootRotation) forgetsPassword(c *connection) bool {
-	after := *c
-	after.Candidates = slices.Clone(after.Candidates)
-	after.promote(r.old)
-	after.addCandidate(r.new)
-	return slices.ContainsFunc(c.passwords(), func(password string) bool { return !slices.Contains(after.knownPasswords(), password) })
 }
 
 // rotationAdvice warns if the nodes forget a rotation.
@@ -79,15 +64,14 @@ func (c *connection) rotationAdvice() []string {
 		return nil
 	}
 	return append([]string{"the new password is not saved, so a node that restarts has the one from its configuration again. " +
-		"Leasehold keeps working with that; to retire it, set persistence and rotate again"}, c.savingAdvice()...)
+		"Leasehold keeps working with that; to retire it, set persistence and rotate again"}, c.rotationLimitAdvice()...)
 }
 
-// savingAdvice warns if replaceSavedPasswords will write to the nodes' files.
-func (c *connection) savingAdvice() []string {
+// rotationLimitAdvice warns if checkSavedPasswords will end the rotations.
+func (c *connection) rotationLimitAdvice() []string {
 	p := c.persistence()
 	if p.Always || p.Also == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("behind %s, each rotation after the first %d makes the nodes rewrite their configuration, "+
-		"as a failover does, and is refused if they cannot. To save every password, %s", p.Also, MaxCandidates+1, p.Remedy)}
+	return []string{fmt.Sprintf("behind %s, at most %d rotations are possible without persistence: %s", p.Also, MaxCandidates+1, p.Remedy)}
 }

@@ -61,7 +61,7 @@ func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in 
 		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
 	}
 	if c.Schedule.IsSet() && !c.Schedule.Paused {
-		advice = append(advice, c.savingAdvice()...)
+		advice = append(advice, c.rotationLimitAdvice()...)
 	}
 	return advice, err
 }
@@ -150,7 +150,7 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if advice, err = r.findSharers(ctx, req); err != nil {
 		return nil, false, err
 	}
-	if err := r.replaceSavedPasswords(ctx); err != nil {
+	if err := r.checkSavedPasswords(); err != nil {
 		return nil, false, err
 	}
 	if err := r.propose(ctx, ps); err != nil {

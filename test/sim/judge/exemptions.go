@@ -110,6 +110,8 @@ var (
 		"start/limits.md#commands-that-reach-redis-late")
 	mountReplaced = exemption(Defect, "a lost mount was replaced",
 		"start/limits.md#holders-of-a-mount-that-was-lost")
+	rootLimit = exemption(Defect, "no more rotate-root behind Sentinel",
+		"start/limits.md#root-rotations-behind-sentinel")
 	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
 		"start/limits.md#commands-that-reach-redis-late")
 	evenRotations = exemption(Defect, "an even number of rotations was lost",

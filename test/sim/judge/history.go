@@ -43,6 +43,8 @@ type Mount struct {
 	Repairs bool                      // Leasehold compares the nodes with its state all the time, as for Redis
 	Statics []Static
 
+	UnsavedBehindSentinel bool // Redis behind Sentinel, without persistence
+
 	Bystanders []string // accounts of other people and other clusters
 }
 
@@ -181,6 +183,8 @@ type History struct {
 	Accesses    []Access
 	TokenUses   []TokenUse
 	Holdings    []Holding
+
+	RootLimits []Event // after healing, rotate-root was refused because Leasehold would forget a password
 
 	Changes []target.Change
 	Outages []target.Outage

@@ -102,6 +102,7 @@ func (j *judge) checkMount(m *Mount) {
 	j.checkDeletedRoles(m)
 	j.checkBystanders(m)
 	j.checkUntouched(m)
+	j.checkRootLimits(m)
 }
 
 // excuse is an exemption, and whether it applies.

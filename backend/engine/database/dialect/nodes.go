@@ -1,10 +1,6 @@
 package dialect
 
-import (
-	"context"
-
-	"github.com/leasehold/leasehold/internal/dial"
-)
+import "context"
 
 // Distributed is a Dialect whose servers consist of nodes that do not replicate their users, and may forget them at a restart. Its
 // Server must implement Nodes, and its accounts must have ManyPasswords.
@@ -13,9 +9,6 @@ type Distributed interface {
 	KeepsNodes(before, c *Connection) bool
 	// Persistence says when the nodes of c save their users.
 	Persistence(c *Connection) Persistence
-	// SavePassword adds a password to the account of c on all nodes, and makes them save as Persistence.Also does. If it succeeds, a
-	// node that restarts accepts that password, or is one at which Persistence.Also saves nothing.
-	SavePassword(ctx context.Context, dialer dial.Dialer, c *Connection, password string) error
 }
 
 // Persistence says when nodes save their users. A node that restarts has the passwords that it saved last.

@@ -76,25 +76,6 @@ func (d *Deployment) setOnlyPassword(ctx context.Context, user, password string)
 	return true, nil
 }
 
-// SavePassword implements dialect.Distributed with the command that Sentinel sends at a failover.
-func (Dialect) SavePassword(ctx context.Context, dialer dial.Dialer, c *dialect.Connection, password string) error {
-	config, err := settingsOf(c).config()
-	if err != nil {
-		return err
-	}
-	config.Dialer = dialer
-	nodes := Open(config)
-	defer nodes.Close()
-	add := command{"ACL", "SETUSER", config.Account.Username, "#" + Hash(password)} // a node that has restarted has an older one
-	return nodes.everywhere(ctx, func(m member) error {
-		replies, err := m.do(ctx, add, Rewrite.command()) // on one connection, so that no restart comes between them
-		if replies != nil && lacksConfigFile(replies[1].Err()) {
-			return nil
-		}
-		return err
-	})
-}
-
 // accountSession stands for the account on all nodes. It connects anew for each step, with every password that a node may have.
 type accountSession struct {
 	config   Config

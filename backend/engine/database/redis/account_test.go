@@ -89,42 +89,19 @@ func TestANodeThatForgetsRotationsStaysManaged(t *testing.T) {
 	m.issue().wantAt(true, nodes...)
 }
 
-func TestBehindSentinelRotationsGoOnWithoutPersistence(t *testing.T) {
-	t.Parallel()
-	sentinel, nodes := dbtest.StartSentinel(t, 1)
-	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
-	sharer := m.sibling(listed(nodes...))
-	m.write("rotate-root/main", nil)
-	for _, n := range nodes {
-		n.Do("CONFIG", "REWRITE") // as at a failover
-	}
-	for range 3 {
-		m.write("rotate-root/main", nil)
-	}
-	nodes[1].Restart() // now it has only the password that is forgotten next
-	for _, each := range []*mount{sharer, m, m, m, m, m} {
-		each.write("rotate-root/main", nil)
-		nodes[1].Restart()
-		m.issue().wantAt(true, nodes...)
-	}
-	nodes[0].Restart()
-	sharer.issue().wantAt(true, nodes...)
-}
-
 func TestBehindSentinelNoPasswordIsForgottenThatANodeMayHaveSaved(t *testing.T) {
 	t.Parallel()
 	sentinel, nodes := dbtest.StartSentinel(t, 0)
 	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
 	sharer := m.sibling(listed(nodes...))
-	wantText(t, m.write("rotate-root/main", nil), "after the first 4")
+	wantText(t, m.write("rotate-root/main", nil), "at most 4 rotations")
 	nodes[0].Do("CONFIG", "REWRITE") // as at a failover
 	for range 3 {
 		m.write("rotate-root/main", nil)
 	}
-	nodes[0].Do("ACL", "SETUSER", dbtest.RedisUser, "-config|rewrite")
 	for _, each := range []*mount{m, sharer} {
 		_, err := each.try("rotate-root/main", nil)
-		wantText(t, err, "+config|rewrite", "set persistence to rewrite or aclfile")
+		wantText(t, err, "set persistence to rewrite or aclfile")
 		if lease.CodeOf(err) != lease.Invalid {
 			t.Errorf("got %v, want a refusal", err)
 		}
@@ -143,13 +120,12 @@ func TestBehindSentinelNoPasswordIsForgottenThatANodeMayHaveSaved(t *testing.T) 
 
 func TestARefusedScheduledRotationIsAProblem(t *testing.T) {
 	t.Parallel()
-	sentinel, nodes := dbtest.StartSentinel(t, 0)
-	nodes[0].Do("ACL", "SETUSER", dbtest.RedisUser, "-config|rewrite")
+	sentinel, _ := dbtest.StartSentinel(t, 0)
 	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
 	for range 4 {
 		m.write("rotate-root/main", nil)
 	}
-	wantText(t, m.write("config/main", params{"rotation_period": "1h"}), "after the first 4")
+	wantText(t, m.write("config/main", params{"rotation_period": "1h"}), "at most 4 rotations")
 	m.Clock.Advance(time.Hour)
 	done := make(chan error)
 	go func() { done <- m.Periodic.Run(t.Context()) }()

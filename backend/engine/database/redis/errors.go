@@ -67,10 +67,6 @@ func lacksACLFile(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not configured to use an ACL file")
 }
 
-func lacksConfigFile(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "without a config file")
-}
-
 func lacksPassword(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "password you are trying to remove")
 }
@@ -131,7 +127,7 @@ func replyError(addr string, cmd command, err error) *Error {
 		e.Reason = "it does not accept " + cmd.quotedRule(text)
 	case lacksACLFile(err):
 		e.Reason = "it has no aclfile: give it one, or change persistence"
-	case lacksConfigFile(err):
+	case strings.Contains(text, "without a config file"):
 		e.Reason = "it has no configuration file: give it one, or change persistence"
 	case strings.Contains(text, "cluster support disabled"):
 		e.Reason = "it is not part of a Redis Cluster"
