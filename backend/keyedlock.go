@@ -30,6 +30,16 @@ func NewKeyedSemaphore(limit, holders int) *KeyedLock {
 	return &KeyedLock{limit: limit, holders: holders, locks: make(map[string]*keyLock)}
 }
 
+// Do calls fn while it holds the lock of key within a mount.
+func (k *KeyedLock) Do(ctx context.Context, mountID, key string, fn func() error) error {
+	done, err := k.Lock(ctx, mountID, key)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return fn()
+}
+
 // Lock waits for the lock of key within a mount; done releases it. The error is always Unavailable: the lock was not taken.
 func (k *KeyedLock) Lock(ctx context.Context, mountID, key string) (done func(), err error) {
 	key = mountID + "/" + key

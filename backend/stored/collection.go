@@ -94,6 +94,15 @@ func (c Collection[T]) Holds(store backend.Store, name string, v *T) bool {
 	return err == nil && formatErr == nil && bytes.Equal(current, data)
 }
 
+// Paths is Names with the prefix before each.
+func (c Collection[T]) Paths(store backend.Store) ([]string, error) {
+	names, err := c.Names(store)
+	for i, name := range names {
+		names[i] = c.Prefix + name
+	}
+	return names, err
+}
+
 // Names returns the names of all values, sorted.
 func (c Collection[T]) Names(store backend.Store) ([]string, error) {
 	names, err := store.List(c.Prefix)

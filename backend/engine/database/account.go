@@ -53,6 +53,11 @@ func (b *Backend) TryConnection(ctx context.Context, store backend.Store, path s
 	}
 	backend.NoteContactAt(ctx, path)
 	s, _, err := c.logInWithAny(ctx, b.dialer)
+	return c.trySession(ctx, s, err)
+}
+
+// trySession takes the results of a login, and closes the session.
+func (c *connection) trySession(ctx context.Context, s dialect.Session, err error) error {
 	if err == nil {
 		defer s.Close()
 		_, err = s.Identify(ctx) // a pooler logs in at the server only for a statement
@@ -63,30 +68,17 @@ func (b *Backend) TryConnection(ctx context.Context, store backend.Store, path s
 	return nil
 }
 
-// logInUnasked runs background work that logs in with the connection's account. Servers count wrong passwords in a row, however far
-// apart, so after one it only repeats the error, until the pool has logged in for another call or is replaced.
-func (p *pool) logInUnasked(logIn func() error) error {
-	if refusal := p.refusal.Load(); refusal != nil {
-		return *refusal
-	}
-	err := logIn()
-	if p.dialect.Classify(err).WrongPassword {
-		p.refusal.Store(&err)
-	}
-	return err
-}
-
 func (b *Backend) probe(ctx context.Context, mountID string, store backend.Store, path string) error {
 	return b.pools.use(ctx, store, poolKey{mountID, strings.TrimPrefix(path, connections.Prefix)}, func(p *pool) error {
-		return p.logInUnasked(func() error { return b.TryConnection(ctx, store, path) })
+		return p.logInUnasked(func(password string) error {
+			backend.NoteContactAt(ctx, path)
+			s, err := p.dialect.LogIn(ctx, b.dialer, p.conn.settings(), password)
+			return p.conn.trySession(ctx, s, err)
+		})
 	})
 }
 
 // Connections returns the paths of a mount's connections.
 func (*Backend) Connections(store backend.Store) ([]string, error) {
-	names, err := connections.Names(store)
-	for i, name := range names {
-		names[i] = connections.Prefix + name
-	}
-	return names, err
+	return connections.Paths(store)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // An SQL server can lose confirmed changes only if it restarts, or if another one takes its place. So a task asks which run of which
-// server each connection leads to, and after a change repairs the logins (failoverlogins.go) and static roles (failoverstatic.go).
+// server each connection leads to, and after a change repairs the logins (failoverlogins.go) and static roles (failoverplan.go).
 // What is still to do is stored, so any leader can go on. Repairs look before they write, since most changes of server lose nothing.
 
 const (
@@ -162,8 +162,8 @@ func (f *failoverRound) identify(ctx context.Context, p *pool) (id string, err e
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*dialect.ConnectTimeout)
 	defer cancel()
-	err = p.logInUnasked(func() (err error) {
-		id, err = f.freshRunID(ctx, p)
+	err = p.logInUnasked(func(password string) (err error) {
+		id, err = f.freshRunID(ctx, p, password)
 		return err
 	})
 	if p.dialect.Classify(err).AtLimit {
@@ -181,24 +181,17 @@ func (f *failoverRound) identify(ctx context.Context, p *pool) (id string, err e
 	return unidentified + f.began.Std().UTC().Truncate(unidentifiedRun).Format(time.RFC3339) + " at " + p.conn.address(), nil
 }
 
-// freshRunID opens a connection of its own, since those of the pool may still lead to a former primary. Unlike a pool, it tries each
-// password only once.
-func (f *failoverRound) freshRunID(ctx context.Context, p *pool) (id string, err error) {
-	for _, password := range p.conn.passwords() {
-		settings := p.conn.settings()
-		settings.Password, settings.Passwords = password, []string{password}
-		var fresh dialect.Server
-		if fresh, err = p.dialect.Open(f.engine.dialer, settings); err != nil {
-			return "", &dialect.ConnectError{Err: err}
-		}
-		id, err = fresh.(dialect.Replicated).RunID(ctx)
-		fresh.Close()
-		f.usedCandidate = password != p.conn.Password
-		if !p.dialect.Classify(err).Login {
-			break
-		}
+// freshRunID opens a connection of its own, since those of the pool may still lead to a former primary.
+func (f *failoverRound) freshRunID(ctx context.Context, p *pool, password string) (string, error) {
+	settings := p.conn.settings()
+	settings.Password, settings.Passwords = password, []string{password}
+	fresh, err := p.dialect.Open(f.engine.dialer, settings)
+	if err != nil {
+		return "", &dialect.ConnectError{Err: err}
 	}
-	return id, err
+	defer fresh.Close()
+	f.usedCandidate = password != p.conn.Password
+	return fresh.(dialect.Replicated).RunID(ctx)
 }
 
 // noteRun records a change of the server, with the work that follows from it. The first run counts as one: nothing is known of the past.

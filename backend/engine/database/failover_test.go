@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -178,4 +179,50 @@ func TestAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	if got := f.replica.Column(t, query); !slices.Equal(got, want) {
 		t.Errorf("without the statements that kept two logins, the server has %q, want %q", got, want)
 	}
+}
+
+func TestAFailoverByANewURLEndsALostOverlap(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	old := f.create(f.pair())
+	f.after(10 * time.Minute)
+	f.write("rotate-role/app", nil)
+	f.stopReplication()
+	current := f.after(10 * time.Minute)
+	f.wantWorks(old, false)
+	f.promote()
+	f.srv = f.replica
+	f.write("config/main", fields{"connection_url": f.srv.URL(f.srv.Addr), "password": "change-me-by-rotate-root", "force": true})
+	for range 3 {
+		f.repair()
+	}
+	f.wantWorks(current, true)
+	f.wantWorks(old, false)
+}
+
+func TestALostRotationOfAnAccountForOtherHostsIsRepaired(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	old := f.create(nil)
+	f.after(10 * time.Minute)
+	file := f.srv.Column(t, "SHOW hba_file")[0]
+	rules, err := os.ReadFile(file)
+	must(t, err)
+	restartWith := func(first string) {
+		must(t, os.WriteFile(file, append([]byte(first), rules...), 0o600))
+		must(t, f.srv.Stop())
+		must(t, f.srv.Start())
+	}
+	const notFromHere = "host all a all reject\n"
+	restartWith(notFromHere)
+	f.repair()
+	f.write("rotate-role/app", nil)
+	f.setByHand(old.username, old.password) // as a failover does
+	restartWith(notFromHere)
+	f.repair()
+	f.repair()
+	current := f.creds()
+	restartWith("") // to log in as the application's hosts can
+	f.wantWorks(current, true)
+	f.wantWorks(old, false)
 }

@@ -20,31 +20,37 @@ var roleChecks = stored.Collection[roleCheck]{Prefix: "failover/static-roles/", 
 
 // roleCheck is what a change of server has left to do for a role, and what must not be repeated.
 type roleCheck struct {
-	PasswordsDue bool `json:"passwords_due,omitempty"` // the valid passwords may be lost
-	OverlapDue   bool `json:"overlap_due,omitempty"`   // the end of the last overlap may be lost
-	// Moved means that an operator has pointed the connection at a server whose accounts may be somebody else's. It excludes the two
-	// above, and lasts until the role's password works there or is replaced.
-	Moved bool `json:"moved,omitempty"`
+	Doubt doubt          `json:"doubt,omitempty"`           // a change of server raises it, and only resolve lowers it
+	Moved movedPasswords `json:"moved_passwords,omitempty"` // bothMoved implies doubtCurrent
 
 	Passwords passwordSet `json:"passwords"`
 	Runs      runs        `json:"runs"` // known to have Passwords, so that a load balancer causes no endless repairs
 
-	Revision string   `json:"revision"`          // of the role
-	Refused  []string `json:"refused,omitempty"` // accounts that are not tried again at that revision, which could lock them
+	Revision string `json:"revision"`                // of the role
+	Refused  doubt  `json:"refused_doubt,omitempty"` // its password is not tried again at that revision, which could lock the account
 }
 
-func (c *roleCheck) due() bool { return c.PasswordsDue || c.OverlapDue || c.Moved }
+func (c *roleCheck) due() bool { return c.Doubt != noDoubt }
+
+// resolve goes on to the next doubt.
+func (c *roleCheck) resolve() {
+	if c.Refused == c.Doubt {
+		c.Refused = noDoubt
+	}
+	c.Moved = min(c.Moved, formerMoved)
+	c.Doubt--
+}
 
 // forgetOutdated drops what was known about an earlier state of the role.
 func (c *roleCheck) forgetOutdated(r *staticRole, now lease.Time) {
-	if r.Rotated != c.Passwords.Rotated {
-		c.Moved = false
+	if r.Rotated != c.Passwords.Rotated && c.Moved != noneMoved {
+		c.Moved--
 	}
 	if set := r.passwordSet(now); set != c.Passwords || r.Pending != nil {
 		c.Passwords, c.Runs = set, nil
 	}
 	if r.Revision != c.Revision {
-		c.Revision, c.Refused = r.Revision, nil
+		c.Revision, c.Refused = r.Revision, noDoubt
 	}
 }
 
@@ -59,7 +65,7 @@ func (r *staticRole) passwordSet(now lease.Time) passwordSet {
 }
 
 // markStaticRoles makes the connection's roles due, unless a run is known to have their passwords.
-func (f *failoverRound) markStaticRoles(ctx context.Context, run string, moved bool) error {
+func (f *failoverRound) markStaticRoles(ctx context.Context, run string, newAddress bool) error {
 	roles, err := staticRolesByConnection(f.Store)
 	if err != nil {
 		return err
@@ -68,12 +74,12 @@ func (f *failoverRound) markStaticRoles(ctx context.Context, run string, moved b
 		err := roleChecks.Update(ctx, f.Store, r.name, func(c *roleCheck, _ bool) error {
 			c.forgetOutdated(r.staticRole, f.CurrentTime())
 			switch {
-			case moved:
-				*c = roleCheck{Moved: true, Passwords: c.Passwords}
-			case c.Moved, c.PasswordsDue && c.OverlapDue, slices.Contains(c.Runs, run):
+			case newAddress:
+				*c = roleCheck{Doubt: doubtCurrent, Moved: bothMoved, Passwords: c.Passwords}
+			case c.Doubt == doubtCurrent, slices.Contains(c.Runs, run):
 				return stored.ErrKeep
 			default:
-				c.PasswordsDue, c.OverlapDue = true, true
+				c.Doubt = doubtCurrent
 			}
 			return nil
 		})
@@ -93,7 +99,7 @@ func (f *failoverRound) repairStaticRoles(ctx context.Context, seen *seenServer)
 	err = cmp.Or(err, repairEach(ctx, f.began, roles[f.name], func(ctx context.Context, r namedRole) error {
 		check, err := roleChecks.GetOrDefault(f.Store, r.name)
 		if err == nil && check.due() {
-			err = f.repairStaticRole(ctx, r.name, check, seen)
+			err = f.engine.statics.Do(ctx, f.Mount.ID, r.name, func() error { return f.repairStaticRole(ctx, r.name, check, seen) })
 			done = done && !check.due()
 		}
 		if err != nil {
@@ -108,20 +114,15 @@ func (f *failoverRound) repairStaticRoles(ctx context.Context, seen *seenServer)
 	return f.save(ctx, seen)
 }
 
-// repairStaticRole stores its progress in check, also after an error.
+// repairStaticRole stores its progress in check, also after an error. Its caller holds the role's lock.
 func (f *failoverRound) repairStaticRole(ctx context.Context, name string, check *roleCheck, seen *seenServer) error {
-	done, err := f.engine.statics.Lock(ctx, f.Mount.ID, name)
-	if err != nil {
-		return err
-	}
-	defer done()
 	r, err := staticRoles.Get(f.Store, name)
 	if r == nil || r.Connection != f.name {
 		return err
 	}
 	before := *check
 	check.forgetOutdated(r, f.CurrentTime())
-	s := &roleRepair{staticRun: &staticRun{req: f.Request, name: name, role: r}, round: f, check: check, seen: seen}
+	s := &roleRepair{staticRun: &staticRun{req: f.Request, name: name, role: r}, round: f, check: check, address: seen.Address}
 	err = f.engine.withServer(ctx, s.staticRun, s.run)
 	check.Revision = r.Revision
 	if !check.due() {

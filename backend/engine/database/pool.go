@@ -40,9 +40,9 @@ type pool struct {
 	version backend.Version
 	users   int
 	retired bool
-	idle    *time.Timer           // runs while users is 0
-	changes chan struct{}         // see change
-	refusal atomic.Pointer[error] // see logInUnasked
+	idle    *time.Timer             // runs while users is 0
+	changes chan struct{}           // see change
+	refusal atomic.Pointer[refusal] // see logInUnasked
 
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser

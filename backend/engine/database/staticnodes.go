@@ -98,7 +98,8 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 			}
 			precautions++
 		}
-		if err := b.repairRole(ctx, round, p, r.name, r.Current); err != nil && unrepaired == nil {
+		err := b.statics.Do(ctx, round.Mount.ID, r.name, func() error { return p.repairRole(ctx, round, r.name, r.Current) })
+		if err != nil && unrepaired == nil {
 			unrepaired = fmt.Errorf("static role %q: %w", r.name, err)
 		}
 	}
@@ -109,12 +110,8 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 }
 
 // repairRole gives the accounts of a role their passwords again, if the one that was tried is still the current one.
-func (b *Backend) repairRole(ctx context.Context, round *backend.Round, p *pool, name string, tried dialect.Credential) error {
-	done, err := b.statics.Lock(ctx, round.Mount.ID, name)
-	if err != nil {
-		return err
-	}
-	defer done()
+// Its caller holds the role's lock.
+func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string, tried dialect.Credential) error {
 	repair, allowed, frozen := p.repairUser, round.MayDestroy, round.MayDestroy() != nil
 	if frozen {
 		repair, allowed = p.addShownPasswords, round.Allowed

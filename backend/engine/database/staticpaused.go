@@ -40,13 +40,8 @@ func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, 
 	if server := p.conn.strategy(); len(roles) > 0 && (server.polled || round.Now >= p.tryPausedAt) {
 		p.tryPausedAt = round.Now.Add(tryPausedEvery)
 		for i, login := range server.tryAll(p, ctx, roles) {
-			done, err := b.statics.Lock(ctx, round.Mount.ID, roles[i].name)
-			if err != nil {
-				return err
-			}
 			s := &staticRun{req: round.Request, name: roles[i].name, role: roles[i].staticRole}
-			err = s.follow(ctx, idle, observation{current: login})
-			done()
+			err := b.statics.Do(ctx, round.Mount.ID, s.name, func() error { return s.follow(ctx, idle, observation{current: login}) })
 			if err != nil && !errors.Is(err, errRoleChanged) { // a change outdates the login
 				return err
 			}

@@ -119,15 +119,17 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 	})
 }
 
-func (s *staticRun) resetCurrent(ctx context.Context) result {
+// reset sets the current or the former password again; both, if they share an account.
+func (s *staticRun) reset(ctx context.Context, c dialect.Credential) result {
 	const doing = "set the password again"
 	r := s.role
 	if !s.pool.conn.allows(s.name) {
 		return s.resultOf(doing, &uncommitted{errNotAllowed(s.name)}, s.failure)
 	}
-	change := s.change(ctx, r.Current)
+	change := s.change(ctx, c)
 	if r.Former != nil && r.formerSharesAccount() {
 		// The server may not have lost anything, and would then retain the current password.
+		change.Credential = r.Current
 		change.Retain, change.Current = true, r.Former.Password
 	}
 	return s.setPassword(ctx, doing, change)
@@ -139,7 +141,7 @@ func (s *staticRun) repairCurrent(ctx context.Context) (reset, login result) {
 	if r.twoAccounts() && r.Former == nil { // what has lost the password may have lost the end of its overlap too
 		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
 	}
-	if reset = s.resetCurrent(ctx); reset.ok && !r.twoAccounts() {
+	if reset = s.reset(ctx, r.Current); reset.ok && !r.twoAccounts() {
 		login = s.logIn(ctx, "log in with the password", r.Current)
 	}
 	return reset, login

@@ -51,13 +51,7 @@ func (c *connection) strategy() *strategy {
 func (b *Backend) staticRotator() backend.Rotator {
 	return backend.Rotator{
 		Timeout: rotateTimeout,
-		Paths: func(store backend.Store) ([]string, error) {
-			names, err := staticRoles.Names(store)
-			for i, name := range names {
-				names[i] = staticRoles.Prefix + name
-			}
-			return names, err
-		},
+		Paths:   staticRoles.Paths,
 		Due: func(req *backend.Request, path string) (backend.Due, error) {
 			r, err := staticRoles.Get(req.Store, strings.TrimPrefix(path, staticRoles.Prefix))
 			if r == nil {
@@ -90,17 +84,14 @@ func describeStatic(req *backend.Request, path string) (*backend.RotatedAccount,
 
 func (b *Backend) runStatic(ctx context.Context, round *backend.Round, path string) error {
 	name := strings.TrimPrefix(path, staticRoles.Prefix)
-	done, err := b.statics.Lock(ctx, round.Mount.ID, name)
-	if err != nil {
-		return err
-	}
-	defer done()
-	r, err := staticRoles.Get(round.Store, name)
-	if r == nil {
-		return err
-	}
-	s := &staticRun{req: round.Request, name: name, role: r, allowed: round.Allowed}
-	return b.withServer(ctx, s, s.doWhatIsDue)
+	return b.statics.Do(ctx, round.Mount.ID, name, func() error {
+		r, err := staticRoles.Get(round.Store, name)
+		if r == nil {
+			return err
+		}
+		s := &staticRun{req: round.Request, name: name, role: r, allowed: round.Allowed}
+		return b.withServer(ctx, s, s.doWhatIsDue)
+	})
 }
 
 // withServer runs fn with the pool of the role's connection.
@@ -145,7 +136,7 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 		case tryFormer:
 			o.former = s.try(ctx, r.Former.Credential)
 		case resetCurrent:
-			o.reset = s.resetCurrent(ctx)
+			o.reset = s.reset(ctx, r.Current)
 		case repairCurrent:
 			o.reset, o.current = s.repairCurrent(ctx)
 		case checkRestored:

@@ -69,9 +69,12 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 		err = b.withServer(ctx, s, s.firstRotation)
 	case !before.isStored(), password != unknownPassword && password != r.Current.Password:
 		err = b.takeOver(ctx, s, &before, password)
-	case password == r.Current.Password && r.Refused:
+	case password == r.Current.Password && (r.Refused || r.Unchecked):
 		err = b.withServer(ctx, s, func(ctx context.Context) error {
-			return s.update(ctx, func(r *staticRole) { r.Refused = !s.try(ctx, r.Current).ok })
+			if s.try(ctx, r.Current).ok {
+				r.Refused, r.Unchecked = false, false
+			}
+			return s.save(ctx)
 		})
 	default:
 		err = s.save(ctx)

@@ -47,6 +47,8 @@ type Traits struct {
 	Passwords PasswordCount
 	// LocalRenewal means that Server.Renew contacts no server, so its success says nothing about the server's health.
 	LocalRenewal bool
+	// LocksAccounts means that the server can lock an account after wrong passwords in a row, however far apart they are.
+	LocksAccounts bool
 }
 
 // PasswordCount is the number of passwords that an account can have at once.

@@ -108,9 +108,15 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 	}
 	switch r.Op {
 	case opLogIn:
-		if resp.Err = m.authenticate(r.Name, r.Password); resp.Err == "" {
-			c.user, resp.Session = r.Name, c.id
+		resp.Err = m.authenticate(r.Name, r.Password)
+		if slices.Contains(m.options.ForOtherHosts, r.Name) {
+			resp.Err = errHost
 		}
+		if resp.Err != "" {
+			m.refusedLogins++
+			break
+		}
+		c.user, resp.Session = r.Name, c.id
 	case opIdentify:
 		resp.Server = m.identity()
 	case opRun:

@@ -194,7 +194,7 @@ func TestAfterAFailoverAPausedRoleWaits(t *testing.T) {
 	})
 }
 
-func TestALostEndOfAnOverlapWaitsForAThawButNotForAResume(t *testing.T) {
+func TestALostEndOfAnOverlapWaitsForAThawAndAResume(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		other := sql.New(s.env, sql.Options{Name: "other", Flavour: s.flavour, Users: []sql.User{static, {Name: "b", Password: "b"}}})
 		defer other.Close()
@@ -218,6 +218,9 @@ func TestALostEndOfAnOverlapWaitsForAThawButNotForAResume(t *testing.T) {
 		wantFormer("in the freeze", true)
 		must(t, m.Mounts.Thaw(t.Context(), "", "sql/"))
 		m.pass(30)
-		wantFormer("after the thaw", false)
+		wantFormer("in the pause", true)
+		m.handle(backend.Write, "static-roles/static", map[string]any{"paused": false})
+		m.pass(30)
+		wantFormer("after the resume", false)
 	})
 }

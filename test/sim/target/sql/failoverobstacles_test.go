@@ -34,6 +34,16 @@ func (m repaired) pass(seconds int) {
 	}
 }
 
+// skip is pass in longer steps.
+func (m repaired) skip(d time.Duration) {
+	const step = 30 * time.Second
+	for range d / step {
+		m.Clock.Advance(step)
+		time.Sleep(step)
+		synctest.Wait()
+	}
+}
+
 // loseRevocation returns a login that a failover has brought back.
 func (m repaired) loseRevocation() leased {
 	l := m.issue()
@@ -172,5 +182,59 @@ func TestAConnectionThatHangsDelaysNoRepairOfAnother(t *testing.T) {
 		s.wantLogin(l.user, l.password, true)
 		m.pass(12)
 		s.wantLogin(l.user, l.password, false)
+	})
+}
+
+func TestRepairsGoOnAfterOneRefusedLogin(t *testing.T) {
+	for name, then := range map[string]func(repaired){
+		"within an hour": func(m repaired) { m.skip(time.Hour) },
+		"after a check":  func(m repaired) { m.handle(backend.Write, "check/main", nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachFlavour(t, func(t *testing.T, s *simulated) {
+				m := newRepaired(t, s)
+				l := m.loseRevocation()
+				s.model.SetPassword(sql.OwnAccount, "unknown")
+				m.lead()
+				m.pass(11)
+				s.model.ResetOwnAccount()
+				then(m)
+				m.pass(120)
+				s.wantLogin(l.user, l.password, false)
+				must(t, m.Periodic.Failing())
+			})
+		})
+	}
+}
+
+func TestAWrongPasswordOfTheConnectionIsSeldomTried(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		m := newRepaired(t, s)
+		for range 3 { // each leaves a password to try
+			m.handle(backend.Write, "rotate-root/main", nil)
+		}
+		s.model.SetPassword(sql.OwnAccount, "unknown")
+		before := s.model.RefusedLogins()
+		m.lead()
+		m.skip(6 * time.Hour)
+		want := map[sql.Flavour]int{sql.Postgres: 4 * 4, sql.MySQL: 4}[s.flavour]
+		if got := s.model.RefusedLogins() - before; got != want {
+			t.Errorf("%d logins were refused, want %d", got, want)
+		}
+	})
+}
+
+func TestTheCheckAfterARotationChangesNoForeignAccount(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		other := sql.New(s.env, sql.Options{Name: "other", Flavour: s.flavour, Users: []sql.User{static}})
+		defer other.Close()
+		m := newRepaired(t, s)
+		m.createStatic()
+		m.handle(backend.Write, "config/main", other.Connection())
+		m.lead()
+		m.pass(90)
+		if !other.LogIn("other", static.Name, static.Password) {
+			t.Error("the account at the other server was changed")
+		}
 	})
 }

@@ -3,7 +3,7 @@
 // are in a language of five verbs (script.go).
 //
 // The dialect takes the steps of packages postgres and mysql in the same order, under the same locks, and uses their pool. It decides
-// nothing that they leave to the engine. The model has one node, and one host for each user. It has no objects, replicas, poolers or
+// nothing that they leave to the engine. The model has one node, and one host for each user. It has no objects, replication, poolers or
 // rules for passwords, and every account may manage the others. An abandoned request is killed only while it waits for a lock.
 //
 // The contract test makes the same assertions about both flavours and, with the tag integration, about the real dialects and servers.
@@ -12,6 +12,7 @@ package sql
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,7 @@ type Model struct {
 	starts, failovers int
 	salts             int // how many passwords were set
 	connections       int // how many were accepted
+	refusedLogins     int
 	closed            bool
 }
 
@@ -137,6 +139,23 @@ func (m *Model) FailOverLosing(d time.Duration) bool {
 	m.startProcess()
 	m.recordAll(m.event("failover"))
 	return true
+}
+
+// Replica starts a server at another host with the same accounts, which can lose the same changes. It gets no later ones.
+func (m *Model) Replica(name string) *Model {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	replica := &Model{env: m.env, options: m.options, accounts: maps.Clone(m.accounts), undo: slices.Clone(m.undo), salts: m.salts}
+	replica.options.Name = name
+	replica.Start(name)
+	return replica
+}
+
+// RefusedLogins returns how many logins over the network have failed.
+func (m *Model) RefusedLogins() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.refusedLogins
 }
 
 // SetPassword is what an administrator does to an account that exists, even while the server is stopped. As in MySQL, a second

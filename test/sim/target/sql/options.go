@@ -48,6 +48,8 @@ type Options struct {
 	Name    string // of its host; default: that of the flavour
 	Flavour Flavour
 	Users   []User // besides Leasehold's account, such as the accounts of static roles
+	// ForOtherHosts are the users who cannot log in over the network, as with pg_hba.conf or the host of a MySQL account.
+	ForOtherHosts []string
 }
 
 func (o Options) withDefaults() Options {

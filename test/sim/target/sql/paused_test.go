@@ -47,3 +47,42 @@ func TestNoRefusalIsStoredBelowItsFeatureLevel(t *testing.T) {
 		must(t, m.changeInPause(s))
 	})
 }
+
+func TestARestartChangesNoAccountOfAPausedRole(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		other := sql.New(s.env, sql.Options{Name: "other", Flavour: s.flavour, Users: []sql.User{static, {Name: "b", Password: "b"}}})
+		defer other.Close()
+		m := newRepaired(t, s)
+		m.handle(backend.Write, "config/other", other.Connection())
+		m.handle(backend.Write, "static-roles/static", map[string]any{
+			"db_name": "other", "usernames": static.Name + ",b", "rotation_period": "1h", "overlap": "1m",
+		})
+		m.lead()
+		m.pass(80)
+		m.handle(backend.Write, "static-roles/static", map[string]any{"paused": true})
+		other.SetPassword(static.Name, "set-by-its-owner")
+		m.pass(30)
+		if !other.LogIn("other", static.Name, "set-by-its-owner") {
+			t.Fatal("the password does not work before the restart")
+		}
+		other.FailOver()
+		m.pass(30)
+		if !other.LogIn("other", static.Name, "set-by-its-owner") {
+			t.Error("a password that was set by hand in the pause was replaced")
+		}
+	})
+}
+
+func TestAPausedRoleWhosePasswordWasWrittenEarlyIsStillTried(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		m := newRepaired(t, s)
+		m.handle(backend.Write, "static-roles/static", map[string]any{
+			"db_name": "main", "username": static.Name, "rotation_period": "1h", "skip_import_rotation": true, "password": "set-next",
+		})
+		s.model.SetPassword(static.Name, "set-next")
+		m.handle(backend.Write, "static-roles/static", map[string]any{"password": "set-next"})
+		if m.changeInPause(s) == nil {
+			t.Error("the refusal is not reported")
+		}
+	})
+}

@@ -67,6 +67,7 @@ type failure string
 const (
 	errDenied      failure = "access denied"
 	errDisabled    failure = "account is locked"
+	errHost        failure = "host is not allowed"
 	errOverloaded  failure = "out of resources"
 	errLockTimeout failure = "lock timeout"
 	errExists      failure = "account exists"
@@ -80,8 +81,9 @@ func (f failure) Error() string { return string(f) }
 func (f failure) class(flavour Flavour) dialect.ErrorClass {
 	return dialect.ErrorClass{
 		Code:          string(f),
-		Login:         f == errDenied || f == errDisabled && flavour == Postgres,
-		WrongPassword: f == errDenied,
+		Login:         f == errDenied || f == errHost || (f == errDisabled && flavour == Postgres),
+		WrongPassword: f == errDenied || (f == errHost && flavour == MySQL),
+		Disabled:      f == errDisabled,
 		Permanent:     f == errSyntax || (f == errExists || f == errNoAccount) && flavour == Postgres,
 		Temporary:     f == errOverloaded || f == errLockTimeout,
 		Locked:        f == errLockTimeout,

@@ -1,0 +1,52 @@
+package database
+
+import "time"
+
+const (
+	// After a refusal of a connection's password, background work pauses, each time refusalGrowth times as long.
+	firstRefusalPause        = 5 * time.Minute
+	firstLockingRefusalPause = 30 * time.Minute // with dialect.Traits.LocksAccounts
+	maxRefusalPause          = 6 * time.Hour
+	refusalGrowth            = 4
+	// maxWrongPasswords is how many in a row background work sends to a server that locks accounts. Five is a common limit.
+	maxWrongPasswords = 4
+)
+
+// refusal is a series of wrong passwords for a connection's account. Any login of its pool ends it.
+type refusal struct {
+	err   error // of the last one
+	at    time.Time
+	pause time.Duration
+	count int
+}
+
+// logInUnasked is for background work. It calls logIn with the connection's passwords until one is not refused. After a wrong one,
+// it only repeats the error for a while.
+func (p *pool) logInUnasked(logIn func(password string) error) error {
+	passwords, locks := p.conn.knownPasswords(), p.dialect.Traits().LocksAccounts
+	last, next := p.refusal.Load(), refusal{pause: firstRefusalPause}
+	if last != nil {
+		if time.Since(last.at) < last.pause || (locks && last.count >= maxWrongPasswords) {
+			return last.err
+		}
+		next = refusal{pause: min(refusalGrowth*last.pause, maxRefusalPause), count: last.count}
+	}
+	if locks && last == nil { // one try is kept for later
+		passwords, next.pause = passwords[:min(len(passwords), maxWrongPasswords-1)], firstLockingRefusalPause
+	} else if locks {
+		passwords = passwords[:1]
+	}
+	for _, password := range passwords {
+		if next.err = logIn(password); !p.dialect.Classify(next.err).Login {
+			break
+		}
+		next.count++
+	}
+	if next.err == nil {
+		p.refusal.Store(nil)
+	} else if p.dialect.Classify(next.err).WrongPassword {
+		next.at = time.Now()
+		p.refusal.Store(&next)
+	}
+	return next.err
+}
