@@ -232,13 +232,16 @@ func (h *history) read() (warns bool) {
 	return len(resp.Warnings) > 0
 }
 
-// wait lets time pass, and then runs the role's timer.
+// wait lets time pass, and then does what is due for the role.
 func (h *history) wait(d time.Duration) {
 	h.Clock.Advance(d)
 	time.Sleep(d)
 	for _, r := range h.Router.Rotators() {
 		if paths, _ := r.Paths(h.mount.mount); !h.frozen && slices.Contains(paths, rolePath) {
-			_ = r.Run(h.t.Context(), periodic.Attempt{Mount: h.mount.mount, Path: rolePath, Number: 1, Allowed: func() error { return nil }})
+			attempt := periodic.Attempt{Mount: h.mount.mount, Path: rolePath, Number: 1, Allowed: func() error { return nil }}
+			for range 2 { // the end of an overlap, and the check after a rotation
+				_ = r.Run(h.t.Context(), attempt)
+			}
 		}
 	}
 	h.read()
