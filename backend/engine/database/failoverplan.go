@@ -67,9 +67,11 @@ func (r *staticRole) planRepair(c *roleCheck, f repairFacts) repairAction {
 	case r.Pending != nil && (c.Doubt != doubtCurrent || r.Pending.Username == r.Current.Username): // that account is being rotated
 		return wait
 	case c.Moved == bothMoved:
-		return r.planMoved(f)
+		return r.planUntrusted(f)
 	case !r.enforced(f.lineage):
 		return wait
+	case c.Doubt == doubtCurrent && r.Refused && !c.SetFailed: // refused in a pause: somebody may have replaced it after a leak
+		return r.planUntrusted(f)
 
 	case c.Doubt == doubtOverlap && (!r.hasOverlap() || r.inOverlap(f.now)):
 		return dismiss
@@ -78,7 +80,7 @@ func (r *staticRole) planRepair(c *roleCheck, f repairFacts) repairAction {
 	case c.Doubt == doubtOverlap: // the former password is forgotten, so no login shows whether the end was lost
 		return endOverlapAgain
 
-	case c.Doubt == doubtFormer && (!r.owesFormerPassword(f.now) || c.Moved == formerMoved):
+	case c.Doubt == doubtFormer && (!r.owesFormerPassword(f.now) || c.Moved == formerMoved || r.Refused):
 		return dismiss
 	case f.login == untried:
 		return tryPassword
@@ -90,8 +92,8 @@ func (r *staticRole) planRepair(c *roleCheck, f repairFacts) repairAction {
 	return setPasswordAgain
 }
 
-// planMoved changes nothing at the server. A current password that works there proves that the accounts are the role's.
-func (r *staticRole) planMoved(f repairFacts) repairAction {
+// planUntrusted changes nothing at the server. Only a current password that works there proves that the accounts are the role's.
+func (r *staticRole) planUntrusted(f repairFacts) repairAction {
 	switch {
 	case r.Schedule.Paused && r.Unchecked:
 		return wait

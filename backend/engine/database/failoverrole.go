@@ -95,6 +95,7 @@ func (s *roleRepair) setPasswordAgain(ctx context.Context) error {
 	s.allowed = s.round.Allowed
 	if set := s.reset(ctx, c); !set.ok {
 		lasting := set.final || set.absent || !s.pool.conn.allows(s.name)
+		s.check.SetFailed = s.check.SetFailed || lasting
 		return cmp.Or[error](set.err, s.record(ctx, result{refused: lasting}))
 	}
 	s.req.LogWarning(staticRoles.Prefix+s.name, "the database refused the login of "+c.Username+", so its password was set again")

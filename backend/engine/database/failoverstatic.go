@@ -22,6 +22,8 @@ var roleChecks = stored.Collection[roleCheck]{Prefix: "failover/static-roles/", 
 type roleCheck struct {
 	Doubt doubt          `json:"doubt,omitempty"`           // a change of server raises it, and only resolve lowers it
 	Moved movedPasswords `json:"moved_passwords,omitempty"` // bothMoved implies doubtCurrent
+	// SetFailed means that the role is Refused only because the repair could not set its password, so it keeps trying.
+	SetFailed bool `json:"set_failed,omitempty"`
 
 	Passwords passwordSet `json:"passwords"`
 	Runs      runs        `json:"runs"` // known to have Passwords, so that a load balancer causes no endless repairs
@@ -38,6 +40,7 @@ func (c *roleCheck) resolve() {
 		c.Refused = noDoubt
 	}
 	c.Moved = min(c.Moved, formerMoved)
+	c.SetFailed = false
 	c.Doubt--
 }
 
@@ -48,6 +51,9 @@ func (c *roleCheck) forgetOutdated(r *staticRole, now lease.Time) {
 	}
 	if set := r.passwordSet(now); set != c.Passwords || r.Pending != nil {
 		c.Passwords, c.Runs = set, nil
+	}
+	if r.Schedule.Paused {
+		c.SetFailed = false
 	}
 	if r.Revision != c.Revision {
 		c.Revision, c.Refused = r.Revision, noDoubt

@@ -194,7 +194,9 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole
 		err := b.withServer(ctx, s, func(ctx context.Context) error {
 			if err := s.pool.Accepts(ctx, r.Current); err != nil {
 				neverWorked := !before.knowsPassword() || before.Unchecked
-				r.Unchecked = neverWorked && s.pool.dialect.Classify(err).Login && s.req.HasLevel(feature.StaticChecks)
+				class := s.pool.dialect.Classify(err)
+				mayBeHostRule := class.Login && (!class.WrongPassword || s.pool.dialect.Traits().HidesHostRules)
+				r.Unchecked = neverWorked && mayBeHostRule && s.req.HasLevel(feature.StaticChecks)
 				rotated = rotated && !s.pool.dialect.Classify(s.pool.Accepts(ctx, before.Current)).Login
 				return s.loginFailure("log in with the password", err)
 			}

@@ -225,7 +225,11 @@ func (r staticRole) lastBeforeRestore(s Showing) (Restore, bool) {
 func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
 	f := r.finding(Works, s, t)
 	turn, had := r.turn(node, s.User, s.Hash, t)
-	lostInPause := had && !byLeasehold(turn) && r.mount.Repairs && r.maybePaused(t-promptly, t)
+	pausedFrom := t - promptly
+	if !r.mount.Repairs { // a database does not get back what it has refused in a pause; later reads must warn
+		pausedFrom = r.since(turn.At)
+	}
+	lostInPause := had && !byLeasehold(turn) && r.maybePaused(pausedFrom, t)
 	excuses := append(r.lostByTarget(s, node, t), notSetAgain.when(lostInPause))
 	if !r.excused(f, append(excuses, r.endedEarly(s, r.since(turn.At), end)...)...) {
 		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))

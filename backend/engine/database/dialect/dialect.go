@@ -49,6 +49,8 @@ type Traits struct {
 	LocalRenewal bool
 	// LocksAccounts means that the server can lock an account after wrong passwords in a row, however far apart they are.
 	LocksAccounts bool
+	// HidesHostRules means that a login from a host that the account does not allow looks like a wrong password.
+	HidesHostRules bool
 }
 
 // PasswordCount is the number of passwords that an account can have at once.

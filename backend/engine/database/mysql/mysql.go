@@ -37,7 +37,7 @@ var (
 
 // Traits has MySQL's limit for names; MariaDB allows longer ones.
 func (Dialect) Traits() dialect.Traits {
-	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords, LocksAccounts: true}
+	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords, LocksAccounts: true, HidesHostRules: true}
 }
 
 // Parse implements dialect.Dialect.

@@ -22,7 +22,7 @@ func (d modelDialect) Traits() dialect.Traits {
 	if d.flavour == Postgres {
 		return dialect.Traits{MaxLoginName: 63, MaxAccountName: 63, Passwords: dialect.OnePassword}
 	}
-	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords, LocksAccounts: true}
+	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords, LocksAccounts: true, HidesHostRules: true}
 }
 
 // Address implements dialect.Dialect.

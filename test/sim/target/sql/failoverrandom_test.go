@@ -61,6 +61,7 @@ type history struct {
 	// movedAt is len(shown) when the tasks last saw a new address, foreignAt at the last change to somebody else's server, and
 	// handSetAt when a password was last set by hand.
 	movedAt, foreignAt, handSetAt int
+	warnedInPauseAt               int    // likewise
 	seenHost                      string // by the tasks
 	overlapEnds                   time.Time
 	paused, frozen, shownInPause  bool
@@ -229,6 +230,9 @@ func (h *history) read() (warns bool) {
 	if u := (sql.User{Name: resp.Data["username"].(string), Password: resp.Data["password"].(string)}); !slices.Contains(h.shown, u) {
 		h.shown, h.overlapEnds, h.shownInPause = append(h.shown, u), time.Now().Add(h.overlap), h.paused
 	}
+	if h.paused && len(resp.Warnings) > 0 {
+		h.warnedInPauseAt = len(h.shown)
+	}
 	return len(resp.Warnings) > 0
 }
 
@@ -295,7 +299,7 @@ func (h *history) settle() {
 	switch {
 	case h.paused, h.unnoticed:
 		return
-	case warns && failure != nil && h.movedAt == len(h.shown):
+	case warns && failure != nil && (h.movedAt == len(h.shown) || h.warnedInPauseAt == len(h.shown)):
 		return
 	case warns, failure != nil:
 		h.fail("static-creds warns: %v, and the tasks return %v", warns, failure)

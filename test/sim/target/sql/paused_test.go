@@ -86,3 +86,32 @@ func TestAPausedRoleWhosePasswordWasWrittenEarlyIsStillTried(t *testing.T) {
 		}
 	})
 }
+
+func TestAPasswordThatWasRefusedInAPauseIsNotSetAgain(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		m := newRepaired(t, s)
+		m.createStatic()
+		leaked := m.staticPassword()
+		if m.changeInPause(s) == nil {
+			t.Fatal("the refusal is not reported")
+		}
+		for _, paused := range []bool{true, false, false} {
+			m.handle(backend.Write, "static-roles/static", map[string]any{"paused": paused})
+			s.model.FailOver()
+			must(t, m.repair())
+			s.wantLogin(static.Name, leaked, false)
+		}
+	})
+}
+
+func TestAPausedTakeoverWithAWrongPasswordIsReportedIfTheServerSaysSo(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, s *simulated) {
+		m := newRepaired(t, s)
+		m.handle(backend.Write, "static-roles/static", map[string]any{
+			"db_name": "main", "username": static.Name, "rotation_period": "1h", "skip_import_rotation": true, "password": "outdated",
+		})
+		if problem := m.changeInPause(s); (problem != nil) != (s.flavour == sql.Postgres) {
+			t.Errorf("got the problem %v, want one only at PostgreSQL", problem)
+		}
+	})
+}
