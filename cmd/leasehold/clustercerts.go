@@ -12,9 +12,6 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// secretFolder is where the manual collects the files of a Kubernetes secret, in the directory of "cluster create".
-const secretFolder = "secret"
-
 // storedCert is a node's certificate in the directory of "cluster create". A node may have several copies.
 type storedCert struct {
 	cert.Files

@@ -47,6 +47,7 @@ type newCluster struct {
 	Name       string   // cluster_name
 	names      []string // additional names for the API's certificates
 	out        string
+	namespace  string // of the pods; empty: the nodes are machines
 	Dir        string // the folder's path on the node
 	Data       string // storage.path
 	Shared     sharedSettings
@@ -73,12 +74,15 @@ nodes and clients reach it.
 The leader saves a snapshot every hour in -snapshot-dir. Its default is the directory of the Debian
 package, and applies only if -config-dir and -data-dir have their defaults too.
 
+With -kubernetes, name no nodes: they are the three pods of the Helm chart, and the folder "secret"
+has the files of their secret.
+
 Keep the whole folder in a safe place off the nodes: it also holds the key of the certificate
 authority, and a copy of the seal key, without which no backup can be restored.`,
 		Example: `  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com
-  leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 -name=leasehold.example.com -out=production`,
-		Args: kit.Args{Min: 1, Max: kit.Unlimited,
-			Missing: `Name the nodes, as in "n1=n1.example.com n2=n2.example.com n3=n3.example.com".`}.Validate,
+  leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 -name=leasehold.example.com -out=production
+  leasehold cluster create -kubernetes=leasehold -out=keys`,
+		Args: c.checkArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.certLife, err = lifetimeOf(days); err != nil {
 				return err
@@ -90,7 +94,7 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 			if err := errors.Join(checkNodeDir(c.Dir), checkNodeDir(c.Data), c.scheduleSnapshots(snapshotDir)); err != nil {
 				return err
 			}
-			if c.Members, err = parseMembers(args, c.Name); err != nil {
+			if err := c.setMembers(args); err != nil {
 				return err
 			}
 			if err := c.create(); err != nil {
@@ -104,11 +108,29 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	f.StringVar(&c.Name, "cluster-name", config.Default().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&c.names, "name", nil, "additional DNS name or IP address of the API, such as that of a load balancer; "+
 		"may be repeated")
+	f.StringVar(&c.namespace, "kubernetes", "", "Kubernetes namespace whose pods are the nodes")
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
 	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
 	f.StringVar(&c.Data, "data-dir", config.Default().Storage.Path, "where the node keeps its data")
 	f.StringVar(&snapshotDir, "snapshot-dir", config.PackageSnapshotDir, "where the leader saves scheduled snapshots; empty: none")
 	return cmd
+}
+
+func (c *newCluster) checkArgs(cmd *cobra.Command, args []string) error {
+	if c.namespace != "" {
+		return checkPodArgs(cmd, args, c.namespace)
+	}
+	return kit.Args{Min: 1, Max: kit.Unlimited,
+		Missing: `Name the nodes, as in "n1=n1.example.com n2=n2.example.com n3=n3.example.com".`}.Validate(cmd, args)
+}
+
+func (c *newCluster) setMembers(args []string) (err error) {
+	if c.namespace != "" {
+		args = podArgs(c.namespace)
+		c.names = append(c.names, withClusterDomain("leasehold."+c.namespace+".svc")...)
+	}
+	c.Members, err = parseMembers(args, c.Name)
+	return err
 }
 
 // packageConfigDir is where the Debian package expects a node's folder.
@@ -208,6 +230,9 @@ func (c *newCluster) create() (err error) {
 		for name, text := range own {
 			files[m.ID+"/"+name] = text
 		}
+		if c.namespace != "" {
+			addToSecret(files, m.ID, own)
+		}
 	}
 	return writeFolder(c.out, files)
 }
@@ -234,7 +259,7 @@ func writeFolder(out string, files map[string][]byte) error {
 
 // nodeFiles returns the files of one node by their paths in its folder.
 func (c *newCluster) nodeFiles(m member) (map[string][]byte, error) {
-	names := append([]string{m.Host}, c.names...)
+	names := append(withClusterDomain(m.Host), c.names...)
 	certPEM, keyPEM, err := c.authority.Issue(cert.Request{
 		Node: m.ID, Cluster: c.Name, Names: names, Lifetime: c.certLife, Now: time.Now(),
 	})
@@ -258,12 +283,18 @@ func (c *newCluster) nodeFiles(m member) (map[string][]byte, error) {
 // printSummary prints what was created and what to do next.
 func (c *newCluster) printSummary(cmd *cobra.Command) error {
 	var text strings.Builder
-	for _, m := range c.Members {
-		fmt.Fprintf(&text, "%-30s becomes %s on %s\n", filepath.Join(c.out, m.ID), c.Dir, m.Host)
+	schedule := ""
+	if c.namespace != "" {
+		fmt.Fprintf(&text, "%-30s becomes the secret leasehold-keys in the namespace %s\n", filepath.Join(c.out, secretFolder), c.namespace)
+	} else {
+		schedule = c.describeSchedule()
+		for _, m := range c.Members {
+			fmt.Fprintf(&text, "%-30s becomes %s on %s\n", filepath.Join(c.out, m.ID), c.Dir, m.Host)
+		}
 	}
 	fmt.Fprintf(&text, "%-30s goes to every client\n", filepath.Join(c.out, "ca.pem"))
 	fmt.Fprintf(&text, "\n%sKeep %s in a safe place off the nodes: backups cannot be restored without the seal key in it.\n",
-		c.describeSchedule(), c.out)
+		schedule, c.out)
 	fmt.Fprintf(&text, "The certificates of all nodes expire on %s: run \"leasehold cluster renew\" before then. The CA expires on %s.\n",
 		endDate(c.certLife), endDate(c.caLife))
 	_, err := fmt.Fprint(cmd.OutOrStdout(), text.String())
