@@ -1,6 +1,6 @@
 # The two commands a newcomer needs: "make demo" and "make test". "make help" lists the rest.
 
-.PHONY: help build demo test test-integration test-system test-servers check vulncheck faults fuzz bench generate man image compose deb release cluster clean
+.PHONY: help build demo test test-integration test-system test-servers check vulncheck faults fuzz bench generate manifests man image compose deb release cluster clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' Makefile | awk -F ':.*## ' '{ printf "%-18s%s\n", $$1, $$2 }'
@@ -44,6 +44,9 @@ bench: build ## measure; prints what docs/internals/benchmarks.md records
 generate: ## rebuild generated code
 	GOBIN=$(CURDIR)/bin go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 	cd fsm/command && PATH=$(CURDIR)/bin:$$PATH go generate
+
+manifests: ## render packaging/kubernetes from the Helm chart, and copy the alerts into the chart
+	go -C test/interop test -tags=system -count=1 -run=TestManifestsAreRenderedFromTheChart ./workloads -update
 
 man: build ## write the manual pages to dist/man1
 	bin/leasehold man dist/man1

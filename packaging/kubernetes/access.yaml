@@ -1,7 +1,9 @@
+# Rendered from packaging/helm/leasehold by "make manifests".
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: leasehold
+  name: "leasehold"
+  namespace: "leasehold"
 ---
 # Lets the nodes ask the API server whether a pod's token is genuine, for logins by auth/kubernetes.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -14,5 +16,5 @@ roleRef:
   name: system:auth-delegator
 subjects:
   - kind: ServiceAccount
-    name: leasehold
-    namespace: leasehold
+    name: "leasehold"
+    namespace: "leasehold"

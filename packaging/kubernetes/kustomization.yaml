@@ -11,5 +11,4 @@ resources:
   - network.yaml
 images:
   - name: leasehold
-    newName: leasehold # the image as your registry has it
-    newTag: latest
+    newName: leasehold # the image as your registry has it; newTag overrides the version

@@ -1,8 +1,10 @@
+# Rendered from packaging/helm/leasehold by "make manifests".
 # Clients reach the API; the ports between the nodes are for the nodes alone.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: leasehold
+  namespace: "leasehold"
 spec:
   podSelector:
     matchLabels:

@@ -1,8 +1,10 @@
+# Rendered from packaging/helm/leasehold by "make manifests".
 # For clients: https://leasehold.leasehold.svc:8200 is any node that serves.
 apiVersion: v1
 kind: Service
 metadata:
   name: leasehold
+  namespace: "leasehold"
   labels:
     app.kubernetes.io/name: leasehold
 spec:
@@ -18,8 +20,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: leasehold-nodes
+  namespace: "leasehold"
   labels:
     app.kubernetes.io/name: leasehold
+    app.kubernetes.io/component: nodes # so that Prometheus finds each pod once
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,14 +1,19 @@
+# Rendered from packaging/helm/leasehold by "make manifests".
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: leasehold
+  namespace: "leasehold"
   labels:
     app.kubernetes.io/name: leasehold
 spec:
   serviceName: leasehold-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster begins when all three are there
+  podManagementPolicy: Parallel # no pod is ready before a majority runs
   minReadySeconds: 10 # in a rolling update each node catches up before the next one stops
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes an existing set's default, which is refused with OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: leasehold
@@ -17,23 +22,23 @@ spec:
       labels:
         app.kubernetes.io/name: leasehold
     spec:
-      serviceAccountName: leasehold
+      serviceAccountName: "leasehold"
       enableServiceLinks: false # their variables would begin with LEASEHOLD_, like settings
-      terminationGracePeriodSeconds: 60 # more than drain_time, in which the Service drops the pod, and 25 s
+      terminationGracePeriodSeconds: 65 # for preStop, a drain_time of up to 30 s, and 30 s more
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: leasehold
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: leasehold
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: leasehold
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: leasehold
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -44,7 +49,8 @@ spec:
           type: RuntimeDefault
       containers:
         - name: leasehold
-          image: leasehold
+          image: leasehold:0.6.0
+          imagePullPolicy: IfNotPresent
           args: [server]
           ports:
             - name: api
@@ -69,7 +75,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
-            - name: LEASEHOLD_BOOTSTRAP_EXPECT
+            - name: LEASEHOLD_BOOTSTRAP_EXPECT # has no effect once the cluster exists
               value: "3"
             - name: LEASEHOLD_API_ADDR
               value: https://$(LEASEHOLD_NODE_ID).leasehold-nodes.$(NAMESPACE).svc:8200
@@ -101,15 +107,24 @@ spec:
               value: leasehold-0.leasehold-nodes.$(NAMESPACE).svc:8301,leasehold-1.leasehold-nodes.$(NAMESPACE).svc:8301,leasehold-2.leasehold-nodes.$(NAMESPACE).svc:8301
             - name: LEASEHOLD_JOIN_TOKEN_FILE # only a node that is no member needs the file
               value: /etc/leasehold/$(LEASEHOLD_NODE_ID).join-token
-            - name: LEASEHOLD_SEAL__KEY_FILE
-              value: /etc/leasehold/seal.key
             - name: LEASEHOLD_LOG_FORMAT
-              value: json
+              value: "json"
+            - name: LEASEHOLD_SEAL__KEY_FILE
+              value: "/etc/leasehold/seal.key"
             # For "kubectl exec leasehold-0 -- /leasehold …".
             - name: VAULT_ADDR
               value: https://127.0.0.1:8200
             - name: VAULT_CACERT
               value: /etc/leasehold/ca.pem
+          # Allows half an hour to load a large state, or to wait for a source of the seal key.
+          startupProbe:
+            httpGet:
+              scheme: HTTPS
+              port: api
+              path: /v1/sys/seal-status
+            periodSeconds: 3
+            timeoutSeconds: 3
+            failureThreshold: 600
           # Is healthy, votes, and knows the leader: the disruption budget lets another pod go only then. The pods of a new cluster
           # vote as soon as they have found each other, and wait for "operator init".
           readinessProbe:
@@ -117,7 +132,9 @@ spec:
               scheme: HTTPS
               port: api
               path: /v1/sys/health?standbyok=true&voter=true&uninitcode=200
+            initialDelaySeconds: 30 # until no DNS cache has the previous pod's address
             periodSeconds: 3
+            timeoutSeconds: 3
             failureThreshold: 2
           # Answers at all. A node without a leader is not restarted, since that would not bring one.
           livenessProbe:
@@ -125,16 +142,20 @@ spec:
               scheme: HTTPS
               port: api
               path: /v1/sys/seal-status
-            initialDelaySeconds: 30
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # The Service drops the pod meanwhile, so that the connections that the node then ends go to other pods.
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 5
           resources:
+            limits:
+              memory: 2Gi
             requests:
               cpu: 500m
               memory: 1Gi
-            limits:
-              memory: 2Gi # a million leases take 1 GiB; no limit on the processor, which would delay elections
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -146,11 +167,15 @@ spec:
             - name: keys
               mountPath: /etc/leasehold
               readOnly: true
+            - name: audit
+              mountPath: /var/log/leasehold
       volumes:
         - name: keys
           secret:
-            secretName: leasehold-keys
+            secretName: "leasehold-keys"
             defaultMode: 0440
+        - name: audit
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,0 +1,23 @@
+# Clients reach the API; the ports between the nodes are for the nodes alone.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: leasehold
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: leasehold
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: api
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: leasehold
+      ports:
+        - port: cluster
+        - port: gossip
+        - port: gossip-udp
+          protocol: UDP
