@@ -100,12 +100,20 @@ func matches(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// block returns the code block that begins with the given text on a page of docs/, without its indentation.
-func block(t *testing.T, name, begin string) string {
+// blocks returns the code blocks of a page of docs/ whose language matches a pattern, without their indentation.
+func blocks(t *testing.T, name, language string) (texts []string) {
 	t.Helper()
 	page := string(read(t, root+"/docs/"+name))
-	for _, found := range regexp.MustCompile("(?ms)^( *)```text\n(.*?)^ *```$").FindAllStringSubmatch(page, -1) {
-		text := strings.TrimPrefix(strings.ReplaceAll("\n"+found[2], "\n"+found[1], "\n"), "\n")
+	for _, found := range regexp.MustCompile("(?ms)^( *)```(?:"+language+")\n(.*?)^ *```$").FindAllStringSubmatch(page, -1) {
+		texts = append(texts, strings.TrimPrefix(strings.ReplaceAll("\n"+found[2], "\n"+found[1], "\n"), "\n"))
+	}
+	return texts
+}
+
+// block returns the code block that begins with the given text.
+func block(t *testing.T, name, begin string) string {
+	t.Helper()
+	for _, text := range blocks(t, name, "text|yaml") {
 		if strings.HasPrefix(text, begin) {
 			return text
 		}

@@ -1,0 +1,158 @@
+//go:build system
+
+package workloads
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"helm.sh/helm/v4/pkg/chart/v2/lint"
+	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
+	"helm.sh/helm/v4/pkg/strvals"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	security "k8s.io/pod-security-admission/api"
+	"k8s.io/pod-security-admission/policy"
+)
+
+// TestChart renders the defaults, the manual's examples and all other values. A Secret would fail it, since decode has no such kind.
+func TestChart(t *testing.T) {
+	admission, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
+	must(t, err)
+	restricted := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
+	others := []string{"", string(read(t, "testdata/values.yaml")), "serviceAccount: {create: false}", "rbac: {create: false}"}
+	for i, values := range append(others, blocks(t, manual, "yaml")...) {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Log(values)
+			r := newRelease(t, values)
+			for _, message := range lint.RunAll(chartDir, newRelease(t, values).values, r.namespace).Messages {
+				if message.Severity > support.InfoSev {
+					t.Error(message)
+				}
+			}
+			objects := r.objects(t)
+			if !reflect.DeepEqual(objects, r.objects(t)) {
+				t.Error("a second rendering differs")
+			}
+			set := find[appsv1.StatefulSet](t, objects)
+			pod := set.Spec.Template
+			if result := policy.AggregateCheckResults(admission.EvaluatePod(restricted, &pod.ObjectMeta, &pod.Spec)); !result.Allowed {
+				t.Error(result.ForbiddenDetail())
+			}
+			if set.Spec.PersistentVolumeClaimRetentionPolicy != nil || findAll[corev1.PersistentVolumeClaim](objects) != nil {
+				t.Error("uninstalling may delete volumes")
+			}
+			nodeSettings(t, set)
+			text, err := json.Marshal(objects)
+			must(t, err)
+			for _, marker := range regexp.MustCompile(`marker-\w+`).FindAllString(values, -1) {
+				if !strings.Contains(string(text), marker) {
+					t.Errorf("%s is not in the manifests", marker)
+				}
+			}
+		})
+	}
+}
+
+type setting struct{ Source string }
+
+// nodeSettings has the binary check a pod's variables, and returns all its settings.
+func nodeSettings(t *testing.T, set *appsv1.StatefulSet) (settings map[string]setting) {
+	t.Helper()
+	var warnings strings.Builder
+	cmd := exec.Command(root+"/bin/leasehold", "config", "-format=json")
+	cmd.Env, cmd.Stderr = environment(t, set, "leasehold-0", "127.0.0.1"), &warnings
+	out, err := cmd.Output()
+	if err != nil || warnings.Len() > 0 {
+		t.Fatalf("leasehold config: %v\n%s", err, &warnings)
+	}
+	must(t, json.Unmarshal(out, &settings))
+	return settings
+}
+
+// The schema lists the settings because a node only warns of a misspelled variable.
+func TestChartTakesEverySettingButItsOwnAndCredentials(t *testing.T) {
+	credential := regexp.MustCompile(`([._]token|secret_key|secret_access_key)$`)
+	for key, s := range nodeSettings(t, find[appsv1.StatefulSet](t, newRelease(t).objects(t))) {
+		own := s.Source == "environment" && key != "log_format" && key != "seal.key_file" || key == "storage.path"
+		want := !own && (!credential.MatchString(key) || key == "require_join_token")
+		r := newRelease(t)
+		must(t, strvals.ParseInto("settings."+key+"=x", r.values))
+		if _, err := r.render(); (err == nil) != want {
+			t.Errorf("values.schema.json, %s: got %v, want it accepted: %v", key, err, want)
+		}
+	}
+}
+
+func TestChartWritesSettingsAsVariables(t *testing.T) {
+	r := newRelease(t, string(read(t, "testdata/values.yaml")), `settings: {seal: {key_file: ""}, drain_time: 0}`)
+	got := environment(t, find[appsv1.StatefulSet](t, r.objects(t)), "leasehold-0", "127.0.0.1")
+	for _, want := range []string{
+		"UI=false", "DRAIN_TIME=0", "STORAGE__SNAPSHOT_THRESHOLD=2000000", "BOOTSTRAP_EXPECT=5",
+		"LISTENER__X_FORWARDED_FOR_AUTHORIZED_ADDRS=192.0.2.1,192.0.2.2",
+	} {
+		if !slices.Contains(got, "LEASEHOLD_"+want) {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	if strings.Contains(fmt.Sprint(got), "SEAL__KEY_FILE") {
+		t.Errorf("got %v, want no key file", got)
+	}
+}
+
+func TestChartRefusesMistakes(t *testing.T) {
+	for values, want := range map[string]string{
+		"replicas: 5":                              "replicas",
+		"replicaCount: 2":                          "replicaCount",
+		"image: {tag: latest}":                     "tag",
+		"podDisruptionBudget: {maxUnavailable: 2}": "maxUnavailable",
+		"podLabels: {app.kubernetes.io/name: a}":   "podLabels",
+		"certManager: {enabled: true}":             "issuerRef",
+		"serviceMonitor: {enabled: true}":          "Prometheus would be refused",
+		"settings: {hold_featur_level: true}":      "hold_featur_level",
+	} {
+		if _, err := newRelease(t, values).render(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestChartScalesDownOnlyWhileNoOtherPodIsReplaced(t *testing.T) {
+	five := find[appsv1.StatefulSet](t, newRelease(t, "replicaCount: 5").objects(t))
+	for values, want := range map[string]bool{
+		"replicaCount: 5":                          true,
+		"replicaCount: 3":                          false,
+		"podDisruptionBudget: {maxUnavailable: 0}": true,
+		"podDisruptionBudget: {maxUnavailable: 0}\nupdateStrategy: {type: RollingUpdate}": false,
+	} {
+		r := newRelease(t, values)
+		r.running = five
+		if _, err := r.render(); (err == nil) != want {
+			t.Errorf("%s: got %v, want it accepted: %v", values, err, want)
+		}
+	}
+}
+
+func TestChartKeepsInstallationsApart(t *testing.T) {
+	for namespace, name := range map[string]string{"leasehold": "leasehold", "team": "leasehold-team"} {
+		r := newRelease(t, block(t, manual, "serviceMonitor:"))
+		r.namespace = namespace
+		objects := r.objects(t)
+		if b := find[rbacv1.ClusterRoleBinding](t, objects); b.Name != name+"-token-review" || b.Subjects[0].Namespace != namespace {
+			t.Errorf("%s: the binding is %v", namespace, b)
+		}
+		job := *find[monitoringv1.ServiceMonitor](t, objects).Spec.Endpoints[0].RelabelConfigs[0].Replacement
+		rule := find[monitoringv1.PrometheusRule](t, objects).Spec.Groups[0].Rules[0].Expr.StrVal
+		if job != name || !strings.Contains(rule, fmt.Sprintf("job=%q", name)) {
+			t.Errorf("got the job %s and the rule %s, want %s in both", job, rule, name)
+		}
+	}
+}

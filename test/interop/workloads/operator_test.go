@@ -1,0 +1,158 @@
+//go:build system
+
+package workloads
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"helm.sh/helm/v4/pkg/strvals"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"sigs.k8s.io/yaml"
+)
+
+// standIns send the calls of kubectl and helm to the test, and read their results. The real kubectl makes secrets.
+const standIns = `
+call() {
+  local input="" status output
+  [[ $* != *"-f -" ]] || input=$(cat)
+  printf '%s\n%s\0' "$*" "$input" >&3
+  read -r -d '' status output <&4
+  echo "$output"
+  return $status
+}
+helm() { call helm "$@"; }
+kubectl() {
+  case $* in
+    *--dry-run=client*) command kubectl "$@" ;;
+    *"create secret"*) command kubectl "$@" --dry-run=client -o yaml | call kubectl replace -f - ;;
+    *) call kubectl "$@" ;;
+  esac
+}
+`
+
+// operator types the commands of the manual.
+type operator struct {
+	*cluster
+	home   string
+	values []string // together they are values.yaml
+	token  string   // the root token; empty before there is one
+	hash   string   // of the seal key
+	leases []string // all that clients were given
+}
+
+// follow runs the manual's block that begins with the given text.
+func (o *operator) follow(t *testing.T, begin string) string {
+	t.Helper()
+	return o.shell(t, block(t, manual, begin))
+}
+
+func (o *operator) shell(t *testing.T, script string) string {
+	t.Helper()
+	bin, err := filepath.Abs(root + "/bin")
+	must(t, err)
+	calls, callsEnd, err := os.Pipe()
+	must(t, err)
+	defer calls.Close()
+	resultsEnd, results, err := os.Pipe()
+	must(t, err)
+	defer results.Close()
+
+	var out strings.Builder
+	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", standIns+script)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = o.home, &out, &out, []*os.File{callsEnd, resultsEnd}
+	cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + o.home, "AWS_EC2_METADATA_DISABLED=true"}
+	if p := o.pod("leasehold-0"); p != nil { // as through "kubectl port-forward"
+		cmd.Env = append(cmd.Env, "VAULT_ADDR=https://"+p.address(), "VAULT_TLS_SERVER_NAME=localhost", "VAULT_CACERT=keys/ca.pem",
+			"VAULT_TOKEN="+o.token)
+	}
+	must(t, cmd.Start())
+	callsEnd.Close()
+	resultsEnd.Close()
+	for reader, progress := bufio.NewReader(calls), time.Now(); ; {
+		call, err := reader.ReadString(0)
+		if err != nil {
+			break
+		}
+		line, input, _ := strings.Cut(strings.TrimSuffix(call, "\x00"), "\n")
+		status, output := o.answer(t, strings.Replace(line, " -n leasehold", "", 1), []byte(input))
+		if status == 0 {
+			progress = time.Now()
+		} else if time.Since(progress) > readyLimit {
+			t.Fatalf("%s: %s", line, output)
+		}
+		fmt.Fprintf(results, "%d %s\x00", status, output)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, &out)
+	}
+	return out.String()
+}
+
+// answer carries out a call of kubectl or helm, and waits until the pods have started or stopped.
+func (o *operator) answer(t *testing.T, line string, input []byte) (status int, output string) {
+	args := strings.Fields(line)
+	switch is := func(prefix string) bool { return strings.HasPrefix(line, prefix) }; {
+	case is("helm install"), is("helm upgrade"):
+		o.apply(t, strings.Split(line, " --set ")[1:])
+	case is("kubectl create namespace"), is("kubectl wait --for=delete"):
+	case is("kubectl replace"):
+		var secret corev1.Secret
+		must(t, yaml.UnmarshalStrict(input, &secret))
+		o.putSecret(t, secret.Name, secret.Data)
+	case is("kubectl exec"):
+		output = string(command(t, nil, "docker", append([]string{"exec", o.pod(args[2]).container()}, args[4:]...)...))
+	case is("kubectl get pods"):
+		for _, p := range o.list() {
+			output += p.name + " "
+		}
+	case is("kubectl create --raw"):
+		var eviction policyv1.Eviction
+		must(t, yaml.UnmarshalStrict(input, &eviction))
+		if !o.allowsEviction(t) {
+			return 1, "the disruption budget refuses the eviction"
+		}
+		o.checkBudget(t)
+		o.stop(t, o.pod(eviction.Name))
+		o.reconcile(t)
+	case is("kubectl delete pvc/"):
+		for _, object := range args[2:] {
+			if name, ok := strings.CutPrefix(object, "pvc/"); ok {
+				must(t, os.RemoveAll(o.claim(name)))
+			} else {
+				o.remove(t, o.pod(strings.TrimPrefix(object, "pod/")))
+			}
+		}
+		o.reconcile(t)
+	default:
+		t.Fatalf("there is no stand-in for %q", line)
+	}
+	return 0, output
+}
+
+// apply installs or upgrades the chart, with the values and some arguments of --set.
+func (o *operator) apply(t *testing.T, overrides []string) {
+	r := newRelease(t, o.values...)
+	r.running = o.set
+	for _, override := range overrides {
+		must(t, strvals.ParseInto(override, r.values))
+	}
+	o.objects = r.objects(t)
+	o.set = find[appsv1.StatefulSet](t, o.objects)
+	if got := o.set.Spec.UpdateStrategy.Type; got != appsv1.OnDeleteStatefulSetStrategyType {
+		t.Fatalf("the strategy is %s, which replaces pods without asking the budget", got)
+	}
+	o.issueCertificates(t, o.home+"/keys")
+	o.reconcile(t)
+	if r.running != nil {
+		o.checkBudget(t)
+	}
+}
