@@ -17,6 +17,8 @@ for platform; do
   [[ $platform != windows/* ]] || command -v zip >/dev/null || fail "zip is missing: install the package zip"
 done
 source scripts/versions.sh
+chart=packaging/helm/leasehold/Chart.yaml
+grep -qxF "appVersion: \"$version\"" $chart || fail "$chart does not pin $version: raise its versions, and run 'make manifests'"
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} || fail "outside of a clone, set SOURCE_DATE_EPOCH"
 export SOURCE_DATE_EPOCH
 release=${LEASEHOLD_DIST:-dist}/release-$version
