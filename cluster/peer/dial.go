@@ -38,13 +38,13 @@ func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) 
 	return nil, err
 }
 
-// DialAt connects to a node at exactly this address or, while its name does not resolve, where that last led. When the port's context
+// DialAt connects to a node at exactly this address or, while its name leads nowhere, where that last led. When the port's context
 // ends, so do the attempt and the connection. Otherwise raft would wait for a response until its time-out.
 func (p *Port) DialAt(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
 	return p.dial(ctx, to, nil, proto)
 }
 
-// dial is DialAt with more IP addresses to try while the name does not resolve.
+// dial is DialAt with more IP addresses to try while the name leads nowhere.
 func (p *Port) dial(ctx context.Context, to Addr, guesses []string, proto byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -13,6 +13,10 @@ import (
 // nameHeadStart is how long a dial by name runs alone. It is a small part of an election's time.
 const nameHeadStart = 25 * time.Millisecond
 
+// staleNameLimit is how long fallbacks may take once the address of a name has failed. The node has usually stopped then, and a silent
+// fallback must not hide that for long.
+const staleNameLimit = 250 * time.Millisecond
+
 // knownIPs remembers where nodes have proven their identity, for the time when their names do not resolve.
 type knownIPs struct {
 	mu      sync.Mutex        // guards the fields below
@@ -53,7 +57,7 @@ func (p *Port) guessIPs(to Addr, proto byte) []string {
 	return []string{calledFrom, p.cfg.GossipIP(to.ID)}
 }
 
-// fallbacks returns the addresses to try if the name in to does not resolve; none if it has an IP address.
+// fallbacks returns the addresses to try if the name in to leads nowhere; none if it has an IP address.
 func (p *Port) fallbacks(to Addr, guesses []string) (addrs []string) {
 	host, port, err := net.SplitHostPort(to.Addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
@@ -74,8 +78,8 @@ type dialed struct {
 	err  error
 }
 
-// dialOrFallBack dials a node's address. While its name is slow or fails to resolve, it also tries the fallbacks. It returns either a
-// connection to one of those, with the handshake done, or the result of the plain dial. The errors of fallbacks are discarded: a
+// dialOrFallBack dials a node's address. If that is slow or fails, as with an outdated DNS record, it also tries the fallbacks. It returns
+// either a connection to one of those, with the handshake done, or the result of the plain dial. The errors of fallbacks are discarded: a
 // refusal at an outdated address must not be taken for a crash of the node.
 func (p *Port) dialOrFallBack(ctx context.Context, to Addr, fallbacks []string, begin opening) (plain, fallback dialed) {
 	if len(fallbacks) == 0 {
@@ -88,8 +92,10 @@ func (p *Port) dialOrFallBack(ctx context.Context, to Addr, fallbacks []string, 
 	go func() {
 		defer close(done)
 		plain.conn, plain.err = p.cfg.Network.Dial(ctx, to.Addr)
-		if _, unresolved := errors.AsType[*net.DNSError](plain.err); !unresolved {
+		if plain.err == nil {
 			settle()
+		} else if _, unresolved := errors.AsType[*net.DNSError](plain.err); !unresolved {
+			time.AfterFunc(staleNameLimit, settle)
 		}
 	}()
 	select {

@@ -111,6 +111,23 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			time.Sleep(time.Second)
 			n.reaches(moved)
 		},
+		"a node that has moved is found while its outdated record refuses": func(n *namedPeer) {
+			n.record = n.n2.Addr()
+			n.n2.Close()
+			moved := n.listen("n2", n.hosts.Host("c"))
+			n.gossipIP = hostOf(moved.Addr())
+			n.reaches(moved)
+		},
+		"a silent fallback does not hide a crash": func(n *namedPeer) {
+			n.record, n.gossipIP = n.n2.Addr(), hostOf(n.listen("n3", n.hosts.Host("c")).Addr())
+			n.hosts.Cut("a", "c")
+			n.n2.Close()
+			ctx, cancel := context.WithTimeout(n.t.Context(), DialLimit)
+			defer cancel()
+			if _, err := n.n1.Dial(ctx, byName, ProtoCall); !errors.Is(err, syscall.ECONNREFUSED) || ctx.Err() != nil {
+				n.t.Errorf("got %v (%v), want a refusal before the deadline", err, ctx.Err())
+			}
+		},
 		"gossip finds a node that was never dialled, but does not vouch for its name": func(n *namedPeer) {
 			n.gossipIP = hostOf(n.n2.Addr())
 			n.reaches(n.n2)
