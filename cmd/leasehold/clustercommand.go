@@ -75,13 +75,14 @@ The leader saves a snapshot every hour in -snapshot-dir. Its default is the dire
 package, and applies only if -config-dir and -data-dir have their defaults too.
 
 With -kubernetes, name no nodes: they are the three pods of the Helm chart, and the folder "secret"
-has the files of their secret.
+has their files. Unless the output is a terminal, it is the namespace and the secret, keys included,
+for "kubectl create -f -". Unlike "kubectl apply", that never replaces a secret.
 
 Keep the whole folder in a safe place off the nodes: it also holds the key of the certificate
 authority, and a copy of the seal key, without which no backup can be restored.`,
 		Example: `  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com
   leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 -name=leasehold.example.com -out=production
-  leasehold cluster create -kubernetes=leasehold -out=keys`,
+  leasehold cluster create -kubernetes=leasehold -out=keys | kubectl create -f -`,
 		Args: c.checkArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.certLife, err = lifetimeOf(days); err != nil {
@@ -99,6 +100,9 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 			}
 			if err := c.create(); err != nil {
 				return err
+			}
+			if c.namespace != "" {
+				return c.printForPods(cmd)
 			}
 			return c.printSummary(cmd)
 		},
@@ -227,11 +231,12 @@ func (c *newCluster) create() (err error) {
 		if err != nil {
 			return err
 		}
-		for name, text := range own {
-			files[m.ID+"/"+name] = text
-		}
 		if c.namespace != "" {
 			addToSecret(files, m.ID, own)
+			continue
+		}
+		for name, text := range own {
+			files[m.ID+"/"+name] = text
 		}
 	}
 	return writeFolder(c.out, files)
@@ -283,22 +288,19 @@ func (c *newCluster) nodeFiles(m member) (map[string][]byte, error) {
 // printSummary prints what was created and what to do next.
 func (c *newCluster) printSummary(cmd *cobra.Command) error {
 	var text strings.Builder
-	schedule := ""
-	if c.namespace != "" {
-		fmt.Fprintf(&text, "%-30s becomes the secret leasehold-keys in the namespace %s\n", filepath.Join(c.out, secretFolder), c.namespace)
-	} else {
-		schedule = c.describeSchedule()
-		for _, m := range c.Members {
-			fmt.Fprintf(&text, "%-30s becomes %s on %s\n", filepath.Join(c.out, m.ID), c.Dir, m.Host)
-		}
+	for _, m := range c.Members {
+		fmt.Fprintf(&text, "%-30s becomes %s on %s\n", filepath.Join(c.out, m.ID), c.Dir, m.Host)
 	}
 	fmt.Fprintf(&text, "%-30s goes to every client\n", filepath.Join(c.out, "ca.pem"))
 	fmt.Fprintf(&text, "\n%sKeep %s in a safe place off the nodes: backups cannot be restored without the seal key in it.\n",
-		schedule, c.out)
-	fmt.Fprintf(&text, "The certificates of all nodes expire on %s: run \"leasehold cluster renew\" before then. The CA expires on %s.\n",
-		endDate(c.certLife), endDate(c.caLife))
-	_, err := fmt.Fprint(cmd.OutOrStdout(), text.String())
+		c.describeSchedule(), c.out)
+	_, err := fmt.Fprint(cmd.OutOrStdout(), text.String(), c.describeExpiry())
 	return err
+}
+
+func (c *newCluster) describeExpiry() string {
+	return fmt.Sprintf("The certificates of all nodes expire on %s: run \"leasehold cluster renew\" before then. The CA expires on %s.\n",
+		endDate(c.certLife), endDate(c.caLife))
 }
 
 // newKeyLine returns a new key of size bytes in the format of a key file.

@@ -1,13 +1,18 @@
 package main
 
 import (
+	"encoding/base64"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 // secretFolder has the files of a Kubernetes secret, in the directory of "cluster create".
@@ -53,4 +58,53 @@ func addToSecret(files map[string][]byte, pod string, own map[string][]byte) {
 	} {
 		files[secretFolder+"/"+name] = own[source]
 	}
+}
+
+// printForPods prints what was created to standard error, and the manifests to standard output. Keys are kept off a terminal.
+func (c *newCluster) printForPods(cmd *cobra.Command) error {
+	notes, dir := cmd.ErrOrStderr(), filepath.Join(c.out, secretFolder)
+	fmt.Fprintf(notes, "%-30s becomes the secret leasehold-keys in the namespace %s\n", dir, c.namespace)
+	fmt.Fprintf(notes, "%-30s goes to every client\n\n", filepath.Join(c.out, "ca.pem"))
+	fmt.Fprintf(notes, "Keep %s in a safe place outside the cluster: backups cannot be restored without the seal key in it.\n", c.out)
+	fmt.Fprint(notes, "Pods that begin with key sources do not use that key: keep their offline key too.\n", c.describeExpiry())
+	if c.Name != config.Default().ClusterName {
+		fmt.Fprintf(notes, "Set the chart's value settings.cluster_name to %q.\n", c.Name)
+	}
+	if out := cmd.OutOrStdout(); kit.IsTerminal(out) {
+		_, err := fmt.Fprintf(out, "\nCreate the namespace, and run:\n  kubectl -n %s create secret generic leasehold-keys --from-file=%s\n",
+			c.namespace, dir)
+		return err
+	}
+	return printSecret(cmd.OutOrStdout(), c.namespace, dir)
+}
+
+const secretManifests = `apiVersion: v1
+kind: Namespace
+metadata:
+  name: %[1]q
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: leasehold-keys
+  namespace: %[1]q
+data:
+%[2]s`
+
+// printSecret prints a namespace, and a secret with the files in dir.
+func printSecret(out io.Writer, namespace, dir string) error {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	var data strings.Builder
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(dir, file.Name()))
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(&data, "  %s: %s\n", file.Name(), base64.StdEncoding.EncodeToString(text))
+	}
+	_, err = fmt.Fprintf(out, secretManifests, namespace, &data)
+	return err
 }
