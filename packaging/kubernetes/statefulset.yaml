@@ -24,7 +24,7 @@ spec:
     spec:
       serviceAccountName: "leasehold"
       enableServiceLinks: false # their variables would begin with LEASEHOLD_, like settings
-      terminationGracePeriodSeconds: 65 # for preStop, a drain_time of up to 30 s, and 30 s more
+      terminationGracePeriodSeconds: 70 # for preStop, a drain_time of up to 30 s, and 30 s more
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -149,7 +149,7 @@ spec:
           lifecycle:
             preStop:
               sleep:
-                seconds: 5
+                seconds: 10
           resources:
             limits:
               memory: 2Gi
@@ -167,15 +167,11 @@ spec:
             - name: keys
               mountPath: /etc/leasehold
               readOnly: true
-            - name: audit
-              mountPath: /var/log/leasehold
       volumes:
         - name: keys
           secret:
             secretName: "leasehold-keys"
             defaultMode: 0440
-        - name: audit
-          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

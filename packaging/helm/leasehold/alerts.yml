@@ -86,7 +86,7 @@ groups:
           summary: Credentials of {{ $labels.mount }} are destroyed {{ $value | humanizeDuration }} after their leases end
           description: The target answers, but more leases end than it can handle, or than the mount's rate allows.
       - alert: LeaseholdEndsOverdue
-        expr: leasehold_mount_overdue == 1 and on (instance) leasehold_is_leader == 1 and on (instance) leasehold_restore_held == 0
+        expr: leasehold_mount_overdue == 1 and on (job, instance) leasehold_is_leader == 1 and on (job, instance) leasehold_restore_held == 0
         for: 1m
         labels: {severity: page}
         annotations:

@@ -21,14 +21,15 @@ podDisruptionBudget:
 # The secret with ca.pem, gossip.key, seal.key, POD.pem and POD-key.pem, mounted at /etc/leasehold. The chart never creates or changes it.
 existingSecret: leasehold-keys
 
-# Takes the pods' certificates from cert-manager instead. ca.pem in the secret must contain the issuer's CA.
+# Takes the pods' certificates from cert-manager instead.
 certManager:
   enabled: false
-  issuerRef: {} # name, kind, group
+  issuerRef: {} # name, kind, group; empty: an issuer with the CA in the secret leasehold-ca
   dnsNames: [] # more names of the API
 
 # The settings of docs/reference/configuration.md, with one level for each dot. An empty string unsets one.
 # The chart sets addresses and certificates itself. Credentials go into extraEnv or extraEnvFrom.
+# drain_time is at most 30s, to fit the grace period. listener.tls_client_ca_file is refused, since probes have no certificate.
 settings:
   log_format: json
   seal:
@@ -45,7 +46,7 @@ resources:
 persistence:
   size: 20Gi
   storageClass: "" # empty: the default class
-auditStorage: # for /var/log/leasehold, which otherwise ends with its pod
+auditStorage: # for /var/log/leasehold, which otherwise exists only with extraContainers, and ends with its pod
   enabled: false
   size: 10Gi
   storageClass: ""

@@ -82,10 +82,15 @@ func nodeSettings(t *testing.T, set *appsv1.StatefulSet) (settings map[string]se
 func TestChartTakesEverySettingButItsOwnAndCredentials(t *testing.T) {
 	credential := regexp.MustCompile(`([._]token|secret_key|secret_access_key)$`)
 	for key, s := range nodeSettings(t, find[appsv1.StatefulSet](t, newRelease(t).objects(t))) {
-		own := s.Source == "environment" && key != "log_format" && key != "seal.key_file" || key == "storage.path"
+		own := s.Source == "environment" && key != "log_format" && key != "seal.key_file" || key == "storage.path" ||
+			key == "listener.tls_client_ca_file" // the kubelet has no certificate for its probes
 		want := !own && (!credential.MatchString(key) || key == "require_join_token")
-		r := newRelease(t)
-		must(t, strvals.ParseInto("settings."+key+"=x", r.values))
+		r := newRelease(t, "extraVolumeMounts: [{name: a, mountPath: /x}]")
+		value := "/x"
+		if key == "drain_time" {
+			value = "30s"
+		}
+		must(t, strvals.ParseInto("settings."+key+"="+value, r.values))
 		if _, err := r.render(); (err == nil) != want {
 			t.Errorf("values.schema.json, %s: got %v, want it accepted: %v", key, err, want)
 		}
@@ -115,8 +120,11 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"image: {tag: latest}":                     "tag",
 		"podDisruptionBudget: {maxUnavailable: 2}": "maxUnavailable",
 		"podLabels: {app.kubernetes.io/name: a}":   "podLabels",
-		"certManager: {enabled: true}":             "issuerRef",
+		"certManager: {issuerRef: {kind: Issuer}}": "issuerRef",
 		"serviceMonitor: {enabled: true}":          "Prometheus would be refused",
+		"settings: {drain_time: 31s}":              "drain_time",
+		"settings: {drain_time: 1m}":               "drain_time",
+		"settings: {storage: {snapshot_dir: /a}}":  "no writable volume",
 		"settings: {hold_featur_level: true}":      "hold_featur_level",
 	} {
 		if _, err := newRelease(t, values).render(); err == nil || !strings.Contains(err.Error(), want) {
@@ -137,6 +145,49 @@ func TestChartScalesDownOnlyWhileNoOtherPodIsReplaced(t *testing.T) {
 		r.running = five
 		if _, err := r.render(); (err == nil) != want {
 			t.Errorf("%s: got %v, want it accepted: %v", values, err, want)
+		}
+	}
+}
+
+func TestChartScalesUpWithoutARollingUpdate(t *testing.T) {
+	r := newRelease(t, "updateStrategy: {type: RollingUpdate}", "replicaCount: 5")
+	r.running = find[appsv1.StatefulSet](t, newRelease(t).objects(t))
+	if _, err := r.render(); err == nil || !strings.Contains(err.Error(), "OnDelete") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+func TestChartMonitorsOnlyPodsThatAllowIt(t *testing.T) {
+	monitored := block(t, manual, "serviceMonitor:")
+	for podValues, want := range map[string]bool{"": false, monitored: true} {
+		r := newRelease(t, monitored)
+		r.running = find[appsv1.StatefulSet](t, r.objects(t))
+		r.pods = map[string]corev1.PodSpec{"leasehold-2": podOf(t, podValues).Spec}
+		if _, err := r.render(); (err == nil) != want {
+			t.Errorf("a pod with %q: got %v, want it accepted: %v", podValues, err, want)
+		}
+	}
+}
+
+func podOf(t *testing.T, values string) corev1.PodTemplateSpec {
+	return find[appsv1.StatefulSet](t, newRelease(t, values).objects(t)).Spec.Template
+}
+
+// An emptyDir stops "kubectl drain" and, unless the annotation names it, the cluster autoscaler.
+func TestChartUsesLocalStorageOnlyIfNeeded(t *testing.T) {
+	for values, want := range map[string]string{
+		"":                                   "",
+		"extraContainers: [{name: shipper}]": "audit",
+		block(t, manual, "settings:\n  storage:"): "snapshots",
+	} {
+		pod, got := podOf(t, values), ""
+		for _, v := range pod.Spec.Volumes {
+			if v.EmptyDir != nil {
+				got += v.Name
+			}
+		}
+		if got != want || !strings.Contains(pod.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], want) {
+			t.Errorf("%s: got the volumes %q and %v, want %q", values, got, pod.Annotations, want)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -32,6 +33,7 @@ const (
 // These kinds are added here so that the untagged tests do not compile their modules.
 func init() {
 	kinds["cert-manager.io/v1 Certificate"] = func() any { return new(certv1.Certificate) }
+	kinds["cert-manager.io/v1 Issuer"] = func() any { return new(certv1.Issuer) }
 	kinds["monitoring.coreos.com/v1 ServiceMonitor"] = func() any { return new(monitoringv1.ServiceMonitor) }
 	kinds["monitoring.coreos.com/v1 PrometheusRule"] = func() any { return new(monitoringv1.PrometheusRule) }
 }
@@ -40,7 +42,8 @@ func init() {
 type release struct {
 	namespace string
 	values    map[string]any
-	running   *appsv1.StatefulSet // nil: a new installation
+	running   *appsv1.StatefulSet       // nil: a new installation
+	pods      map[string]corev1.PodSpec // that run, by name
 }
 
 // newRelease merges files of values, as Helm does.
@@ -66,7 +69,7 @@ func (r release) render() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := engine.RenderWithClientProvider(chart, values, setLookup{set: r.running})
+	all, err := engine.RenderWithClientProvider(chart, values, setLookup{set: r.running, pods: r.pods})
 	files := map[string]string{}
 	for name, text := range all {
 		if text = strings.TrimPrefix(strings.TrimSpace(text), "---\n"); text != "" && path.Ext(name) == ".yaml" {
@@ -86,10 +89,11 @@ func (r release) objects(t *testing.T) (objects []any) {
 	return objects
 }
 
-// setLookup answers the templates' lookup of the running StatefulSet.
+// setLookup answers the templates' lookup of the running StatefulSet and its pods.
 type setLookup struct {
 	dynamic.NamespaceableResourceInterface
 	set             *appsv1.StatefulSet
+	pods            map[string]corev1.PodSpec
 	kind, namespace string
 }
 
@@ -104,6 +108,10 @@ func (l setLookup) Namespace(name string) dynamic.ResourceInterface {
 }
 
 func (l setLookup) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
+	if spec, ok := l.pods[name]; ok && l.kind == "v1 Pod" && l.namespace == l.set.Namespace {
+		object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&corev1.Pod{Spec: spec})
+		return &unstructured.Unstructured{Object: object}, err
+	}
 	if l.set == nil || l.kind != "apps/v1 StatefulSet" || l.namespace != l.set.Namespace || name != l.set.Name {
 		return nil, apierrors.NewNotFound(appsv1.Resource("statefulsets"), name)
 	}

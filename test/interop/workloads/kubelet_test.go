@@ -23,10 +23,11 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-const (
-	serviceLag        = 2 * time.Second // for which a deleted pod still gets new connections
-	openShiftID int64 = 1000730000      // the user and the group of volumes, for a pod that names none
-)
+// serviceLag is how long a deleted pod still gets new connections, as with a busy kube-proxy. It exceeds drain_time, so that calls fail
+// without preStop.
+const serviceLag = 8 * time.Second
+
+const openShiftID int64 = 1000730000 // the user and the group of volumes, for a pod that names none
 
 var falseWarning = regexp.MustCompile(`.*(chmod 600|environment variable is ignored).*`)
 
@@ -148,7 +149,8 @@ func (c *cluster) stop(t *testing.T, pods ...*pod) {
 	defer wg.Wait()
 	for _, p := range pods {
 		p.stopProbes()
-		wg.Go(func() {
+		var endpoint sync.WaitGroup
+		endpoint.Go(func() {
 			time.Sleep(serviceLag)
 			p.ready.Store(false)
 		})
@@ -161,6 +163,7 @@ func (c *cluster) stop(t *testing.T, pods ...*pod) {
 			} else if code, err := try(nil, "docker", "wait", p.container()); string(code) != "0\n" {
 				t.Errorf("%s exits with %s (%v)", p.name, code, err)
 			}
+			endpoint.Wait()
 			c.remove(t, p)
 		})
 	}

@@ -4,10 +4,12 @@ package workloads
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +25,7 @@ import (
 const standIns = `
 call() {
   local input="" status output
-  [[ $* != *"-f -" ]] || input=$(cat)
+  [[ $* != *"-f -" && $* != *"exec -i"* ]] || input=$(cat)
   printf '%s\n%s\0' "$*" "$input" >&3
   read -r -d '' status output <&4
   echo "$output"
@@ -33,10 +35,11 @@ helm() { call helm "$@"; }
 kubectl() {
   case $* in
     *--dry-run=client*) command kubectl "$@" ;;
-    *"create secret"*) command kubectl "$@" --dry-run=client -o yaml | call kubectl replace -f - ;;
+    *"create secret"*) command kubectl "$@" --dry-run=client -o yaml | call kubectl create -f - ;;
     *) call kubectl "$@" ;;
   esac
 }
+export -f call kubectl
 `
 
 // operator types the commands of the manual.
@@ -72,7 +75,7 @@ func (o *operator) shell(t *testing.T, script string) string {
 	cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + o.home, "AWS_EC2_METADATA_DISABLED=true"}
 	if p := o.pod("leasehold-0"); p != nil { // as through "kubectl port-forward"
 		cmd.Env = append(cmd.Env, "VAULT_ADDR=https://"+p.address(), "VAULT_TLS_SERVER_NAME=localhost", "VAULT_CACERT=keys/ca.pem",
-			"VAULT_TOKEN="+o.token)
+			"VAULT_TOKEN="+o.token, "HASH="+o.hash)
 	}
 	must(t, cmd.Start())
 	callsEnd.Close()
@@ -103,27 +106,35 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 	switch is := func(prefix string) bool { return strings.HasPrefix(line, prefix) }; {
 	case is("helm install"), is("helm upgrade"):
 		o.apply(t, strings.Split(line, " --set ")[1:])
-	case is("kubectl create namespace"), is("kubectl wait --for=delete"):
-	case is("kubectl replace"):
+	case is("kubectl wait --for=delete"):
+	case is(`kubectl wait --for=jsonpath={.status.readyReplicas}=`):
+		o.awaitReady(t)
+	case is("kubectl create -f"), is("kubectl replace -f"):
+		if namespace, rest, both := bytes.Cut(input, []byte("\n---\n")); both {
+			must(t, yaml.UnmarshalStrict(namespace, new(corev1.Namespace)))
+			input = rest
+		}
 		var secret corev1.Secret
 		must(t, yaml.UnmarshalStrict(input, &secret))
+		if _, exists := o.secrets[secret.Name]; exists != is("kubectl replace") || secret.Namespace != "leasehold" {
+			return 1, "cannot " + args[1] + " the secret"
+		}
 		o.putSecret(t, secret.Name, secret.Data)
 	case is("kubectl exec"):
-		output = string(command(t, nil, "docker", append([]string{"exec", o.pod(args[2]).container()}, args[4:]...)...))
-	case is("kubectl get pods"):
-		for _, p := range o.list() {
-			output += p.name + " "
-		}
+		i := slices.Index(args, "--")
+		output = string(command(t, input, "docker", append([]string{"exec", "-i", o.pod(args[i-1]).container()}, args[i+1:]...)...))
+	case is("kubectl get statefulset/leasehold -o jsonpath={.spec.replicas}"):
+		output = fmt.Sprint(*o.set.Spec.Replicas)
 	case is("kubectl create --raw"):
 		var eviction policyv1.Eviction
 		must(t, yaml.UnmarshalStrict(input, &eviction))
 		if !o.allowsEviction(t) {
-			return 1, "the disruption budget refuses the eviction"
+			return 1, "Cannot evict pod as it would violate the pod's disruption budget."
 		}
 		o.checkBudget(t)
 		o.stop(t, o.pod(eviction.Name))
 		o.reconcile(t)
-	case is("kubectl delete pvc/"):
+	case is("kubectl delete"):
 		for _, object := range args[2:] {
 			if name, ok := strings.CutPrefix(object, "pvc/"); ok {
 				must(t, os.RemoveAll(o.claim(name)))
@@ -141,7 +152,10 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 // apply installs or upgrades the chart, with the values and some arguments of --set.
 func (o *operator) apply(t *testing.T, overrides []string) {
 	r := newRelease(t, o.values...)
-	r.running = o.set
+	r.running, r.pods = o.set, map[string]corev1.PodSpec{}
+	for _, p := range o.list() {
+		r.pods[p.name] = p.spec
+	}
 	for _, override := range overrides {
 		must(t, strvals.ParseInto(override, r.values))
 	}
@@ -150,7 +164,7 @@ func (o *operator) apply(t *testing.T, overrides []string) {
 	if got := o.set.Spec.UpdateStrategy.Type; got != appsv1.OnDeleteStatefulSetStrategyType {
 		t.Fatalf("the strategy is %s, which replaces pods without asking the budget", got)
 	}
-	o.issueCertificates(t, o.home+"/keys")
+	o.issueCertificates(t)
 	o.reconcile(t)
 	if r.running != nil {
 		o.checkBudget(t)

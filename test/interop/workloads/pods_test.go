@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -16,18 +17,23 @@ import (
 	"filippo.io/age"
 
 	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
+	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
 // The beginnings of blocks of the manual that several steps need.
 const (
 	helmUpgrade  = "helm -n leasehold upgrade leasehold packaging/helm/leasehold -f values.yaml\n"
-	updateSecret = "kubectl -n leasehold create secret"
+	updateSecret = "kubectl -n leasehold create secret generic"
 )
 
 // TestPods follows docs/operate/kubernetes.md through the life of one installation, so each step needs those before it.
 func TestPods(t *testing.T) {
 	o := &operator{cluster: newCluster(t), home: t.TempDir()}
+	packaging, err := filepath.Abs(root + "/packaging")
+	must(t, err)
+	must(t, os.Symlink(packaging, o.home+"/packaging"))
 	site := newOffsite(t, o)
 	for _, step := range []struct {
 		name string
@@ -39,7 +45,8 @@ func TestPods(t *testing.T) {
 		{"scale to five", o.unnoticed(o.scaleUp)},
 		{"renew the certificates", o.unnoticed(o.renew)},
 		{"scale to three", o.unnoticed(o.scaleDown)},
-		{"recover from S3 on OpenShift with cert-manager", func(t *testing.T) { o.recoverFrom(t, site) }},
+		{"recover from S3 with a key file", func(t *testing.T) { o.recoverWithKeyFile(t, site) }},
+		{"recover with KMS on OpenShift with cert-manager", func(t *testing.T) { o.recoverWithKMS(t, site) }},
 		{"renew by cert-manager", o.unnoticed(o.renewByCertManager)},
 		{"no lease is lost", o.checkLeases},
 	} {
@@ -54,31 +61,37 @@ type offsite struct {
 	bucket *buckettest.Server
 	url    string
 	key    *age.X25519Identity
+	kms    keysource.KMS
+}
+
+// serve returns the URL at which pods reach a handler until the test ends.
+func (c *cluster) serve(t *testing.T, handler http.Handler) string {
+	listener, err := net.Listen("tcp", c.gateway.String()+":0")
+	must(t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 func newOffsite(t *testing.T, o *operator) offsite {
-	listener, err := net.Listen("tcp", o.gateway.String()+":0")
-	must(t, err)
-	bucket := buckettest.New()
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: bucket}}
-	server.Start()
-	t.Cleanup(server.Close)
+	bucket, kms := buckettest.New(), sourcetest.NewKMSIn("eu-central-1")
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	o.putSecret(t, "leasehold-s3", map[string][]byte{
 		"AWS_ACCESS_KEY_ID": []byte(buckettest.AccessKey), "AWS_SECRET_ACCESS_KEY": []byte(buckettest.SecretKey),
 	})
-	return offsite{bucket, server.URL, key}
+	must(t, os.WriteFile(o.home+"/offline.key", []byte(key.String()), 0o600))
+	return offsite{bucket, o.serve(t, bucket), key, kms.Config(o.serve(t, kms))}
 }
 
 func (o *operator) install(t *testing.T) {
-	o.follow(t, "kubectl create namespace")
 	o.follow(t, "helm -n leasehold install")
 	o.awaitReady(t)
 }
 
 func (o *operator) initialize(t *testing.T) {
-	o.values = []string{block(t, manual, "image:")}
+	o.values = []string{block(t, manual, "image:"), "auditStorage: {enabled: true}"}
 	o.follow(t, "leasehold cluster create")
 	o.install(t)
 	out := o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator init")
@@ -104,9 +117,12 @@ func (o *operator) rollOut(t *testing.T, site offsite) {
 settings:
   storage: {snapshot_every: 10s, snapshot_upload: {aws_s3_endpoint: %q, aws_s3_force_path_style: true}}
   seal: {age: {recipients: [%s]}}`, site.url, site.key.Recipient()))
+	o.apply(t, []string{"serviceMonitor.enabled=false"})
+	o.follow(t, "packaging/helm/roll-out.sh")
+	if ready := len(o.ready()); ready != 3 {
+		t.Errorf("the rollout ends with %d ready pods", ready)
+	}
 	o.follow(t, helmUpgrade)
-	o.follow(t, "for pod in $(kubectl")
-	o.awaitReady(t)
 	o.scrape(t)
 }
 
@@ -150,37 +166,62 @@ func (o *operator) scaleDown(t *testing.T) {
 	o.checkBudget(t)
 }
 
-// recoverFrom loses all pods, volumes and keys, and follows docs/operate/site-loss.md.
-func (o *operator) recoverFrom(t *testing.T, site offsite) {
+// startOver loses all pods, volumes and keys, and makes a new secret.
+func (o *operator) startOver(t *testing.T) {
+	for _, p := range o.list() {
+		o.remove(t, p)
+	}
+	must(t, os.RemoveAll(o.claim("")))
+	must(t, os.RemoveAll(o.home+"/keys"))
+	delete(o.secrets, "leasehold-keys")
+	o.set = nil
+	o.follow(t, "leasehold cluster create")
+}
+
+func (o *operator) recoverBackup(t *testing.T) {
+	o.token = printed(t, o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator raft snapshot recover"), rootToken)
+	o.checkLeases(t)
+}
+
+// recoverWithKeyFile leaves the state held, so that the bucket gets no backup of a second cluster.
+func (o *operator) recoverWithKeyFile(t *testing.T, site offsite) {
 	for range 2 { // the first may have begun before the last lease
 		before := site.bucket.Keys()
 		harness.Eventually(t, "another upload", func() bool {
 			return slices.ContainsFunc(site.bucket.Keys(), func(key string) bool { return !slices.Contains(before, key) })
 		})
 	}
-	for _, p := range o.list() {
-		o.remove(t, p)
-	}
-	must(t, os.RemoveAll(o.claim("")))
-	must(t, os.RemoveAll(o.home+"/keys"))
-	o.set = nil
-
-	o.follow(t, "leasehold cluster create")
+	o.startOver(t)
 	o.shell(t, fmt.Sprintf(`export AWS_ENDPOINT_URL=%s AWS_REGION=eu-central-1 AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s
 leasehold operator raft snapshot prepare -dir=keys -hash=%s -identity=- s3://backups <<<%s`,
 		site.url, buckettest.AccessKey, buckettest.SecretKey, o.hash, site.key))
-	o.values = append(o.values, block(t, manual, "certManager:"), "openshift: true", "auditStorage: {enabled: true}")
+	o.follow(t, updateSecret)
+	o.install(t)
+	o.recoverBackup(t)
+}
+
+func (o *operator) recoverWithKMS(t *testing.T, site offsite) {
+	o.startOver(t)
+	must(t, os.Remove(o.home+"/keys/secret/seal.key"))
+	o.follow(t, updateSecret)
+	o.follow(t, "kubectl -n leasehold create secret tls")
+	o.values = append(o.values, block(t, manual, "certManager:"), block(t, manual, "settings:\n  seal:"), fmt.Sprintf(`
+openshift: true
+settings: {seal: {awskms: {endpoint: %q, access_key: %s}}}
+extraEnv: [{name: LEASEHOLD_SEAL__AWSKMS__SECRET_KEY, value: unchecked}]`, site.kms.Endpoint, site.kms.AccessKey))
 	o.install(t)
 	if ids := o.set.Spec.Template.Spec.SecurityContext; ids.RunAsUser != nil || ids.FSGroup != nil {
 		t.Errorf("OpenShift would refuse %v", ids)
 	}
-	o.token = printed(t, o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator raft snapshot recover"), rootToken)
+	o.follow(t, "for i in 0 1 2")
+	o.awaitReady(t)
+	o.recoverBackup(t)
 	o.shell(t, "leasehold operator raft snapshot release -extend")
 	o.checkLeases(t)
 }
 
 func (o *operator) renewByCertManager(t *testing.T) {
-	o.issueCertificates(t, o.home+"/keys")
+	o.issueCertificates(t)
 	o.awaitCertificates(t, func(pod string) []byte { return o.secrets[pod+"-tls"]["tls.crt"] })
 	o.scrape(t)
 }

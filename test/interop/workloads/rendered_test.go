@@ -59,6 +59,9 @@ func TestChartHasTheVersionOfTheProduct(t *testing.T) {
 	if chart.Metadata.Version != want || image != "leasehold:"+want {
 		t.Errorf("Chart.yaml gives the version %s and the image %s, want %s", chart.Metadata.Version, image, want)
 	}
+	if !strings.Contains(string(read(t, root+"/docs/"+manual)), "your-registry/"+image) {
+		t.Errorf("docs/%s does not tag the image as %s", manual, image)
+	}
 }
 
 func TestManifestsKeepTheReleasedNamesAndImmutableFields(t *testing.T) {

@@ -81,11 +81,16 @@ func swapFiles(t *testing.T, dir string, files map[string][]byte, mode fs.FileMo
 	must(t, errors.Join(os.Chmod(next, 0o755), os.Symlink(filepath.Base(next), dir+"/..next"), os.Rename(dir+"/..next", dir+"/..data")))
 }
 
-// issueCertificates stands in for cert-manager with the CA in dir. A certificate has only what its manifest asks for.
-func (c *cluster) issueCertificates(t *testing.T, dir string) {
-	ca, err := tls.LoadX509KeyPair(dir+"/ca.pem", dir+"/ca-key.pem")
-	must(t, err)
+// issueCertificates stands in for cert-manager. A certificate has only what its manifest asks for.
+func (c *cluster) issueCertificates(t *testing.T) {
 	for _, request := range findAll[certv1.Certificate](c.objects) {
+		issuer := find[certv1.Issuer](t, c.objects)
+		if request.Spec.IssuerRef.Name != issuer.Name {
+			t.Fatalf("there is no issuer %v", request.Spec.IssuerRef)
+		}
+		secret := c.secrets[issuer.Spec.CA.SecretName]
+		ca, err := tls.X509KeyPair(secret["tls.crt"], secret["tls.key"])
+		must(t, err)
 		cert := &x509.Certificate{DNSNames: request.Spec.DNSNames, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 0, 90)}
 		for _, ip := range request.Spec.IPAddresses {
 			cert.IPAddresses = append(cert.IPAddresses, net.ParseIP(ip))

@@ -1,4 +1,15 @@
 {{- if .Values.certManager.enabled }}
+{{- if not .Values.certManager.issuerRef }}
+# Signs with the CA that nodes and clients already trust. One that cert-manager makes would change its key when it is renewed.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: leasehold
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  ca:
+    secretName: leasehold-ca
+{{- end }}
 {{- range until (int .Values.replicaCount) }}
 {{- $pod := printf "leasehold-%d" . }}
 ---
@@ -10,7 +21,7 @@ metadata:
 spec:
   secretName: {{ $pod }}-tls
   issuerRef:
-    {{- toYaml $.Values.certManager.issuerRef | nindent 4 }}
+    {{- $.Values.certManager.issuerRef | default (dict "name" "leasehold") | toYaml | nindent 4 }}
   privateKey:
     algorithm: ECDSA
     rotationPolicy: Always

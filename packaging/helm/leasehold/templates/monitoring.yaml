@@ -1,10 +1,6 @@
 {{- $monitor := .Values.serviceMonitor }}
 {{- if $monitor.enabled }}
 {{- $job := include "leasehold.globalName" . }}
-{{- $open := dig "listener" "telemetry" "unauthenticated_metrics_access" false .Values.settings | toString | eq "true" }}
-{{- if not (or $open $monitor.tokenSecret) }}
-  {{- fail "Prometheus would be refused: set settings.listener.telemetry.unauthenticated_metrics_access=true, or serviceMonitor.tokenSecret" }}
-{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -53,6 +49,18 @@ metadata:
   labels:
     {{- toYaml $monitor.labels | nindent 4 }}
 spec:
-  {{- .Files.Get "alerts.yml" | replace `job="leasehold"` (printf "job=%q" $job) | nindent 2 }}
+  {{- /* Every selector gets the job, since Vault and other installations have series of the same names. */}}
+  {{- $own := printf "{job=%q}" $job }}
+  {{- $rules := .Files.Get "alerts.yml" | replace `{job="leasehold"}` $own }}
+  {{- $rules = regexReplaceAll `\b(leasehold|vault)_\w+` $rules (print "${0}" $own) | replace `"}{` `", ` }}
+  {{- $prefix := get (.Values.settings.telemetry | default dict) "metrics_prefix" | default "vault" }}
+  {{- $rules | replace "vault_" (print $prefix "_") | trim | nindent 2 }}
+        - alert: LeaseholdPodMissing # a pod without an address is no target, so it has no "up" that could be 0
+          expr: count by (job) (up{{ $own }}) < {{ .Values.replicaCount }} or absent(up{{ $own }})
+          for: 2m
+          labels: {severity: page}
+          annotations:
+            summary: Pods are missing or cannot start
+            description: Without a majority, no lease is renewed or ended. "kubectl -n {{ .Release.Namespace }} get events" shows why.
 {{- end }}
 {{- end }}

@@ -1,6 +1,11 @@
 {{- $storage := .Values.settings.storage | default dict }}
 {{- /* Uploads need a directory, but neither a shared nor a lasting one. */}}
-{{- $needsSnapshotDir := and (dig "snapshot_upload" "aws_s3_bucket" "" $storage) (not $storage.snapshot_dir) -}}
+{{- $needsSnapshotDir := and (dig "snapshot_upload" "aws_s3_bucket" "" $storage) (not $storage.snapshot_dir) }}
+{{- $shipsAudit := and .Values.extraContainers (not .Values.auditStorage.enabled) }}
+{{- $annotations := .Values.podAnnotations }}
+{{- if or $needsSnapshotDir $shipsAudit }}
+  {{- $annotations = merge dict ($annotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "audit,snapshots") }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -32,14 +37,14 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.podAnnotations }}
+      {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: {{ quote .Values.serviceAccount.name }}
       enableServiceLinks: false # their variables would begin with LEASEHOLD_, like settings
-      terminationGracePeriodSeconds: 65 # for preStop, a drain_time of up to 30 s, and 30 s more
+      terminationGracePeriodSeconds: 70 # for preStop, a drain_time of up to 30 s, and 30 s more
       {{- range list "affinity" "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "imagePullSecrets" "shareProcessNamespace" }}
         {{- if get $.Values . }}
           {{- pick $.Values . | toYaml | nindent 6 }}
@@ -165,7 +170,7 @@ spec:
           lifecycle:
             preStop:
               sleep:
-                seconds: 5
+                seconds: 10
           {{- with .Values.resources }}
           resources:
             {{- toYaml . | nindent 12 }}
@@ -181,8 +186,10 @@ spec:
             - name: keys
               mountPath: /etc/leasehold
               readOnly: true
+            {{- if or $shipsAudit .Values.auditStorage.enabled }}
             - name: audit
               mountPath: /var/log/leasehold
+            {{- end }}
             {{- if $needsSnapshotDir }}
             - name: snapshots
               mountPath: /var/backups/leasehold
@@ -215,7 +222,7 @@ spec:
             secretName: {{ quote .Values.existingSecret }}
             defaultMode: 0440
           {{- end }}
-        {{- if not .Values.auditStorage.enabled }}
+        {{- if $shipsAudit }}
         - name: audit
           emptyDir: {}
         {{- end }}

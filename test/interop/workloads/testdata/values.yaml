@@ -8,7 +8,7 @@ certManager: {enabled: true, issuerRef: {name: marker-issuer}, dnsNames: [marker
 settings:
   cluster_name: marker-cluster
   ui: false
-  storage: {snapshot_threshold: 2000000, snapshot_dir: /marker-snapshots, snapshot_upload: {aws_s3_bucket: marker-bucket}}
+  storage: {snapshot_threshold: 2000000, snapshot_dir: /marker-mount/marker-snapshots, snapshot_upload: {aws_s3_bucket: marker-bucket}}
   listener: {x_forwarded_for_client_addr: true, x_forwarded_for_authorized_addrs: [192.0.2.1, 192.0.2.2]}
 resources: {limits: {marker-resource: 1}}
 persistence: {size: 1Gi, storageClass: marker-data}

@@ -1,0 +1,63 @@
+//go:build system
+
+package workloads
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"sigs.k8s.io/yaml"
+)
+
+func TestChartAlerts(t *testing.T) {
+	const own, other = `{job="leasehold",instance="leasehold-0"}`, `{job="leasehold-staging",instance="leasehold-0"}`
+	const second, third = `up{job="leasehold",instance="leasehold-1"}`, `up{job="leasehold",instance="leasehold-2"}`
+	const gone = "1 1 stale"
+	for name, c := range map[string]struct {
+		values string
+		series map[string]string
+		fires  bool
+	}{
+		"healthy":            {"", map[string]string{}, false},
+		"no leader":          {"", map[string]string{"leasehold_is_leader" + own: "0x20"}, true},
+		"one pod pending":    {"", map[string]string{third: gone}, true},
+		"all pods pending":   {"", map[string]string{"up" + own: gone, second: gone, third: gone, "leasehold_is_leader" + own: gone}, true},
+		"other installation": {"", map[string]string{"leasehold_is_leader" + other: "0x20"}, false},
+		"a Vault":            {"", map[string]string{`vault_expire_num_irrevocable_leases{job="vault"}`: "1x20"}, false},
+		"other prefix": {"settings: {telemetry: {metrics_prefix: lh}}",
+			map[string]string{"lh_raft_peers" + own: "5x20", "leasehold_failure_tolerance" + own: "0x20"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			type object = map[string]any
+			rule := find[monitoringv1.PrometheusRule](t, newRelease(t, block(t, manual, "serviceMonitor:"), c.values).objects(t))
+			for _, healthy := range []string{"up" + own, second, third, "leasehold_is_leader" + own} {
+				if c.series[healthy] == "" {
+					c.series[healthy] = "1x20"
+				}
+			}
+			var input []object
+			for series, values := range c.series {
+				input = append(input, object{"series": series, "values": values})
+			}
+			check := object{"expr": `ALERTS{alertstate="firing"}`, "eval_time": "15m"}
+			if c.fires {
+				check["expr"] = `absent(ALERTS{alertstate="firing"})`
+			}
+			dir := t.TempDir()
+			for file, content := range map[string]any{"rules.yml": rule.Spec, "test.yml": object{
+				"rule_files": []string{"rules.yml"},
+				"tests":      []object{{"interval": "1m", "input_series": input, "promql_expr_test": []object{check}}},
+			}} {
+				text, err := yaml.Marshal(content)
+				must(t, err)
+				must(t, os.WriteFile(dir+"/"+file, text, 0o600))
+			}
+			if out, err := exec.Command("promtool", "test", "rules", dir+"/test.yml").CombinedOutput(); err != nil {
+				t.Errorf("want an alert: %v; %s", c.fires, strings.Join(strings.Fields(string(out)), " "))
+			}
+		})
+	}
+}
