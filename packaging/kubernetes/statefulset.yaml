@@ -172,8 +172,11 @@ spec:
           secret:
             secretName: "leasehold-keys"
             defaultMode: 0440
+  # The API server adds apiVersion and kind, so Argo CD would see a difference without them.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

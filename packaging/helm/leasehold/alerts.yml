@@ -65,8 +65,9 @@ groups:
         annotations:
           summary: The state of {{ $labels.peer }} differs from that of the others
           description: It was stopped, unless no majority agrees. Its memory or disk may be faulty; see docs/operate/lost-majority.md.
+      # A node that has just started campaigns until the others find its new address.
       - alert: LeaseholdElections
-        expr: increase(vault_raft_state_candidate[15m]) > 3
+        expr: increase(vault_raft_state_candidate[15m]) > 3 unless on (job, instance) time() - process_start_time_seconds < 17 * 60
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps starting elections"

@@ -35,6 +35,7 @@ settings:
   seal:
     key_file: /etc/leasehold/seal.key
 
+# Your values are merged with these, so change the memory request and limit together.
 resources:
   requests:
     cpu: 500m
@@ -45,13 +46,14 @@ resources:
 # Kubernetes refuses changes to these two after the installation.
 persistence:
   size: 20Gi
-  storageClass: "" # empty: the default class
+  storageClass: "" # empty: the default class; "-": none
 auditStorage: # for /var/log/leasehold, which otherwise exists only with extraContainers, and ends with its pod
   enabled: false
   size: 10Gi
   storageClass: ""
 
-# One pod on each machine. For a trial on a single machine, set affinity to null.
+singleMachine: false # true: ignores affinity, for a trial
+# One pod on each machine.
 affinity:
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:
@@ -77,9 +79,17 @@ serviceAccount:
 rbac:
   create: true # lets the account review tokens, for logins by auth/kubernetes
 
+service:
+  type: ClusterIP
+  annotations: {}
+networkPolicy:
+  enabled: true
+  clients: [] # who reaches the API, as in a policy's "from"; include Prometheus. Empty: everybody
+
 # true: OpenShift chooses the user and the group.
 openshift: false
 
+extraLabels: {} # of the StatefulSet and the Services
 podLabels: {}
 podAnnotations: {}
 extraEnv: []

@@ -15,6 +15,7 @@ import (
 func TestChartAlerts(t *testing.T) {
 	const own, other = `{job="leasehold",instance="leasehold-0"}`, `{job="leasehold-staging",instance="leasehold-0"}`
 	const second, third = `up{job="leasehold",instance="leasehold-1"}`, `up{job="leasehold",instance="leasehold-2"}`
+	const campaigns, started = "vault_raft_state_candidate" + own, "process_start_time_seconds" + own
 	const gone = "1 1 stale"
 	for name, c := range map[string]struct {
 		values string
@@ -27,6 +28,8 @@ func TestChartAlerts(t *testing.T) {
 		"all pods pending":   {"", map[string]string{"up" + own: gone, second: gone, third: gone, "leasehold_is_leader" + own: gone}, true},
 		"other installation": {"", map[string]string{"leasehold_is_leader" + other: "0x20"}, false},
 		"a Vault":            {"", map[string]string{`vault_expire_num_irrevocable_leases{job="vault"}`: "1x20"}, false},
+		"elections":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x20"}, true},
+		"a new pod":          {"", map[string]string{campaigns: "0x10 9x10", started: "-3600x10 630x10"}, false},
 		"other prefix": {"settings: {telemetry: {metrics_prefix: lh}}",
 			map[string]string{"lh_raft_peers" + own: "5x20", "leasehold_failure_tolerance" + own: "0x20"}, true},
 	} {

@@ -3,6 +3,7 @@
 package workloads
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os/exec"
@@ -28,7 +29,8 @@ func TestChart(t *testing.T) {
 	admission, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
 	must(t, err)
 	restricted := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
-	others := []string{"", string(read(t, "testdata/values.yaml")), "serviceAccount: {create: false}", "rbac: {create: false}"}
+	others := []string{"", string(read(t, "testdata/values.yaml")), "serviceAccount: {create: false}", "rbac: {create: false}",
+		"networkPolicy: {enabled: false}"}
 	for i, values := range append(others, blocks(t, manual, "yaml")...) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Log(values)
@@ -86,10 +88,7 @@ func TestChartTakesEverySettingButItsOwnAndCredentials(t *testing.T) {
 			key == "listener.tls_client_ca_file" // the kubelet has no certificate for its probes
 		want := !own && (!credential.MatchString(key) || key == "require_join_token")
 		r := newRelease(t, "extraVolumeMounts: [{name: a, mountPath: /x}]")
-		value := "/x"
-		if key == "drain_time" {
-			value = "30s"
-		}
+		value := cmp.Or(map[string]string{"drain_time": "30s", "log_level": "warn", "log_format": "text"}[key], "/x")
 		must(t, strvals.ParseInto("settings."+key+"="+value, r.values))
 		if _, err := r.render(); (err == nil) != want {
 			t.Errorf("values.schema.json, %s: got %v, want it accepted: %v", key, err, want)
@@ -125,6 +124,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"settings: {drain_time: 31s}":              "drain_time",
 		"settings: {drain_time: 1m}":               "drain_time",
 		"settings: {storage: {snapshot_dir: /a}}":  "no writable volume",
+		"settings: {log_level: INFO}":              "log_level",
+		"settings:":                                "delete that line",
 		"settings: {hold_featur_level: true}":      "hold_featur_level",
 	} {
 		if _, err := newRelease(t, values).render(); err == nil || !strings.Contains(err.Error(), want) {
@@ -166,6 +167,13 @@ func TestChartMonitorsOnlyPodsThatAllowIt(t *testing.T) {
 		if _, err := r.render(); (err == nil) != want {
 			t.Errorf("a pod with %q: got %v, want it accepted: %v", podValues, err, want)
 		}
+	}
+}
+
+func TestChartForATrial(t *testing.T) {
+	set := find[appsv1.StatefulSet](t, newRelease(t, "singleMachine: true", `persistence: {storageClass: "-"}`).objects(t)).Spec
+	if affinity, class := set.Template.Spec.Affinity, *set.VolumeClaimTemplates[0].Spec.StorageClassName; affinity != nil || class != "" {
+		t.Errorf("got the affinity %v and the class %q, want none", affinity, class)
 	}
 }
 

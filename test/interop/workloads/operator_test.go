@@ -5,6 +5,7 @@ package workloads
 import (
 	"bufio"
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -50,6 +51,14 @@ type operator struct {
 	token  string   // the root token; empty before there is one
 	hash   string   // of the seal key
 	leases []string // all that clients were given
+}
+
+func newOperator(t *testing.T, c *cluster) *operator {
+	o := &operator{cluster: c, home: t.TempDir()}
+	packaging, err := filepath.Abs(root + "/packaging")
+	must(t, err)
+	must(t, os.Symlink(packaging, o.home+"/packaging"))
+	return o
 }
 
 // follow runs the manual's block that begins with the given text.
@@ -123,6 +132,11 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 	case is("kubectl exec"):
 		i := slices.Index(args, "--")
 		output = string(command(t, input, "docker", append([]string{"exec", "-i", o.pod(args[i-1]).container()}, args[i+1:]...)...))
+	case is("kubectl get secret/leasehold-keys"):
+		file := strings.NewReplacer("jsonpath={.data.", "", `\.`, ".", "}", "").Replace(args[4])
+		output = base64.StdEncoding.EncodeToString(o.secrets["leasehold-keys"][file])
+	case is("kubectl get pod/"): // whether it has started
+		output = "true"
 	case is("kubectl get statefulset/leasehold -o jsonpath={.spec.replicas}"):
 		output = fmt.Sprint(*o.set.Spec.Replicas)
 	case is("kubectl create --raw"):

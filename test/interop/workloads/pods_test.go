@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -25,15 +24,12 @@ import (
 // The beginnings of blocks of the manual that several steps need.
 const (
 	helmUpgrade  = "helm -n leasehold upgrade leasehold packaging/helm/leasehold -f values.yaml\n"
-	updateSecret = "kubectl -n leasehold create secret generic"
+	updateSecret = "packaging/helm/update-secret.sh"
 )
 
 // TestPods follows docs/operate/kubernetes.md through the life of one installation, so each step needs those before it.
 func TestPods(t *testing.T) {
-	o := &operator{cluster: newCluster(t), home: t.TempDir()}
-	packaging, err := filepath.Abs(root + "/packaging")
-	must(t, err)
-	must(t, os.Symlink(packaging, o.home+"/packaging"))
+	o := newOperator(t, newCluster(t))
 	site := newOffsite(t, o)
 	for _, step := range []struct {
 		name string

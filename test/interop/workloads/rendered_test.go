@@ -69,6 +69,9 @@ func TestManifestsKeepTheReleasedNamesAndImmutableFields(t *testing.T) {
 		fields := []any{reflect.TypeOf(object), object.(metav1.Object).GetName()}
 		switch o := object.(type) {
 		case *appsv1.StatefulSet:
+			for i := range o.Spec.VolumeClaimTemplates { // as the API server does when it converts them
+				o.Spec.VolumeClaimTemplates[i].TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}
+			}
 			return append(fields, o.Spec.Selector, o.Spec.ServiceName, o.Spec.PodManagementPolicy, o.Spec.VolumeClaimTemplates,
 				o.Spec.RevisionHistoryLimit)
 		case *corev1.Service:

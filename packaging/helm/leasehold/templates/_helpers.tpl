@@ -24,7 +24,7 @@ leasehold{{ if ne .Release.Namespace "leasehold" }}-{{ .Release.Namespace }}{{ e
 {{- define "leasehold.claim" -}}
 accessModes: [ReadWriteOnce]
 {{- with .storageClass }}
-storageClassName: {{ quote . }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
 {{- end }}
 resources:
   requests:

@@ -1,3 +1,4 @@
+{{- if .Values.networkPolicy.enabled }}
 # Clients reach the API; the ports between the nodes are for the nodes alone.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -12,6 +13,13 @@ spec:
   ingress:
     - ports:
         - port: api
+      {{- with .Values.networkPolicy.clients }}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: leasehold
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     - from:
         - podSelector:
             matchLabels:
@@ -21,3 +29,4 @@ spec:
         - port: gossip
         - port: gossip-udp
           protocol: UDP
+{{- end }}

@@ -6,7 +6,17 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels:
     app.kubernetes.io/name: leasehold
+    {{- with .Values.extraLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- with .Values.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  {{- if ne .Values.service.type "ClusterIP" }}
+  type: {{ .Values.service.type }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: leasehold
   ports:
@@ -23,6 +33,9 @@ metadata:
   labels:
     app.kubernetes.io/name: leasehold
     app.kubernetes.io/component: nodes # so that Prometheus finds each pod once
+    {{- with .Values.extraLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,4 +1,5 @@
-{{- $storage := .Values.settings.storage | default dict }}
+{{- $settings := required "an empty \"settings:\" removes the chart's defaults: delete that line" .Values.settings }}
+{{- $storage := $settings.storage | default dict }}
 {{- /* Uploads need a directory, but neither a shared nor a lasting one. */}}
 {{- $needsSnapshotDir := and (dig "snapshot_upload" "aws_s3_bucket" "" $storage) (not $storage.snapshot_dir) }}
 {{- $shipsAudit := and .Values.extraContainers (not .Values.auditStorage.enabled) }}
@@ -13,6 +14,9 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels:
     app.kubernetes.io/name: leasehold
+    {{- with .Values.extraLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   serviceName: leasehold-nodes
   replicas: {{ .Values.replicaCount }}
@@ -45,7 +49,10 @@ spec:
       serviceAccountName: {{ quote .Values.serviceAccount.name }}
       enableServiceLinks: false # their variables would begin with LEASEHOLD_, like settings
       terminationGracePeriodSeconds: 70 # for preStop, a drain_time of up to 30 s, and 30 s more
-      {{- range list "affinity" "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "imagePullSecrets" "shareProcessNamespace" }}
+      {{- if and .Values.affinity (not .Values.singleMachine) }}
+        {{- pick .Values "affinity" | toYaml | nindent 6 }}
+      {{- end }}
+      {{- range list "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "imagePullSecrets" "shareProcessNamespace" }}
         {{- if get $.Values . }}
           {{- pick $.Values . | toYaml | nindent 6 }}
         {{- end }}
@@ -233,13 +240,18 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+  # The API server adds apiVersion and kind, so Argo CD would see a difference without them.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         {{- include "leasehold.claim" .Values.persistence | nindent 8 }}
     {{- if .Values.auditStorage.enabled }}
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: audit
       spec:
         {{- include "leasehold.claim" .Values.auditStorage | nindent 8 }}
