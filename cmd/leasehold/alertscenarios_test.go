@@ -92,6 +92,7 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	w.await(`leasehold_problem{kind="certificate_ends"}`, equal(1))
 	w.await("leasehold_is_leader", equal(1))
 	w.await("vault_raft_state_candidate", above(0))
+	w.await("process_start_time_seconds", above(0))
 	for _, which := range []string{`certificate="listener"`, `certificate="cluster_tls"`} {
 		w.await("leasehold_certificate_expiration_timestamp_seconds", func(end float64) bool {
 			return (time.Until(time.Unix(int64(end), 0)) - day).Abs() < time.Hour

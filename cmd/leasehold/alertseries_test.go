@@ -38,7 +38,7 @@ var fullDiskSelectors = []string{"leasehold_disk_full", `vault_raft_boltdb_store
 
 var alertScenarios = []alertScenario{
 	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
-		`leasehold_problem{kind="certificate_ends"}`,
+		`leasehold_problem{kind="certificate_ends"}`, "process_start_time_seconds",
 		"leasehold_certificate_expiration_timestamp_seconds", "leasehold_expiry_ended_seconds_bucket",
 		"leasehold_expiry_destroyed_seconds_bucket", "leasehold_mount_frozen", "leasehold_backend_up",
 		`leasehold_revocations_total{result="failed"}`, "vault_expire_num_irrevocable_leases", "leasehold_mount_undestroyed_seconds",

@@ -4,6 +4,7 @@ package workloads
 
 import (
 	"bytes"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -61,16 +62,25 @@ type offsite struct {
 }
 
 // serve returns the URL at which pods reach a handler until the test ends.
-func (c *cluster) serve(t *testing.T, handler http.Handler) string {
+func (c *cluster) serve(t *testing.T, handler http.Handler, certs ...tls.Certificate) string {
 	listener, err := net.Listen("tcp", c.gateway.String()+":0")
 	must(t, err)
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
-	server.Start()
+	if certs == nil {
+		server.Start()
+	} else {
+		server.TLS = &tls.Config{Certificates: certs}
+		server.StartTLS()
+	}
 	t.Cleanup(server.Close)
 	return server.URL
 }
 
 func newOffsite(t *testing.T, o *operator) offsite {
+	o.shell(t, "leasehold tls ca create -out=kms-ca")
+	o.shell(t, "leasehold tls cert create -ca=kms-ca.pem -ca-key=kms-ca-key.pem -node=kms -out=kms -name="+o.gateway.String())
+	cert, err := tls.LoadX509KeyPair(o.home+"/kms.pem", o.home+"/kms-key.pem")
+	must(t, err)
 	bucket, kms := buckettest.New(), sourcetest.NewKMSIn("eu-central-1")
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
@@ -78,7 +88,7 @@ func newOffsite(t *testing.T, o *operator) offsite {
 		"AWS_ACCESS_KEY_ID": []byte(buckettest.AccessKey), "AWS_SECRET_ACCESS_KEY": []byte(buckettest.SecretKey),
 	})
 	must(t, os.WriteFile(o.home+"/offline.key", []byte(key.String()), 0o600))
-	return offsite{bucket, o.serve(t, bucket), key, kms.Config(o.serve(t, kms))}
+	return offsite{bucket, o.serve(t, bucket), key, kms.Config(o.serve(t, kms, cert))}
 }
 
 func (o *operator) install(t *testing.T) {
@@ -198,13 +208,15 @@ leasehold operator raft snapshot prepare -dir=keys -hash=%s -identity=- s3://bac
 
 func (o *operator) recoverWithKMS(t *testing.T, site offsite) {
 	o.startOver(t)
-	must(t, os.Remove(o.home+"/keys/secret/seal.key"))
+	o.shell(t, "rm keys/secret/seal.key; cp kms-ca.pem keys/secret")
 	o.follow(t, updateSecret)
 	o.follow(t, "kubectl -n leasehold create secret tls")
 	o.values = append(o.values, block(t, manual, "certManager:"), block(t, manual, "settings:\n  seal:"), fmt.Sprintf(`
 openshift: true
 settings: {seal: {awskms: {endpoint: %q, access_key: %s}}}
-extraEnv: [{name: LEASEHOLD_SEAL__AWSKMS__SECRET_KEY, value: unchecked}]`, site.kms.Endpoint, site.kms.AccessKey))
+extraEnv:
+  - {name: SSL_CERT_FILE, value: /etc/leasehold/kms-ca.pem}
+  - {name: LEASEHOLD_SEAL__AWSKMS__SECRET_KEY, value: unchecked}`, site.kms.Endpoint, site.kms.AccessKey))
 	o.install(t)
 	if ids := o.set.Spec.Template.Spec.SecurityContext; ids.RunAsUser != nil || ids.FSGroup != nil {
 		t.Errorf("OpenShift would refuse %v", ids)
