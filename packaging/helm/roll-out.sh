@@ -3,34 +3,59 @@
 set -euo pipefail
 namespace=${1:?usage: roll-out.sh NAMESPACE}
 
+get() {
+  for _ in 1 2 3 4 5; do
+    kubectl -n "$namespace" get "$1" -o "jsonpath=$2" "${@:3}" && return
+    sleep 2
+  done
+  return 1
+}
+
+# Sets uid and started, which are empty for a missing pod.
+look_at() {
+  state=$(get "pod/$1" '{.metadata.uid} {.status.containerStatuses[?(@.name=="leasehold")].started}' --ignore-not-found)
+  read -r uid started <<<"$state"
+}
+
 evict() {
   printf '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "%s"}}' "$1" |
     kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" -f -
 }
 
-replicas=$(kubectl -n "$namespace" get statefulset/leasehold -o 'jsonpath={.spec.replicas}')
-
-# A node that has not started has no vote to lose. If two cannot start, the budget would refuse to evict them forever.
-running=""
+replicas=$(get statefulset/leasehold '{.spec.replicas}')
+old=() unstarted=() errors=0
 for ((i = 0; i < replicas; i++)); do
-  pod=leasehold-$i
-  started=$(kubectl -n "$namespace" get "pod/$pod" -o 'jsonpath={.status.containerStatuses[?(@.name=="leasehold")].started}')
-  if [[ $started == true ]]; then
-    running+=" $pod"
-  else
-    kubectl -n "$namespace" delete "pod/$pod"
-  fi
+  look_at "leasehold-$i"
+  [[ -z $uid ]] || old[i]=$uid
+  unstarted[i]=0
 done
 
-for pod in $running; do
-  echo "Evicting $pod as soon as the disruption budget allows it."
-  until response=$(evict "$pod" 2>&1); do
-    if [[ $response != *"disruption budget"* ]]; then
+echo "Evicting each pod as soon as the disruption budget allows it."
+while ((${#old[@]})); do
+  for i in "${!old[@]}"; do # all in each round, since the budget may allow only the one that is not ready
+    pod=leasehold-$i
+    look_at "$pod"
+    [[ $started != true ]] || unstarted[i]=0
+    if [[ $uid != "${old[i]}" ]]; then
+      unset "old[$i]"
+    elif response=$(evict "$pod" 2>&1); then
+      echo "Waiting for $pod to stop."
+      errors=0
+      while [[ $uid == "${old[i]}" ]]; do # the set counts it as ready meanwhile
+        sleep 2
+        look_at "$pod"
+      done
+    elif [[ $response != *"disruption budget"* ]]; then
       echo "$response" >&2
-      exit 1
+      if [[ $response == *Forbidden* ]] || ((++errors > 15)); then
+        exit 1
+      fi
+    elif ((++unstarted[i] > 5)); then
+      # A node that has not started has no vote to lose, and the budget never lets two such go. One look is not enough: a voter
+      # appears so for seconds after its kubelet restarts.
+      kubectl -n "$namespace" delete "pod/$pod" --ignore-not-found
     fi
-    sleep 2
   done
-  kubectl -n "$namespace" wait --for=delete --timeout=5m "pod/$pod" # the set counts it as ready while it stops
+  sleep 2
 done
 kubectl -n "$namespace" wait "--for=jsonpath={.status.readyReplicas}=$replicas" --timeout=30m statefulset/leasehold

@@ -215,3 +215,14 @@ func TestChartKeepsInstallationsApart(t *testing.T) {
 		}
 	}
 }
+
+func TestChartGivesWayToOwnVolumes(t *testing.T) {
+	pod := podOf(t, `
+settings: {storage: {snapshot_upload: {aws_s3_bucket: backups}}}
+extraContainers: [{name: shipper}]
+extraVolumes: [{name: audit, emptyDir: {sizeLimit: 5Gi}}, {name: mine, emptyDir: {}}]
+extraVolumeMounts: [{name: audit, mountPath: /var/log/leasehold}, {name: mine, mountPath: /var/backups/leasehold}]`).Spec
+	if mounts := pod.Containers[0].VolumeMounts; len(mounts) != 4 || len(pod.Volumes) != 3 {
+		t.Errorf("got %v of %v, want only data, keys and the two of the values", mounts, pod.Volumes)
+	}
+}

@@ -5,7 +5,6 @@ package workloads
 import (
 	"bufio"
 	"bytes"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,7 +25,7 @@ import (
 const standIns = `
 call() {
   local input="" status output
-  [[ $* != *"-f -" && $* != *"exec -i"* ]] || input=$(cat)
+  [[ $* != *"-f -" && $* != */dev/stdin && $* != *"exec -i"* ]] || input=$(cat)
   printf '%s\n%s\0' "$*" "$input" >&3
   read -r -d '' status output <&4
   echo "$output"
@@ -35,7 +34,6 @@ call() {
 helm() { call helm "$@"; }
 kubectl() {
   case $* in
-    *--dry-run=client*) command kubectl "$@" ;;
     *"create secret"*) command kubectl "$@" --dry-run=client -o yaml | call kubectl create -f - ;;
     *) call kubectl "$@" ;;
   esac
@@ -51,10 +49,13 @@ type operator struct {
 	token  string   // the root token; empty before there is one
 	hash   string   // of the seal key
 	leases []string // all that clients were given
+
+	annotations map[string]string          // of the secret with the keys
+	aroundPatch func(patch func() int) int // adds faults to a change of that secret
 }
 
 func newOperator(t *testing.T, c *cluster) *operator {
-	o := &operator{cluster: c, home: t.TempDir()}
+	o := &operator{cluster: c, home: t.TempDir(), aroundPatch: func(patch func() int) int { return patch() }}
 	packaging, err := filepath.Abs(root + "/packaging")
 	must(t, err)
 	must(t, os.Symlink(packaging, o.home+"/packaging"))
@@ -96,7 +97,7 @@ func (o *operator) shell(t *testing.T, script string) string {
 		}
 		line, input, _ := strings.Cut(strings.TrimSuffix(call, "\x00"), "\n")
 		status, output := o.answer(t, strings.Replace(line, " -n leasehold", "", 1), []byte(input))
-		if status == 0 {
+		if status == 0 && !strings.Contains(line, " get ") {
 			progress = time.Now()
 		} else if time.Since(progress) > readyLimit {
 			t.Fatalf("%s: %s", line, output)
@@ -118,25 +119,34 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 	case is("kubectl wait --for=delete"):
 	case is(`kubectl wait --for=jsonpath={.status.readyReplicas}=`):
 		o.awaitReady(t)
-	case is("kubectl create -f"), is("kubectl replace -f"):
+	case is("kubectl create -f"):
 		if namespace, rest, both := bytes.Cut(input, []byte("\n---\n")); both {
 			must(t, yaml.UnmarshalStrict(namespace, new(corev1.Namespace)))
 			input = rest
 		}
 		var secret corev1.Secret
 		must(t, yaml.UnmarshalStrict(input, &secret))
-		if _, exists := o.secrets[secret.Name]; exists != is("kubectl replace") || secret.Namespace != "leasehold" {
+		if _, exists := o.secrets[secret.Name]; exists || secret.Namespace != "leasehold" {
 			return 1, "cannot " + args[1] + " the secret"
+		}
+		if secret.Name == keysSecret {
+			o.annotations = secret.Annotations
 		}
 		o.putSecret(t, secret.Name, secret.Data)
 	case is("kubectl exec"):
 		i := slices.Index(args, "--")
 		output = string(command(t, input, "docker", append([]string{"exec", "-i", o.pod(args[i-1]).container()}, args[i+1:]...)...))
 	case is("kubectl get secret/leasehold-keys"):
-		file := strings.NewReplacer("jsonpath={.data.", "", `\.`, ".", "}", "").Replace(args[4])
-		output = base64.StdEncoding.EncodeToString(o.secrets["leasehold-keys"][file])
-	case is("kubectl get pod/"): // whether it has started
-		output = "true"
+		_, format, _ := strings.Cut(line, "go-template=")
+		output = o.getSecret(t, format)
+	case is("kubectl patch secret/leasehold-keys --type=merge"):
+		return o.aroundPatch(func() int { return o.patchSecret(t, input) }), ""
+	case is("kubectl get pod/"): // its UID, for which the address stands, and whether it has started
+		output = o.pod(strings.TrimPrefix(args[2], "pod/")).ip.String() + " true"
+	case is("kubectl get statefulset/leasehold --ignore-not-found"): // its variables
+		if o.set != nil {
+			output = strings.Join(environment(t, o.set, "leasehold-0", ""), " ")
+		}
 	case is("kubectl get statefulset/leasehold -o jsonpath={.spec.replicas}"):
 		output = fmt.Sprint(*o.set.Spec.Replicas)
 	case is("kubectl create --raw"):

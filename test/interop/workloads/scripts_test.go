@@ -3,53 +3,47 @@
 package workloads
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 )
 
-// recordingKubectl prints what is deleted and evicted. The pods that match STARTED have started, and evictions fail with REFUSAL.
+// recordingKubectl prints what is deleted and evicted, and replaces that pod at once. CASE runs before each call, about the pod $n.
 const recordingKubectl = `
+sleep() { ((++round < 50)) || exit 1; }
 kubectl() {
+  local n="" started=true refusal="" budget="disruption budget"
+  [[ ! $* =~ leasehold-([0-9]) ]] || n=${BASH_REMATCH[1]}
+  eval "$CASE"
   case $* in
     *"get statefulset"*) echo 3 ;;
-    *"get pod"*) [[ $4 == *$STARTED ]] && echo true || echo false ;;
-    *" delete "*) echo "delete ${4##*-}" >&3 ;;
-    *eviction*) echo "evict $(grep -o 'leasehold-.' | cut -d- -f2)" >&3; echo "$REFUSAL"; [[ -z $REFUSAL ]] ;;
+    *"get pod"*) [[ -e $n ]] && echo new true || echo old $started ;;
+    *" delete "*) echo "delete $n" >&3; : >$n ;;
+    *eviction*) read -r; echo "$refusal"; [[ -z $refusal ]] && echo "evict $n" >&3 && : >$n ;;
   esac
 }
-export -f kubectl
-"$0" leasehold 3>&1 >/dev/null
+export -f kubectl sleep
+script=$(realpath "$0")
+cd "$1" && round=0 "$script" leasehold 3>&1 >/dev/null || echo failed
 `
 
 func TestRollOutScript(t *testing.T) {
-	for name, c := range map[string]struct{ started, refusal, want string }{
-		"running pods are only evicted":        {"[012]", "", "evict 0 evict 1 evict 2"},
-		"pods that cannot start go first":      {"0", "", "delete 1 delete 2 evict 0"},
-		"a missing permission is not repeated": {"[012]", "Forbidden", "evict 0"},
+	const all = "evict 0 evict 1 evict 2"
+	for name, c := range map[string]struct{ behavior, want string }{
+		"running pods are only evicted":        {`((round > 20)) || refusal=$budget`, all},
+		"pods that cannot start go first":      {`[[ $n == 0 ]] || started=false; [[ -e 2 ]] || refusal=$budget`, "delete 1 delete 2 evict 0"},
+		"an unready pod is reached":            {`[[ $n == 2 || -e 2 ]] || refusal=$budget`, "evict 2 evict 0 evict 1"},
+		"a kubelet restarts":                   {`((round > 2)) || started=false refusal=$budget`, all},
+		"a pod is missing":                     {`[[ $n != 1 ]] || return 0`, "evict 0 evict 2"},
+		"the API fails for a while":            {`((round > 1)) || return 1; ((round > 3)) || refusal=InternalError`, all},
+		"a missing permission is not repeated": {`((round > 0)) || refusal=Forbidden`, "failed"},
 	} {
-		cmd := exec.CommandContext(t.Context(), "bash", "-c", recordingKubectl, root+"/packaging/helm/roll-out.sh")
-		cmd.Env = append(os.Environ(), "STARTED="+c.started, "REFUSAL="+c.refusal)
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", recordingKubectl, root+"/packaging/helm/roll-out.sh", t.TempDir())
+		cmd.Env = append(os.Environ(), "CASE="+c.behavior)
 		out, err := cmd.Output()
-		if got := strings.Join(strings.Fields(string(out)), " "); got != c.want || (err != nil) != (c.refusal != "") {
+		if got := strings.Join(strings.Fields(string(out)), " "); got != c.want || err != nil {
 			t.Errorf("%s: got %q (%v), want %q", name, got, err, c.want)
 		}
-	}
-}
-
-func TestNewKeysNeverReplaceTheSecret(t *testing.T) {
-	o := newOperator(t, &cluster{secrets: map[string]map[string][]byte{}})
-	o.follow(t, "leasehold cluster create")
-	o.shell(t, "leasehold cluster renew -dir=keys; rm keys/secret/seal.key")
-	o.follow(t, updateSecret)
-	want := read(t, o.home+"/keys/secret/leasehold-0-key.pem")
-
-	must(t, os.RemoveAll(o.home+"/keys"))
-	o.shell(t, "! "+block(t, manual, "leasehold cluster create"))
-	printed(t, o.shell(t, "! "+block(t, manual, updateSecret)), "(no key in common)")
-	if !bytes.Equal(o.secrets["leasehold-keys"]["leasehold-0-key.pem"], want) {
-		t.Error("the secret does not have the renewed key of the first directory")
 	}
 }

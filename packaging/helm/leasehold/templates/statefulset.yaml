@@ -2,9 +2,14 @@
 {{- $storage := $settings.storage | default dict }}
 {{- /* Uploads need a directory, but neither a shared nor a lasting one. */}}
 {{- $needsSnapshotDir := and (dig "snapshot_upload" "aws_s3_bucket" "" $storage) (not $storage.snapshot_dir) }}
-{{- $shipsAudit := and .Values.extraContainers (not .Values.auditStorage.enabled) }}
+{{- /* Names and paths in the values take the place of ours. */}}
+{{- $own := list }}
+{{- range .Values.extraVolumes }}{{ $own = append $own .name }}{{ end }}
+{{- range .Values.extraVolumeMounts }}{{ $own = append $own (clean .mountPath) }}{{ end }}
+{{- $mountsSnapshots := and $needsSnapshotDir (not (has "/var/backups/leasehold" $own)) }}
+{{- $shipsAudit := and .Values.extraContainers (not .Values.auditStorage.enabled) (not (has "/var/log/leasehold" $own)) }}
 {{- $annotations := .Values.podAnnotations }}
-{{- if or $needsSnapshotDir $shipsAudit }}
+{{- if or $mountsSnapshots $shipsAudit }}
   {{- $annotations = merge dict ($annotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "audit,snapshots") }}
 {{- end -}}
 apiVersion: apps/v1
@@ -197,7 +202,7 @@ spec:
             - name: audit
               mountPath: /var/log/leasehold
             {{- end }}
-            {{- if $needsSnapshotDir }}
+            {{- if $mountsSnapshots }}
             - name: snapshots
               mountPath: /var/backups/leasehold
             {{- end }}
@@ -229,11 +234,11 @@ spec:
             secretName: {{ quote .Values.existingSecret }}
             defaultMode: 0440
           {{- end }}
-        {{- if $shipsAudit }}
+        {{- if and $shipsAudit (not (has "audit" $own)) }}
         - name: audit
           emptyDir: {}
         {{- end }}
-        {{- if $needsSnapshotDir }}
+        {{- if and $mountsSnapshots (not (has "snapshots" $own)) }}
         - name: snapshots
           emptyDir: {}
         {{- end }}
