@@ -84,7 +84,7 @@ done
 if [[ -s $saved/seal.key ]] && ! grep -qsxFf <(grep '^[^#]' "$saved/seal.key") "$dir/seal.key"; then
   settings=$(kubectl -n "$namespace" get statefulset/leasehold --ignore-not-found -o 'jsonpath={.spec.template.spec.containers[*].env[*].value}')
   [[ $settings != */etc/leasehold/seal.key* ]] || refuse "The pods use seal.key, and none of its keys would remain: copy it from $saved." \
-    "To move to a key source, first unset key_file. For a recovery, first uninstall, and begin with empty volumes."
+    "To move to a key source, first unset key_file."
 fi
 
 # If the response is lost, the next run may find either.
