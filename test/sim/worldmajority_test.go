@@ -67,7 +67,7 @@ func (a *actor) recoverMajority(survivor *host, kept judge.Call) {
 	if !a.awaitHealed(leadLimit, 200*time.Millisecond, func() bool { return a.leader() != nil }) {
 		a.find(judge.Healed, nil, "there is no leader after the recovery")
 	}
-	a.restored(judge.Restore{Call: recovery, Snapshot: kept})
+	a.restored(judge.Restore{Call: recovery, Snapshot: kept, LostMajority: true})
 	a.awaitHealed(levelLimit, time.Second, a.whole) // other faults need three members
 }
 

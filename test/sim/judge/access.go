@@ -41,8 +41,9 @@ func (j *judge) checkTokenUses() {
 			continue
 		}
 		f := finding{rule: Permitted, subject: "the token " + u.Token, at: u.Got}
-		latest := end + skew + j.lag(u.Created.Sent, u.Got)
-		if !j.excused(f, slowLogTime.when(u.Sent < latest), extended.when(u.Sent < latest+j.extension(u.Created.Sent, u.Got))) {
+		grace := skew + j.lag(u.Created.Sent, u.Got)
+		extendedEnd := j.extendedEnd(u.Created.Sent, end, u.TTL, u.Got)
+		if !j.excused(f, slowLogTime.when(u.Sent < end+grace), extended.when(u.Sent < extendedEnd+grace)) {
 			j.report(f, "got a credential, although it had expired by %s", seconds(end))
 		}
 	}

@@ -121,6 +121,8 @@ type Restore struct {
 	Call
 	Snapshot Call
 	Foreign  bool // into another cluster
+
+	LostMajority bool // the snapshot stands for the log of the survivor
 }
 
 // Trouble is a time of faults, with the time that recovering from them may take. An empty mount stands for all.

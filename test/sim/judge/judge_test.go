@@ -322,6 +322,18 @@ func TestRules(t *testing.T) {
 				r.event(11, judge.Extend, judge.OK)
 			}
 		}, judge.Permitted},
+		{"it has got a new term, as only a lost majority gives", func(r run, wrong bool) {
+			r.TokenUses = []judge.TokenUse{{Call: call(60), Token: "t", Created: call(1), TTL: 30 * time.Second}}
+			r.restore(30, 32, 34)
+			r.event(33, judge.Extend, judge.OK)
+			r.Restores[0].LostMajority = !wrong
+		}, judge.Permitted},
+		{"it outlives that term", func(r run, wrong bool) {
+			r.TokenUses = []judge.TokenUse{{Call: call(choose(wrong, 75, 60)), Token: "t", Created: call(1), TTL: 30 * time.Second}}
+			r.restore(30, 32, 34)
+			r.event(33, judge.Extend, judge.OK)
+			r.Restores[0].LostMajority = true
+		}, judge.Permitted},
 		{"a token gets the lease of another", func(r run, wrong bool) {
 			r.lease(90, "u")
 			repeat := *r.Credentials[0]

@@ -168,22 +168,33 @@ func (j *judge) delay(m *Mount, c *Credential, node string, t, ended Time) []exc
 		retrying.when(j.delayedAt(m, node, destructionPause, t)),
 		slowLogTime.when(t < ended+grace),
 		lostRevocation.when(t < endedAgain+grace),
-		extended.when(t < endedAgain+j.extension(c.Issue.Sent, t)+grace),
+		extended.when(t < j.extendedEnd(c.Issue.Sent, endedAgain, c.longestTerm(), t)+grace),
 	}
 }
 
-// extension returns the most that restores before a time have given back to a lease or a token.
-func (j *judge) extension(issued, t Time) (total time.Duration) {
+// extendedEnd returns the latest end that restores before t have given a lease or a token, whose longest term is given.
+func (j *judge) extendedEnd(issued, end Time, term time.Duration, t Time) Time {
 	for _, r := range j.restored(issued, t) {
 		most := time.Duration(0)
 		for _, e := range j.Events {
-			if e.Action == Extend && e.Outcome != Refused && e.Sent <= t && e.Settled >= r.Sent {
-				most = max(most, e.Settled-r.Snapshot.Sent)
+			if e.Action != Extend || e.Outcome == Refused || e.Sent > t || e.Settled < r.Sent {
+				continue
+			}
+			most = max(most, e.Settled-r.Snapshot.Sent)
+			if r.LostMajority && end+j.lag(issued, r.Sent) > r.Snapshot.Sent { // a living lease gets a whole new term
+				most = max(most, e.Settled+term-end)
 			}
 		}
-		total += most
+		end, term = end+most, term+most
 	}
-	return total
+	return end
+}
+
+func (c *Credential) longestTerm() (longest time.Duration) {
+	for _, term := range c.Terms {
+		longest = max(longest, term.TTL+time.Second) // a TTL is rounded down to seconds
+	}
+	return longest
 }
 
 // checkDisconnects is part of invariant 2: without its connection, a credential could not be destroyed.
