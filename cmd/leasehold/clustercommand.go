@@ -74,15 +74,15 @@ nodes and clients reach it.
 The leader saves a snapshot every hour in -snapshot-dir. Its default is the directory of the Debian
 package, and applies only if -config-dir and -data-dir have their defaults too.
 
-With -kubernetes, name no nodes: they are the three pods of the Helm chart, and the folder "secret"
-has their files. Unless the output is a terminal, it is the namespace and the secret, keys included,
-for "kubectl create -f -". Unlike "kubectl apply", that never replaces a secret.
+With -pod-namespace, name no nodes: they are the three pods of the Helm chart, and the folder
+"secret" has their files. Unless the output is a terminal, it is the namespace and the secret, keys
+included, for "kubectl create -f -". Unlike "kubectl apply", that never replaces a secret.
 
 Keep the whole folder in a safe place off the nodes: it also holds the key of the certificate
 authority, and a copy of the seal key, without which no backup can be restored.`,
 		Example: `  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com
   leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 -name=leasehold.example.com -out=production
-  leasehold cluster create -kubernetes=leasehold -out=keys | kubectl create -f -`,
+  leasehold cluster create -pod-namespace=leasehold -out=keys | kubectl create -f -`,
 		Args: c.checkArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.certLife, err = lifetimeOf(days); err != nil {
@@ -112,7 +112,7 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	f.StringVar(&c.Name, "cluster-name", config.Default().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&c.names, "name", nil, "additional DNS name or IP address of the API, such as that of a load balancer; "+
 		"may be repeated")
-	f.StringVar(&c.namespace, "kubernetes", "", "Kubernetes namespace whose pods are the nodes")
+	f.StringVar(&c.namespace, "pod-namespace", "", "Kubernetes namespace whose pods are the nodes")
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
 	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
 	f.StringVar(&c.Data, "data-dir", config.Default().Storage.Path, "where the node keeps its data")

@@ -20,13 +20,13 @@ const secretFolder = "secret"
 
 var kubernetesNamespace = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
-// checkPodArgs checks the command line of "cluster create -kubernetes".
+// checkPodArgs checks the command line of "cluster create -pod-namespace".
 func checkPodArgs(cmd *cobra.Command, args []string, namespace string) error {
 	if !kubernetesNamespace.MatchString(namespace) {
-		return kit.Usagef("%q cannot be a namespace: write it as in \"-kubernetes=leasehold\".", namespace)
+		return kit.Usagef("%q cannot be a namespace: write it as in \"-pod-namespace=leasehold\".", namespace)
 	}
 	if f := cmd.Flags(); len(args) > 0 || f.Changed("config-dir") || f.Changed("data-dir") || f.Changed("snapshot-dir") {
-		return kit.Usagef("With -kubernetes, the chart names the nodes and their directories: leave them out.")
+		return kit.Usagef("With -pod-namespace, the chart names the nodes and their directories: leave them out.")
 	}
 	return nil
 }
