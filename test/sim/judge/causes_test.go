@@ -60,6 +60,13 @@ func TestAnExemptionNeedsItsCause(t *testing.T) {
 			r.restore(either(cause, 3.0, 5), 6, 7)
 			r.change(21, "u")
 		},
+		"a restore must lose the password that Redis loses": func(r run, cause bool) {
+			r.Mounts[0].Repairs = true
+			r.change(5, "a", "a")
+			r.show(6, 10, "a")
+			r.restore(either(cause, 3.0, 7), 10, 11)
+			r.change(10.5, "a", "first").By = target.Call{} // a restart
+		},
 		"a warning in a fault needs a rotation": func(r run, cause bool) {
 			r.Mounts[0].Statics[0].Accounts = []string{"a"}
 			r.set(0.5, judge.OverlapKey("db", "shop"), "0")

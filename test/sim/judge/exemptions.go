@@ -66,6 +66,8 @@ var (
 		"engines/static-roles.md#redis-and-valkey")
 	restoredOverlap = exemption(Unavoidable, "a restore begins an overlap",
 		"engines/static-roles.md#after-a-restore")
+	lostByBoth = exemption(Unavoidable, "a restore and Redis both lost the password",
+		"engines/static-roles.md#after-a-restore")
 	onlyNewest = exemption(Unavoidable, "several rotations were lost",
 		"engines/static-roles.md#mysql-and-mariadb")
 )

@@ -60,7 +60,13 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
 		deleted.when(lost && redis && r.forgot(s, since, t)),
+		lostByBoth.when(lost && redis && r.lostByRestore(s, t)),
 	)
+}
+
+// lostByRestore reports whether a snapshot from before a password was restored between its read and a time.
+func (r staticRole) lostByRestore(s Showing, t Time) bool {
+	return slices.ContainsFunc(r.restored(s.Sent, t), func(x Restore) bool { return x.Snapshot.Sent < r.firstSet(s) })
 }
 
 // frozenSinceRestore reports whether a freeze may have kept Leasehold from finding out whether a restored password is in force.
