@@ -3,6 +3,7 @@ package database_test
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 	"testing"
@@ -50,6 +51,27 @@ func TestADialectOfAnotherPackageServesLeases(t *testing.T) {
 		t.Error("the login exists after its revocation")
 	}
 	wantError(t, l.renew(t.Context()), lease.Invalid, "no longer exists")
+}
+
+// Statements that were written for another server may fail at the login's own, or do harm there.
+func TestARevocationUsesTheCurrentStatementsUnlessTheRoleHasMoved(t *testing.T) {
+	m, db := newMemoryMount(t)
+	m.write("config/main", memoryConnection)
+	other := maps.Clone(memoryConnection)
+	other["connection_url"] = "there"
+	m.write("config/other", other)
+	m.role("app", map[string]any{"creation_statements": "read", "revocation_statements": "original"})
+	first, second := m.issue("app"), m.issue("app")
+
+	m.write("roles/app", map[string]any{"revocation_statements": "corrected"})
+	must(t, first.destroy(t.Context()))
+	m.write("roles/app", map[string]any{"db_name": "other", "revocation_statements": "moved"})
+	must(t, second.destroy(t.Context()))
+
+	want := []memoryDrop{{"here", rights{"corrected"}}, {"here", rights{"original"}}}
+	if !reflect.DeepEqual(db.drops, want) {
+		t.Errorf("got the drops %v, want %v", db.drops, want)
+	}
 }
 
 func TestADialectOfAnotherPackageServesStaticRoles(t *testing.T) {

@@ -16,6 +16,13 @@ import (
 type memory struct {
 	level uint32
 	users map[string]*memoryUser
+	drops []memoryDrop
+}
+
+// memoryDrop records through which connection, and with which statements, a login was dropped.
+type memoryDrop struct {
+	url        string
+	statements dialect.Script
 }
 
 type memoryUser struct {
@@ -134,6 +141,7 @@ func (s memoryServer) Drop(ctx context.Context, l *dialect.Login) error {
 	err := s.Ping(ctx)
 	if err == nil {
 		delete(s.users, l.Name)
+		s.drops = append(s.drops, memoryDrop{s.conn.URL, l.Script})
 	}
 	return err
 }
