@@ -93,13 +93,25 @@ func (s *roleRepair) reportRefusal(ctx context.Context) error {
 func (s *roleRepair) setPasswordAgain(ctx context.Context) error {
 	c := s.inDoubt()
 	s.allowed = s.round.Allowed
-	if set := s.reset(ctx, c); !set.ok {
+	set := s.reset(ctx, c)
+	if r := s.role; set.ok && c != r.Current && r.formerSharesAccount() { // in this order, the current password works throughout
+		set = s.reset(ctx, r.Current)
+	}
+	if !set.ok {
 		lasting := set.final || set.absent || !s.pool.conn.allows(s.name)
 		s.check.SetFailed = s.check.SetFailed || lasting
 		return cmp.Or[error](set.err, s.record(ctx, result{refused: lasting}))
 	}
 	s.req.LogWarning(staticRoles.Prefix+s.name, "the database refused the login of "+c.Username+", so its password was set again")
 	return s.record(ctx, result{ok: true})
+}
+
+// otherPassword returns the former password for the current one, and the reverse.
+func (r *staticRole) otherPassword(c dialect.Credential) string {
+	if c == r.Current {
+		return r.Former.Password
+	}
+	return r.Current.Password
 }
 
 func (s *roleRepair) endOverlapAgain(ctx context.Context) error {

@@ -119,7 +119,7 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 	})
 }
 
-// reset sets the current or the former password again; both, if they share an account.
+// reset sets the current or the former password again; if they share an account, the other one becomes its second.
 func (s *staticRun) reset(ctx context.Context, c dialect.Credential) result {
 	const doing = "set the password again"
 	r := s.role
@@ -128,9 +128,8 @@ func (s *staticRun) reset(ctx context.Context, c dialect.Credential) result {
 	}
 	change := s.change(ctx, c)
 	if r.Former != nil && r.formerSharesAccount() {
-		// The server may not have lost anything, and would then retain the current password.
-		change.Credential = r.Current
-		change.Retain, change.Current = true, r.Former.Password
+		// The server may not have lost anything, and would then retain the same password.
+		change.Retain, change.Current = true, r.otherPassword(c)
 	}
 	return s.setPassword(ctx, doing, change)
 }

@@ -49,6 +49,36 @@ func TestStaticRolesSurviveRandomFailovers(t *testing.T) {
 	}
 }
 
+func TestTheCurrentPasswordWorksWhileTheFormerIsPutBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t, roleShape{"two passwords", sql.MySQL, []string{"a"}, historyOverlap}, 0)
+		h.story = []string{"lose a rotation, and rotate before the repair"}
+		rotate := func() {
+			h.handle(backend.Write, "rotate-role/static", nil)
+			h.read()
+		}
+		h.wait(historyOverlap)
+		h.wait(time.Minute)
+		rotate()
+		h.wait(historyOverlap)
+		h.s.model.FailOverLosing(historyOverlap + time.Second)
+		h.newLeader()
+		rotate()
+		former, current := h.shown[len(h.shown)-2], h.shown[len(h.shown)-1]
+		if h.works(former) {
+			t.Fatal("the former password was not lost")
+		}
+		before := len(h.s.env.Ledger.Changes())
+		h.refusalsLeft = 1
+		h.settle()
+		for _, c := range h.s.env.Ledger.Changes()[before:] {
+			if c.Name == current.Name && !slices.Contains(c.Secrets, target.Hash(current.Password)) {
+				t.Errorf("a change took the current password away: %+v", c)
+			}
+		}
+	})
+}
+
 // history is a static role to which random things happen. It runs the tasks and the role's timer in turn, to tell their changes apart.
 type history struct {
 	repaired
