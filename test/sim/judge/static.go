@@ -53,13 +53,12 @@ func (r staticRole) maybePaused(from, until Time) bool {
 func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	turn, had := r.turn(node, s.User, s.Hash, t)
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
-	since := r.since(turn.At)
 	return append(r.afterFailover(s, r.firstSet(s), t),
 		oldFile.when(lost && redis && !r.canPutBack(r.mount, node, t)),
 		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
 		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
-		deleted.when(lost && redis && r.forgot(s, since, t)),
+		deleted.when(lost && redis && r.forgot(s, s.Sent, t)),
 		lostByBoth.when(lost && redis && r.lostByRestore(s, t)),
 	)
 }
