@@ -121,14 +121,16 @@ func (l *Loop) Run(ctx context.Context) error {
 func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error) {
 	now := l.replica.Now()
 	l.replica.Read(func(v *fsm.View) {
-		switch m = v.Mount(mountID); {
+		m = v.Mount(mountID)
+		moving := m != nil && m.MovingTo != ""
+		switch {
 		case l.replica.State.IsDrill():
 			err = lease.ErrDrill
 		case v.RestoreHold() != nil, v.Lineage() != lineage:
 			err = v.RestoreHold().Refusal()
-		case m != nil && m.MovingTo != "":
+		case moving && (!m.IsFrozen(now) || !j.DespiteFreeze): // a freeze holds the move up, and static accounts outlive both
 			err = errMoving
-		case m == nil, m.Tainted != 0:
+		case m == nil, m.Tainted != 0 && !moving:
 			err = errGone
 		case m.IsFrozen(now) && !j.DespiteFreeze:
 			err = ErrFrozen

@@ -228,6 +228,25 @@ func TestARepairGoesOnInAFreezeUnlessThereIsAnotherObstacle(t *testing.T) {
 	}
 }
 
+func TestARepairGoesOnWhileAFreezeHoldsUpAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigFor(t, backend.Task{DespiteFreeze: true}, func(round *backend.Round) (lease.Time, error) {
+			if round.MayDestroy() == nil {
+				t.Error("a round could destroy")
+			}
+			return everySecond(round)
+		})
+		r.Issue(r.mount, "creds/a", r.Root(), nil) // the move waits for its destruction
+		obstacles["freeze"](r)
+		_, err := r.Mounts.Move(t.Context(), "", "db", "moved")
+		r.must(err)
+		r.lead()
+		if r.pass(10) == 0 {
+			t.Error("no round began")
+		}
+	})
+}
+
 func TestARoundThatFailsOrPanicsIsRepeated(t *testing.T) {
 	for _, run := range []work{
 		func(*backend.Round) (lease.Time, error) { return 0, errors.New("refused") },
