@@ -130,8 +130,8 @@ func TestPoolsAreClosed(t *testing.T) {
 		m.engine = database.New(database.Options{Dialer: dialtest.New(t), IdleAfter: test.idle})
 		connect()
 		must(t, m.issue("app").destroy(t.Context()))
-		if test.idle == time.Hour && open() != 1 {
-			t.Fatalf("before %s: %d connections, want the one that was used", test.what, open())
+		if test.idle == time.Hour { // the server may still list the connection that tested the settings
+			wait(1, "a call before "+test.what)
 		}
 		test.close()
 		wait(0, test.what)
