@@ -166,6 +166,8 @@ func TestLoginsEndWhileAMigrationHoldsUpIssuances(t *testing.T) {
 	m.role("direct", fields{"creation_statements": creation[m.kind] + `GRANT SELECT ON migrated TO "{{name}}"`})
 	l := m.issue("app")
 	m.holdAsRoot("BEGIN", "ALTER TABLE migrated ADD n int")
+	// An abandoned GRANT may still wait at the server, and would conflict with DROP TABLE once the migration has ended.
+	defer m.srv.Exec(t, "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '"+usualAccount+"'")
 	defer m.startIssuances("direct", 20)()
 	eventually(t, "issuances that wait", func() bool { return m.running("GRANT") >= 3 })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
