@@ -126,6 +126,16 @@ func TestAFailoverThatLosesChangesIsRepaired(t *testing.T) {
 	})
 }
 
+func TestNoIssuanceFailsAfterASwitchoverOfMySQL(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "mariadb")
+	f.stopReplication()
+	f.srv.Exec(t, "SET GLOBAL "+dbtest.ByFlavour("read_only", "super_read_only")+" = 1")
+	f.promote()
+	f.moveTo(f.replica)
+	f.wantWorks(f.lease("reader").shown, true)
+}
+
 func TestAServerThatRefusesToIdentifyItselfIsRepairedPeriodically(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")

@@ -38,6 +38,20 @@ func (s *server) session(ctx context.Context, name string, list []*statement.Tem
 	return s.sessionAfter(ctx, LoginIdleTimeout, take, list, fn)
 }
 
+// sessionAtPrimary is session for a fn that may be repeated. After a switchover, the idle connections lead to a server that is now
+// read-only. Each of them is closed by its failure, until a new one reaches the primary.
+func (s *server) sessionAtPrimary(ctx context.Context, name string, list []*statement.Template, fn func(*sql.Conn) error) error {
+	err := s.session(ctx, name, list, fn)
+	for retries := 0; retries < s.conn.MaxIdle && numbered(err, errReadOnly); retries++ {
+		next := s.session(ctx, name, list, fn)
+		if errors.As(next, new(*dialect.Unsent)) {
+			break // it would hide that an earlier attempt was sent
+		}
+		err = next
+	}
+	return err
+}
+
 // sessionAfter is session with the lock that take returns, which is lost if the connection is idle for too long.
 func (s *server) sessionAfter(ctx context.Context, idle time.Duration, take func(*sql.Conn) (string, error), list []*statement.Template,
 	fn func(*sql.Conn) error) error {

@@ -19,7 +19,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.session(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
+	return nil, s.sessionAtPrimary(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
 		before, err := hosts(ctx, c, l.Name)
 		if err != nil {
 			return err
@@ -82,7 +82,7 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 	if err != nil {
 		return err
 	}
-	return s.session(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
+	return s.sessionAtPrimary(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
 		found, err := s.hostsSoon(ctx, c, l.Name)
 		if err == nil && len(found) == 0 {
 			err = dialect.ErrAbsent
