@@ -171,6 +171,7 @@ func (a *actor) deleteNamespace(m *mount) {
 		r := a.delete(asRoot(""), "sys/namespaces/"+m.namespace)
 		a.ended(judge.Ending{Call: r.partial(), Covers: func(c *judge.Credential) bool { return c.Mount == m.Name }})
 		a.event(r.partial(), judge.Delete, m.Name, "")
+		a.event(r.partial(), judge.DeleteNamespace, m.Name, "")
 		for _, t := range known {
 			a.set(r.partial(), judge.TokenKey(t.name), "")
 		}

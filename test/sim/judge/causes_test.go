@@ -97,6 +97,15 @@ func TestAnExemptionNeedsItsCause(t *testing.T) {
 			r.change(9.5, "a", "first").By = target.Call{} // a restart
 			r.event(9.5, judge.Delete, judge.Unknown)
 		},
+		"a new mount ends the logins of a deleted one, but only in its own namespace": func(r run, cause bool) {
+			r.lease(1, "u")
+			r.revoke(4)
+			r.change(4.05, "u")
+			r.Events = append(r.Events, judge.Event{Call: call(5), Action: either(cause, judge.DeleteNamespace, judge.Delete), Mount: "db"})
+			r.lease(10, "new")
+			r.change(30, "new")
+			r.change(20, "u", "u").By = target.Call{} // a failover
+		},
 		"a restore must lose the creation": func(r run, cause bool) {
 			r.Mounts[0].Repairs = true
 			r.change(0, "a", "a")

@@ -107,6 +107,8 @@ const (
 	Reconcile   Action = "reconcile"    // an operator compares a mount with its target
 	Enable      Action = "enable"       // a mount
 	Break       Action = "break"        // a lock
+
+	DeleteNamespace Action = "delete namespace" // of a mount, in addition to Delete
 )
 
 // Event is an Action. An empty mount or role stands for all.
