@@ -104,6 +104,7 @@ const (
 	Rotated      = "rotated"       // a static role or a connection has a new password
 	RotateFailed = "rotate_failed" // an attempt at that failed
 	Lost         = "lost"          // this many events could not be recorded
+	Test         = "test"          // the node has tried whether its devices work
 )
 
 // Event is something that the leader did on its own, or long after a request.

@@ -25,13 +25,13 @@ func (l *lastError) get() error {
 }
 
 // Failing returns an error that names the devices whose last write failed or still hangs, nil if there are none.
-func (l *Log) Failing() error {
-	return l.ofDevices(func(d *device) error {
-		if d.stalled.Load() {
-			return errTimeout
-		}
-		return d.failing.get()
-	})
+func (l *Log) Failing() error { return l.ofDevices((*device).failure) }
+
+func (d *device) failure() error {
+	if d.stalled.Load() {
+		return errTimeout
+	}
+	return d.failing.get()
 }
 
 // Altered returns an error that names the devices whose log did not end, when it was opened, with the last record written to it.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func TestS26_FullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.open()
-	c := &audit.Request{ID: "1", Path: strings.Repeat("p", 5000)}
+	c := &audit.Request{ID: "1", Path: strings.Repeat("p", 2000)}
 	taken := 0
 	for ; taken < 100 && r.Request(c, "") == nil; taken++ {
 	}
@@ -38,10 +39,22 @@ func TestS26_FullDisk(t *testing.T) {
 	if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
 		t.Errorf("the disk is full: %v", err)
 	}
+	if r.SelfTest() {
+		t.Error("the self-test passes on a full disk")
+	}
+	another := r.device("file_path", filepath.Join(disk, "another.log"))
+	for _, d := range []audit.Device{r.device(), another} {
+		if err := r.Probe(d); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("probe of %v on a full disk: got %v, want ENOSPC", d.Options, err)
+		}
+	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "there is space", func() bool { return r.Request(c, "") == nil })
+	if err := r.Probe(another); err != nil || len(r.read(another.Options["file_path"])) != 0 {
+		t.Errorf("probe with space: got %v, want success and an empty file", err)
+	}
 	broken, chains, err := verify("", r.read(r.file))
 	if broken != nil || err != nil || chains[0].Lines < taken+1 {
 		t.Errorf("%v, %+v, want %d lines", err, chains, taken+1)

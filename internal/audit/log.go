@@ -113,6 +113,9 @@ func (l *Log) Probe(d Device) error {
 	go func() {
 		k := s.sink(l.cfg)
 		_, err := k.open()
+		if file, ok := k.(*fileSink); ok && err == nil {
+			err = file.checkSpace()
+		}
 		done <- errors.Join(err, k.close())
 	}()
 	timer := time.NewTimer(l.cfg.Timeout)

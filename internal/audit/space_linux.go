@@ -1,0 +1,24 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+)
+
+// keepSize is FALLOC_FL_KEEP_SIZE.
+const keepSize = 1
+
+// checkSpace returns an error if the open file cannot grow. It reserves a block past the end, which leaves the content as it is. A
+// file system that cannot do that passes.
+func (s *fileSink) checkSpace() error {
+	info, err := s.f.Stat()
+	if err != nil {
+		return err
+	}
+	err = syscall.Fallocate(int(s.f.Fd()), keepSize, info.Size(), fileBlock)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fmt.Errorf("unable to open %q for writing: %w", s.path, err)
+	}
+	return nil
+}
