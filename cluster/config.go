@@ -79,6 +79,8 @@ type Config struct {
 	ServeSealKeys func(ctx context.Context, request []byte) ([]byte, error)
 	// ServeInspection answers the requests of Node.InspectMember. It may be nil.
 	ServeInspection func(ctx context.Context, request []byte) ([]byte, error)
+	// Audit is this node's audit log. It may be nil.
+	Audit AuditLog
 	// ProbeAudit returns why this node could not use an audit device. It may be nil.
 	ProbeAudit func(kind string, options map[string]string) error
 	// Memory returns this node's use of memory and its limit. It must be quick. If it is nil, they are unknown.

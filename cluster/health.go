@@ -15,7 +15,8 @@ import (
 
 // Health is what a node knows about its own condition.
 type Health struct {
-	// Healthy means that the node stores and applies log entries, has the seal key, and that its state is not too old.
+	// Healthy means that the node stores and applies log entries, has the seal key, and that its state is not too old. A follower
+	// also needs an audit device that works, if the leader has one.
 	Healthy bool `json:"healthy"`
 	// Votes means that it is a voter, and has caught up since its disk was last empty or rolled back.
 	Votes    bool             `json:"votes"`
@@ -35,7 +36,7 @@ type Health struct {
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
-	h.Healthy = n.healthy() && n.checkAge() == nil
+	h.Healthy = n.healthy() && n.checkAge() == nil && !n.leavesRequestsToLeader()
 	h.DiskFree, h.DiskSize = n.stores.Space()
 	h.FeatureLevel, h.LevelHeldBy = n.adapter.level.Load(), n.survey.levelHolders()
 	if h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
@@ -55,6 +56,12 @@ func (n *Node) Health() Health {
 func (n *Node) healthy() bool {
 	sealed := n.cfg.Sealed != nil && n.cfg.Sealed()
 	return !sealed && !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
+}
+
+// leavesRequestsToLeader reports whether clients should avoid this node, because it can record no request and the leader can. It is
+// never true of the leader, so devices that fail everywhere do not leave a balancer without nodes.
+func (n *Node) leavesRequestsToLeader() bool {
+	return n.audit.down.Load() && n.survey.auditWorks(n.LeaderID())
 }
 
 // watchProblems adds the conditions that can be read from the node's parts at any time.

@@ -63,6 +63,7 @@ type memberReport struct {
 	Cleared   uint64        `json:"cleared,omitempty"`
 	Memory    Memory        `json:"memory,omitzero"`
 	Health    *Health       `json:"health,omitempty"` // nil from earlier releases
+	Audit     *auditReport  `json:"audit,omitempty"`  // likewise
 
 	// The rest of its record, for the leader of a new cluster. Earlier releases do not send it.
 	APIAddr      string `json:"api_addr,omitempty"`
@@ -100,6 +101,8 @@ type memberRequest struct {
 	CallsAfter *lease.Time `json:"calls_after,omitempty"`
 	// Setup asks for what the members compare.
 	Setup bool `json:"setup,omitempty"`
+	// TestAudit asks whether the member would take over from a leader whose audit devices fail.
+	TestAudit bool `json:"test_audit,omitempty"`
 }
 
 // memberStatus reports this node's status, and asks the other members for theirs.
@@ -112,6 +115,7 @@ type memberStatus struct {
 	memory    func() Memory
 	health    func() Health
 	healthy   func() bool
+	audit     func(memberRequest) *auditReport
 	stopping  atomic.Bool
 	record    fsm.Node // this node's record as it should be in the state
 	disks     *diskReports
@@ -147,6 +151,7 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
 	report.Health, report.Memory = new(s.health()), s.memory()
+	report.Audit = s.audit(request)
 	if request.CallsAfter != nil && s.targetCalls != nil {
 		report.TargetCalls = s.targetCalls.Share(*request.CallsAfter)
 	}

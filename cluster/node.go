@@ -57,6 +57,7 @@ type Node struct {
 	stateCheck *stateCheck
 	diskCheck  *diskCheck
 	yield      *diskYield
+	audit      *auditWatch
 	guard      *memoryGuard
 	bootstrap  *bootstrap
 	joining    *joining
@@ -105,6 +106,7 @@ func Open(cfg Config) (*Node, error) {
 	n.start(n.silence.run)
 	n.start(n.watchDisk)
 	n.start(n.yield.run)
+	n.start(n.audit.run)
 	n.start(n.reads.refreshAge)
 	n.start(n.watchMemory)
 	n.start(n.diskCheck.ask)

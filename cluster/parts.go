@@ -30,6 +30,7 @@ func (n *Node) makeParts(found startupState) {
 	n.proposer.canWait = cfg.State.OnlyQueues
 	n.reads = newReadIndex(n)
 	n.transfer = &transfer{peers: n.peers, electionTimeout: cfg.ElectionTimeout}
+	n.transfer.auditDown = func(id string) bool { return n.survey.auditDown(id) }
 	n.elections = &elections{peers: n.peers, timeoutNow: n.transport.TimeoutNow, heartbeat: cfg.HeartbeatTimeout, log: n.log}
 	n.silence = newSilenceWatch(n)
 
@@ -47,6 +48,8 @@ func (n *Node) makeParts(found startupState) {
 		disks: n.disks, hashes: n.hashes, cleared: cleared, pilot: pilot,
 		holdsLevel: cfg.HoldFeatureLevel, split: n.split, targetCalls: cfg.TargetCalls, setup: cfg.Setup,
 	}
+	n.audit = &auditWatch{peers: n.peers, audit: cfg.Audit, status: n.status, transfer: n.transfer, now: cfg.Now, log: n.log}
+	n.status.audit = n.audit.report
 
 	n.makeChecks(cleared)
 	n.makeMembership(found.fresh, pilot)

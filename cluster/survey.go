@@ -25,8 +25,8 @@ type TargetCalls interface {
 }
 
 // survey asks the other nodes what concerns the whole cluster, so that the status of every node shows it: who holds the feature
-// level, who has met a second cluster, whose settings differ, and how the last calls to targets ended. Unlike raft, it also
-// connects followers with each other.
+// level, who has met a second cluster, whose settings differ, whose audit log is down, and how the last calls to targets ended.
+// Unlike raft, it also connects followers with each other.
 type survey struct {
 	*peers
 	holds  bool // this node holds the feature level
@@ -41,6 +41,7 @@ type survey struct {
 	mu      sync.Mutex // guards the fields below
 	holders map[string]bool
 	levels  map[string]uint32 // what the members that responded to the last round support; nil before the first round
+	audits  map[string]bool   // whether the audit logs of those members work
 }
 
 // run asks until ctx ends.
@@ -55,6 +56,7 @@ func (s *survey) run(ctx context.Context) {
 			}
 		}
 		s.noteLevels(reports)
+		s.noteAudits(reports)
 		s.split.noteReports(reports)
 		s.mergeCalls(reports)
 		s.setups.compare(reports)
@@ -113,6 +115,30 @@ func (s *survey) mergeCalls(reports []memberReport) {
 	for _, r := range reports {
 		s.callsUntil[r.ID] = max(s.callsUntil[r.ID], s.targetCalls.Merge(r.TargetCalls))
 	}
+}
+
+func (s *survey) noteAudits(reports []memberReport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.audits = make(map[string]bool, len(reports))
+	for _, r := range reports {
+		s.audits[r.ID] = !r.auditDown()
+	}
+}
+
+// auditWorks reports whether another member said in the last round that its audit log works.
+func (s *survey) auditWorks(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.audits[id]
+}
+
+// auditDown reports whether another member said in the last round that its audit log is down.
+func (s *survey) auditDown(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	works, responded := s.audits[id]
+	return responded && !works
 }
 
 // noteLevels records which level the members that responded support, and whether they hold it. A hold of the others stays valid.

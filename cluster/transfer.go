@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,7 @@ const (
 type transfer struct {
 	*peers
 	electionTimeout time.Duration
+	auditDown       func(id string) bool
 }
 
 // run transfers leadership to another voter. It also returns nil if this node stops leading for another reason.
@@ -45,6 +47,11 @@ func (t *transfer) try(ctx context.Context) error {
 	if !ok {
 		return errors.New("no other voter responds")
 	}
+	return t.to(target)
+}
+
+// to makes one attempt to transfer leadership to a voter.
+func (t *transfer) to(target raft.Server) error {
 	done := make(chan error, 1)
 	go func() { done <- t.await(t.raft.LeadershipTransferToServer(target.ID, target.Address)) }()
 	select {
@@ -60,13 +67,22 @@ func (t *transfer) possible() bool {
 	return len(t.otherVoters()) > 0
 }
 
-// target returns the voter with the longest log among those that answer now, a healthy one if there is any. Raft's own choice
-// depends on old information, and may be a node that has just stopped.
+// target returns the voter with the longest log among those that answer now, a healthy one if there is any, and of those one
+// whose audit log works. Raft's own choice depends on old information, and may be a node that has just stopped.
 func (t *transfer) target(ctx context.Context) (raft.Server, bool) {
 	ctx, cancel := context.WithTimeout(ctx, targetLimit)
 	defer cancel()
-	var best opinion
 	opinions := poll(ctx, t.otherVoters(), t.askHealth)
+	serving := slices.DeleteFunc(slices.Clone(opinions), func(o opinion) bool { return !o.agrees || t.auditDown(string(o.voter.ID)) })
+	if len(serving) > 0 {
+		return bestOf(serving)
+	}
+	return bestOf(opinions)
+}
+
+// bestOf returns the voter with the longest log, one that agrees if there is any.
+func bestOf(opinions []opinion) (raft.Server, bool) {
+	var best opinion
 	for i, o := range opinions {
 		if i == 0 || o.agrees && !best.agrees || o.agrees == best.agrees && o.lastIndex > best.lastIndex {
 			best = o

@@ -46,7 +46,7 @@ func (n *Node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	conf.State, conf.Log, conf.Version, conf.Fatal = n.state, n.log, n.machine.Version, n.machine.Fail
 	conf.Now, conf.Wall, conf.Dialer, conf.TargetCalls = time.Now, n.machine.Wall, n.machine.Dialer, n.calls
 	conf.HashJoinToken, conf.Metrics, conf.SealKeys = n.hashJoinToken, n.metrics, n.sealKeyIDs
-	conf.Sealed = n.Sealed
+	conf.Sealed, conf.Audit = n.Sealed, nodeAudit{n}
 	conf.PeerKeys, conf.Memory, conf.ProbeAudit = n.peerKeys(keys), n.machine.Memory, n.probeAudit
 	conf.ServeSealKeys, conf.ServeInspection, conf.Setup = n.keys.Serve, n.serveInspection, n.setup
 	conf.Problems, conf.CertificateEnds, conf.LastBackup = &n.problems, n.certs.firstEnd, n.lastBackup

@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+)
+
+const readiness = "sys/health?standbyok=true&voter=true"
+
+func TestALeaderWithoutAuditHandsOver(t *testing.T) {
+	onQuietCluster(t, options{nodes: 3}, func(t *testing.T, n *nemesis, leader *life, rest []*life) {
+		defer startCollector(t, n.s)()
+		auditEverywhere(t, leader)
+		idle, working := rest[0], rest[1]
+		cutFromCollector(leader, idle)
+		wantStatus(t, 500, "POST", "auth/token/create", leader)
+		time.Sleep(15 * time.Second)
+		if n.s.leader() != working {
+			t.Fatal("the only node that reaches the collector does not lead")
+		}
+		wantStatus(t, 200, "POST", "auth/token/create", n.s.up()...)
+		wantStatus(t, 503, "GET", readiness, leader, idle)
+		wantStatus(t, 200, "GET", readiness, working)
+
+		n.s.net.Restore(leader.id, "collector")
+		time.Sleep(10 * time.Second)
+		wantStatus(t, 200, "GET", readiness, leader)
+		for range 6 {
+			term := working.node.Term()
+			wantStatus(t, 204, "POST", "sys/step-down", working)
+			time.Sleep(5 * time.Second)
+			if l := n.s.leader(); l == idle || l.node.Term() != term+1 {
+				t.Fatal("a step-down went to the node without audit")
+			}
+		}
+	})
+}
+
+func TestALeaderStaysWhileNoNodeHasAudit(t *testing.T) {
+	onQuietCluster(t, options{nodes: 3}, func(t *testing.T, n *nemesis, leader *life, rest []*life) {
+		stop := startCollector(t, n.s)
+		auditEverywhere(t, leader)
+		term := leader.node.Term()
+		stop()
+		time.Sleep(time.Second)
+		cutFromCollector(leader)
+		wantStatus(t, 500, "POST", "auth/token/create", leader)
+		for range 30 {
+			time.Sleep(time.Second)
+			wantStatus(t, 200, "GET", readiness, leader)
+		}
+		wantStatus(t, 200, "GET", readiness, rest...)
+		if got := leader.node.Term(); got != term {
+			t.Fatalf("got the term %d, want still %d", got, term)
+		}
+
+		defer startCollector(t, n.s)() // only for the followers
+		time.Sleep(15 * time.Second)
+		wantStatus(t, 200, "POST", "auth/token/create", n.s.up()...)
+	})
+}
+
+func startCollector(t *testing.T, s *sim) (stop func()) {
+	t.Helper()
+	host := s.net.Host("collector")
+	listener, err := host.Listen("collector:9000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &collector{listener: listener}
+	c.readers.Go(c.accept)
+	return func() {
+		host.Kill()
+		c.readers.Wait()
+	}
+}
+
+// auditEverywhere enables a device for the collector, and has every node connect to it.
+func auditEverywhere(t *testing.T, leader *life) {
+	t.Helper()
+	if got := leader.statusOf("PUT", "sys/audit/s", `{"type":"socket","options":{"address":"collector:9000"}}`); got != 204 {
+		t.Fatalf("enable the device: got %d, want 204", got)
+	}
+	wantStatus(t, 200, "GET", "sys/mounts", leader.sim.up()...)
+}
+
+func cutFromCollector(nodes ...*life) {
+	for _, l := range nodes {
+		l.sim.net.Reset(l.id, "collector")
+		l.sim.net.Cut(l.id, "collector")
+	}
+}
+
+func wantStatus(t *testing.T, want int, method, path string, nodes ...*life) {
+	t.Helper()
+	for _, l := range nodes {
+		if got := l.statusOf(method, path, ""); got != want {
+			t.Fatalf("%s %s at %s: got %d, want %d", method, path, l.id, got, want)
+		}
+	}
+}
+
+func (l *life) statusOf(method, path, body string) int {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, "/v1/"+path, strings.NewReader(body))
+	r.Header = http.Header{"X-Vault-Token": {rootToken}}
+	l.api.ServeHTTP(w, r)
+	return w.Code
+}
