@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 
 const leaseTTL = 3600 // seconds
 
-// leaseClient is a connection to one node, which has one call at a time.
+// leaseClient calls one node, one call at a time. It may share its connection with others.
 type leaseClient interface {
 	issue(ctx context.Context) (id string, err error)
 	renew(ctx context.Context, id string) error
@@ -32,12 +31,14 @@ const issue, renew, keepAlive, lookUp, revoke = 0, 1, 2, 3, 4
 
 // contender is a cluster with its clients, and their results by operation and round.
 type contender struct {
-	name       string
-	nodes      processes
-	clients    []leaseClient
-	tidy       func() error // after a round; may be nil
-	streams    bool         // keepAlive differs from renew
-	rates, cpu [revoke + 1][]float64
+	name        string
+	nodes       processes
+	urls        []string
+	clients     []leaseClient
+	connections int          // of all clients together
+	tidy        func() error // after a round; may be nil
+	streams     bool         // keepAlive differs from renew
+	rates, cpu  [revoke + 1][]float64
 }
 
 func leasesCommand(flags *flag.FlagSet, s *setting) comparison {
@@ -52,10 +53,11 @@ func leasesCommand(flags *flag.FlagSet, s *setting) comparison {
 		if *rounds < 1 || *length <= 0 {
 			return fmt.Errorf("-rounds and -duration must be positive")
 		}
-		all, err := s.contenders(ctx, *against, *http2)
+		groups, err := s.contenders(ctx, *against, *http2)
 		if err != nil {
 			return err
 		}
+		all := slices.Concat(groups...)
 		for _, c := range all {
 			warming := *c // opens the connections; its results are dropped
 			if err := warming.addRound(ctx, min(*length, warmUp)); err != nil {
@@ -66,66 +68,25 @@ func leasesCommand(flags *flag.FlagSet, s *setting) comparison {
 			progress("round %d of %d", round+1, *rounds)
 			for turn := range all {
 				c := all[(round+turn)%len(all)] // none always runs on a machine that a certain other has warmed up
-				if err := c.addRound(ctx, *length); err != nil {
+				err := wantConnections(c.connections, c.urls, func() error { return c.addRound(ctx, *length) })
+				if err != nil {
 					return fmt.Errorf("%s: %w", c.name, err)
 				}
 			}
 		}
 		fmt.Printf("Medians of %d alternating rounds of %v, %d clients on all nodes, %v added between the nodes.\n",
 			*rounds, *length, clients, s.delay)
-		for _, c := range all[1:] {
-			printLeases(c, all[0])
-		}
-		if *against == "" && s.production {
-			printAuditCost(all[1], all[2])
+		for _, group := range groups {
+			printConnections(group[0].connections)
+			for _, c := range group[1:] {
+				printLeases(c, group[0])
+			}
+			if *against == "" && s.production {
+				printAuditCost(group[1], group[2])
+			}
 		}
 		return nil
 	}
-}
-
-// contenders starts the clusters. The first is the one that all others are compared with.
-func (s *setting) contenders(ctx context.Context, against string, http2 bool) ([]*contender, error) {
-	s.audit = s.audit && against != ""
-	ours, err := s.startLeasehold(ctx, s.binary)
-	if err != nil {
-		return nil, err
-	}
-	if against != "" {
-		all := []*contender{ours.contender(s.binary, http2)}
-		for binary := range strings.SplitSeq(against, ",") {
-			other, err := s.startLeasehold(ctx, binary)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, other.contender(binary, http2))
-		}
-		return all, nil
-	}
-	theirs, err := s.startEtcd(ctx)
-	if err != nil {
-		return nil, err
-	}
-	all := []*contender{{name: theirs.String(), nodes: theirs.nodes, streams: true}, ours.contender("Leasehold", http2)}
-	for _, c := range theirs.clients {
-		all[0].clients = append(all[0].clients, &etcdClient{Client: c})
-	}
-	if !s.production {
-		return all, nil
-	}
-	s.audit = true
-	audited, err := s.startLeasehold(ctx, s.binary)
-	if err != nil {
-		return nil, err
-	}
-	return append(all, audited.contender("with an audit log", http2)), nil
-}
-
-func (l *leaseholdNodes) contender(name string, http2 bool) *contender {
-	c := &contender{name: name, nodes: l.processes, tidy: l.emptyAuditLogs}
-	for i := range clients {
-		c.clients = append(c.clients, l.client(i, http2))
-	}
-	return c
 }
 
 // addRound measures each operation. Revoking ends early if no lease is left.
@@ -190,6 +151,14 @@ func (c *contender) measure(ctx context.Context, op int, call func(client, n int
 	c.rates[op] = append(c.rates[op], float64(done.Load())/time.Since(begin).Seconds())
 	c.cpu[op] = append(c.cpu[op], float64((after-before).Microseconds())/float64(done.Load()))
 	return err
+}
+
+func printConnections(n int) {
+	if n == sharedConnections {
+		fmt.Printf("\nOne shared connection for each node (%d counted in every round):\n", n)
+	} else {
+		fmt.Printf("\nA connection for each client (%d counted in every round):\n", n)
+	}
 }
 
 func printLeases(c, base *contender) {

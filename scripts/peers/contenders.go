@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"strings"
+)
+
+// sharedConnections is one for each node, as one busy program has.
+const sharedConnections = 3
+
+// contenders starts the clusters, and returns a group of contenders for each number of connections. The first of a group is the one that
+// the others are compared with.
+func (s *setting) contenders(ctx context.Context, against string, http2 bool) ([][]*contender, error) {
+	if against == "" {
+		return s.againstEtcd(ctx, http2)
+	}
+	var group []*contender
+	for _, binary := range append([]string{s.binary}, strings.Split(against, ",")...) {
+		nodes, err := s.startLeasehold(ctx, binary)
+		if err != nil {
+			return nil, err
+		}
+		group = append(group, nodes.contender(binary, clients, http2))
+	}
+	return [][]*contender{group}, nil
+}
+
+func (s *setting) againstEtcd(ctx context.Context, http2 bool) (groups [][]*contender, err error) {
+	s.audit = false
+	ours, err := s.startLeasehold(ctx, s.binary)
+	if err != nil {
+		return nil, err
+	}
+	theirs, err := s.startEtcd(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !s.production {
+		return [][]*contender{{theirs.contender(clients), ours.contender("Leasehold", clients, http2)}}, nil
+	}
+	s.audit = true
+	audited, err := s.startLeasehold(ctx, s.binary)
+	if err != nil {
+		return nil, err
+	}
+	counts := []int{clients}
+	if http2 { // HTTP/1.1 has one call at a time on a connection
+		counts = append(counts, sharedConnections)
+	}
+	for _, connections := range counts {
+		groups = append(groups, []*contender{
+			theirs.contender(connections),
+			ours.contender("Leasehold", connections, http2),
+			audited.contender("with an audit log", connections, http2),
+		})
+	}
+	return groups, nil
+}
+
+func (l *leaseholdNodes) contender(name string, connections int, http2 bool) *contender {
+	c := &contender{name: name, nodes: l.processes, urls: l.urls, connections: connections, tidy: l.emptyAuditLogs}
+	for i := range connections {
+		client := l.client(i, http2)
+		client.http.Transport.(*http.Transport).MaxConnsPerHost = 1 // or all who share it would dial at once
+		c.clients = append(c.clients, client)
+	}
+	for i := connections; i < clients; i++ {
+		c.clients = append(c.clients, c.clients[i%connections])
+	}
+	return c
+}
+
+func (e *etcd) contender(connections int) *contender {
+	c := &contender{name: e.String(), nodes: e.nodes, urls: e.endpoints, connections: connections, streams: true}
+	for i := range clients {
+		c.clients = append(c.clients, &etcdClient{Client: e.clients[i%connections]})
+	}
+	return c
+}
