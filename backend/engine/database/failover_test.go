@@ -159,7 +159,7 @@ func TestAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	f.write("config/main", fields{"connection_url": "postgresql://{{username}}:{{password}}@" + f.srv.Addr + "," + f.replica.Addr + "/" +
-		f.srv.Database + "?sslmode=disable&target_session_attrs=read-write"})
+		f.srv.Database + "?sslmode=disable&target_session_attrs=primary"})
 	f.write("roles/kept", fields{"db_name": "main", "creation_statements": creation[f.kind],
 		"revocation_statements": `ALTER ROLE "{{name}}" NOLOGIN`})
 	renewed, kept, keptLater := f.lease("reader"), f.lease("kept"), f.lease("kept")
