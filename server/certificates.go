@@ -46,11 +46,16 @@ func checkAPISuccessor(c *config.Config, current, next *x509.Certificate) error 
 			return &cert.NameError{Cluster: c.ClusterName, Want: c.NodeID, Got: []string{node}}
 		}
 	}
-	host := ""
-	if api, err := url.Parse(c.APIAddr); err == nil {
-		host = api.Hostname()
+	return cert.CheckSuccessor(current, next, apiHost(c))
+}
+
+// apiHost returns the host of api_addr, "" if there is none.
+func apiHost(c *config.Config) string {
+	api, err := url.Parse(c.APIAddr)
+	if err != nil {
+		return ""
 	}
-	return cert.CheckSuccessor(current, next, host)
+	return api.Hostname()
 }
 
 // peerFiles returns the files of the certificate for connections to other nodes.
@@ -86,6 +91,11 @@ func openCertificates(c config.Config, log *slog.Logger) (all certificates, err 
 				"setting", f.keySetting, "path", f.Key)
 		}
 		all.watched = append(all.watched, &watchedCert{Store: *one.store, certificateFiles: f})
+	}
+	// This is no error, since a proxy with a certificate of its own may be at that address.
+	if host := apiHost(&c); all.api != nil && host != "" && all.api.Certificate().Leaf.VerifyHostname(host) != nil {
+		log.Warn("the API's certificate is not valid for the host of api_addr, so clients that are sent there will refuse it: "+
+			"add the name, or correct api_addr", "host", host, "path", c.Listener.TLSCertFile)
 	}
 	return all, nil
 }
