@@ -22,7 +22,26 @@ evict() {
     kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" -f -
 }
 
+# Nothing else is replaced until the new node has started: if the template is broken, even an old pod that is restarting is worth keeping.
+await_successor() {
+  local pod=$1 previous=$2
+  echo "Waiting for the new $pod to start."
+  until [[ $uid != "$previous" && $started == true ]]; do
+    sleep 2
+    look_at "$pod"
+  done
+  if ((${#old[@]} > 1)); then
+    sleep 30 # nodes of earlier releases find it only once DNS caches have expired
+  fi
+}
+
 replicas=$(get statefulset/leasehold '{.spec.replicas}')
+budget=$(get poddisruptionbudget/leasehold '{.spec.maxUnavailable}' --ignore-not-found)
+if [[ $budget != 1 ]]; then # without one, every eviction succeeds, and with 0, none
+  echo "The disruption budget leasehold must exist, with maxUnavailable 1. Finish any scaling, and apply your values again." >&2
+  exit 1
+fi
+
 old=() unstarted=() errors=0
 for ((i = 0; i < replicas; i++)); do
   look_at "leasehold-$i"
@@ -39,12 +58,9 @@ while ((${#old[@]})); do
     if [[ $uid != "${old[i]}" ]]; then
       unset "old[$i]"
     elif response=$(evict "$pod" 2>&1); then
-      echo "Waiting for $pod to stop."
       errors=0
-      while [[ $uid == "${old[i]}" ]]; do # the set counts it as ready meanwhile
-        sleep 2
-        look_at "$pod"
-      done
+      await_successor "$pod" "$uid"
+      unset "old[$i]"
     elif [[ $response != *"disruption budget"* ]]; then
       echo "$response" >&2
       if [[ $response == *Forbidden* ]] || ((++errors > 15)); then
@@ -54,6 +70,8 @@ while ((${#old[@]})); do
       # A node that has not started has no vote to lose, and the budget never lets two such go. One look is not enough: a voter
       # appears so for seconds after its kubelet restarts.
       kubectl -n "$namespace" delete "pod/$pod" --ignore-not-found
+      await_successor "$pod" "$uid"
+      unset "old[$i]"
     fi
   done
   sleep 2

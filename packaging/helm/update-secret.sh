@@ -38,7 +38,9 @@ done
 # shellcheck disable=SC2016
 template='{{.metadata.resourceVersion}} {{range $k, $v := .metadata.annotations}}{{if eq $k "leasehold-updated"}}true{{end}}{{end}}'\
 '{{range $k, $v := .data}}{{"\n"}}{{$k}} {{$v}}{{end}}'
-response=$(kubectl -n "$namespace" get "secret/$secret" -o "go-template=$template")
+response=$(kubectl -n "$namespace" get "secret/$secret" -o "go-template=$template") ||
+  refuse "If the secret was deleted, make no new keys. Create it from the directory of the last update:" \
+    "  $(printf 'kubectl -n %q create secret generic %q --from-file=%q' "$namespace" "$secret" "$dir")"
 [[ $response == *$'\n'* ]] || refuse "The secret $secret is empty: delete it, and create it from $dir."
 read -r version updated <<<"$response"
 stored=${response#*$'\n'}
@@ -82,9 +84,11 @@ for name in ca.pem gossip.key; do
   [[ -f $dir/$name || ! -f $saved/$name ]] || refuse "No pod starts without $name: copy it from $saved."
 done
 if [[ -s $saved/seal.key ]] && ! grep -qsxFf <(grep '^[^#]' "$saved/seal.key") "$dir/seal.key"; then
-  settings=$(kubectl -n "$namespace" get statefulset/leasehold --ignore-not-found -o 'jsonpath={.spec.template.spec.containers[*].env[*].value}')
-  [[ $settings != */etc/leasehold/seal.key* ]] || refuse "The pods use seal.key, and none of its keys would remain: copy it from $saved." \
-    "To move to a key source, first unset key_file."
+  # Until a rollout, the pods restart with their own settings, not with those of the set.
+  settings=$(kubectl -n "$namespace" get statefulsets,pods -l app.kubernetes.io/name=leasehold -o json)
+  [[ $settings != *'"/etc/leasehold/seal.key"'* ]] ||
+    refuse "The pods use seal.key, and none of its keys would remain: copy it from $saved." \
+      "To move to a key source, first unset key_file, and roll that out."
 fi
 
 # If the response is lost, the next run may find either.

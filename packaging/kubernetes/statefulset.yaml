@@ -10,7 +10,7 @@ spec:
   serviceName: leasehold-nodes
   replicas: 3
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: 10 # in a rolling update each node catches up before the next one stops
+  minReadySeconds: 30 # in a rolling update, nodes of earlier releases find a new pod only once DNS caches have expired
   updateStrategy:
     type: OnDelete
     rollingUpdate: null # removes an existing set's default, which is refused with OnDelete
@@ -132,7 +132,6 @@ spec:
               scheme: HTTPS
               port: api
               path: /v1/sys/health?standbyok=true&voter=true&uninitcode=200
-            initialDelaySeconds: 30 # until no DNS cache has the previous pod's address
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 2

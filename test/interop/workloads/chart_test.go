@@ -30,7 +30,7 @@ func TestChart(t *testing.T) {
 	must(t, err)
 	restricted := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
 	others := []string{"", string(read(t, "testdata/values.yaml")), "serviceAccount: {create: false}", "rbac: {create: false}",
-		"networkPolicy: {enabled: false}"}
+		"networkPolicy: {enabled: false}", string(read(t, auditValues))}
 	for i, values := range append(others, blocks(t, manual, "yaml")...) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Log(values)
@@ -224,5 +224,13 @@ extraVolumes: [{name: audit, emptyDir: {sizeLimit: 5Gi}}, {name: mine, emptyDir:
 extraVolumeMounts: [{name: audit, mountPath: /var/log/leasehold}, {name: mine, mountPath: /var/backups/leasehold}]`).Spec
 	if mounts := pod.Containers[0].VolumeMounts; len(mounts) != 4 || len(pod.Volumes) != 3 {
 		t.Errorf("got %v of %v, want only data, keys and the two of the values", mounts, pod.Volumes)
+	}
+}
+
+// After all pods restart, leases end while no client can renew them.
+func TestChartDoesNotDelayReadiness(t *testing.T) {
+	node := find[appsv1.StatefulSet](t, newRelease(t).objects(t)).Spec.Template.Spec.Containers[0]
+	if delay := max(node.StartupProbe.InitialDelaySeconds, node.ReadinessProbe.InitialDelaySeconds); delay > 0 {
+		t.Errorf("the Service lacks a pod that serves for %d s", delay)
 	}
 }

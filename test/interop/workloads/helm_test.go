@@ -26,8 +26,9 @@ import (
 )
 
 const (
-	chartDir = root + "/packaging/helm/leasehold"
-	manual   = "operate/kubernetes.md"
+	chartDir    = root + "/packaging/helm/leasehold"
+	auditValues = root + "/packaging/helm/audit-values.yaml"
+	manual      = "operate/kubernetes.md"
 )
 
 // These kinds are added here so that the untagged tests do not compile their modules.

@@ -5,6 +5,7 @@ package workloads
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,7 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// standIns send the calls of kubectl and helm to the test, and read their results. The real kubectl makes secrets.
+// standIns send the calls of kubectl, helm and cmctl to the test, and read their results. The real kubectl makes secrets.
 const standIns = `
 call() {
   local input="" status output
@@ -32,6 +33,7 @@ call() {
   return $status
 }
 helm() { call helm "$@"; }
+cmctl() { call cmctl "$@"; }
 kubectl() {
   case $* in
     *"create secret"*) command kubectl "$@" --dry-run=client -o yaml | call kubectl create -f - ;;
@@ -137,16 +139,25 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 		i := slices.Index(args, "--")
 		output = string(command(t, input, "docker", append([]string{"exec", "-i", o.pod(args[i-1]).container()}, args[i+1:]...)...))
 	case is("kubectl get secret/leasehold-keys"):
+		if o.secrets[keysSecret] == nil {
+			return 1, "NotFound"
+		}
 		_, format, _ := strings.Cut(line, "go-template=")
 		output = o.getSecret(t, format)
 	case is("kubectl patch secret/leasehold-keys --type=merge"):
 		return o.aroundPatch(func() int { return o.patchSecret(t, input) }), ""
 	case is("kubectl get pod/"): // its UID, for which the address stands, and whether it has started
 		output = o.pod(strings.TrimPrefix(args[2], "pod/")).ip.String() + " true"
-	case is("kubectl get statefulset/leasehold --ignore-not-found"): // its variables
-		if o.set != nil {
-			output = strings.Join(environment(t, o.set, "leasehold-0", ""), " ")
+	case is("kubectl get statefulsets,pods"):
+		items := []any{o.set}
+		for _, p := range o.list() {
+			items = append(items, p.spec)
 		}
+		text, err := json.Marshal(items)
+		must(t, err)
+		output = string(text)
+	case is("kubectl get poddisruptionbudget/leasehold"):
+		output = find[policyv1.PodDisruptionBudget](t, o.objects).Spec.MaxUnavailable.String()
 	case is("kubectl get statefulset/leasehold -o jsonpath={.spec.replicas}"):
 		output = fmt.Sprint(*o.set.Spec.Replicas)
 	case is("kubectl create --raw"):
@@ -158,6 +169,10 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 		o.checkBudget(t)
 		o.stop(t, o.pod(eviction.Name))
 		o.reconcile(t)
+	case is("cmctl renew --all"):
+		o.issueCertificates(t)
+	case is("kubectl delete secret "):
+		delete(o.secrets, args[3])
 	case is("kubectl delete"):
 		for _, object := range args[2:] {
 			if name, ok := strings.CutPrefix(object, "pvc/"); ok {

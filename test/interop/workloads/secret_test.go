@@ -72,6 +72,27 @@ func TestSecretKeepsWhatPodsNeed(t *testing.T) {
 	}
 }
 
+func TestSecretKeepsTheSealKeyUntilTheRollout(t *testing.T) {
+	o := withSmallSecret(t)
+	o.pods = map[string]*pod{"leasehold-1": {spec: find[appsv1.StatefulSet](t, newRelease(t).objects(t)).Spec.Template.Spec}}
+	o.set = find[appsv1.StatefulSet](t, newRelease(t, block(t, manual, "settings:\n  seal:")).objects(t))
+	printed(t, o.shell(t, "rm a/seal.key; ! "+updateSecret+" leasehold a"), "(pods use seal.key)")
+	o.pods = nil
+	o.shell(t, updateSecret+" leasehold a")
+}
+
+func TestADeletedSecretIsCreatedAgain(t *testing.T) {
+	o := withSmallSecret(t)
+	o.shell(t, updateSecret+" leasehold a")
+	want := o.secretVersion()
+	delete(o.secrets, keysSecret)
+	o.shell(t, printed(t, o.shell(t, "! "+updateSecret+" leasehold a"), `  (kubectl .*)`))
+	if o.secretVersion() != want {
+		t.Errorf("got %q, want the earlier files", o.secrets[keysSecret])
+	}
+	o.shell(t, "echo h >a/gossip.key; "+updateSecret+" leasehold a")
+}
+
 // Three operators change their own copies, others add files with kubectl, and calls are lost.
 func TestSecretSurvivesRandomUpdates(t *testing.T) {
 	for seed := range uint64(3) {

@@ -26,7 +26,7 @@ spec:
   serviceName: leasehold-nodes
   replicas: {{ .Values.replicaCount }}
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: 10 # in a rolling update each node catches up before the next one stops
+  minReadySeconds: 30 # in a rolling update, nodes of earlier releases find a new pod only once DNS caches have expired
   updateStrategy:
     type: {{ .Values.updateStrategy.type }}
     {{- if eq .Values.updateStrategy.type "OnDelete" }}
@@ -165,7 +165,6 @@ spec:
               scheme: HTTPS
               port: api
               path: /v1/sys/health?standbyok=true&voter=true&uninitcode=200
-            initialDelaySeconds: 30 # until no DNS cache has the previous pod's address
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 2
