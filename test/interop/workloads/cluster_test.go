@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,8 @@ type cluster struct {
 	objects []any      // of the installed release
 	set     *appsv1.StatefulSet
 	secrets map[string]map[string][]byte
+
+	dnsStalled atomic.Bool
 
 	mu          sync.Mutex // guards the fields below
 	pods        map[string]*pod
@@ -64,7 +67,7 @@ func newCluster(t *testing.T) *cluster {
 	command(t, nil, "docker", "network", "create", "--subnet", subnet, network)
 	c.gateway = netip.MustParsePrefix(subnet).Addr().Next()
 	c.last = c.gateway
-	serveDNS(t, c.gateway, c.resolve)
+	serveDNS(t, c.gateway, &c.dnsStalled, c.resolve)
 	const resolver = "nameserver %s\nsearch leasehold.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
 	must(t, os.WriteFile(c.dir+"/resolv.conf", fmt.Appendf(nil, resolver, c.gateway), 0o644))
 	return c

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 // dnsCacheTime is how long CoreDNS usually repeats an answer, also a negative one.
 const dnsCacheTime = 30 * time.Second
 
-// serveDNS answers queries until the test ends. resolve returns the zero address for an unknown name.
-func serveDNS(t *testing.T, ip netip.Addr, resolve func(name string) netip.Addr) {
+// serveDNS answers queries until the test ends, except while it is stalled. resolve returns the zero address for an unknown name.
+func serveDNS(t *testing.T, ip netip.Addr, stalled *atomic.Bool, resolve func(name string) netip.Addr) {
 	conn, err := net.ListenPacket("udp", netip.AddrPortFrom(ip, 53).String())
 	must(t, err)
 	var wg sync.WaitGroup
@@ -33,7 +34,7 @@ func serveDNS(t *testing.T, ip netip.Addr, resolve func(name string) netip.Addr)
 				return
 			}
 			var query dnsmessage.Message
-			if query.Unpack(packet[:n]) != nil || len(query.Questions) != 1 {
+			if stalled.Load() || query.Unpack(packet[:n]) != nil || len(query.Questions) != 1 {
 				continue
 			}
 			name := query.Questions[0].Name.String()

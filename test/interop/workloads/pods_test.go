@@ -97,7 +97,7 @@ func (o *operator) install(t *testing.T) {
 }
 
 func (o *operator) initialize(t *testing.T) {
-	o.values = []string{block(t, manual, "image:"), "auditStorage: {enabled: true}"}
+	o.values = append(o.values, block(t, manual, "image:"), "auditStorage: {enabled: true}")
 	o.follow(t, "leasehold cluster create")
 	o.install(t)
 	out := o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator init")

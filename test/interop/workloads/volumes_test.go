@@ -91,6 +91,9 @@ func (c *cluster) issueCertificates(t *testing.T) {
 		secret := c.secrets[issuer.Spec.CA.SecretName]
 		ca, err := tls.X509KeyPair(secret["tls.crt"], secret["tls.key"])
 		must(t, err)
+		if len(ca.Certificate) > 1 {
+			t.Fatal("cert-manager signs nothing if its secret has several roots")
+		}
 		cert := &x509.Certificate{DNSNames: request.Spec.DNSNames, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 0, 90)}
 		for _, ip := range request.Spec.IPAddresses {
 			cert.IPAddresses = append(cert.IPAddresses, net.ParseIP(ip))
