@@ -44,6 +44,8 @@ type pool struct {
 	changes chan struct{}           // see change
 	refusal atomic.Pointer[refusal] // see logInUnasked
 
+	lockOutHungAt atomic.Pointer[time.Time] // see lockOutPause
+
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser
 	// tryPausedAt is when checkPausedRoles logs in next. Nothing else uses it.

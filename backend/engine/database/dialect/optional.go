@@ -63,6 +63,14 @@ type UserChecker interface {
 	CheckUsers(ctx context.Context, logins, accounts []string) (problems []string, err error)
 }
 
+// Disabler is a Server that can take the first steps of Drop for many logins at once.
+type Disabler interface {
+	// LockOut disables the logins with exactly these names and ends their sessions. It returns how many are disabled now, also with an
+	// error. Drop follows for each, so it skips those that are absent or that it cannot change at once. It may run beside Drop for the
+	// same login, which must not fail because of it, or after that.
+	LockOut(ctx context.Context, names []string) (int, error)
+}
+
 // SessionTracker is a Server whose Drop may return *Unattributed. The engine keeps Login.Mark and Login.Older with the lease, and
 // looks again before the next holder of the role gets a login.
 type SessionTracker interface {

@@ -1,0 +1,103 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+const (
+	// lockOutTimeout limits a batch at one connection.
+	lockOutTimeout = 10 * time.Second
+	// lockOutPause is how long a connection is left out after a batch hung there. Otherwise each of the following batches would wait for
+	// it, with the logins of the mount's other connections.
+	lockOutPause = 30 * time.Second
+)
+
+var _ backend.Disabler = (*Backend)(nil)
+
+// dueLogin is a login in a batch.
+type dueLogin struct {
+	*backend.Destruction
+	data *leaseData
+}
+
+// LockOut implements backend.Disabler. It works at all connections at once, so that one that hangs does not hold up the others. The
+// roles' statements do not matter: Destroy also disables a login before it runs them.
+func (b *Backend) LockOut(ctx context.Context, batch []*backend.Destruction) (int, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	groups := byConnection(batch)
+	counts, errs := make([]int, len(groups)), make([]error, len(groups))
+	var wg sync.WaitGroup
+	for i, logins := range groups {
+		wg.Go(func() {
+			defer func() { // the caller's own recovery does not reach this goroutine
+				if fault := recover(); fault != nil {
+					errs[i] = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(fault))
+				}
+			}()
+			first := logins[0]
+			errs[i] = b.pools.use(ctx, first.Store, poolKey{first.Mount.ID, first.data.Connection}, func(p *pool) (err error) {
+				counts[i], err = p.lockOut(ctx, logins)
+				return err
+			})
+		})
+	}
+	wg.Wait()
+	total := 0
+	for _, n := range counts {
+		total += n
+	}
+	return total, errors.Join(errs...)
+}
+
+// byConnection splits a batch. It leaves out leases that cannot be read, which Destroy reports.
+func byConnection(batch []*backend.Destruction) (groups [][]dueLogin) {
+	for _, d := range batch {
+		k, err := decodeLeaseData(d.Internal)
+		if err != nil || d.ExternalName == "" {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g []dueLogin) bool { return g[0].data.Connection == k.Connection })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], dueLogin{d, k})
+	}
+	return groups
+}
+
+// lockOut disables logins of the pool's connection, if its server can do so in batches.
+func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
+	var names []string
+	for _, l := range logins {
+		if l.data.fits(p) == nil {
+			names = append(names, l.ExternalName)
+		}
+	}
+	server, ok := p.Server.(dialect.Disabler)
+	if !ok || len(names) == 0 {
+		return 0, nil
+	}
+	if at := p.lockOutHungAt.Load(); at != nil && time.Since(*at) < lockOutPause {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lockOutTimeout)
+	defer cancel()
+	n, err := server.LockOut(ctx, names)
+	if err == nil {
+		return n, nil
+	}
+	if n == 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		p.lockOutHungAt.Store(new(time.Now()))
+	}
+	return n, p.conn.scrub(fmt.Sprintf("lock out logins of connection %q", logins[0].data.Connection), err)
+}
