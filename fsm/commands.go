@@ -127,6 +127,8 @@ var commandTypes = [...]commandType{
 	}),
 
 	// 170 is stepNumber.
+
+	define(180, 12, (*core).applyClaimLockOut),
 }
 
 // byNumber and byMessage find a row, nil if there is none. They never change after initialization.

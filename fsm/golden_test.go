@@ -18,16 +18,16 @@ import (
 )
 
 // The results of the golden logs must never change: every later version must apply an old entry in the same way. Otherwise nodes
-// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 7, are released, so the
+// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 10, are released, so the
 // test no longer writes them. The last one grows until its level is released.
 const (
 	goldenOldest = "golden"
-	goldenNext   = "golden/level10"
+	goldenNext   = "golden/level12"
 )
 
 var goldenDirs = []string{
 	goldenOldest, "golden/level3", "golden/level4", "golden/level5", "golden/level6", "golden/level7", "golden/level8",
-	"golden/level9", goldenNext,
+	"golden/level9", "golden/level10", goldenNext,
 }
 
 // goldenLog returns the entries of the oldest golden log.
@@ -53,7 +53,7 @@ func readLog(t testing.TB, dir string) [][]byte {
 // TestS18_GoldenLog: logs that earlier versions wrote, with every type of command, are replayed.
 func TestS18_GoldenLog(t *testing.T) {
 	if *update {
-		writeGolden(t, goldenNext, levelTenWorld(t))
+		writeGolden(t, goldenNext, levelTwelveWorld(t))
 	}
 	for _, dir := range goldenDirs {
 		s := fsm.New()
@@ -162,13 +162,12 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelTenWorld applies the commands that have new effects in feature level 10.
-func levelTenWorld(t testing.TB) *world {
-	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: 10})
-	w.target("db/creds/app/1", rootHash, time.Hour)
-	w.must(&command.Revoke{Ids: []string{"db/creds/app/1"}, Cause: "revoked"})
-	w.must(&command.Finish{Id: "db/creds/app/1", Claim: w.claimed("db/creds/app/1"), Warning: "a session is left"})
+// levelTwelveWorld applies the command of feature level 12.
+func levelTwelveWorld(t *testing.T) *world {
+	w := levelFive(t, 2)
+	ids := []string{"db/creds/app/0", "db/creds/app/1"}
+	w.must(&command.SetFeatureLevel{Level: 12}, &command.Revoke{Ids: ids[:1], Cause: "revoked"})
+	w.must(&command.ClaimLockOut{Epoch: 1, Ids: ids})
 	return w
 }
 

@@ -108,6 +108,9 @@ var historyCommands = []struct {
 	{ofAttempts, 8, func(h *history) fsm.Command {
 		return &command.Claim{Epoch: h.epoch(), Ids: h.leaseIDs(isEnding), Timeout: int64(time.Minute)}
 	}},
+	{ofAttempts, 2, func(h *history) fsm.Command {
+		return &command.ClaimLockOut{Epoch: h.epoch(), Ids: h.leaseIDs(isEnding)}
+	}},
 	{ofAttempts, 7, func(h *history) fsm.Command {
 		id, claim := h.claim()
 		return &command.Finish{Id: id, Claim: claim}

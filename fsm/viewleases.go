@@ -64,6 +64,11 @@ func (v *View) Forced(mountID string, now lease.Time, fn func(*lease.Lease) bool
 	v.c.leases.Due().Scan(dueindex.Forced, mountID, now, fn)
 }
 
+// ForcedAfter is Attempts for the leases that are revoked by force.
+func (v *View) ForcedAfter(mountID string, from lease.Time, after string, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Ascend(dueindex.Forced, mountID, from, after, fn)
+}
+
 // DueMounts returns the union of EndedMounts and AttemptMounts.
 func (v *View) DueMounts(now lease.Time) []string {
 	ids := append(v.EndedMounts(now), v.AttemptMounts(now)...)

@@ -2503,6 +2503,59 @@ func (x *Claim) GetTimeout() int64 {
 	return 0
 }
 
+// ClaimLockOut asks which of these leases may have their credentials disabled ahead of their attempts. They stay due.
+type ClaimLockOut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Ids           []string               `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClaimLockOut) Reset() {
+	*x = ClaimLockOut{}
+	mi := &file_command_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClaimLockOut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClaimLockOut) ProtoMessage() {}
+
+func (x *ClaimLockOut) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClaimLockOut.ProtoReflect.Descriptor instead.
+func (*ClaimLockOut) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ClaimLockOut) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ClaimLockOut) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 // Finish removes a lease whose target is destroyed. Dropped unless claim is the current one.
 type Finish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2516,7 +2569,7 @@ type Finish struct {
 
 func (x *Finish) Reset() {
 	*x = Finish{}
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2581,7 @@ func (x *Finish) String() string {
 func (*Finish) ProtoMessage() {}
 
 func (x *Finish) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2594,7 @@ func (x *Finish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finish.ProtoReflect.Descriptor instead.
 func (*Finish) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{39}
+	return file_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Finish) GetId() string {
@@ -2587,7 +2640,7 @@ type Fail struct {
 
 func (x *Fail) Reset() {
 	*x = Fail{}
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2652,7 @@ func (x *Fail) String() string {
 func (*Fail) ProtoMessage() {}
 
 func (x *Fail) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2665,7 @@ func (x *Fail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fail.ProtoReflect.Descriptor instead.
 func (*Fail) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{40}
+	return file_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Fail) GetId() string {
@@ -2676,7 +2729,7 @@ type Acquire struct {
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2688,7 +2741,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2754,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{41}
+	return file_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Acquire) GetGrant() *Grant {
@@ -2778,7 +2831,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2843,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2856,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{42}
+	return file_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Leave) GetId() string {
@@ -2832,7 +2885,7 @@ type BreakLock struct {
 
 func (x *BreakLock) Reset() {
 	*x = BreakLock{}
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2844,7 +2897,7 @@ func (x *BreakLock) String() string {
 func (*BreakLock) ProtoMessage() {}
 
 func (x *BreakLock) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +2910,7 @@ func (x *BreakLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BreakLock.ProtoReflect.Descriptor instead.
 func (*BreakLock) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{43}
+	return file_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BreakLock) GetNamespace() string {
@@ -2891,7 +2944,7 @@ type AnnounceJump struct {
 
 func (x *AnnounceJump) Reset() {
 	*x = AnnounceJump{}
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +2956,7 @@ func (x *AnnounceJump) String() string {
 func (*AnnounceJump) ProtoMessage() {}
 
 func (x *AnnounceJump) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +2969,7 @@ func (x *AnnounceJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceJump.ProtoReflect.Descriptor instead.
 func (*AnnounceJump) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{44}
+	return file_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AnnounceJump) GetTo() int64 {
@@ -2939,7 +2992,7 @@ type Selector struct {
 
 func (x *Selector) Reset() {
 	*x = Selector{}
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2951,7 +3004,7 @@ func (x *Selector) String() string {
 func (*Selector) ProtoMessage() {}
 
 func (x *Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2964,7 +3017,7 @@ func (x *Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selector.ProtoReflect.Descriptor instead.
 func (*Selector) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{45}
+	return file_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Selector) GetKind() uint32 {
@@ -3021,7 +3074,7 @@ type Criteria struct {
 
 func (x *Criteria) Reset() {
 	*x = Criteria{}
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3086,7 @@ func (x *Criteria) String() string {
 func (*Criteria) ProtoMessage() {}
 
 func (x *Criteria) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3099,7 @@ func (x *Criteria) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Criteria.ProtoReflect.Descriptor instead.
 func (*Criteria) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{46}
+	return file_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Criteria) GetPrefix() string {
@@ -3134,7 +3187,7 @@ type RevokeFound struct {
 
 func (x *RevokeFound) Reset() {
 	*x = RevokeFound{}
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3146,7 +3199,7 @@ func (x *RevokeFound) String() string {
 func (*RevokeFound) ProtoMessage() {}
 
 func (x *RevokeFound) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3159,7 +3212,7 @@ func (x *RevokeFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeFound.ProtoReflect.Descriptor instead.
 func (*RevokeFound) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{47}
+	return file_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RevokeFound) GetNamespace() string {
@@ -3217,7 +3270,7 @@ type PaceJob struct {
 
 func (x *PaceJob) Reset() {
 	*x = PaceJob{}
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3229,7 +3282,7 @@ func (x *PaceJob) String() string {
 func (*PaceJob) ProtoMessage() {}
 
 func (x *PaceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3242,7 +3295,7 @@ func (x *PaceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaceJob.ProtoReflect.Descriptor instead.
 func (*PaceJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{48}
+	return file_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PaceJob) GetJob() uint64 {
@@ -3284,7 +3337,7 @@ type KeepHistory struct {
 
 func (x *KeepHistory) Reset() {
 	*x = KeepHistory{}
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3296,7 +3349,7 @@ func (x *KeepHistory) String() string {
 func (*KeepHistory) ProtoMessage() {}
 
 func (x *KeepHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3362,7 @@ func (x *KeepHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepHistory.ProtoReflect.Descriptor instead.
 func (*KeepHistory) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{49}
+	return file_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeepHistory) GetDuration() int64 {
@@ -3353,7 +3406,7 @@ type PutQuota struct {
 
 func (x *PutQuota) Reset() {
 	*x = PutQuota{}
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3418,7 @@ func (x *PutQuota) String() string {
 func (*PutQuota) ProtoMessage() {}
 
 func (x *PutQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3431,7 @@ func (x *PutQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutQuota.ProtoReflect.Descriptor instead.
 func (*PutQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{50}
+	return file_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PutQuota) GetKind() uint32 {
@@ -3517,7 +3570,7 @@ type DeleteQuota struct {
 
 func (x *DeleteQuota) Reset() {
 	*x = DeleteQuota{}
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3582,7 @@ func (x *DeleteQuota) String() string {
 func (*DeleteQuota) ProtoMessage() {}
 
 func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3595,7 @@ func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteQuota.ProtoReflect.Descriptor instead.
 func (*DeleteQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{51}
+	return file_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteQuota) GetKind() uint32 {
@@ -3573,7 +3626,7 @@ type SetQuotaConfig struct {
 
 func (x *SetQuotaConfig) Reset() {
 	*x = SetQuotaConfig{}
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3638,7 @@ func (x *SetQuotaConfig) String() string {
 func (*SetQuotaConfig) ProtoMessage() {}
 
 func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3651,7 @@ func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuotaConfig.ProtoReflect.Descriptor instead.
 func (*SetQuotaConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{52}
+	return file_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetQuotaConfig) GetAuditRefusals() bool {
@@ -3645,7 +3698,7 @@ type Paths struct {
 
 func (x *Paths) Reset() {
 	*x = Paths{}
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +3710,7 @@ func (x *Paths) String() string {
 func (*Paths) ProtoMessage() {}
 
 func (x *Paths) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +3723,7 @@ func (x *Paths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paths.ProtoReflect.Descriptor instead.
 func (*Paths) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{53}
+	return file_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Paths) GetPaths() []string {
@@ -3692,7 +3745,7 @@ type OpenJob struct {
 
 func (x *OpenJob) Reset() {
 	*x = OpenJob{}
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3704,7 +3757,7 @@ func (x *OpenJob) String() string {
 func (*OpenJob) ProtoMessage() {}
 
 func (x *OpenJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3717,7 +3770,7 @@ func (x *OpenJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenJob.ProtoReflect.Descriptor instead.
 func (*OpenJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{54}
+	return file_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *OpenJob) GetSelector() *Selector {
@@ -3752,7 +3805,7 @@ type OpenTidy struct {
 
 func (x *OpenTidy) Reset() {
 	*x = OpenTidy{}
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3764,7 +3817,7 @@ func (x *OpenTidy) String() string {
 func (*OpenTidy) ProtoMessage() {}
 
 func (x *OpenTidy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3777,7 +3830,7 @@ func (x *OpenTidy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTidy.ProtoReflect.Descriptor instead.
 func (*OpenTidy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{55}
+	return file_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OpenTidy) GetNamespace() string {
@@ -3799,7 +3852,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3811,7 +3864,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3824,7 +3877,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{56}
+	return file_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Sweep) GetEpoch() uint64 {
@@ -3865,7 +3918,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3877,7 +3930,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3890,7 +3943,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{57}
+	return file_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CreateToken) GetToken() *Token {
@@ -3960,7 +4013,7 @@ type RenewToken struct {
 
 func (x *RenewToken) Reset() {
 	*x = RenewToken{}
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4025,7 @@ func (x *RenewToken) String() string {
 func (*RenewToken) ProtoMessage() {}
 
 func (x *RenewToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4038,7 @@ func (x *RenewToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewToken.ProtoReflect.Descriptor instead.
 func (*RenewToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{58}
+	return file_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RenewToken) GetHash() string {
@@ -4019,7 +4072,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4084,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4097,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{59}
+	return file_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UseToken) GetHash() string {
@@ -4066,7 +4119,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4131,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4144,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{60}
+	return file_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RevokeToken) GetHash() string {
@@ -4127,7 +4180,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4139,7 +4192,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4152,7 +4205,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{61}
+	return file_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PutPolicy) GetNamespace() string {
@@ -4194,7 +4247,7 @@ type PolicyTemplates struct {
 
 func (x *PolicyTemplates) Reset() {
 	*x = PolicyTemplates{}
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4206,7 +4259,7 @@ func (x *PolicyTemplates) String() string {
 func (*PolicyTemplates) ProtoMessage() {}
 
 func (x *PolicyTemplates) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4219,7 +4272,7 @@ func (x *PolicyTemplates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyTemplates.ProtoReflect.Descriptor instead.
 func (*PolicyTemplates) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{62}
+	return file_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PolicyTemplates) GetAllowSlashes() bool {
@@ -4246,7 +4299,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4258,7 +4311,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4271,7 +4324,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{63}
+	return file_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeletePolicy) GetNamespace() string {
@@ -4299,7 +4352,7 @@ type PutPasswordPolicy struct {
 
 func (x *PutPasswordPolicy) Reset() {
 	*x = PutPasswordPolicy{}
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4364,7 @@ func (x *PutPasswordPolicy) String() string {
 func (*PutPasswordPolicy) ProtoMessage() {}
 
 func (x *PutPasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4377,7 @@ func (x *PutPasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPasswordPolicy.ProtoReflect.Descriptor instead.
 func (*PutPasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{64}
+	return file_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PutPasswordPolicy) GetNamespace() string {
@@ -4358,7 +4411,7 @@ type DeletePasswordPolicy struct {
 
 func (x *DeletePasswordPolicy) Reset() {
 	*x = DeletePasswordPolicy{}
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4370,7 +4423,7 @@ func (x *DeletePasswordPolicy) String() string {
 func (*DeletePasswordPolicy) ProtoMessage() {}
 
 func (x *DeletePasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4383,7 +4436,7 @@ func (x *DeletePasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePasswordPolicy.ProtoReflect.Descriptor instead.
 func (*DeletePasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{65}
+	return file_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeletePasswordPolicy) GetNamespace() string {
@@ -4417,7 +4470,7 @@ type MountConfig struct {
 
 func (x *MountConfig) Reset() {
 	*x = MountConfig{}
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4429,7 +4482,7 @@ func (x *MountConfig) String() string {
 func (*MountConfig) ProtoMessage() {}
 
 func (x *MountConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4442,7 +4495,7 @@ func (x *MountConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountConfig.ProtoReflect.Descriptor instead.
 func (*MountConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{66}
+	return file_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MountConfig) GetDefaultTtl() int64 {
@@ -4524,7 +4577,7 @@ type EnableMount struct {
 
 func (x *EnableMount) Reset() {
 	*x = EnableMount{}
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4589,7 @@ func (x *EnableMount) String() string {
 func (*EnableMount) ProtoMessage() {}
 
 func (x *EnableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4602,7 @@ func (x *EnableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableMount.ProtoReflect.Descriptor instead.
 func (*EnableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{67}
+	return file_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *EnableMount) GetId() string {
@@ -4621,7 +4674,7 @@ type TuneMount struct {
 
 func (x *TuneMount) Reset() {
 	*x = TuneMount{}
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4686,7 @@ func (x *TuneMount) String() string {
 func (*TuneMount) ProtoMessage() {}
 
 func (x *TuneMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4699,7 @@ func (x *TuneMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneMount.ProtoReflect.Descriptor instead.
 func (*TuneMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{68}
+	return file_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TuneMount) GetId() string {
@@ -4687,7 +4740,7 @@ type DisableMount struct {
 
 func (x *DisableMount) Reset() {
 	*x = DisableMount{}
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4752,7 @@ func (x *DisableMount) String() string {
 func (*DisableMount) ProtoMessage() {}
 
 func (x *DisableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4765,7 @@ func (x *DisableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableMount.ProtoReflect.Descriptor instead.
 func (*DisableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{69}
+	return file_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DisableMount) GetId() string {
@@ -4735,7 +4788,7 @@ type FreezeMount struct {
 
 func (x *FreezeMount) Reset() {
 	*x = FreezeMount{}
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4800,7 @@ func (x *FreezeMount) String() string {
 func (*FreezeMount) ProtoMessage() {}
 
 func (x *FreezeMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +4813,7 @@ func (x *FreezeMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeMount.ProtoReflect.Descriptor instead.
 func (*FreezeMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{70}
+	return file_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FreezeMount) GetId() string {
@@ -4793,7 +4846,7 @@ type ThawMount struct {
 
 func (x *ThawMount) Reset() {
 	*x = ThawMount{}
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4805,7 +4858,7 @@ func (x *ThawMount) String() string {
 func (*ThawMount) ProtoMessage() {}
 
 func (x *ThawMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4818,7 +4871,7 @@ func (x *ThawMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawMount.ProtoReflect.Descriptor instead.
 func (*ThawMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{71}
+	return file_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ThawMount) GetId() string {
@@ -4841,7 +4894,7 @@ type SetMountHealth struct {
 
 func (x *SetMountHealth) Reset() {
 	*x = SetMountHealth{}
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4853,7 +4906,7 @@ func (x *SetMountHealth) String() string {
 func (*SetMountHealth) ProtoMessage() {}
 
 func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4866,7 +4919,7 @@ func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMountHealth.ProtoReflect.Descriptor instead.
 func (*SetMountHealth) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{72}
+	return file_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SetMountHealth) GetEpoch() uint64 {
@@ -4902,7 +4955,7 @@ type RetryRevocations struct {
 
 func (x *RetryRevocations) Reset() {
 	*x = RetryRevocations{}
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +4967,7 @@ func (x *RetryRevocations) String() string {
 func (*RetryRevocations) ProtoMessage() {}
 
 func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4927,7 +4980,7 @@ func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRevocations.ProtoReflect.Descriptor instead.
 func (*RetryRevocations) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{73}
+	return file_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RetryRevocations) GetNamespace() string {
@@ -4955,7 +5008,7 @@ type MoveMount struct {
 
 func (x *MoveMount) Reset() {
 	*x = MoveMount{}
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4967,7 +5020,7 @@ func (x *MoveMount) String() string {
 func (*MoveMount) ProtoMessage() {}
 
 func (x *MoveMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4980,7 +5033,7 @@ func (x *MoveMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveMount.ProtoReflect.Descriptor instead.
 func (*MoveMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{74}
+	return file_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MoveMount) GetId() string {
@@ -5010,7 +5063,7 @@ type PutEntry struct {
 
 func (x *PutEntry) Reset() {
 	*x = PutEntry{}
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5022,7 +5075,7 @@ func (x *PutEntry) String() string {
 func (*PutEntry) ProtoMessage() {}
 
 func (x *PutEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5035,7 +5088,7 @@ func (x *PutEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEntry.ProtoReflect.Descriptor instead.
 func (*PutEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{75}
+	return file_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PutEntry) GetMountId() string {
@@ -5081,7 +5134,7 @@ type SwapEntry struct {
 
 func (x *SwapEntry) Reset() {
 	*x = SwapEntry{}
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5093,7 +5146,7 @@ func (x *SwapEntry) String() string {
 func (*SwapEntry) ProtoMessage() {}
 
 func (x *SwapEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5106,7 +5159,7 @@ func (x *SwapEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapEntry.ProtoReflect.Descriptor instead.
 func (*SwapEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{76}
+	return file_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SwapEntry) GetMountId() string {
@@ -5161,7 +5214,7 @@ type DeleteEntry struct {
 
 func (x *DeleteEntry) Reset() {
 	*x = DeleteEntry{}
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5173,7 +5226,7 @@ func (x *DeleteEntry) String() string {
 func (*DeleteEntry) ProtoMessage() {}
 
 func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5186,7 +5239,7 @@ func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteEntry.ProtoReflect.Descriptor instead.
 func (*DeleteEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{77}
+	return file_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DeleteEntry) GetMountId() string {
@@ -5214,7 +5267,7 @@ type PutNamespace struct {
 
 func (x *PutNamespace) Reset() {
 	*x = PutNamespace{}
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5279,7 @@ func (x *PutNamespace) String() string {
 func (*PutNamespace) ProtoMessage() {}
 
 func (x *PutNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5292,7 @@ func (x *PutNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNamespace.ProtoReflect.Descriptor instead.
 func (*PutNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{78}
+	return file_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PutNamespace) GetId() string {
@@ -5273,7 +5326,7 @@ type DeleteNamespace struct {
 
 func (x *DeleteNamespace) Reset() {
 	*x = DeleteNamespace{}
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5285,7 +5338,7 @@ func (x *DeleteNamespace) String() string {
 func (*DeleteNamespace) ProtoMessage() {}
 
 func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5298,7 +5351,7 @@ func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespace.ProtoReflect.Descriptor instead.
 func (*DeleteNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{79}
+	return file_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteNamespace) GetId() string {
@@ -5319,7 +5372,7 @@ type CreateNamespace struct {
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5331,7 +5384,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5344,7 +5397,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{80}
+	return file_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CreateNamespace) GetNamespace() *PutNamespace {
@@ -5373,7 +5426,7 @@ type CloseNamespace struct {
 
 func (x *CloseNamespace) Reset() {
 	*x = CloseNamespace{}
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5385,7 +5438,7 @@ func (x *CloseNamespace) String() string {
 func (*CloseNamespace) ProtoMessage() {}
 
 func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5398,7 +5451,7 @@ func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseNamespace.ProtoReflect.Descriptor instead.
 func (*CloseNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{81}
+	return file_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CloseNamespace) GetId() string {
@@ -5431,7 +5484,7 @@ type PutAudit struct {
 
 func (x *PutAudit) Reset() {
 	*x = PutAudit{}
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5443,7 +5496,7 @@ func (x *PutAudit) String() string {
 func (*PutAudit) ProtoMessage() {}
 
 func (x *PutAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5456,7 +5509,7 @@ func (x *PutAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAudit.ProtoReflect.Descriptor instead.
 func (*PutAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{82}
+	return file_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PutAudit) GetId() string {
@@ -5518,7 +5571,7 @@ type DeleteAudit struct {
 
 func (x *DeleteAudit) Reset() {
 	*x = DeleteAudit{}
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5583,7 @@ func (x *DeleteAudit) String() string {
 func (*DeleteAudit) ProtoMessage() {}
 
 func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +5596,7 @@ func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAudit.ProtoReflect.Descriptor instead.
 func (*DeleteAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{83}
+	return file_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DeleteAudit) GetPath() string {
@@ -5583,7 +5636,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5648,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5661,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{84}
+	return file_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -5780,7 +5833,7 @@ type SealChange struct {
 
 func (x *SealChange) Reset() {
 	*x = SealChange{}
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5792,7 +5845,7 @@ func (x *SealChange) String() string {
 func (*SealChange) ProtoMessage() {}
 
 func (x *SealChange) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5805,7 +5858,7 @@ func (x *SealChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealChange.ProtoReflect.Descriptor instead.
 func (*SealChange) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{85}
+	return file_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SealChange) GetId() uint64 {
@@ -5868,7 +5921,7 @@ type RestoreHold struct {
 
 func (x *RestoreHold) Reset() {
 	*x = RestoreHold{}
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5880,7 +5933,7 @@ func (x *RestoreHold) String() string {
 func (*RestoreHold) ProtoMessage() {}
 
 func (x *RestoreHold) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5893,7 +5946,7 @@ func (x *RestoreHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreHold.ProtoReflect.Descriptor instead.
 func (*RestoreHold) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{86}
+	return file_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RestoreHold) GetRestore() string {
@@ -5972,7 +6025,7 @@ type Extension struct {
 
 func (x *Extension) Reset() {
 	*x = Extension{}
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6037,7 @@ func (x *Extension) String() string {
 func (*Extension) ProtoMessage() {}
 
 func (x *Extension) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6050,7 @@ func (x *Extension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extension.ProtoReflect.Descriptor instead.
 func (*Extension) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{87}
+	return file_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Extension) GetDone() int64 {
@@ -6042,7 +6095,7 @@ type Provenance struct {
 
 func (x *Provenance) Reset() {
 	*x = Provenance{}
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6054,7 +6107,7 @@ func (x *Provenance) String() string {
 func (*Provenance) ProtoMessage() {}
 
 func (x *Provenance) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6067,7 +6120,7 @@ func (x *Provenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Provenance.ProtoReflect.Descriptor instead.
 func (*Provenance) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{88}
+	return file_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Provenance) GetDrill() bool {
@@ -6125,7 +6178,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6137,7 +6190,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6150,7 +6203,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{89}
+	return file_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Ending) GetCause() string {
@@ -6250,7 +6303,7 @@ type Requester struct {
 
 func (x *Requester) Reset() {
 	*x = Requester{}
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6262,7 +6315,7 @@ func (x *Requester) String() string {
 func (*Requester) ProtoMessage() {}
 
 func (x *Requester) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6275,7 +6328,7 @@ func (x *Requester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requester.ProtoReflect.Descriptor instead.
 func (*Requester) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{90}
+	return file_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Requester) GetAccessor() string {
@@ -6338,7 +6391,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6350,7 +6403,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6363,7 +6416,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{91}
+	return file_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Lease) GetId() string {
@@ -6545,7 +6598,7 @@ type Pair struct {
 
 func (x *Pair) Reset() {
 	*x = Pair{}
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6557,7 +6610,7 @@ func (x *Pair) String() string {
 func (*Pair) ProtoMessage() {}
 
 func (x *Pair) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[92]
+	mi := &file_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6623,7 @@ func (x *Pair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pair.ProtoReflect.Descriptor instead.
 func (*Pair) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{92}
+	return file_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Pair) GetKey() string {
@@ -6618,7 +6671,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6683,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[93]
+	mi := &file_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6696,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{93}
+	return file_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Token) GetHash() string {
@@ -6821,7 +6874,7 @@ type TokenIdentity struct {
 
 func (x *TokenIdentity) Reset() {
 	*x = TokenIdentity{}
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +6886,7 @@ func (x *TokenIdentity) String() string {
 func (*TokenIdentity) ProtoMessage() {}
 
 func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[94]
+	mi := &file_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +6899,7 @@ func (x *TokenIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenIdentity.ProtoReflect.Descriptor instead.
 func (*TokenIdentity) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{94}
+	return file_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TokenIdentity) GetMountId() string {
@@ -6900,7 +6953,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6912,7 +6965,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[95]
+	mi := &file_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6925,7 +6978,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{95}
+	return file_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Mount) GetSpec() *EnableMount {
@@ -6996,7 +7049,7 @@ type Frozen struct {
 
 func (x *Frozen) Reset() {
 	*x = Frozen{}
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7008,7 +7061,7 @@ func (x *Frozen) String() string {
 func (*Frozen) ProtoMessage() {}
 
 func (x *Frozen) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[96]
+	mi := &file_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7021,7 +7074,7 @@ func (x *Frozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frozen.ProtoReflect.Descriptor instead.
 func (*Frozen) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{96}
+	return file_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Frozen) GetReason() string {
@@ -7059,7 +7112,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7071,7 +7124,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7084,7 +7137,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{97}
+	return file_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Policy) GetNamespace() string {
@@ -7142,7 +7195,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7207,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7167,7 +7220,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{98}
+	return file_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Entry) GetMountId() string {
@@ -7218,7 +7271,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7230,7 +7283,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7243,7 +7296,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{99}
+	return file_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Namespace) GetId() string {
@@ -7312,7 +7365,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7377,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7390,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{100}
+	return file_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Job) GetId() uint64 {
@@ -7510,7 +7563,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7575,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7588,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{101}
+	return file_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Node) GetSpec() *PutNode {
@@ -7557,7 +7610,7 @@ type JoinTokenRecord struct {
 
 func (x *JoinTokenRecord) Reset() {
 	*x = JoinTokenRecord{}
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7569,7 +7622,7 @@ func (x *JoinTokenRecord) String() string {
 func (*JoinTokenRecord) ProtoMessage() {}
 
 func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7582,7 +7635,7 @@ func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenRecord.ProtoReflect.Descriptor instead.
 func (*JoinTokenRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{102}
+	return file_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *JoinTokenRecord) GetNodeId() string {
@@ -7627,7 +7680,7 @@ type IdempotencyRecord struct {
 
 func (x *IdempotencyRecord) Reset() {
 	*x = IdempotencyRecord{}
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7639,7 +7692,7 @@ func (x *IdempotencyRecord) String() string {
 func (*IdempotencyRecord) ProtoMessage() {}
 
 func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7652,7 +7705,7 @@ func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRecord.ProtoReflect.Descriptor instead.
 func (*IdempotencyRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{103}
+	return file_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *IdempotencyRecord) GetKey() []byte {
@@ -7711,7 +7764,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7723,7 +7776,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7736,7 +7789,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{104}
+	return file_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Journal) GetJournal() uint32 {
@@ -7788,7 +7841,7 @@ type Creator struct {
 
 func (x *Creator) Reset() {
 	*x = Creator{}
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7800,7 +7853,7 @@ func (x *Creator) String() string {
 func (*Creator) ProtoMessage() {}
 
 func (x *Creator) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7813,7 +7866,7 @@ func (x *Creator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Creator.ProtoReflect.Descriptor instead.
 func (*Creator) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{105}
+	return file_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Creator) GetLeaseId() string {
@@ -7861,7 +7914,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7873,7 +7926,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7886,7 +7939,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{106}
+	return file_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AuditRecord) GetSpec() *PutAudit {
@@ -7916,7 +7969,7 @@ type LockCommon struct {
 
 func (x *LockCommon) Reset() {
 	*x = LockCommon{}
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7928,7 +7981,7 @@ func (x *LockCommon) String() string {
 func (*LockCommon) ProtoMessage() {}
 
 func (x *LockCommon) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7941,7 +7994,7 @@ func (x *LockCommon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockCommon.ProtoReflect.Descriptor instead.
 func (*LockCommon) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{107}
+	return file_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *LockCommon) GetLastToken() uint64 {
@@ -7985,7 +8038,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +8050,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +8063,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{108}
+	return file_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Lock) GetName() string {
@@ -8065,7 +8118,7 @@ type LockPlace struct {
 
 func (x *LockPlace) Reset() {
 	*x = LockPlace{}
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8130,7 @@ func (x *LockPlace) String() string {
 func (*LockPlace) ProtoMessage() {}
 
 func (x *LockPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8143,7 @@ func (x *LockPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPlace.ProtoReflect.Descriptor instead.
 func (*LockPlace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{109}
+	return file_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *LockPlace) GetSlot() uint32 {
@@ -8172,7 +8225,7 @@ type LockWaiter struct {
 
 func (x *LockWaiter) Reset() {
 	*x = LockWaiter{}
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8184,7 +8237,7 @@ func (x *LockWaiter) String() string {
 func (*LockWaiter) ProtoMessage() {}
 
 func (x *LockWaiter) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8197,7 +8250,7 @@ func (x *LockWaiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWaiter.ProtoReflect.Descriptor instead.
 func (*LockWaiter) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{110}
+	return file_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LockWaiter) GetName() string {
@@ -8270,7 +8323,7 @@ type CallProgress struct {
 
 func (x *CallProgress) Reset() {
 	*x = CallProgress{}
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8335,7 @@ func (x *CallProgress) String() string {
 func (*CallProgress) ProtoMessage() {}
 
 func (x *CallProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8348,7 @@ func (x *CallProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallProgress.ProtoReflect.Descriptor instead.
 func (*CallProgress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{111}
+	return file_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CallProgress) GetLineage() string {
@@ -8343,7 +8396,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8355,7 +8408,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8368,7 +8421,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{112}
+	return file_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Progress) GetItem() uint32 {
@@ -8445,7 +8498,7 @@ type Swapped struct {
 
 func (x *Swapped) Reset() {
 	*x = Swapped{}
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8457,7 +8510,7 @@ func (x *Swapped) String() string {
 func (*Swapped) ProtoMessage() {}
 
 func (x *Swapped) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8470,7 +8523,7 @@ func (x *Swapped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Swapped.ProtoReflect.Descriptor instead.
 func (*Swapped) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{113}
+	return file_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Swapped) GetMountId() string {
@@ -8511,7 +8564,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8523,7 +8576,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8536,7 +8589,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{114}
+	return file_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Outcome) GetNow() int64 {
@@ -8613,7 +8666,7 @@ type Cap struct {
 
 func (x *Cap) Reset() {
 	*x = Cap{}
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8625,7 +8678,7 @@ func (x *Cap) String() string {
 func (*Cap) ProtoMessage() {}
 
 func (x *Cap) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8638,7 +8691,7 @@ func (x *Cap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cap.ProtoReflect.Descriptor instead.
 func (*Cap) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{115}
+	return file_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Cap) GetWanted() int64 {
@@ -8673,7 +8726,7 @@ type QuotaUse struct {
 
 func (x *QuotaUse) Reset() {
 	*x = QuotaUse{}
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8685,7 +8738,7 @@ func (x *QuotaUse) String() string {
 func (*QuotaUse) ProtoMessage() {}
 
 func (x *QuotaUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8698,7 +8751,7 @@ func (x *QuotaUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaUse.ProtoReflect.Descriptor instead.
 func (*QuotaUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{116}
+	return file_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *QuotaUse) GetName() string {
@@ -8733,7 +8786,7 @@ type LockDelay struct {
 
 func (x *LockDelay) Reset() {
 	*x = LockDelay{}
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8745,7 +8798,7 @@ func (x *LockDelay) String() string {
 func (*LockDelay) ProtoMessage() {}
 
 func (x *LockDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8758,7 +8811,7 @@ func (x *LockDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDelay.ProtoReflect.Descriptor instead.
 func (*LockDelay) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{117}
+	return file_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *LockDelay) GetName() string {
@@ -8966,7 +9019,10 @@ const file_command_proto_rawDesc = "" +
 	"\x05Claim\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\x12\x18\n" +
-	"\atimeout\x18\x03 \x01(\x03R\atimeout\"^\n" +
+	"\atimeout\x18\x03 \x01(\x03R\atimeout\"6\n" +
+	"\fClaimLockOut\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\tR\x03ids\"^\n" +
 	"\x06Finish\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x18\n" +
@@ -9543,7 +9599,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -9584,96 +9640,97 @@ var file_command_proto_goTypes = []any{
 	(*Ref)(nil),                  // 36: leasehold.command.Ref
 	(*Expire)(nil),               // 37: leasehold.command.Expire
 	(*Claim)(nil),                // 38: leasehold.command.Claim
-	(*Finish)(nil),               // 39: leasehold.command.Finish
-	(*Fail)(nil),                 // 40: leasehold.command.Fail
-	(*Acquire)(nil),              // 41: leasehold.command.Acquire
-	(*Leave)(nil),                // 42: leasehold.command.Leave
-	(*BreakLock)(nil),            // 43: leasehold.command.BreakLock
-	(*AnnounceJump)(nil),         // 44: leasehold.command.AnnounceJump
-	(*Selector)(nil),             // 45: leasehold.command.Selector
-	(*Criteria)(nil),             // 46: leasehold.command.Criteria
-	(*RevokeFound)(nil),          // 47: leasehold.command.RevokeFound
-	(*PaceJob)(nil),              // 48: leasehold.command.PaceJob
-	(*KeepHistory)(nil),          // 49: leasehold.command.KeepHistory
-	(*PutQuota)(nil),             // 50: leasehold.command.PutQuota
-	(*DeleteQuota)(nil),          // 51: leasehold.command.DeleteQuota
-	(*SetQuotaConfig)(nil),       // 52: leasehold.command.SetQuotaConfig
-	(*Paths)(nil),                // 53: leasehold.command.Paths
-	(*OpenJob)(nil),              // 54: leasehold.command.OpenJob
-	(*OpenTidy)(nil),             // 55: leasehold.command.OpenTidy
-	(*Sweep)(nil),                // 56: leasehold.command.Sweep
-	(*CreateToken)(nil),          // 57: leasehold.command.CreateToken
-	(*RenewToken)(nil),           // 58: leasehold.command.RenewToken
-	(*UseToken)(nil),             // 59: leasehold.command.UseToken
-	(*RevokeToken)(nil),          // 60: leasehold.command.RevokeToken
-	(*PutPolicy)(nil),            // 61: leasehold.command.PutPolicy
-	(*PolicyTemplates)(nil),      // 62: leasehold.command.PolicyTemplates
-	(*DeletePolicy)(nil),         // 63: leasehold.command.DeletePolicy
-	(*PutPasswordPolicy)(nil),    // 64: leasehold.command.PutPasswordPolicy
-	(*DeletePasswordPolicy)(nil), // 65: leasehold.command.DeletePasswordPolicy
-	(*MountConfig)(nil),          // 66: leasehold.command.MountConfig
-	(*EnableMount)(nil),          // 67: leasehold.command.EnableMount
-	(*TuneMount)(nil),            // 68: leasehold.command.TuneMount
-	(*DisableMount)(nil),         // 69: leasehold.command.DisableMount
-	(*FreezeMount)(nil),          // 70: leasehold.command.FreezeMount
-	(*ThawMount)(nil),            // 71: leasehold.command.ThawMount
-	(*SetMountHealth)(nil),       // 72: leasehold.command.SetMountHealth
-	(*RetryRevocations)(nil),     // 73: leasehold.command.RetryRevocations
-	(*MoveMount)(nil),            // 74: leasehold.command.MoveMount
-	(*PutEntry)(nil),             // 75: leasehold.command.PutEntry
-	(*SwapEntry)(nil),            // 76: leasehold.command.SwapEntry
-	(*DeleteEntry)(nil),          // 77: leasehold.command.DeleteEntry
-	(*PutNamespace)(nil),         // 78: leasehold.command.PutNamespace
-	(*DeleteNamespace)(nil),      // 79: leasehold.command.DeleteNamespace
-	(*CreateNamespace)(nil),      // 80: leasehold.command.CreateNamespace
-	(*CloseNamespace)(nil),       // 81: leasehold.command.CloseNamespace
-	(*PutAudit)(nil),             // 82: leasehold.command.PutAudit
-	(*DeleteAudit)(nil),          // 83: leasehold.command.DeleteAudit
-	(*Header)(nil),               // 84: leasehold.command.Header
-	(*SealChange)(nil),           // 85: leasehold.command.SealChange
-	(*RestoreHold)(nil),          // 86: leasehold.command.RestoreHold
-	(*Extension)(nil),            // 87: leasehold.command.Extension
-	(*Provenance)(nil),           // 88: leasehold.command.Provenance
-	(*Ending)(nil),               // 89: leasehold.command.Ending
-	(*Requester)(nil),            // 90: leasehold.command.Requester
-	(*Lease)(nil),                // 91: leasehold.command.Lease
-	(*Pair)(nil),                 // 92: leasehold.command.Pair
-	(*Token)(nil),                // 93: leasehold.command.Token
-	(*TokenIdentity)(nil),        // 94: leasehold.command.TokenIdentity
-	(*Mount)(nil),                // 95: leasehold.command.Mount
-	(*Frozen)(nil),               // 96: leasehold.command.Frozen
-	(*Policy)(nil),               // 97: leasehold.command.Policy
-	(*Entry)(nil),                // 98: leasehold.command.Entry
-	(*Namespace)(nil),            // 99: leasehold.command.Namespace
-	(*Job)(nil),                  // 100: leasehold.command.Job
-	(*Node)(nil),                 // 101: leasehold.command.Node
-	(*JoinTokenRecord)(nil),      // 102: leasehold.command.JoinTokenRecord
-	(*IdempotencyRecord)(nil),    // 103: leasehold.command.IdempotencyRecord
-	(*Journal)(nil),              // 104: leasehold.command.Journal
-	(*Creator)(nil),              // 105: leasehold.command.Creator
-	(*AuditRecord)(nil),          // 106: leasehold.command.AuditRecord
-	(*LockCommon)(nil),           // 107: leasehold.command.LockCommon
-	(*Lock)(nil),                 // 108: leasehold.command.Lock
-	(*LockPlace)(nil),            // 109: leasehold.command.LockPlace
-	(*LockWaiter)(nil),           // 110: leasehold.command.LockWaiter
-	(*CallProgress)(nil),         // 111: leasehold.command.CallProgress
-	(*Progress)(nil),             // 112: leasehold.command.Progress
-	(*Swapped)(nil),              // 113: leasehold.command.Swapped
-	(*Outcome)(nil),              // 114: leasehold.command.Outcome
-	(*Cap)(nil),                  // 115: leasehold.command.Cap
-	(*QuotaUse)(nil),             // 116: leasehold.command.QuotaUse
-	(*LockDelay)(nil),            // 117: leasehold.command.LockDelay
-	nil,                          // 118: leasehold.command.Grant.LabelsEntry
-	nil,                          // 119: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 120: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 121: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 122: leasehold.command.PutAudit.OptionsEntry
+	(*ClaimLockOut)(nil),         // 39: leasehold.command.ClaimLockOut
+	(*Finish)(nil),               // 40: leasehold.command.Finish
+	(*Fail)(nil),                 // 41: leasehold.command.Fail
+	(*Acquire)(nil),              // 42: leasehold.command.Acquire
+	(*Leave)(nil),                // 43: leasehold.command.Leave
+	(*BreakLock)(nil),            // 44: leasehold.command.BreakLock
+	(*AnnounceJump)(nil),         // 45: leasehold.command.AnnounceJump
+	(*Selector)(nil),             // 46: leasehold.command.Selector
+	(*Criteria)(nil),             // 47: leasehold.command.Criteria
+	(*RevokeFound)(nil),          // 48: leasehold.command.RevokeFound
+	(*PaceJob)(nil),              // 49: leasehold.command.PaceJob
+	(*KeepHistory)(nil),          // 50: leasehold.command.KeepHistory
+	(*PutQuota)(nil),             // 51: leasehold.command.PutQuota
+	(*DeleteQuota)(nil),          // 52: leasehold.command.DeleteQuota
+	(*SetQuotaConfig)(nil),       // 53: leasehold.command.SetQuotaConfig
+	(*Paths)(nil),                // 54: leasehold.command.Paths
+	(*OpenJob)(nil),              // 55: leasehold.command.OpenJob
+	(*OpenTidy)(nil),             // 56: leasehold.command.OpenTidy
+	(*Sweep)(nil),                // 57: leasehold.command.Sweep
+	(*CreateToken)(nil),          // 58: leasehold.command.CreateToken
+	(*RenewToken)(nil),           // 59: leasehold.command.RenewToken
+	(*UseToken)(nil),             // 60: leasehold.command.UseToken
+	(*RevokeToken)(nil),          // 61: leasehold.command.RevokeToken
+	(*PutPolicy)(nil),            // 62: leasehold.command.PutPolicy
+	(*PolicyTemplates)(nil),      // 63: leasehold.command.PolicyTemplates
+	(*DeletePolicy)(nil),         // 64: leasehold.command.DeletePolicy
+	(*PutPasswordPolicy)(nil),    // 65: leasehold.command.PutPasswordPolicy
+	(*DeletePasswordPolicy)(nil), // 66: leasehold.command.DeletePasswordPolicy
+	(*MountConfig)(nil),          // 67: leasehold.command.MountConfig
+	(*EnableMount)(nil),          // 68: leasehold.command.EnableMount
+	(*TuneMount)(nil),            // 69: leasehold.command.TuneMount
+	(*DisableMount)(nil),         // 70: leasehold.command.DisableMount
+	(*FreezeMount)(nil),          // 71: leasehold.command.FreezeMount
+	(*ThawMount)(nil),            // 72: leasehold.command.ThawMount
+	(*SetMountHealth)(nil),       // 73: leasehold.command.SetMountHealth
+	(*RetryRevocations)(nil),     // 74: leasehold.command.RetryRevocations
+	(*MoveMount)(nil),            // 75: leasehold.command.MoveMount
+	(*PutEntry)(nil),             // 76: leasehold.command.PutEntry
+	(*SwapEntry)(nil),            // 77: leasehold.command.SwapEntry
+	(*DeleteEntry)(nil),          // 78: leasehold.command.DeleteEntry
+	(*PutNamespace)(nil),         // 79: leasehold.command.PutNamespace
+	(*DeleteNamespace)(nil),      // 80: leasehold.command.DeleteNamespace
+	(*CreateNamespace)(nil),      // 81: leasehold.command.CreateNamespace
+	(*CloseNamespace)(nil),       // 82: leasehold.command.CloseNamespace
+	(*PutAudit)(nil),             // 83: leasehold.command.PutAudit
+	(*DeleteAudit)(nil),          // 84: leasehold.command.DeleteAudit
+	(*Header)(nil),               // 85: leasehold.command.Header
+	(*SealChange)(nil),           // 86: leasehold.command.SealChange
+	(*RestoreHold)(nil),          // 87: leasehold.command.RestoreHold
+	(*Extension)(nil),            // 88: leasehold.command.Extension
+	(*Provenance)(nil),           // 89: leasehold.command.Provenance
+	(*Ending)(nil),               // 90: leasehold.command.Ending
+	(*Requester)(nil),            // 91: leasehold.command.Requester
+	(*Lease)(nil),                // 92: leasehold.command.Lease
+	(*Pair)(nil),                 // 93: leasehold.command.Pair
+	(*Token)(nil),                // 94: leasehold.command.Token
+	(*TokenIdentity)(nil),        // 95: leasehold.command.TokenIdentity
+	(*Mount)(nil),                // 96: leasehold.command.Mount
+	(*Frozen)(nil),               // 97: leasehold.command.Frozen
+	(*Policy)(nil),               // 98: leasehold.command.Policy
+	(*Entry)(nil),                // 99: leasehold.command.Entry
+	(*Namespace)(nil),            // 100: leasehold.command.Namespace
+	(*Job)(nil),                  // 101: leasehold.command.Job
+	(*Node)(nil),                 // 102: leasehold.command.Node
+	(*JoinTokenRecord)(nil),      // 103: leasehold.command.JoinTokenRecord
+	(*IdempotencyRecord)(nil),    // 104: leasehold.command.IdempotencyRecord
+	(*Journal)(nil),              // 105: leasehold.command.Journal
+	(*Creator)(nil),              // 106: leasehold.command.Creator
+	(*AuditRecord)(nil),          // 107: leasehold.command.AuditRecord
+	(*LockCommon)(nil),           // 108: leasehold.command.LockCommon
+	(*Lock)(nil),                 // 109: leasehold.command.Lock
+	(*LockPlace)(nil),            // 110: leasehold.command.LockPlace
+	(*LockWaiter)(nil),           // 111: leasehold.command.LockWaiter
+	(*CallProgress)(nil),         // 112: leasehold.command.CallProgress
+	(*Progress)(nil),             // 113: leasehold.command.Progress
+	(*Swapped)(nil),              // 114: leasehold.command.Swapped
+	(*Outcome)(nil),              // 115: leasehold.command.Outcome
+	(*Cap)(nil),                  // 116: leasehold.command.Cap
+	(*QuotaUse)(nil),             // 117: leasehold.command.QuotaUse
+	(*LockDelay)(nil),            // 118: leasehold.command.LockDelay
+	nil,                          // 119: leasehold.command.Grant.LabelsEntry
+	nil,                          // 120: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 121: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 122: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 123: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
-	93,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
-	67,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
+	94,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
+	68,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	118, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	119, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -9681,54 +9738,54 @@ var file_command_proto_depIdxs = []int32{
 	36,  // 8: leasehold.command.Expire.leases:type_name -> leasehold.command.Ref
 	25,  // 9: leasehold.command.Acquire.grant:type_name -> leasehold.command.Grant
 	26,  // 10: leasehold.command.Leave.idempotency:type_name -> leasehold.command.Idempotency
-	46,  // 11: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
-	46,  // 12: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
-	53,  // 13: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
-	53,  // 14: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
-	45,  // 15: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
-	93,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
+	47,  // 11: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
+	47,  // 12: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
+	54,  // 13: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
+	54,  // 14: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
+	46,  // 15: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
+	94,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
 	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
-	62,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	119, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
-	66,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	120, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
-	66,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	121, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
-	78,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
-	67,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	122, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
-	86,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
-	85,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
+	63,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
+	120, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	67,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
+	121, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	67,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
+	122, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	79,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
+	68,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
+	123, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	87,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
+	86,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
 	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
 	5,   // 30: leasehold.command.Header.leaderships:type_name -> leasehold.command.Leadership
-	88,  // 31: leasehold.command.Header.provenance:type_name -> leasehold.command.Provenance
+	89,  // 31: leasehold.command.Header.provenance:type_name -> leasehold.command.Provenance
 	8,   // 32: leasehold.command.RestoreHold.source_members:type_name -> leasehold.command.PutNode
-	87,  // 33: leasehold.command.RestoreHold.extension:type_name -> leasehold.command.Extension
-	90,  // 34: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
-	92,  // 35: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
-	89,  // 36: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
-	92,  // 37: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
-	94,  // 38: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
-	92,  // 39: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
-	67,  // 40: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
-	92,  // 41: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
-	96,  // 42: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
-	92,  // 43: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
-	45,  // 44: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
+	88,  // 33: leasehold.command.RestoreHold.extension:type_name -> leasehold.command.Extension
+	91,  // 34: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
+	93,  // 35: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
+	90,  // 36: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
+	93,  // 37: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
+	95,  // 38: leasehold.command.Token.identity:type_name -> leasehold.command.TokenIdentity
+	93,  // 39: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
+	68,  // 40: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
+	93,  // 41: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
+	97,  // 42: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
+	93,  // 43: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
+	46,  // 44: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
 	8,   // 45: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
-	82,  // 46: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
-	92,  // 47: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
-	109, // 48: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
-	41,  // 49: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
-	92,  // 50: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
-	112, // 51: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
-	93,  // 52: leasehold.command.Progress.used:type_name -> leasehold.command.Token
-	113, // 53: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
-	114, // 54: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
-	91,  // 55: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
-	93,  // 56: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
-	115, // 57: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
-	116, // 58: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
+	83,  // 46: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
+	93,  // 47: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
+	110, // 48: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
+	42,  // 49: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
+	93,  // 50: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
+	113, // 51: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
+	94,  // 52: leasehold.command.Progress.used:type_name -> leasehold.command.Token
+	114, // 53: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
+	115, // 54: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
+	92,  // 55: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
+	94,  // 56: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
+	116, // 57: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
+	117, // 58: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
 	59,  // [59:59] is the sub-list for method output_type
 	59,  // [59:59] is the sub-list for method input_type
 	59,  // [59:59] is the sub-list for extension type_name
@@ -9741,15 +9798,15 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
-	file_command_proto_msgTypes[52].OneofWrappers = []any{}
-	file_command_proto_msgTypes[112].OneofWrappers = []any{}
+	file_command_proto_msgTypes[53].OneofWrappers = []any{}
+	file_command_proto_msgTypes[113].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   123,
+			NumMessages:   124,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

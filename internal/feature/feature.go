@@ -76,8 +76,9 @@ const (
 
 	FinishedCalls = 11 // a call is continued after a failover; its waiter keeps its place, and its credential may get a new name
 
-	// Level 12: no commands.
+	// Level 12: the claim of a lock-out.
 
+	LockOuts        = 12 // many credentials that are due are disabled in batches before they are destroyed
 	LostRenewals    = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
 	LockDelays      = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
 	FailoverRepairs = 12 // the history identifies the objects of leases, and the database engine stores what it must repair
