@@ -75,6 +75,17 @@ func (r Registry) HasTarget(mountType string) bool {
 	return s != nil && s.Target != nil
 }
 
+// Disabler returns the target of a mount type if it can lock out, which none can in a drill. Its calls stay out of the log of
+// calls: a shortcut that fails does not show that the target is down, nor one that succeeds that it can destroy.
+func (r Registry) Disabler(mountType string) (Disabler, bool) {
+	s := r.OfType(mountType)
+	if s == nil {
+		return nil, false
+	}
+	d, ok := s.Target.(Disabler)
+	return d, ok
+}
+
 // MayShareTarget returns those of all mounts that may have objects at the target of m: first m itself, as it is in all, then those of
 // its type. Other engines can reach that target too, for example through a webhook.
 func (r Registry) MayShareTarget(m *lease.Mount, all []*lease.Mount) []*lease.Mount {

@@ -21,6 +21,8 @@
 //     before the call, and not failures of leases that are irrevocable already. The state records whether a breaker is open
 //     (lease.Mount.Down), so that the next leader begins with a probe.
 //   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
+//   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
+//     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
 //   - While the state is held after a restore, nothing at all is ended, swept or claimed (S23).
 //   - Clients have priority: at most one batch of expiries is under way, and the size of all batches is limited.

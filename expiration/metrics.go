@@ -35,6 +35,7 @@ type metrics struct {
 	calls     *prometheus.HistogramVec
 	destroyed *prometheus.HistogramVec
 	results   *prometheus.CounterVec
+	lockedOut *prometheus.CounterVec
 	running   prometheus.Gauge
 	expired   *telemetry.Counter
 	failed    *telemetry.Counter
@@ -54,6 +55,8 @@ func newMetrics(reg *telemetry.Registry, state *fsm.State) *metrics {
 		results: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "leasehold_revocations_total",
 			Help: "Attempts to destroy credentials, and expiries of leases without a target, by cause and result."},
 			[]string{"mount", "cause", "result"}),
+		lockedOut: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "leasehold_locked_out_total",
+			Help: "Credentials that were disabled in batches, ahead of their destruction."}, []string{"mount"}),
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_revocations_running",
 			Help: "Calls to targets that are in progress."}),
 		expired: reg.NewCounter("Leases that this node has expired.", "expire", "lease_expiration"),
@@ -70,6 +73,7 @@ type perMount struct{ *metrics }
 func (m perMount) Describe(c chan<- *prometheus.Desc) {
 	m.calls.Describe(c)
 	m.destroyed.Describe(c)
+	m.lockedOut.Describe(c)
 	m.results.Describe(c)
 }
 
@@ -84,16 +88,19 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 		label = m.mounts.Bound(label)
 		m.calls.WithLabelValues(label)
 		m.destroyed.WithLabelValues(label)
+		m.lockedOut.WithLabelValues(label)
 		for _, result := range []string{resultDestroyed, resultFailed} {
 			m.results.WithLabelValues(label, string(lease.CauseExpired), result)
 		}
 	}
 	m.calls.Collect(c)
 	m.destroyed.Collect(c)
+	m.lockedOut.Collect(c)
 	m.results.Collect(c)
 	for _, label := range gone { // only now, so that their last revocations are reported
 		m.calls.DeleteLabelValues(label)
 		m.destroyed.DeleteLabelValues(label)
+		m.lockedOut.DeleteLabelValues(label)
 		m.results.DeletePartialMatch(prometheus.Labels{"mount": label})
 	}
 }
@@ -122,6 +129,15 @@ func (m *metrics) began(a attempt, now lease.Time) (ended func(now lease.Time)) 
 	return func(after lease.Time) {
 		m.running.Dec()
 		m.calls.WithLabelValues(m.mounts.Bound(a.label)).Observe(max(after.Sub(now), 0).Seconds())
+	}
+}
+
+// beganBatch is began for a lock-out.
+func (m *metrics) beganBatch(label string) (ended func(disabled int)) {
+	m.running.Inc()
+	return func(disabled int) {
+		m.running.Dec()
+		m.lockedOut.WithLabelValues(m.mounts.Bound(label)).Add(float64(disabled))
 	}
 }
 

@@ -30,13 +30,17 @@ const (
 // InProgress is the work under way, which the plan does not start again.
 type InProgress struct {
 	Leases map[string]bool // IDs being claimed or destroyed
-	Mounts map[string]int  // number of these leases by mount UUID
+	Mounts map[string]int  // number of these leases and of batches, by mount UUID
 	Sweeps map[uint64]int  // number of outstanding steps by job
 
 	Expiring, Claiming, Ticking bool // such a command is outstanding
 	Retrying, Reporting         bool // such a command is outstanding
 
 	Targets map[string]*Target // what is known about targets, by mount UUID
+
+	LockOuts   map[string]*LockOut         // by mount UUID
+	Batches    int                         // number of batches under way
+	CanLockOut func(mountType string) bool // nil: no type can
 
 	Workers int // maximum number of leases that are claimed or destroyed at the same time, without slow calls
 	Slow    int // number of Leases whose calls are slow
@@ -55,6 +59,7 @@ type Claim struct {
 // Todo is the result of a plan: what to do now.
 type Todo struct {
 	Expire       []*command.Ref
+	Batches      []Batch
 	Claim        []Claim
 	ClaimTimeout time.Duration // applies to all claims
 	Sweeps       []*command.Sweep
@@ -81,7 +86,8 @@ func Plan(now lease.Time, v *fsm.View, busy *InProgress) Todo {
 		planExpire(&todo, now, v, inTurn(mounts, busy.LastExpireMount))
 	}
 	if mounts := v.AttemptMounts(now); !busy.Claiming && len(mounts) > 0 {
-		planClaims(&todo, now, v, busy, inTurn(mounts, busy.LastClaimMount))
+		mounts = planLockOuts(&todo, now, v, busy, inTurn(mounts, busy.LastClaimMount))
+		planClaims(&todo, now, v, busy, mounts)
 	}
 	todo.Sweeps = planSweeps(v, busy)
 	planTargets(&todo, now, v, busy)
@@ -178,6 +184,9 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 		conf := mountConfig(v, mount)
 		timeouts[mount] = conf.RevokeTimeout
 		slots := min(free, share(conf.RevokeConcurrency, busy.Slow)-busy.Mounts[mount])
+		if now < busy.lockOut(mount).HurryUntil {
+			slots = min(slots, 2-busy.Mounts[mount]) // the batch and one attempt
+		}
 		if conf.RevokeRate > 0 {
 			left, next := busy.Targets[mount].callsLeft(conf.RevokeRate, now)
 			slots = min(slots, left)
@@ -185,6 +194,9 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 		}
 		l := attempts(now, v, busy, mount, slots)
 		l.rated = conf.RevokeRate > 0
+		if l.rated {
+			l.leases = withinRate(todo, now, busy, l, conf.RevokeRate)
+		}
 		if len(l.leases) > 0 {
 			queues = append(queues, l)
 		}

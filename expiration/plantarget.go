@@ -32,7 +32,7 @@ func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, slots
 	}
 	scanned := 0
 	v.Forced(mount, now, func(le *lease.Lease) bool {
-		if !busy.Leases[le.ID] {
+		if !busy.has(le) {
 			l.leases = append(l.leases, le)
 		}
 		scanned++
@@ -46,7 +46,7 @@ func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, slots
 		return l
 	}
 	for _, id := range t.RequestedRetries {
-		if le := v.Lease(id); len(l.leases) < slots && waits(le, now) && !le.Ending.Force && !busy.Leases[id] {
+		if le := v.Lease(id); len(l.leases) < slots && waits(le, now) && !le.Ending.Force && !busy.has(le) {
 			l.leases, l.probe = append(l.leases, le), now >= t.ProbeAt
 		}
 	}
@@ -75,7 +75,7 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int)
 		if l.Ending.NextAttempt > now {
 			return false
 		}
-		if !busy.Leases[l.ID] {
+		if !busy.has(l) {
 			found = append(found, l)
 		}
 		scanned++
@@ -106,7 +106,7 @@ func probe(now lease.Time, v *fsm.View, busy *InProgress, mount string, t *Targe
 func untried(now lease.Time, v *fsm.View, busy *InProgress, mount string) (found *lease.Lease) {
 	scanned := 0
 	v.LatestAttempts(mount, now, func(l *lease.Lease) bool {
-		if l.Ending.Attempts == 0 && !busy.Leases[l.ID] {
+		if l.Ending.Attempts == 0 && !busy.has(l) {
 			found = l
 		}
 		scanned++

@@ -81,9 +81,9 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	if !ok {
 		return false, fmt.Errorf("this build has no backend of type %q that destroys leases", mount.Type)
 	}
-	internal, err := r.Secrets.OpenInternal(l)
+	d, err := r.destruction(l, mount, l.Ending.Claim)
 	if err != nil {
-		return false, fmt.Errorf("decrypt the lease's stored data: %w", err)
+		return false, err
 	}
 	limit := mount.Config.WithDefaults().RevokeTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the target did not respond within %s", limit))
@@ -91,12 +91,6 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	reached = true
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
 	defer func() { span.End(err != nil) }()
-	d := &backend.Destruction{
-		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
-		Generation: uint64(l.Generation), Fence: lease.Fence(l.Ending.Claim), Attempt: l.Ending.Attempts + 1,
-		ExpireTime: l.ExpireTime.Std(),
-		Internal:   internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
-	}
 	if err = target.Destroy(ctx, d); err == nil {
 		a.warning = d.Warning
 	}
@@ -104,6 +98,20 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 		err = context.Cause(ctx)
 	}
 	return reached, err
+}
+
+// destruction describes the credential of a claimed lease to its target.
+func (r *run) destruction(l *lease.Lease, mount *lease.Mount, claim uint64) (*backend.Destruction, error) {
+	internal, err := r.Secrets.OpenInternal(l)
+	if err != nil {
+		return nil, fmt.Errorf("decrypt the lease's stored data: %w", err)
+	}
+	return &backend.Destruction{
+		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
+		Generation: uint64(l.Generation), Fence: lease.Fence(claim), Attempt: l.Ending.Attempts + 1,
+		ExpireTime: l.ExpireTime.Std(),
+		Internal:   internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
+	}, nil
 }
 
 // attempt is a call that has ended and whose outcome is to be recorded.

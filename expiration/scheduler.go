@@ -17,7 +17,8 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-// DefaultWorkers is the maximum number of simultaneous calls to all targets. Slow calls do not count; see MaxSlow.
+// DefaultWorkers is the maximum number of simultaneous calls to all targets. Slow calls and lock-outs do not count; see MaxSlow
+// and MaxBatches.
 const DefaultWorkers = 128
 
 // Limits of the pauses of the loop.
@@ -92,9 +93,9 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	r := &run{
 		Config: s.cfg, metrics: s.metrics,
 		busy: InProgress{Leases: map[string]bool{}, Mounts: map[string]int{}, Sweeps: map[uint64]int{},
-			Targets: map[string]*Target{}, Workers: s.cfg.Workers},
+			Targets: map[string]*Target{}, LockOuts: map[string]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
 		// Every task sends once, so with this capacity no task ever blocks.
-		done: make(chan func(), s.cfg.Workers+MaxSlow+MaxSweeps+5),
+		done: make(chan func(), s.cfg.Workers+MaxSlow+MaxSweeps+MaxBatches+5),
 	}
 	r.takeOver()
 	defer r.tasks.Wait()
@@ -116,6 +117,11 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		}
 		timer.Reset(r.step(ctx))
 	}
+}
+
+func (s *Scheduler) canLockOut(mountType string) bool {
+	_, ok := s.cfg.Backends.Disabler(mountType)
+	return ok
 }
 
 // run is one leadership. Its fields belong to the goroutine of Run. Tasks send their outcomes through done.
@@ -158,11 +164,15 @@ func (r *run) step(ctx context.Context) time.Duration {
 	r.noteSlow(now)
 	r.State.Read(func(v *fsm.View) {
 		r.updateTargets(now, v, requested)
+		r.updateLockOuts(v)
 		todo = Plan(now, v, &r.busy)
 	})
 	r.busy.LastExpireMount, r.busy.LastClaimMount = todo.LastExpireMount, todo.LastClaimMount
 	if len(todo.Expire) > 0 {
 		r.expire(ctx, todo.Expire)
+	}
+	for _, b := range todo.Batches {
+		r.lockOut(ctx, b)
 	}
 	if len(todo.Claim) > 0 {
 		r.claim(ctx, todo.Claim, todo.ClaimTimeout)
@@ -338,6 +348,10 @@ func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 // release frees a lease's slot.
 func (r *run) release(id, mount string) {
 	delete(r.busy.Leases, id)
+	r.freeSlot(mount)
+}
+
+func (r *run) freeSlot(mount string) {
 	if r.busy.Mounts[mount]--; r.busy.Mounts[mount] == 0 {
 		delete(r.busy.Mounts, mount)
 	}

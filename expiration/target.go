@@ -34,7 +34,10 @@ type Target struct {
 	After      string
 
 	// Calls holds the start times of the attempts in the last second, if the mount has a rate.
-	Calls []lease.Time
+	Calls Window
+	// Credentials holds when credentials were taken away, by an attempt or a lock-out. The rate applies to it separately, so an
+	// attempt after a lock-out does not count twice.
+	Credentials Window
 
 	failures int    // in a row
 	pauses   int    // between probes since the breaker opened
@@ -119,41 +122,31 @@ func (t *Target) failed(out outcome) {
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.
 func (t *Target) responded(now lease.Time) {
-	*t = Target{Calls: t.Calls, Recovering: true, From: now}
+	*t = Target{Calls: t.Calls, Credentials: t.Credentials, Recovering: true, From: now}
 }
 
 // beginProbe records that a probe with this lease begins.
 func (t *Target) beginProbe(id string, now lease.Time) { t.probe, t.early = id, now < t.ProbeAt }
 
-// beginCall records that an attempt begins, for the rate.
-func (t *Target) beginCall(now lease.Time) {
-	for len(t.Calls) > 0 && t.Calls[0] <= now.Add(-time.Second) {
-		t.Calls = t.Calls[1:]
+// callsLeft returns how many attempts may begin at now; see Window.left.
+func (t *Target) callsLeft(rate int, now lease.Time) (n int, next lease.Time) {
+	if t == nil {
+		return rate, 0
 	}
-	t.Calls = append(t.Calls, now)
+	return t.Calls.left(rate, now)
 }
 
-// callsLeft returns how many attempts may begin at now if any second may have at most rate. If there are none, next is the time
-// of the next one.
-func (t *Target) callsLeft(rate int, now lease.Time) (n int, next lease.Time) {
-	begun := 0
-	if t != nil {
-		for _, at := range t.Calls {
-			if at > now.Add(-time.Second) {
-				begun++
-			}
-		}
+// credentialsLeft returns how many more credentials may be taken away at now; see Window.left.
+func (t *Target) credentialsLeft(rate int, now lease.Time) (n int, next lease.Time) {
+	if t == nil {
+		return rate, 0
 	}
-	if begun < rate {
-		return rate - begun, 0
-	}
-	return 0, t.Calls[len(t.Calls)-rate].Add(time.Second)
+	return t.Credentials.left(rate, now)
 }
 
 // idle reports whether t holds nothing worth keeping.
 func (t *Target) idle(now lease.Time) bool {
-	return !t.Open && !t.Recovering && t.failures == 0 &&
-		(len(t.Calls) == 0 || t.Calls[len(t.Calls)-1] <= now.Add(-time.Second))
+	return !t.Open && !t.Recovering && t.failures == 0 && len(t.Calls.lastSecond(now)) == 0 && len(t.Credentials.lastSecond(now)) == 0
 }
 
 // retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it

@@ -58,7 +58,15 @@ func (r *run) recoveredInFreeze(m *lease.Mount, now lease.Time) bool {
 // begin records that the attempt at a claimed lease begins.
 func (r *run) begin(c Claim) {
 	if c.Rated {
-		r.target(c.Mount).beginCall(r.Now())
+		t, now := r.target(c.Mount), r.Now()
+		t.Calls.add(now, 1)
+		if !r.busy.lockOut(c.Mount).Counted[c.ID] {
+			t.Credentials.add(now, 1)
+		}
+	}
+	if lo := r.busy.LockOuts[c.Mount]; lo != nil {
+		lo.Yield = false
+		delete(lo.Counted, c.ID)
 	}
 	if c.Probe {
 		r.target(c.Mount).beginProbe(c.ID, r.Now())
