@@ -226,11 +226,15 @@ func (l *login) renew(ctx context.Context) error {
 	return err
 }
 
-func (l *login) destroy(ctx context.Context) error {
-	d := &backend.Destruction{
+func (l *login) destruction() *backend.Destruction {
+	return &backend.Destruction{
 		LeaseID: l.intent.LeaseID, ExternalName: l.name, Role: l.role, Mount: l.intent.Request.Mount, Generation: 2,
 		Fence: 9, Attempt: 1, ExpireTime: l.expire, Internal: l.internal, Store: l.store,
 	}
+}
+
+func (l *login) destroy(ctx context.Context) error {
+	d := l.destruction()
 	err := l.engine.Destroy(ctx, d)
 	l.dropWarning = d.Warning
 	return err

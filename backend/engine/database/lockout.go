@@ -92,11 +92,13 @@ func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockOutTimeout)
 	defer cancel()
+	begun := time.Now()
 	n, err := server.LockOut(ctx, names)
 	if err == nil {
 		return n, nil
 	}
-	if n == 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	unreachable := errors.As(err, new(*dialect.ConnectError)) && time.Since(begun) >= time.Second // the URL may have a shorter timeout
+	if n == 0 && (unreachable || errors.Is(ctx.Err(), context.DeadlineExceeded)) {
 		p.lockOutHungAt.Store(new(time.Now()))
 	}
 	return n, p.conn.scrub(fmt.Sprintf("lock out logins of connection %q", logins[0].data.Connection), err)

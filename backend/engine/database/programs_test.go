@@ -13,6 +13,8 @@ func TestSessionsInStoredProgramsAreEnded(t *testing.T) {
 	p.srv.Exec(t, "UPDATE performance_schema.setup_actors SET ENABLED = 'NO'",
 		"UPDATE performance_schema.setup_consumers SET ENABLED = 'NO'")
 
+	p.locksOut(t)
+
 	l := p.issue("app")
 	other := p.call(t, "visitor", "p", "CALL plain()")
 	var calls []*call

@@ -85,7 +85,9 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 			r.endsSessionsAtTheHostsOfTheURL(t)
 			r.connectWith(map[string]any{"replicas": r.replica.Addr, "connection_url": r.srv.URL(r.srv.Addr), "force": true})
 			r.endsSessionsInSpiteOfALag(t)
+			r.locksOut(t)
 		} else {
+			r.locksOut(t)
 			r.endsSessionsOfADefiner(t)
 			r.endsSessionsOfAFormerAccount(t)
 			r.doesNotWaitForAReplicaThatLacksTheLogin(t)

@@ -35,6 +35,11 @@ func (c *heldConn) Write(data []byte) (int, error) {
 // MariaDB reads the user before the password exchange is complete, and uses this data to admit the client. A client that is slow
 // to respond must not have a session after the drop either (S15, a lease is gone only after its credential).
 func TestNoSlowLoginSlipsPastTheDrop(t *testing.T) {
+	t.Run("alone", func(t *testing.T) { dropDuringLogin(t, func(*login) {}) })
+	t.Run("after a lock-out", func(t *testing.T) { dropDuringLogin(t, func(l *login) { _, _ = l.lockOut(l) }) })
+}
+
+func dropDuringLogin(t *testing.T, before func(*login)) {
 	m := newMount(t, "mariadb")
 	m.connect(m.srv.Addr, m.superuser())
 	statements := []any{"CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'"}
@@ -65,6 +70,7 @@ func TestNoSlowLoginSlipsPastTheDrop(t *testing.T) {
 		opened <- c
 	}()
 	<-held.held
+	before(l)
 	time.AfterFunc(500*time.Millisecond, func() { close(held.send) })
 	must(t, l.destroy(t.Context()))
 	if c := <-opened; c != nil && c.PingContext(t.Context()) == nil {

@@ -32,6 +32,7 @@ var (
 	_ dialect.PasswordChecker = Dialect{}
 	_ dialect.Retainer        = Dialect{}
 	_ dialect.AccountAdviser  = (*server)(nil)
+	_ dialect.Disabler        = (*server)(nil)
 	_ dialect.SessionTracker  = (*server)(nil)
 )
 
@@ -163,6 +164,8 @@ type server struct {
 	replicas   sqldb.Replicas
 	atReplicas []*instance              // one for each of replicas
 	blocked    atomic.Pointer[blockage] // the last one
+	// lockOutBlocked is the last one of a batch. It is separate, so that no drop fails because a batch took too long.
+	lockOutBlocked atomic.Pointer[blockage]
 }
 
 func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }

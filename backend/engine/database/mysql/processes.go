@@ -201,9 +201,21 @@ func without(ctx context.Context, c *sql.Conn, run string, list []process, match
 // shortestCutUser is the length to which the oldest servers cut the users in performance_schema.
 const shortestCutUser = 16
 
-// loggedInAs reports for each process that performance_schema knows whether its client has logged in with the name. It knows none if
-// it is off or the account may not read it, and not all if it has run out of room for threads.
+// loggedInAs reports for each process that performance_schema knows whether its client has logged in with the name.
 func loggedInAs(ctx context.Context, c *sql.Conn, name string, list []process) (map[uint64]bool, error) {
+	users, err := loggedInUsers(ctx, c, list)
+	known := map[uint64]bool{}
+	for id, user := range users {
+		if cut := user != name && len(user) >= shortestCutUser && strings.HasPrefix(name, user); !cut {
+			known[id] = user == name
+		}
+	}
+	return known, err
+}
+
+// loggedInUsers returns the user of each process that performance_schema knows. It knows none if it is off or the account may not read
+// it, and not all if it has run out of room for threads.
+func loggedInUsers(ctx context.Context, c *sql.Conn, list []process) (map[uint64]string, error) {
 	ids := make([]string, len(list))
 	for i, p := range list {
 		ids[i] = strconv.FormatUint(p.id, 10)
@@ -213,13 +225,11 @@ func loggedInAs(ctx context.Context, c *sql.Conn, name string, list []process) (
 	if err != nil && !needsOperator(err) {
 		return nil, err
 	}
-	known := map[uint64]bool{}
+	users := map[uint64]string{}
 	for _, row := range rows {
-		user := row[1]
-		cut := user != name && len(user) >= shortestCutUser && strings.HasPrefix(name, user)
-		if id, err := strconv.ParseUint(row[0], 10, 64); err == nil && !cut {
-			known[id] = user == name
+		if id, err := strconv.ParseUint(row[0], 10, 64); err == nil {
+			users[id] = row[1]
 		}
 	}
-	return known, nil
+	return users, nil
 }

@@ -9,6 +9,19 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
+// withConn runs fn on a connection, which is closed after an error: the next one has the privileges that were granted meanwhile.
+func (in *instance) withConn(ctx context.Context, fn func(*sql.Conn) error) error {
+	c, err := in.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	if err := fn(c); err != nil {
+		discard(c)
+		return err
+	}
+	return c.Close()
+}
+
 // discard closes a connection instead of returning it to the pool.
 func discard(c *sql.Conn) {
 	c.Raw(func(any) error { return driver.ErrBadConn })

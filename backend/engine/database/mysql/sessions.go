@@ -180,15 +180,7 @@ func (e *sessionEnd) endLeftovers(ctx context.Context, c *sql.Conn) {
 
 // connectAndSweep is sweep on a connection of its own.
 func (e *sessionEnd) connectAndSweep(ctx context.Context) error {
-	c, err := e.at.db.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	if err := e.sweep(ctx, c); err != nil {
-		discard(c) // the next connection has the privileges that were granted meanwhile
-		return err
-	}
-	return c.Close()
+	return e.at.withConn(ctx, func(c *sql.Conn) error { return e.sweep(ctx, c) })
 }
 
 // look reads the process list once and kills the user's sessions. It reports whether to wait for their end, or for a login.

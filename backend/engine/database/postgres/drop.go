@@ -56,13 +56,12 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 // The steps in lock come first.
 func (s *server) disable(ctx context.Context, name string, lock ...string) (oid, primary string, err error) {
 	quoted := syntax.QuoteName(name)
-	identity, durability := "''", "off" // if this commit is lost, it is repeated
+	identity := "''"
 	if len(s.replicas) > 0 {
-		identity, durability = serverIdentity, "local" // only what is on the disk is replicated
+		identity = serverIdentity
 	}
-	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' ||" +
-		" CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END" +
-		" FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
+	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' || " +
+		accountIfMember + " FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
 	err = s.transactIn(ctx, outOfTurn, append(lock, idleBriefly, look), func(conn *pgconn.PgConn, found string) error {
 		var rest string
 		oid, rest, _ = strings.Cut(found, " ")
@@ -70,21 +69,14 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 			_, err := run(ctx, conn, "COMMIT")
 			return err
 		}
-		_, err := run(ctx, conn, "SET LOCAL synchronous_commit = "+durability, lockBriefly, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
+		_, err := run(ctx, conn, s.commitQuickly(), lockBriefly, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
 		primary, rest, _ = strings.Cut(rest, " ")
 		member, us, _ := strings.Cut(rest, " ")
 		if member == "true" || err != nil && !classify(err).Locked {
 			return err
 		}
-		join := "GRANT " + quoted + " TO CURRENT_USER"
-		if hasGrantOptions(conn) { // the defaults depend on the account, and on createrole_self_grant
-			join += " WITH INHERIT TRUE, SET TRUE"
-		}
-		steps := []string{beginWrite, pinSettings, "SET LOCAL synchronous_commit = " + durability, lockBriefly}
-		if us != "" { // a member of our account: mutual membership is not allowed
-			steps = append(steps, "REVOKE "+us+" FROM "+quoted)
-		}
-		steps = append(steps, join, "COMMIT")
+		steps := append([]string{beginWrite, pinSettings, s.commitQuickly(), lockBriefly}, join(conn, name, us)...)
+		steps = append(steps, "COMMIT")
 		if err != nil {
 			steps = slices.Insert(steps, 0, "ROLLBACK")
 		}
@@ -95,6 +87,30 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 		return cmp.Or(joined, err)
 	})
 	return oid, primary, err
+}
+
+// commitQuickly is for a transaction that is repeated if its commit is lost.
+func (s *server) commitQuickly() string {
+	if len(s.replicas) > 0 {
+		return "SET LOCAL synchronous_commit = local" // only what is on the disk is replicated
+	}
+	return "SET LOCAL synchronous_commit = off"
+}
+
+// accountIfMember is the quoted name of our account if a row of pg_roles is its member, and otherwise empty.
+const accountIfMember = "CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END"
+
+// join returns the steps that make our account a member of a login. us is the login's accountIfMember.
+func join(conn *pgconn.PgConn, name, us string) []string {
+	quoted := syntax.QuoteName(name)
+	grant := "GRANT " + quoted + " TO CURRENT_USER"
+	if hasGrantOptions(conn) { // the defaults depend on the account, and on createrole_self_grant
+		grant += " WITH INHERIT TRUE, SET TRUE"
+	}
+	if us != "" { // mutual membership is not allowed
+		return []string{"REVOKE " + us + " FROM " + quoted, grant}
+	}
+	return []string{grant}
 }
 
 // lockBriefly limits the wait for each lock in the rest of a transaction. A change of owner needs its table alone, and while it waits

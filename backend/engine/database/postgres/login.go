@@ -64,11 +64,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 
 // stepError adds the number of the statement that failed, or that it came after the role's statements.
 func stepError(err error, results []*pgconn.Result, statements int) error {
-	failed := len(results) + 1
-	if n := len(results); n > 0 && results[n-1].Err != nil { // it failed after its first row
-		failed = n
-	}
-	if failed <= statements {
+	if failed := succeeded(results) + 1; failed <= statements {
 		return fmt.Errorf("statement %d: %w", failed, err)
 	}
 	return fmt.Errorf("after the statements: %w", err)

@@ -40,6 +40,7 @@ var (
 	_ dialect.PasswordChecker = Dialect{}
 	_ dialect.Hasher          = Dialect{}
 	_ dialect.UserChecker     = (*server)(nil)
+	_ dialect.Disabler        = (*server)(nil)
 	_ dialect.Reassigner      = Dialect{}
 )
 

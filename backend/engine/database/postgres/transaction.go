@@ -83,6 +83,14 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 	return results, err
 }
 
+// succeeded returns how many statements of a batch came before the one that failed.
+func succeeded(results []*pgconn.Result) int {
+	if n := len(results); n > 0 && results[n-1].Err != nil { // it failed after its first row
+		return n - 1
+	}
+	return len(results)
+}
+
 // value returns the first column of the first row of the last result, "" if there is none.
 func value(results []*pgconn.Result) string { return firstRow(results, 1)[0] }
 

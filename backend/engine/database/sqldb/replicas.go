@@ -31,7 +31,8 @@ type Replica struct {
 	// Primary identifies the server at Addr while that is the primary itself, so that it is not visited twice.
 	Primary atomic.Pointer[string]
 
-	slowUntil atomic.Pointer[time.Time]
+	slowUntil      atomic.Pointer[time.Time]
+	slowSweepUntil atomic.Pointer[time.Time] // separate, so that a lock-out does not shorten the time of a drop
 }
 
 // Replicas are the replicas of one connection.
@@ -82,23 +83,7 @@ func (r *Replica) stopped(err error) bool { return r.InURL && errors.Is(err, sys
 // EndSessions ends a closed login's sessions at all replicas. end does so at one, and reports whether that replica had learned
 // before that the login is closed; until then, new sessions can be opened there.
 func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end func(context.Context, *Replica) (bool, error)) error {
-	errs := list.each(ctx, func(ctx context.Context, r *Replica) error {
-		pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
-		for {
-			closed, err := end(ctx, r)
-			if r.stopped(err) {
-				return nil
-			}
-			if closed || err != nil {
-				return err
-			}
-			select {
-			case <-time.After(pauses.Next()):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	})
+	errs := list.each(ctx, func(ctx context.Context, r *Replica) error { return r.untilClosed(ctx, end) })
 	for i, err := range errs {
 		switch {
 		case err == nil:
@@ -110,6 +95,25 @@ func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end fun
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// untilClosed repeats end until it reports true.
+func (r *Replica) untilClosed(ctx context.Context, end func(context.Context, *Replica) (bool, error)) error {
+	pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
+	for {
+		closed, err := end(ctx, r)
+		if r.stopped(err) {
+			return nil
+		}
+		if closed || err != nil {
+			return err
+		}
+		select {
+		case <-time.After(pauses.Next()):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // Check returns a warning for each replica at which fn fails.

@@ -1,0 +1,84 @@
+package database_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+)
+
+func (m *mount) lockOut(logins ...*login) (int, error) {
+	var batch []*backend.Destruction
+	for _, l := range logins {
+		batch = append(batch, l.destruction())
+	}
+	return m.engine.LockOut(m.t.Context(), batch)
+}
+
+// disabling is memory with a lock-out for some URLs.
+type disabling struct {
+	*memory
+	byURL map[string]lockOutFunc
+}
+
+type lockOutFunc func(ctx context.Context, names []string) (int, error)
+
+func (f lockOutFunc) LockOut(ctx context.Context, names []string) (int, error) { return f(ctx, names) }
+
+func (d *disabling) Open(_ dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	plain := memoryServer{d.memory, c}
+	if d.byURL[c.URL] == nil {
+		return plain, nil
+	}
+	return struct {
+		memoryServer
+		lockOutFunc
+	}{plain, d.byURL[c.URL]}, nil
+}
+
+func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		var reached time.Time
+		d := &disabling{&memory{users: map[string]*memoryUser{"admin": {passwords: []string{"secret"}}}}, map[string]lockOutFunc{
+			"hangs": func(ctx context.Context, _ []string) (int, error) {
+				<-ctx.Done()
+				return 0, ctx.Err()
+			},
+			"panics": func(context.Context, []string) (int, error) { panic("a bug") },
+			"works": func(_ context.Context, names []string) (int, error) {
+				got, reached = names, time.Now()
+				return len(names), nil
+			},
+		}}
+		m := mountBefore(t, "memory", nil)
+		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
+		var logins []*login
+		for _, name := range []string{"hangs", "panics", "cannot", "works"} {
+			m.write("config/"+name, map[string]any{
+				"plugin_name": "memory", "connection_url": name, "username": "admin", "password": "secret", "allowed_roles": "*",
+			})
+			m.role(name, map[string]any{"db_name": name, "creation_statements": "read"})
+			logins = append(logins, m.issue(name))
+		}
+		for i, wantTimeout := range []bool{true, false, true} { // the connection that hung is left out for a while
+			begun := time.Now()
+			n, err := m.lockOut(logins...)
+			if want := []string{logins[3].name}; n != 1 || !slices.Equal(got, want) || !reached.Equal(begun) {
+				t.Errorf("batch %d: got %d, %v after %s, want %v at once", i, n, got, reached.Sub(begun), want)
+			}
+			if errors.Is(err, context.DeadlineExceeded) != wantTimeout {
+				t.Errorf("batch %d: got %v, want a timeout: %v", i, err, wantTimeout)
+			}
+			time.Sleep(20 * time.Second)
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+const (
+	// lockAtOnce is far below deadlock_timeout, so that it is always the lock-out that gives way.
+	lockAtOnce = "SET LOCAL lock_timeout = '5ms'"
+	// maxLockWaits is the number of such waits after which a change is given up: the whole catalog is probably locked.
+	maxLockWaits = 200
+)
+
+// LockOut implements dialect.Disabler. Like Drop, it also ends the sessions of logins that it could not disable.
+func (s *server) LockOut(ctx context.Context, names []string) (int, error) {
+	open, disabled, err := s.findLogins(ctx, names)
+	if err != nil || len(open)+len(disabled) == 0 {
+		return 0, err
+	}
+	first, err := s.disableAndSweep(ctx, open, names)
+	disabled = append(disabled, first.done...)
+	if len(first.locked) > 0 { // a login can lock its own row, in a session that has ended now
+		second, again := s.disableAndSweep(ctx, first.locked, first.locked)
+		disabled, err = append(disabled, second.done...), cmp.Or(err, again, second.lockErr)
+	}
+	return len(disabled), errors.Join(err, s.sweepReplicas(ctx, names, disabled))
+}
+
+// findLogins returns those of some logins that exist.
+func (s *server) findLogins(ctx context.Context, names []string) (open, disabled []string, err error) {
+	canLogIn := map[string]bool{}
+	err = s.transactIn(ctx, outOfTurn, []string{idleBriefly}, func(conn *pgconn.PgConn, _ string) error {
+		results, err := run(ctx, conn, ownSettings, lockBriefly, "SELECT rolname, rolcanlogin"+rolesNamed(names), "COMMIT")
+		if err != nil {
+			return err
+		}
+		for _, row := range results[2].Rows {
+			canLogIn[string(row[0])] = string(row[1]) == "t"
+		}
+		return nil
+	})
+	for _, name := range names {
+		if can, found := canLogIn[name]; can {
+			open = append(open, name)
+		} else if found {
+			disabled = append(disabled, name)
+		}
+	}
+	return open, disabled, err
+}
+
+// disableAndSweep disables the logins in open, and ends the sessions of those in all.
+func (s *server) disableAndSweep(ctx context.Context, open, all []string) (*bulkChange, error) {
+	change := s.newBulkChange(open, func(name string) []string { return []string{"ALTER ROLE " + syntax.QuoteName(name) + " NOLOGIN"} })
+	var err error
+	for len(change.todo) > 0 && err == nil {
+		err = s.session(ctx, func(conn *pgconn.PgConn) error { return change.advance(ctx, conn) })
+		if err == nil && len(change.todo) > 0 {
+			err = sqldb.CheckTimeForTurn(ctx)
+		}
+	}
+	swept := s.session(ctx, func(conn *pgconn.PgConn) error { return (&sweep{conn: conn, names: all, primary: s}).run(ctx) })
+	return change, cmp.Or(err, swept, change.refusal)
+}
+
+// bulkChange changes many logins, in small transactions of one round trip each. One that fails is repeated without the login at fault.
+// Savepoints would avoid that, but many subtransactions slow down every session of the server and its standbys.
+type bulkChange struct {
+	at    *server
+	steps func(name string) []string
+	todo  [][]string // the names for each transaction
+
+	done    []string
+	locked  []string // skipped because of another session
+	lockErr error    // for one of those
+	refusal error    // for one that was skipped for another reason than its absence
+}
+
+func (s *server) newBulkChange(names []string, steps func(name string) []string) *bulkChange {
+	return &bulkChange{at: s, steps: steps, todo: slices.Collect(slices.Chunk(names, sqldb.LockOutSize))}
+}
+
+// advance runs transactions for one turn with a connection.
+func (b *bulkChange) advance(ctx context.Context, conn *pgconn.PgConn) error {
+	for begun := time.Now(); len(b.todo) > 0 && time.Since(begun) < sqldb.LockOutTurn; {
+		if err := b.next(ctx, conn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// next runs one transaction. After an error, there is no point in trying the others.
+func (b *bulkChange) next(ctx context.Context, conn *pgconn.PgConn) error {
+	names := b.todo[0]
+	b.todo = b.todo[1:]
+	if len(names) == 0 {
+		return nil
+	}
+	steps := []string{beginWrite, pinSettings, idleBriefly, b.at.commitQuickly(), lockAtOnce}
+	loginOf := map[int]int{} // from the index of a step to that of a name
+	for i, name := range names {
+		for _, step := range b.steps(name) {
+			loginOf[len(steps)] = i
+			steps = append(steps, step)
+		}
+	}
+	results, err := run(ctx, conn, append(steps, "COMMIT")...)
+	if err == nil {
+		b.done = append(b.done, names...)
+		return nil
+	}
+	i, ofLogin := loginOf[succeeded(results)]
+	if !ofLogin || !b.skip(names[i], err) {
+		return err
+	}
+	b.todo = slices.Insert(b.todo, 0, names[:i], names[i+1:])
+	_, err = run(ctx, conn, "ROLLBACK")
+	return err
+}
+
+// skip records why a login could not be changed, and reports whether to go on with the others.
+func (b *bulkChange) skip(name string, err error) bool {
+	switch class := classify(err); {
+	case class.Code == "SQLSTATE 42704": // it was dropped meanwhile
+	case class.Locked, class.Busy, class.Code == "SQLSTATE 57014": // a lock timeout that comes just too late looks like a cancellation
+		b.locked, b.lockErr = append(b.locked, name), err
+		return len(b.locked) < maxLockWaits
+	case needsOperator(err):
+		b.refusal = err
+	default:
+		return false
+	}
+	return true
+}

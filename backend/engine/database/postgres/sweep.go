@@ -1,0 +1,133 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/backoff"
+)
+
+// mayEnd is the condition that the account may end the sessions of the role u. A single refusal would fail the statement for all.
+const mayEnd = "((pg_has_role(u.oid, 'USAGE') OR pg_has_role('pg_signal_backend', 'USAGE')) AND" +
+	" (NOT u.rolsuper OR current_setting('is_superuser') = 'on'))"
+
+// sweepEntryTimeout is entryTimeout for a lock-out.
+const sweepEntryTimeout = 20 * time.Millisecond
+
+// sweep ends the sessions of many logins at one server. Unlike endSessions, it waits only briefly, and skips those that it may not end.
+type sweep struct {
+	conn    *pgconn.PgConn
+	names   []string
+	primary *server  // nil at a replica, where the account cannot join a login
+	joined  []string // also in vain
+}
+
+func (w *sweep) run(ctx context.Context) error {
+	var first map[string]bool // processes that start later find their logins disabled, or would keep coming
+	var begun time.Time
+	pauses := backoff.New(time.Millisecond, 20*time.Millisecond)
+	for {
+		awaited, err := w.look(ctx)
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first, begun = awaited, time.Now()
+		}
+		wait := false
+		for pid, admitted := range awaited {
+			_, early := first[pid]
+			wait = wait || early && (admitted || time.Since(begun) < sweepEntryTimeout)
+		}
+		if !wait || time.Since(begun) > sqldb.SweepWait {
+			return nil
+		}
+		select {
+		case <-time.After(pauses.Next()):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// look ends the sessions that the logins have now. It returns their processes and those in which a client is logging in, and for each
+// whether it has checked the role.
+func (w *sweep) look(ctx context.Context) (map[string]bool, error) {
+	results, err := query(ctx, w.conn, transactionsQuery, sessionsQuery, "SELECT DISTINCT usename FROM pg_stat_activity")
+	if err != nil {
+		return nil, err
+	}
+	awaited := entering(results[0], results[1])
+	var users []string
+	for _, row := range results[2].Rows {
+		if user := string(row[0]); slices.Contains(w.names, user) {
+			users = append(users, user)
+		}
+	}
+	if len(users) == 0 {
+		return awaited, nil
+	}
+	if err := w.join(ctx, users); err != nil {
+		return nil, err
+	}
+	results, err = query(ctx, w.conn, "SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND "+
+		"usesysid IN (SELECT oid"+rolesNamed(users)+" AND "+mayEnd+")")
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range results[0].Rows {
+		awaited[string(row[0])] = true
+	}
+	return awaited, nil
+}
+
+// join makes the account a member of logins, as Drop does. Thousands of memberships would slow down each of its statements, so this is
+// only for those that have sessions.
+func (w *sweep) join(ctx context.Context, users []string) error {
+	users = slices.DeleteFunc(slices.Clone(users), func(user string) bool { return slices.Contains(w.joined, user) })
+	if w.primary == nil || len(users) == 0 {
+		return nil
+	}
+	w.joined = append(w.joined, users...)
+	results, err := query(ctx, w.conn, "SELECT rolname, "+accountIfMember+rolesNamed(users)+" AND NOT "+mayEnd)
+	if err != nil {
+		return err
+	}
+	us := map[string]string{}
+	for _, row := range results[0].Rows {
+		us[string(row[0])] = string(row[1])
+	}
+	users = slices.DeleteFunc(users, func(user string) bool {
+		_, needed := us[user]
+		return !needed
+	})
+	change := w.primary.newBulkChange(users, func(name string) []string { return join(w.conn, name, us[name]) })
+	for len(change.todo) > 0 && err == nil {
+		err = change.next(ctx, w.conn)
+	}
+	return err
+}
+
+// sweepReplicas ends the sessions of some logins at each replica, until that has learned which of them are disabled.
+func (s *server) sweepReplicas(ctx context.Context, names, disabled []string) error {
+	return s.replicas.Sweep(ctx, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
+		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
+			results, err := query(ctx, conn, "SELECT count(*), pg_is_in_recovery()"+rolesNamed(disabled)+" AND rolcanlogin")
+			if err != nil {
+				return err
+			}
+			row := firstRow(results, 2)
+			closed = row[0] == "0"
+			err = (&sweep{conn: conn, names: names}).run(ctx)
+			if err == nil && row[1] != "t" { // it may be the primary, where the pool has all the connections that we may keep
+				return sqldb.ErrDiscard
+			}
+			return err
+		})
+		return closed, err
+	})
+}
