@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	// largeBatch is the size from which a batch has priority over attempts, and the next one may follow at once.
+	largeBatch = MaxBatch / 4
 	// batchTimeout limits a batch, and so how long it can delay the destruction of its leases.
 	batchTimeout = 5 * time.Second
 	// failedPause follows a batch that has failed completely, so that a short outage does not use up all the others.
@@ -55,7 +57,7 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 		lo.Running[id] = true
 	}
 	lo.Yield = true
-	if b.Last {
+	if len(b.IDs) < largeBatch {
 		lo.NextAt = r.Now().Add(tick) // leases that end one by one are collected
 	} else if !b.Rated {
 		lo.HurryUntil = r.Now().Add(slowAfter)

@@ -30,8 +30,8 @@ type LockOut struct {
 	NextAt  lease.Time      // no batch begins before this
 	Yield   bool            // no attempt has begun since the last batch did
 
-	// HurryUntil is until when the mount makes only one attempt at a time, because more batches are to come. Attempts would compete
-	// with them for the target's connections.
+	// HurryUntil is until when the mount makes only one attempt at a time. More would compete with large batches for
+	// the target's connections.
 	HurryUntil lease.Time
 }
 
