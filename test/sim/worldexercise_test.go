@@ -42,6 +42,7 @@ var exerciseOperations = []operation{
 	exerciseOf("fail a revocation for good", 60, (*exercise).failRevocation),
 	exerciseOf("outlast an outage", 20, (*exercise).outlastOutage),
 	exerciseOf("throttle revocations", 25, (*exercise).throttleRevocations),
+	exerciseOf("lock out", 30, (*exercise).lockOut),
 	exerciseOf("pause a job", 25, (*exercise).pauseJob),
 	exerciseOf("interrupt an issuance", 35, (*exercise).interruptIssuance),
 	exerciseOf("obey a service", 25, (*exercise).obeyService),

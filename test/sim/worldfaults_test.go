@@ -39,6 +39,7 @@ var (
 	failsOver    = atTarget("a target fails over", failOver)
 	losesChanges = atTarget("a database fails over and loses changes", loseChanges)
 	backsUp      = atTarget("a database is locked for a backup", backUp)
+	hitsLockOut  = atTarget("a lock-out meets a fault", strikeLockOut)
 	setsBack     = atTarget("a Redis node restarts from an older file", setBack)
 )
 
@@ -50,7 +51,8 @@ var faultsOfKind = map[string][]fault{
 
 // causeFaults plays the faults of the plan, one after the other and sometimes two at once, and returns at the end of the busy time.
 func (w *world) causeFaults() {
-	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, majorityLost, failsOver, losesChanges, setsBack, backsUp})
+	all := slices.Concat(clusterFaults(), targetFaults,
+		[]fault{clusterLost, majorityLost, failsOver, losesChanges, setsBack, backsUp, hitsLockOut})
 	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
 	stop, stopAt := func() {}, judge.Never
 	until := func(t judge.Time) {
@@ -235,26 +237,34 @@ func cutTarget(a *actor, m *mount) func() {
 	}
 }
 
+// aimedFault prepares a fault that strikes at a call.
+type aimedFault func(a *actor, m *mount, f *target.Fault) (strike func(target.Call), stop func())
+
 // aim makes a fault that strikes just before or after the n-th call to a target, or the n-th change. So that there is one, an operation
 // begins too.
-func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.Call), stop func())) func(*actor, *mount) func() {
+func aim(prepare aimedFault) func(*actor, *mount) func() {
 	return func(a *actor, m *mount) func() {
 		f := target.Fault{Hosts: m.Nodes, WritesOnly: true, Skip: a.rng.IntN(5), Times: 1}
 		if a.chance(3) {
 			f.WritesOnly, f.Skip = false, a.rng.IntN(16)
 		}
 		strike, stop := prepare(a, m, &f)
-		side := pick(a.rng, []*func(target.Call){&f.Before, &f.After})
-		when := map[bool]string{true: "before", false: "after"}[side == &f.Before]
-		*side = func(c target.Call) {
-			a.tell("it strikes %s %q at %s", when, c.What, c.Host)
-			strike(c)
-		}
-		disarm := a.env.Gate.Inject(f)
+		disarm := a.arm(f, strike)
 		client := a.actor("aimed at", a.rng.Uint64())
 		a.steps.Go(func() { client.changeTarget(m) })
 		return func() { disarm(); stop() }
 	}
+}
+
+// arm injects f, which strikes just before or after its call.
+func (a *actor) arm(f target.Fault, strike func(target.Call)) (disarm func()) {
+	side := pick(a.rng, []*func(target.Call){&f.Before, &f.After})
+	when := map[bool]string{true: "before", false: "after"}[side == &f.Before]
+	*side = func(c target.Call) {
+		a.tell("it strikes %s %q at %s", when, c.What, c.Host)
+		strike(c)
+	}
+	return a.env.Gate.Inject(f)
 }
 
 // changeTarget does one of the things that make Leasehold change a target.

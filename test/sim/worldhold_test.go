@@ -20,7 +20,8 @@ func (e *exercise) inspectHold() {
 	if !first { // the operator of an earlier restore might release this hold
 		return
 	}
-	e.connect("postgres", nil)
+	e.connect("postgres", params{"revoke_concurrency": 1})
+	many := e.credentials(backlog)
 	parent := e.adminToken()
 	child := e.by(e.by(parent).adminToken())
 	c := child.credentials(1)[0]
@@ -39,6 +40,9 @@ func (e *exercise) inspectHold() {
 	e.expectEnded(ofBriefToken)
 	e.expectToken(briefToken, false)
 
+	for _, one := range many {
+		e.put("sys/leases/revoke", params{"lease_id": one.id()})
+	}
 	e.put("auth/token/revoke", params{"token": parent})
 	e.expectToken(child.as.token, false)
 	e.put("sys/leases/revoke-prefix/"+plainPath+"/a", nil)
@@ -46,10 +50,10 @@ func (e *exercise) inspectHold() {
 	e.expectExtension(saved, beside, capped, fixed, later)
 	e.expectEnded(covered)
 	e.expectEnded(c.id())
-	e.expectWorking(c)
+	e.expectWorking(append(many, c)...)
 	e.checkState(e.awaitLeader())
 	e.checkTimed(operator.release(), "the hold is not released")
-	e.expectDestroyed(dueLimit, c)
+	e.expectDestroyed(dueLimit, append(many, c)...)
 	e.expectActive(later)
 	e.expectActive(beside)
 }

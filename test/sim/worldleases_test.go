@@ -21,6 +21,7 @@ var clientOperations = []operation{
 	{name: "revoke a lease", times: 4, share: 40, run: func(a *actor) { a.withCredential(a.revoke) }},
 	{name: "look a lease up", times: 6, share: 30, run: func(a *actor) { a.withCredential(a.lookUp) }},
 	{name: "revoke a prefix", times: 3, share: 25, run: (*actor).revokeSomePrefix},
+	{name: "revoke many", times: 1, share: 30, run: onMount((*actor).revokeMany)},
 	{name: "revoke a search", times: 2, share: 10, run: (*actor).revokeSearch},
 }
 

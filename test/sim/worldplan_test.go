@@ -130,6 +130,9 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 	} else {
 		p.addFaults(rngOf, atTargets, style)
 	}
+	if rng := rngOf(hitsLockOut.name); style == busy && slices.Contains([]string{"postgres", "mysql"}, p.Kinds[0]) && rng.IntN(4) > 0 {
+		p.add(rng, hitsLockOut.name, 3, "")
+	}
 	if p.Offsite = rngOf("offsite").IntN(offsiteShare) == 0; p.Offsite {
 		p.addSiteSteps(rngOf("site"))
 	}

@@ -124,6 +124,7 @@ func (w *world) report() runReport {
 		},
 	}
 	maps.Copy(o.Counts, w.counts)
+	o.Counts[lockOuts] += countLockOuts(w.facts.Calls)
 	if !slices.ContainsFunc(w.lines, func(l line) bool { return l.kind == faultLine }) {
 		o.Counts["seeds without a fault"] = 1
 	}

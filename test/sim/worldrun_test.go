@@ -96,7 +96,11 @@ func (s *summary) String() string {
 // TestWorld runs whole servers with real engines against modelled targets, under a random operator, random clients and faults.
 func TestWorld(t *testing.T) {
 	first, runs := worldSeeds(t, testsize.Pick[uint64](4, worldRuns))
-	fmt.Print(runWorlds(t, first, runs, planOf))
+	seen := runWorlds(t, first, runs, planOf)
+	fmt.Print(seen)
+	if first == 1 && runs >= worldRuns && seen.counts[lockOuts] == 0 {
+		t.Error("no seed has locked out")
+	}
 }
 
 // worldSeeds returns the first seed and the number of seeds of a test that has so many by default.

@@ -40,10 +40,11 @@ func (o Outcome) String() string {
 
 // Fault changes what happens to some calls.
 type Fault struct {
-	Hosts      []string // that it affects; none: all
-	WritesOnly bool     // other calls are not affected, and not counted
-	Skip       int      // so many calls pass before it begins
-	Times      int      // it ends after so many calls; 0: only when it is stopped
+	Hosts      []string        // that it affects; none: all
+	WritesOnly bool            // other calls are not affected, and not counted
+	Only       func(Call) bool // likewise for the calls that it rejects; may be nil
+	Skip       int             // so many calls pass before it begins
+	Times      int             // it ends after so many calls; 0: only when it is stopped
 
 	Outcome Outcome
 	Hang    bool // the call waits until the fault is stopped, and is applied then, even if its caller has left
@@ -143,7 +144,7 @@ func (g *Gate) match(c Call) activeFault {
 	defer g.mu.Unlock()
 	g.calls = append(g.calls, c)
 	for _, f := range g.faults {
-		if len(f.Hosts) > 0 && !slices.Contains(f.Hosts, c.Host) || f.WritesOnly && !c.Writes {
+		if len(f.Hosts) > 0 && !slices.Contains(f.Hosts, c.Host) || f.WritesOnly && !c.Writes || f.Only != nil && !f.Only(c) {
 			continue
 		}
 		f.seen++

@@ -32,5 +32,6 @@ func (m *Model) awaitBackup(c *client, r *request) bool {
 	m.mu.Lock()
 	ended := c.process.backup
 	m.mu.Unlock()
-	return r.Op != opCommit || ended == nil || m.await(c, ended, cmp.Or(r.Wait, changeWait[m.options.Flavour]))
+	changes := r.Op == opCommit || r.Op == opLockOut
+	return !changes || ended == nil || m.await(c, ended, cmp.Or(r.Wait, changeWait[m.options.Flavour]))
 }

@@ -77,7 +77,7 @@ func (m *Model) disconnect(c *client) {
 func (m *Model) pass(c *client, r *request) (resp response, open bool) {
 	call := target.Call{
 		Host: m.options.Name, From: target.Caller(c.conn.RemoteAddr().String()), What: r.describe(),
-		Writes: r.Op == opCommit || r.Op == opKill,
+		Writes: slices.Contains([]op{opCommit, opKill, opLockOut, opSweep}, r.Op),
 	}
 	applied := false
 	outcome := m.env.Gate.Pass(c.process.life, call, func(call target.Call) {
@@ -140,6 +140,10 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 	case opKill:
 		c.kill(r.Name)
 		m.record(r.Name, call)
+	case opLockOut:
+		resp = m.lockOut(r.Names, call)
+	case opSweep:
+		m.sweep(c, r.Names, call)
 	case opCancel:
 		for _, other := range c.process.clients {
 			if other.id == r.Session && other.waiting {

@@ -17,6 +17,7 @@ var contract = []struct {
 	run  func(*testing.T, *subject)
 }{
 	{"a drop ends a login and its sessions", dropEndsSessions},
+	{"a lock-out disables logins by their exact names, and ends their sessions", lockOut},
 	{"a repeated creation sets the password", repeatedCreation},
 	{"a creation that fails halfway", halfCreation},
 	{"only PostgreSQL has an expiry, which renewals only extend", expiry},
@@ -55,6 +56,24 @@ func dropEndsSessions(t *testing.T, s *subject) {
 	s.wantLogin(l.Name, l.Secret, false)
 	s.wantSessions(l.Name, 0)
 	s.wantSessions(other.Name, 1)
+}
+
+func lockOut(t *testing.T, s *subject) {
+	srv, l, other := s.open(), s.login("a"), s.login("ab")
+	for _, each := range []*dialect.Login{l, other} {
+		s.create(srv, each)
+		s.wantLogin(each.Name, each.Secret, true)
+	}
+	for range 2 {
+		if n, err := srv.(dialect.Disabler).LockOut(t.Context(), []string{s.mark + "absent", l.Name}); n != 1 {
+			t.Errorf("%d logins are disabled, want 1; error: %v", n, err)
+		}
+	}
+	s.wantLogin(l.Name, l.Secret, false)
+	s.wantSessions(l.Name, 0)
+	s.wantSessions(other.Name, 1)
+	s.wantLogin(other.Name, other.Secret, true)
+	must(t, srv.Drop(t.Context(), &dialect.Login{Name: l.Name}))
 }
 
 func repeatedCreation(t *testing.T, s *subject) {

@@ -20,6 +20,8 @@ const (
 	opLook     op = "look up"  // returns the account Name
 	opList     op = "list"     // returns at most Limit names after After that contain Name
 	opKill     op = "kill"     // ends the sessions and the other connections of Name
+	opLockOut  op = "lock out" // disables those of Names that exist, and returns them
+	opSweep    op = "sweep"    // is opKill for all Names
 	opCancel   op = "cancel"   // ends the connection Session if it waits for a lock
 	opCommit   op = "commit"   // applies all Steps or none; on Postgres it also releases the connection's locks
 )
@@ -28,19 +30,20 @@ const (
 type request struct {
 	Op       op
 	Name     string        `json:",omitzero"`
+	Names    []string      `json:",omitzero"`
 	Password string        `json:",omitzero"`
 	Steps    []step        `json:",omitzero"`
 	After    string        `json:",omitzero"`
 	Limit    int           `json:",omitzero"`
 	Session  int           `json:",omitzero"`
-	Wait     time.Duration `json:",omitzero"` // for opCommit: how long a backup may hold it up
+	Wait     time.Duration `json:",omitzero"` // for opCommit and opLockOut: how long a backup may hold it up
 	Idle     time.Duration `json:",omitzero"` // for opLock: the server closes a holder that sends nothing for so long
 }
 
 // describe leaves passwords out.
 func (r *request) describe() string {
 	if r.Op != opCommit {
-		return strings.TrimSpace(string(r.Op) + " " + r.Name)
+		return strings.TrimSpace(string(r.Op) + " " + r.Name + strings.Join(r.Names, " "))
 	}
 	var steps []string
 	for _, s := range r.Steps {

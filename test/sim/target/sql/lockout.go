@@ -1,0 +1,47 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+var _ dialect.Disabler = (*pool)(nil)
+
+// IsLockOut reports whether a call disables many logins.
+func IsLockOut(c target.Call) bool { return strings.HasPrefix(c.What, string(opLockOut)) }
+
+// LockOut takes no lock for a name, and ends sessions even if the server refuses the change.
+func (p *pool) LockOut(ctx context.Context, names []string) (int, error) {
+	disabled, err := p.call(ctx, request{Op: opLockOut, Names: names, Wait: briefWait})
+	if err != nil && !fromServer(err) {
+		return 0, err
+	}
+	_, swept := p.call(ctx, request{Op: opSweep, Names: names})
+	return len(disabled.Names), cmp.Or(err, swept)
+}
+
+func (m *Model) lockOut(names []string, by target.Call) (resp response) {
+	var steps []step
+	for _, name := range names {
+		if m.accounts[name].exists() {
+			steps = append(steps, step{Verb: verbDisable, Name: name})
+			resp.Names = append(resp.Names, name)
+		}
+	}
+	resp.Err = m.commit(steps, by)
+	return resp
+}
+
+// sweep finds the sessions of an account that is gone only on MySQL.
+func (m *Model) sweep(c *client, names []string, by target.Call) {
+	for _, name := range names {
+		if m.accounts[name].exists() || m.options.Flavour == MySQL {
+			c.kill(name)
+			m.record(name, by)
+		}
+	}
+}
