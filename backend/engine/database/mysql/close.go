@@ -89,7 +89,7 @@ func (s *server) hostsSoon(ctx context.Context, c *sql.Conn, name string) ([]str
 	if b := s.blocked.Load(); b != nil && b.name != name && time.Since(b.at) < accountLockWait {
 		return nil, b.err
 	}
-	found, err := column(ctx, c, briefly+hostsQuery+syntax.QuoteText(name))
+	found, err := loginHosts(ctx, c, briefly, name)
 	s.noteBlockage(name, err)
 	return found, err
 }
@@ -100,7 +100,7 @@ func (s *server) lockAccounts(ctx context.Context, c *sql.Conn, name string, hos
 	if len(hosts) == 0 {
 		return true, nil
 	}
-	err = withLockWait(ctx, c, accountLockWait, func() error {
+	lock := func() error {
 		for _, host := range hosts {
 			_, err := c.ExecContext(ctx, briefly+"ALTER USER "+account(name, host)+" ACCOUNT LOCK")
 			if err := unlessNumbered(err, errCannotUser); err != nil {
@@ -108,7 +108,12 @@ func (s *server) lockAccounts(ctx context.Context, c *sql.Conn, name string, hos
 			}
 		}
 		return nil
-	})
+	}
+	if stateOf(c).mariadb { // see briefly
+		err = lock()
+	} else {
+		err = withLockWait(ctx, c, accountLockWait, lock)
+	}
 	s.noteBlockage(name, err)
 	return err == nil, unlessNumbered(err, errSyntax)
 }

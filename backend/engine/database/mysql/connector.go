@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 	"fmt"
 	"strconv"
@@ -60,7 +61,24 @@ type conn struct {
 	driverConn
 	connector connector
 	session   sessionID
+	state     connState
 	busy      bool // its last statement got no response, or rows that had yet to be read
+}
+
+// connState is what is known about a connection. Only the caller that holds the connection uses it.
+type connState struct {
+	mariadb bool        // 10.4.2 or later
+	hosts   preparation // see loginHosts
+}
+
+// stateOf returns the state of a connection. That of a closed one is empty, and its next statement reports the error.
+func stateOf(c *sql.Conn) *connState {
+	state := new(connState)
+	_ = c.Raw(func(raw any) error {
+		state = &sqldb.DriverConn(raw).(*conn).state
+		return nil
+	})
+	return state
 }
 
 // sessionID identifies a session across restarts and failovers.
@@ -75,9 +93,10 @@ func (c *conn) setUp(ctx context.Context) error {
 			return err
 		}
 	}
-	rows, err := c.driverConn.QueryContext(ctx, "SELECT CONCAT(CONNECTION_ID(), ' ', "+serverRun+")", nil)
+	const markedID = "/*M!100402 'M', */ CONNECTION_ID()"
+	rows, err := c.driverConn.QueryContext(ctx, "SELECT CONCAT("+markedID+", ' ', "+serverRun+")", nil)
 	if fromServer(err) {
-		rows, err = c.driverConn.QueryContext(ctx, "SELECT CONCAT(CONNECTION_ID())", nil)
+		rows, err = c.driverConn.QueryContext(ctx, "SELECT CONCAT("+markedID+")", nil)
 	}
 	if err != nil {
 		return err
@@ -88,6 +107,7 @@ func (c *conn) setUp(ctx context.Context) error {
 		return err
 	}
 	id, run, _ := strings.Cut(fmt.Sprintf("%s", row[0]), " ")
+	id, c.state.mariadb = strings.CutPrefix(id, "M")
 	c.session.run = run
 	c.session.id, err = strconv.ParseUint(id, 10, 64)
 	return err

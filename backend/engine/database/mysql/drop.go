@@ -75,7 +75,7 @@ func (s *server) end(ctx context.Context, c *sql.Conn, l *dialect.Login, found [
 			return err
 		}
 	}
-	left, rest := hosts(ctx, c, l.Name)
+	left, rest := loginHosts(ctx, c, "", l.Name)
 	if rest == nil {
 		rest = dropAccounts(ctx, c, l.Name, left)
 	}

@@ -20,7 +20,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 		return nil, err
 	}
 	return nil, s.sessionAtPrimary(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
-		before, err := hosts(ctx, c, l.Name)
+		before, err := loginHosts(ctx, c, "", l.Name)
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 		}
 		after := before
 		if len(before) == 0 {
-			if after, err = hosts(ctx, c, l.Name); err != nil {
+			if after, err = loginHosts(ctx, c, "", l.Name); err != nil {
 				return err
 			}
 			if len(after) == 0 {
