@@ -47,24 +47,4 @@ for ((round = 1; round <= rounds; round++)); do
   done
 done
 
-awk -F'\t' -v rounds="$rounds" '
-  function median(list,   i, j, x) { # sorts the list
-    for (i = 2; i <= rounds; i++)
-      for (j = i; j > 1 && list[j-1] > list[j]; j--) { x = list[j]; list[j] = list[j-1]; list[j-1] = x }
-    return (list[int((rounds+1)/2)] + list[int(rounds/2)+1]) / 2
-  }
-  function table(column, title, digits,   i, r, old, new, share, middle) {
-    printf "\n%-28s %10s %10s   %s\n", title, "old", "new", "new/old in a round (lowest to highest)"
-    for (i = 1; i <= count; i++) {
-      for (r = 1; r <= rounds; r++) {
-        old[r] = value[r, "old", names[i], column]; new[r] = value[r, "new", names[i], column]
-        share[r] = old[r] ? 100 * new[r] / old[r] : 0
-      }
-      middle = median(share)
-      printf "%-28s %10." digits "f %10." digits "f   %5.1f %% (%.1f to %.1f)\n", names[i], median(old), median(new), middle, share[1], share[rounds]
-    }
-  }
-  !seen[$3]++ { names[++count] = $3 }
-  { value[$1, $2, $3, 4] = $4 + 0; value[$1, $2, $3, 5] = $5 + 0 }
-  END { table(4, "leases a second", 0); table(5, "microseconds of the nodes", 1) }
-' "$work/results"
+awk -v rounds="$rounds" -v tables='leases a second:0,microseconds of the nodes:1' -f scripts/compare.awk "$work/results"
