@@ -35,16 +35,22 @@ func (l checkedLog) GetLog(index uint64, entry *raft.Log) error {
 		return raft.ErrLogNotFound // raft compares with ==
 	case err != nil:
 		return damaged(l.path, fmt.Sprintf("entry %d: %v", index, err))
-	case entry.Index != index:
-		return damaged(l.path, fmt.Sprintf("entry %d claims to be entry %d", index, entry.Index))
 	}
-	switch err := VerifyEntry(entry); {
+	switch err := verifyStored(index, entry); {
 	case errors.Is(err, ErrNoChecksum):
 		setChecksum(entry)
 	case err != nil:
 		return damaged(l.path, err)
 	}
 	return nil
+}
+
+// verifyStored is VerifyEntry for an entry that was found at an index.
+func verifyStored(index uint64, entry *raft.Log) error {
+	if entry.Index != index {
+		return fmt.Errorf("entry %d claims to be entry %d", index, entry.Index)
+	}
+	return VerifyEntry(entry)
 }
 
 // checkedStable is a stable store whose values end with a checksum. Earlier releases read only the first eight bytes of a number.

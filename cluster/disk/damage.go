@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -67,9 +67,6 @@ var (
 	confBucket = []byte("conf")
 )
 
-// span is a run of consecutive entries.
-type span struct{ first, last uint64 }
-
 // checkContent returns an error if an entry or a value in a database with intact pages is damaged. What it reads stays resident until
 // the database is closed, so it opens the file itself. It returns the indexes at which the log is not continuous.
 func checkContent(path string) (breaks []uint64, err error) {
@@ -80,38 +77,18 @@ func checkContent(path string) (breaks []uint64, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	var spans []span
 	err = db.View(func(tx *bbolt.Tx) (err error) {
-		spans, err = checkBuckets(tx)
+		breaks, err = checkBuckets(tx)
 		return err
 	})
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, damaged(path, err)
 	}
-	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly})
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, err)
-	}
-	defer store.Close()
-	var entry raft.Log
-	for n, s := range spans {
-		if n > 0 {
-			breaks = append(breaks, s.first-1)
-		}
-		for i := range s.last - s.first + 1 {
-			if err := (checkedLog{store, path}).GetLog(s.first+i, &entry); err != nil {
-				return nil, err
-			}
-			if isPlaceholder(&entry) {
-				breaks = append(breaks, entry.Index)
-			}
-		}
-	}
 	return breaks, nil
 }
 
-// checkBuckets verifies the values of the stable store, and returns the indexes that the log has.
-func checkBuckets(tx *bbolt.Tx) (spans []span, err error) {
+// checkBuckets verifies the log and the values of the stable store.
+func checkBuckets(tx *bbolt.Tx) (breaks []uint64, err error) {
 	if name, _ := tx.Cursor().First(); name == nil {
 		return nil, nil // the node crashed before it created them
 	}
@@ -119,21 +96,10 @@ func checkBuckets(tx *bbolt.Tx) (spans []span, err error) {
 	if logs == nil || conf == nil { // the library would create an empty one
 		return nil, errors.New("a bucket is missing")
 	}
-	err = logs.ForEach(func(key, value []byte) error {
-		if len(key) != 8 || len(value) == 0 {
-			return fmt.Errorf("%x is not an entry", key)
-		}
-		if index, n := binary.BigEndian.Uint64(key), len(spans); n > 0 && spans[n-1].last+1 == index {
-			spans[n-1].last = index
-		} else {
-			spans = append(spans, span{index, index})
-		}
-		return nil
-	})
-	if err != nil {
+	if breaks, err = checkEntries(logs); err != nil {
 		return nil, err
 	}
-	return spans, conf.ForEach(func(key, value []byte) error {
+	return breaks, conf.ForEach(func(key, value []byte) error {
 		if len(value) == 0 {
 			return fmt.Errorf("the value %q is missing", key)
 		}
@@ -143,4 +109,34 @@ func checkBuckets(tx *bbolt.Tx) (spans []span, err error) {
 		_, err := verifyValue(key, value)
 		return err
 	})
+}
+
+// checkEntries verifies all entries. It decodes them as raft's store does, but that would make a new transaction, decoder and buffer
+// for each, which takes most of the time.
+func checkEntries(logs *bbolt.Bucket) (breaks []uint64, err error) {
+	var entry raft.Log
+	decoder := codec.NewDecoderBytes(nil, new(codec.MsgpackHandle))
+	err = logs.ForEach(func(key, value []byte) error {
+		if len(key) != 8 || len(value) == 0 {
+			return fmt.Errorf("%x is not an entry", key)
+		}
+		index := binary.BigEndian.Uint64(key)
+		if previous := entry.Index; previous != 0 && previous+1 != index {
+			breaks = append(breaks, index-1)
+		}
+		// The decoder would keep the fields that a damaged entry lacks.
+		entry = raft.Log{Data: entry.Data[:0], Extensions: entry.Extensions[:0]}
+		decoder.ResetBytes(value)
+		if err := decoder.Decode(&entry); err != nil {
+			return fmt.Errorf("entry %d: %w", index, err)
+		}
+		if err := verifyStored(index, &entry); err != nil && !errors.Is(err, ErrNoChecksum) {
+			return err
+		}
+		if isPlaceholder(&entry) {
+			breaks = append(breaks, index)
+		}
+		return nil
+	})
+	return breaks, err
 }
