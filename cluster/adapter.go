@@ -30,6 +30,7 @@ type adapter struct {
 	understood uint32
 	level      atomic.Uint32 // the cluster's, for readers that must not wait while the state is locked
 	membership membershipIndex
+	writes     snapshotWrites
 	busySince  atomic.Pointer[time.Time] // nil: no entry or snapshot is being applied
 
 	mu     sync.Mutex // guards broken
@@ -128,7 +129,7 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	if err := a.stopped(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errStopped, err)
 	}
-	return stateSnapshot{a.state.Snapshot(), newPacer(a.clock.mono), a.closing}, nil
+	return stateSnapshot{a.state.Snapshot(), newPacer(a.clock.mono), a.closing, &a.writes}, nil
 }
 
 // Restore implements raft.FSM. Raft calls it at the start, and whenever a leader sends a snapshot.
@@ -146,7 +147,10 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 		return err
 	}
 	var now lease.Time
-	a.state.Read(func(v *fsm.View) { now = v.Now() })
+	a.state.Read(func(v *fsm.View) {
+		now = v.Now()
+		a.writes.saved.Store(v.Seq())
+	})
 	a.clock.applied(now)
 	if err := a.checkLevel(); err != nil {
 		a.stop(err)
@@ -195,6 +199,7 @@ type stateSnapshot struct {
 	state   *fsm.Snapshot
 	pacer   *pacer
 	closing <-chan struct{}
+	writes  *snapshotWrites
 }
 
 // fewProcessors is the number of processors up to which a snapshot is paced. With more, it can have one for itself.
@@ -202,14 +207,20 @@ const fewProcessors = 2
 
 // Persist implements raft.FSMSnapshot.
 func (s stateSnapshot) Persist(sink raft.SnapshotSink) error {
-	var to io.Writer = sink
+	s.writes.running.Store(true)
+	defer s.writes.running.Store(false)
+	var to io.Writer = abandoningWriter{sink, s.writes}
 	if runtime.GOMAXPROCS(0) <= fewProcessors {
-		to = pacedWriter{sink, s.pacer, s.closing}
+		to = pacedWriter{to, s.pacer, s.closing}
 	}
 	if err := s.state.Write(to); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
-	return sink.Close()
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	s.writes.saved.Store(s.state.Seq())
+	return nil
 }
 
 // Release implements raft.FSMSnapshot.

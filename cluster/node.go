@@ -77,6 +77,7 @@ type Node struct {
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 	fatalOnce sync.Once
+	failed    atomic.Bool // fatal was called
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -171,7 +172,7 @@ func (n *Node) openStores() error {
 		return err
 	}
 	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel,
-		memory: n.cfg.Memory, awake: n.awake.Now, applied: n.cfg.Applied}
+		memory: n.cfg.Memory, awake: n.awake.Now, applied: n.cfg.Applied, writes: snapshotWrites{now: n.cfg.Now}}
 	n.peers.index = &n.adapter.membership
 	return nil
 }
@@ -196,6 +197,7 @@ func (n *Node) openPeerPort() (err error) {
 
 // fatal reports, once, why the node must not continue.
 func (n *Node) fatal(err error) {
+	n.failed.Store(true)
 	n.fatalOnce.Do(func() {
 		n.log.Error("the node cannot continue", "err", err)
 		if n.cfg.Fatal != nil {
@@ -207,11 +209,12 @@ func (n *Node) fatal(err error) {
 // Close transfers leadership if possible, stops everything that Open started, and waits for it. The node stays a member of the
 // cluster.
 func (n *Node) Close() error {
-	n.closeOnce.Do(func() { n.closeErr = n.close() })
+	n.closeOnce.Do(func() { n.closeErr = n.close(func() {}) })
 	return n.closeErr
 }
 
-func (n *Node) close() error {
+// close calls beforeShutdown as the last step for which raft runs.
+func (n *Node) close(beforeShutdown func()) error {
 	if n.raft != nil && n.raft.State() == raft.Leader && n.transfer.possible() && !n.diskHangs() {
 		if err := n.transfer.run(n.ctx); err != nil {
 			n.log.Warn("leadership was not handed over", "err", err)
@@ -221,7 +224,7 @@ func (n *Node) close() error {
 	if n.discovery() != nil {
 		n.discovery().Close()
 	}
-	err := n.stopRaft()
+	err := n.stopRaft(beforeShutdown)
 	if n.port != nil {
 		n.port.Close()
 	}
@@ -259,7 +262,7 @@ func (n *Node) handOver(ctx context.Context) (led bool) {
 }
 
 // stopRaft stops raft and everything that works with it.
-func (n *Node) stopRaft() error {
+func (n *Node) stopRaft(beforeShutdown func()) error {
 	if n.raft == nil {
 		if n.transport.NetworkTransport != nil { // nil if the node was not allowed to use its data
 			return n.transport.Close()
@@ -267,6 +270,8 @@ func (n *Node) stopRaft() error {
 		return nil
 	}
 	n.awaitDrained()
+	n.adapter.writes.abandonAfter(n.cfg.StopLimit / 2) // the other half is for the disk
+	beforeShutdown()
 	stopped := make(chan error, 1)
 	future := n.raft.Shutdown()
 	close(n.stopped)

@@ -67,6 +67,9 @@ func (sn *Snapshot) Release() {
 // Index returns the raft index of the snapshot.
 func (sn *Snapshot) Index() uint64 { return sn.header.Index }
 
+// Seq returns the sequence number of the last command in the snapshot.
+func (sn *Snapshot) Seq() uint64 { return sn.header.Seq }
+
 // Write writes the snapshot. It may run at the same time as Apply.
 func (sn *Snapshot) Write(w io.Writer) error {
 	buf := bufio.NewWriterSize(w, snapshotBuffer)

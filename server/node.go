@@ -90,6 +90,7 @@ type Node struct {
 
 	lifetime    context.Context    // of the background work
 	opened      atomic.Bool        // all fields are set; other members call before that
+	drained     atomic.Bool        // Drain was called
 	inspections singleflight.Group // by topic
 }
 

@@ -11,6 +11,7 @@ import (
 func (n *Node) Drain(ctx context.Context) {
 	n.handOver(ctx)
 	n.api.Drain()
+	n.drained.Store(true)
 	if n.config.Dev || n.config.DrainTime == 0 {
 		return
 	}
@@ -40,7 +41,15 @@ func (n *Node) Close(ctx context.Context) error {
 	if err := n.api.Close(ctx); err != nil { // a slow client is no failure of this node
 		n.log.Warn("requests that still ran were cut off", "err", err)
 	}
-	err := errors.Join(n.cluster.Close(), n.backends.Close())
+	err := errors.Join(n.closeCluster(ctx), n.backends.Close())
 	n.closeTracer(ctx)
 	return errors.Join(err, n.audit.Close())
+}
+
+// closeCluster leaves a snapshot for the next start only if the stop is an orderly one.
+func (n *Node) closeCluster(ctx context.Context) error {
+	if n.drained.Load() {
+		return n.cluster.CloseWithSnapshot(ctx)
+	}
+	return n.cluster.Close()
 }

@@ -23,6 +23,25 @@ func (s *Stores) Space() (free, size uint64) {
 	return 0, 0
 }
 
+// HasRoomForSnapshot reports whether another snapshot would leave the space that the log needs. It takes the state to be as large as
+// the newest snapshot, the log and the journal together.
+func (s *Stores) HasRoomForSnapshot() bool {
+	if s.ballast == nil {
+		return true
+	}
+	left, spaceErr := spaceOf(s.dir)
+	log, logErr := os.Stat(s.logPath())
+	list, listErr := s.Snapshots.List()
+	if s.Full() || errors.Join(spaceErr, logErr, listErr) != nil {
+		return false
+	}
+	need := log.Size() + journalSize + 2*int64(s.ballast.size)
+	if len(list) > 0 {
+		need += list[0].Size
+	}
+	return left.free >= uint64(need)
+}
+
 // AppendError returns the error of the last append to the log, nil if it succeeded.
 func (s *Stores) AppendError() error {
 	if err := s.stall.failed.Load(); err != nil {

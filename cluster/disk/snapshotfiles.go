@@ -72,6 +72,18 @@ func openSnapshots(dir string, log *slog.Logger) (*snapshotFiles, error) {
 	return s, nil
 }
 
+// SnapshotSize returns the bytes of the newest snapshot in a data directory that need not be open, 0 if there is none.
+func SnapshotSize(dir string) uint64 {
+	if dir == "" {
+		return 0
+	}
+	list, _ := (&snapshotFiles{dir: filepath.Join(dir, snapshotsName)}).List() // opening the directory reports errors
+	if len(list) == 0 {
+		return 0
+	}
+	return uint64(list[0].Size)
+}
+
 // List implements raft.SnapshotStore. It includes damaged snapshots, since an older one must not pass for the newest.
 func (s *snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
 	found, err := os.ReadDir(s.dir)
@@ -252,10 +264,10 @@ func (s *fileSink) Write(b []byte) (int, error) {
 	return n, file.Close()
 }
 
-// Cancel implements raft.SnapshotSink.
+// Cancel implements raft.SnapshotSink. Raft leaves the files behind if it cannot finish writing them, as on a full disk.
 func (s *fileSink) Cancel() error {
 	s.ended = true
-	return s.SnapshotSink.Cancel()
+	return errors.Join(s.SnapshotSink.Cancel(), os.RemoveAll(s.dir+unfinishedSuffix))
 }
 
 // Close implements io.Closer. A crash may leave the snapshot without the checksum of its meta.json, like one of an earlier release.

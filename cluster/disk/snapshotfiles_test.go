@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -58,6 +59,9 @@ func TestAStartRemovesUnfinishedSnapshots(t *testing.T) {
 	}
 	defer beginSnapshot(t, s.Snapshots, 2, content).Cancel()
 	s.Close()
+	if got := SnapshotSize(dir); got != uint64(len(content)) {
+		t.Errorf("got the size %d, want %d", got, len(content))
+	}
 
 	if s, err = Open(dir, log); err != nil {
 		t.Fatal(err)
@@ -172,4 +176,43 @@ func TestANewSnapshotThatCannotBeReadFails(t *testing.T) {
 	}
 	must(t, s.verify(filepath.Base(older)))
 	s.close()
+}
+
+// unflushedSink is raft's sink on a full disk: Cancel returns before it has removed anything.
+type unflushedSink struct{ raft.SnapshotSink }
+
+func (unflushedSink) Cancel() error { return syscall.ENOSPC }
+
+func TestASnapshotThatFillsTheDiskIsRemoved(t *testing.T) {
+	s, err := openSnapshots(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink := beginSnapshot(t, s, 1, []byte("state")).(*fileSink)
+	defer sink.SnapshotSink.Cancel()
+	sink.SnapshotSink = unflushedSink{sink.SnapshotSink}
+	_ = sink.Cancel()
+	if left, err := os.ReadDir(s.dir); err != nil || len(left) != 0 {
+		t.Errorf("got %v, %v, want an empty directory", left, err)
+	}
+}
+
+func TestRoomForASnapshot(t *testing.T) {
+	s, err := Open(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if !s.HasRoomForSnapshot() {
+		t.Error("a new directory has no room")
+	}
+	s.ballast.full.Store(true)
+	if s.HasRoomForSnapshot() {
+		t.Error("a full disk has room")
+	}
+	s.ballast.full.Store(false)
+	s.ballast.size = 1 << 60
+	if s.HasRoomForSnapshot() {
+		t.Error("a disk has room although it cannot keep its reserve")
+	}
 }
