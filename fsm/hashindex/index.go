@@ -92,6 +92,17 @@ func (x *Index[V]) Set(v V) {
 	}
 }
 
+// Grow makes room for about n more values at once, instead of in many steps.
+func (x *Index[V]) Grow(n int) {
+	if n < tables {
+		return
+	}
+	for i := range x.tables {
+		t := &x.tables[i]
+		t.resizeTo((t.count+n/tables)*3/2 + minSlots)
+	}
+}
+
 // Delete removes the value with a key, if there is one.
 func (x *Index[V]) Delete(key string) {
 	t, hash := x.tableOf(key)
@@ -163,9 +174,10 @@ func (t *table[V]) free(hole int) {
 }
 
 // resize makes the table a little more than half full.
-func (t *table[V]) resize() {
+func (t *table[V]) resize() { t.resizeTo(t.count*7/4 + minSlots) }
+
+func (t *table[V]) resizeTo(slots int) {
 	hashes, values := t.hashes, t.values
-	slots := t.count*7/4 + minSlots
 	t.hashes, t.values = make([]uint32, slots), make([]V, slots)
 	for from, hash := range hashes {
 		if hash == 0 {

@@ -75,3 +75,24 @@ func TestCandidatesAreTheValuesOfTheKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestGrowDoesNotDependOnItsEstimate(t *testing.T) {
+	var items []*item
+	for i := range 3000 {
+		items = append(items, &item{strconv.Itoa(i)})
+	}
+	for _, estimate := range []int{0, 300, 2000, 20_000} {
+		x := New[*item]()
+		for i, it := range items {
+			if i%2000 == 0 {
+				x.Grow(estimate)
+			}
+			x.Set(it)
+		}
+		for _, want := range items {
+			if got := x.Get(want.key); got != want || x.Len() != len(items) {
+				t.Fatalf("estimate %d: got %v among %d values, want %v among %d", estimate, got, x.Len(), want, len(items))
+			}
+		}
+	}
+}

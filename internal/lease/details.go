@@ -36,16 +36,15 @@ func (l *Lease) SetCredential(externalName string, internal []byte) {
 const maxJoined = 256
 
 // SetData sets Data of a lease that has its ID and is not stored yet to a copy of sealed.
-func (l *Lease) SetData(sealed []byte) {
+func (l *Lease) SetData(sealed []byte) { l.ID, l.Data = IDAndData(l.ID, sealed) }
+
+// IDAndData returns the fields ID and Data of a lease. They share no memory with slices that are passed.
+func IDAndData[T string | []byte](id T, sealed []byte) (string, string) {
 	if len(sealed) == 0 || len(sealed) > maxJoined {
-		l.Data = string(sealed)
-		return
+		return string(id), string(sealed)
 	}
-	var both strings.Builder
-	both.Grow(len(l.ID) + len(sealed))
-	both.WriteString(l.ID)
-	both.Write(sealed)
-	l.ID, l.Data = both.String()[:len(l.ID)], both.String()[len(l.ID):]
+	both := string(append(append(make([]byte, 0, 2*maxJoined), id...), sealed...))
+	return both[:len(id)], both[len(id):]
 }
 
 var noDetails Details

@@ -89,10 +89,9 @@ func (t *Table) Insert(l *lease.Lease) {
 	t.link(r)
 }
 
-// add puts a lease into the indexes for which the order does not matter, except the tree.
+// add puts a lease into the indexes for which the order does not matter, except those by ID.
 func (t *Table) add(l *lease.Lease) *Record {
 	r := &Record{Entry: dueindex.Entry{Lease: l}}
-	t.byID.Set(r)
 	t.counts.add(l, 1)
 	t.countSealed(l, 1)
 	t.notePath(l)
@@ -101,9 +100,10 @@ func (t *Table) add(l *lease.Lease) *Record {
 	return r
 }
 
-// link puts a record into the indexes that must get the leases in the order of their creation.
+// link puts a record into the index by ID, and into those that must get the leases in the order of their creation.
 func (t *Table) link(r *Record) {
 	l := r.Lease
+	t.byID.Set(r)
 	r.node = t.prefixes.Add(l, t.groupOf(l))
 	t.addToOwner(r)
 	t.issued.append(r)

@@ -2,13 +2,9 @@ package leases
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -58,20 +54,16 @@ func (l *loader) decode() {
 
 func (b *leaseBatch) decode() {
 	defer close(b.decoded)
-	var rec command.Lease // reused, since a snapshot may hold millions
-	var shared leaseParts
+	var d decoder
 	start := 0
 	for _, end := range b.ends {
-		if b.err = proto.Unmarshal(b.text[start:end], &rec); b.err != nil {
+		l, address, err := d.decode(b.text[start:end])
+		if err != nil {
+			b.err = err
 			return
 		}
 		start = end
-		if rec.Status == 0 || rec.Status > uint32(lease.Irrevocable) {
-			b.err = fmt.Errorf("lease %q has status %d", rec.Id, rec.Status) // damaged data: the checksum comes last
-			return
-		}
-		address, _ := netip.AddrFromSlice(rec.Address)
-		b.leases, b.addresses = append(b.leases, leaseFromRecord(&rec, &shared)), append(b.addresses, address)
+		b.leases, b.addresses = append(b.leases, l), append(b.addresses, address)
 	}
 }
 
@@ -105,10 +97,9 @@ type numbered struct {
 
 // loader holds what is needed only while a snapshot is read.
 type loader struct {
-	stored     leaseBatch    // the last one that was stored; the next one gets its memory
-	collecting *leaseBatch   // gets the next leases; may be nil
-	batches    []*leaseBatch // not yet stored, in the order of the snapshot
-	leases     []numbered
+	stored     leaseBatch                 // the last one that was stored; the next one gets its memory
+	collecting *leaseBatch                // gets the next leases; may be nil
+	batches    []*leaseBatch              // not yet stored, in the order of the snapshot
 	seen       map[netip.Addr]*netip.Addr // the addresses of leases, so that equal ones are stored once
 }
 
@@ -131,10 +122,20 @@ func (t *Table) store(v *lease.Lease, address netip.Addr) {
 	v.Source, v.Request = t.SharedSource(*v.Source), t.SharedRequest(request)
 	r := t.add(v)
 	t.tree.load(r)
-	if len(l.leases) == cap(l.leases) {
-		l.leases = slices.Grow(l.leases, len(l.leases)) // append would grow it in many small steps
+	if v.Kind == lease.OfToken { // linking looks these up, whatever their age
+		t.byID.Set(r)
 	}
-	l.leases = append(l.leases, numbered{v.Seq, r})
+}
+
+// byAge returns the loaded records in the order of their creation.
+func (t *Table) byAge() []numbered {
+	loaded := make([]numbered, 0, t.tree.records.Len())
+	t.tree.records.Scan(func(r sorted) bool {
+		loaded = append(loaded, numbered{r.Lease.Seq, r.Record})
+		return true
+	})
+	slices.SortFunc(loaded, func(a, b numbered) int { return cmp.Compare(a.seq, b.seq) })
+	return loaded
 }
 
 // Covered is a set of leases that a command has ended in one step, with the number of that command.
@@ -149,11 +150,14 @@ func (t *Table) Link(covers []Covered, linked func(*lease.Lease)) error {
 	if err := t.settle(0); err != nil {
 		return err
 	}
-	loaded := t.loader.leases
 	t.loader = loader{}
-	slices.SortFunc(loaded, func(a, b numbered) int { return cmp.Compare(a.seq, b.seq) })
+	loaded := t.byAge()
+	t.byID.Grow(len(loaded) - t.byID.Len())
 	slices.SortFunc(covers, func(a, b Covered) int { return cmp.Compare(a.Seq, b.Seq) })
-	for _, a := range loaded {
+	for i, a := range loaded {
+		if i%PrefetchStep == 0 {
+			t.prefetchLinks(loaded[i:min(i+PrefetchStep, len(loaded))])
+		}
 		for ; len(covers) > 0 && covers[0].Seq <= a.seq; covers = covers[1:] {
 			t.Cover(covers[0].Selector)
 		}

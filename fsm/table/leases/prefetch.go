@@ -75,3 +75,28 @@ func prefetchLists(records []*Record) (sum int) {
 	}
 	return sum
 }
+
+// prefetchLinks reads the leases of a snapshot that are linked next. They lie in memory by their IDs, and are linked by their age.
+// Each loop goes one pointer further.
+//
+//go:noinline
+func (t *Table) prefetchLinks(next []numbered) (sum int) {
+	for _, a := range next {
+		if a.rec.Lease != nil {
+			sum++
+		}
+	}
+	ids := make([]string, 0, hashindex.MaxCandidates)
+	for _, a := range next {
+		l := a.rec.Lease
+		if ids = append(ids, l.ID); l.Ending == nil {
+			sum += int(l.ExpireTime)
+		}
+	}
+	for _, id := range ids {
+		if id != "" {
+			sum += int(id[0]) + int(id[len(id)-1])
+		}
+	}
+	return sum + len(t.byID.Candidates(nil, ids))
+}
