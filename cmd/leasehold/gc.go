@@ -28,11 +28,12 @@ const (
 )
 
 // tuneCollector adjusts the garbage collector's headroom from when opened is closed until ctx ends: a restore allocates little
-// garbage, whatever its rate. GOGC in the environment turns the adjustment off.
-func tuneCollector(ctx context.Context, opened <-chan struct{}) {
+// garbage, whatever its rate. Before that, it delays the collector up to a size of the heap. GOGC in the environment turns both off.
+func tuneCollector(ctx context.Context, opened <-chan struct{}, delayUpTo uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+	delayCollector(ctx, opened, delayUpTo)
 	select {
 	case <-ctx.Done():
 		return

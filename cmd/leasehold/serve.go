@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/socket"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -68,14 +69,15 @@ func openNode(ctx context.Context, c config.Config, reread func() (config.Config
 ) (*server.Node, error) {
 	opened := make(chan struct{})
 	defer close(opened)
-	go tuneCollector(ctx, opened)
+	memory := openMemoryMeter(ctx, c, log)
+	go tuneCollector(ctx, opened, startHeap(disk.SnapshotSize(c.DataDir()), memory.limit.Load()))
 	metrics := telemetry.New(c.Telemetry.MetricsPrefix)
 	metrics.AddProcess(version)
 	metrics.AddLibraries()
 	metrics.AddLog(droppedLogLines.Load)
 	return server.Open(ctx, c, server.Machine{
 		Version: version, Log: log, Dialer: machineDialer, Listen: socket.Listen, Wall: wall,
-		Memory: openMemoryMeter(ctx, c, log).read, Metrics: metrics, Backends: all.List(machineDialer), Fail: fail, Reread: reread,
+		Memory: memory.read, Metrics: metrics, Backends: all.List(machineDialer), Fail: fail, Reread: reread,
 	})
 }
 
