@@ -1,12 +1,15 @@
 package leases
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"reflect"
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -66,6 +69,33 @@ func TestTheDecoderAgreesWithTheLibrary(t *testing.T) {
 				compareWithLibrary(t, &d, damaged)
 			}
 		}
+	}
+}
+
+// The fields come from the descriptor, so that a new one is tested too.
+func TestTheDecoderAgreesOnRandomRecords(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	fields := flatRecord().ProtoReflect().Descriptor().Fields()
+	texts := []string{"", "db", "db/creds", "db/creds/1", "ä", "\xc3", "\x0a\x02ab", "0123456789abcdef", string(make([]byte, 300))}
+	var d decoder
+	for range 20_000 {
+		record := encode(t, &command.Lease{Status: 1 + random.Uint32N(4)})
+		for range random.IntN(12) {
+			field := fields.Get(random.IntN(fields.Len()))
+			number, kind := field.Number(), field.Kind()
+			if random.IntN(50) == 0 { // unknown, or of the wrong type
+				number = protowire.Number(random.IntN(40))
+			}
+			switch kind {
+			case protoreflect.StringKind, protoreflect.BytesKind, protoreflect.MessageKind:
+				record = protowire.AppendTag(record, number, protowire.BytesType)
+				record = protowire.AppendString(record, texts[random.IntN(len(texts))])
+			default:
+				record = protowire.AppendTag(record, number, protowire.VarintType)
+				record = protowire.AppendVarint(record, random.Uint64()>>random.IntN(65))
+			}
+		}
+		compareWithLibrary(t, &d, record)
 	}
 }
 
