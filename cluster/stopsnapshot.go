@@ -15,7 +15,7 @@ import (
 // stopShare leases. Below that, the snapshot would take longer than it saves.
 const (
 	stopCommands = 1024
-	stopShare    = 16
+	stopShare    = 32
 	// stopBeginLimit is how long raft keeps running for that snapshot to begin. It is written when the node has left the network.
 	stopBeginLimit = 500 * time.Millisecond
 )
