@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testseed"
 )
 
 // flatRecord has another value in each field that decodeFlat knows.
@@ -74,7 +75,7 @@ func TestTheDecoderAgreesWithTheLibrary(t *testing.T) {
 
 // The fields come from the descriptor, so that a new one is tested too.
 func TestTheDecoderAgreesOnRandomRecords(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(testseed.Get(t), 2))
 	fields := flatRecord().ProtoReflect().Descriptor().Fields()
 	texts := []string{"", "db", "db/creds", "db/creds/1", "ä", "\xc3", "\x0a\x02ab", "0123456789abcdef", string(make([]byte, 300))}
 	var d decoder
