@@ -21,8 +21,8 @@ const (
 	// A node that has handed over does not take over for a while, which doubles each time. Otherwise devices that pass their test
 	// but fail under a leader's load would keep leadership moving.
 	firstAuditBackoff = 10 * time.Second
-	maxAuditBackoff   = 10 * time.Minute
-	auditBackoffReset = time.Hour // without a hand-over
+	maxAuditBackoff   = 30 * time.Second // short, since it may be the only node whose devices work
+	auditBackoffReset = time.Hour        // without a hand-over
 )
 
 // AuditLog is a node's audit log. It is safe for concurrent use.
