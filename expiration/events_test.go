@@ -126,7 +126,7 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 	})
 }
 
-// wantDocumentedKinds checks that there was an event of every kind in docs/operate/audit.md, but the one that the audit log writes itself, and
+// wantDocumentedKinds checks that there was an event of every kind in docs/operate/audit.md, but those that the audit log writes itself, and
 // those of rotations, which lessor/periodic records and tests.
 func (j *journal) wantDocumentedKinds(t *testing.T) {
 	page, err := os.ReadFile("../docs/operate/audit.md")
@@ -139,7 +139,7 @@ func (j *journal) wantDocumentedKinds(t *testing.T) {
 	defer j.mu.Unlock()
 	for row := range strings.Lines(table) {
 		kind := strings.Split(row, "`")[1]
-		elsewhere := kind == audit.Lost || kind == audit.Rotated || kind == audit.RotateFailed
+		elsewhere := kind == audit.Lost || kind == audit.Test || kind == audit.Rotated || kind == audit.RotateFailed
 		if !elsewhere && !slices.ContainsFunc(j.events, func(e audit.Event) bool { return e.Kind == kind }) {
 			t.Errorf("docs/operate/audit.md has the kind %s, and no such event was recorded", kind)
 		}
