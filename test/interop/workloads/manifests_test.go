@@ -4,11 +4,8 @@ package workloads
 
 import (
 	"bytes"
-	"os/exec"
 	"path/filepath"
 	"reflect"
-	"regexp"
-	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -21,16 +18,6 @@ import (
 func rendered(t *testing.T) []any {
 	t.Helper()
 	return decode(t, "kustomization.yaml", command(t, nil, "kubectl", "kustomize", manifests))
-}
-
-// command is like try, but fails the test on an error.
-func command(t *testing.T, stdin []byte, name string, args ...string) []byte {
-	t.Helper()
-	out, err := try(stdin, name, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
 }
 
 // TestManifests: Kubernetes accepts the manifests, selectors match labels and names, and the examples use a service name that its
@@ -90,55 +77,3 @@ func TestBackupOverlay(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
-
-func matches(selector, labels map[string]string) bool {
-	for key, value := range selector {
-		if labels[key] != value {
-			return false
-		}
-	}
-	return len(selector) > 0
-}
-
-// blocks returns the code blocks of a page of docs/ whose language matches a pattern, without their indentation.
-func blocks(t *testing.T, name, language string) (texts []string) {
-	t.Helper()
-	page := string(read(t, root+"/docs/"+name))
-	for _, found := range regexp.MustCompile("(?ms)^( *)```(?:"+language+")\n(.*?)^ *```$").FindAllStringSubmatch(page, -1) {
-		texts = append(texts, strings.TrimPrefix(strings.ReplaceAll("\n"+found[2], "\n"+found[1], "\n"), "\n"))
-	}
-	return texts
-}
-
-// block returns the code block that begins with the given text.
-func block(t *testing.T, name, begin string) string {
-	t.Helper()
-	for _, text := range blocks(t, name, "text|yaml") {
-		if strings.HasPrefix(text, begin) {
-			return text
-		}
-	}
-	t.Fatalf("docs/%s has no block that begins with %q", name, begin)
-	return ""
-}
-
-// try runs a command and returns its standard output.
-func try(stdin []byte, name string, args ...string) ([]byte, error) {
-	cmd := exec.Command(name, args...)
-	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &out, &errs
-	if err := cmd.Run(); err != nil {
-		return nil, &commandError{name + " " + strings.Join(args, " "), err, out.String() + errs.String()}
-	}
-	return out.Bytes(), nil
-}
-
-// commandError is the error of a command, with its output.
-type commandError struct {
-	command string
-	err     error
-	printed string
-}
-
-func (e *commandError) Error() string { return e.command + ": " + e.err.Error() + "\n" + e.printed }
-func (e *commandError) Unwrap() error { return e.err }

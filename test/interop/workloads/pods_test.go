@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"regexp"
 	"slices"
 	"testing"
 
@@ -20,12 +19,6 @@ import (
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
 	"github.com/leasehold/leasehold/test/harness"
-)
-
-// The beginnings of blocks of the manual that several steps need.
-const (
-	helmUpgrade  = "helm -n leasehold upgrade leasehold packaging/helm/leasehold -f values.yaml\n"
-	updateSecret = "packaging/helm/update-secret.sh"
 )
 
 // TestPods follows docs/operate/kubernetes.md through the life of one installation, so each step needs those before it.
@@ -89,32 +82,6 @@ func newOffsite(t *testing.T, o *operator) offsite {
 	})
 	must(t, os.WriteFile(o.home+"/offline.key", []byte(key.String()), 0o600))
 	return offsite{bucket, o.serve(t, bucket), key, kms.Config(o.serve(t, kms, cert))}
-}
-
-func (o *operator) install(t *testing.T) {
-	o.follow(t, "helm -n leasehold install")
-	o.awaitReady(t)
-}
-
-func (o *operator) initialize(t *testing.T) {
-	o.values = append(o.values, block(t, manual, "image:"), "auditStorage: {enabled: true}")
-	o.follow(t, "leasehold cluster create")
-	o.install(t)
-	out := o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator init")
-	o.token, o.hash = printed(t, out, rootToken), printed(t, out, `\b([0-9a-f]{64})\b`)
-	// With this single device, every later call needs a writable directory for it.
-	o.shell(t, "leasehold audit enable file file_path=/var/log/leasehold/audit.log; leasehold secrets enable -path=jobs lease")
-}
-
-const rootToken = `(?i)root[ _]token:?\s+(\w+\.\S+)`
-
-func printed(t *testing.T, out, pattern string) string {
-	t.Helper()
-	found := regexp.MustCompile(pattern).FindStringSubmatch(out)
-	if found == nil {
-		t.Fatalf("got %s, want %s", out, pattern)
-	}
-	return found[1]
 }
 
 func (o *operator) rollOut(t *testing.T, site offsite) {

@@ -4,53 +4,15 @@ package workloads
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"text/template"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 )
-
-const keysSecret = "leasehold-keys"
-
-func (o *operator) secretVersion() string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, o.secrets[keysSecret])))
-}
-
-// getSecret applies a template to the secret's JSON, as kubectl does.
-func (o *operator) getSecret(t *testing.T, format string) string {
-	secret := corev1.Secret{Data: o.secrets[keysSecret]}
-	secret.ResourceVersion, secret.Annotations = o.secretVersion(), o.annotations
-	text, err := json.Marshal(secret)
-	must(t, err)
-	var object any
-	must(t, json.Unmarshal(text, &object))
-	var out strings.Builder
-	must(t, template.Must(template.New("").Parse(format)).Execute(&out, object))
-	return out.String()
-}
-
-func (o *operator) patchSecret(t *testing.T, input []byte) (status int) {
-	var patch corev1.Secret
-	must(t, json.Unmarshal(input, &patch))
-	if patch.ResourceVersion != "" && patch.ResourceVersion != o.secretVersion() {
-		return 1
-	}
-	files := maps.Clone(o.secrets[keysSecret])
-	maps.Copy(files, patch.Data)
-	maps.DeleteFunc(files, func(_ string, value []byte) bool { return value == nil })
-	o.annotations = patch.Annotations
-	o.putSecret(t, keysSecret, files)
-	return 0
-}
 
 func withSmallSecret(t *testing.T) *operator {
 	o := newOperator(t, &cluster{secrets: map[string]map[string][]byte{keysSecret: {"seal.key": []byte("s\n"), "gossip.key": []byte("g\n")}}})
