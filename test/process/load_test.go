@@ -80,8 +80,14 @@ func (l *load) count() int {
 // awaitMore waits until the clients have several more leases.
 func (l *load) awaitMore(t testing.TB) {
 	t.Helper()
+	l.await(t, 20)
+}
+
+// await waits until the clients have so many more leases.
+func (l *load) await(t testing.TB, leases int) {
+	t.Helper()
 	at := l.count()
-	eventually(t, "writes go on", func() bool { return l.count() >= at+20 })
+	eventually(t, "writes go on", func() bool { return l.count() >= at+leases })
 }
 
 // end stops the clients and checks that every acknowledged lease exists on every node.

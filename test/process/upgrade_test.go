@@ -104,6 +104,7 @@ func upgradeFrom(t *testing.T, release harness.Release) {
 	}
 
 	t.Log("and back")
+	l.await(t, 1100) // enough for a snapshot at the stop, from which the earlier release must start
 	c.roll(l, old, 2, 1)
 	c.moveLeadership(1)
 	l.awaitMore(t)
@@ -126,7 +127,9 @@ func upgradeFrom(t *testing.T, release harness.Release) {
 	c.Bin = old
 	_, _ = c.Script("start", "3") // it may exit before it responds
 	eventually(t, "node 3 says that a newer build is needed", func() bool {
-		return strings.Contains(c.log(3), "run a newer leasehold on this node")
+		// The oldest releases do not check the level of a snapshot, which the stop may have left. They refuse its records.
+		log := c.log(3)
+		return strings.Contains(log, "run a newer leasehold on this node") || strings.Contains(log, "written by a newer leasehold")
 	})
 	if known { // the first release does not exit, but keeps trying
 		eventually(t, "node 3 ends", func() bool { return c.pid(3) == 0 })
