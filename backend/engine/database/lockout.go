@@ -16,7 +16,8 @@ const (
 	// lockOutTimeout limits a batch at one connection.
 	lockOutTimeout = 10 * time.Second
 	// lockOutPause is how long a connection is left out after a batch hung there. Otherwise each of the following batches would wait for
-	// it, with the logins of the mount's other connections.
+	// it, with the logins of the mount's other connections. A drop that succeeds ends the pause, because logins that are left out get no
+	// other batch.
 	lockOutPause = 30 * time.Second
 )
 

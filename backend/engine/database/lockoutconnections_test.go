@@ -82,3 +82,34 @@ func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
 		}
 	})
 }
+
+// A batch that is left out takes no time, so a whole backlog would pass during the pause, and never be offered again.
+func TestLockOutGoesOnOnceADropHasSucceeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back := time.Now().Add(15 * time.Second)
+		d := &disabling{&memory{users: map[string]*memoryUser{"admin": {passwords: []string{"secret"}}}}, map[string]lockOutFunc{
+			"stalls": func(ctx context.Context, names []string) (int, error) {
+				if time.Now().Before(back) {
+					<-ctx.Done()
+					return 0, ctx.Err()
+				}
+				return len(names), nil
+			},
+		}}
+		m := mountBefore(t, "memory", nil)
+		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
+		m.write("config/main", map[string]any{
+			"plugin_name": "memory", "connection_url": "stalls", "username": "admin", "password": "secret", "allowed_roles": "*",
+		})
+		m.role("app", map[string]any{"creation_statements": "read"})
+		first, second := m.issue("app"), m.issue("app")
+		if _, err := m.lockOut(first); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("got %v, want a timeout", err)
+		}
+		time.Sleep(time.Until(back))
+		must(t, first.destroy(t.Context()))
+		if n, err := m.lockOut(second); n != 1 || err != nil {
+			t.Errorf("after the stall: got %d, %v, want 1", n, err)
+		}
+	})
+}

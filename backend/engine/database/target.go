@@ -181,6 +181,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		} else if err != nil {
 			return p.conn.destroyError(err)
 		}
+		p.lockOutHungAt.Store(nil) // see lockOutPause
 		if l.Warning != "" {
 			d.Warning = lease.Warning{Text: l.Warning, Minor: true}
 		}
