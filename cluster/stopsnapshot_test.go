@@ -191,3 +191,24 @@ func TestStopSnapshotSurvivesAKill(t *testing.T) {
 		s.stop(t.Context(), "n1", 1)
 	})
 }
+
+// The snapshot of a recovery has the index and the term of that of the stop before it. Their names differ by the wall clock alone.
+func TestRecoveryAfterAStopSnapshotAndACorrectedClock(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	clustertest.Bubble(t, func(t *testing.T) {
+		time.Sleep(time.Hour) // each bubble begins at the same time
+		s := startStopping(t, 3, feature.Current)
+		s.Kill("n2")
+		s.Kill("n3")
+		s.stop(t.Context(), "n1", 1)
+		if err := os.CopyFS(dir, os.DirFS(filepath.Join(s.Dir(), "n1"))); err != nil {
+			t.Fatal(err)
+		}
+	})
+	clustertest.Bubble(t, func(t *testing.T) {
+		writePeers(t, dir, `[{"id": "n1", "address": "n1:8201"}]`)
+		c := clustertest.Start(t, 1, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { cfg.DataDir = dir }})
+		mustGet(t, c.WaitLeader(), "p", "last")
+	})
+}

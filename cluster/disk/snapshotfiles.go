@@ -208,6 +208,7 @@ func (s *snapshotFiles) prune(newID string) error {
 	if err != nil {
 		return err
 	}
+	made, unreadable := s.readMeta(newID)
 	kept, replaced := 0, false
 	for _, meta := range list {
 		replaced = replaced || meta.ID == newID
@@ -215,6 +216,9 @@ func (s *snapshotFiles) prune(newID string) error {
 		switch why = cmp.Or(why, s.damaged[meta.ID]); {
 		case why != nil && meta.ID == newID: // without an error, raft would delete the entries that it replaces
 			return errors.Join(err, fmt.Errorf("read snapshot %s: %w", newID, why))
+		case !replaced && unreadable == nil && meta.Term == made.Term && meta.Index == made.Index:
+			// The wall clock went back, so its name passes for the later one. A start would prefer it to the snapshot of a recovery.
+			err = errors.Join(err, discard(filepath.Join(s.dir, meta.ID)))
 		case why != nil && replaced:
 			err = errors.Join(err, s.setAside(meta.ID, why))
 			delete(s.damaged, meta.ID)
