@@ -170,11 +170,11 @@ func (l *Log) Response(c *Request, a *Response) error {
 type sending struct {
 	*device
 	r       *record // nil if there is no result to wait for
-	hanging bool
+	failing bool
 }
 
-// deliver sends a record, written by encode, to all devices, and waits for those that do not hang. It returns nil if at
-// least one has written it.
+// deliver sends a record, written by encode, to all devices, and returns nil if at least one has written it. It waits for a
+// device that fails or hangs only if no other has: each attempt to reach a collector that is gone may take the whole timeout.
 func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*device)) error {
 	var room [4]sending
 	sent := room[:0]
@@ -186,20 +186,20 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 			r.free()
 			continue
 		}
-		sent = append(sent, sending{d, r, d.stalled.Load()})
+		sent = append(sent, sending{d, r, d.failure() != nil})
 	}
 	timer := l.timers.Get().(*time.Timer)
 	timer.Reset(l.cfg.Timeout)
 	defer l.timers.Put(timer)
 	defer timer.Stop()
 	timeout, taken := &writeTimeout{cfg: &l.cfg, timer: timer, watch: l.cfg.Awake.Start()}, false
-	for _, hanging := range [...]bool{false, true} {
+	for _, failing := range [...]bool{false, true} {
 		for _, to := range sent {
-			if to.hanging != hanging {
+			if to.failing != failing {
 				continue
 			}
 			err := errTimeout
-			if !hanging || !taken {
+			if !failing || !taken {
 				err = to.await(to.r, timeout)
 			}
 			taken = taken || err == nil

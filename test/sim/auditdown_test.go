@@ -63,10 +63,49 @@ func TestALeaderStaysWhileNoNodeHasAudit(t *testing.T) {
 	})
 }
 
-func startCollector(t *testing.T, s *sim) (stop func()) {
+// Each attempt to connect to a collector whose machine is gone takes longer than a leader waits for a voter's test.
+func TestAVoterTakesOverAlthoughOneOfItsDevicesHangs(t *testing.T) {
+	onQuietCluster(t, options{nodes: 3}, func(t *testing.T, n *nemesis, leader *life, rest []*life) {
+		defer startCollector(t, n.s)()
+		defer startCollectorAt(t, n.s, "gone")()
+		enableDevice(t, leader, "gone")
+		auditEverywhere(t, leader)
+		cutFrom("gone", n.s.up()...)
+		cutFromCollector(leader)
+		wantStatus(t, 500, "POST", "auth/token/create", leader)
+		time.Sleep(20 * time.Second)
+		if n.s.leader() == leader {
+			t.Fatal("the only node without a working device still leads")
+		}
+		wantStatus(t, 200, "POST", "auth/token/create", rest...)
+	})
+}
+
+func TestACollectorThatIsGoneDoesNotDelayEveryCall(t *testing.T) {
+	onQuietCluster(t, options{nodes: 3}, func(t *testing.T, n *nemesis, leader *life, _ []*life) {
+		defer startCollector(t, n.s)()
+		defer startCollectorAt(t, n.s, "gone")()
+		enableDevice(t, leader, "gone")
+		auditEverywhere(t, leader)
+		cutFrom("gone", leader)
+		wantStatus(t, 200, "POST", "auth/token/create", leader)
+		for range 10 {
+			time.Sleep(700 * time.Millisecond)
+			begin := time.Now()
+			wantStatus(t, 200, "POST", "auth/token/create", leader)
+			if took := time.Since(begin); took > 500*time.Millisecond {
+				t.Fatalf("a call took %v although the other device works", took)
+			}
+		}
+	})
+}
+
+func startCollector(t *testing.T, s *sim) (stop func()) { return startCollectorAt(t, s, "collector") }
+
+func startCollectorAt(t *testing.T, s *sim, name string) (stop func()) {
 	t.Helper()
-	host := s.net.Host("collector")
-	listener, err := host.Listen("collector:9000")
+	host := s.net.Host(name)
+	listener, err := host.Listen(name + ":9000")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,16 +120,23 @@ func startCollector(t *testing.T, s *sim) (stop func()) {
 // auditEverywhere enables a device for the collector, and has every node connect to it.
 func auditEverywhere(t *testing.T, leader *life) {
 	t.Helper()
-	if got := leader.statusOf("PUT", "sys/audit/s", `{"type":"socket","options":{"address":"collector:9000"}}`); got != 204 {
-		t.Fatalf("enable the device: got %d, want 204", got)
-	}
+	enableDevice(t, leader, "collector")
 	wantStatus(t, 200, "GET", "sys/mounts", leader.sim.up()...)
 }
 
-func cutFromCollector(nodes ...*life) {
+func enableDevice(t *testing.T, leader *life, host string) {
+	t.Helper()
+	if got := leader.statusOf("PUT", "sys/audit/"+host, `{"type":"socket","options":{"address":"`+host+`:9000"}}`); got != 204 {
+		t.Fatalf("enable the device: got %d, want 204", got)
+	}
+}
+
+func cutFromCollector(nodes ...*life) { cutFrom("collector", nodes...) }
+
+func cutFrom(host string, nodes ...*life) {
 	for _, l := range nodes {
-		l.sim.net.Reset(l.id, "collector")
-		l.sim.net.Cut(l.id, "collector")
+		l.sim.net.Reset(l.id, host)
+		l.sim.net.Cut(l.id, host)
 	}
 }
 
