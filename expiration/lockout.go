@@ -84,7 +84,7 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	if !b.Rated {
 		return
 	}
-	if err == nil && disabled == len(claimed) {
+	if disabled == len(claimed) { // even with an error, as of a replica that lags
 		for _, l := range claimed {
 			lo.Counted[l.ID] = true
 		}

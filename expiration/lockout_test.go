@@ -27,6 +27,8 @@ type disabler struct {
 	r       *rig
 	refuses func(ctx context.Context) (bool, error) // whether a batch disables nothing; may be nil
 
+	afterwards error // of a batch that has disabled everything
+
 	mu            sync.Mutex // guards the fields below
 	dead          map[string]time.Time
 	offered       map[string]int // how many batches had a lease
@@ -103,7 +105,7 @@ func (d *disabler) LockOut(ctx context.Context, batch []*backend.Destruction) (i
 		}
 	}
 	d.kill(batch...)
-	return len(batch), nil
+	return len(batch), d.afterwards
 }
 
 func (d *disabler) deaths() (times []time.Time) {
@@ -231,6 +233,18 @@ func TestLockOutKeepsTheRate(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALaggingReplicaDoesNotStopBatchesAtARate(t *testing.T) {
+	const n, rate = 800, 200
+	bubble(t, func(r *rig) {
+		d := r.withDisabler(n, lease.MountConfig{RevokeRate: rate, RevokeConcurrency: 2})
+		d.afterwards = errors.New("at a replica: it lags behind")
+		r.lead(2, d.use)
+		r.must(revokeAll(false))
+		d.wantDeadAfter(900*time.Millisecond, rate)
+		d.wantDeadAfter(3*time.Second, n)
+	})
 }
 
 // TestLockOutGoesOnAfterAnObstacle: the obstacle arises between a batch's plan and its claim.
