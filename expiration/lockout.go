@@ -123,7 +123,7 @@ func (r *run) disable(ctx context.Context, mountID string, claim fsm.Result) (in
 	ended(disabled)
 	facts := []any{"mount", mount.Path, "count", disabled, "batch", len(claim.Leases)}
 	if err != nil && ctx.Err() == nil {
-		r.Log.Warn("lock-out failed: the remaining credentials work until they are destroyed", append(facts, "err", lease.CauseText(err))...)
+		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed", append(facts, "err", lease.CauseText(err))...)
 	} else if disabled > 0 {
 		r.Log.Info("credentials locked out", facts...)
 	}
