@@ -29,6 +29,18 @@ script=$(realpath "$0")
 cd "$1" && round=0 slept=0 "$script" leasehold 3>&1 >/dev/null || echo failed
 `
 
+// Helm continues after an object is refused. So where a policy forbids a budget of 0, it fails, but has stopped the two pods.
+func TestScalingDownRemovesTheMembersOfStoppedPods(t *testing.T) {
+	const standIns = `helm() { false; }; kubectl() { $STOPPED; }; leasehold() { echo "${@: -1}"; }; `
+	for stopped, want := range map[string]string{"true": "leasehold-4\nleasehold-3\n", "false": ""} {
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", standIns+block(t, manual, strings.TrimSpace(helmUpgrade)+` \`))
+		cmd.Env = []string{"STOPPED=" + stopped}
+		if got, _ := cmd.Output(); string(got) != want {
+			t.Errorf("the pods have stopped: %s; got %q removed, want %q", stopped, got, want)
+		}
+	}
+}
+
 func TestRollOutScript(t *testing.T) {
 	const all = "evict 0 evict 1 evict 2"
 	for name, c := range map[string]struct{ behavior, want string }{
