@@ -146,11 +146,21 @@ func (f *failoverRound) run(ctx context.Context, p *pool) error {
 		if seen, err = f.noteRun(ctx, p.conn.address(), id); err == nil {
 			err = f.repair(ctx, seen)
 		}
+		if !f.usedCandidate && !strings.HasPrefix(id, unidentified) { // else the pool might send a password that is refused
+			f.stayConnected(ctx)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("connection %q: %w", f.name, err)
 	}
 	return nil
+}
+
+// stayConnected keeps one connection of the pool open, so that logins can still be ended when their sessions have filled the server.
+func (f *failoverRound) stayConnected(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	_ = f.engine.pools.use(ctx, f.Store, f.key(), func(p *pool) error { return p.Ping(ctx) }) // the calls that need it report errors
 }
 
 // identify returns the ID of the server's run. It returns neither that nor an error for a server that is read-only or down, which the
