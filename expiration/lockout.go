@@ -121,7 +121,7 @@ func (r *run) disable(ctx context.Context, mountID string, claim fsm.Result) (in
 	ended := r.metrics.beganBatch(label)
 	disabled, err := r.callDisabler(ctx, mount, claim)
 	ended(disabled)
-	facts := []any{"mount", mount.Path, "count", disabled, "batch", len(claim.Leases)}
+	facts := []any{"mount", mount.Path, "disabled", disabled, "batch", len(claim.Leases)}
 	if err != nil && ctx.Err() == nil {
 		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed", append(facts, "err", lease.CauseText(err))...)
 	} else if disabled > 0 {
