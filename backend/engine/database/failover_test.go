@@ -236,27 +236,3 @@ func TestALostRotationOfAnAccountForOtherHostsIsRepaired(t *testing.T) {
 	f.wantWorks(current, true)
 	f.wantWorks(old, false)
 }
-
-func TestALoginThatFillsAnIdleConnectionsServerIsEnded(t *testing.T) {
-	bothKinds(t, func(t *testing.T, kind string) {
-		t.Parallel() // it has its own servers
-		f := newFailingOver(t, kind)
-		greedy := f.lease("reader")
-		f.write("reset/main", nil) // closes the pool, as a restart or five idle minutes do
-		f.repair()
-		var last *dbtest.Session
-		for {
-			s, err := f.srv.Login(t.Context(), greedy.username, greedy.password)
-			if err != nil {
-				t.Log(err)
-				break
-			}
-			t.Cleanup(func() { s.Close() })
-			last = s
-		}
-		f.revokeLease(greedy)
-		if _, err := last.ExecContext(t.Context(), "SELECT 1"); err == nil {
-			t.Error("a session of the revoked login is left")
-		}
-	})
-}

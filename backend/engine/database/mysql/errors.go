@@ -12,6 +12,7 @@ import (
 
 // Error codes of the server.
 const (
+	errServerFull     = 1040
 	errAccessDenied   = 1045
 	errNonexistGrant  = 1141 // the grant does not exist
 	errNoSuchUser     = 1133
@@ -39,7 +40,8 @@ var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142
 
 // temporaryNumbers are error codes for too many connections, a full disk, a server that stops, is read-only or has no quorum,
 // locks, and interrupted statements.
-var temporaryNumbers = []uint16{1021, 1040, 1047, 1053, 1114, errLockWait, 1213, errReadOnly, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
+var temporaryNumbers = []uint16{1021, errServerFull, 1047, 1053, 1114, errLockWait, 1213, errReadOnly, 1317, 1792, 1836, 1927,
+	errTimeLimit, 3024}
 
 // Classify implements dialect.Dialect.
 func (Dialect) Classify(err error) dialect.ErrorClass { return classify(err) }
@@ -61,6 +63,7 @@ func classify(err error) dialect.ErrorClass {
 		WrongPassword: e.Number == errAccessDenied,
 		Disabled:      slices.Contains([]uint16{1820, 1862, 3118, 4151}, e.Number), // PASSWORD EXPIRE and ACCOUNT LOCK
 		Temporary:     fromProxy || slices.Contains(temporaryNumbers, e.Number),
+		AtLimit:       e.Number == errServerFull,
 		Locked:        e.Number == errLockWait || e.Number == errTimeLimit,
 	}
 }

@@ -15,6 +15,7 @@ import (
 	gomysql "github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 )
 
@@ -55,7 +56,7 @@ func (s *server) sessionAtPrimary(ctx context.Context, name string, list []*stat
 // sessionAfter is session with the lock that take returns, which is lost if the connection is idle for too long.
 func (s *server) sessionAfter(ctx context.Context, idle time.Duration, take func(*sql.Conn) (string, error), list []*statement.Template,
 	fn func(*sql.Conn) error) error {
-	c, err := s.db.Conn(ctx) // the driver checks whether an idle connection still works
+	c, err := sqldb.Take(ctx, s.db, Dialect{}) // the driver checks whether an idle connection still works
 	if err != nil {
 		return &dialect.Unsent{Err: err}
 	}

@@ -11,7 +11,7 @@ import (
 
 // withConn runs fn on a connection, which is closed after an error: the next one has the privileges that were granted meanwhile.
 func (in *instance) withConn(ctx context.Context, fn func(*sql.Conn) error) error {
-	c, err := in.db.Conn(ctx)
+	c, err := sqldb.Take(ctx, in.db, Dialect{})
 	if err != nil {
 		return err
 	}

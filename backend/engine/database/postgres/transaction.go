@@ -20,7 +20,7 @@ import (
 
 // session runs fn on a connection. If the connection is then closed or still in a transaction, it is not used again.
 func (s *server) session(ctx context.Context, fn func(*pgconn.PgConn) error) error {
-	c, err := s.db.Conn(ctx)
+	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return err
 	}

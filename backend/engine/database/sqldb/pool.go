@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // Open opens a limited pool. It connects with the first connector whose account is accepted, and remembers which one that was.
@@ -19,6 +20,26 @@ func Open(c *dialect.Connection, d dialect.Dialect, connectors []driver.Connecto
 	db.SetConnMaxLifetime(c.MaxLifetime)
 	db.SetConnMaxIdleTime(c.IdleTime)
 	return db
+}
+
+// fullServerWait limits how long Take waits at a server that accepts no more connections.
+const fullServerWait = 2 * time.Second
+
+// Take returns a connection of a pool. If the server is full, it waits for one that the pool has already: the caller may be about to
+// end the sessions that fill it.
+func Take(ctx context.Context, db *sql.DB, d dialect.Dialect) (*sql.Conn, error) {
+	pauses := backoff.New(5*time.Millisecond, 50*time.Millisecond)
+	for begun := time.Now(); ; {
+		c, err := db.Conn(ctx)
+		if err == nil || !d.Classify(err).AtLimit || db.Stats().OpenConnections == 0 || time.Since(begun) > fullServerWait {
+			return c, err
+		}
+		select {
+		case <-time.After(pauses.Next()):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // fallback is a driver.Connector that tries several connectors, one per password.
