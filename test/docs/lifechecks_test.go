@@ -136,7 +136,7 @@ func (l *life) loseEverything(next *site) {
 	l.addUploads("1h")
 	l.sh("%s", l.block("deploy.md", "dpkg -i"))
 	l.startBalancer()
-	l.sh("%s", l.block("site-loss.md", "snapshot recover", " backups",
+	l.sh("%s", l.block("site-loss.md", "recover -seal-key-file", " backups",
 		" -config="+l.safe+"/offsite.hcl -audit-file=$SITE/audit.log "+uploads+" >root.out"))
 	l.sh("%s", l.block("site-loss.md", "release -extend", "export VAULT_TOKEN=…", readRootToken))
 	l.awaitMembers()

@@ -139,6 +139,8 @@ func (o *operator) scaleDown(t *testing.T) {
 	o.checkBudget(t)
 }
 
+const recoveryManual = "operate/site-loss.md"
+
 // startOver loses all pods, volumes and keys, and makes a new secret.
 func (o *operator) startOver(t *testing.T) {
 	for _, p := range o.list() {
@@ -152,7 +154,8 @@ func (o *operator) startOver(t *testing.T) {
 }
 
 func (o *operator) recoverBackup(t *testing.T) {
-	o.token = printed(t, o.follow(t, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator raft snapshot recover"), rootToken)
+	commands := block(t, recoveryManual, "kubectl -n leasehold exec leasehold-0 -- /leasehold operator raft snapshot recover")
+	o.token = printed(t, o.shell(t, commands), rootToken)
 	o.checkLeases(t)
 }
 
@@ -188,7 +191,7 @@ extraEnv:
 	if ids := o.set.Spec.Template.Spec.SecurityContext; ids.RunAsUser != nil || ids.FSGroup != nil {
 		t.Errorf("OpenShift would refuse %v", ids)
 	}
-	o.follow(t, "for i in 0 1 2")
+	o.shell(t, block(t, recoveryManual, "for i in 0 1 2"))
 	o.awaitReady(t)
 	o.recoverBackup(t)
 	o.shell(t, "leasehold operator raft snapshot release -extend")
