@@ -155,6 +155,9 @@ func (a *actor) expectUp(m *mount) {
 	var down any
 	if !a.awaitHealed(probeLimit, 5*time.Second, func() bool {
 		list := a.locate(m)
+		if list == nil { // a flaky client's deletion may have arrived after putInOrder
+			a.provideNamespace(m)
+		}
 		shown, _ := list[a.pathOf(m)+"/"].(map[string]any)
 		down = shown["target_down"]
 		return list != nil && down == nil
