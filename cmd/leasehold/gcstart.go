@@ -22,12 +22,14 @@ func startHeap(snapshot, limit uint64) uint64 {
 	return min(startFactor*snapshot, limit/100*startShare)
 }
 
-// delayCollector turns the garbage collector off until the heap has a size, or until shortly after opened is closed.
+// delayCollector turns the garbage collector off until the heap has a size, or until shortly after opened is closed. Meanwhile the
+// heap gets huge pages.
 func delayCollector(ctx context.Context, opened <-chan struct{}, size uint64) {
 	if size == 0 {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer useHugePages(size)()
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	var joined <-chan time.Time
 	for metrics.Read(heap); heap[0].Value.Uint64() < size; metrics.Read(heap) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"math"
 	"runtime/metrics"
 	"testing"
 
@@ -18,6 +17,7 @@ func TestStartHeap(t *testing.T) {
 }
 
 func TestTheCollectorIsOnlyDelayed(t *testing.T) {
+	const large = 1 << 30
 	percent := func() int64 {
 		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 		metrics.Read(sample)
@@ -27,7 +27,7 @@ func TestTheCollectorIsOnlyDelayed(t *testing.T) {
 	opened, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		delayCollector(t.Context(), opened, math.MaxUint64)
+		delayCollector(t.Context(), opened, large)
 	}()
 	harness.Eventually(t, "the collector is off", func() bool { return percent() == -1 })
 	close(opened)
@@ -36,7 +36,7 @@ func TestTheCollectorIsOnlyDelayed(t *testing.T) {
 	delayCollector(t.Context(), make(chan struct{}), 1) // the heap is larger
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	delayCollector(stopped, make(chan struct{}), math.MaxUint64)
+	delayCollector(stopped, make(chan struct{}), large)
 	if got := percent(); got != want {
 		t.Errorf("got GOGC=%d afterwards, want %d", got, want)
 	}
