@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -289,14 +288,9 @@ func (p *proposer) proposeNext(ctx context.Context) bool {
 // up are dropped only here: everything in the returned batch will be proposed.
 func (p *proposer) gather(ctx context.Context) []*proposal {
 	var batch []*proposal
-	size, count, yielded := 0, 0, false
+	size, count := 0, 0
 	for urgent := false; count < maxBatchCommands; {
 		prop := p.next(ctx, !urgent)
-		if prop == nil && len(batch) > 0 && !yielded {
-			yielded = true
-			runtime.Gosched() // requests that have arrived already get the chance to join
-			continue
-		}
 		if prop == nil {
 			break
 		}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"runtime"
 	"sync"
 
 	"github.com/leasehold/leasehold/internal/lease"
@@ -50,7 +49,6 @@ func (r *rounds) join(ctx context.Context) (readPoint, error) {
 func (r *rounds) drive() {
 	defer r.wg.Done()
 	for {
-		runtime.Gosched() // requests that have arrived already get the chance to join
 		r.mu.Lock()
 		current := r.next
 		r.next = nil
