@@ -139,3 +139,23 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 		})
 	}
 }
+
+// A session of PostgreSQL sometimes misses a membership that another one has just granted. A trigger makes that certain.
+func TestADropThatIsDeniedOnceSucceeds(t *testing.T) {
+	m := newMount(t, "postgres")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", nil)
+	m.srv.Exec(t, "CREATE SEQUENCE public.denials", `CREATE FUNCTION public.deny() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql AS
+		$$ BEGIN IF nextval('public.denials') <= 1 THEN RAISE insufficient_privilege; END IF; END $$`,
+		"CREATE EVENT TRIGGER deny ON ddl_command_start WHEN TAG IN ('DROP OWNED') EXECUTE FUNCTION public.deny()")
+	defer m.srv.Exec(t, "DROP FUNCTION public.deny CASCADE", "DROP SEQUENCE public.denials")
+	l := m.issue("app")
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+
+	m.srv.Exec(t, "ALTER SEQUENCE public.denials MINVALUE -100 RESTART -100")
+	l = m.issue("app")
+	l.wantKept("42501")
+	m.srv.Exec(t, "ALTER SEQUENCE public.denials RESTART 2")
+	must(t, l.destroy(t.Context()))
+}

@@ -17,6 +17,16 @@ import (
 
 // Drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
+	err := s.drop(ctx, l)
+	// A session that lists the account's memberships while another one joins the login may cache the list without it, until any role
+	// changes (roles_is_member_of in the server's acl.c). Disabling the login again is such a change.
+	if denied(err) && !errors.Is(err, sqldb.ErrOnlyStatementsFailed) {
+		return s.drop(ctx, l)
+	}
+	return err
+}
+
+func (s *server) drop(ctx context.Context, l *dialect.Login) error {
 	oid, primary, err := s.disable(ctx, l.Name, lockBriefly, lockName(l.Name))
 	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
 	if classify(err).Locked {
