@@ -63,7 +63,7 @@ func (s *server) awaitReplicas(ctx context.Context, l *dialect.Login) error {
 // hasPrimarysPassword is the closedCheck for a user whose password was changed. Replication copies the hash. An account that cannot see
 // hashes has nothing to wait for.
 func (s *server) hasPrimarysPassword(ctx context.Context, replica *sql.Conn, name string) (bool, error) {
-	primary, err := s.db.Conn(ctx)
+	primary, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return false, err
 	}
@@ -89,14 +89,19 @@ var gtidIntervals = regexp.MustCompile(`:(?:\d+[:-])*(\d+)`)
 // reachedQuery returns a query for whether a replica has all that the primary has now; "" if the primary has no GTIDs. It selects no
 // row at a replica that does not follow them.
 func (s *server) reachedQuery(ctx context.Context) (string, error) {
+	c, err := sqldb.Take(ctx, s.db, Dialect{})
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
 	var primary string
 	var position sql.NullString
 	query := "SELECT MASTER_GTID_WAIT(%s, 0.1) = 0 FROM DUAL WHERE LENGTH(@@gtid_slave_pos) > 0 AND @@server_id <> %s"
-	err := s.db.QueryRowContext(ctx, "SELECT @@server_id, @@gtid_binlog_pos").Scan(&primary, &position)
+	err = c.QueryRowContext(ctx, "SELECT @@server_id, @@gtid_binlog_pos").Scan(&primary, &position)
 	if numbered(err, errNoVariable) { // MySQL
 		query = "SELECT GTID_SUBSET(%s, @@GLOBAL.gtid_executed) FROM DUAL WHERE @@gtid_mode = 'ON' AND @@innodb_read_only = 0 " +
 			"AND @@server_id <> %s"
-		err = s.db.QueryRowContext(ctx, "SELECT @@server_id, IF(@@gtid_mode = 'ON', "+
+		err = c.QueryRowContext(ctx, "SELECT @@server_id, IF(@@gtid_mode = 'ON', "+
 			"GTID_SUBTRACT(@@GLOBAL.gtid_executed, @@GLOBAL.gtid_purged), NULL)").Scan(&primary, &position)
 		position.String = gtidIntervals.ReplaceAllString(position.String, ":$1")
 	}
@@ -112,7 +117,7 @@ type closedCheck func(ctx context.Context, c *sql.Conn, name string) (bool, erro
 // sweepReplicas ends the sessions at the replicas of a login that could not be closed. The drop is repeated, whatever happens here.
 func (s *server) sweepReplicas(ctx context.Context, l *dialect.Login) {
 	_ = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
-		c, err := r.DB.Conn(ctx)
+		c, err := sqldb.Take(ctx, r.DB, Dialect{})
 		if err != nil {
 			return false, err
 		}
@@ -131,7 +136,7 @@ func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, ot
 	}
 	left := make([]*unattributed, len(s.replicas))
 	err = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
-		c, err := r.DB.Conn(ctx)
+		c, err := sqldb.Take(ctx, r.DB, Dialect{})
 		if err != nil {
 			return false, err
 		}
