@@ -13,10 +13,10 @@ import (
 )
 
 // mapping is a range of the process's memory.
-type mapping struct{ from, to, resident uintptr }
+type mapping struct{ from, to, resident, huge uintptr }
 
-// hugeMappings returns the ranges for which the process has asked for huge pages.
-func hugeMappings(t *testing.T) (found []mapping) {
+// mappings returns the ranges that have a flag: "hg" if the process has asked for huge pages, "nh" if for none.
+func mappings(t *testing.T, flag string) (found []mapping) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
@@ -30,7 +30,10 @@ func hugeMappings(t *testing.T) (found []mapping) {
 		case fields[0] == "Rss:":
 			_, err = fmt.Sscan(fields[1], &m.resident)
 			m.resident <<= 10
-		case fields[0] == "VmFlags:" && slices.Contains(fields, "hg"):
+		case fields[0] == "AnonHugePages:":
+			_, err = fmt.Sscan(fields[1], &m.huge)
+			m.huge <<= 10
+		case fields[0] == "VmFlags:" && slices.Contains(fields, flag):
 			found = append(found, m)
 		}
 		if err != nil {
@@ -47,9 +50,9 @@ func TestTheHeapGrowsIntoHugePages(t *testing.T) {
 	const size, step = 128 << 20, 1 << 20
 	runtime.KeepAlive(bytes.Repeat([]byte{1}, 8*step)) // the runtime would clear a block that begins in used memory
 	debug.FreeOSMemory()
-	before := hugeMappings(t) // the runtime has some for its own tables
+	before := mappings(t, "hg") // the runtime has some for its own tables
 	added := func() []mapping {
-		return slices.DeleteFunc(hugeMappings(t), func(m mapping) bool {
+		return slices.DeleteFunc(mappings(t, "hg"), func(m mapping) bool {
 			return m.to-m.from < size/2 || slices.Contains(before, m)
 		})
 	}
@@ -69,18 +72,27 @@ func TestTheHeapGrowsIntoHugePages(t *testing.T) {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	var blocks [][]byte
-	inside := false
-	for free := stats.HeapIdle; free >= step && !inside; free -= step {
+	inside := 0
+	for free := stats.HeapIdle; free >= step && inside < size/2; free -= step {
 		block := make([]byte, step)
 		blocks = append(blocks, block)
-		at := uintptr(unsafe.Pointer(&block[0]))
-		inside = got[0].from <= at && at < got[0].to
+		if at := uintptr(unsafe.Pointer(&block[0])); got[0].from <= at && at < got[0].to {
+			block[0] = 1
+			inside += step
+		}
 	}
-	if !inside {
-		t.Errorf("none of %d new blocks is in %+v", len(blocks), got[0])
+	if inside < size/2 {
+		t.Errorf("only %d bytes of %d new blocks are in %+v", inside, len(blocks), got[0])
 	}
+
 	stop()
 	if got := added(); len(got) > 0 {
 		t.Errorf("got %+v after the start", got)
 	}
+	for _, m := range mappings(t, "nh") {
+		if m.from < got[0].to && got[0].from < m.to && m.huge > size/4 { // the kernel cannot split a page that is busy
+			t.Errorf("the huge pages of %+v were not split", m)
+		}
+	}
+	runtime.KeepAlive(blocks)
 }
