@@ -156,11 +156,17 @@ func (f *failoverRound) run(ctx context.Context, p *pool) error {
 	return nil
 }
 
-// stayConnected keeps one connection of the pool open, so that logins can still be ended when their sessions have filled the server.
+// stayConnected keeps a connection open at each server, so that logins can still be ended when their sessions have filled it.
 func (f *failoverRound) stayConnected(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 	defer cancel()
-	_ = f.engine.pools.use(ctx, f.Store, f.key(), func(p *pool) error { return p.Ping(ctx) }) // the calls that need it report errors
+	_ = f.engine.pools.use(ctx, f.Store, f.key(), func(p *pool) error { // the calls that need a connection report errors
+		err := p.Ping(ctx)
+		if visitor, ok := p.Server.(dialect.ReplicaVisitor); ok && err == nil {
+			visitor.StayAtReplicas(ctx)
+		}
+		return err
+	})
 }
 
 // identify returns the ID of the server's run. It returns neither that nor an error for a server that is read-only or down, which the

@@ -71,6 +71,12 @@ type Disabler interface {
 	LockOut(ctx context.Context, names []string) (int, error)
 }
 
+// ReplicaVisitor is a Server that ends sessions at replicas too.
+type ReplicaVisitor interface {
+	// StayAtReplicas keeps a connection to each replica that it can reach. It changes nothing.
+	StayAtReplicas(ctx context.Context)
+}
+
 // SessionTracker is a Server whose Drop may return *Unattributed. The engine keeps Login.Mark and Login.Older with the lease, and
 // looks again before the next holder of the role gets a login.
 type SessionTracker interface {

@@ -67,3 +67,21 @@ func TestACallAtAFullServerWaitsForAConnectionOfThePool(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplicaThatRefusesTheAccountIsNotAskedAgain(t *testing.T) {
+	replicas := sqldb.Replicas{{Addr: "replica:3306"}}
+	stay := func(result error) (asked bool) {
+		replicas.Stay(t.Context(), Dialect{}, func(context.Context, *sqldb.Replica) error {
+			asked = true
+			return result
+		})
+		return asked
+	}
+	if !stay(context.DeadlineExceeded) || !stay(&gomysql.MySQLError{Number: 1045}) || stay(nil) {
+		t.Fatal("want attempts until the password is refused, and none after that")
+	}
+	err := replicas.EndSessions(t.Context(), Dialect{}, func(context.Context, *sqldb.Replica) (bool, error) { return true, nil })
+	if err != nil || !stay(nil) {
+		t.Errorf("got %v, want an attempt after a drop has reached the replica", err)
+	}
+}

@@ -95,7 +95,7 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 }
 
 func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
-	c, err := s.db.Conn(ctx)
+	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return nil, err
 	}

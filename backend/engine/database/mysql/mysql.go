@@ -170,6 +170,11 @@ type server struct {
 
 func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
 
+// StayAtReplicas implements dialect.ReplicaVisitor.
+func (s *server) StayAtReplicas(ctx context.Context) {
+	s.replicas.Stay(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) error { return r.DB.PingContext(ctx) })
+}
+
 func (s *server) Close() {
 	s.db.Close()
 	s.replicas.Close()

@@ -18,7 +18,7 @@ import (
 )
 
 func (s *server) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
-	c, err := s.db.Conn(ctx)
+	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return false, err
 	}

@@ -45,6 +45,19 @@ func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port u
 	return out
 }
 
+// StayAtReplicas implements dialect.ReplicaVisitor.
+func (s *server) StayAtReplicas(ctx context.Context) {
+	s.replicas.Stay(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) error {
+		return (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
+			results, err := query(ctx, conn, "SELECT pg_is_in_recovery()")
+			if err == nil && r.InURL && value(results) != "t" { // the primary has a pool of its own
+				return sqldb.ErrDiscard
+			}
+			return err
+		})
+	})
+}
+
 // serverIdentity distinguishes a running server from all others, whatever the address.
 const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text"
 

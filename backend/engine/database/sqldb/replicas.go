@@ -20,6 +20,7 @@ const (
 	replicaTimeout     = 5 * time.Second
 	slowReplicaTimeout = 500 * time.Millisecond
 	slowReplicaPeriod  = 30 * time.Second
+	stayTimeout        = 2 * time.Second
 )
 
 // Replica is another server at which logins can have sessions. It is reached with the connection's account and settings.
@@ -33,6 +34,7 @@ type Replica struct {
 
 	slowUntil      atomic.Pointer[time.Time]
 	slowSweepUntil atomic.Pointer[time.Time] // separate, so that a lock-out does not shorten the time of a drop
+	refused        atomic.Bool               // Stay could not log in, and no call has succeeded since
 }
 
 // Replicas are the replicas of one connection.
@@ -67,6 +69,7 @@ func (r *Replica) visit(ctx context.Context, fn func(context.Context, *Replica) 
 	switch {
 	case err == nil:
 		r.slowUntil.Store(nil)
+		r.refused.Store(false)
 	case ctx.Err() != nil:
 		if limit == replicaTimeout {
 			r.slowUntil.Store(new(time.Now().Add(slowReplicaPeriod)))
@@ -114,6 +117,19 @@ func (r *Replica) untilClosed(ctx context.Context, end func(context.Context, *Re
 			return ctx.Err()
 		}
 	}
+}
+
+// Stay runs ping for all replicas at once. It skips those that have refused the account, since more attempts could lock it there.
+func (list Replicas) Stay(ctx context.Context, d dialect.Dialect, ping func(context.Context, *Replica) error) {
+	ctx, cancel := context.WithTimeout(ctx, stayTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, r := range list {
+		if !r.refused.Load() {
+			wg.Go(func() { r.refused.Store(d.Classify(ping(ctx, r)).Login) })
+		}
+	}
+	wg.Wait()
 }
 
 // Check returns a warning for each replica at which fn fails.
