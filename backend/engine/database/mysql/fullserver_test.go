@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,9 @@ import (
 
 	gomysql "github.com/go-sql-driver/mysql"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // fillingServer accepts so many connections. It stands in for a server only so that the waits pass in virtual time.
@@ -68,20 +71,40 @@ func TestACallAtAFullServerWaitsForAConnectionOfThePool(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatRefusesTheAccountIsNotAskedAgain(t *testing.T) {
-	replicas := sqldb.Replicas{{Addr: "replica:3306"}}
-	stay := func(result error) (asked bool) {
-		replicas.Stay(t.Context(), Dialect{}, func(context.Context, *sqldb.Replica) error {
-			asked = true
-			return result
-		})
-		return asked
+// refusingServer counts the wrong passwords that it gets.
+type refusingServer struct {
+	driver.Connector
+	refused int
+}
+
+func (s *refusingServer) Connect(context.Context) (driver.Conn, error) {
+	s.refused++
+	return nil, &gomysql.MySQLError{Number: 1045}
+}
+
+func TestAReplicaThatRefusesTheAccountGetsOneWrongPassword(t *testing.T) {
+	srv := new(refusingServer)
+	db := sqldb.Open(&dialect.Connection{}, Dialect{}, []driver.Connector{srv, srv, srv}) // with two former passwords
+	defer db.Close()
+	s := &server{replicas: sqldb.Replicas{{Addr: "replica:3306", DB: db}}}
+	s.StayAtReplicas(t.Context())
+	s.StayAtReplicas(t.Context())
+	if srv.refused != 1 {
+		t.Fatalf("got %d failed logins, want 1", srv.refused)
 	}
-	if !stay(context.DeadlineExceeded) || !stay(&gomysql.MySQLError{Number: 1045}) || stay(nil) {
-		t.Fatal("want attempts until the password is refused, and none after that")
+
+	drop := func(result error) error {
+		return s.replicas.EndSessions(t.Context(), Dialect{}, func(context.Context, *sqldb.Replica) (bool, error) { return true, result })
 	}
-	err := replicas.EndSessions(t.Context(), Dialect{}, func(context.Context, *sqldb.Replica) (bool, error) { return true, nil })
-	if err != nil || !stay(nil) {
-		t.Errorf("got %v, want an attempt after a drop has reached the replica", err)
+	err := drop(&gomysql.MySQLError{Number: 1045})
+	if got := lease.CutError(err.Error()); !strings.Contains(got, "refuses the connection's account") {
+		t.Errorf("the lease says %q, want the cause", got)
+	}
+	if err := drop(nil); err != nil {
+		t.Fatal(err)
+	}
+	s.StayAtReplicas(t.Context())
+	if srv.refused != 2 {
+		t.Errorf("got %d failed logins, want another attempt after a drop has reached the replica", srv.refused)
 	}
 }

@@ -51,14 +51,17 @@ type fallback struct {
 	probeFailed atomic.Pointer[time.Time]
 }
 
+// onePassword is the key of a context in which Connect tries only the connector that succeeded last.
+type onePassword struct{}
+
 // Connect starts with the connector that succeeded last. It tries all of them twice, since the password may change between two
 // attempts. It takes at most dialect.ConnectTimeout.
 func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 	defer cancel()
 	n := len(f.connectors)
-	tries := n
-	if n > 1 {
+	tries := 1
+	if n > 1 && ctx.Value(onePassword{}) == nil {
 		tries = 2 * n
 	}
 	first := int(f.worked.Load())

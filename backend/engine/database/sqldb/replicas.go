@@ -93,8 +93,12 @@ func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end fun
 		case errors.As(err, new(*dialect.OperatorError)) || d.Classify(err).Permanent:
 			errs[i] = &dialect.OperatorError{Err: fmt.Errorf("at replica %s: %w", list[i].Addr, err)}
 		default:
-			errs[i] = &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet "+
-				"(if that replica is gone or gets no accounts, remove it from the connection): %w", list[i].Addr, err)}
+			cause := "" // a lease has no room for the end of err
+			if d.Classify(err).Code != "" {
+				cause = ": " + dialect.Cause(d, err)
+			}
+			errs[i] = &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet%s "+
+				"(if that replica is gone or gets no accounts, remove it from the connection): %w", list[i].Addr, cause, err)}
 		}
 	}
 	return errors.Join(errs...)
@@ -119,9 +123,10 @@ func (r *Replica) untilClosed(ctx context.Context, end func(context.Context, *Re
 	}
 }
 
-// Stay runs ping for all replicas at once. It skips those that have refused the account, since more attempts could lock it there.
+// Stay runs ping for all replicas at once. Failed logins can lock the account, so it tries one password, and skips the replicas that
+// have refused it.
 func (list Replicas) Stay(ctx context.Context, d dialect.Dialect, ping func(context.Context, *Replica) error) {
-	ctx, cancel := context.WithTimeout(ctx, stayTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, onePassword{}, true), stayTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, r := range list {
