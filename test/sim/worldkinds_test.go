@@ -143,8 +143,13 @@ func startSQL(flavour sql.Flavour) func(target.Env, string, *rand.Rand) (model, 
 	}
 }
 
-func (m sqlModel) Connection() (string, map[string]any) { return "config/main", m.Model.Connection() }
-func (sqlModel) Rights(variant int) string              { return sql.Rights(variant) }
+func (m sqlModel) Connection() (string, map[string]any) {
+	fields := m.Model.Connection()
+	fields["replicas"] = m.ReplicaAddr()
+	return "config/main", fields
+}
+
+func (sqlModel) Rights(variant int) string { return sql.Rights(variant) }
 
 func (sqlModel) Role(name string, variant int) (string, map[string]any) {
 	return "roles/" + name, sql.Role(variant)

@@ -17,6 +17,7 @@ const backlog = 7
 const (
 	lockOuts       = "lock-outs"
 	struckLockOuts = "lock-outs that met a fault"
+	replicaCalls   = "calls to SQL replicas"
 )
 
 // revokeMany makes so many leases of a database due at once that they are locked out.
@@ -70,9 +71,9 @@ func strikeLockOut(a *actor, m *mount) func() {
 	return func() { disarm(); stop() }
 }
 
-func countLockOuts(calls []target.Call) (n int) {
+func countCalls(calls []target.Call, matches func(target.Call) bool) (n int) {
 	for _, c := range calls {
-		if sql.IsLockOut(c) {
+		if matches(c) {
 			n++
 		}
 	}
@@ -104,7 +105,7 @@ func (e *exercise) lockOut() {
 	proceed()
 	e.expectDestroyed(4*time.Second+dueLimit, list...)
 	e.expectWorking(later)
-	batches := countLockOuts(e.target.env.Gate.Calls())
+	batches := countCalls(e.target.env.Gate.Calls(), sql.IsLockOut)
 	e.record(func(*judge.History) { e.counts[lockOuts] += batches })
 	e.checkTimed(batches > 0, "%d leases were due, and none was locked out", backlog)
 	if rate > 0 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/sim/judge"
+	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
 
 // planVariable makes TestOnePlan run the plan that it holds.
@@ -124,7 +125,8 @@ func (w *world) report() runReport {
 		},
 	}
 	maps.Copy(o.Counts, w.counts)
-	o.Counts[lockOuts] += countLockOuts(w.facts.Calls)
+	o.Counts[lockOuts] += countCalls(w.facts.Calls, sql.IsLockOut)
+	o.Counts[replicaCalls] = countCalls(w.facts.Calls, sql.IsAtReplica)
 	if !slices.ContainsFunc(w.lines, func(l line) bool { return l.kind == faultLine }) {
 		o.Counts["seeds without a fault"] = 1
 	}

@@ -98,8 +98,10 @@ func TestWorld(t *testing.T) {
 	first, runs := worldSeeds(t, testsize.Pick[uint64](4, worldRuns))
 	seen := runWorlds(t, first, runs, planOf)
 	fmt.Print(seen)
-	if first == 1 && runs >= worldRuns && seen.counts[lockOuts] == 0 {
-		t.Error("no seed has locked out")
+	for _, name := range []string{lockOuts, replicaCalls} {
+		if first == 1 && runs >= worldRuns && seen.counts[name] == 0 {
+			t.Errorf("no seed had %s", name)
+		}
 	}
 }
 
@@ -127,6 +129,7 @@ func runWorlds(t *testing.T, first, runs uint64, planOf func(seed uint64) plan) 
 				fmt.Printf("trace of seed %d, at %v:\n%s", seed, p.Kinds, o.Trace)
 			}
 			if failures := seen.add(p, o); len(o.Violations) > 0 {
+				t.Errorf("seed %d, whose story is above: %s", seed, o.Violations[0]) // a CI may show only the end of the output
 				printFailure(p, o, uint64(failures) <= reduced)
 			}
 			fmt.Print(seen.progress(time.Now(), runs))

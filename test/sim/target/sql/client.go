@@ -79,6 +79,9 @@ func (m *Model) pass(c *client, r *request) (resp response, open bool) {
 		Host: m.options.Name, From: target.Caller(c.conn.RemoteAddr().String()), What: r.describe(),
 		Writes: slices.Contains([]op{opCommit, opKill, opLockOut, opSweep}, r.Op),
 	}
+	if strings.HasSuffix(c.conn.LocalAddr().String(), ":"+replicaPort) {
+		call.What += atReplica
+	}
 	applied := false
 	outcome := m.env.Gate.Pass(c.process.life, call, func(call target.Call) {
 		if !m.awaitBackup(c, r) {

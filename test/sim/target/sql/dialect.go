@@ -44,13 +44,19 @@ func (d modelDialect) Classify(err error) dialect.ErrorClass {
 // Open implements dialect.Dialect.
 func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
 	life, end := context.WithCancel(context.Background())
-	var connectors []driver.Connector
-	for _, password := range c.Passwords {
-		n := d.connector(dialer, c, password)
-		n.life = life
-		connectors = append(connectors, n)
+	open := func(addr string) *sql.DB {
+		var connectors []driver.Connector
+		for _, password := range c.Passwords {
+			n := d.connector(dialer, c, password)
+			n.addr, n.life = addr, life
+			connectors = append(connectors, n)
+		}
+		return sqldb.Open(c, d, connectors)
 	}
-	p := &pool{db: sqldb.Open(c, d, connectors), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, ""), end: end}
+	p := &pool{db: open(c.URL), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, ""), end: end}
+	for _, addr := range c.Replicas {
+		p.replicas = append(p.replicas, &sqldb.Replica{Addr: addr, DB: open(addr)})
+	}
 	if d.flavour == Postgres {
 		return &postgresServer{pool: p, tries: c.MaxIdle + 1}, nil
 	}
@@ -76,7 +82,8 @@ func (d modelDialect) connector(dialer dial.Dialer, c *dialect.Connection, passw
 
 // pool has the methods of dialect.Server that are the same for both flavours.
 type pool struct {
-	db *sql.DB
+	db       *sql.DB
+	replicas sqldb.Replicas
 	// slots makes callers wait in order: database/sql would pick one of them at random, and a seed would not replay.
 	slots     chan struct{}
 	connector connector // for logins outside the pool
@@ -149,6 +156,7 @@ func (p *pool) Accepts(ctx context.Context, login dialect.Credential) error {
 func (p *pool) Close() {
 	p.end()
 	p.db.Close()
+	p.replicas.Close()
 }
 
 // session has the methods of dialect.Session that are the same for both flavours.

@@ -180,13 +180,15 @@ func (m *Model) Close() {
 
 func (m *Model) startProcess() {
 	p := &process{machine: m.env.Net.Host(m.options.Name), sessions: map[string]int{}, locks: map[string][]*claim{}}
-	listener, err := p.machine.Listen(m.addr())
-	if err != nil {
-		panic(fmt.Sprintf("two models have the host %s: %v", m.options.Name, err))
-	}
 	p.life, p.end = context.WithCancel(context.Background())
 	m.process, m.starts = p, m.starts+1
-	m.goroutines.Go(func() { m.accept(p, listener) })
+	for _, addr := range []string{m.addr(), m.ReplicaAddr()} {
+		listener, err := p.machine.Listen(addr)
+		if err != nil {
+			panic(fmt.Sprintf("two models have the host %s: %v", m.options.Name, err))
+		}
+		m.goroutines.Go(func() { m.accept(p, listener) })
+	}
 }
 
 func (m *Model) checkHost(name string) {
