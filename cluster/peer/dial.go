@@ -16,19 +16,20 @@ type Addr struct{ ID, Addr string }
 // is sent there before a certificate or a key has proven the node's identity (T8).
 func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
 	moved := Addr{ID: to.ID}
-	var guesses []string
+	guess := false
 	if (p.tls != nil || p.cfg.Keys != nil) && to.ID != "" {
-		moved.Addr, guesses = p.cfg.MovedTo(to), p.guessIPs(to, proto)
+		moved.Addr = p.cfg.MovedTo(to)
+		guess = proto == ProtoRaft || p.cfg.IsMember(to.ID) // a name must work once before it enters the membership
 	}
 	if moved.Addr == "" {
-		return p.dial(ctx, to, guesses, proto)
+		return p.dial(ctx, to, guess, proto)
 	}
 	first, cancel := context.WithCancel(ctx)
 	if until, ok := ctx.Deadline(); ok {
 		first, cancel = context.WithDeadline(ctx, until.Add(-time.Until(until)/2))
 	}
 	defer cancel()
-	conn, err := p.dial(first, to, guesses, proto)
+	conn, err := p.dial(first, to, guess, proto)
 	if err == nil {
 		return conn, nil
 	}
@@ -41,15 +42,15 @@ func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) 
 // DialAt connects to a node at exactly this address or, while its name leads nowhere, where that last led. When the port's context
 // ends, so do the attempt and the connection. Otherwise raft would wait for a response until its time-out.
 func (p *Port) DialAt(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
-	return p.dial(ctx, to, nil, proto)
+	return p.dial(ctx, to, false, proto)
 }
 
-// dial is DialAt with more IP addresses to try while the name leads nowhere.
-func (p *Port) dial(ctx context.Context, to Addr, guesses []string, proto byte) (net.Conn, error) {
+// dial is DialAt. For guess, see fallbacks.
+func (p *Port) dial(ctx context.Context, to Addr, guess bool, proto byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	conn, err := p.connect(ctx, to, guesses, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	conn, err := p.connect(ctx, to, guess, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
 		return p.introduce(ctx, conn, to, proto)
 	})
 	switch {
@@ -63,7 +64,7 @@ func (p *Port) dial(ctx context.Context, to Addr, guesses []string, proto byte) 
 		return conn, nil
 	}
 	conn.Close()
-	return p.connect(ctx, to, guesses, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	return p.connect(ctx, to, guess, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
 		return conn, p.greet(ctx, conn, proto)
 	})
 }
@@ -73,11 +74,11 @@ type opening func(context.Context, net.Conn) (net.Conn, error)
 
 // connect opens a connection and calls begin for the first messages. If begin returns both a connection and an error, the
 // connection can still be used, and connect returns both.
-func (p *Port) connect(ctx context.Context, to Addr, guesses []string, begin opening) (net.Conn, error) {
+func (p *Port) connect(ctx context.Context, to Addr, guess bool, begin opening) (net.Conn, error) {
 	if to.Addr == "" {
 		return nil, errors.New("dial: the address is not known")
 	}
-	plain, fallback := p.dialOrFallBack(ctx, to, p.fallbacks(to, guesses), begin)
+	plain, fallback := p.dialOrFallBack(ctx, to, guess, begin)
 	if fallback.conn != nil {
 		if _, unresolved := errors.AsType[*net.DNSError](plain.err); unresolved {
 			p.refused.unresolved(to)

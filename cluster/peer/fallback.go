@@ -17,6 +17,9 @@ const nameHeadStart = 25 * time.Millisecond
 // fallback must not hide that for long.
 const staleNameLimit = 250 * time.Millisecond
 
+// fallbackInterval is how often fallbacks are tried while a dial by name has no result.
+const fallbackInterval = 250 * time.Millisecond
+
 // knownIPs remembers where nodes have proven their identity, for the time when their names do not resolve.
 type knownIPs struct {
 	mu      sync.Mutex        // guards the fields below
@@ -47,24 +50,19 @@ func hostOf(addr string) string {
 	return host
 }
 
-// guessIPs returns where a member may be that this node has never dialled, or that has moved. Other nodes get no guesses, because a
-// name must work once before it enters the membership.
-func (p *Port) guessIPs(to Addr, proto byte) []string {
-	if proto != ProtoRaft && !p.cfg.IsMember(to.ID) {
-		return nil
-	}
-	_, calledFrom := p.known.of(to)
-	return []string{calledFrom, p.cfg.GossipIP(to.ID)}
-}
-
-// fallbacks returns the addresses to try if the name in to leads nowhere; none if it has an IP address.
-func (p *Port) fallbacks(to Addr, guesses []string) (addrs []string) {
+// fallbacks returns the addresses to try if the name in to leads nowhere; none if it has an IP address. With guess, they include where
+// a node may be that this one has never dialled, or that has moved.
+func (p *Port) fallbacks(to Addr, guess bool) (addrs []string) {
 	host, port, err := net.SplitHostPort(to.Addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
 		return nil
 	}
-	reached, _ := p.known.of(to)
-	for _, ip := range append([]string{reached}, guesses...) {
+	reached, calledFrom := p.known.of(to)
+	ips := []string{reached}
+	if guess {
+		ips = append(ips, calledFrom, p.cfg.GossipIP(to.ID))
+	}
+	for _, ip := range ips {
 		if addr := net.JoinHostPort(ip, port); ip != "" && !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
@@ -81,8 +79,8 @@ type dialed struct {
 // dialOrFallBack dials a node's address. If that is slow or fails, as with an outdated DNS record, it also tries the fallbacks. It returns
 // either a connection to one of those, with the handshake done, or the result of the plain dial. The errors of fallbacks are discarded: a
 // refusal at an outdated address must not be taken for a crash of the node.
-func (p *Port) dialOrFallBack(ctx context.Context, to Addr, fallbacks []string, begin opening) (plain, fallback dialed) {
-	if len(fallbacks) == 0 {
+func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, begin opening) (plain, fallback dialed) {
+	if len(p.fallbacks(to, guess)) == 0 {
 		plain.conn, plain.err = p.cfg.Network.Dial(ctx, to.Addr)
 		return plain, dialed{}
 	}
@@ -103,7 +101,7 @@ func (p *Port) dialOrFallBack(ctx context.Context, to Addr, fallbacks []string, 
 	case <-time.After(nameHeadStart):
 	}
 	if ctx.Err() == nil {
-		fallback = p.connectAny(ctx, to.ID, fallbacks, begin)
+		fallback = p.connectFallback(ctx, to, guess, done, begin)
 	}
 	if fallback.conn != nil {
 		settle()
@@ -115,30 +113,48 @@ func (p *Port) dialOrFallBack(ctx context.Context, to Addr, fallbacks []string, 
 	return plain, fallback
 }
 
-// connectAny returns the first connection on which the node proves its identity. It tries all addresses at once, since an outdated one
-// may never respond.
-func (p *Port) connectAny(ctx context.Context, id string, addrs []string, begin opening) (first dialed) {
+// connectFallback returns the first connection to a fallback on which the node proves its identity. It tries all addresses at once, since
+// an outdated one may never respond. Until nameDone is closed it tries again: a lookup can hang for longer than the node takes to restart.
+func (p *Port) connectFallback(ctx context.Context, to Addr, guess bool, nameDone <-chan struct{}, begin opening) (first dialed) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan dialed)
-	for _, addr := range addrs {
-		go func() {
-			var d dialed
-			if raw, err := p.cfg.Network.Dial(ctx, addr); err == nil {
-				d.conn, d.err = p.handshake(ctx, raw, Addr{ID: id, Addr: addr}, begin)
-			}
-			results <- d
-		}()
+	type result struct {
+		dialed
+		addr string
 	}
-	for range addrs {
-		switch d := <-results; {
-		case d.conn == nil:
-		case first.conn == nil:
-			first = d
-			cancel()
-		default:
-			d.conn.Close()
+	results, running := make(chan result), make(map[string]bool)
+	tryAll := func() {
+		for _, addr := range p.fallbacks(to, guess) {
+			if !running[addr] {
+				running[addr] = true
+				go func() { results <- result{p.connectAt(ctx, Addr{ID: to.ID, Addr: addr}, begin), addr} }()
+			}
+		}
+	}
+	tryAll()
+	again := time.Tick(fallbackInterval)
+	for again != nil || len(running) > 0 {
+		select {
+		case <-again:
+			tryAll()
+		case <-nameDone:
+			again, nameDone = nil, nil
+		case r := <-results:
+			delete(running, r.addr)
+			if first.conn == nil && r.conn != nil {
+				first, again = r.dialed, nil
+				cancel()
+			} else if r.conn != nil {
+				r.conn.Close()
+			}
 		}
 	}
 	return first
+}
+
+func (p *Port) connectAt(ctx context.Context, to Addr, begin opening) (d dialed) {
+	if raw, err := p.cfg.Network.Dial(ctx, to.Addr); err == nil {
+		d.conn, d.err = p.handshake(ctx, raw, to, begin)
+	}
+	return d
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -29,8 +30,10 @@ type namedPeer struct {
 	n1, n2   *Port
 	record   string // the address to which the name leads; "": none
 	delay    time.Duration
-	gossipIP string
+	gossipIP atomic.Value // a string
 }
+
+func (n *namedPeer) setGossipIP(ip string) { n.gossipIP.Store(ip) }
 
 var byName = Addr{ID: "n2", Addr: "n2.test:1"}
 
@@ -52,7 +55,7 @@ func (n *namedPeer) listen(id string, network Network) *Port {
 	p, err := Listen(n.t.Context(), Config{
 		NodeID: id, Bind: ":1", Network: network, Data: nodeData{id: id}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		Keys: func() ([][]byte, error) { return [][]byte{{1}}, nil }, IsMember: func(string) bool { return true },
-		MovedTo: func(Addr) string { return "" }, GossipIP: func(string) string { return n.gossipIP },
+		MovedTo: func(Addr) string { return "" }, GossipIP: func(string) string { return n.gossipIP.Load().(string) },
 	})
 	if err != nil {
 		n.t.Fatal(err)
@@ -73,6 +76,23 @@ func (n *namedPeer) reaches(want *Port) {
 		n.t.Errorf("got %v, want a DNS error", err)
 	case want != nil && (err != nil || conn.RemoteAddr().String() != want.Addr()):
 		n.t.Errorf("got %v, %v, want a connection to %s", conn, err, want.Addr())
+	}
+}
+
+// reachesOnceItListens starts n2 at a host in the middle of a dial by n1. Gossip knows its address from then on.
+func (n *namedPeer) reachesOnceItListens(host string) {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(n.t.Context(), 4*time.Second)
+	defer cancel()
+	result := make(chan error)
+	go func() {
+		_, err := n.n1.Dial(ctx, byName, ProtoCall)
+		result <- err
+	}()
+	time.Sleep(3 * time.Second)
+	n.setGossipIP(hostOf(n.listen("n2", n.hosts.Host(host)).Addr()))
+	if err := <-result; err != nil {
+		n.t.Error(err)
 	}
 }
 
@@ -115,11 +135,24 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			n.record = n.n2.Addr()
 			n.n2.Close()
 			moved := n.listen("n2", n.hosts.Host("c"))
-			n.gossipIP = hostOf(moved.Addr())
+			n.setGossipIP(hostOf(moved.Addr()))
 			n.reaches(moved)
 		},
+		"a node that restarts while the lookup hangs is reached": func(n *namedPeer) {
+			workOnce(n)
+			n.delay = time.Hour
+			n.n2.Close()
+			n.reachesOnceItListens("b")
+		},
+		"a node that moves while the lookup hangs is reached": func(n *namedPeer) {
+			workOnce(n)
+			n.delay = time.Hour
+			n.hosts.Cut("a", "b")
+			n.reachesOnceItListens("c")
+		},
 		"a silent fallback does not hide a crash": func(n *namedPeer) {
-			n.record, n.gossipIP = n.n2.Addr(), hostOf(n.listen("n3", n.hosts.Host("c")).Addr())
+			n.record = n.n2.Addr()
+			n.setGossipIP(hostOf(n.listen("n3", n.hosts.Host("c")).Addr()))
 			n.hosts.Cut("a", "c")
 			n.n2.Close()
 			ctx, cancel := context.WithTimeout(n.t.Context(), DialLimit)
@@ -129,7 +162,7 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			}
 		},
 		"gossip finds a node that was never dialled, but does not vouch for its name": func(n *namedPeer) {
-			n.gossipIP = hostOf(n.n2.Addr())
+			n.setGossipIP(hostOf(n.n2.Addr()))
 			n.reaches(n.n2)
 			if _, err := n.n1.DialAt(n.t.Context(), byName, ProtoCall); err == nil {
 				n.t.Error("a name that has never resolved counts as reachable")
@@ -140,6 +173,7 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := &namedPeer{t: t, hosts: simnet.New(1)}
 				n.Network = n.hosts.Host("a")
+				n.setGossipIP("")
 				n.n1, n.n2 = n.listen("n1", n), n.listen("n2", n.hosts.Host("b"))
 				run(n)
 			})
