@@ -82,15 +82,15 @@ func (s *refusingServer) Connect(context.Context) (driver.Conn, error) {
 	return nil, &gomysql.MySQLError{Number: 1045}
 }
 
-func TestAReplicaThatRefusesTheAccountGetsOneWrongPassword(t *testing.T) {
+func TestAReplicaThatRefusesTheAccountGetsTwoWrongPasswords(t *testing.T) {
 	srv := new(refusingServer)
 	db := sqldb.Open(&dialect.Connection{}, Dialect{}, []driver.Connector{srv, srv, srv}) // with two former passwords
 	defer db.Close()
 	s := &server{replicas: sqldb.Replicas{{Addr: "replica:3306", DB: db}}}
 	s.StayAtReplicas(t.Context())
 	s.StayAtReplicas(t.Context())
-	if srv.refused != 1 {
-		t.Fatalf("got %d failed logins, want 1", srv.refused)
+	if srv.refused != 2 {
+		t.Fatalf("got %d failed logins, want 2", srv.refused)
 	}
 
 	drop := func(result error) error {
@@ -104,7 +104,7 @@ func TestAReplicaThatRefusesTheAccountGetsOneWrongPassword(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.StayAtReplicas(t.Context())
-	if srv.refused != 2 {
+	if srv.refused != 4 {
 		t.Errorf("got %d failed logins, want another attempt after a drop has reached the replica", srv.refused)
 	}
 }

@@ -51,8 +51,9 @@ type fallback struct {
 	probeFailed atomic.Pointer[time.Time]
 }
 
-// onePassword is the key of a context in which Connect tries only the connector that succeeded last.
-type onePassword struct{}
+// fewPasswords is the key of a context in which Connect tries only the first two connectors: a replica that lags behind a rotation
+// needs the second.
+type fewPasswords struct{}
 
 // Connect starts with the connector that succeeded last. It tries all of them twice, since the password may change between two
 // attempts. It takes at most dialect.ConnectTimeout.
@@ -60,11 +61,10 @@ func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 	defer cancel()
 	n := len(f.connectors)
-	tries := 1
-	if n > 1 && ctx.Value(onePassword{}) == nil {
-		tries = 2 * n
+	first, tries := int(f.worked.Load()), 2*n
+	if n == 1 || ctx.Value(fewPasswords{}) != nil {
+		first, tries = 0, min(n, 2)
 	}
-	first := int(f.worked.Load())
 	var refused error
 	for i := range tries {
 		at := (first + i) % n

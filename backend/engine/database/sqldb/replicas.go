@@ -123,10 +123,10 @@ func (r *Replica) untilClosed(ctx context.Context, end func(context.Context, *Re
 	}
 }
 
-// Stay runs ping for all replicas at once. Failed logins can lock the account, so it tries one password, and skips the replicas that
-// have refused it.
+// Stay runs ping for all replicas at once. Failed logins can lock the account, so it tries two passwords, and skips the replicas that
+// have refused them.
 func (list Replicas) Stay(ctx context.Context, d dialect.Dialect, ping func(context.Context, *Replica) error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, onePassword{}, true), stayTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, fewPasswords{}, true), stayTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, r := range list {
