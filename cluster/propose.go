@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -288,9 +289,14 @@ func (p *proposer) proposeNext(ctx context.Context) bool {
 // up are dropped only here: everything in the returned batch will be proposed.
 func (p *proposer) gather(ctx context.Context) []*proposal {
 	var batch []*proposal
-	size, count := 0, 0
+	size, count, yielded := 0, 0, false
 	for urgent := false; count < maxBatchCommands; {
 		prop := p.next(ctx, !urgent)
+		if prop == nil && len(batch) > 0 && !yielded {
+			yielded = true
+			runtime.Gosched() // requests that have arrived already get the chance to join
+			continue
+		}
 		if prop == nil {
 			break
 		}
