@@ -113,6 +113,7 @@ type clockRound struct {
 	ahead time.Duration // of the median of their wall clocks
 	agree bool          // a majority of all voters agrees on it
 	all   bool          // all members answered
+	heard int           // how many others did
 
 	members []MemberClock
 
@@ -136,7 +137,7 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 		voter          bool
 	}
 	responses := make(chan memberResponse, len(servers))
-	asked, heard := 0, 0
+	asked := 0
 	var offsets []time.Duration
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
@@ -172,7 +173,7 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 		if !member.Answered {
 			continue
 		}
-		heard++
+		round.heard++
 		switch { // a member whose disk was emptied has no vote until it has caught up
 		case !resp.voter && resp.estimate != nil:
 			round.nonVoterEstimates = append(round.nonVoterEstimates, resp.estimate.ahead)
@@ -193,7 +194,7 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 		}
 	}
 	round.ahead, round.agree = agreement(offsets, round.voters, s.skew)
-	round.all = heard == asked
+	round.all = round.heard == asked
 	return round
 }
 

@@ -95,9 +95,11 @@ func (c clockRound) offset() (least time.Duration) {
 // voters. If one of them has heard from a leader since its start, it knows log time, and only this node was down. Otherwise log
 // time advances by the time that passed on the voters' clocks. It is not set to what the clocks show, because a clock may have
 // been wrong before, or be wrong now, and leases that end because of a jump of log time cannot be restored.
-func (s *clockSync) coldStart(ctx context.Context) lease.Time {
+//
+// It fails if ctx ends. The node must stay cold then: the next leader would take over whatever it had concluded from too few responses.
+func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 	if !s.clock.cold() {
-		return 0
+		return 0, nil
 	}
 	s.clock.mu.Lock()
 	logged := s.clock.logged
@@ -105,21 +107,26 @@ func (s *clockSync) coldStart(ctx context.Context) lease.Time {
 	round := s.askAll(ctx, coldClockLimit)
 	for end := s.now().Add(coldClockWait); s.mayLearn(round, logged) && ctx.Err() == nil && s.now().Before(end); {
 		sleep(ctx, askedPause)
-		round = s.askAll(ctx, coldClockLimit)
+		if next := s.askAll(ctx, coldClockLimit); next.known || next.heard >= round.heard { // a voter may miss one round
+			round = next
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return 0, err
 	}
 	if round.known {
 		s.clock.setFromLeader(s.clock.Now().Add(round.logAhead))
-		return 0
+		return 0, nil
 	}
 	if logged == 0 { // a new cluster: log time starts with the clocks
 		if !round.agree {
 			s.log.Warn("a new cluster: the voters' clocks do not agree", "max_clock_skew", s.skew)
 		}
-		return s.clock.Now().Add(round.ahead)
+		return s.clock.Now().Add(round.ahead), nil
 	}
 	down := round.judge(logged, s.skew)
 	s.logDowntime(down, round.voters)
-	return s.clock.Now().Add(down.passed)
+	return s.clock.Now().Add(down.passed), nil
 }
 
 // mayLearn reports whether more responses could improve the result of a cold start.

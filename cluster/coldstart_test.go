@@ -213,6 +213,59 @@ func TestS11_ColdStartWaitsForAClockThatDecides(t *testing.T) {
 	})
 }
 
+// TestS11_AnInterruptedColdStartLosesNoTime: after half an hour of downtime, the leader of two nodes waits for the third. Meanwhile
+// the other one stops responding.
+func TestS11_AnInterruptedColdStartLosesNoTime(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(c *clustertest.Cluster, leader string){
+		"the leader is deposed": func(c *clustertest.Cluster, leader string) {
+			time.Sleep(time.Second)
+			c.Isolate(leader)
+			c.Wait("no leader", func() bool { return !c.Node(leader).IsLeader() })
+			time.Sleep(time.Second)
+		},
+		"the leader is stopped": func(c *clustertest.Cluster, leader string) {
+			time.Sleep(time.Second)
+			c.Stop(leader)
+			c.Restart(leader)
+		},
+		"the last request gets no response": func(c *clustertest.Cluster, leader string) {
+			time.Sleep(9800 * time.Millisecond)
+			c.Isolate(leader)
+			time.Sleep(time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			clustertest.Bubble(t, func(t *testing.T) {
+				const outage = 30 * time.Minute
+				var w wallClocks
+				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
+				mustPut(t, c.WaitLeader(), "p", "kept")
+				c.WaitApplied()
+				for _, id := range three {
+					c.Stop(id)
+				}
+				w.set(outage, three...)
+				c.Restart("n1")
+				c.Restart("n2")
+				c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
+				leader := "n1"
+				if !c.Node(leader).IsLeader() {
+					leader = "n2"
+				}
+				interrupt(c, leader)
+				c.Heal()
+				c.Restart("n3")
+				mustPut(t, c.WaitLeader(), "p", "kept too")
+				if off := lease.At(time.Now().Add(outage)).Sub(logTime(c.WaitLeader())); off.Abs() > time.Second {
+					t.Errorf("log time is %v behind the clocks", off)
+				}
+			})
+		})
+	}
+}
+
 // TestLogTimeFarOffIsTold: while log time is far from the clocks, both the log and the list of members show it.
 func TestLogTimeFarOffIsTold(t *testing.T) {
 	t.Parallel()

@@ -148,22 +148,24 @@ func (l *leading) lead(ctx context.Context) {
 
 // serve makes this node ready to lead and runs the duties. Before it returns, it undoes both.
 func (l *leading) serve(leading context.Context) error {
-	ctx, cancel := context.WithCancel(leading)
 	term := l.raft.CurrentTerm()
-	if err := l.barrier(ctx); err != nil {
-		cancel()
+	if err := l.barrier(leading); err != nil {
 		return err
 	}
 	if l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
-		cancel()
 		return errNotLeader
 	}
-	l.clock.lead(l.clocks.coldStart(ctx))
+	from, err := l.clocks.coldStart(leading)
+	if err != nil {
+		return err
+	}
+	l.clock.lead(from)
+	ctx, cancel := context.WithCancel(leading)
 	var proposing sync.WaitGroup
 	l.proposer.begin()
 	proposing.Go(func() { l.proposer.run(ctx) })
 	begun := l.age.now()
-	err := l.takeOver(ctx, term)
+	err = l.takeOver(ctx, term)
 	if err == nil {
 		l.age.record(l.state.Applied(), begun) // a majority has accepted entries of this term since
 		l.term.Store(&leadership{term: term, ctx: ctx})
