@@ -50,13 +50,17 @@ func hostOf(addr string) string {
 	return host
 }
 
-// fallbacks returns the addresses to try if the name in to leads nowhere; none if it has an IP address. With guess, they include where
-// a node may be that this one has never dialled, or that has moved.
+// hasName reports whether an address has a host that is not an IP address.
+func hasName(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	_, notIP := netip.ParseAddr(host)
+	return err == nil && notIP != nil
+}
+
+// fallbacks returns the addresses to try if the name in to leads nowhere. With guess, they include where a node may be that this one
+// has never dialled, or that has moved.
 func (p *Port) fallbacks(to Addr, guess bool) (addrs []string) {
-	host, port, err := net.SplitHostPort(to.Addr)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
-		return nil
-	}
+	_, port, _ := net.SplitHostPort(to.Addr) // hasName has checked it
 	reached, calledFrom := p.known.of(to)
 	ips := []string{reached}
 	if guess {
@@ -80,7 +84,7 @@ type dialed struct {
 // either a connection to one of those, with the handshake done, or the result of the plain dial. The errors of fallbacks are discarded: a
 // refusal at an outdated address must not be taken for a crash of the node.
 func (p *Port) dialOrFallBack(ctx context.Context, to Addr, guess bool, begin opening) (plain, fallback dialed) {
-	if len(p.fallbacks(to, guess)) == 0 {
+	if !hasName(to.Addr) {
 		plain.conn, plain.err = p.cfg.Network.Dial(ctx, to.Addr)
 		return plain, dialed{}
 	}

@@ -150,6 +150,11 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			n.hosts.Cut("a", "b")
 			n.reachesOnceItListens("c")
 		},
+		"a node whose address becomes known while the lookup hangs is reached": func(n *namedPeer) {
+			n.delay = time.Hour
+			n.n2.Close()
+			n.reachesOnceItListens("b")
+		},
 		"a silent fallback does not hide a crash": func(n *namedPeer) {
 			n.record = n.n2.Addr()
 			n.setGossipIP(hostOf(n.listen("n3", n.hosts.Host("c")).Addr()))
