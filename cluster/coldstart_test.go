@@ -266,6 +266,50 @@ func TestS11_AnInterruptedColdStartLosesNoTime(t *testing.T) {
 	}
 }
 
+// TestS11_AColdStartWhoseLeaderDiesAfterItsFirstEntryLosesNoTime: the next leader has that entry, but has never got a clock message.
+func TestS11_AColdStartWhoseLeaderDiesAfterItsFirstEntryLosesNoTime(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		const outage = 30 * time.Minute
+		var (
+			w     wallClocks
+			c     *clustertest.Cluster
+			after atomic.Uint64 // the first node that applies a later entry is killed; 0: none is
+		)
+		killed := make(chan string, 1)
+		c = clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			w.configure(cfg)
+			id := cfg.NodeID
+			cfg.Applied = func(index uint64, _ []fsm.Result) {
+				if last := after.Load(); last != 0 && index > last && after.CompareAndSwap(last, 0) {
+					c.Network.Host(id).Kill()
+					killed <- id
+				}
+			}
+		}})
+		mustPut(t, c.WaitLeader(), "p", "kept")
+		state := c.WaitLeader().State()
+		c.WaitApplied()
+		for _, id := range three {
+			c.Network.Host(id).Kill()
+		}
+		for _, id := range three {
+			c.Stop(id)
+		}
+		after.Store(state.Applied())
+		w.set(outage, three...)
+		c.Restart("n1")
+		c.Restart("n2")
+		c.Stop(<-killed)
+		time.Sleep(2 * time.Minute)
+		c.Restart("n3")
+		mustPut(t, c.WaitLeader(), "p", "kept too")
+		if off := lease.At(time.Now().Add(outage)).Sub(logTime(c.WaitLeader())); off.Abs() > time.Second {
+			t.Errorf("log time is %v behind the clocks", off)
+		}
+	})
+}
+
 // TestLogTimeFarOffIsTold: while log time is far from the clocks, both the log and the list of members show it.
 func TestLogTimeFarOffIsTold(t *testing.T) {
 	t.Parallel()

@@ -160,6 +160,10 @@ func (l *leading) serve(leading context.Context) error {
 		return err
 	}
 	l.clock.lead(from)
+	if from != 0 {
+		// The members learn log time before an entry has it. Otherwise, should this node die, their readings would look outdated.
+		l.clocks.askAll(leading, coldClockLimit)
+	}
 	ctx, cancel := context.WithCancel(leading)
 	var proposing sync.WaitGroup
 	l.proposer.begin()
