@@ -108,3 +108,28 @@ func TestAReplicaThatRefusesTheAccountGetsTwoWrongPasswords(t *testing.T) {
 		t.Errorf("got %d failed logins, want another attempt after a drop has reached the replica", srv.refused)
 	}
 }
+
+// acceptingServer accepts the password.
+type acceptingServer struct{ driver.Connector }
+
+type acceptedConn struct{ sqldb.Conn }
+
+func (acceptedConn) Close() error               { return nil }
+func (acceptedConn) Ping(context.Context) error { return nil }
+
+func (acceptingServer) Connect(context.Context) (driver.Conn, error) { return acceptedConn{}, nil }
+
+func TestAReplicaKeepsItsConnectionWithThePasswordThatWorked(t *testing.T) {
+	wrong, right := new(refusingServer), acceptingServer{}
+	db := sqldb.Open(&dialect.Connection{}, Dialect{}, []driver.Connector{wrong, wrong, right}) // it lags behind two rotations
+	defer db.Close()
+	if err := db.PingContext(t.Context()); err != nil { // as a revocation does; the connection is not kept
+		t.Fatal(err)
+	}
+	wrong.refused = 0
+	s := &server{replicas: sqldb.Replicas{{Addr: "replica:3306", DB: db}}}
+	s.StayAtReplicas(t.Context())
+	if wrong.refused != 0 {
+		t.Errorf("got %d failed logins, want the password that has just worked", wrong.refused)
+	}
+}

@@ -51,23 +51,33 @@ type fallback struct {
 	probeFailed atomic.Pointer[time.Time]
 }
 
-// fewPasswords is the key of a context in which Connect tries only the first two connectors: a replica that lags behind a rotation
-// needs the second.
+// fewPasswords is the key of a context in which Connect tries at most two connectors.
 type fewPasswords struct{}
 
-// Connect starts with the connector that succeeded last. It tries all of them twice, since the password may change between two
-// attempts. It takes at most dialect.ConnectTimeout.
+// order returns the indexes of the connectors to try. It starts with the one that succeeded last, and has all of them twice, since the
+// password may change between two attempts.
+func (f *fallback) order(few bool) (indexes []int) {
+	n, first := len(f.connectors), int(f.worked.Load())
+	switch {
+	case n == 1:
+		return []int{0}
+	case few && first == 0:
+		return []int{0, 1} // a replica that lags behind a rotation needs the former password
+	case few:
+		return []int{first, 0}
+	}
+	for i := range 2 * n {
+		indexes = append(indexes, (first+i)%n)
+	}
+	return indexes
+}
+
+// Connect tries the connectors until one is not refused. It takes at most dialect.ConnectTimeout.
 func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 	defer cancel()
-	n := len(f.connectors)
-	first, tries := int(f.worked.Load()), 2*n
-	if n == 1 || ctx.Value(fewPasswords{}) != nil {
-		first, tries = 0, min(n, 2)
-	}
 	var refused error
-	for i := range tries {
-		at := (first + i) % n
+	for _, at := range f.order(ctx.Value(fewPasswords{}) != nil) {
 		conn, err := f.connectors[at].Connect(ctx)
 		if err == nil {
 			f.worked.Store(int32(at))
