@@ -16,6 +16,8 @@ const (
 	shortDowntime = time.Minute
 	// longDowntime is the longest downtime that log time accepts without the agreement of all voters.
 	longDowntime = 24 * time.Hour
+	// downDriftShare is how far hardware clocks may drift apart during such a downtime, and still agree: 1 part in 1,000.
+	downDriftShare = 1000
 	// readingAge is how much older than the last log entries the newest reading may be. After a power cut, readings that were not
 	// written yet are missing. An earlier build, which takes no readings, leaves old ones behind, and the clock may have been set
 	// since.
@@ -40,7 +42,7 @@ type downtime struct {
 // judge determines how much time has passed since logged, the newest log time. A lease that ended too early cannot be restored,
 // so the clock with the smallest difference counts. A clock is certainly wrong only if it shows less time than must have passed;
 // it is ignored as long as a majority of clocks is left. A member without a vote, or without a reading because its disk is new,
-// can at least show whether its clock agrees with the others now.
+// can at least show whether its clock agrees with the others now. That relies on their readings, so a majority must have one.
 func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
 	var ahead []time.Duration
 	fresh := false
@@ -64,14 +66,14 @@ func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
 	switch {
 	case !fresh:
 		return downtime{doubt: max(c.ahead, 0), reason: "no node recorded its clock before it stopped"}
-	case len(ahead) <= c.voters/2:
+	case len(ahead) <= c.voters/2, len(c.estimates)+len(c.nonVoterEstimates) <= c.voters/2:
 		return downtime{doubt: max(c.ahead, 0), reason: "too few voters have a usable clock reading"}
 	}
 	slices.Sort(ahead)
 	least, most, median := ahead[0], ahead[len(ahead)-1], ahead[(len(ahead)-1)/2]
 	agreed := ahead[c.voters/2]-least <= skew
 	switch {
-	case least > longDowntime && (withReading < c.voters || most-least > skew):
+	case least > longDowntime && (withReading < c.voters || most-least > skew+least/downDriftShare):
 		return downtime{doubt: median, reason: "more than a day, and not all voters agree on it"}
 	case median-least > skew:
 		return downtime{passed: least, doubt: median - least, reason: "the voters' clocks do not agree"}
@@ -101,9 +103,7 @@ func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 	if !s.clock.cold() {
 		return 0, nil
 	}
-	s.clock.mu.Lock()
-	logged := s.clock.logged
-	s.clock.mu.Unlock()
+	logged := s.clock.resume(s.before)
 	round := s.askAll(ctx, coldClockLimit)
 	for end := s.now().Add(coldClockWait); s.mayLearn(round, logged) && ctx.Err() == nil && s.now().Before(end); {
 		sleep(ctx, askedPause)

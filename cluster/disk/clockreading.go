@@ -18,9 +18,10 @@ import (
 
 const (
 	clockInterval = 250 * time.Millisecond
-	// clockTolerance is the maximum error of the reading that is left after a power cut. A reading that was not synced may be
-	// lost. That does no harm as long as log time and the wall clock advance at the same speed.
+	// clockTolerance is the maximum error of the reading that is left after a power cut, which may lose those that were not synced.
 	clockTolerance = time.Second
+	// clockSyncAge is the maximum age of that reading. A cold start does not trust one that is much older than the log.
+	clockSyncAge = time.Minute
 	// writeLimit is how long a node waits until a reading is written, including the last one when it stops.
 	writeLimit = time.Second
 	// writeSteps divides that wait, so that a pause of the process uses up only one step.
@@ -133,10 +134,15 @@ type clockWriter struct {
 	write  boundedWrite
 }
 
-// save syncs only if log time and the clock have diverged since the last sync, for example because the clock was set. Otherwise
-// the older reading is still right.
+// syncDue reports whether the last synced reading is too old, or no longer right, for example because the clock was set.
+func (c *clockWriter) syncDue(now ClockReading) bool {
+	return c.synced == nil ||
+		now.LogTime.Sub(c.synced.LogTime) > clockSyncAge ||
+		now.LogTime.Sub(c.synced.At(now.Wall)).Abs() > clockTolerance
+}
+
 func (c *clockWriter) save(now ClockReading) error {
-	sync := c.write.writing == nil && (c.synced == nil || now.LogTime.Sub(c.synced.At(now.Wall)).Abs() > clockTolerance)
+	sync := c.write.writing == nil && c.syncDue(now)
 	if sync {
 		c.synced = &now
 	}

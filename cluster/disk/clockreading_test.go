@@ -52,7 +52,7 @@ func (s *syncedStore) Save(text []byte, sync bool) error {
 }
 
 // TestReadingsAreSyncedWhenAClockWasSet: a reading is synced if the older one, which a power cut would bring back, differs too
-// much.
+// much or is too old.
 func TestReadingsAreSyncedWhenAClockWasSet(t *testing.T) {
 	store := new(syncedStore)
 	notes := clockWriter{store: store}
@@ -63,11 +63,12 @@ func TestReadingsAreSyncedWhenAClockWasSet(t *testing.T) {
 	}{
 		{0, 0, false, true},
 		{time.Second, time.Second, false, false},
-		{time.Hour, time.Hour + time.Millisecond, false, false},
-		{time.Hour, 4 * time.Hour, false, true}, // NTP
-		{2 * time.Hour, 5 * time.Hour, false, false},
-		{3 * time.Hour, 5 * time.Hour, true, true}, // log time has advanced, and the disk fails
-		{3 * time.Hour, 5 * time.Hour, false, true},
+		{10 * time.Second, 10*time.Second + time.Millisecond, false, false},
+		{10 * time.Second, time.Hour, false, true}, // NTP
+		{20 * time.Second, time.Hour + 10*time.Second, false, false},
+		{30 * time.Second, time.Hour + 10*time.Second, true, true}, // log time has advanced, and the disk fails
+		{30 * time.Second, time.Hour + 10*time.Second, false, true},
+		{91 * time.Second, time.Hour + 71*time.Second, false, true}, // a minute later
 	}
 	for i, step := range steps {
 		store.err = nil
