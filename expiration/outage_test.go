@@ -263,9 +263,9 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 }
 
 // TestAShortOutageWithManyAttemptsIsShort: a short outage with many requested attempts does not delay the probes for long. When
-// the target creates credentials again, a lease that was never tried is tried soon.
+// another call to the target succeeds, a lease that was never tried is tried soon.
 func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
-	for _, makes := range []bool{false, true} {
+	for _, called := range []bool{false, true} {
 		bubble(t, func(r *rig) {
 			r.issueMany(20, time.Second, 0)
 			for i := range 60 {
@@ -273,14 +273,10 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 				r.target(id("a/fresh", i), time.Duration(2000+i*50)*time.Millisecond)
 			}
 			repair := r.down()
+			calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
 			r.lead(2, func(c *expiration.Config) {
 				c.Rand = func() float64 { return 0.999 }
-				c.RecoveredMounts = func() []string {
-					if makes {
-						return []string{"a"}
-					}
-					return nil
-				}
+				c.Backends = c.Backends.WithCalls(calls)
 			})
 			time.Sleep(2 * time.Second)
 			for i := range 60 { // five seconds
@@ -294,14 +290,39 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 			}
 			repair()
 			limit := 25 * time.Second // 20 s is the second pause
-			if makes {
+			if called {
+				noteCheck(calls, "", nil)
 				limit = 200 * time.Millisecond
 			}
 			r.target("a/after", time.Second)
-			near(t, fmt.Sprintf("after the outage, where the target makes others: %v", makes), r.waitGone("a/after", time.Hour),
+			near(t, fmt.Sprintf("after the outage, where another call succeeds: %v", called), r.waitGone("a/after", time.Hour),
 				time.Second, limit)
 		})
 	}
+}
+
+// TestASuccessfulCallAllowsOneEarlyProbe: after a long outage probes are minutes apart, but the leader tests an idle connection
+// more often.
+func TestASuccessfulCallAllowsOneEarlyProbe(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.issueMany(200, time.Second, 0)
+		repair := r.down()
+		calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
+		r.lead(2, func(c *expiration.Config) {
+			c.Rand = func() float64 { return 0.999 }
+			c.Backends = c.Backends.WithCalls(calls)
+		})
+		time.Sleep(6 * time.Minute) // the next probe is four minutes away
+		before, _ := proposed[*command.Claim](r)
+		noteCheck(calls, "", nil)
+		time.Sleep(10 * time.Second)
+		if after, _ := proposed[*command.Claim](r); len(after) != len(before)+1 {
+			t.Errorf("%d probes while only checks succeed, want 1", len(after)-len(before))
+		}
+		repair()
+		noteCheck(calls, "", nil)
+		r.waitEmpty("a", 5*time.Second)
+	})
 }
 
 // TestS16_ForceDoesNotWaitForTheTarget: a lease that is revoked by force is removed after one attempt, also during an outage. A

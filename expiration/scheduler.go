@@ -52,14 +52,11 @@ type Config struct {
 	Secrets  Secrets
 	Audit    Recorder // nil: nothing is recorded
 
-	Log     *slog.Logger   // nil: slog.Default
-	Rand    func() float64 // in [0, 1), for jitter; nil: math/rand
-	Workers int            // 0: DefaultWorkers
-	// RecoveredMounts returns the UUIDs of mounts that were reported as down but whose targets have created credentials since the
-	// last call. It may be nil.
-	RecoveredMounts func() []string
-	Metrics         *telemetry.Registry // nil: no metrics
-	Tracer          *telemetry.Tracer   // nil: nothing is traced
+	Log     *slog.Logger        // nil: slog.Default
+	Rand    func() float64      // in [0, 1), for jitter; nil: math/rand
+	Workers int                 // 0: DefaultWorkers
+	Metrics *telemetry.Registry // nil: no metrics
+	Tracer  *telemetry.Tracer   // nil: nothing is traced
 }
 
 // Scheduler does the timed work of a leader. The same value can be used for one leadership after another.

@@ -44,6 +44,8 @@ type Target struct {
 	probe    string // ID of the lease that is being probed
 	early    bool   // this probe did not wait for ProbeAt
 	err      string // text of the last failure
+
+	succeeded lease.Time // the last call that has allowed an early probe
 }
 
 // verdict is what an attempt shows about the target.

@@ -82,13 +82,15 @@ func (r *run) target(mount string) *Target {
 	return t
 }
 
-// allowEarlyProbes allows an early probe of targets that have created credentials again.
+// allowEarlyProbes allows one early probe of a target for each call of any kind that has succeeded there, such as an issuance, or the
+// test of an idle connection.
 func (r *run) allowEarlyProbes() {
-	if r.RecoveredMounts == nil {
-		return
-	}
-	for _, id := range r.RecoveredMounts() {
-		if t := r.busy.Targets[id]; t != nil && t.Open {
+	for id, t := range r.busy.Targets {
+		if !t.Open {
+			continue
+		}
+		if last, _ := r.Backends.Calls().Last(id); last.Result == backend.CallOK && last.Time > t.succeeded {
+			t.succeeded = last.Time
 			t.UntriedFailed = false // the next lease that was never tried need not wait
 		}
 	}

@@ -253,9 +253,6 @@ func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Durati
 	if err != nil {
 		return made, err
 	}
-	if i.r.Mount.Down != nil {
-		i.l.recovered.add(i.r.Mount.ID)
-	}
 	return cmp.Or(made, new(backend.Created)), nil
 }
 

@@ -55,7 +55,6 @@ type Lessor struct {
 	metrics        *metrics
 	intentDeadline time.Duration
 	createTimeout  time.Duration // limits the call that creates a credential
-	recovered      mountSet
 	labelCounts    chan struct{} // one element for each running count by label
 }
 

@@ -13,7 +13,6 @@ func (n *Node) registerDuties() {
 	scheduler := expiration.New(expiration.Config{
 		State: n.state, Proposer: n.cluster, Now: n.cluster.Now, Epoch: n.cluster.Term, Backends: n.backends,
 		Secrets: n.core.Barrier, Audit: n.audit, Log: n.log.With("component", "expiration"), Metrics: n.metrics, Tracer: n.tracer,
-		RecoveredMounts: n.core.Lessor.RecoveredMounts,
 	})
 	n.cluster.Register(scheduler.Run)
 	n.cluster.Register(n.core.Periodic.Run)
