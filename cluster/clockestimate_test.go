@@ -82,3 +82,18 @@ func TestS2_ReadingsOlderThanTheLogDoNotCount(t *testing.T) {
 		t.Errorf("by a fresh reading and two old ones: got %v, want %v", got.passed, time.Hour)
 	}
 }
+
+// TestS2_OneReadingThatIsAheadDoesNotCount: a node that ran through an outage which the others could not confirm is ahead of them.
+func TestS2_OneReadingThatIsAheadDoesNotCount(t *testing.T) {
+	t.Parallel()
+	round := clockRound{voters: 3, estimates: []clockEstimate{{read: at(time.Hour)}}}
+	if got := round.lastReading(); got != 0 {
+		t.Errorf("of one voter: got %v, want none", got)
+	}
+	for _, read := range []time.Duration{time.Second, 0} {
+		round.estimates = append(round.estimates, clockEstimate{read: at(read)})
+		if got := round.lastReading(); got != at(time.Second) {
+			t.Errorf("of %d voters: got %v, want %v", len(round.estimates), got, at(time.Second))
+		}
+	}
+}

@@ -124,6 +124,9 @@ type clockRound struct {
 	estimates         []clockEstimate // from voters with a reading from before their start
 	nonVoterEstimates []time.Duration // log time according to the readings of members without a vote
 	withoutReading    []time.Duration // wall clocks of the other members
+
+	// ran is how far log time had advanced before the nodes stopped. In a quiet cluster that is minutes past the last entry.
+	ran time.Duration
 }
 
 // askAll asks all members for their clocks.
@@ -195,6 +198,7 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 	}
 	round.ahead, round.agree = agreement(offsets, round.voters, s.skew)
 	round.all = round.heard == asked
+	round.ran = max(round.lastReading().Sub(s.clock.Now()), 0)
 	return round
 }
 

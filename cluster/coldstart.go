@@ -45,40 +45,54 @@ type downtime struct {
 // can at least show whether its clock agrees with the others now. That relies on their readings, so a majority must have one.
 func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
 	var ahead []time.Duration
+	count := func(by time.Duration) {
+		if by >= c.ran-skew {
+			ahead = append(ahead, max(by, c.ran))
+		}
+	}
 	fresh := false
 	for _, r := range c.estimates {
 		fresh = fresh || logged.Sub(r.read) <= readingAge
-		if r.ahead >= -skew {
-			ahead = append(ahead, max(r.ahead, 0))
-		}
+		count(r.ahead)
 	}
 	withReading := len(ahead)
 	for _, by := range c.nonVoterEstimates {
-		if by >= -skew {
-			ahead = append(ahead, max(by, 0))
-		}
+		count(by)
 	}
 	for _, wall := range c.withoutReading {
-		if by := wall + c.offset(); by >= -skew && len(c.estimates) > 0 {
-			ahead = append(ahead, max(by, 0))
+		if len(c.estimates) > 0 {
+			count(wall + c.offset())
 		}
 	}
 	switch {
 	case !fresh:
-		return downtime{doubt: max(c.ahead, 0), reason: "no node recorded its clock before it stopped"}
+		return downtime{passed: c.ran, doubt: max(c.ahead-c.ran, 0), reason: "no node recorded its clock before it stopped"}
 	case len(ahead) <= c.voters/2, len(c.estimates)+len(c.nonVoterEstimates) <= c.voters/2:
-		return downtime{doubt: max(c.ahead, 0), reason: "too few voters have a usable clock reading"}
+		return downtime{passed: c.ran, doubt: max(c.ahead-c.ran, 0), reason: "too few voters have a usable clock reading"}
 	}
 	slices.Sort(ahead)
 	least, most, median := ahead[0], ahead[len(ahead)-1], ahead[(len(ahead)-1)/2]
 	agreed := ahead[c.voters/2]-least <= skew
 	switch {
 	case least > longDowntime && (withReading < c.voters || most-least > skew+least/downDriftShare):
-		return downtime{doubt: median, reason: "more than a day, and not all voters agree on it"}
+		return downtime{passed: c.ran, doubt: median - c.ran, reason: "more than a day, and not all voters agree on it"}
 	case median-least > skew:
 		return downtime{passed: least, doubt: median - least, reason: "the voters' clocks do not agree"}
 	}
 	return downtime{passed: least, agreed: agreed}
+}
+
+// lastReading returns the log time that the readings of a majority of the voters have reached, zero if too few have one.
+func (c clockRound) lastReading() lease.Time {
+	var read []lease.Time
+	for _, r := range c.estimates {
+		read = append(read, r.read)
+	}
+	if len(read) <= c.voters/2 {
+		return 0
+	}
+	slices.Sort(read)
+	return read[len(read)-1-c.voters/2]
 }
 
 // offset returns by how much log time was ahead of the wall clocks before the start, using the reading with the smallest
@@ -103,7 +117,9 @@ func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 	if !s.clock.cold() {
 		return 0, nil
 	}
-	logged := s.clock.resume(s.before)
+	s.clock.mu.Lock()
+	logged := s.clock.logged
+	s.clock.mu.Unlock()
 	round := s.askAll(ctx, coldClockLimit)
 	for end := s.now().Add(coldClockWait); s.mayLearn(round, logged) && ctx.Err() == nil && s.now().Before(end); {
 		sleep(ctx, askedPause)
@@ -138,7 +154,7 @@ func (s *clockSync) mayLearn(round clockRound, logged lease.Time) bool {
 		return !round.agree
 	}
 	down := round.judge(logged, s.skew)
-	return !down.agreed || down.passed > shortDowntime
+	return !down.agreed || down.passed-round.ran > shortDowntime
 }
 
 // logDowntime logs the result of a cold start.

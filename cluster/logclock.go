@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -137,17 +136,6 @@ func (c *logClock) cold() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.warm
-}
-
-// resume advances a cold clock to its reading from before the start, if there is one: in a quiet cluster the last entry is minutes
-// older, and that time was no downtime. It returns the log time of the last entry, zero in a new cluster.
-func (c *logClock) resume(before *disk.ClockReading) (logged lease.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if before != nil && c.logged != 0 {
-		c.now = max(c.advance(), before.LogTime)
-	}
-	return c.logged
 }
 
 // known returns the log time from which a new leader may start. It is only useful on a node that is not cold.

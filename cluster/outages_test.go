@@ -161,12 +161,13 @@ func (o fullOutage) check(t *testing.T) {
 	const skew = 2 * time.Second
 	c, before := o.play(t)
 	now := c.WaitLeader().Now()
+	recorded := o.end != "power cut" && (o.forgot == "" || o.away == "") // a majority has its last reading
 	switch ahead := now.Sub(lease.At(time.Now().Add(o.length))); {
 	case ahead > skew:
 		t.Errorf("%+v: log time is %v ahead, so leases end early", o, ahead)
 	case ahead < -skew && o.counts():
 		t.Errorf("%+v: log time is %v behind, so leases end late", o, -ahead)
-	case o.end != "power cut" && before.Sub(now) > skew:
+	case recorded && before.Sub(now) > skew:
 		t.Errorf("%+v: log time went back by %v", o, before.Sub(now))
 	}
 }
