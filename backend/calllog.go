@@ -38,6 +38,8 @@ type Call struct {
 	Failures     int        `json:"failures,omitempty"` // in a row, including this call
 	FailingSince lease.Time `json:"failing_since,omitempty"`
 	CallerLeft   bool       `json:"caller_left,omitempty"` // before the target responded
+
+	recovered lease.Time // when the connection last responded after it was down; known only to the node that made the call
 }
 
 // CallLog has the last call through each connection of each mount. It is kept in memory and not in the replicated log, where every
@@ -68,6 +70,14 @@ func (l *CallLog) Last(mountID string) (last Call, known bool) {
 		}
 	}
 	return last, known
+}
+
+// Recovered returns when a connection of a mount last responded after it was down, zero if none has.
+func (l *CallLog) Recovered(mountID string) (at lease.Time) {
+	for _, call := range l.of(mountID) {
+		at = max(at, call.recovered)
+	}
+	return at
 }
 
 // Down returns why a mount's target counts as down, or nil: its circuit breaker is open, or the last calls through a connection
@@ -141,6 +151,10 @@ func (l *CallLog) record(at callee, kind, result string, err error) {
 	call.Time = max(call.Time, l.newest+1) // Share relies on distinct times
 	if result == CallFailed {
 		call.Failures, call.FailingSince = before.Failures+1, cmp.Or(before.FailingSince, call.Time)
+	}
+	call.recovered = before.recovered
+	if result != CallFailed && before.Failures >= downAfter {
+		call.recovered = call.Time
 	}
 	l.put(call)
 }

@@ -301,9 +301,9 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 	}
 }
 
-// TestASuccessfulCallAllowsOneEarlyProbe: after a long outage probes are minutes apart, but the leader tests an idle connection
-// more often.
-func TestASuccessfulCallAllowsOneEarlyProbe(t *testing.T) {
+// TestOnlyARecoveryAllowsAnEarlyProbe: after a long outage probes are minutes apart, but the leader tests an idle connection more
+// often. Calls that succeed all the time must not use up the leases that were never tried.
+func TestOnlyARecoveryAllowsAnEarlyProbe(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.issueMany(200, time.Second, 0)
 		repair := r.down()
@@ -312,12 +312,23 @@ func TestASuccessfulCallAllowsOneEarlyProbe(t *testing.T) {
 			c.Rand = func() float64 { return 0.999 }
 			c.Backends = c.Backends.WithCalls(calls)
 		})
+		probesBeside := func(connection string) int {
+			before := len(r.destroyed())
+			for range 100 {
+				noteCheck(calls, connection, nil)
+				time.Sleep(100 * time.Millisecond)
+			}
+			return len(r.destroyed()) - before
+		}
 		time.Sleep(6 * time.Minute) // the next probe is four minutes away
-		before, _ := proposed[*command.Claim](r)
-		noteCheck(calls, "", nil)
-		time.Sleep(10 * time.Second)
-		if after, _ := proposed[*command.Claim](r); len(after) != len(before)+1 {
-			t.Errorf("%d probes while only checks succeed, want 1", len(after)-len(before))
+		if got := probesBeside("other"); got != 0 {
+			t.Errorf("%d probes while another connection works, want none", got)
+		}
+		if got := probesBeside(""); got != 1 {
+			t.Errorf("%d probes while only revocations fail, want 1", got)
+		}
+		for range 5 {
+			noteCheck(calls, "", errors.New("connection refused"))
 		}
 		repair()
 		noteCheck(calls, "", nil)

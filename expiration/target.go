@@ -45,7 +45,7 @@ type Target struct {
 	early    bool   // this probe did not wait for ProbeAt
 	err      string // text of the last failure
 
-	succeeded lease.Time // the last call that has allowed an early probe
+	recovered lease.Time // only a connection that recovers after this allows an early probe
 }
 
 // verdict is what an attempt shows about the target.
@@ -109,7 +109,7 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	default:
 		t.failed(out)
 		if t.failures++; t.failures >= breakerFailures {
-			t.Open, t.Recovering = true, false
+			t.Open, t.Recovering, t.recovered = true, false, now
 			t.ProbeAt = now.Add(retryPause(conf, t.pauses, chance, out.err))
 			return opened
 		}

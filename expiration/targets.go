@@ -82,15 +82,15 @@ func (r *run) target(mount string) *Target {
 	return t
 }
 
-// allowEarlyProbes allows one early probe of a target for each call of any kind that has succeeded there, such as an issuance, or the
-// test of an idle connection.
+// allowEarlyProbes allows one early probe each time that a connection which was down responds to any call, such as an issuance or
+// the test of an idle connection. Other successes prove nothing: they may be of another connection, or only revocations may fail.
 func (r *run) allowEarlyProbes() {
 	for id, t := range r.busy.Targets {
-		if !t.Open {
+		if !t.Open || r.busy.Mounts[id] > 0 { // an attempt from before the recovery may still fail
 			continue
 		}
-		if last, _ := r.Backends.Calls().Last(id); last.Result == backend.CallOK && last.Time > t.succeeded {
-			t.succeeded = last.Time
+		if at := r.Backends.Calls().Recovered(id); at > t.recovered {
+			t.recovered = at
 			t.UntriedFailed = false // the next lease that was never tried need not wait
 		}
 	}
