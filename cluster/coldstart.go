@@ -68,18 +68,18 @@ func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
 	case !fresh:
 		return downtime{passed: c.ran, doubt: max(c.ahead-c.ran, 0), reason: "no node recorded its clock before it stopped"}
 	case len(ahead) <= c.voters/2, len(c.estimates)+len(c.nonVoterEstimates) <= c.voters/2:
-		return downtime{passed: c.ran, doubt: max(c.ahead-c.ran, 0), reason: "too few voters have a usable clock reading"}
+		most := slices.Max(append(ahead, c.ahead, c.ran))
+		return downtime{passed: c.ran, doubt: most - c.ran, reason: "too few voters have a usable clock reading"}
 	}
 	slices.Sort(ahead)
-	least, most, median := ahead[0], ahead[len(ahead)-1], ahead[(len(ahead)-1)/2]
-	agreed := ahead[c.voters/2]-least <= skew
+	least, most, median := ahead[0], ahead[len(ahead)-1], ahead[c.voters/2] // as if the missing clocks showed more
 	switch {
 	case least > longDowntime && (withReading < c.voters || most-least > skew+least/downDriftShare):
 		return downtime{passed: c.ran, doubt: median - c.ran, reason: "more than a day, and not all voters agree on it"}
 	case median-least > skew:
 		return downtime{passed: least, doubt: median - least, reason: "the voters' clocks do not agree"}
 	}
-	return downtime{passed: least, agreed: agreed}
+	return downtime{passed: least, agreed: true}
 }
 
 // lastReading returns the log time that the readings of a majority of the voters have reached, zero if too few have one.

@@ -38,7 +38,7 @@ var errClockJump = errors.New("log time jumped ahead of the leader's clock")
 // message, but a new leader does not start from it. It starts at least from the best message so far plus the monotonic time
 // since, less the possible drift of the clocks.
 //
-// Log time never goes back (S10).
+// Log time never goes back (S10). Only the guess of a cold node can, when it first hears from a leader.
 type logClock struct {
 	mono func() time.Time
 
@@ -126,6 +126,9 @@ func (c *logClock) setFromLeader(t lease.Time) {
 		return
 	}
 	c.advance()
+	if !c.warm { // this node may have waited for the others, and the cold start may not have counted that time
+		c.sure, c.shown = 0, 0
+	}
 	c.now = max(t, c.logged)
 	c.sure = max(c.sure, c.now)
 	c.warm = true

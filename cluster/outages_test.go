@@ -53,13 +53,17 @@ type fullOutage struct {
 	wrongBy   time.Duration
 	corrected bool   // that change makes the clock right
 	forgot    string // it has lost its clock reading
-	away      string // it does not return
+	away      string // it does not return in time for the cold start
+	early     string // it returns before the others, from a snapshot
 
 	loss      string        // of the first leader: kill, stop or isolate; empty: it stays
 	lossAfter time.Duration // since its election
 }
 
-const clockDrift = 3 * time.Second // of an ordinary hardware clock in two days
+const (
+	clockDrift = 3 * time.Second // of an ordinary hardware clock in two days
+	headStart  = 15 * time.Second
+)
 
 func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
 
@@ -72,6 +76,7 @@ func randomOutage(rng *rand.Rand) fullOutage {
 		wrong:  pick(rng, "", "", "n1", "n2", "n3"),
 		forgot: pick(rng, "", "", "", "", "n1", "n2"),
 		away:   pick(rng, "", "", "n3"),
+		early:  pick(rng, "", "n1", "n2"),
 		loss:   pick(rng, "", "kill", "stop", "isolate"),
 	}
 	o.wrongBy = pick(rng, clockDrift, time.Hour, -o.length-100*time.Second)
@@ -107,6 +112,9 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 		mustPut(t, c.WaitLeader(), "p", "kept too")
 	}
 	c.WaitApplied()
+	if o.early != "" {
+		o.snapshotAndStop(t, c)
+	}
 	before := c.WaitLeader().Now()
 	if o.end != "stop" {
 		for _, id := range three {
@@ -124,6 +132,11 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 	if !o.corrected {
 		w.set(o.length+o.wrongBy, o.wrong)
 	}
+	if o.early != "" {
+		c.Restart(o.early)
+		time.Sleep(headStart)
+		c.Node(o.early).Now() // as a scrape of its metrics does
+	}
 	o.restart(c)
 	if o.loss != "" {
 		first := firstLeader(c)
@@ -135,6 +148,18 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 		time.Sleep(2 * time.Second) // an isolated leader learns of its successor
 	}
 	return c, before
+}
+
+// snapshotAndStop leaves the early node with the shortest log, so that another one leads the cold start.
+func (o fullOutage) snapshotAndStop(t *testing.T, c *clustertest.Cluster) {
+	_, body, err := c.Node(o.early).Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	body.Close()
+	c.Stop(o.early)
+	mustPut(t, c.WaitLeader(), "p", "kept by two")
+	c.WaitApplied()
 }
 
 func (o fullOutage) restart(c *clustertest.Cluster) {
@@ -170,10 +195,29 @@ func (o fullOutage) check(t *testing.T) {
 	case recorded && before.Sub(now) > skew:
 		t.Errorf("%+v: log time went back by %v", o, before.Sub(now))
 	}
+	o.checkSuccessors(t, c, skew)
 }
 
-// TestS11_Outages: after an outage of all nodes with at most one wrong clock, log time is never ahead, and is behind only where
-// the rules allow it.
+// checkSuccessors lets every node lead. A jump of log time would end the leases early that were issued since the cold start.
+func (o fullOutage) checkSuccessors(t *testing.T, c *clustertest.Cluster, skew time.Duration) {
+	before, begun := c.WaitLeader().Now(), time.Now()
+	if o.away != "" {
+		c.Restart(o.away)
+	}
+	for _, id := range three {
+		for c.WaitLeader().ID() != id {
+			c.WaitApplied()
+			_ = c.Node(id).Stand() // it may lose, and then stands again
+			time.Sleep(time.Second)
+		}
+		if jump := c.WaitLeader().Now().Sub(before) - time.Since(begun); jump.Abs() > skew {
+			t.Errorf("%+v: log time jumped by %v when %s was elected", o, jump, id)
+		}
+	}
+}
+
+// TestS11_Outages: after an outage of all nodes with at most one wrong clock, log time is never ahead, is behind only where the
+// rules allow it, and does not jump later.
 func TestS11_Outages(t *testing.T) {
 	t.Parallel()
 	const short, long = 20 * time.Second, 48 * time.Hour
@@ -186,6 +230,9 @@ func TestS11_Outages(t *testing.T) {
 		},
 		"the only reading is of a wrong clock": {
 			uptime: time.Second, end: "kill", length: short, wrong: "n1", wrongBy: time.Hour, corrected: true, forgot: "n2", away: "n3",
+		},
+		"a node starts first, and the outage is not confirmed": {
+			uptime: time.Second, end: "stop", length: long, early: "n1", away: "n3",
 		},
 		"a power cut loses the readings that were not synced": {
 			uptime: 130 * time.Second, end: "power cut", length: short,
