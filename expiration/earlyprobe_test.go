@@ -18,10 +18,9 @@ func TestOtherCallsCauseAtMostOneProbeForEachRecovery(t *testing.T) {
 	const downAfter = 5
 	refused := errors.New("connection refused")
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 1))
-	for round := range 10 {
+	for round := range 5 {
 		bubble(t, func(r *rig) {
-			failure := []error{refused, backend.RetryAfter(errors.New("429"), time.Hour)}[round%2]
-			repair := r.backend.Inject(fake.Fault{Action: fake.Destroy, Err: failure})
+			repair := r.backend.Inject(fake.Fault{Action: fake.Destroy, Err: refused})
 			r.issueMany(100, time.Second, 0)
 			calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
 			r.lead(2, func(c *expiration.Config) {

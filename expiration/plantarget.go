@@ -3,6 +3,7 @@ package expiration
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -87,10 +88,10 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int)
 // probe returns the lease for the next probe of a target that does not respond, nil for none. It prefers a lease that was never
 // tried. Any other lease has to wait until t.ProbeAt.
 func probe(now lease.Time, v *fsm.View, busy *InProgress, mount string, t *Target) *lease.Lease {
-	if now < t.ProbeAt && t.UntriedFailed {
+	if now < t.ProbeAt && !t.EarlyProbe {
 		return nil
 	}
-	if fresh := untried(now, v, busy, mount); fresh != nil {
+	if fresh := untried(now, v, busy, mount, t); fresh != nil {
 		return fresh
 	}
 	if now >= t.ProbeAt {
@@ -101,16 +102,18 @@ func probe(now lease.Time, v *fsm.View, busy *InProgress, mount string, t *Targe
 	return nil
 }
 
-// untried returns, of a mount's leases that were never tried, the one that became due last. The earlier ones may all fail for one
-// reason that has nothing to do with the target.
-func untried(now lease.Time, v *fsm.View, busy *InProgress, mount string) (found *lease.Lease) {
-	scanned := 0
+// untried returns a lease that was never tried, of the path whose turn it is. It takes the one that became due last, since the earlier
+// ones may all fail for one reason that has nothing to do with the target.
+func untried(now lease.Time, v *fsm.View, busy *InProgress, mount string, t *Target) (found *lease.Lease) {
+	scanned, best := 0, math.MaxInt
 	v.LatestAttempts(mount, now, func(l *lease.Lease) bool {
 		if l.Ending.Attempts == 0 && !busy.has(l) {
-			found = l
+			if turn := t.turn(l); turn < best {
+				found, best = l, turn
+			}
 		}
 		scanned++
-		return found == nil && scanned < maxScan
+		return best > 0 && scanned < maxScan
 	})
 	return found
 }

@@ -34,26 +34,27 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 	}{
 		{"it is time: one that was never tried, the last to have come due", expiration.Target{Open: true}, expiration.InProgress{},
 			false, "a4", true},
-		{"one such has failed: not before its time", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true},
+		{"one such has failed: not before its time", expiration.Target{Open: true, ProbeAt: soon},
 			expiration.InProgress{}, false, "", false},
-		{"only others have failed: at once", expiration.Target{Open: true, ProbeAt: soon}, expiration.InProgress{}, false, "a4", true},
+		{"only others have failed: at once", expiration.Target{Open: true, ProbeAt: soon, EarlyProbe: true}, expiration.InProgress{},
+			false, "a4", true},
 		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Mounts: map[string]int{"a": 1}}, false, "", false},
 		{"what is being claimed is not claimed again", expiration.Target{Open: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true}}, false, "a2", true},
 		{"where all have been tried, the one that waits longest", expiration.Target{Open: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}},
 			false, "a0", true},
-		{"unless it is not time", expiration.Target{Open: true, ProbeAt: soon},
+		{"unless it is not time", expiration.Target{Open: true, ProbeAt: soon, EarlyProbe: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}},
 			false, "", false},
-		{"what is asked for does not wait, nor is it a probe", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true,
+		{"what is asked for does not wait, nor is it a probe", expiration.Target{Open: true, ProbeAt: soon,
 			RequestedRetries: []string{"a/creds/000001", "gone", "a/creds/000003"}}, expiration.InProgress{Mounts: map[string]int{"a": 3}},
 			false, "a1 a3", false},
 		{"unless it is time for one", expiration.Target{Open: true, RequestedRetries: []string{"a/creds/000001"}}, expiration.InProgress{},
 			false, "a1", true},
 		{"slots bound what is asked for", expiration.Target{Open: true, RequestedRetries: []string{"a/creds/000001", "a/creds/000002"}},
 			expiration.InProgress{Mounts: map[string]int{"a": 15}}, false, "a1", true},
-		{"by force all are tried", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true}, expiration.InProgress{}, true,
+		{"by force all are tried", expiration.Target{Open: true, ProbeAt: soon}, expiration.InProgress{}, true,
 			"a0 a1 a2 a3 a4", false},
 		{"closed, those that wait longest", expiration.Target{}, expiration.InProgress{}, false, "a0 a1 a2 a3 a4", false},
 	} {
@@ -104,7 +105,7 @@ func TestPlanClaimsDoNotWaitForAnotherMount(t *testing.T) {
 	}
 	now := p.now
 	busy := expiration.InProgress{Targets: map[string]*expiration.Target{
-		"a": {Open: true, ProbeAt: now.Add(time.Minute), UntriedFailed: true},
+		"a": {Open: true, ProbeAt: now.Add(time.Minute)},
 		"b": {Calls: []lease.Time{now.Add(-2 * time.Second), now.Add(-time.Second), now.Add(-999 * time.Millisecond), now, now}},
 	}}
 	todo := p.plan(&busy)

@@ -157,7 +157,7 @@ func (r *run) step(ctx context.Context) time.Duration {
 	}
 	var todo Todo
 	requested := r.State.TakeRequestedRetries()
-	r.allowEarlyProbes()
+	r.allowEarlyProbes(now)
 	r.noteSlow(now)
 	r.State.Read(func(v *fsm.View) {
 		r.updateTargets(now, v, requested)

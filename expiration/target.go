@@ -1,6 +1,7 @@
 package expiration
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -13,19 +14,26 @@ const breakerFailures = 5
 // maxRequestedRetries is the maximum number of leases of one mount that wait for an attempt requested by a user.
 const maxRequestedRetries = 64
 
+// maxFailedPaths limits Target.FailedPaths.
+const maxFailedPaths = 64
+
 // Target is what this leadership has learned about a mount's target from its attempts: the state of the mount's circuit breaker,
 // and how much of its rate is used. Nothing is known about a target that is nil.
 //
 // While the breaker is open, one attempt is made at a time, a probe, with growing pauses. So the other leases lose none of their
 // quick attempts to an outage. Probes prefer leases that were never tried, since leases that fail for reasons of their own must
-// not hide that the target works for others. Such a probe need not wait for ProbeAt, unless the last failure was also of a lease
-// that had never been tried. In addition to the probes, leases are tried that users name in a request, and leases that are
-// revoked by force, which are removed in any case.
+// not hide that the target works for others. For the same reason they take turns among the leases' paths, which may be roles at
+// different servers. In addition to the probes, leases are tried that users name in a request, and leases that are revoked by
+// force, which are removed in any case.
 type Target struct {
 	Open             bool
 	ProbeAt          lease.Time // when the next probe may be made
-	UntriedFailed    bool       // the last failure was of a lease that had never been tried
 	RequestedRetries []string   // IDs of leases to be tried out of turn
+	FailedPaths      []string   // of the leases whose attempts failed, the latest last
+
+	// EarlyProbe allows one probe before ProbeAt, with a lease that was never tried. It is set when the pause is due to a lease that
+	// had failed before, and when a connection recovers.
+	EarlyProbe bool
 
 	// Recovering is set when the target responds again and waiting leases are made due in steps. From and After are the position
 	// of the last step; see fsm.View.Attempts.
@@ -45,7 +53,8 @@ type Target struct {
 	early    bool   // this probe did not wait for ProbeAt
 	err      string // text of the last failure
 
-	recovered lease.Time // only a connection that recovers after this allows an early probe
+	recovered  lease.Time // only a connection that recovers after this allows an early probe
+	quietUntil lease.Time // the end of the pause that the target has requested
 }
 
 // verdict is what an attempt shows about the target.
@@ -81,54 +90,71 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 		t.probe = ""
 	}
 	conf := out.mount.Config.WithDefaults()
+	scheduled, triedBefore := probe && !t.early, out.lease.Ending.Attempts > 0
 	switch {
 	case out.verdict == works:
-		t.failures = 0
+		t.failures, t.FailedPaths = 0, nil
 		if t.Open {
 			t.responded(now)
 			return closed
 		}
 	case out.verdict == inconclusive:
 		if probe {
-			t.ProbeAt = now.Add(jitteredPause(conf, t.pauses, chance)) // it proved nothing: the pause does not grow
+			t.noteFailedPath(out.lease)
 		}
-	case t.Open && probe && !t.early:
-		t.failed(out)
+		if scheduled {
+			t.pause(now.Add(jitteredPause(conf, t.pauses, chance)), triedBefore) // it proved nothing: the pause does not grow
+		}
+	case t.Open && scheduled:
+		t.failed(now, out)
 		t.pauses++
-		t.ProbeAt = now.Add(retryPause(conf, t.pauses, chance, out.err))
+		t.pause(now.Add(retryPause(conf, t.pauses, chance, out.err)), triedBefore)
 	case t.Open:
 		// Only a probe that waited for ProbeAt makes the next pause longer. So many requested attempts during a short outage do
-		// not delay the recovery. A failure that is not a scheduled probe also never clears UntriedFailed, which would allow
-		// another lease that was never tried to skip the pause.
-		proven := t.UntriedFailed
-		t.failed(out)
-		t.UntriedFailed = t.UntriedFailed || proven
-		t.ProbeAt = max(t.ProbeAt, now.Add(min(backend.RequestedPause(out.err), maxRequestedPause)))
+		// not delay the recovery.
+		t.failed(now, out)
+		t.pause(max(t.ProbeAt, t.quietUntil), t.EarlyProbe && triedBefore)
 	case out.lease.Status == lease.Irrevocable:
 		// An irrevocable lease was expected to fail, so this is no evidence against the target.
 	default:
-		t.failed(out)
+		t.failed(now, out)
 		if t.failures++; t.failures >= breakerFailures {
 			t.Open, t.Recovering, t.recovered = true, false, now
-			t.ProbeAt = now.Add(retryPause(conf, t.pauses, chance, out.err))
+			t.pause(now.Add(retryPause(conf, t.pauses, chance, out.err)), triedBefore)
 			return opened
 		}
 	}
 	return none
 }
 
-func (t *Target) failed(out outcome) {
-	t.UntriedFailed = out.lease.Ending.Attempts == 0
-	t.err = lease.CauseText(out.err)
+func (t *Target) pause(until lease.Time, earlyProbe bool) {
+	t.ProbeAt, t.EarlyProbe = until, earlyProbe
 }
+
+func (t *Target) failed(now lease.Time, out outcome) {
+	t.err = lease.CauseText(out.err)
+	t.quietUntil = now.Add(min(backend.RequestedPause(out.err), maxRequestedPause))
+	t.noteFailedPath(out.lease)
+}
+
+func (t *Target) noteFailedPath(l *lease.Lease) {
+	failed := l.Path()
+	t.FailedPaths = append(slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == failed }), failed)
+	t.FailedPaths = t.FailedPaths[max(len(t.FailedPaths)-maxFailedPaths, 0):]
+}
+
+// turn ranks a lease as a probe: 0 if no attempt has failed at its path, and the higher, the more recently one has.
+func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l.Path()) + 1 }
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.
 func (t *Target) responded(now lease.Time) {
 	*t = Target{Calls: t.Calls, Credentials: t.Credentials, Recovering: true, From: now}
 }
 
-// beginProbe records that a probe with this lease begins.
-func (t *Target) beginProbe(id string, now lease.Time) { t.probe, t.early = id, now < t.ProbeAt }
+// beginProbe records that a probe with this lease begins. It uses up EarlyProbe, whatever its outcome will be.
+func (t *Target) beginProbe(id string, now lease.Time) {
+	t.probe, t.early, t.EarlyProbe = id, now < t.ProbeAt, false
+}
 
 // callsLeft returns how many attempts may begin at now; see Window.left.
 func (t *Target) callsLeft(rate int, now lease.Time) (n int, next lease.Time) {

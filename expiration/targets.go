@@ -84,14 +84,13 @@ func (r *run) target(mount string) *Target {
 
 // allowEarlyProbes allows one early probe each time that a connection which was down responds to any call, such as an issuance or
 // the test of an idle connection. Other successes prove nothing: they may be of another connection, or only revocations may fail.
-func (r *run) allowEarlyProbes() {
+func (r *run) allowEarlyProbes(now lease.Time) {
 	for id, t := range r.busy.Targets {
-		if !t.Open || r.busy.Mounts[id] > 0 { // an attempt from before the recovery may still fail
+		if !t.Open || now < t.quietUntil || r.busy.Mounts[id] > 0 { // an attempt from before the recovery may still fail
 			continue
 		}
 		if at := r.Backends.Calls().Recovered(id); at > t.recovered {
-			t.recovered = at
-			t.UntriedFailed = false // the next lease that was never tried need not wait
+			t.recovered, t.EarlyProbe = at, true
 		}
 	}
 }
