@@ -24,6 +24,8 @@ const (
 	moveInterval = time.Second
 	// journalPause is the number of intervals until a journal that could not be created is tried again.
 	journalPause = 60
+	// deleteStep is the number of old entries that one transaction deletes.
+	deleteStep = 1024
 )
 
 // journaledLog is raft's log. The database that has it needs two syncs for an append and copies whole pages. The journal needs one
@@ -250,7 +252,7 @@ func (l *journaledLog) DeleteRange(from, to uint64) error {
 	}
 	l.mu.RUnlock()
 	if to < stored { // appends go on meanwhile
-		return l.db.DeleteRange(from, to)
+		return l.deleteInSteps(from, to)
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -277,6 +279,22 @@ func (l *journaledLog) DeleteRange(from, to uint64) error {
 	l.last = last
 	l.mu.Unlock()
 	return nil
+}
+
+// deleteInSteps deletes old entries from the database. It has one writer at a time, and a single transaction can take seconds if the
+// entries are no longer cached. A vote would wait for that, and so would the election.
+func (l *journaledLog) deleteInSteps(from, to uint64) error {
+	for {
+		first, err := l.db.FirstIndex() // the log may have a gap, where a snapshot was installed
+		if from = max(from, first); err != nil || first == 0 || from > to {
+			return err
+		}
+		end := min(from+deleteStep-1, to)
+		if err := l.db.DeleteRange(from, end); err != nil {
+			return err
+		}
+		from = end + 1
+	}
 }
 
 // renew replaces the journal, if there is one, by a new file. Appends go on while that is created.

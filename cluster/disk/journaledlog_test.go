@@ -222,3 +222,37 @@ func TestADamagedJournalIsRefused(t *testing.T) {
 		})
 	}
 }
+
+// watchedDatabase reports each transaction that deletes entries.
+type watchedDatabase struct {
+	database
+	deleted func()
+}
+
+func (d watchedDatabase) DeleteRange(from, to uint64) error {
+	defer d.deleted()
+	return d.database.DeleteRange(from, to)
+}
+
+// TestL1_OldEntriesAreDeletedInSteps: a vote waits for at most one step, and a crash after any of them leaves the newer entries.
+func TestL1_OldEntriesAreDeletedInSteps(t *testing.T) {
+	const afterGap = 1_000_000
+	dir := t.TempDir()
+	db, err := openDatabase(filepath.Join(dir, logName))
+	must(t, err)
+	defer db.Close()
+	must(t, db.StoreLogs(testEntries(1, deleteStep+10, 1)))
+	must(t, db.StoreLogs(testEntries(afterGap, afterGap+2*deleteStep, 1)))
+	var firsts []uint64
+	log, err := openJournaledLog(watchedDatabase{db, func() {
+		first, err := db.FirstIndex()
+		must(t, err)
+		firsts = append(firsts, first)
+	}}, dir)
+	must(t, err)
+
+	must(t, log.DeleteRange(1, afterGap+deleteStep+5))
+	if want := []uint64{deleteStep + 1, afterGap, afterGap + deleteStep, afterGap + deleteStep + 6}; !slices.Equal(firsts, want) {
+		t.Errorf("after each transaction the log began at %v, want %v", firsts, want)
+	}
+}
