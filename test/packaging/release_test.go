@@ -22,9 +22,10 @@ import (
 func TestRelease(t *testing.T) {
 	t.Parallel()
 	versions, platform := releaseVersions(t), "linux/"+runtime.GOARCH
-	first := release(t, "TZ=UTC", platform)
+	const yearEnd = "SOURCE_DATE_EPOCH=1767225599" // in Tokyo, every part of its date is different
+	first := release(t, []string{yearEnd, "TZ=UTC"}, platform)
 	sums := read(t, filepath.Join(first, "SHA256SUMS"))
-	if second := read(t, filepath.Join(release(t, "TZ=Asia/Tokyo", platform), "SHA256SUMS")); second != sums {
+	if second := read(t, filepath.Join(release(t, []string{yearEnd, "TZ=Asia/Tokyo"}, platform), "SHA256SUMS")); second != sums {
 		t.Errorf("two builds differ:\n%s\n%s", sums, second)
 	}
 	run(t, first, nil, "sha256sum", "--check", "--strict", "SHA256SUMS")
@@ -52,7 +53,7 @@ func TestRelease(t *testing.T) {
 // The binaries for other systems cannot be run here. They are compiled without optimization, which is faster.
 func TestReleaseForOtherSystems(t *testing.T) {
 	t.Parallel()
-	dir := release(t, "GOFLAGS='-gcflags=all=-N -l -dwarf=false'", "darwin/arm64", "windows/amd64")
+	dir := release(t, []string{"GOFLAGS='-gcflags=all=-N -l -dwarf=false'"}, "darwin/arm64", "windows/amd64")
 	run(t, dir, nil, "sha256sum", "--check", "--strict", "SHA256SUMS")
 	prefix := "leasehold_" + releaseVersions(t).Product
 	run(t, dir, nil, "tar", "-xf", prefix+"_darwin_arm64.tar.gz")
@@ -85,9 +86,9 @@ func releaseVersions(t *testing.T) harness.Versions {
 }
 
 // release runs scripts/release.sh and returns the output directory.
-func release(t *testing.T, env string, platforms ...string) string {
+func release(t *testing.T, env []string, platforms ...string) string {
 	t.Helper()
-	out := run(t, root, []string{env, "LEASEHOLD_DIST=" + t.TempDir()}, "scripts/release.sh", platforms...)
+	out := run(t, root, append(env, "LEASEHOLD_DIST="+t.TempDir()), "scripts/release.sh", platforms...)
 	return strings.TrimSpace(out)
 }
 

@@ -3,6 +3,8 @@ package shellcmd
 import (
 	"fmt"
 	"os"
+	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -30,6 +32,9 @@ sets their date.`,
 		root := cmd.Root()
 		root.DisableAutoGenTag = true // omits the line with the generator and the date
 		header := doc.GenManHeader{Section: "1", Source: "Leasehold " + root.Version, Manual: "Leasehold"}
+		if seconds, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64); err == nil {
+			header.Date = new(time.Unix(seconds, 0).UTC()) // cobra would use the local time zone
+		}
 		if err := doc.GenManTree(root, &header, dir); err != nil {
 			return kit.Local(err, "writing the pages", "another directory that you can write to.")
 		}
