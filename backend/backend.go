@@ -239,6 +239,8 @@ type Plan struct {
 	// with the intent, so that Destroy works even after the role and the configuration have been deleted.
 	Target   bool
 	Internal []byte
+	// Connection is where the object is created, named as for NoteContactAt. Each connection has its own circuit breaker.
+	Connection string
 	// ExternalName makes the name of the object from the cluster's mark, which the name must contain, and the random part of the
 	// lease ID, which makes the name unique. A second name for the same lease has a dash and a tag at the end of mark. Nil means
 	// DefaultName.

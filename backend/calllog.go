@@ -22,9 +22,6 @@ const (
 	minPrune = 64
 )
 
-// callee is a connection of a mount. connection is "" if the engine does not tell its targets apart.
-type callee struct{ mountID, connection string }
-
 // Call is the last call through a connection of a mount.
 type Call struct {
 	MountID string     `json:"mount"`
@@ -64,7 +61,12 @@ func NewCallLog(now func() lease.Time, exists func(mountID, connection string) b
 
 // Last returns the last call through any connection of a mount, and whether one is known.
 func (l *CallLog) Last(mountID string) (last Call, known bool) {
-	for _, call := range l.of(mountID) {
+	return l.LastAt(lease.Endpoint{MountID: mountID})
+}
+
+// LastAt is Last for an endpoint.
+func (l *CallLog) LastAt(e lease.Endpoint) (last Call, known bool) {
+	for _, call := range l.at(e) {
 		if call.Time > last.Time {
 			last, known = call, true
 		}
@@ -72,25 +74,28 @@ func (l *CallLog) Last(mountID string) (last Call, known bool) {
 	return last, known
 }
 
-// Recovered returns when a connection of a mount last responded after it was down, zero if none has.
-func (l *CallLog) Recovered(mountID string) (at lease.Time) {
-	for _, call := range l.of(mountID) {
+// Recovered returns when a connection of an endpoint last responded after it was down, zero if none has.
+func (l *CallLog) Recovered(e lease.Endpoint) (at lease.Time) {
+	for _, call := range l.at(e) {
 		at = max(at, call.recovered)
 	}
 	return at
 }
 
-// Down returns why a mount's target counts as down, or nil: its circuit breaker is open, or the last calls through a connection
+// Down returns why a mount's target counts as down, or nil: a circuit breaker is open, or the last calls through a connection
 // have all failed. connections names those, first the one that has failed longest. Down reads the state, so it must not be called
 // inside a view.
 func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []string) {
-	failing := l.failing(m.ID)
-	slices.SortFunc(failing, func(a, b Call) int { return cmp.Compare(a.FailingSince, b.FailingSince) })
+	outages := slices.Clone(m.Outages)
+	for _, call := range l.failing(m.ID) {
+		outages = append(outages, lease.TargetDown{Connection: call.Connection, Since: call.FailingSince, Error: call.Error})
+	}
+	slices.SortFunc(outages, func(a, b lease.TargetDown) int { return cmp.Compare(a.Since, b.Since) })
 	down = m.Down
-	for _, call := range failing {
-		down = cmp.Or(down, &lease.TargetDown{Since: call.FailingSince, Error: call.Error})
-		if call.Connection != "" {
-			connections = append(connections, call.Connection)
+	for _, outage := range outages {
+		down = cmp.Or(down, &outage)
+		if outage.Connection != "" && !slices.Contains(connections, outage.Connection) {
+			connections = append(connections, outage.Connection)
 		}
 	}
 	return down, connections
@@ -114,6 +119,11 @@ func (l *CallLog) failing(mountID string) []Call {
 	return slices.DeleteFunc(l.of(mountID), func(c Call) bool { return c.Failures < downAfter || !l.exists(mountID, c.Connection) })
 }
 
+// at returns the last call through each connection that the leases of an endpoint may have: any, unless it names one.
+func (l *CallLog) at(e lease.Endpoint) []Call {
+	return slices.DeleteFunc(l.of(e.MountID), func(c Call) bool { return e.Connection != "" && c.Connection != e.Connection })
+}
+
 // of returns the last call through each connection of a mount.
 func (l *CallLog) of(mountID string) []Call {
 	if l == nil {
@@ -124,11 +134,11 @@ func (l *CallLog) of(mountID string) []Call {
 	return slices.Collect(maps.Values(l.last[mountID]))
 }
 
-func (l *CallLog) record(at callee, kind, result string, err error) {
+func (l *CallLog) record(at lease.Endpoint, kind, result string, err error) {
 	if l == nil || result == "" {
 		return
 	}
-	call := Call{MountID: at.mountID, Connection: at.connection, Kind: kind, Result: result, Time: l.now()}
+	call := Call{MountID: at.MountID, Connection: at.Connection, Kind: kind, Result: result, Time: l.now()}
 	call.CallerLeft = result == CallCanceled || errors.Is(err, errNoResponse)
 	if err != nil {
 		call.Error = lease.ErrorText(err)
@@ -136,7 +146,7 @@ func (l *CallLog) record(at callee, kind, result string, err error) {
 	defer l.prune()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.last[at.mountID][at.connection]
+	before := l.last[at.MountID][at.Connection]
 	if result == CallCanceled && before.Result == CallFailed {
 		return // it neither continues nor ends a series of failures
 	}

@@ -71,7 +71,7 @@ func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, connection := range c.used {
-		at := callee{mountID, connection}
+		at := lease.Endpoint{MountID: mountID, Connection: connection}
 		if i < len(c.used)-1 {
 			l.record(at, kind, CallOK, nil)
 		} else {
@@ -87,7 +87,7 @@ func (l *CallLog) NoteRotation(ctx context.Context, watch awake.Stopwatch, mount
 	if own, ok := errors.AsType[*lease.Error](outcome.Err); ok && own.Code != lease.Upstream {
 		return
 	}
-	l.note(ctx, watch, callee{mountID, outcome.Connection}, CallRotate, outcome.Err)
+	l.note(ctx, watch, lease.Endpoint{MountID: mountID, Connection: outcome.Connection}, CallRotate, outcome.Err)
 }
 
 // NoteCheck records the outcome of a check. Any error is a failure and not a refusal, which would end a series of failures.
@@ -95,7 +95,7 @@ func (l *CallLog) NoteCheck(ctx context.Context, watch awake.Stopwatch, mountID,
 	if err != nil {
 		err = errors.New(lease.ErrorText(err))
 	}
-	l.note(ctx, watch, callee{mountID, connection}, CallCheck, err)
+	l.note(ctx, watch, lease.Endpoint{MountID: mountID, Connection: connection}, CallCheck, err)
 }
 
 // ReportCheck records that the target was contacted with the stored settings of a connection, which is named as for NoteContactAt.
@@ -108,7 +108,7 @@ func (r *Request) ReportCheck(ctx context.Context, connection string, err error)
 
 // note records a call that has ended with err. Of canceled calls only an issuance can count as failed, since only there a rollback
 // follows that clears a target which is merely slow.
-func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, at callee, kind string, err error) {
+func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, at lease.Endpoint, kind string, err error) {
 	switch {
 	case err != nil && watch.MostlyPaused(): // not the target's fault
 	case err == nil || !errors.Is(ctx.Err(), context.Canceled):

@@ -15,11 +15,12 @@
 //   - A mount whose target fails or hangs delays only its own leases (L7, L12). It has its own slots, each call has a deadline,
 //     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
 //     occupies a worker; the number of such calls is limited too.
-//   - While a target is down, its leases only have to wait (L5). After five failures in a row the circuit breaker of its mount
+//   - The connections of a mount share its slots evenly, and each has its own queue and circuit breaker (lease.Endpoint).
+//   - While a target is down, its leases only have to wait (L5). After five failures in a row the circuit breaker of its endpoint
 //     opens. The target is then probed with one call at a time, at most five minutes apart, until it responds. Then everything
 //     that waits becomes due at once, irrevocable leases too. Only failures of the target count: not permanent errors, not errors
 //     before the call, and not failures of leases that are irrevocable already. The state records whether a breaker is open
-//     (lease.Mount.Down), so that the next leader begins with a probe.
+//     (lease.Mount.Outages), so that the next leader begins with a probe.
 //   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.

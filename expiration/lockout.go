@@ -3,6 +3,7 @@ package expiration
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime/debug"
 	"time"
 
@@ -28,11 +29,11 @@ const (
 func (r *run) lockOut(ctx context.Context, b Batch) {
 	lo := r.busy.LockOuts[b.Mount]
 	if lo == nil {
-		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}}
+		lo = &LockOut{Passed: map[lease.Endpoint]Cursor{}, Running: map[string]bool{}, Counted: map[string]bool{}}
 		r.busy.LockOuts[b.Mount] = lo
 	}
 	if len(b.IDs) == 0 {
-		lo.Passed = b.Passed
+		maps.Copy(lo.Passed, b.Passed)
 		return
 	}
 	r.beginBatch(lo, b)
@@ -41,7 +42,7 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 			r.endBatch(lo, b)
 			return
 		}
-		lo.Passed = b.Passed
+		maps.Copy(lo.Passed, b.Passed)
 		r.tasks.Go(func() {
 			disabled, err := r.disable(ctx, b.Mount, claim)
 			r.done <- func() {
@@ -94,15 +95,25 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	if err != nil {
 		disabled = len(claimed) // the response may have been lost
 	}
-	r.target(b.Mount).Credentials.add(now, disabled)
+	r.rate(b.Mount).Credentials.add(now, disabled)
 }
 
-// updateLockOuts forgets mounts at which nothing waits. After an outage a mount begins again, since its last batches have failed.
+// updateLockOuts forgets mounts at which nothing waits. After an outage an endpoint begins again, since its last batches have failed.
+// That also ends the pause which they have caused.
 func (r *run) updateLockOuts(v *fsm.View) {
 	for id, lo := range r.busy.LockOuts {
-		t := r.busy.Targets[id]
-		if len(lo.Running) == 0 && (v.MountCounts(id).Of(lease.Revoking) == 0 || t != nil && t.Open) {
+		if len(lo.Running) > 0 {
+			continue
+		}
+		if v.MountCounts(id).Of(lease.Revoking) == 0 {
 			delete(r.busy.LockOuts, id)
+			continue
+		}
+		for e := range lo.Passed {
+			if r.busy.isOpen(e) {
+				delete(lo.Passed, e)
+				lo.NextAt = 0
+			}
 		}
 	}
 }

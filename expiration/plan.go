@@ -14,7 +14,7 @@ import (
 const (
 	MaxExpire         = 512              // leases ended by one Expire command
 	maxRefBytes       = 48 << 10         // of lease IDs in one command, so that it stays far below the maximum size of a command
-	maxScan           = 2048             // waiting leases of one mount that each query of a plan looks at
+	maxScan           = 2048             // waiting leases of one endpoint that each query of a plan looks at
 	MaxSweeps         = 32               // revocation jobs swept at once
 	sweepBudget       = fsm.MaxSweep     // leases and tokens that one step of each job may end together
 	claimTimeoutGrace = 10 * time.Second // time between the deadline of the last call and the time-out of its claim
@@ -36,7 +36,9 @@ type InProgress struct {
 	Expiring, Claiming, Ticking bool // such a command is outstanding
 	Retrying, Reporting         bool // such a command is outstanding
 
-	Targets map[string]*Target // what is known about targets, by mount UUID
+	Attempts map[lease.Endpoint]int     // number of Leases
+	Targets  map[lease.Endpoint]*Target // what is known about targets
+	Rates    map[string]*Rate           // by mount UUID
 
 	LockOuts   map[string]*LockOut         // by mount UUID
 	Batches    int                         // number of batches under way
@@ -51,9 +53,10 @@ type InProgress struct {
 
 // Claim is an attempt at one lease that the plan wants to make.
 type Claim struct {
-	ID, Mount string
-	Probe     bool // its result decides when the next probe may be made
-	Rated     bool // counts towards the mount's rate
+	ID string
+	lease.Endpoint
+	Probe bool // its result decides when the next probe may be made
+	Rated bool // counts towards the mount's rate
 }
 
 // Todo is the result of a plan: what to do now.
@@ -115,7 +118,7 @@ func inTurn(mounts []string, last string) []string {
 type mountQueue struct {
 	mount  string
 	leases []*lease.Lease
-	probe  bool
+	probes map[string]bool // IDs
 	rated  bool
 }
 
@@ -188,7 +191,7 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 			slots = min(slots, 2-busy.Mounts[mount]) // the batch and one attempt
 		}
 		if conf.RevokeRate > 0 {
-			left, next := busy.Targets[mount].callsLeft(conf.RevokeRate, now)
+			left, next := busy.Rates[mount].callsLeft(conf.RevokeRate, now)
 			slots = min(slots, left)
 			todo.wakeAt(now, next)
 		}
@@ -207,7 +210,7 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 		})
 	}
 	roundRobin(queues, func(from mountQueue, l *lease.Lease) bool {
-		todo.Claim = append(todo.Claim, Claim{ID: l.ID, Mount: from.mount, Probe: from.probe, Rated: from.rated})
+		todo.Claim = append(todo.Claim, Claim{ID: l.ID, Endpoint: l.Endpoint(), Probe: from.probes[l.ID], Rated: from.rated})
 		todo.LastClaimMount = from.mount
 		todo.ClaimTimeout = max(todo.ClaimTimeout, timeouts[from.mount]+claimTimeoutGrace)
 		free--

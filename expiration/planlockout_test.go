@@ -1,6 +1,7 @@
 package expiration_test
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -51,23 +52,25 @@ func TestPlansOfLockOuts(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, run))
 		conf := lease.MountConfig{RevokeConcurrency: 1 + rng.IntN(3), RevokeRate: rng.IntN(2) * rng.IntN(20)}
 		p := randomBacklog(t, rng, conf)
-		lo, running := new(expiration.LockOut), id("a/creds", rng.IntN(backlogSize))
+		lo, running := &expiration.LockOut{Passed: map[lease.Endpoint]expiration.Cursor{}}, id("a/creds", rng.IntN(backlogSize))
 		var all []string
 		for range 10 {
-			target := &expiration.Target{Open: rng.IntN(8) == 0, Credentials: slices.Repeat([]lease.Time{p.now}, rng.IntN(5))}
+			target := &expiration.Target{Open: rng.IntN(8) == 0}
+			used := &expiration.Rate{Credentials: slices.Repeat([]lease.Time{p.now}, rng.IntN(5))}
 			calls := rng.IntN(conf.RevokeConcurrency + 1)
 			todo := p.plan(&expiration.InProgress{
-				CanLockOut: anyType, LockOuts: map[string]*expiration.LockOut{"a": lo}, Targets: map[string]*expiration.Target{"a": target},
-				Leases: map[string]bool{running: true}, Mounts: map[string]int{"a": calls},
+				CanLockOut: anyType, LockOuts: map[string]*expiration.LockOut{"a": lo}, Targets: targets{atA: target},
+				Leases: map[string]bool{running: true}, Mounts: map[string]int{"a": calls}, Rates: map[string]*expiration.Rate{"a": used},
 			})
 			var ids []string
 			for _, b := range todo.Batches {
-				ids, lo.Passed = append(ids, b.IDs...), b.Passed
+				ids = append(ids, b.IDs...)
+				maps.Copy(lo.Passed, b.Passed)
 			}
 			switch {
 			case calls+len(todo.Claim)+min(len(ids), 1) > conf.RevokeConcurrency:
 				t.Fatalf("run %d: %+v needs too many slots", run, todo)
-			case conf.RevokeRate > 0 && len(ids)+len(todo.Claim) > max(conf.RevokeRate-len(target.Credentials), 0):
+			case conf.RevokeRate > 0 && len(ids)+len(todo.Claim) > max(conf.RevokeRate-len(used.Credentials), 0):
 				t.Fatalf("run %d: %+v exceeds the rate", run, todo)
 			case len(ids) > 0 && target.Open, slices.Contains(ids, running):
 				t.Fatalf("run %d: %+v despite an open breaker or a running attempt", run, todo)

@@ -12,6 +12,13 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+type targets = map[lease.Endpoint]*expiration.Target
+
+var (
+	atA    = lease.Endpoint{MountID: "a"}
+	oneAtA = map[lease.Endpoint]int{atA: 1}
+)
+
 // failed makes one failing attempt at each lease. The next attempt is due after retry.
 func (p *planner) failed(retry time.Duration, permanent bool, ids ...string) {
 	for _, id := range ids {
@@ -38,7 +45,7 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 			expiration.InProgress{}, false, "", false},
 		{"only others have failed: at once", expiration.Target{Open: true, ProbeAt: soon, EarlyProbe: true}, expiration.InProgress{},
 			false, "a4", true},
-		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Mounts: map[string]int{"a": 1}}, false, "", false},
+		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Attempts: oneAtA}, false, "", false},
 		{"what is being claimed is not claimed again", expiration.Target{Open: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true}}, false, "a2", true},
 		{"where all have been tried, the one that waits longest", expiration.Target{Open: true},
@@ -68,7 +75,7 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 					Ids: []string{id("a/creds", 0), id("a/creds", 1), id("a/creds", 2), id("a/creds", 3), id("a/creds", 4)}, Force: true,
 				})
 			}
-			c.busy.Targets = map[string]*expiration.Target{"a": &c.target}
+			c.busy.Targets = targets{atA: &c.target}
 			todo := p.plan(&c.busy)
 			probe := len(todo.Claim) > 0 && todo.Claim[0].Probe
 			if got := claimIDs(todo); got != c.want || probe != c.probe {
@@ -104,8 +111,7 @@ func TestPlanClaimsDoNotWaitForAnotherMount(t *testing.T) {
 		p.revoking(m+"/creds", 9)
 	}
 	now := p.now
-	busy := expiration.InProgress{Targets: map[string]*expiration.Target{
-		"a": {Open: true, ProbeAt: now.Add(time.Minute)},
+	busy := expiration.InProgress{Targets: targets{atA: {Open: true, ProbeAt: now.Add(time.Minute)}}, Rates: map[string]*expiration.Rate{
 		"b": {Calls: []lease.Time{now.Add(-2 * time.Second), now.Add(-time.Second), now.Add(-999 * time.Millisecond), now, now}},
 	}}
 	todo := p.plan(&busy)
@@ -113,11 +119,11 @@ func TestPlanClaimsDoNotWaitForAnotherMount(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for _, c := range todo.Claim {
-		if c.Rated != (c.Mount == "b") || c.Probe {
+		if c.Rated != (c.MountID == "b") || c.Probe {
 			t.Errorf("%+v: rated, or a probe", c)
 		}
 	}
-	busy.Targets["b"].Calls = []lease.Time{now.Add(-900 * time.Millisecond), now, now, now}
+	busy.Rates["b"].Calls = []lease.Time{now.Add(-900 * time.Millisecond), now, now, now}
 	todo = p.plan(&busy)
 	if got, want := claimIDs(todo), "c0 c1 c2"; got != want || todo.Wake != now.Add(100*time.Millisecond) {
 		t.Errorf("at its rate: got %q and wake %s, want %q and when the first of four calls is a second ago", got, todo.Wake, want)
@@ -167,7 +173,7 @@ func TestPlanRetries(t *testing.T) {
 	p.failed(0, true, givenUp...)
 
 	target := &expiration.Target{Open: true}
-	busy := expiration.InProgress{Targets: map[string]*expiration.Target{"a": target}, Claiming: true}
+	busy := expiration.InProgress{Targets: targets{atA: target}, Claiming: true}
 	if r := p.plan(&busy).Retry; r != nil {
 		t.Errorf("open, and some are due: %+v, want none made due", r)
 	}
@@ -200,15 +206,15 @@ func TestPlanRetries(t *testing.T) {
 	}
 	for what, change := range map[string]func(*expiration.InProgress){
 		"it is not time": func(b *expiration.InProgress) {
-			b.Targets["a"] = &expiration.Target{Open: true, ProbeAt: p.now + 1}
+			b.Targets[atA] = &expiration.Target{Open: true, ProbeAt: p.now + 1}
 		},
-		"a call runs":                func(b *expiration.InProgress) { b.Mounts = map[string]int{"a": 1} },
+		"a call runs":                func(b *expiration.InProgress) { b.Attempts = oneAtA },
 		"such a command is out":      func(b *expiration.InProgress) { b.Retrying = true },
-		"the target answers":         func(b *expiration.InProgress) { b.Targets["a"] = &expiration.Target{} },
+		"the target answers":         func(b *expiration.InProgress) { b.Targets[atA] = &expiration.Target{} },
 		"nothing is known of it":     func(b *expiration.InProgress) { b.Targets = nil },
-		"the mount is known no more": func(b *expiration.InProgress) { b.Targets = map[string]*expiration.Target{"x": {Open: true}} },
+		"the mount is known no more": func(b *expiration.InProgress) { b.Targets = targets{{MountID: "x"}: {Open: true}} },
 	} {
-		b := expiration.InProgress{Targets: map[string]*expiration.Target{"a": {Open: true}}, Claiming: true}
+		b := expiration.InProgress{Targets: targets{atA: {Open: true}}, Claiming: true}
 		change(&b)
 		if p.plan(&b).Retry != nil {
 			t.Errorf("%s: one is made due", what)
@@ -247,7 +253,7 @@ func TestPlanReports(t *testing.T) {
 	} {
 		p.do(&command.SetMountHealth{Epoch: 1, Id: "a", Error: c.down})
 		got := ""
-		if r := p.plan(&expiration.InProgress{Targets: map[string]*expiration.Target{"a": c.target}, Reporting: c.busy}).Report; r != nil {
+		if r := p.plan(&expiration.InProgress{Targets: targets{atA: c.target}, Reporting: c.busy}).Report; r != nil {
 			got = "up"
 			if c.down == "" {
 				got = "down"

@@ -127,17 +127,18 @@ type attempt struct {
 	earlierEnds []chan struct{} // see expectEnds
 }
 
-// refusalCounts reports whether err refuses only this lease, and so shows that the target works. An irrevocable lease does not count
-// while others wait or a connection is down: it would close the breaker again and again, at the cost of the leases of another server.
+// refusalCounts reports whether err refuses only this lease, and so shows that the target works. An irrevocable lease that names no
+// connection does not count while others wait or a connection is down: it would close the breaker again and again, at the cost of the
+// leases of another server.
 func (a *attempt) refusalCounts(err error) bool {
 	if !backend.IsPermanent(err) || backend.IsUnusable(err) {
 		return false
 	}
-	if a.lease.Status != lease.Irrevocable {
+	if a.lease.Status != lease.Irrevocable || a.lease.Connection != "" {
 		return true
 	}
 	var othersWait bool
-	a.State.Read(func(v *fsm.View) { othersWait = v.MountCounts(a.lease.MountID).Of(lease.Revoking) > 0 })
+	a.State.Read(func(v *fsm.View) { othersWait = v.EndpointCounts(a.lease.Endpoint()).Of(lease.Revoking) > 0 })
 	_, down := a.Backends.Calls().Down(a.mount)
 	return !othersWait && len(down) == 0
 }

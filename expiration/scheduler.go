@@ -90,7 +90,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	r := &run{
 		Config: s.cfg, metrics: s.metrics,
 		busy: InProgress{Leases: map[string]bool{}, Mounts: map[string]int{}, Sweeps: map[uint64]int{},
-			Targets: map[string]*Target{}, LockOuts: map[string]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
+			Attempts: map[lease.Endpoint]int{}, Targets: map[lease.Endpoint]*Target{}, Rates: map[string]*Rate{},
+			LockOuts: map[string]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
 		// Every task sends once, so with this capacity no task ever blocks.
 		done: make(chan func(), s.cfg.Workers+MaxSlow+MaxSweeps+MaxBatches+5),
 	}
@@ -157,8 +158,9 @@ func (r *run) step(ctx context.Context) time.Duration {
 	}
 	var todo Todo
 	requested := r.State.TakeRequestedRetries()
-	r.allowEarlyProbes(now)
+	r.probeRecovered(now)
 	r.noteSlow(now)
+	r.forgetIdleRates(now)
 	r.State.Read(func(v *fsm.View) {
 		r.updateTargets(now, v, requested)
 		r.updateLockOuts(v)
@@ -279,7 +281,8 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 	for _, c := range claims {
 		cmd.Ids = append(cmd.Ids, c.ID)
 		r.busy.Leases[c.ID] = true
-		r.busy.Mounts[c.Mount]++
+		r.busy.Mounts[c.MountID]++
+		r.busy.Attempts[c.Endpoint]++
 	}
 	r.busy.Claiming = true
 	r.propose(ctx, cmd, func(res fsm.Result, err error) {
@@ -296,7 +299,7 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 				r.begin(c)
 				r.work(ctx, l, timeout)
 			} else {
-				r.release(c.ID, c.Mount)
+				r.release(c.ID, c.Endpoint)
 			}
 		}
 	})
@@ -336,16 +339,19 @@ func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 		out := r.revoke(ctx, a)
 		r.done <- func() {
 			r.ended(l.ID)
-			r.release(l.ID, l.MountID)
+			r.release(l.ID, l.Endpoint())
 			r.noteOutcome(out)
 		}
 	}()
 }
 
 // release frees a lease's slot.
-func (r *run) release(id, mount string) {
+func (r *run) release(id string, e lease.Endpoint) {
 	delete(r.busy.Leases, id)
-	r.freeSlot(mount)
+	if r.busy.Attempts[e]--; r.busy.Attempts[e] == 0 {
+		delete(r.busy.Attempts, e)
+	}
+	r.freeSlot(e.MountID)
 }
 
 func (r *run) freeSlot(mount string) {

@@ -8,23 +8,23 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// breakerFailures is the number of consecutive failures, over all leases of a mount, that opens its circuit breaker.
+// breakerFailures is the number of consecutive failures, over all leases of an endpoint, that opens its circuit breaker.
 const breakerFailures = 5
 
-// maxRequestedRetries is the maximum number of leases of one mount that wait for an attempt requested by a user.
+// maxRequestedRetries is the maximum number of leases of one endpoint that wait for an attempt requested by a user.
 const maxRequestedRetries = 64
 
 // maxFailedPaths limits Target.FailedPaths.
 const maxFailedPaths = 64
 
-// Target is what this leadership has learned about a mount's target from its attempts: the state of the mount's circuit breaker,
-// and how much of its rate is used. Nothing is known about a target that is nil.
+// Target is what this leadership has learned about a lease.Endpoint from its attempts: the state of its circuit breaker. Nothing is
+// known about a target that is nil.
 //
 // While the breaker is open, one attempt is made at a time, a probe, with growing pauses. So the other leases lose none of their
 // quick attempts to an outage. Probes prefer leases that were never tried, since leases that fail for reasons of their own must
 // not hide that the target works for others. For the same reason they take turns among the leases' paths, which may be roles at
-// different servers. In addition to the probes, leases are tried that users name in a request, and leases that are revoked by
-// force, which are removed in any case.
+// different servers if the endpoint names no connection. In addition to the probes, leases are tried that users name in a request,
+// and leases that are revoked by force, which are removed in any case.
 type Target struct {
 	Open             bool
 	ProbeAt          lease.Time // when the next probe may be made
@@ -32,7 +32,7 @@ type Target struct {
 	FailedPaths      []string   // of the leases whose attempts failed, the latest last
 
 	// EarlyProbe allows one probe before ProbeAt, with a lease that was never tried. It is set when the pause is due to a lease that
-	// had failed before, and when a connection recovers.
+	// had failed before.
 	EarlyProbe bool
 
 	// Recovering is set when the target responds again and waiting leases are made due in steps. From and After are the position
@@ -41,19 +41,13 @@ type Target struct {
 	From       lease.Time
 	After      string
 
-	// Calls holds the start times of the attempts in the last second, if the mount has a rate.
-	Calls Window
-	// Credentials holds when credentials were taken away, by an attempt or a lock-out. The rate applies to it separately, so an
-	// attempt after a lock-out does not count twice.
-	Credentials Window
-
 	failures int    // in a row
 	pauses   int    // between probes since the breaker opened
 	probe    string // ID of the lease that is being probed
 	early    bool   // this probe did not wait for ProbeAt
 	err      string // text of the last failure
 
-	recovered  lease.Time // only a connection that recovers after this allows an early probe
+	recovered  lease.Time // only a connection that recovers after this ends the pause
 	quietUntil lease.Time // the end of the pause that the target has requested
 }
 
@@ -148,7 +142,7 @@ func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.
 func (t *Target) responded(now lease.Time) {
-	*t = Target{Calls: t.Calls, Credentials: t.Credentials, Recovering: true, From: now}
+	*t = Target{Recovering: true, From: now}
 }
 
 // beginProbe records that a probe with this lease begins. It uses up EarlyProbe, whatever its outcome will be.
@@ -156,26 +150,8 @@ func (t *Target) beginProbe(id string, now lease.Time) {
 	t.probe, t.early, t.EarlyProbe = id, now < t.ProbeAt, false
 }
 
-// callsLeft returns how many attempts may begin at now; see Window.left.
-func (t *Target) callsLeft(rate int, now lease.Time) (n int, next lease.Time) {
-	if t == nil {
-		return rate, 0
-	}
-	return t.Calls.left(rate, now)
-}
-
-// credentialsLeft returns how many more credentials may be taken away at now; see Window.left.
-func (t *Target) credentialsLeft(rate int, now lease.Time) (n int, next lease.Time) {
-	if t == nil {
-		return rate, 0
-	}
-	return t.Credentials.left(rate, now)
-}
-
 // idle reports whether t holds nothing worth keeping.
-func (t *Target) idle(now lease.Time) bool {
-	return !t.Open && !t.Recovering && t.failures == 0 && len(t.Calls.lastSecond(now)) == 0 && len(t.Credentials.lastSecond(now)) == 0
-}
+func (t *Target) idle() bool { return !t.Open && !t.Recovering && t.failures == 0 }
 
 // retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it
 // is longer.

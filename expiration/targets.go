@@ -16,103 +16,109 @@ func (r *run) takeOver() {
 	r.State.TakeRequestedRetries()
 	r.State.Read(func(v *fsm.View) {
 		for _, m := range v.DownMounts() {
-			r.busy.Targets[m.ID] = &Target{Open: true, err: m.Down.Error}
+			for _, down := range m.Outages {
+				r.busy.Targets[lease.Endpoint{MountID: m.ID, Connection: down.Connection}] = &Target{Open: true, err: down.Error}
+			}
 		}
 	})
 }
 
 // updateTargets adds the requested retries. It also forgets targets whose mount is gone or of which nothing is worth keeping, and
 // closes the breaker if no lease is left that could be used as a probe, or the target has recovered in a freeze.
-func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[string][]string) {
-	for id, t := range r.busy.Targets {
-		if v.Mount(id) == nil {
-			delete(r.busy.Targets, id)
+func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.Endpoint][]string) {
+	for e, t := range r.busy.Targets {
+		m := v.Mount(e.MountID)
+		if m == nil || t.idle() && m.DownAt(e.Connection) == nil {
+			delete(r.busy.Targets, e)
 			continue
 		}
 		if !t.Open {
-			if t.idle(now) && v.Mount(id).Down == nil {
-				delete(r.busy.Targets, id)
-			}
 			continue
 		}
-		waiting := v.MountCounts(id).Of(lease.Revoking) + v.MountCounts(id).Of(lease.Irrevocable)
-		if r.busy.Mounts[id] == 0 && (waiting == 0 || r.recoveredInFreeze(v.Mount(id), now)) {
+		counts := v.EndpointCounts(e)
+		waiting := counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable)
+		if r.busy.Attempts[e] == 0 && (waiting == 0 || r.recoveredInFreeze(m, e, now)) {
 			t.responded(now)
 			continue
 		}
-		t.RequestedRetries = append(t.RequestedRetries, requested[id]...)
+		t.RequestedRetries = append(t.RequestedRetries, requested[e]...)
 		t.RequestedRetries = slices.DeleteFunc(t.RequestedRetries, func(id string) bool { return !waits(v.Lease(id), now) })
 		t.RequestedRetries = t.RequestedRetries[:min(len(t.RequestedRetries), maxRequestedRetries)]
 	}
 }
 
 // recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe.
-func (r *run) recoveredInFreeze(m *lease.Mount, now lease.Time) bool {
-	if !m.IsFrozen(now) || m.Down == nil {
+func (r *run) recoveredInFreeze(m *lease.Mount, e lease.Endpoint, now lease.Time) bool {
+	down := m.DownAt(e.Connection)
+	if !m.IsFrozen(now) || down == nil {
 		return false
 	}
-	last, _ := r.Backends.Calls().Last(m.ID)
-	return last.Result == backend.CallOK && last.Time > m.Down.Since
+	last, _ := r.Backends.Calls().LastAt(e)
+	return last.Result == backend.CallOK && last.Time > down.Since
 }
 
 // begin records that the attempt at a claimed lease begins.
 func (r *run) begin(c Claim) {
 	if c.Rated {
-		t, now := r.target(c.Mount), r.Now()
-		t.Calls.add(now, 1)
-		if !r.busy.lockOut(c.Mount).Counted[c.ID] {
-			t.Credentials.add(now, 1)
+		used, now := r.rate(c.MountID), r.Now()
+		used.Calls.add(now, 1)
+		if !r.busy.lockOut(c.MountID).Counted[c.ID] {
+			used.Credentials.add(now, 1)
 		}
 	}
-	if lo := r.busy.LockOuts[c.Mount]; lo != nil {
+	if lo := r.busy.LockOuts[c.MountID]; lo != nil {
 		lo.Yield = false
 		delete(lo.Counted, c.ID)
 	}
 	if c.Probe {
-		r.target(c.Mount).beginProbe(c.ID, r.Now())
+		r.target(c.Endpoint).beginProbe(c.ID, r.Now())
 	}
 }
 
-func (r *run) target(mount string) *Target {
-	t := r.busy.Targets[mount]
+func (r *run) target(e lease.Endpoint) *Target {
+	t := r.busy.Targets[e]
 	if t == nil {
 		t = new(Target)
-		r.busy.Targets[mount] = t
+		r.busy.Targets[e] = t
 	}
 	return t
 }
 
-// allowEarlyProbes allows one early probe each time that a connection which was down responds to any call, such as an issuance or
-// the test of an idle connection. Other successes prove nothing: they may be of another connection, or only revocations may fail.
-func (r *run) allowEarlyProbes(now lease.Time) {
-	for id, t := range r.busy.Targets {
-		if !t.Open || now < t.quietUntil || r.busy.Mounts[id] > 0 { // an attempt from before the recovery may still fail
+// probeRecovered ends the pause between probes each time that a connection which was down responds to any call, such as an issuance
+// or the test of an idle connection. Other successes prove nothing: only revocations may fail.
+func (r *run) probeRecovered(now lease.Time) {
+	for e, t := range r.busy.Targets {
+		if !t.Open || now < t.quietUntil || r.busy.Attempts[e] > 0 { // an attempt from before the recovery may still fail
 			continue
 		}
-		if at := r.Backends.Calls().Recovered(id); at > t.recovered {
-			t.recovered, t.EarlyProbe = at, true
+		if at := r.Backends.Calls().Recovered(e); at > t.recovered {
+			t.recovered, t.ProbeAt = at, min(t.ProbeAt, now)
 		}
 	}
 }
 
 // noteOutcome updates what is known about the target after an attempt.
 func (r *run) noteOutcome(out outcome) {
-	if out.mount == nil || out.verdict != fails && r.busy.Targets[out.mount.ID] == nil {
+	e := out.lease.Endpoint()
+	if out.mount == nil || out.verdict != fails && r.busy.Targets[e] == nil {
 		return
 	}
-	t := r.target(out.mount.ID)
+	t, facts := r.target(e), []any{"mount", out.mount.Path}
+	if e.Connection != "" {
+		facts = append(facts, "connection", e.Connection)
+	}
 	switch t.noteOutcome(r.Now(), out, r.Rand()) {
 	case opened:
-		r.Log.Warn("a target does not respond: revocations of its mount are paused", "mount", out.mount.Path, "failures", t.failures,
-			"err", t.err, "next_probe", t.ProbeAt.Std())
+		r.Log.Warn("a target does not respond: its revocations are paused",
+			append(facts, "failures", t.failures, "err", t.err, "next_probe", t.ProbeAt.Std())...)
 	case closed:
-		r.Log.Info("a target responds again: revocations of its mount resume", "mount", out.mount.Path)
+		r.Log.Info("a target responds again: its revocations resume", facts...)
 	}
 }
 
 // retry makes leases due. If the outcome is unknown, the next plan contains the same step again.
 func (r *run) retry(ctx context.Context, step *Retry) {
-	t := r.busy.Targets[step.Mount]
+	t := r.busy.Targets[step.Endpoint]
 	from, after := t.From, t.After
 	done := func() {
 		if step.Walk && t.From == from && t.After == after { // no other outage has begun and ended in the meantime

@@ -43,7 +43,7 @@ func (c *core) newLease(r *Result, g *command.Grant, kind lease.Kind) (*lease.Le
 	l := &lease.Lease{
 		ID: g.Id, Renewable: g.Renewable, Seq: c.seq, Fence: lease.Fence(c.seq),
 		Source: c.leases.SharedSource(lease.Source{Namespace: m.Namespace, MountID: m.ID, Role: g.Role, Kind: kind,
-			MaxTTL: time.Duration(g.MaxTtl)}),
+			MaxTTL: time.Duration(g.MaxTtl), Connection: g.Connection}),
 		Request: c.leases.SharedRequest(lease.Request{Owner: owner.Hash, Address: c.addressOf(g.Address, owner),
 			TTL: time.Duration(wanted)}),
 	}

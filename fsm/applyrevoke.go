@@ -27,7 +27,7 @@ func (c *core) applyRevoke(r *Result, m *command.Revoke) {
 			r.Job = job
 		}
 		if c.leases.Get(id) == rec {
-			c.requestRetry(rec.Lease, maxRequestedRetriesOfMount)
+			c.requestRetry(rec.Lease, maxRequestedRetriesEach)
 		}
 		r.Count++
 	}
@@ -47,7 +47,7 @@ func (c *core) applyRetryRevocations(r *Result, m *command.RetryRevocations) {
 	}
 	limit := 1
 	if len(m.Ids) == 1 {
-		limit = maxRequestedRetriesOfMount
+		limit = maxRequestedRetriesEach
 	}
 	for _, id := range m.Ids {
 		rec := c.leases.Get(id)

@@ -30,7 +30,7 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 	list := func(from lease.Time, after string) string {
 		var got []string
 		w.s.Read(func(v *fsm.View) {
-			v.Attempts(targetMnt, from, after, func(l *lease.Lease) bool {
+			v.Attempts(lease.Endpoint{MountID: targetMnt}, from, after, func(l *lease.Lease) bool {
 				got = append(got, l.ID[len("db/creds/00"):]+"@"+since(l.Ending.NextAttempt))
 				return true
 			})
@@ -62,8 +62,8 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 				return len(*list) < 3
 			}
 		}
-		v.LatestAttempts(targetMnt, w.now, into(&latest))
-		v.Forced(targetMnt, w.now, into(&forced))
+		v.LatestAttempts(lease.Endpoint{MountID: targetMnt}, w.now, into(&latest))
+		v.Forced(lease.Endpoint{MountID: targetMnt}, w.now, into(&forced))
 		v.Ended(targetMnt, w.now, into(&ended))
 		if got := append(v.AttemptMounts(w.now), v.EndedMounts(w.now)...); !slices.Equal(got, []string{targetMnt, targetMnt}) {
 			t.Errorf("mounts %q", got)
@@ -92,9 +92,9 @@ func TestWhatIsAskedForIsBounded(t *testing.T) {
 		}
 	}
 	all := 0
-	for mount, asked := range w.s.TakeRequestedRetries() {
-		if len(asked) > 64 || asked[0] != mount+"/creds/0" {
-			t.Errorf("%s: %d asked for, the first %s; want at most 64, and the oldest", mount, len(asked), asked[0])
+	for e, asked := range w.s.TakeRequestedRetries() {
+		if len(asked) > 64 || asked[0] != e.MountID+"/creds/0" {
+			t.Errorf("%s: %d asked for, the first %s; want at most 64, and the oldest", e.MountID, len(asked), asked[0])
 		}
 		all += len(asked)
 	}

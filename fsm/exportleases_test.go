@@ -71,12 +71,16 @@ func (ts tallies[K]) compare(fail *failures, what string, got func(K) Tally) {
 
 func (c *core) checkCounts(fail *failures) {
 	all, ofMount, ofOwner, ofRole := tallies[string]{"": {}}, tallies[string]{}, tallies[string]{}, tallies[[2]string]{}
+	ofEndpoint, inUse := tallies[lease.Endpoint]{}, map[string]int{}
 	oldest, ends := map[string]lease.Time{}, map[lease.Time]int{}
 	for _, l := range c.allLeases() {
 		all.add("", l)
 		ofMount.add(l.MountID, l)
 		if l.Role != "" {
 			ofRole.add([2]string{l.MountID, l.Role}, l)
+		}
+		if l.Kind == lease.Target {
+			ofEndpoint.add(l.Endpoint(), l)
 		}
 		if l.Kind != lease.OfToken {
 			ofOwner.add(l.Owner, l)
@@ -89,6 +93,15 @@ func (c *core) checkCounts(fail *failures) {
 	}
 	all.compare(fail, "the cluster", func(string) Tally { return c.leases.Counts() })
 	ofMount.compare(fail, "mount", c.leases.MountCounts)
+	ofEndpoint.compare(fail, "endpoint", c.leases.EndpointCounts)
+	for e := range ofEndpoint {
+		inUse[e.MountID]++
+	}
+	for id := range ofMount {
+		if got := c.leases.EndpointsInUse(id); got != inUse[id] {
+			fail.add("mount %s has leases at %d endpoints, want %d", id, got, inUse[id])
+		}
+	}
 	ofOwner.compare(fail, "owner", c.leases.OwnerCounts)
 	ofRole.compare(fail, "role", func(key [2]string) Tally { return c.leases.RoleCounts(key[0], key[1]) })
 	for id, issued := range oldest {

@@ -49,17 +49,17 @@ var decidingLimits = map[string]shrunk{
 
 // localLimits only trade memory against time, so nodes with different values must still agree.
 var localLimits = map[string]shrunk{
-	"drainLimit":                 {&drainLimit, 1, 3},
-	"maxInterned":                {&leases.MaxInterned, 1, 3},
-	"maxDirectories":             {&leases.MaxDirectories, 1, 3},
-	"runLength":                  {&leases.RunLength, 1, 9},
-	"frozenStep":                 {&leases.FrozenStep, 1, 4},
-	"batchLeases":                {&leases.BatchLeases, 1, 8},
-	"maxBatches":                 {&leases.MaxBatches, 1, 2},
-	"prefetchStep":               {&leases.PrefetchStep, 1, 4},
-	"prefetchFrom":               {&leases.PrefetchFrom, 1, 2},
-	"maxRequestedRetries":        {&maxRequestedRetries, 1, 3},
-	"maxRequestedRetriesOfMount": {&maxRequestedRetriesOfMount, 1, 2},
+	"drainLimit":              {&drainLimit, 1, 3},
+	"maxInterned":             {&leases.MaxInterned, 1, 3},
+	"maxDirectories":          {&leases.MaxDirectories, 1, 3},
+	"runLength":               {&leases.RunLength, 1, 9},
+	"frozenStep":              {&leases.FrozenStep, 1, 4},
+	"batchLeases":             {&leases.BatchLeases, 1, 8},
+	"maxBatches":              {&leases.MaxBatches, 1, 2},
+	"prefetchStep":            {&leases.PrefetchStep, 1, 4},
+	"prefetchFrom":            {&leases.PrefetchFrom, 1, 2},
+	"maxRequestedRetries":     {&maxRequestedRetries, 1, 3},
+	"maxRequestedRetriesEach": {&maxRequestedRetriesEach, 1, 2},
 }
 
 // Limits are values for limits, by their names.

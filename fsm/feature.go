@@ -13,6 +13,12 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*InCall); ok {
 		return max(LevelOf(m.Command), feature.FinishedCalls)
 	}
+	if m, ok := cmd.(interface{ GetGrant() *command.Grant }); ok && m.GetGrant().GetConnection() != "" {
+		return feature.Connections
+	}
+	if m, ok := cmd.(*command.SetMountHealth); ok && m.Connection != "" {
+		return feature.Connections
+	}
 	if m, ok := cmd.(*command.Resume); ok && (m.ExternalName != "" || m.Fenced) {
 		return feature.FinishedCalls
 	}

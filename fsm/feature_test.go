@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 )
 
@@ -29,5 +30,18 @@ func TestT30_EveryCommandHasItsLevel(t *testing.T) {
 	}
 	if highest != feature.Current {
 		t.Errorf("the build's feature level is %d, want %d, which is the highest that anything needs", feature.Current, highest)
+	}
+}
+
+// An older member would drop the name, and its state would differ.
+func TestT30_AConnectionWaitsForItsLevel(t *testing.T) {
+	grant := &command.Grant{Connection: "config/main"}
+	for _, cmd := range []Command{
+		&command.Reserve{Grant: grant}, &command.Acquire{Grant: grant}, &InCall{Command: &command.Reserve{Grant: grant}},
+		&command.SetMountHealth{Connection: "config/main"},
+	} {
+		if got := LevelOf(cmd); got != feature.Connections {
+			t.Errorf("%T has level %d, want %d", cmd, got, feature.Connections)
+		}
 	}
 }

@@ -168,6 +168,9 @@ func levelTwelveWorld(t *testing.T) *world {
 	ids := []string{"db/creds/app/0", "db/creds/app/1"}
 	w.must(&command.SetFeatureLevel{Level: 12}, &command.Revoke{Ids: ids[:1], Cause: "revoked"})
 	w.must(&command.ClaimLockOut{Epoch: 1, Ids: ids})
+	atSpare := reserve("db/creds/spare/0", rootHash, time.Hour)
+	atSpare.Grant.Connection = "config/spare"
+	w.must(atSpare, &command.SetMountHealth{Epoch: 1, Id: targetMnt, Connection: "config/spare", Error: "refused"})
 	return w
 }
 

@@ -72,7 +72,7 @@ func (l *steadyLoad) clear() {
 	var due []string
 	l.s.Read(func(v *fsm.View) {
 		for _, m := range v.AttemptMounts(l.now) {
-			v.Attempts(m, 0, "", func(e *lease.Lease) bool {
+			v.Attempts(lease.Endpoint{MountID: m}, 0, "", func(e *lease.Lease) bool {
 				due = append(due, e.ID)
 				return true
 			})

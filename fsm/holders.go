@@ -60,7 +60,7 @@ func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 		switch {
 		case mount.IsFrozen(c.now):
 			why += ". The mount is frozen"
-		case mount.Down != nil:
+		case mount.DownAt(g.Connection) != nil, mount.DownAt("") != nil:
 			why += ". The target does not respond"
 		case n.Of(lease.Irrevocable) > 0:
 			why += ". Destruction keeps failing: see 'leasehold lease list -irrevocable'"

@@ -94,7 +94,7 @@ func (g *generator) namespaceOf(id string) string {
 
 func (g *generator) grant(mount string) *command.Grant {
 	gr := &command.Grant{Id: g.id(mount), MountId: mount, Owner: g.token(), Ttl: g.ttl(), Renewable: g.IntN(8) > 0}
-	gr.Path = gr.Id[:len(gr.Id)-2]
+	gr.Path, gr.Connection = gr.Id[:len(gr.Id)-2], g.pick(modelConnections)
 	if mount == childMount {
 		gr.Namespace = "n1"
 	}

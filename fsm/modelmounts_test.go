@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -96,15 +97,20 @@ func (m *model) thaw(c *command.ThawMount) string {
 	return ""
 }
 
+var modelConnections = []string{"", "config/a", "config/b"}
+
 func (m *model) setHealth(c *command.SetMountHealth) string {
 	if c.Epoch != m.epoch {
 		return "newer leader"
 	}
 	if mt := m.mounts[c.Id]; mt != nil {
-		if mt.down == "" {
-			mt.downSince = m.now
+		if mt.down == nil {
+			mt.down = map[string]lease.TargetDown{}
 		}
-		mt.down = c.Error
+		mt.down[c.Connection] = lease.TargetDown{Connection: c.Connection, Since: cmp.Or(mt.down[c.Connection].Since, m.now), Error: c.Error}
+		if c.Error == "" {
+			delete(mt.down, c.Connection)
+		}
 	}
 	return ""
 }
@@ -160,8 +166,13 @@ func (m *model) compareMounts(v *fsm.View) error {
 			got.IsFrozen(m.now) != want.isFrozen(m.now) {
 			return fmt.Errorf("mount %s is frozen: %+v, want %+v", id, f, want)
 		}
-		if d := got.Down; (d != nil) != (want.down != "") || d != nil && *d != (lease.TargetDown{Since: want.downSince, Error: want.down}) {
-			return fmt.Errorf("mount %s is down: %+v, want %+v", id, d, want)
+		if len(got.Outages) != len(want.down) || (got.Down != nil) != (len(want.down) > 0) {
+			return fmt.Errorf("mount %s is down: %+v, want %+v", id, got.Outages, want.down)
+		}
+		for connection, down := range want.down {
+			if d := got.DownAt(connection); d == nil || *d != down || got.Down.Since > d.Since {
+				return fmt.Errorf("mount %s is down: %+v, first %+v, want %+v", id, got.Outages, got.Down, want.down)
+			}
 		}
 	}
 	return nil
@@ -183,7 +194,8 @@ func (g *generator) mountStateCommand() fsm.Command {
 	case n < 7:
 		return &command.ThawMount{Id: id}
 	case n < 9:
-		return &command.SetMountHealth{Id: id, Error: g.pick([]string{"", "refused", "timeout"}), Epoch: g.epoch()}
+		return &command.SetMountHealth{Id: id, Error: g.pick([]string{"", "refused", "timeout"}), Epoch: g.epoch(),
+			Connection: g.pick(modelConnections)}
 	default:
 		ids := g.targets()
 		ns := ""

@@ -88,8 +88,7 @@ type mMount struct {
 	frozenSince lease.Time
 	frozenUntil lease.Time // 0: never
 	reason      string
-	down        string
-	downSince   lease.Time
+	down        map[string]lease.TargetDown // by connection
 }
 
 type mKey struct {

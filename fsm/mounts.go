@@ -101,7 +101,7 @@ func (c *core) applySetMountHealth(r *Result, m *command.SetMountHealth) {
 	if m.Epoch != c.epoch {
 		r.Err = lease.ErrStaleEpoch
 	} else if mount, ok := c.mounts.Get(m.Id); ok {
-		r.Mount = c.mounts.SetHealth(mount, m.Error, c.now)
+		r.Mount = c.mounts.SetHealth(mount, m.Connection, m.Error, c.now)
 	}
 }
 

@@ -41,8 +41,10 @@ func TestReadersBesideApply(t *testing.T) {
 			}
 			for _, m := range v.DueMounts(v.Now()) {
 				v.Due(m, v.Now(), func(*lease.Lease) bool { return true })
-				v.Attempts(m, v.Now(), "", func(*lease.Lease) bool { return true })
-				v.LatestAttempts(m, v.Now(), func(*lease.Lease) bool { return true })
+				for _, e := range v.AttemptEndpoints(m) {
+					v.Attempts(e, v.Now(), "", func(*lease.Lease) bool { return true })
+					v.LatestAttempts(e, v.Now(), func(*lease.Lease) bool { return true })
+				}
 			}
 			v.OwnedBy(rootHash, func(*lease.Lease) bool { return true })
 		})

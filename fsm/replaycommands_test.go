@@ -174,7 +174,7 @@ var historyCommands = []struct {
 	}},
 	{ofMounts, 1, func(h *history) fsm.Command { return &command.ThawMount{Id: h.mount().ID} }},
 	{ofMounts, 1, func(h *history) fsm.Command {
-		return &command.SetMountHealth{Epoch: h.epoch(), Id: h.mount().ID, Error: oneOf(h, "", "refused")}
+		return &command.SetMountHealth{Epoch: h.epoch(), Id: h.mount().ID, Error: oneOf(h, "", "refused"), Connection: h.connection()}
 	}},
 
 	{ofEntries, 10, func(h *history) fsm.Command {

@@ -155,6 +155,14 @@ func (h *history) address() []byte {
 	return oneOf(h, nil, []byte{10, 0, 0, 1}, []byte{10, 1, 0, 1}, []byte{15: 1}, []byte{10: 0xff, 0xff, 10, 0, 0, 1})
 }
 
+// connection names one only at the level that allows it, or most requests for leases would be left out below that.
+func (h *history) connection() string {
+	if h.v.FeatureLevel() < feature.Connections {
+		return ""
+	}
+	return oneOf(h, "", "config/a", "config/b")
+}
+
 func (h *history) pairs() map[string]string {
 	return oneOf(h, nil, nil, map[string]string{"team": "a"}, map[string]string{"team": "b", "app": ""})
 }
@@ -251,7 +259,8 @@ func (h *history) grant(types ...string) *command.Grant {
 	path := m.Path + oneOf(h, "creds/"+role+"x", "creds/"+role+"x", "a", "a/b")
 	g := &command.Grant{Id: path + "/" + h.name("", 12), Namespace: m.Namespace, MountId: m.ID, Path: path, Role: role,
 		Owner: oneOf(h, rootHash, h.token(), h.token()), Ttl: h.duration(), DefaultTtl: h.duration(), MaxTtl: oneOf(h, 0, h.duration()),
-		Renewable: !h.rarely(), Data: oneOf(h, nil, h.sealed()), Labels: h.pairs(), Address: h.address(), QuotaExempt: h.rarely()}
+		Renewable: !h.rarely(), Data: oneOf(h, nil, h.sealed()), Labels: h.pairs(), Address: h.address(), QuotaExempt: h.rarely(),
+		Connection: h.connection()}
 	if h.IntN(3) == 0 {
 		g.Idempotency = &command.Idempotency{Key: []byte(h.name("key", 8)), Body: []byte(oneOf(h, "a", "a", "a", "b")),
 			Ttl: oneOf(h, 0, h.duration()), Attempt: h.Uint32N(3)}

@@ -8,36 +8,36 @@ import (
 
 // Limits of the leases for which a retry can be requested while their target is down.
 var (
-	maxRequestedRetries        = 1024 // leases in all
-	maxRequestedRetriesOfMount = 64   // leases of one mount that were named individually
+	maxRequestedRetries     = 1024 // leases in all
+	maxRequestedRetriesEach = 64   // leases of one endpoint that were named individually
 )
 
-// requestedRetries holds the leases that users revoked or retried while the mount's target was down, since the leader otherwise
+// requestedRetries holds the leases that users revoked or retried while their endpoint was down, since the leader otherwise
 // makes no attempts there except probes. It is not part of the state and is lost with the process: the only consequence is an
 // attempt too many or too few before the target is tried again anyway.
 type requestedRetries struct {
-	mu     sync.Mutex          // guards all below
-	leases map[string][]string // IDs by mount UUID
+	mu     sync.Mutex                  // guards all below
+	leases map[lease.Endpoint][]string // IDs
 	count  int
 }
 
-func (a *requestedRetries) note(mountID, id string, limit int) {
+func (a *requestedRetries) note(e lease.Endpoint, id string, limit int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.count >= maxRequestedRetries || len(a.leases[mountID]) >= limit {
+	if a.count >= maxRequestedRetries || len(a.leases[e]) >= limit {
 		return
 	}
 	if a.leases == nil {
-		a.leases = make(map[string][]string)
+		a.leases = make(map[lease.Endpoint][]string)
 	}
-	a.leases[mountID] = append(a.leases[mountID], id)
+	a.leases[e] = append(a.leases[e], id)
 	a.count++
 }
 
-// TakeRequestedRetries returns, by mount UUID and in order, the IDs of leases that were revoked or retried on request since the
-// last call, while their mount was down (lease.Mount.Down). If one command or job covered many leases, it returns only one of
-// them. Every addition also causes a wake-up. It is for the leader's loop.
-func (s *State) TakeRequestedRetries() map[string][]string {
+// TakeRequestedRetries returns, by endpoint and in order, the IDs of leases that were revoked or retried on request since the
+// last call, while their endpoint was down (lease.Mount.DownAt). If one command or job covered many leases, it returns only one for
+// each endpoint. Every addition also causes a wake-up. It is for the leader's loop.
+func (s *State) TakeRequestedRetries() map[lease.Endpoint][]string {
 	s.mu.RLock() // waits for the end of a running command
 	defer s.mu.RUnlock()
 	s.requestedRetries.mu.Lock()
@@ -47,13 +47,13 @@ func (s *State) TakeRequestedRetries() map[string][]string {
 	return taken
 }
 
-// requestRetry records that a retry of a lease was requested, unless limit leases of its mount are recorded already.
+// requestRetry records that a retry of a lease was requested, unless limit leases of its endpoint are recorded already.
 func (c *core) requestRetry(l *lease.Lease, limit int) {
 	m, ok := c.mounts.Get(l.MountID)
-	if !ok || m.Down == nil || l.Kind != lease.Target || l.Ending == nil {
+	if !ok || m.DownAt(l.Connection) == nil || l.Kind != lease.Target || l.Ending == nil {
 		return
 	}
-	c.host.requestedRetries.note(l.MountID, l.ID, limit)
+	c.host.requestedRetries.note(l.Endpoint(), l.ID, limit)
 	c.host.wakeUp()
 }
 

@@ -3,6 +3,8 @@ package fsm_test
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -329,8 +331,8 @@ func (s *script) list(what string, a *args) (out []string) {
 // requestedRetries lists the leases that are to be tried although their target is down.
 func (s *script) requestedRetries() (out []string) {
 	taken := s.s.TakeRequestedRetries()
-	for _, mount := range sortedNames(taken) {
-		out = append(out, mount+" "+strings.Join(taken[mount], " "))
+	for _, e := range slices.SortedFunc(maps.Keys(taken), lease.Endpoint.Compare) {
+		out = append(out, e.MountID+" "+strings.Join(taken[e], " "))
 	}
 	if len(out) == 0 {
 		return []string{"nothing"}

@@ -30,8 +30,10 @@ func (v *View) UndestroyedSince(now lease.Time) map[string]lease.Time {
 	}
 	v.EachMount(func(m *lease.Mount) {
 		v.Ended(m.ID, now, head())
-		v.Attempts(m.ID, 0, "", head())
-		v.Forced(m.ID, now, head())
+		for _, e := range v.AttemptEndpoints(m.ID) {
+			v.Attempts(e, 0, "", head())
+			v.Forced(e, now, head())
+		}
 	})
 	if v.Undrained(now) { // leases reach their mounts' queues only while the log advances
 		expired, _ := v.Expiring(0, "", now, undestroyedScan)

@@ -27,6 +27,12 @@ func (v *View) MountCounts(mountID string) Tally { return v.c.leases.MountCounts
 // RoleCounts returns the number of leases of a mount's role by stored status.
 func (v *View) RoleCounts(mountID, role string) Tally { return v.c.leases.RoleCounts(mountID, role) }
 
+// EndpointCounts returns the number of leases with a credential at an endpoint, by stored status.
+func (v *View) EndpointCounts(e lease.Endpoint) Tally { return v.c.leases.EndpointCounts(e) }
+
+// EndpointsInUse returns at how many endpoints the leases of a mount have credentials.
+func (v *View) EndpointsInUse(mountID string) int { return v.c.leases.EndpointsInUse(mountID) }
+
 // EndedMounts returns the UUIDs of mounts with leases that are past their end at now and have not been
 // ended yet, sorted.
 func (v *View) EndedMounts(now lease.Time) []string {
@@ -36,7 +42,7 @@ func (v *View) EndedMounts(now lease.Time) []string {
 // Ended calls fn with a mount's leases that are past their end at now and have not been ended yet, by
 // (ExpireTime, ID).
 func (v *View) Ended(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Scan(dueindex.Ends, mountID, now, fn)
+	v.c.leases.Due().Scan(dueindex.Ends, lease.Endpoint{MountID: mountID}, now, fn)
 }
 
 // AttemptMounts returns the UUIDs of mounts with leases that are due for an attempt at now, sorted, without frozen mounts.
@@ -45,28 +51,33 @@ func (v *View) AttemptMounts(now lease.Time) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return v.c.mounts.IsFrozen(id, now) })
 }
 
-// Attempts calls fn with the leases of a mount whose credentials are to be destroyed, except those revoked by force, by
+// AttemptEndpoints returns the endpoints of a mount with leases that have a time for their next attempt, sorted.
+func (v *View) AttemptEndpoints(mountID string) []lease.Endpoint {
+	return v.c.leases.Due().Endpoints(mountID)
+}
+
+// Attempts calls fn with the leases of an endpoint whose credentials are to be destroyed, except those revoked by force, by
 // (NextAttempt, ID). It begins after the position of a lease with the ID after whose next attempt is at from; that lease need not
 // exist. While an attempt is running, the lease's position is the time when the claim times out. Leases of frozen mounts are
 // included.
-func (v *View) Attempts(mountID string, from lease.Time, after string, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Ascend(dueindex.Attempts, mountID, from, after, fn)
+func (v *View) Attempts(e lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Ascend(dueindex.Attempts, e, from, after, fn)
 }
 
 // LatestAttempts calls fn with those leases of Attempts that are due at now, in reverse order.
-func (v *View) LatestAttempts(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Descend(dueindex.Attempts, mountID, now, fn)
+func (v *View) LatestAttempts(e lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Descend(dueindex.Attempts, e, now, fn)
 }
 
-// Forced calls fn with a mount's leases that are revoked by force and due for their attempt at now, by (NextAttempt, ID). Leases
+// Forced calls fn with an endpoint's leases that are revoked by force and due for their attempt at now, by (NextAttempt, ID). Leases
 // of frozen mounts are included.
-func (v *View) Forced(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Scan(dueindex.Forced, mountID, now, fn)
+func (v *View) Forced(e lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Scan(dueindex.Forced, e, now, fn)
 }
 
 // ForcedAfter is Attempts for the leases that are revoked by force.
-func (v *View) ForcedAfter(mountID string, from lease.Time, after string, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Ascend(dueindex.Forced, mountID, from, after, fn)
+func (v *View) ForcedAfter(e lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Ascend(dueindex.Forced, e, from, after, fn)
 }
 
 // DueMounts returns the union of EndedMounts and AttemptMounts.
@@ -80,8 +91,13 @@ func (v *View) DueMounts(now lease.Time) []string {
 // frozen, with those that are due for an attempt.
 func (v *View) Due(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
 	d := v.c.leases.Due()
-	if d.Scan(dueindex.Ends, mountID, now, fn) && !v.c.mounts.IsFrozen(mountID, now) && d.Scan(dueindex.Forced, mountID, now, fn) {
-		d.Scan(dueindex.Attempts, mountID, now, fn)
+	if !d.Scan(dueindex.Ends, lease.Endpoint{MountID: mountID}, now, fn) || v.c.mounts.IsFrozen(mountID, now) {
+		return
+	}
+	for _, e := range d.Endpoints(mountID) {
+		if !d.Scan(dueindex.Forced, e, now, fn) || !d.Scan(dueindex.Attempts, e, now, fn) {
+			return
+		}
 	}
 }
 

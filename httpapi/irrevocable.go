@@ -115,7 +115,7 @@ func (h *leaseHandlers) mountHealth(list []lessor.IrrevocableLease, now lease.Ti
 			}
 			asked[l.Accessor] = true
 			if m := v.MountByAccessor(l.Accessor); m != nil && (m.IsFrozen(now) || m.Down != nil) {
-				health[l.Accessor] = client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, now), TargetDown: describeDown(m)}
+				health[l.Accessor] = client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, now), TargetDown: describeDown(m.Down)}
 			}
 		}
 	})

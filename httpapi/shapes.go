@@ -56,7 +56,7 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error
 		look.NextAttempt = timeOrNil(e.NextAttempt)
 		if f.Mount != nil {
-			look.Frozen, look.TargetDown = describeFrozen(f.Mount, now), describeDown(f.Mount)
+			look.Frozen, look.TargetDown = describeFrozen(f.Mount, now), describeDown(f.Mount.DownAt(l.Connection))
 		}
 	}
 	return look
@@ -81,11 +81,11 @@ func describeFrozen(m *lease.Mount, now lease.Time) *client.Frozen {
 	return &client.Frozen{Reason: m.Frozen.Reason, Since: m.Frozen.Since.Std(), Until: timeOrNil(m.Frozen.Until)}
 }
 
-func describeDown(m *lease.Mount) *client.TargetDown {
-	if m.Down == nil {
+func describeDown(d *lease.TargetDown) *client.TargetDown {
+	if d == nil {
 		return nil
 	}
-	return &client.TargetDown{Since: m.Down.Since.Std(), Error: m.Down.Error}
+	return &client.TargetDown{Since: d.Since.Std(), Error: d.Error}
 }
 
 func describeJob(j *lease.Job) client.Job {
@@ -144,7 +144,7 @@ func describeMount(m *lease.Mount, now lease.Time) client.Mount {
 		Accessor: m.Accessor, Config: describeConfig(m, m.Config), DeprecationStatus: "supported", Description: m.Description,
 		Options: optionsOf(m), Type: m.Type, Local: settingOf(m, "local") != "", SealWrap: settingOf(m, "seal_wrap") != "",
 		ExternalEntropyAccess: settingOf(m, "external_entropy_access") != "",
-		UUID:                  m.ID, Frozen: describeFrozen(m, now), TargetDown: describeDown(m), MovingTo: m.MovingTo,
+		UUID:                  m.ID, Frozen: describeFrozen(m, now), TargetDown: describeDown(m.Down), MovingTo: m.MovingTo,
 	}
 }
 

@@ -16,18 +16,16 @@ type targetStatus struct {
 // of returns the status of a mount's target, nil if it has none, and why the target is down, nil unless it is.
 func (t targetStatus) of(m *lease.Mount) (status *client.TargetStatus, down *client.TargetDown) {
 	if !t.engines.HasTarget(m) {
-		return nil, describeDown(m)
+		return nil, describeDown(m.Down)
 	}
 	status = new(client.TargetStatus)
 	if call, known := t.calls.Last(m.ID); known {
 		status.LastCall = &client.TargetCall{Kind: call.Kind, Result: call.Result, Time: call.Time.Std(), Error: call.Error,
 			Connection: call.Connection}
 	}
-	if d, connections := t.calls.Down(m); d != nil {
-		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error}
-		status.DownConnections = connections
-	}
-	return status, down
+	outage, connections := t.calls.Down(m)
+	status.DownConnections = connections
+	return status, describeDown(outage)
 }
 
 // describeMount describes a mount with the status of its target.

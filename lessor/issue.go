@@ -132,6 +132,9 @@ func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (g 
 		Ttl: int64(plan.TTL), DefaultTtl: int64(plan.DefaultTTL), MaxTtl: int64(plan.MaxTTL),
 		Renewable: plan.Renewable, Labels: plan.Labels, Address: l.replica.ClientAddress(r.ClientAddr),
 	}
+	if plan.Connection != "" && l.replica.FeatureLevel() >= feature.Connections {
+		g.Connection = plan.Connection
+	}
 	if len(plan.Keep) > 0 {
 		if g.Data, err = l.barrier.Seal(seal.LeasePath(id, seal.LeaseData), plan.Keep); err != nil {
 			return nil, err

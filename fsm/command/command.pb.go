@@ -1503,6 +1503,7 @@ type Grant struct {
 	Idempotency   *Idempotency           `protobuf:"bytes,13,opt,name=idempotency,proto3" json:"idempotency,omitempty"`
 	Address       []byte                 `protobuf:"bytes,14,opt,name=address,proto3" json:"address,omitempty"`                             // of the client, 4 or 16 bytes; empty: unknown. From feature level 5 on
 	QuotaExempt   bool                   `protobuf:"varint,15,opt,name=quota_exempt,json=quotaExempt,proto3" json:"quota_exempt,omitempty"` // the caller may change quotas, so none refuses it
+	Connection    string                 `protobuf:"bytes,16,opt,name=connection,proto3" json:"connection,omitempty"`                       // of the mount, at which the credential is created. From feature level 12 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1640,6 +1641,13 @@ func (x *Grant) GetQuotaExempt() bool {
 		return x.QuotaExempt
 	}
 	return false
+}
+
+func (x *Grant) GetConnection() string {
+	if x != nil {
+		return x.Connection
+	}
+	return ""
 }
 
 // Idempotency binds a client's key to the lease that its first call made.
@@ -4887,7 +4895,8 @@ type SetMountHealth struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // empty: it answers
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`           // empty: it answers
+	Connection    string                 `protobuf:"bytes,4,opt,name=connection,proto3" json:"connection,omitempty"` // see Grant
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4939,6 +4948,13 @@ func (x *SetMountHealth) GetId() string {
 func (x *SetMountHealth) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *SetMountHealth) GetConnection() string {
+	if x != nil {
+		return x.Connection
 	}
 	return ""
 }
@@ -6385,6 +6401,7 @@ type Lease struct {
 	Labels        []*Pair                `protobuf:"bytes,22,rep,name=labels,proto3" json:"labels,omitempty"` // sorted by key
 	Ending        *Ending                `protobuf:"bytes,23,opt,name=ending,proto3" json:"ending,omitempty"`
 	Address       []byte                 `protobuf:"bytes,24,opt,name=address,proto3" json:"address,omitempty"` // of the client
+	Connection    string                 `protobuf:"bytes,25,opt,name=connection,proto3" json:"connection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6585,6 +6602,13 @@ func (x *Lease) GetAddress() []byte {
 		return x.Address
 	}
 	return nil
+}
+
+func (x *Lease) GetConnection() string {
+	if x != nil {
+		return x.Connection
+	}
+	return ""
 }
 
 // Pair is one entry of a map, in a fixed order: snapshots must be equal byte for byte.
@@ -6938,17 +6962,18 @@ func (x *TokenIdentity) GetExcept() string {
 }
 
 type Mount struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spec          *EnableMount           `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"` // options empty, see below
-	Options       []*Pair                `protobuf:"bytes,2,rep,name=options,proto3" json:"options,omitempty"`
-	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
-	Tainted       uint64                 `protobuf:"varint,4,opt,name=tainted,proto3" json:"tainted,omitempty"`
-	MovingTo      string                 `protobuf:"bytes,5,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"` // the path it takes when it is empty; "" if it goes
-	Frozen        *Frozen                `protobuf:"bytes,6,opt,name=frozen,proto3" json:"frozen,omitempty"`
-	DownSince     int64                  `protobuf:"varint,7,opt,name=down_since,json=downSince,proto3" json:"down_since,omitempty"` // 0: its target answers
-	DownError     string                 `protobuf:"bytes,8,opt,name=down_error,json=downError,proto3" json:"down_error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Spec            *EnableMount           `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"` // options empty, see below
+	Options         []*Pair                `protobuf:"bytes,2,rep,name=options,proto3" json:"options,omitempty"`
+	Seq             uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	Tainted         uint64                 `protobuf:"varint,4,opt,name=tainted,proto3" json:"tainted,omitempty"`
+	MovingTo        string                 `protobuf:"bytes,5,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"` // the path it takes when it is empty; "" if it goes
+	Frozen          *Frozen                `protobuf:"bytes,6,opt,name=frozen,proto3" json:"frozen,omitempty"`
+	DownSince       int64                  `protobuf:"varint,7,opt,name=down_since,json=downSince,proto3" json:"down_since,omitempty"` // 0: its target answers
+	DownError       string                 `protobuf:"bytes,8,opt,name=down_error,json=downError,proto3" json:"down_error,omitempty"`
+	DownConnections []*DownConnection      `protobuf:"bytes,9,rep,name=down_connections,json=downConnections,proto3" json:"down_connections,omitempty"` // sorted by name; the two fields above are for leases without a connection
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Mount) Reset() {
@@ -7037,6 +7062,73 @@ func (x *Mount) GetDownError() string {
 	return ""
 }
 
+func (x *Mount) GetDownConnections() []*DownConnection {
+	if x != nil {
+		return x.DownConnections
+	}
+	return nil
+}
+
+type DownConnection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DownConnection) Reset() {
+	*x = DownConnection{}
+	mi := &file_command_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DownConnection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DownConnection) ProtoMessage() {}
+
+func (x *DownConnection) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DownConnection.ProtoReflect.Descriptor instead.
+func (*DownConnection) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *DownConnection) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DownConnection) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *DownConnection) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // Frozen says why and until when nothing of a mount is destroyed.
 type Frozen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7049,7 +7141,7 @@ type Frozen struct {
 
 func (x *Frozen) Reset() {
 	*x = Frozen{}
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7061,7 +7153,7 @@ func (x *Frozen) String() string {
 func (*Frozen) ProtoMessage() {}
 
 func (x *Frozen) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[97]
+	mi := &file_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7074,7 +7166,7 @@ func (x *Frozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frozen.ProtoReflect.Descriptor instead.
 func (*Frozen) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{97}
+	return file_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Frozen) GetReason() string {
@@ -7112,7 +7204,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7124,7 +7216,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[98]
+	mi := &file_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7137,7 +7229,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{98}
+	return file_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Policy) GetNamespace() string {
@@ -7195,7 +7287,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7299,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[99]
+	mi := &file_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7312,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{99}
+	return file_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Entry) GetMountId() string {
@@ -7271,7 +7363,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7283,7 +7375,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[100]
+	mi := &file_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7296,7 +7388,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{100}
+	return file_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Namespace) GetId() string {
@@ -7365,7 +7457,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7377,7 +7469,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[101]
+	mi := &file_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7390,7 +7482,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{101}
+	return file_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Job) GetId() uint64 {
@@ -7563,7 +7655,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7575,7 +7667,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[102]
+	mi := &file_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7588,7 +7680,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{102}
+	return file_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Node) GetSpec() *PutNode {
@@ -7610,7 +7702,7 @@ type JoinTokenRecord struct {
 
 func (x *JoinTokenRecord) Reset() {
 	*x = JoinTokenRecord{}
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7714,7 @@ func (x *JoinTokenRecord) String() string {
 func (*JoinTokenRecord) ProtoMessage() {}
 
 func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[103]
+	mi := &file_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7727,7 @@ func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenRecord.ProtoReflect.Descriptor instead.
 func (*JoinTokenRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{103}
+	return file_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *JoinTokenRecord) GetNodeId() string {
@@ -7680,7 +7772,7 @@ type IdempotencyRecord struct {
 
 func (x *IdempotencyRecord) Reset() {
 	*x = IdempotencyRecord{}
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7692,7 +7784,7 @@ func (x *IdempotencyRecord) String() string {
 func (*IdempotencyRecord) ProtoMessage() {}
 
 func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[104]
+	mi := &file_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7705,7 +7797,7 @@ func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRecord.ProtoReflect.Descriptor instead.
 func (*IdempotencyRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{104}
+	return file_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *IdempotencyRecord) GetKey() []byte {
@@ -7764,7 +7856,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7776,7 +7868,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[105]
+	mi := &file_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7789,7 +7881,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{105}
+	return file_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Journal) GetJournal() uint32 {
@@ -7841,7 +7933,7 @@ type Creator struct {
 
 func (x *Creator) Reset() {
 	*x = Creator{}
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7853,7 +7945,7 @@ func (x *Creator) String() string {
 func (*Creator) ProtoMessage() {}
 
 func (x *Creator) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[106]
+	mi := &file_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7866,7 +7958,7 @@ func (x *Creator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Creator.ProtoReflect.Descriptor instead.
 func (*Creator) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{106}
+	return file_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Creator) GetLeaseId() string {
@@ -7914,7 +8006,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7926,7 +8018,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[107]
+	mi := &file_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7939,7 +8031,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{107}
+	return file_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *AuditRecord) GetSpec() *PutAudit {
@@ -7969,7 +8061,7 @@ type LockCommon struct {
 
 func (x *LockCommon) Reset() {
 	*x = LockCommon{}
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7981,7 +8073,7 @@ func (x *LockCommon) String() string {
 func (*LockCommon) ProtoMessage() {}
 
 func (x *LockCommon) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[108]
+	mi := &file_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7994,7 +8086,7 @@ func (x *LockCommon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockCommon.ProtoReflect.Descriptor instead.
 func (*LockCommon) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{108}
+	return file_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *LockCommon) GetLastToken() uint64 {
@@ -8038,7 +8130,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8050,7 +8142,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[109]
+	mi := &file_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8063,7 +8155,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{109}
+	return file_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Lock) GetName() string {
@@ -8118,7 +8210,7 @@ type LockPlace struct {
 
 func (x *LockPlace) Reset() {
 	*x = LockPlace{}
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8130,7 +8222,7 @@ func (x *LockPlace) String() string {
 func (*LockPlace) ProtoMessage() {}
 
 func (x *LockPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[110]
+	mi := &file_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8143,7 +8235,7 @@ func (x *LockPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPlace.ProtoReflect.Descriptor instead.
 func (*LockPlace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{110}
+	return file_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LockPlace) GetSlot() uint32 {
@@ -8225,7 +8317,7 @@ type LockWaiter struct {
 
 func (x *LockWaiter) Reset() {
 	*x = LockWaiter{}
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8237,7 +8329,7 @@ func (x *LockWaiter) String() string {
 func (*LockWaiter) ProtoMessage() {}
 
 func (x *LockWaiter) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[111]
+	mi := &file_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8250,7 +8342,7 @@ func (x *LockWaiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWaiter.ProtoReflect.Descriptor instead.
 func (*LockWaiter) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{111}
+	return file_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LockWaiter) GetName() string {
@@ -8323,7 +8415,7 @@ type CallProgress struct {
 
 func (x *CallProgress) Reset() {
 	*x = CallProgress{}
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8427,7 @@ func (x *CallProgress) String() string {
 func (*CallProgress) ProtoMessage() {}
 
 func (x *CallProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[112]
+	mi := &file_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8440,7 @@ func (x *CallProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallProgress.ProtoReflect.Descriptor instead.
 func (*CallProgress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{112}
+	return file_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CallProgress) GetLineage() string {
@@ -8396,7 +8488,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8408,7 +8500,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[113]
+	mi := &file_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8421,7 +8513,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{113}
+	return file_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Progress) GetItem() uint32 {
@@ -8498,7 +8590,7 @@ type Swapped struct {
 
 func (x *Swapped) Reset() {
 	*x = Swapped{}
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8510,7 +8602,7 @@ func (x *Swapped) String() string {
 func (*Swapped) ProtoMessage() {}
 
 func (x *Swapped) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[114]
+	mi := &file_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8523,7 +8615,7 @@ func (x *Swapped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Swapped.ProtoReflect.Descriptor instead.
 func (*Swapped) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{114}
+	return file_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Swapped) GetMountId() string {
@@ -8564,7 +8656,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +8668,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[115]
+	mi := &file_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +8681,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{115}
+	return file_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Outcome) GetNow() int64 {
@@ -8666,7 +8758,7 @@ type Cap struct {
 
 func (x *Cap) Reset() {
 	*x = Cap{}
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8678,7 +8770,7 @@ func (x *Cap) String() string {
 func (*Cap) ProtoMessage() {}
 
 func (x *Cap) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[116]
+	mi := &file_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8691,7 +8783,7 @@ func (x *Cap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cap.ProtoReflect.Descriptor instead.
 func (*Cap) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{116}
+	return file_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Cap) GetWanted() int64 {
@@ -8726,7 +8818,7 @@ type QuotaUse struct {
 
 func (x *QuotaUse) Reset() {
 	*x = QuotaUse{}
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8738,7 +8830,7 @@ func (x *QuotaUse) String() string {
 func (*QuotaUse) ProtoMessage() {}
 
 func (x *QuotaUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[117]
+	mi := &file_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8751,7 +8843,7 @@ func (x *QuotaUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaUse.ProtoReflect.Descriptor instead.
 func (*QuotaUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{117}
+	return file_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *QuotaUse) GetName() string {
@@ -8786,7 +8878,7 @@ type LockDelay struct {
 
 func (x *LockDelay) Reset() {
 	*x = LockDelay{}
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8890,7 @@ func (x *LockDelay) String() string {
 func (*LockDelay) ProtoMessage() {}
 
 func (x *LockDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[118]
+	mi := &file_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8903,7 @@ func (x *LockDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDelay.ProtoReflect.Descriptor instead.
 func (*LockDelay) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{118}
+	return file_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *LockDelay) GetName() string {
@@ -8932,7 +9024,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04seen\x18\x04 \x01(\fR\x04seen\x12\x14\n" +
 	"\x05value\x18\x05 \x01(\fR\x05value\"'\n" +
 	"\rFinishSealKey\x12\x16\n" +
-	"\x06change\x18\x01 \x01(\x04R\x06change\"\x84\x04\n" +
+	"\x06change\x18\x01 \x01(\x04R\x06change\"\xa4\x04\n" +
 	"\x05Grant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x19\n" +
@@ -8950,7 +9042,10 @@ const file_command_proto_rawDesc = "" +
 	"\x06labels\x18\f \x03(\v2$.leasehold.command.Grant.LabelsEntryR\x06labels\x12@\n" +
 	"\vidempotency\x18\r \x01(\v2\x1e.leasehold.command.IdempotencyR\vidempotency\x12\x18\n" +
 	"\aaddress\x18\x0e \x01(\fR\aaddress\x12!\n" +
-	"\fquota_exempt\x18\x0f \x01(\bR\vquotaExempt\x1a9\n" +
+	"\fquota_exempt\x18\x0f \x01(\bR\vquotaExempt\x12\x1e\n" +
+	"\n" +
+	"connection\x18\x10 \x01(\tR\n" +
+	"connection\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"_\n" +
@@ -9213,11 +9308,14 @@ const file_command_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bduration\x18\x03 \x01(\x03R\bduration\"\x1b\n" +
 	"\tThawMount\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"L\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"l\n" +
 	"\x0eSetMountHealth\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"B\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1e\n" +
+	"\n" +
+	"connection\x18\x04 \x01(\tR\n" +
+	"connection\"B\n" +
 	"\x10RetryRevocations\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\"/\n" +
@@ -9348,7 +9446,7 @@ const file_command_proto_rawDesc = "" +
 	"\baccessor\x18\x01 \x01(\tR\baccessor\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x12\n" +
 	"\x04auth\x18\x03 \x01(\tR\x04auth\x12\x1b\n" +
-	"\tauth_role\x18\x04 \x01(\tR\bauthRole\"\x99\x05\n" +
+	"\tauth_role\x18\x04 \x01(\tR\bauthRole\"\xb9\x05\n" +
 	"\x05Lease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -9378,7 +9476,10 @@ const file_command_proto_rawDesc = "" +
 	"\x04data\x18\x15 \x01(\fR\x04data\x12/\n" +
 	"\x06labels\x18\x16 \x03(\v2\x17.leasehold.command.PairR\x06labels\x121\n" +
 	"\x06ending\x18\x17 \x01(\v2\x19.leasehold.command.EndingR\x06ending\x12\x18\n" +
-	"\aaddress\x18\x18 \x01(\fR\aaddress\".\n" +
+	"\aaddress\x18\x18 \x01(\fR\aaddress\x12\x1e\n" +
+	"\n" +
+	"connection\x18\x19 \x01(\tR\n" +
+	"connection\".\n" +
 	"\x04Pair\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"\xbc\x05\n" +
@@ -9415,7 +9516,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12+\n" +
 	"\x04meta\x18\x03 \x03(\v2\x17.leasehold.command.PairR\x04meta\x12\"\n" +
 	"\rmeta_of_token\x18\x04 \x01(\bR\vmetaOfToken\x12\x16\n" +
-	"\x06except\x18\x05 \x01(\tR\x06except\"\xa8\x02\n" +
+	"\x06except\x18\x05 \x01(\tR\x06except\"\xf6\x02\n" +
 	"\x05Mount\x122\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1e.leasehold.command.EnableMountR\x04spec\x121\n" +
 	"\aoptions\x18\x02 \x03(\v2\x17.leasehold.command.PairR\aoptions\x12\x10\n" +
@@ -9426,7 +9527,12 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"down_since\x18\a \x01(\x03R\tdownSince\x12\x1d\n" +
 	"\n" +
-	"down_error\x18\b \x01(\tR\tdownError\"L\n" +
+	"down_error\x18\b \x01(\tR\tdownError\x12L\n" +
+	"\x10down_connections\x18\t \x03(\v2!.leasehold.command.DownConnectionR\x0fdownConnections\"P\n" +
+	"\x0eDownConnection\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"L\n" +
 	"\x06Frozen\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
@@ -9599,7 +9705,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -9698,39 +9804,40 @@ var file_command_proto_goTypes = []any{
 	(*Token)(nil),                // 94: leasehold.command.Token
 	(*TokenIdentity)(nil),        // 95: leasehold.command.TokenIdentity
 	(*Mount)(nil),                // 96: leasehold.command.Mount
-	(*Frozen)(nil),               // 97: leasehold.command.Frozen
-	(*Policy)(nil),               // 98: leasehold.command.Policy
-	(*Entry)(nil),                // 99: leasehold.command.Entry
-	(*Namespace)(nil),            // 100: leasehold.command.Namespace
-	(*Job)(nil),                  // 101: leasehold.command.Job
-	(*Node)(nil),                 // 102: leasehold.command.Node
-	(*JoinTokenRecord)(nil),      // 103: leasehold.command.JoinTokenRecord
-	(*IdempotencyRecord)(nil),    // 104: leasehold.command.IdempotencyRecord
-	(*Journal)(nil),              // 105: leasehold.command.Journal
-	(*Creator)(nil),              // 106: leasehold.command.Creator
-	(*AuditRecord)(nil),          // 107: leasehold.command.AuditRecord
-	(*LockCommon)(nil),           // 108: leasehold.command.LockCommon
-	(*Lock)(nil),                 // 109: leasehold.command.Lock
-	(*LockPlace)(nil),            // 110: leasehold.command.LockPlace
-	(*LockWaiter)(nil),           // 111: leasehold.command.LockWaiter
-	(*CallProgress)(nil),         // 112: leasehold.command.CallProgress
-	(*Progress)(nil),             // 113: leasehold.command.Progress
-	(*Swapped)(nil),              // 114: leasehold.command.Swapped
-	(*Outcome)(nil),              // 115: leasehold.command.Outcome
-	(*Cap)(nil),                  // 116: leasehold.command.Cap
-	(*QuotaUse)(nil),             // 117: leasehold.command.QuotaUse
-	(*LockDelay)(nil),            // 118: leasehold.command.LockDelay
-	nil,                          // 119: leasehold.command.Grant.LabelsEntry
-	nil,                          // 120: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 121: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 122: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 123: leasehold.command.PutAudit.OptionsEntry
+	(*DownConnection)(nil),       // 97: leasehold.command.DownConnection
+	(*Frozen)(nil),               // 98: leasehold.command.Frozen
+	(*Policy)(nil),               // 99: leasehold.command.Policy
+	(*Entry)(nil),                // 100: leasehold.command.Entry
+	(*Namespace)(nil),            // 101: leasehold.command.Namespace
+	(*Job)(nil),                  // 102: leasehold.command.Job
+	(*Node)(nil),                 // 103: leasehold.command.Node
+	(*JoinTokenRecord)(nil),      // 104: leasehold.command.JoinTokenRecord
+	(*IdempotencyRecord)(nil),    // 105: leasehold.command.IdempotencyRecord
+	(*Journal)(nil),              // 106: leasehold.command.Journal
+	(*Creator)(nil),              // 107: leasehold.command.Creator
+	(*AuditRecord)(nil),          // 108: leasehold.command.AuditRecord
+	(*LockCommon)(nil),           // 109: leasehold.command.LockCommon
+	(*Lock)(nil),                 // 110: leasehold.command.Lock
+	(*LockPlace)(nil),            // 111: leasehold.command.LockPlace
+	(*LockWaiter)(nil),           // 112: leasehold.command.LockWaiter
+	(*CallProgress)(nil),         // 113: leasehold.command.CallProgress
+	(*Progress)(nil),             // 114: leasehold.command.Progress
+	(*Swapped)(nil),              // 115: leasehold.command.Swapped
+	(*Outcome)(nil),              // 116: leasehold.command.Outcome
+	(*Cap)(nil),                  // 117: leasehold.command.Cap
+	(*QuotaUse)(nil),             // 118: leasehold.command.QuotaUse
+	(*LockDelay)(nil),            // 119: leasehold.command.LockDelay
+	nil,                          // 120: leasehold.command.Grant.LabelsEntry
+	nil,                          // 121: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 122: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 123: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 124: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
 	94,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
 	68,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	119, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	120, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -9746,14 +9853,14 @@ var file_command_proto_depIdxs = []int32{
 	94,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
 	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
 	63,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	120, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	121, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
 	67,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	121, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	122, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
 	67,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	122, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	123, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
 	79,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
 	68,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	123, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	124, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
 	87,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
 	86,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
 	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
@@ -9769,28 +9876,29 @@ var file_command_proto_depIdxs = []int32{
 	93,  // 39: leasehold.command.TokenIdentity.meta:type_name -> leasehold.command.Pair
 	68,  // 40: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
 	93,  // 41: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
-	97,  // 42: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
-	93,  // 43: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
-	46,  // 44: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
-	8,   // 45: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
-	83,  // 46: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
-	93,  // 47: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
-	110, // 48: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
-	42,  // 49: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
-	93,  // 50: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
-	113, // 51: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
-	94,  // 52: leasehold.command.Progress.used:type_name -> leasehold.command.Token
-	114, // 53: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
-	115, // 54: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
-	92,  // 55: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
-	94,  // 56: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
-	116, // 57: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
-	117, // 58: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
-	59,  // [59:59] is the sub-list for method output_type
-	59,  // [59:59] is the sub-list for method input_type
-	59,  // [59:59] is the sub-list for extension type_name
-	59,  // [59:59] is the sub-list for extension extendee
-	0,   // [0:59] is the sub-list for field type_name
+	98,  // 42: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
+	97,  // 43: leasehold.command.Mount.down_connections:type_name -> leasehold.command.DownConnection
+	93,  // 44: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
+	46,  // 45: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
+	8,   // 46: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
+	83,  // 47: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
+	93,  // 48: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
+	111, // 49: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
+	42,  // 50: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
+	93,  // 51: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
+	114, // 52: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
+	94,  // 53: leasehold.command.Progress.used:type_name -> leasehold.command.Token
+	115, // 54: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
+	116, // 55: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
+	92,  // 56: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
+	94,  // 57: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
+	117, // 58: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
+	118, // 59: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
+	60,  // [60:60] is the sub-list for method output_type
+	60,  // [60:60] is the sub-list for method input_type
+	60,  // [60:60] is the sub-list for extension type_name
+	60,  // [60:60] is the sub-list for extension extendee
+	0,   // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -9799,14 +9907,14 @@ func file_command_proto_init() {
 		return
 	}
 	file_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_command_proto_msgTypes[113].OneofWrappers = []any{}
+	file_command_proto_msgTypes[114].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   124,
+			NumMessages:   125,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

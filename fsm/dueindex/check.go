@@ -34,17 +34,17 @@ func (x *Index) Check(entries map[string]*Entry, thawed func(mountID string, due
 		fail("%d seconds, %d buckets", x.seconds.Len(), len(x.buckets))
 	}
 	for place, sets := range x.sets {
-		for mount, s := range sets {
+		for key, s := range sets.all {
 			s.Scan(func(e item) bool {
 				held++
-				if x.inBucket(e.Entry) || Place(place) != placeOf(e.Lease) || e.key != e.Lease.Due() || e.Lease.MountID != mount ||
+				if x.inBucket(e.Entry) || Place(place) != placeOf(e.Lease) || e.key != e.Lease.Due() || keyOf(e.Lease) != key ||
 					entries[e.Lease.ID] != e.Entry {
-					fail("%s: a stranger in set %d of %s", e.Lease.ID, place, mount)
+					fail("%s: a stranger in set %d of %s", e.Lease.ID, place, key)
 				}
 				return true
 			})
 			if s.Len() == 0 {
-				fail("set %d of %s is empty and kept", place, mount)
+				fail("set %d of %s is empty and kept", place, key)
 			}
 		}
 	}

@@ -4,9 +4,9 @@
 // to another. When that second is near, the lease is moved to the sorted set of its mount. Every node empties the buckets as log
 // time passes, so a new leader finds the sets ready and need not scan all leases.
 //
-// Leases that are being revoked are in a second set of their mount, ordered by their next attempt, so that many leases that wait
-// for a target do not delay the ends of others. Leases that are revoked by force need only one attempt, whatever its result, and
-// are in a third set.
+// Leases that are being revoked are in a set of their lease.Endpoint, ordered by their next attempt, so that many leases that wait
+// for a server delay neither the ends of others nor the attempts at other servers. Leases that are revoked by force need only one
+// attempt, whatever its result, and are in a second set of their endpoint.
 //
 // Changes need the caller's lock. Any number of goroutines may read at the same time as long as nothing changes.
 package dueindex

@@ -73,7 +73,7 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 func (x *Index) endsInSets(from *lease.Lease, limit int, descending bool, order func(a, b *lease.Lease) int) []*lease.Lease {
 	var found []*lease.Lease
 	pivot := position(from.ExpireTime, from.ID)
-	for _, s := range x.sets[Ends] {
+	for _, s := range x.sets[Ends].all {
 		taken := 0
 		take := func(e item) bool {
 			if order(e.Lease, from) > 0 {
@@ -96,7 +96,7 @@ func (x *Index) endsInSets(from *lease.Lease, limit int, descending bool, order 
 func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 	more := true
 	for _, place := range [...]Place{Attempts, Forced} {
-		for _, s := range x.sets[place] {
+		for _, s := range x.sets[place].all {
 			s.Scan(func(e item) bool {
 				more = more && fn(e.Lease)
 				return more
@@ -109,7 +109,7 @@ func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 // returns false.
 func (x *Index) EachEnded(now lease.Time, fn func(*lease.Lease) bool) {
 	more := true
-	for _, s := range x.sets[Ends] {
+	for _, s := range x.sets[Ends].all {
 		s.Scan(func(e item) bool {
 			if e.key > now {
 				return false

@@ -9,13 +9,11 @@ import (
 
 // Index is the ordered set of leases. New returns an empty one.
 type Index struct {
-	buckets map[int64]*Entry           // heads of intrusive lists, by second
-	seconds ordered.Set[int64]         // the keys of buckets, in order
-	sets    [Forced + 1]map[string]set // by Place and mount UUID
-	horizon int64                      // leases that end up to this second are put directly into the sets of ends
+	buckets map[int64]*Entry        // heads of intrusive lists, by second
+	seconds ordered.Set[int64]      // the keys of buckets, in order
+	sets    [Forced + 1]setsByMount // by Place
+	horizon int64                   // leases that end up to this second are put directly into the sets of ends
 }
-
-type set = ordered.Tree[item]
 
 // item is an entry in a set, with its lease's due time.
 type item struct {
@@ -57,7 +55,7 @@ const drainAhead = 1
 func New() Index {
 	x := Index{buckets: make(map[int64]*Entry), seconds: ordered.NewSet[int64]()}
 	for place := Ends; place <= Forced; place++ {
-		x.sets[place] = make(map[string]set)
+		x.sets[place] = make(setsByMount)
 	}
 	return x
 }
@@ -80,6 +78,14 @@ func placeOf(l *lease.Lease) Place {
 	return Attempts
 }
 
+// keyOf returns which set of its place a lease belongs to. Ending a lease calls no target, so there the connection does not matter.
+func keyOf(l *lease.Lease) lease.Endpoint {
+	if l.Ending == nil {
+		return lease.Endpoint{MountID: l.MountID}
+	}
+	return l.Endpoint()
+}
+
 // Add puts e where its lease's due time requires it. A lease that is never due is in no place.
 func (x *Index) Add(e *Entry) {
 	due, place := e.Lease.Due(), placeOf(e.Lease)
@@ -88,12 +94,7 @@ func (x *Index) Add(e *Entry) {
 	case due == 0:
 		return
 	case place != Ends || second <= x.horizon:
-		s := x.sets[place][e.Lease.MountID]
-		if s == nil {
-			s = ordered.NewTree(less)
-			x.sets[place][e.Lease.MountID] = s
-		}
-		s.Set(item{due, e})
+		x.sets[place].add(keyOf(e.Lease), item{due, e})
 		return
 	}
 	head := x.buckets[second]
@@ -125,12 +126,7 @@ func (x *Index) Remove(e *Entry) {
 	case x.inBucket(e):
 		x.unlink(e)
 	default:
-		sets := x.sets[placeOf(e.Lease)]
-		s := sets[e.Lease.MountID]
-		s.Delete(item{due, e})
-		if s.Len() == 0 {
-			delete(sets, e.Lease.MountID)
-		}
+		x.sets[placeOf(e.Lease)].remove(keyOf(e.Lease), item{due, e})
 	}
 }
 
@@ -196,14 +192,14 @@ func (x *Index) Next(thawed func(mountID string, due lease.Time) lease.Time) lea
 	if second, ok := x.seconds.Min(); ok {
 		sooner(lease.Time(second * 1e9))
 	}
-	for _, s := range x.sets[Ends] {
+	for _, s := range x.sets[Ends].all {
 		e, _ := s.Min() // the sets are never empty
 		sooner(e.key)
 	}
 	for _, sets := range x.sets[Attempts:] {
-		for id, s := range sets {
+		for key, s := range sets.all {
 			e, _ := s.Min()
-			sooner(thawed(id, e.key))
+			sooner(thawed(key.MountID, e.key))
 		}
 	}
 	return first
@@ -213,9 +209,9 @@ func (x *Index) Next(thawed func(mountID string, due lease.Time) lease.Time) lea
 func (x *Index) Mounts(now lease.Time, places ...Place) []string {
 	var ids []string
 	for _, place := range places {
-		for id, s := range x.sets[place] {
+		for key, s := range x.sets[place].all {
 			if e, ok := s.Min(); ok && e.key <= now {
-				ids = append(ids, id)
+				ids = append(ids, key.MountID)
 			}
 		}
 	}
@@ -223,11 +219,23 @@ func (x *Index) Mounts(now lease.Time, places ...Place) []string {
 	return slices.Compact(ids)
 }
 
-// Scan calls fn with the leases of one place of a mount, in order, up to the first that is not due at now. It returns false if fn
+// Endpoints returns the endpoints of a mount with leases whose credentials are to be destroyed, due or not, sorted.
+func (x *Index) Endpoints(mountID string) []lease.Endpoint {
+	var found []lease.Endpoint
+	for _, sets := range x.sets[Attempts:] {
+		for _, s := range sets[mountID] {
+			found = append(found, lease.Endpoint{MountID: mountID, Connection: s.connection})
+		}
+	}
+	slices.SortFunc(found, lease.Endpoint.Compare)
+	return slices.Compact(found)
+}
+
+// Scan calls fn with the leases of one set, in order, up to the first that is not due at now. It returns false if fn
 // did.
-func (x *Index) Scan(place Place, mountID string, now lease.Time, fn func(*lease.Lease) bool) bool {
+func (x *Index) Scan(place Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) bool {
 	more := true
-	if s := x.sets[place][mountID]; s != nil {
+	if s := x.sets[place].get(key); s != nil {
 		s.Scan(func(e item) bool {
 			if e.key > now {
 				return false
@@ -239,19 +247,19 @@ func (x *Index) Scan(place Place, mountID string, now lease.Time, fn func(*lease
 	return more
 }
 
-// Ascend calls fn with the leases of one place of a mount in order, due or not. It begins after the position of a lease that is
+// Ascend calls fn with the leases of one set in order, due or not. It begins after the position of a lease that is
 // due at from and has the ID after; that lease need not exist.
-func (x *Index) Ascend(place Place, mountID string, from lease.Time, after string, fn func(*lease.Lease) bool) {
-	if s := x.sets[place][mountID]; s != nil {
+func (x *Index) Ascend(place Place, key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
+	if s := x.sets[place].get(key); s != nil {
 		s.Ascend(position(from, after), func(e item) bool {
 			return e.key == from && e.Lease.ID == after || fn(e.Lease)
 		})
 	}
 }
 
-// Descend calls fn with the leases of one place of a mount that are due at now, in reverse order.
-func (x *Index) Descend(place Place, mountID string, now lease.Time, fn func(*lease.Lease) bool) {
-	if s := x.sets[place][mountID]; s != nil {
+// Descend calls fn with the leases of one set that are due at now, in reverse order.
+func (x *Index) Descend(place Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
+	if s := x.sets[place].get(key); s != nil {
 		s.Descend(position(now+1, ""), func(e item) bool { return e.key > now || fn(e.Lease) })
 	}
 }

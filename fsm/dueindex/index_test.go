@@ -62,7 +62,7 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 		for _, place := range []dueindex.Place{dueindex.Ends, dueindex.Attempts, dueindex.Forced} {
 			for _, mount := range x.Mounts(now, place) {
 				last := lease.Time(0)
-				x.Scan(place, mount, now, func(l *lease.Lease) bool {
+				x.Scan(place, lease.Endpoint{MountID: mount}, now, func(l *lease.Lease) bool {
 					if l.Due() < last {
 						t.Errorf("seed %d: %s comes too late", seed, l.ID)
 					}

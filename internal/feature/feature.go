@@ -79,6 +79,7 @@ const (
 	// Level 12: the claim of a lock-out.
 
 	LockOuts        = 12 // many credentials that are due are disabled in batches before they are destroyed
+	Connections     = 12 // a lease names the connection of its credential, and each connection has its own circuit breaker
 	LostRenewals    = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
 	LockDelays      = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
 	FailoverRepairs = 12 // the history identifies the objects of leases, and the database engine stores what it must repair

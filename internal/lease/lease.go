@@ -103,6 +103,10 @@ type Source struct {
 	Kind      Kind
 	MaxTTL    time.Duration // limit of the role or token, counted from IssueTime; 0: only the mount's
 	Period    time.Duration // periodic tokens: each renewal grants this, without a limit counted from the issue. See also IsLock
+
+	// Connection is the key of the settings, in the mount's store, with which the credential was created. It is "" if the engine
+	// does not tell its targets apart, or the lease was issued below feature.Connections.
+	Connection string
 }
 
 // Request says who asked for a lease, from where and for how long. Most leases of one token have that in common. It never changes.

@@ -36,8 +36,9 @@ type Mount struct {
 	Tainted     uint64 // the job that revokes all its leases, 0 while the mount is in use
 	// MovingTo is, on a tainted mount, the path that it gets when it has no leases left; "" if it is removed.
 	MovingTo string
-	Frozen   *Frozen     // nil: credentials of ended leases are destroyed as usual
-	Down     *TargetDown // nil: as far as the leader knows, its target responds
+	Frozen   *Frozen      // nil: credentials of ended leases are destroyed as usual
+	Outages  []TargetDown // one for each open circuit breaker, sorted by connection
+	Down     *TargetDown  // the oldest of Outages; nil: as far as the leader knows, its target responds
 }
 
 // MaxFreezeReason is the maximum length, in characters, of the reason for a freeze.
@@ -51,10 +52,21 @@ type Frozen struct {
 	Until  Time // zero: until it is thawed
 }
 
-// TargetDown is set while a mount's target does not respond, which means that the leader's circuit breaker is open.
+// TargetDown is set while an Endpoint does not respond, which means that the leader's circuit breaker for it is open.
 type TargetDown struct {
-	Since Time
-	Error string
+	Connection string
+	Since      Time
+	Error      string
+}
+
+// DownAt returns the outage of a connection, nil if its circuit breaker is closed.
+func (m *Mount) DownAt(connection string) *TargetDown {
+	for i := range m.Outages {
+		if m.Outages[i].Connection == connection {
+			return &m.Outages[i]
+		}
+	}
+	return nil
 }
 
 // IsFrozen reports whether the mount's credentials must not be destroyed at now.

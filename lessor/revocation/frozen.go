@@ -55,19 +55,26 @@ func frozenMountOfJob(v *fsm.View, j *lease.Job, now lease.Time) *lease.Mount {
 		}
 	}
 	for _, m := range frozen {
-		held, looked := false, 0
-		look := func(le *lease.Lease) bool {
-			held = slices.ContainsFunc(jobs, le.Ending.CountedBy) && le.Ending.Claim == 0
-			looked++
-			return !held && looked < maxFrozenScan
-		}
-		v.Attempts(m.ID, 0, "", look)
-		if !held {
-			v.Forced(m.ID, now, look)
-		}
-		if held {
-			return m
+		for _, e := range v.AttemptEndpoints(m.ID) {
+			if waitsAt(v, e, jobs, now) {
+				return m
+			}
 		}
 	}
 	return nil
+}
+
+// waitsAt reports whether a lease of one of the jobs is among the first that wait at an endpoint.
+func waitsAt(v *fsm.View, e lease.Endpoint, jobs []uint64, now lease.Time) (found bool) {
+	looked := 0
+	look := func(le *lease.Lease) bool {
+		found = slices.ContainsFunc(jobs, le.Ending.CountedBy) && le.Ending.Claim == 0
+		looked++
+		return !found && looked < maxFrozenScan
+	}
+	v.Attempts(e, 0, "", look)
+	if !found {
+		v.Forced(e, now, look)
+	}
+	return found
 }

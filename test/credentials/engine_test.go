@@ -46,6 +46,15 @@ func (c *cluster) engine(path string, srv *dbtest.Server, config map[string]any)
 	return e
 }
 
+// beside adds a connection to another server, and returns the mount as seen from that.
+func (e *engine) beside(connection string, srv *dbtest.Server) *engine {
+	e.t.Helper()
+	srv.Exec(e.t, `CREATE ROLE app_reader`)
+	other := &engine{e.cluster, e.path, postgres{srv}, map[string]any{"db_name": connection, "creation_statements": statements}, srv}
+	other.connect(nil)
+	return other
+}
+
 // write sends a write to the first node, which must succeed.
 func (e *engine) write(path string, body map[string]any) {
 	e.t.Helper()
@@ -66,7 +75,7 @@ func (e *engine) connect(more map[string]any) {
 	for name, value := range more {
 		body[name] = value
 	}
-	e.write(e.path+"/config/main", body)
+	e.write(fmt.Sprint(e.path, "/config/", e.roleFields["db_name"]), body)
 }
 
 // role writes a role whose leases have the given TTL.

@@ -4,6 +4,7 @@ package credentials
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -65,6 +66,58 @@ func TestTargetDownWhileLeasesExpire(t *testing.T) {
 	if n := c.irrevocable(); n > 0 {
 		t.Errorf("%d leases are irrevocable", n)
 	}
+}
+
+// TestServersOfAMountFailAlone revokes the logins of a server that is stopped and of one that hangs. Those of a third server of the
+// same mount end although the next probe is far away, also under a new leader. (L7)
+func TestServersOfAMountFailAlone(t *testing.T) {
+	c := start(t)
+	well := c.engine("db", dbtest.StartPostgres(t), map[string]any{"revoke_backoff": "1h", "revoke_backoff_max": "1h", "revoke_timeout": "3s"})
+	dead, hung := well.beside("dead", dbtest.StartPostgres(t)), well.beside("hung", dbtest.StartPostgres(t))
+	roles := map[string]*engine{"app": well, "dead": dead, "hung": hung}
+	for role, e := range roles {
+		e.role(role, time.Hour)
+		e.fill(t, 100, role, func() time.Duration { return 0 })
+	}
+	revoke := func(role string) { c.must(1, "PUT", "sys/leases/revoke-prefix/db/creds/"+role, `{"sync":false}`) }
+	awaitDown := func(want ...string) {
+		harness.Eventually(t, fmt.Sprint("the connections that are down are ", want), func() bool {
+			var mount struct {
+				Data struct {
+					Target struct {
+						Down []string `json:"down_connections"`
+					}
+				}
+			}
+			c.must(1, "GET", "sys/mounts/db", "").into(t, &mount)
+			return slices.Equal(slices.Sorted(slices.Values(mount.Data.Target.Down)), want)
+		})
+	}
+	if err := errors.Join(dead.srv.Stop(), hung.srv.Pause()); err != nil {
+		t.Fatal(err)
+	}
+	revoke("dead")
+	revoke("hung")
+	awaitDown("config/dead", "config/hung")
+	revoke("app")
+	well.awaitGone(t, harness.WaitLimit)
+
+	c.must(1, "PUT", "sys/step-down", "")
+	harness.Eventually(t, "a login is issued", func() bool {
+		login, _ := well.ask(t.Context(), 1, "app", time.Second)
+		return login != nil
+	})
+	well.awaitGone(t, harness.WaitLimit)
+	awaitDown("config/dead", "config/hung")
+
+	if err := errors.Join(dead.srv.Start(), hung.srv.Resume()); err != nil {
+		t.Fatal(err)
+	}
+	harness.Eventually(t, "the logins of both servers are dropped", func() bool {
+		c.must(1, "PUT", "sys/leases/retry", `{"mount":"db"}`)
+		return len(dead.inventory(t, "dead"))+len(hung.inventory(t, "hung")) == 0
+	})
+	awaitDown()
 }
 
 // fillBefore issues n[e] leases of each engine, which all end at about the same time, after the last was issued. A machine

@@ -41,6 +41,7 @@ var exerciseOperations = []operation{
 	exerciseOf("queue for a lock", 30, (*exercise).queueForLock),
 	exerciseOf("fail a revocation for good", 60, (*exercise).failRevocation),
 	exerciseOf("outlast an outage", 20, (*exercise).outlastOutage),
+	exerciseOf("lose one of two servers", 20, (*exercise).loseOneServer),
 	exerciseOf("throttle revocations", 25, (*exercise).throttleRevocations),
 	exerciseOf("lock out", 30, (*exercise).lockOut),
 	exerciseOf("pause a job", 25, (*exercise).pauseJob),

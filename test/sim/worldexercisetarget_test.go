@@ -34,17 +34,33 @@ func (e *exercise) anyKind() string {
 
 // connect starts a target, and enables an engine with one role for it.
 func (e *exercise) connect(kind string, config params) {
+	e.startTarget(kind, kind+e.as.namespace)
+	e.enable(homePath, e.target.model.MountType(), config)
+	path, fields := e.target.model.Connection()
+	e.put(homePath+"/"+path, fields)
+	e.putRole(nil)
+}
+
+// connectSpare starts a second database for the engine, and returns a copy whose target it is. Its role is longRole.
+func (e *exercise) connectSpare(kind string) *exercise {
+	spare := *e
+	spare.startTarget(kind, "spare"+e.as.namespace)
+	_, fields := spare.target.model.Connection()
+	e.put(homePath+"/config/spare", fields)
+	path, fields := spare.target.model.Role(longRole, 0)
+	fields["db_name"] = "spare"
+	e.put(homePath+"/"+path, fields)
+	return &spare
+}
+
+func (e *exercise) startTarget(kind, name string) {
 	t := &ownTarget{env: target.NewEnv(e.net), latestEnds: make(map[string]time.Time)}
 	var err error
-	t.model, err = targetKinds[kind].start(t.env, kind+e.as.namespace, e.rng)
+	t.model, err = targetKinds[kind].start(t.env, name, e.rng)
 	e.check(err == nil, "start %s: %v", kind, err)
 	t.Bystanders, e.target = bystanders, t
 	e.record(func(*judge.History) { e.ownTargets = append(e.ownTargets, t) })
 	e.tell("the target is %s", kind)
-	e.enable(homePath, t.model.MountType(), config)
-	path, fields := t.model.Connection()
-	e.put(homePath+"/"+path, fields)
-	e.putRole(nil)
 }
 
 func (e *exercise) putRole(more params) {

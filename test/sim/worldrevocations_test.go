@@ -111,6 +111,33 @@ func (e *exercise) outlastOutage() {
 	e.expectDestroyed(time.Second+dueLimit, list...)
 }
 
+// loseOneServer revokes logins at one connection of a mount while the server of another refuses or hangs.
+func (e *exercise) loseOneServer() {
+	kinds := []string{"postgres", "mysql"}
+	e.connect(pick(e.rng, kinds), params{"revoke_concurrency": 4, "revoke_backoff": "20s", "revoke_timeout": "3s"})
+	spare := e.connectSpare(pick(e.rng, kinds))
+	list, stuck := e.credentials(2), []leased(nil)
+	for range backlog {
+		stuck = append(stuck, spare.credential(e.get(homePath+"/creds/"+longRole)))
+	}
+	repair := spare.target.env.Gate.Inject(pick(e.rng, []target.Fault{{Outcome: target.Dropped}, {Hang: true}}))
+	defer repair()
+	e.put("sys/leases/revoke-prefix/"+homePath+"/creds/"+longRole, params{"sync": false})
+	e.put("sys/leases/revoke", params{"lease_id": list[0].id(), "sync": false})
+	e.expectDestroyed(dueLimit, list[0])
+
+	isDown := func() bool { return e.lookup(stuck[0].id()).at("data.target_down") != nil }
+	e.soon(10*time.Second, "the server counts as down", isDown)
+	e.put(revokeOwnCreds, nil)
+	e.expectDestroyed(dueLimit, list[1])
+	e.wait(time.Second, 2*time.Second)
+	e.check(isDown(), "a revocation at another server has closed the circuit breaker")
+
+	repair()
+	e.put("sys/leases/retry", params{"mount": homePath})
+	spare.expectDestroyed(3*time.Second+dueLimit, stuck...)
+}
+
 // expectRate checks that no second since a time has more calls than a rate allows.
 func (e *exercise) expectRate(since time.Time, rate int) {
 	calls := e.target.writesSince(since)

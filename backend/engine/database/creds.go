@@ -72,6 +72,7 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	plan := &backend.Plan{
 		Path: req.Path, Role: name, TTL: in.Duration("ttl"), DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL,
 		Renewable: true, Target: true, ExternalName: n.name, Exclusive: backend.InTurn(in, r.MaxHolders),
+		Connection: connections.Prefix + r.Connection,
 	}
 	if err := in.Err(); err != nil {
 		return nil, err

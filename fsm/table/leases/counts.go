@@ -18,6 +18,8 @@ type counters struct {
 	ownedBy map[string]*lease.Tally
 	renamed map[roleKey]int // the leases of roles that ended with lease.CauseRenamed
 	byTime  timeHistograms
+
+	connections map[string]map[string]*lease.Tally // the leases of Kind Target, by mount UUID and connection
 }
 
 func newCounters() counters {
@@ -27,6 +29,8 @@ func newCounters() counters {
 		ownedBy: make(map[string]*lease.Tally),
 		renamed: make(map[roleKey]int),
 		byTime:  newTimeHistograms(),
+
+		connections: make(map[string]map[string]*lease.Tally),
 	}
 }
 
@@ -35,7 +39,7 @@ func (n *counters) add(l *lease.Lease, delta int) {
 	n.byTime.add(l, delta)
 }
 
-// move replaces old by l in the counts. ID, mount, role, owner and kind never change.
+// move replaces old by l in the counts. ID, mount, connection, role, owner and kind never change.
 func (n *counters) move(old, l *lease.Lease) {
 	if old.Status != l.Status {
 		n.tally(old, -1)
@@ -55,6 +59,21 @@ func (n *counters) tally(l *lease.Lease, delta int) {
 	}
 	if l.Owner != "" && l.Kind != lease.OfToken {
 		bump(n.ownedBy, l.Owner, l.Status, delta)
+	}
+	if l.Kind == lease.Target {
+		n.tallyConnection(l, delta)
+	}
+}
+
+func (n *counters) tallyConnection(l *lease.Lease, delta int) {
+	ofMount := n.connections[l.MountID]
+	if ofMount == nil {
+		ofMount = make(map[string]*lease.Tally)
+		n.connections[l.MountID] = ofMount
+	}
+	bump(ofMount, l.Connection, l.Status, delta)
+	if len(ofMount) == 0 {
+		delete(n.connections, l.MountID)
 	}
 }
 
@@ -87,6 +106,14 @@ func (t *Table) MountCounts(mountID string) lease.Tally { return tallyOf(t.count
 func (t *Table) RoleCounts(mountID, role string) lease.Tally {
 	return tallyOf(t.counts.roles, roleKey{mountID, role})
 }
+
+// EndpointCounts is Counts for the leases with a credential at an endpoint.
+func (t *Table) EndpointCounts(e lease.Endpoint) lease.Tally {
+	return tallyOf(t.counts.connections[e.MountID], e.Connection)
+}
+
+// EndpointsInUse returns at how many endpoints the leases of a mount have credentials.
+func (t *Table) EndpointsInUse(mountID string) int { return len(t.counts.connections[mountID]) }
 
 // Holders returns the number of a role's leases whose credentials somebody may have. A name that an issuance has left is none of them.
 func (t *Table) Holders(mountID, role string) int {

@@ -61,6 +61,7 @@ const (
 	fieldLabels
 	fieldEnding
 	fieldAddress
+	fieldConnection
 )
 
 // decodeFlat returns nil for a record that has labels, an ending or an unknown field, or that is malformed.
@@ -87,7 +88,7 @@ func (d *decoder) decodeFlat(record []byte) *lease.Lease {
 		Ttl: int64(n[fieldTTL]), MaxTtl: int64(n[fieldMaxTTL]), Period: int64(n[fieldPeriod]),
 		Generation: n[fieldGeneration], Seq: n[fieldSeq], Fence: n[fieldFence],
 		ExternalName: text(fieldExternalName, ""), Internal: append([]byte(nil), f.bytes[fieldInternal]...),
-		Address: f.bytes[fieldAddress],
+		Address: f.bytes[fieldAddress], Connection: text(fieldConnection, last.Connection),
 	}
 	if !valid {
 		return nil
@@ -100,14 +101,14 @@ func (d *decoder) decodeFlat(record []byte) *lease.Lease {
 // flatFields are the values of a record, by the numbers of their fields.
 type flatFields struct {
 	numbers [fieldFence + 1]uint64
-	bytes   [fieldAddress + 1][]byte
+	bytes   [fieldConnection + 1][]byte
 }
 
 // split reports whether the record is one for decodeFlat.
 func (f *flatFields) split(record []byte) bool {
 	for len(record) > 0 {
 		field, kind, n := protowire.ConsumeTag(record)
-		if n < 0 || field > fieldAddress || field == fieldLabels || field == fieldEnding {
+		if n < 0 || field > fieldConnection || field == fieldLabels || field == fieldEnding {
 			return false
 		}
 		record = record[n:]

@@ -22,7 +22,7 @@ func flatRecord() *command.Lease {
 		Id: "db/creds/app/1", Namespace: "team", Path: "db/creds/app", MountId: "mount", Role: "app", Owner: "owner",
 		Kind: 3, Status: 2, Renewable: true, IssueTime: 1 << 60, ExpireTime: 11, LastRenewal: -12, Ttl: 13, MaxTtl: 14, Period: 15,
 		Generation: 16, Seq: 17, Fence: 18, ExternalName: "name", Internal: []byte("internal"), Data: []byte("data"),
-		Address: []byte{192, 0, 2, 1},
+		Address: []byte{192, 0, 2, 1}, Connection: "config/main",
 	}
 }
 

@@ -136,7 +136,7 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 	address, data := rec.Address[:0], append(rec.Data[:0], l.Data...)
 	*rec = command.Lease{
 		Id: l.ID, Namespace: l.Namespace, Path: l.Path(), MountId: l.MountID, Role: l.Role, Owner: l.Owner,
-		Kind: uint32(l.Kind), Status: uint32(l.Status), Renewable: l.Renewable,
+		Kind: uint32(l.Kind), Status: uint32(l.Status), Renewable: l.Renewable, Connection: l.Connection,
 		IssueTime: int64(l.IssueTime), ExpireTime: int64(l.ExpireTime), LastRenewal: int64(l.LastRenewal),
 		Ttl: int64(l.TTL), MaxTtl: int64(l.MaxTTL), Period: int64(l.Period),
 		Generation: uint64(l.Generation), Seq: l.Seq, Fence: uint64(l.Fence),
@@ -161,7 +161,7 @@ func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 	l := &lease.Lease{
 		ID: rec.Id, Status: lease.Status(rec.Status), Renewable: rec.Renewable,
 		Request: shared.requests.of(lease.Request{Owner: rec.Owner, TTL: time.Duration(rec.Ttl)}),
-		Source: shared.sources.of(lease.Source{Namespace: rec.Namespace, MountID: rec.MountId, Role: rec.Role,
+		Source: shared.sources.of(lease.Source{Namespace: rec.Namespace, MountID: rec.MountId, Role: rec.Role, Connection: rec.Connection,
 			Kind: lease.Kind(rec.Kind), MaxTTL: time.Duration(rec.MaxTtl), Period: time.Duration(rec.Period)}),
 		IssueTime: lease.Time(rec.IssueTime), ExpireTime: lease.Time(rec.ExpireTime), LastRenewal: lease.Time(rec.LastRenewal),
 		Generation: uint32(rec.Generation), Seq: rec.Seq, Fence: lease.Fence(rec.Fence),

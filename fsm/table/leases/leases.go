@@ -197,9 +197,10 @@ type Due interface {
 	Next(thawed func(mountID string, due lease.Time) lease.Time) lease.Time
 	Undrained(now lease.Time) bool
 	Mounts(now lease.Time, places ...dueindex.Place) []string
-	Scan(place dueindex.Place, mountID string, now lease.Time, fn func(*lease.Lease) bool) bool
-	Ascend(place dueindex.Place, mountID string, from lease.Time, after string, fn func(*lease.Lease) bool)
-	Descend(place dueindex.Place, mountID string, now lease.Time, fn func(*lease.Lease) bool)
+	Endpoints(mountID string) []lease.Endpoint
+	Scan(place dueindex.Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) bool
+	Ascend(place dueindex.Place, key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool)
+	Descend(place dueindex.Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool)
 	EachAttempt(fn func(*lease.Lease) bool)
 	EachEnded(now lease.Time, fn func(*lease.Lease) bool)
 	EndsAfter(at lease.Time, id string, limit int) []*lease.Lease

@@ -3,6 +3,7 @@
 package mounts
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -215,16 +216,29 @@ func (t *Table) SetFrozen(m *lease.Mount, frozen *lease.Frozen) *lease.Mount {
 	return t.put(&next)
 }
 
-// SetHealth records why a mount's target does not respond, or that it does if failure is "".
-func (t *Table) SetHealth(m *lease.Mount, failure string, now lease.Time) *lease.Mount {
-	next := *m
-	next.Down = &lease.TargetDown{Since: now, Error: lease.CutError(failure)}
-	if failure == "" {
-		next.Down = nil
-	} else if m.Down != nil {
-		next.Down.Since = m.Down.Since
+// SetHealth records why a connection of a mount does not respond, or that it does if failure is "".
+func (t *Table) SetHealth(m *lease.Mount, connection, failure string, now lease.Time) *lease.Mount {
+	outages := slices.DeleteFunc(slices.Clone(m.Outages), func(d lease.TargetDown) bool { return d.Connection == connection })
+	if failure != "" {
+		down := lease.TargetDown{Connection: connection, Since: now, Error: lease.CutError(failure)}
+		if before := m.DownAt(connection); before != nil {
+			down.Since = before.Since
+		}
+		outages = append(outages, down)
 	}
+	next := *m
+	setOutages(&next, outages)
 	return t.put(&next)
+}
+
+func setOutages(m *lease.Mount, outages []lease.TargetDown) {
+	m.Outages, m.Down = nil, nil
+	if len(outages) == 0 {
+		return
+	}
+	slices.SortFunc(outages, func(a, b lease.TargetDown) int { return cmp.Compare(a.Connection, b.Connection) })
+	m.Outages = outages
+	m.Down = new(slices.MinFunc(outages, func(a, b lease.TargetDown) int { return cmp.Compare(a.Since, b.Since) }))
 }
 
 // Taint records the job that empties a mount, and reserves the path that it gets then; "": it is removed instead.

@@ -51,8 +51,12 @@ func mountRecord(_ string, m *lease.Mount) *command.Mount {
 	if f := m.Frozen; f != nil {
 		rec.Frozen = &command.Frozen{Reason: f.Reason, Since: int64(f.Since), Until: int64(f.Until)}
 	}
-	if d := m.Down; d != nil {
-		rec.DownSince, rec.DownError = int64(d.Since), d.Error
+	for _, d := range m.Outages {
+		if d.Connection == "" {
+			rec.DownSince, rec.DownError = int64(d.Since), d.Error
+			continue
+		}
+		rec.DownConnections = append(rec.DownConnections, &command.DownConnection{Name: d.Connection, Since: int64(d.Since), Error: d.Error})
 	}
 	return rec
 }
@@ -66,9 +70,14 @@ func (t *Table) Load(rec *command.Mount) {
 	if f := rec.Frozen; f != nil {
 		m.Frozen = &lease.Frozen{Reason: f.Reason, Since: lease.Time(f.Since), Until: lease.Time(f.Until)}
 	}
+	var outages []lease.TargetDown
 	if rec.DownSince != 0 {
-		m.Down = &lease.TargetDown{Since: lease.Time(rec.DownSince), Error: rec.DownError}
+		outages = append(outages, lease.TargetDown{Since: lease.Time(rec.DownSince), Error: rec.DownError})
 	}
+	for _, d := range rec.DownConnections {
+		outages = append(outages, lease.TargetDown{Connection: d.Name, Since: lease.Time(d.Since), Error: d.Error})
+	}
+	setOutages(m, outages)
 	t.put(m)
 }
 

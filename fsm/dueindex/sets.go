@@ -1,0 +1,68 @@
+package dueindex
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/fsm/ordered"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+type set = ordered.Tree[item]
+
+// setsByMount holds the sets of one Place by mount UUID, sorted by connection. None is empty.
+type setsByMount map[string][]connectionSet
+
+type connectionSet struct {
+	connection string
+	items      set
+}
+
+func (m setsByMount) find(key lease.Endpoint) (sets []connectionSet, at int, found bool) {
+	sets = m[key.MountID]
+	at, found = slices.BinarySearchFunc(sets, key.Connection, func(s connectionSet, connection string) int {
+		return strings.Compare(s.connection, connection)
+	})
+	return sets, at, found
+}
+
+// get returns nil if there is no such set.
+func (m setsByMount) get(key lease.Endpoint) set {
+	if sets, at, found := m.find(key); found {
+		return sets[at].items
+	}
+	return nil
+}
+
+func (m setsByMount) add(key lease.Endpoint, it item) {
+	sets, at, found := m.find(key)
+	if !found {
+		sets = slices.Insert(sets, at, connectionSet{key.Connection, ordered.NewTree(less)})
+		m[key.MountID] = sets
+	}
+	sets[at].items.Set(it)
+}
+
+// remove takes out an item that was added.
+func (m setsByMount) remove(key lease.Endpoint, it item) {
+	sets, at, _ := m.find(key)
+	sets[at].items.Delete(it)
+	switch {
+	case sets[at].items.Len() > 0:
+	case len(sets) == 1:
+		delete(m, key.MountID)
+	default:
+		m[key.MountID] = slices.Delete(sets, at, at+1)
+	}
+}
+
+// all yields the sets in no particular order.
+func (m setsByMount) all(yield func(lease.Endpoint, set) bool) {
+	for mountID, sets := range m {
+		for _, s := range sets {
+			if !yield(lease.Endpoint{MountID: mountID, Connection: s.connection}, s.items) {
+				return
+			}
+		}
+	}
+}

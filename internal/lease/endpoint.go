@@ -1,0 +1,17 @@
+package lease
+
+import "cmp"
+
+// Endpoint is a part of a mount's target that can fail by itself. Each has its own queue of revocations and its own circuit breaker.
+type Endpoint struct {
+	MountID    string
+	Connection string // see Source.Connection
+}
+
+// Endpoint returns where the credentials of the source's leases are.
+func (s *Source) Endpoint() Endpoint { return Endpoint{s.MountID, s.Connection} }
+
+// Compare orders endpoints by mount and connection.
+func (e Endpoint) Compare(other Endpoint) int {
+	return cmp.Or(cmp.Compare(e.MountID, other.MountID), cmp.Compare(e.Connection, other.Connection))
+}
