@@ -54,9 +54,17 @@ func (s fleetServers) Destroy(ctx context.Context, d *backend.Destruction) error
 	return err
 }
 
-// LockOut skips the servers that fail.
+// LockOut fails like Destroy.
 func (f *fleet) LockOut(ctx context.Context, batch []*backend.Destruction) (int, error) {
-	return f.disabler.LockOut(ctx, slices.DeleteFunc(batch, func(d *backend.Destruction) bool { return f.errAt(connectionOf(d)) != nil }))
+	err := f.errAt(connectionOf(batch[0]))
+	if err == nil {
+		return f.disabler.LockOut(ctx, batch)
+	}
+	defer f.enter(batch...)()
+	if err == errHangs {
+		<-ctx.Done()
+	}
+	return 0, err
 }
 
 func connectionOf(d *backend.Destruction) string { return strings.Split(d.LeaseID, "/")[1] }
@@ -93,9 +101,10 @@ func (f *fleet) lead(term uint64) (stop func()) {
 	})
 }
 
-func (f *fleet) counts(connection string) (t fsm.Tally) {
+func (f *fleet) waiting(connection string) int {
+	var t fsm.Tally
 	f.r.state.Read(func(v *fsm.View) { t = v.EndpointCounts(lease.Endpoint{MountID: "a", Connection: connection}) })
-	return t
+	return t.Of(lease.Revoking) + t.Of(lease.Irrevocable)
 }
 
 func (f *fleet) down() (connections []string) {
@@ -116,7 +125,7 @@ func (f *fleet) alive(ids []string) (n int) {
 	return n
 }
 
-// TestL7_AServerThatFailsDelaysNoOther: the servers of a mount fail and recover in random ways, one after the other and under new
+// TestL7_AServerThatFailsDelaysNoOther: the servers of a mount fail and recover in random ways, also two at once and under new
 // leaders. Logins at those that work end on time, the breakers of the others stay open, and the mount keeps its limit.
 func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 	failures := []error{errUnreachable, errHangs, errHangs, backend.RetryAfter(errors.New("too many connections"), time.Minute)}
@@ -125,22 +134,26 @@ func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(testseed.Get(t), round))
 			bubble(t, func(r *rig) {
-				limit := []int{4, 16}[rng.IntN(2)]
+				limit := []int{6, 16, 64}[rng.IntN(3)]
 				f := newFleet(r, lease.MountConfig{RevokeConcurrency: limit, RevokeTimeout: 10 * time.Second})
 				stop, failing := f.lead(2), map[string]bool{}
-				f.keepInUse("well")
+				for _, c := range append(connections, "well") {
+					f.keepInUse(c)
+				}
 				for step := range uint64(8) {
-					c, settled := connections[rng.IntN(len(connections))], time.Now().Add(90*time.Second)
-					if failing[c] {
-						delete(failing, c)
-						f.recover(c)
-					} else {
-						failing[c] = true
-						f.set(c, failures[rng.IntN(len(failures))])
-						f.expire(c, 20+rng.IntN(100))
-						time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+					settled, first := time.Now().Add(90*time.Second), rng.IntN(len(connections))
+					changed := connections[first:min(first+1+rng.IntN(2), len(connections))]
+					for _, c := range changed {
+						if failing[c] = !failing[c]; failing[c] {
+							f.set(c, failures[rng.IntN(len(failures))])
+							f.expire(c, 20+rng.IntN(100))
+							time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+						} else {
+							delete(failing, c)
+							f.recover(c)
+						}
 					}
-					f.expectOnTime("well", 1+rng.IntN(3))
+					f.expectOnTime("well", []int{1, 3, 1500}[rng.IntN(3)])
 					time.Sleep(time.Until(settled))
 					if rng.IntN(3) == 0 {
 						stop()
@@ -184,9 +197,9 @@ func (f *fleet) recover(connection string) {
 	f.r.t.Helper()
 	f.set(connection, nil)
 	noteCheck(f.log, connection, nil)
-	for begun := time.Now(); f.counts(connection).Total() > 0; time.Sleep(time.Second) {
+	for begun := time.Now(); f.waiting(connection) > 0; time.Sleep(time.Second) {
 		if time.Since(begun) > 80*time.Second { // a requested pause, and a call that hangs
-			f.r.t.Fatalf("%d leases are left at %s", f.counts(connection).Total(), connection)
+			f.r.t.Fatalf("%d leases are left at %s", f.waiting(connection), connection)
 		}
 	}
 }
@@ -243,6 +256,22 @@ func TestTheRateIsThatOfTheMount(t *testing.T) {
 	})
 }
 
+// TestABatchThatFailsPausesOnlyItsConnection: a refused account opens no breaker. At a rate, its failed batch costs a minute.
+func TestABatchThatFailsPausesOnlyItsConnection(t *testing.T) {
+	bubble(t, func(r *rig) {
+		f := newFleet(r, lease.MountConfig{RevokeRate: 2000})
+		f.set("x", errAccountRefused)
+		f.lead(2)
+		f.expire("x", 100)
+		time.Sleep(time.Millisecond)
+		ids := f.expire("y", 3000)
+		time.Sleep(4 * time.Second)
+		if alive := f.alive(ids); alive > 0 {
+			t.Errorf("%d of %d logins still work", alive, len(ids))
+		}
+	})
+}
+
 // TestARequestIsTriedAtEachConnectionThatIsDown: one retry of a mount finds whichever server is back.
 func TestARequestIsTriedAtEachConnectionThatIsDown(t *testing.T) {
 	bubble(t, func(r *rig) {
@@ -255,7 +284,7 @@ func TestARequestIsTriedAtEachConnectionThatIsDown(t *testing.T) {
 		f.set("y", nil)
 		r.must(&command.RetryRevocations{Ids: ids})
 		time.Sleep(time.Second)
-		if x, y := f.counts("x").Total(), f.counts("y").Total(); x != 30 || y != 0 {
+		if x, y := f.waiting("x"), f.waiting("y"); x != 30 || y != 0 {
 			t.Errorf("%d leases are left at x and %d at y, want 30 and none", x, y)
 		}
 	})

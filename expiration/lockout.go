@@ -3,7 +3,6 @@ package expiration
 import (
 	"context"
 	"fmt"
-	"maps"
 	"runtime/debug"
 	"time"
 
@@ -27,13 +26,13 @@ const (
 
 // lockOut claims a batch and has its credentials disabled. If the claim fails, the next plan has the same leases again.
 func (r *run) lockOut(ctx context.Context, b Batch) {
-	lo := r.busy.LockOuts[b.Mount]
+	lo := r.busy.LockOuts[b.Endpoint]
 	if lo == nil {
-		lo = &LockOut{Passed: map[lease.Endpoint]Cursor{}, Running: map[string]bool{}, Counted: map[string]bool{}}
-		r.busy.LockOuts[b.Mount] = lo
+		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}}
+		r.busy.LockOuts[b.Endpoint] = lo
 	}
 	if len(b.IDs) == 0 {
-		maps.Copy(lo.Passed, b.Passed)
+		lo.Passed = b.Passed
 		return
 	}
 	r.beginBatch(lo, b)
@@ -42,9 +41,9 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 			r.endBatch(lo, b)
 			return
 		}
-		maps.Copy(lo.Passed, b.Passed)
+		lo.Passed = b.Passed
 		r.tasks.Go(func() {
-			disabled, err := r.disable(ctx, b.Mount, claim)
+			disabled, err := r.disable(ctx, b.Endpoint, claim)
 			r.done <- func() {
 				r.endBatch(lo, b)
 				r.noteBatch(lo, b, claim.Leases, disabled, err)
@@ -64,13 +63,13 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 		lo.HurryUntil = r.Now().Add(slowAfter)
 	}
 	r.busy.Batches++
-	r.busy.Mounts[b.Mount]++
+	r.takeSlot(b.Endpoint)
 }
 
 func (r *run) endBatch(lo *LockOut, b Batch) {
 	clear(lo.Running)
 	r.busy.Batches--
-	r.freeSlot(b.Mount)
+	r.freeSlot(b.Endpoint)
 }
 
 // noteBatch counts a batch towards the mount's rate, and decides when the next may begin. The circuit breaker learns nothing.
@@ -95,35 +94,24 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	if err != nil {
 		disabled = len(claimed) // the response may have been lost
 	}
-	r.rate(b.Mount).Credentials.add(now, disabled)
+	r.rate(b.MountID).Credentials.add(now, disabled)
 }
 
-// updateLockOuts forgets mounts at which nothing waits. After an outage an endpoint begins again, since its last batches have failed.
-// That also ends the pause which they have caused.
+// updateLockOuts forgets endpoints at which nothing waits. After an outage one begins again, since its last batches have failed.
 func (r *run) updateLockOuts(v *fsm.View) {
-	for id, lo := range r.busy.LockOuts {
-		if len(lo.Running) > 0 {
-			continue
-		}
-		if v.MountCounts(id).Of(lease.Revoking) == 0 {
-			delete(r.busy.LockOuts, id)
-			continue
-		}
-		for e := range lo.Passed {
-			if r.busy.isOpen(e) {
-				delete(lo.Passed, e)
-				lo.NextAt = 0
-			}
+	for e, lo := range r.busy.LockOuts {
+		if len(lo.Running) == 0 && (v.EndpointCounts(e).Of(lease.Revoking) == 0 || r.busy.isOpen(e)) {
+			delete(r.busy.LockOuts, e)
 		}
 	}
 }
 
 // disable makes the call for a claimed batch, and reports it in the log and the metrics.
-func (r *run) disable(ctx context.Context, mountID string, claim fsm.Result) (int, error) {
+func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (int, error) {
 	var mount *lease.Mount
 	var label string
 	r.State.Read(func(v *fsm.View) {
-		mount = v.Mount(mountID)
+		mount = v.Mount(e.MountID)
 		label = r.metrics.label(v, mount)
 	})
 	if mount == nil || ctx.Err() != nil {
@@ -132,9 +120,10 @@ func (r *run) disable(ctx context.Context, mountID string, claim fsm.Result) (in
 	ended := r.metrics.beganBatch(label)
 	disabled, err := r.callDisabler(ctx, mount, claim)
 	ended(disabled)
-	facts := []any{"mount", mount.Path, "disabled", disabled, "batch", len(claim.Leases)}
+	facts := append(endpointFacts(mount, e), "disabled", disabled, "batch", len(claim.Leases))
 	if err != nil && ctx.Err() == nil {
-		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed", append(facts, "err", lease.CauseText(err))...)
+		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed",
+			append(facts, "err", lease.CauseText(err))...)
 	} else if disabled > 0 {
 		r.Log.Info("credentials locked out", facts...)
 	}

@@ -29,18 +29,18 @@ const (
 
 // InProgress is the work under way, which the plan does not start again.
 type InProgress struct {
-	Leases map[string]bool // IDs being claimed or destroyed
-	Mounts map[string]int  // number of these leases and of batches, by mount UUID
-	Sweeps map[uint64]int  // number of outstanding steps by job
+	Leases map[string]bool        // IDs being claimed or destroyed
+	Mounts map[string]int         // number of these leases and of batches, by mount UUID
+	Calls  map[lease.Endpoint]int // the same by endpoint
+	Sweeps map[uint64]int         // number of outstanding steps by job
 
 	Expiring, Claiming, Ticking bool // such a command is outstanding
 	Retrying, Reporting         bool // such a command is outstanding
 
-	Attempts map[lease.Endpoint]int     // number of Leases
-	Targets  map[lease.Endpoint]*Target // what is known about targets
-	Rates    map[string]*Rate           // by mount UUID
+	Targets map[lease.Endpoint]*Target // what is known about targets
+	Rates   map[string]*Rate           // by mount UUID
 
-	LockOuts   map[string]*LockOut         // by mount UUID
+	LockOuts   map[lease.Endpoint]*LockOut
 	Batches    int                         // number of batches under way
 	CanLockOut func(mountType string) bool // nil: no type can
 
@@ -118,7 +118,7 @@ func inTurn(mounts []string, last string) []string {
 type mountQueue struct {
 	mount  string
 	leases []*lease.Lease
-	probes map[string]bool // IDs
+	probes map[string]bool // IDs of those that are probes
 	rated  bool
 }
 
@@ -176,8 +176,7 @@ func planExpire(todo *Todo, now lease.Time, v *fsm.View, mounts []string) {
 
 // planClaims fills the free slots with leases that are due for an attempt. The mounts take turns.
 func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mounts []string) {
-	room := busy.Workers + MaxSlow - len(busy.Leases)
-	free := min(room, busy.Workers-len(busy.Leases)+busy.Slow)
+	free := busy.Workers + min(busy.Slow, MaxSlow) - len(busy.Leases)
 	if free <= 0 {
 		return
 	}
@@ -186,10 +185,7 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 	for _, mount := range mounts {
 		conf := mountConfig(v, mount)
 		timeouts[mount] = conf.RevokeTimeout
-		slots := min(free, share(conf.RevokeConcurrency, busy.Slow)-busy.Mounts[mount])
-		if now < busy.lockOut(mount).HurryUntil {
-			slots = min(slots, 2-busy.Mounts[mount]) // the batch and one attempt
-		}
+		slots := min(free, roomAt(v, busy, mount).free)
 		if conf.RevokeRate > 0 {
 			left, next := busy.Rates[mount].callsLeft(conf.RevokeRate, now)
 			slots = min(slots, left)
@@ -216,6 +212,23 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 		free--
 		return free > 0
 	})
+}
+
+// room is how many more calls a mount may begin.
+type room struct {
+	free       int
+	unreserved int // the other free slots are only for endpoints that work and have no call
+}
+
+// roomAt reserves a slot for each endpoint of a mount but one, up to half of them. Otherwise servers that hang would hold them all until
+// their calls time out. Those calls are slow, so the reserve does not depend on the mount's share.
+func roomAt(v *fsm.View, busy *InProgress, mount string) room {
+	limit, calls := mountConfig(v, mount).RevokeConcurrency, busy.Mounts[mount]
+	shared, reserved := share(limit, busy.Slow), min(v.EndpointsInUse(mount)-1, limit/2)
+	if reserved <= 0 {
+		return room{free: shared - calls, unreserved: shared - calls}
+	}
+	return room{free: limit - calls, unreserved: min(shared, limit-reserved) - calls}
 }
 
 // share returns how many calls a mount with the given limit may have while slow calls are slow, over all mounts. The less room

@@ -12,9 +12,17 @@ import (
 // candidate is a lease that competes for a slot of its mount.
 type candidate struct {
 	lease *lease.Lease
-	ahead int // attempts at its endpoint that run or come before it
-	probe bool
+	ahead int  // calls to its endpoint that run or come before it
 	open  bool // its circuit breaker
+	probe bool
+}
+
+// due puts probes first, or the backlog of another endpoint could hide a recovery.
+func (c candidate) due() lease.Time {
+	if c.probe {
+		return 0
+	}
+	return c.lease.Due()
 }
 
 // attempts returns the leases of a mount that are to be claimed, at most slots. Each slot goes to the endpoint that has the fewest,
@@ -24,34 +32,20 @@ func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, slots
 	if slots <= 0 {
 		return q
 	}
-	var all []candidate
-	for _, e := range v.AttemptEndpoints(mount) {
-		leases, probe := attemptsAt(now, v, busy, e, slots)
-		for i, l := range leases {
-			all = append(all, candidate{lease: l, ahead: busy.Attempts[e] + i, probe: probe, open: busy.isOpen(e)})
-		}
+	unreserved, endpoints := roomAt(v, busy, mount).unreserved, v.AttemptEndpoints(mount)
+	if unreserved <= 0 {
+		endpoints = slices.DeleteFunc(endpoints, busy.isOpen)
 	}
+	all := candidates(now, v, busy, endpoints, slots)
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.ahead, b.ahead), cmp.Compare(a.due(), b.due()), cmp.Compare(a.lease.ID, b.lease.ID))
 	})
-	unreserved := unreservedSlots(v, busy, mount)
 	for _, c := range all {
-		if len(q.leases) == slots {
-			break
-		}
-		if len(q.leases) < unreserved || c.ahead == 0 && !c.open {
+		if len(q.leases) < slots && (len(q.leases) < unreserved || c.ahead == 0 && !c.open) {
 			q.add(c)
 		}
 	}
 	return q
-}
-
-// due puts probes first, or the backlog of another endpoint could hide a recovery.
-func (c candidate) due() lease.Time {
-	if c.probe {
-		return 0
-	}
-	return c.lease.Due()
 }
 
 func (q *mountQueue) add(c candidate) {
@@ -65,14 +59,31 @@ func (q *mountQueue) add(c candidate) {
 	q.probes[c.lease.ID] = true
 }
 
-// unreservedSlots returns how many of a mount's free slots any attempt may take. A mount with several endpoints keeps its last one
-// for an endpoint that works and has none. Otherwise a server that hangs would hold them all until its calls time out.
-func unreservedSlots(v *fsm.View, busy *InProgress, mount string) int {
-	limit := share(mountConfig(v, mount).RevokeConcurrency, busy.Slow)
-	if limit == 1 || v.EndpointsInUse(mount) <= 1 {
-		return math.MaxInt
+// candidates returns up to limit leases of each endpoint. Of the endpoints that are down and have no other call, the one that has
+// waited longest gets a probe. The others follow in the next plans, since finding a probe takes a long scan.
+func candidates(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, limit int) (all []candidate) {
+	var idle []lease.Endpoint
+	for _, e := range endpoints {
+		open, calls, most := busy.isOpen(e), busy.Calls[e], limit
+		if now < busy.lockOut(e).HurryUntil {
+			most = min(limit, 2-calls) // the batch and one attempt
+		}
+		leases := attemptsAt(now, v, busy, e, most)
+		for i, l := range leases {
+			requestedProbe := open && !l.Ending.Force && now >= busy.Targets[e].ProbeAt
+			all = append(all, candidate{lease: l, ahead: calls + i, open: open, probe: requestedProbe})
+		}
+		if open && calls == 0 && len(leases) == 0 {
+			idle = append(idle, e)
+		}
 	}
-	return limit - 1 - busy.Mounts[mount]
+	slices.SortStableFunc(idle, func(a, b lease.Endpoint) int { return cmp.Compare(busy.Targets[a].ProbeAt, busy.Targets[b].ProbeAt) })
+	for _, e := range idle {
+		if l := probe(now, v, busy, e, busy.Targets[e]); l != nil {
+			return append(all, candidate{lease: l, open: true, probe: true})
+		}
+	}
+	return all
 }
 
 // isOpen reports whether the circuit breaker of an endpoint is open.
@@ -81,10 +92,12 @@ func (p *InProgress) isOpen(e lease.Endpoint) bool {
 	return t != nil && t.Open
 }
 
-// attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first, and whether they are
-// probes. While the circuit breaker is open, these are the leases revoked by force, which need only one attempt whatever the result,
-// and those that users requested. If there are none, it is one probe.
-func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) (leases []*lease.Lease, probes bool) {
+// attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first. While the circuit breaker
+// is open, these are only the leases revoked by force, which need one attempt whatever the result, and those that users requested.
+func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) (leases []*lease.Lease) {
+	if limit <= 0 {
+		return nil
+	}
 	scanned := 0
 	v.Forced(e, now, func(l *lease.Lease) bool {
 		if !busy.has(l) {
@@ -96,21 +109,14 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 	if !busy.isOpen(e) {
 		leases = append(leases, due(now, v, busy, e, limit)...)
 		slices.SortFunc(leases, byDue)
-		return leases[:min(len(leases), limit)], false
+		return leases[:min(len(leases), limit)]
 	}
-	t := busy.Targets[e]
-	for _, id := range t.RequestedRetries {
+	for _, id := range busy.Targets[e].RequestedRetries {
 		if l := v.Lease(id); len(leases) < limit && waits(l, now) && !l.Ending.Force && !busy.has(l) {
-			leases, probes = append(leases, l), now >= t.ProbeAt
+			leases = append(leases, l)
 		}
 	}
-	if len(leases) > 0 || busy.Attempts[e] > 0 {
-		return leases, probes
-	}
-	if l := probe(now, v, busy, e, t); l != nil {
-		return []*lease.Lease{l}, true
-	}
-	return nil, false
+	return leases
 }
 
 func byDue(a, b *lease.Lease) int {

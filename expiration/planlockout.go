@@ -12,25 +12,26 @@ import (
 // Limits of lock-outs.
 const (
 	MaxBatch   = 1024 // leases in one batch
-	MaxBatches = 16   // batches at the same time, each of another mount
+	MaxBatches = 16   // batches at the same time, each of another endpoint
 
-	backlogRounds = 4       // a mount gets batches while more leases than this wait for each of its slots
-	maxCounted    = 1 << 16 // size of LockOut.Counted
+	maxBatchesOfMount = MaxBatches / 2
+	backlogRounds     = 4       // a mount gets batches while more leases than this wait for each of its slots
+	maxCounted        = 1 << 16 // size of LockOut.Counted
 
 	// maxPaceLag is how late a lease may be for the time that its job's rate gave it. Leases that have piled up, as in a freeze,
 	// would be locked out faster than that rate.
 	maxPaceLag = 250 * time.Millisecond
 )
 
-// LockOut is how far this leadership has got with disabling the credentials that wait at a mount.
+// LockOut is how far this leadership has got with disabling the credentials that wait at an endpoint.
 type LockOut struct {
-	Passed  map[lease.Endpoint]Cursor
+	Passed  Cursor
 	Running map[string]bool // IDs in the batch that is under way; they are not destroyed meanwhile
 	Counted map[string]bool // IDs that are disabled and have counted towards the mount's rate, until their attempt begins
 	NextAt  lease.Time      // no batch begins before this
 	Yield   bool            // no attempt has begun since the last batch did
 
-	// HurryUntil is until when the mount makes only one attempt at a time. More would compete with large batches for
+	// HurryUntil is until when the endpoint gets only one attempt at a time. More would compete with large batches for
 	// the target's connections.
 	HurryUntil lease.Time
 }
@@ -47,11 +48,11 @@ type Position struct {
 
 // Batch is a lock-out that the plan wants to make.
 type Batch struct {
-	Mount  string
-	IDs    []string                  // may be empty: then only cursors move
-	Passed map[lease.Endpoint]Cursor // the cursors that this batch moves
-	Last   bool                      // no more leases are due
-	Rated  bool                      // counts towards the mount's rate
+	lease.Endpoint
+	IDs    []string // may be empty: then only the cursor moves
+	Passed Cursor   // after this batch
+	Last   bool     // no more leases are due
+	Rated  bool     // counts towards the mount's rate
 }
 
 // planLockOuts plans batches, and returns the mounts that get none. The attempts of the others are left to the next plan.
@@ -64,129 +65,100 @@ func planLockOuts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mou
 		if m == nil || !busy.CanLockOut(m.Type) || busy.Batches+len(todo.Batches) >= MaxBatches {
 			return false
 		}
-		b, ok := planBatch(now, v, busy, m)
-		if ok {
-			todo.Batches = append(todo.Batches, b)
-		}
-		return ok && len(b.IDs) > 0
+		return planBatch(todo, now, v, busy, m)
 	})
 }
 
-// planBatch returns the next batch of a mount, and whether there is one.
-func planBatch(now lease.Time, v *fsm.View, busy *InProgress, m *lease.Mount) (Batch, bool) {
-	conf, lo := m.Config.WithDefaults(), busy.lockOut(m.ID)
-	size := batchSize(now, busy, m.ID, conf)
-	if size <= 0 {
-		return Batch{}, false
-	}
+// planBatch plans the next batch of a mount, and reports whether there is one. Each endpoint has its own batches, so that one which
+// hangs delays no other, but their backlogs count together.
+func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lease.Mount) bool {
+	conf, room := m.Config.WithDefaults(), roomAt(v, busy, m.ID)
 	working := slices.DeleteFunc(v.AttemptEndpoints(m.ID), busy.isOpen)
-	if !moreWait(now, v, busy, working, min(backlogRounds*conf.RevokeConcurrency, MaxBatch/2)) {
-		return Batch{}, false
+	size := batchSize(now, busy, m.ID, conf)
+	if size <= 0 || room.free <= 0 || !moreWait(now, v, busy, working, min(backlogRounds*conf.RevokeConcurrency, MaxBatch/2)) {
+		return false
 	}
-	f := filler{now: now, v: v, busy: busy, size: size}
-	b := f.fill(m.ID, working)
-	if b.Rated = conf.RevokeRate > 0; b.Rated {
-		for _, next := range attempts(now, v, busy, m.ID, 1).leases {
-			if !lo.Counted[next.ID] && !slices.Contains(b.IDs, next.ID) {
-				return Batch{}, false // the next attempt needs the rate itself
-			}
+	var next []*lease.Lease
+	if conf.RevokeRate > 0 {
+		next = attempts(now, v, busy, m.ID, 1).leases
+	}
+	for _, e := range working {
+		lo := busy.lockOut(e)
+		if !lo.ready(now, busy.Mounts[m.ID]) || room.unreserved <= 0 && busy.Calls[e] > 0 {
+			continue
 		}
-	}
-	return b, len(b.Passed) > 0
-}
-
-// moreWait reports whether more than few leases are due at the endpoints together.
-func moreWait(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, few int) bool {
-	for _, e := range endpoints {
-		waiting, _ := attemptsAt(now, v, busy, e, few+1)
-		if few -= len(waiting); few < 0 {
+		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: conf.RevokeRate > 0}
+		b.fill(now, v, busy, min(size, maxCounted-len(lo.Counted)))
+		if len(next) > 0 && !busy.isCounted(next[0]) && !slices.Contains(b.IDs, next[0].ID) {
+			continue // the next attempt needs the rate itself
+		}
+		if b.Passed != lo.Passed {
+			todo.Batches = append(todo.Batches, b)
+		}
+		if len(b.IDs) > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// batchSize returns how many leases a batch that begins now may have.
+// ready reports whether a batch may begin while the mount has so many calls. Batches take turns with attempts, even for a single slot.
+func (lo LockOut) ready(now lease.Time, calls int) bool {
+	return len(lo.Running) == 0 && now >= lo.NextAt && (!lo.Yield || calls > 0)
+}
+
+// moreWait reports whether more than few leases are due at the endpoints together.
+func moreWait(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, few int) bool {
+	for _, e := range endpoints {
+		if few -= len(attemptsAt(now, v, busy, e, few+1)); few < 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// batchSize returns how many leases a batch of a mount that begins now may have.
 func batchSize(now lease.Time, busy *InProgress, mount string, conf lease.MountConfig) int {
-	lo, calls := busy.lockOut(mount), busy.Mounts[mount]
+	batches, leases := busy.batchesOf(mount)
 	switch {
-	case len(lo.Running) > 0, now < lo.NextAt, calls >= share(conf.RevokeConcurrency, busy.Slow):
-		return 0
-	case lo.Yield && calls == 0: // batches take turns with attempts, even for a single slot
+	case batches >= maxBatchesOfMount:
 		return 0
 	case conf.RevokeRate == 0:
 		return MaxBatch
 	}
 	left, _ := busy.Rates[mount].credentialsLeft(conf.RevokeRate, now)
-	if left <= conf.RevokeConcurrency { // attempts are just as fast
+	if left -= leases; left <= conf.RevokeConcurrency { // attempts are just as fast
 		return 0
 	}
-	return min(left, MaxBatch, maxCounted-len(lo.Counted))
+	return min(left, MaxBatch)
 }
 
-// filler fills one batch.
-type filler struct {
-	now  lease.Time
-	v    *fsm.View
-	busy *InProgress
-	size int
-
-	batch          Batch
-	bytes, scanned int
-}
-
-// fill gives the endpoints equal shares of the batch. What some do not need goes to the others.
-func (f *filler) fill(mount string, endpoints []lease.Endpoint) Batch {
-	f.batch.Mount = mount
-	for len(endpoints) > 0 && !f.full() {
-		share := max(1, (f.size-len(f.batch.IDs))/len(endpoints))
-		endpoints = slices.DeleteFunc(endpoints, func(e lease.Endpoint) bool { return !f.take(e, share) })
-	}
-	f.batch.Last = len(endpoints) == 0
-	return f.batch
-}
-
-func (f *filler) full() bool {
-	return len(f.batch.IDs) == f.size || f.bytes >= maxRefBytes || f.scanned == maxScan
-}
-
-// take adds up to n leases from behind an endpoint's cursor, and reports whether more are due. It stops at the time of the last log
-// entry, since the next entry may still add leases between that and now.
-func (f *filler) take(e lease.Endpoint, n int) (more bool) {
-	lo := f.busy.lockOut(e.MountID)
-	from, moved := f.batch.Passed[e]
-	if !moved {
-		from = lo.Passed[e]
-	}
+// fill adds up to size leases from behind the cursor. It stops at the time of the last log entry, since the next entry may still
+// add leases between that and now.
+func (b *Batch) fill(now lease.Time, v *fsm.View, busy *InProgress, size int) {
+	bytes, scanned := 0, 0
+	counted := busy.lockOut(b.Endpoint).Counted
+	b.Last = true
 	visit := func(passed *Position) func(*lease.Lease) bool {
 		return func(l *lease.Lease) bool {
-			if l.Due() > min(f.now, f.v.Now()) {
+			if l.Due() > min(now, v.Now()) {
 				return false
 			}
-			if n == 0 || f.full() {
-				more = true
+			if len(b.IDs) == size || bytes >= maxRefBytes || scanned == maxScan {
+				b.Last = false
 				return false
 			}
-			f.scanned++
+			scanned++
 			*passed = Position{l.Due(), l.ID}
-			if !f.busy.Leases[l.ID] && !lo.Counted[l.ID] && suitsBatch(l, f.now) && f.v.MayLockOut(l, f.now) {
-				f.batch.IDs = append(f.batch.IDs, l.ID)
-				f.bytes += len(l.ID)
-				n--
+			if !busy.Leases[l.ID] && !counted[l.ID] && suitsBatch(l, now) && v.MayLockOut(l, now) {
+				b.IDs = append(b.IDs, l.ID)
+				bytes += len(l.ID)
 			}
 			return true
 		}
 	}
-	to := from
-	f.v.ForcedAfter(e, from.Forced.Due, from.Forced.ID, visit(&to.Forced))
-	f.v.Attempts(e, from.Others.Due, from.Others.ID, visit(&to.Others))
-	if to != from {
-		if f.batch.Passed == nil {
-			f.batch.Passed = make(map[lease.Endpoint]Cursor)
-		}
-		f.batch.Passed[e] = to
-	}
-	return more
+	v.ForcedAfter(b.Endpoint, b.Passed.Forced.Due, b.Passed.Forced.ID, visit(&b.Passed.Forced))
+	v.Attempts(b.Endpoint, b.Passed.Others.Due, b.Passed.Others.ID, visit(&b.Passed.Others))
 }
 
 // suitsBatch leaves out irrevocable leases, which are likely to fail, and those that are late for their pace.
@@ -196,12 +168,12 @@ func suitsBatch(l *lease.Lease, now lease.Time) bool {
 
 // withinRate drops the leases for which a mount's rate of credentials has no room.
 func withinRate(todo *Todo, now lease.Time, busy *InProgress, q mountQueue, rate int) []*lease.Lease {
-	lo := busy.lockOut(q.mount)
 	left, next := busy.Rates[q.mount].credentialsLeft(rate, now)
-	left -= len(lo.Running)
+	_, inBatches := busy.batchesOf(q.mount)
+	left -= inBatches
 	todo.wakeAt(now, next)
 	return slices.DeleteFunc(q.leases, func(l *lease.Lease) bool {
-		if lo.Counted[l.ID] {
+		if busy.isCounted(l) {
 			return false
 		}
 		left--
@@ -209,15 +181,29 @@ func withinRate(todo *Todo, now lease.Time, busy *InProgress, q mountQueue, rate
 	})
 }
 
-// lockOut returns the progress at a mount, which is zero if there is none.
-func (p *InProgress) lockOut(mount string) LockOut {
-	if lo := p.LockOuts[mount]; lo != nil {
+// lockOut returns the progress at an endpoint, which is zero if there is none.
+func (p *InProgress) lockOut(e lease.Endpoint) LockOut {
+	if lo := p.LockOuts[e]; lo != nil {
 		return *lo
 	}
 	return LockOut{}
 }
 
+// batchesOf returns how many batches of a mount are under way, and how many leases they have.
+func (p *InProgress) batchesOf(mount string) (batches, leases int) {
+	for e, lo := range p.LockOuts {
+		if e.MountID == mount && len(lo.Running) > 0 {
+			batches++
+			leases += len(lo.Running)
+		}
+	}
+	return batches, leases
+}
+
+// isCounted reports whether a lease is in LockOut.Counted.
+func (p *InProgress) isCounted(l *lease.Lease) bool { return p.lockOut(l.Endpoint()).Counted[l.ID] }
+
 // has reports whether a lease is being claimed, destroyed or locked out.
 func (p *InProgress) has(l *lease.Lease) bool {
-	return p.Leases[l.ID] || p.lockOut(l.MountID).Running[l.ID]
+	return p.Leases[l.ID] || p.lockOut(l.Endpoint()).Running[l.ID]
 }

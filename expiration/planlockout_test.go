@@ -1,7 +1,6 @@
 package expiration_test
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -52,20 +51,19 @@ func TestPlansOfLockOuts(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, run))
 		conf := lease.MountConfig{RevokeConcurrency: 1 + rng.IntN(3), RevokeRate: rng.IntN(2) * rng.IntN(20)}
 		p := randomBacklog(t, rng, conf)
-		lo, running := &expiration.LockOut{Passed: map[lease.Endpoint]expiration.Cursor{}}, id("a/creds", rng.IntN(backlogSize))
+		lo, running := new(expiration.LockOut), id("a/creds", rng.IntN(backlogSize))
 		var all []string
 		for range 10 {
 			target := &expiration.Target{Open: rng.IntN(8) == 0}
 			used := &expiration.Rate{Credentials: slices.Repeat([]lease.Time{p.now}, rng.IntN(5))}
 			calls := rng.IntN(conf.RevokeConcurrency + 1)
 			todo := p.plan(&expiration.InProgress{
-				CanLockOut: anyType, LockOuts: map[string]*expiration.LockOut{"a": lo}, Targets: targets{atA: target},
+				CanLockOut: anyType, LockOuts: map[lease.Endpoint]*expiration.LockOut{atA: lo}, Targets: targets{atA: target},
 				Leases: map[string]bool{running: true}, Mounts: map[string]int{"a": calls}, Rates: map[string]*expiration.Rate{"a": used},
 			})
 			var ids []string
 			for _, b := range todo.Batches {
-				ids = append(ids, b.IDs...)
-				maps.Copy(lo.Passed, b.Passed)
+				ids, lo.Passed = append(ids, b.IDs...), b.Passed
 			}
 			switch {
 			case calls+len(todo.Claim)+min(len(ids), 1) > conf.RevokeConcurrency:

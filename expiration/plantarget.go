@@ -40,7 +40,7 @@ func planTargets(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress) {
 		switch {
 		case t.Recovering:
 			todo.Retry = walk(v, m, e, t)
-		case t.Open && now >= t.ProbeAt && busy.Attempts[e] == 0 && !m.IsFrozen(now):
+		case t.Open && now >= t.ProbeAt && busy.Calls[e] == 0 && !m.IsFrozen(now):
 			todo.Retry = earlyProbe(now, v, e)
 		}
 	}

@@ -45,7 +45,7 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 			expiration.InProgress{}, false, "", false},
 		{"only others have failed: at once", expiration.Target{Open: true, ProbeAt: soon, EarlyProbe: true}, expiration.InProgress{},
 			false, "a4", true},
-		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Attempts: oneAtA}, false, "", false},
+		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Calls: oneAtA}, false, "", false},
 		{"what is being claimed is not claimed again", expiration.Target{Open: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true}}, false, "a2", true},
 		{"where all have been tried, the one that waits longest", expiration.Target{Open: true},
@@ -208,7 +208,7 @@ func TestPlanRetries(t *testing.T) {
 		"it is not time": func(b *expiration.InProgress) {
 			b.Targets[atA] = &expiration.Target{Open: true, ProbeAt: p.now + 1}
 		},
-		"a call runs":                func(b *expiration.InProgress) { b.Attempts = oneAtA },
+		"a call runs":                func(b *expiration.InProgress) { b.Calls = oneAtA },
 		"such a command is out":      func(b *expiration.InProgress) { b.Retrying = true },
 		"the target answers":         func(b *expiration.InProgress) { b.Targets[atA] = &expiration.Target{} },
 		"nothing is known of it":     func(b *expiration.InProgress) { b.Targets = nil },

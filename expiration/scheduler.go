@@ -90,8 +90,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	r := &run{
 		Config: s.cfg, metrics: s.metrics,
 		busy: InProgress{Leases: map[string]bool{}, Mounts: map[string]int{}, Sweeps: map[uint64]int{},
-			Attempts: map[lease.Endpoint]int{}, Targets: map[lease.Endpoint]*Target{}, Rates: map[string]*Rate{},
-			LockOuts: map[string]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
+			Calls: map[lease.Endpoint]int{}, Targets: map[lease.Endpoint]*Target{}, Rates: map[string]*Rate{},
+			LockOuts: map[lease.Endpoint]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
 		// Every task sends once, so with this capacity no task ever blocks.
 		done: make(chan func(), s.cfg.Workers+MaxSlow+MaxSweeps+MaxBatches+5),
 	}
@@ -281,8 +281,7 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 	for _, c := range claims {
 		cmd.Ids = append(cmd.Ids, c.ID)
 		r.busy.Leases[c.ID] = true
-		r.busy.Mounts[c.MountID]++
-		r.busy.Attempts[c.Endpoint]++
+		r.takeSlot(c.Endpoint)
 	}
 	r.busy.Claiming = true
 	r.propose(ctx, cmd, func(res fsm.Result, err error) {
@@ -348,14 +347,19 @@ func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 // release frees a lease's slot.
 func (r *run) release(id string, e lease.Endpoint) {
 	delete(r.busy.Leases, id)
-	if r.busy.Attempts[e]--; r.busy.Attempts[e] == 0 {
-		delete(r.busy.Attempts, e)
-	}
-	r.freeSlot(e.MountID)
+	r.freeSlot(e)
 }
 
-func (r *run) freeSlot(mount string) {
-	if r.busy.Mounts[mount]--; r.busy.Mounts[mount] == 0 {
-		delete(r.busy.Mounts, mount)
+func (r *run) takeSlot(e lease.Endpoint) {
+	r.busy.Mounts[e.MountID]++
+	r.busy.Calls[e]++
+}
+
+func (r *run) freeSlot(e lease.Endpoint) {
+	if r.busy.Mounts[e.MountID]--; r.busy.Mounts[e.MountID] == 0 {
+		delete(r.busy.Mounts, e.MountID)
+	}
+	if r.busy.Calls[e]--; r.busy.Calls[e] == 0 {
+		delete(r.busy.Calls, e)
 	}
 }

@@ -127,7 +127,7 @@ func (t *Target) pause(until lease.Time, earlyProbe bool) {
 
 func (t *Target) failed(now lease.Time, out outcome) {
 	t.err = lease.CauseText(out.err)
-	t.quietUntil = now.Add(min(backend.RequestedPause(out.err), maxRequestedPause))
+	t.quietUntil = max(t.quietUntil, now.Add(min(backend.RequestedPause(out.err), maxRequestedPause)))
 	t.noteFailedPath(out.lease)
 }
 

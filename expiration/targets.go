@@ -37,7 +37,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 		}
 		counts := v.EndpointCounts(e)
 		waiting := counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable)
-		if r.busy.Attempts[e] == 0 && (waiting == 0 || r.recoveredInFreeze(m, e, now)) {
+		if r.busy.Calls[e] == 0 && (waiting == 0 || r.recoveredInFreeze(m, e, now)) {
 			t.responded(now)
 			continue
 		}
@@ -62,11 +62,11 @@ func (r *run) begin(c Claim) {
 	if c.Rated {
 		used, now := r.rate(c.MountID), r.Now()
 		used.Calls.add(now, 1)
-		if !r.busy.lockOut(c.MountID).Counted[c.ID] {
+		if !r.busy.lockOut(c.Endpoint).Counted[c.ID] {
 			used.Credentials.add(now, 1)
 		}
 	}
-	if lo := r.busy.LockOuts[c.MountID]; lo != nil {
+	if lo := r.busy.LockOuts[c.Endpoint]; lo != nil {
 		lo.Yield = false
 		delete(lo.Counted, c.ID)
 	}
@@ -88,7 +88,7 @@ func (r *run) target(e lease.Endpoint) *Target {
 // or the test of an idle connection. Other successes prove nothing: only revocations may fail.
 func (r *run) probeRecovered(now lease.Time) {
 	for e, t := range r.busy.Targets {
-		if !t.Open || now < t.quietUntil || r.busy.Attempts[e] > 0 { // an attempt from before the recovery may still fail
+		if !t.Open || now < t.quietUntil || r.busy.Calls[e] > 0 { // an attempt from before the recovery may still fail
 			continue
 		}
 		if at := r.Backends.Calls().Recovered(e); at > t.recovered {
@@ -103,10 +103,7 @@ func (r *run) noteOutcome(out outcome) {
 	if out.mount == nil || out.verdict != fails && r.busy.Targets[e] == nil {
 		return
 	}
-	t, facts := r.target(e), []any{"mount", out.mount.Path}
-	if e.Connection != "" {
-		facts = append(facts, "connection", e.Connection)
-	}
+	t, facts := r.target(e), endpointFacts(out.mount, e)
 	switch t.noteOutcome(r.Now(), out, r.Rand()) {
 	case opened:
 		r.Log.Warn("a target does not respond: its revocations are paused",
@@ -114,6 +111,14 @@ func (r *run) noteOutcome(out outcome) {
 	case closed:
 		r.Log.Info("a target responds again: its revocations resume", facts...)
 	}
+}
+
+// endpointFacts describes an endpoint of m for the log.
+func endpointFacts(m *lease.Mount, e lease.Endpoint) []any {
+	if e.Connection == "" {
+		return []any{"mount", m.Path}
+	}
+	return []any{"mount", m.Path, "connection", e.Connection}
 }
 
 // retry makes leases due. If the outcome is unknown, the next plan contains the same step again.
