@@ -83,15 +83,19 @@ func (l *CallLog) Recovered(e lease.Endpoint) (at lease.Time) {
 }
 
 // Down returns why a mount's target counts as down, or nil: a circuit breaker is open, or the last calls through a connection
-// have all failed. connections names those, first the one that has failed longest. Down reads the state, so it must not be called
-// inside a view.
+// have all failed. connections names those, first the one that has failed longest. One that was deleted does not count. Down reads the
+// state, so it must not be called inside a view.
 func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []string) {
-	outages := slices.Clone(m.Outages)
+	outages := slices.DeleteFunc(slices.Clone(m.Outages), func(d lease.TargetDown) bool {
+		return l != nil && d.Connection != "" && !l.exists(m.ID, d.Connection)
+	})
+	if len(outages) > 0 {
+		down = new(slices.MinFunc(outages, bySince))
+	}
 	for _, call := range l.failing(m.ID) {
 		outages = append(outages, lease.TargetDown{Connection: call.Connection, Since: call.FailingSince, Error: call.Error})
 	}
-	slices.SortFunc(outages, func(a, b lease.TargetDown) int { return cmp.Compare(a.Since, b.Since) })
-	down = m.Down
+	slices.SortFunc(outages, bySince)
 	for _, outage := range outages {
 		down = cmp.Or(down, &outage)
 		if outage.Connection != "" && !slices.Contains(connections, outage.Connection) {
@@ -100,6 +104,8 @@ func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []st
 	}
 	return down, connections
 }
+
+func bySince(a, b lease.TargetDown) int { return cmp.Compare(a.Since, b.Since) }
 
 // DownAndIdle returns the connections of a mount that are down and have had no call for a while, the longest idle first. "" stands
 // for the only one. Like Down, it reads the state.

@@ -128,3 +128,15 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 	calls.NoteCheck(t.Context(), awake.Start(t.Context()), "m", "b", nil)
 	wantDown("after a check")
 }
+
+func TestOpenBreakersCountAsDownUnlessTheirConnectionIsGone(t *testing.T) {
+	calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, connection string) bool { return connection != "gone" })
+	m := &lease.Mount{ID: "m", Outages: []lease.TargetDown{{Connection: "gone", Since: 1}}}
+	if down, connections := calls.Down(m); down != nil || connections != nil {
+		t.Errorf("got %v at %v, want none", down, connections)
+	}
+	m.Outages = append(m.Outages, lease.TargetDown{Connection: "x", Since: 3}, lease.TargetDown{Connection: "y", Since: 2})
+	if down, connections := calls.Down(m); down == nil || down.Since != 2 || !slices.Equal(connections, []string{"y", "x"}) {
+		t.Errorf("got %v at %v, want y and then x", down, connections)
+	}
+}

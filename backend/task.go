@@ -12,13 +12,13 @@ import (
 // when it finds the mount, at the time that the last round asked for, and soon after each change through the mount's API.
 // It runs at least once a minute, whatever it has asked for.
 //
-// No round begins in a drill, during the hold after a restore, while the mount is frozen or being disabled or its breaker is open,
+// No round begins in a drill, during the hold after a restore, while the mount is frozen or being disabled or all its breakers are open,
 // or after a restore from another cluster until an operator has compared the mount with its target. So an engine with tasks needs an
 // Inventory. A round that was due meanwhile begins afterwards.
 type Task struct {
 	Name    string        // for the log
 	Timeout time.Duration // of a round; required
-	// DespiteBreaker lets rounds begin while the mount's breaker is open, for a target whose servers fail one by one.
+	// DespiteBreaker lets rounds begin while the mount's breakers are open, for a target whose servers fail one by one.
 	DespiteBreaker bool
 	// DespiteFreeze lets rounds begin while the mount is frozen, to put back what is missing. They must ask Round.MayDestroy.
 	DespiteFreeze bool

@@ -52,8 +52,8 @@ var (
 	descByStatus = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
 	descOldest   = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.",
 		[]string{"mount"}, nil)
-	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls through "+
-		"one of its connections have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
+	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a circuit breaker of the mount is open or the last five calls "+
+		"through one of its connections have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
 	descLastCall = prometheus.NewDesc("leasehold_backend_last_call_timestamp_seconds",
 		"When the last call to a mount's target ended, in seconds since 1970, with its result: ok, refused, failed or canceled. "+
 			"No series if no call is known.", []string{"mount", "result"}, nil)

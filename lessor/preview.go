@@ -41,7 +41,7 @@ type Preview struct {
 // is not one point in time.
 func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.Time) (*Preview, error) {
 	p := &previewing{now: now, out: &Preview{}, mounts: map[string]*Group{}, roles: map[mountRole]*Group{},
-		owners: map[string]*Group{}, logins: map[string]*Group{}, covered: map[string]bool{}}
+		owners: map[string]*Group{}, logins: map[string]*Group{}, covered: map[string]bool{}, endpoints: map[lease.Endpoint]bool{}}
 	var err error
 	missing := false
 	l.replica.Read(func(v *fsm.View) {
@@ -85,6 +85,8 @@ type previewing struct {
 	sample sample
 	// covered has tokens, by hash, of which it is known whether their secrets depend on a lease that matches.
 	covered map[string]bool
+
+	endpoints map[lease.Endpoint]bool // of the sample
 
 	mounts map[string]*Group // by UUID
 	roles  map[mountRole]*Group
@@ -270,6 +272,7 @@ func (s *sample) add(l *lease.Lease) {
 func (p *previewing) group(v *fsm.View, some []*lease.Lease) {
 	for _, l := range some {
 		count(p.mounts, l.MountID, l.Status)
+		p.endpoints[l.Endpoint()] = true
 		if l.Role != "" {
 			count(p.roles, mountRole{l.MountID, l.Role}, l.Status)
 		}
@@ -288,6 +291,13 @@ func count[K comparable](groups map[K]*Group, key K, s lease.Status) {
 	g.Tally[s]++
 }
 
+// waitsAt reports whether credentials of the sample would stay for now at a mount.
+func (p *previewing) waitsAt(m *lease.Mount) bool {
+	return m.IsFrozen(p.now) || slices.ContainsFunc(m.Outages, func(d lease.TargetDown) bool {
+		return p.endpoints[lease.Endpoint{MountID: m.ID, Connection: d.Connection}]
+	})
+}
+
 // finish names the groups, and finds what may hold the revocation up.
 func (p *previewing) finish(v *fsm.View) {
 	out := p.out
@@ -299,7 +309,7 @@ func (p *previewing) finish(v *fsm.View) {
 	}
 	for id, g := range p.mounts {
 		g.Key = path(id)
-		if m := v.Mount(id); m != nil && (m.Down != nil || m.IsFrozen(p.now)) {
+		if m := v.Mount(id); m != nil && p.waitsAt(m) {
 			out.Waiting = append(out.Waiting, m)
 		}
 	}

@@ -28,6 +28,20 @@ func TestPreviewCountsDependents(t *testing.T) {
 	}
 }
 
+func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
+	w := lessortest.New(t)
+	db := w.Enable("db", "fake", lease.MountConfig{})
+	w.LeaseAt(t, db, "well")
+	w.LeaseAt(t, db, "dead")
+	w.OpenBreaker(t, db, "dead")
+	for prefix, want := range map[string]int{"db/creds/well": 0, "db/creds/dead": 1, "db": 1} {
+		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now())
+		if err != nil || p.Leases == 0 || len(p.Waiting) != want {
+			t.Errorf("%s: got %+v %v, want %d mounts that wait", prefix, p, err, want)
+		}
+	}
+}
+
 // TestPreviewByLogin: a search by login finds a login's token and what it leased, and counts each once. A secret of another
 // token counts by itself if it matches by its address only.
 func TestPreviewByLogin(t *testing.T) {

@@ -47,7 +47,7 @@ type Job struct {
 	Forget func(gone func(mountID string) bool)
 
 	OnChange       bool // it also runs after a change through the mount's API, and after a restore
-	DespiteBreaker bool // it runs while the mount's breaker is open
+	DespiteBreaker bool // it runs even if the breakers of all connections with leases are open
 	DespiteFreeze  bool // it runs while the mount is frozen, and destroys nothing then
 	OnlyLooks      bool // it runs after a restore from another cluster, and changes nothing until an operator has consented
 }
@@ -134,7 +134,7 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 			err = errGone
 		case m.IsFrozen(now) && !j.DespiteFreeze:
 			err = ErrFrozen
-		case m.Down != nil && !j.DespiteBreaker:
+		case m.Down != nil && len(m.Outages) >= v.EndpointsInUse(mountID) && !j.DespiteBreaker:
 			err = errDown
 		case v.AwaitsReconcile(mountID) && !j.OnlyLooks:
 			err = errForeign

@@ -199,6 +199,24 @@ func TestNoRoundBeginsOrGoesOnAgainstAnObstacle(t *testing.T) {
 	}
 }
 
+// A retired server's leases may wait for ever.
+func TestRoundsGoOnWhileAConnectionWorks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false, everySecond)
+		r.LeaseAt(t, r.mount, "well")
+		r.LeaseAt(t, r.mount, "retired")
+		r.OpenBreaker(t, r.mount, "retired")
+		r.lead()
+		if r.pass(3) == 0 {
+			t.Error("no round began")
+		}
+		r.OpenBreaker(t, r.mount, "well")
+		if n := r.pass(3); n > 0 {
+			t.Errorf("%d rounds began while all connections were down", n)
+		}
+	})
+}
+
 func TestARepairGoesOnInAFreezeUnlessThereIsAnotherObstacle(t *testing.T) {
 	for name, begin := range obstacles {
 		synctest.Test(t, func(t *testing.T) {

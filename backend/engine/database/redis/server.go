@@ -24,7 +24,7 @@ func (d *Deployment) Create(ctx context.Context, l *dialect.Login) ([]string, er
 // Renew calls no node: users do not expire, one that is missing is about to be repaired, and leases must survive an outage.
 func (*Deployment) Renew(context.Context, *dialect.Login) error { return nil }
 
-// Drop waits for single nodes, so that they neither open the mount's breaker nor make the lease irrevocable.
+// Drop waits for single nodes, so that they neither open the connection's breaker nor make the lease irrevocable.
 func (d *Deployment) Drop(ctx context.Context, l *dialect.Login) error {
 	err := d.deleteUser(ctx, l.Name)
 	if errors.As(err, new(*Incomplete)) {
