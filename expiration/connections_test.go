@@ -1,129 +1,20 @@
 package expiration_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/expiration"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/internal/testsize"
 )
-
-var errHangs = errors.New("the server hangs")
-
-// fleet is a disabler with a server for each connection of the mount "a". The lease "a/x/000001" is at the connection "x".
-type fleet struct {
-	*disabler
-	log    *backend.CallLog
-	issued int
-
-	mu   sync.Mutex // guards errs
-	errs map[string]error
-}
-
-func newFleet(r *rig, conf lease.MountConfig) *fleet {
-	f := &fleet{disabler: r.withDisabler(0, conf), errs: map[string]error{},
-		log: backend.NewCallLog(now, func(_, _ string) bool { return true })}
-	f.Target = fleetServers{r.backend, f}
-	return f
-}
-
-type fleetServers struct {
-	backend.Target
-	fleet *fleet
-}
-
-func (s fleetServers) Destroy(ctx context.Context, d *backend.Destruction) error {
-	backend.NoteContactAt(ctx, connectionOf(d))
-	err := s.fleet.errAt(connectionOf(d))
-	if err == errHangs {
-		<-ctx.Done()
-	}
-	return err
-}
-
-// LockOut fails like Destroy.
-func (f *fleet) LockOut(ctx context.Context, batch []*backend.Destruction) (int, error) {
-	err := f.errAt(connectionOf(batch[0]))
-	if err == nil {
-		return f.disabler.LockOut(ctx, batch)
-	}
-	defer f.enter(batch...)()
-	if err == errHangs {
-		<-ctx.Done()
-	}
-	return 0, err
-}
-
-func connectionOf(d *backend.Destruction) string { return strings.Split(d.LeaseID, "/")[1] }
-
-func (f *fleet) errAt(connection string) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.errs[connection]
-}
-
-func (f *fleet) set(connection string, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.errs[connection] = err
-}
-
-// expire issues n leases at a connection that end in a second.
-func (f *fleet) expire(connection string, n int) (ids []string) {
-	for range n {
-		f.issued++
-		intent := reserve(id("a/"+connection, f.issued), time.Second)
-		intent.Grant.Connection = connection
-		f.r.must(intent, &command.Activate{Id: intent.Grant.Id})
-		ids = append(ids, intent.Grant.Id)
-	}
-	return ids
-}
-
-// lead starts a leader whose pauses are as long as they can be.
-func (f *fleet) lead(term uint64) (stop func()) {
-	return f.r.lead(term, func(c *expiration.Config) {
-		c.Rand = func() float64 { return 0.999 }
-		c.Backends = backend.NewRegistry(f.r.backend.With(f)).WithCalls(f.log)
-	})
-}
-
-func (f *fleet) waiting(connection string) int {
-	var t fsm.Tally
-	f.r.state.Read(func(v *fsm.View) { t = v.EndpointCounts(lease.Endpoint{MountID: "a", Connection: connection}) })
-	return t.Of(lease.Revoking) + t.Of(lease.Irrevocable)
-}
-
-func (f *fleet) down() (connections []string) {
-	for _, outage := range f.r.mount("a").Outages {
-		connections = append(connections, outage.Connection)
-	}
-	return connections
-}
-
-func (f *fleet) alive(ids []string) (n int) {
-	f.locked(func() {
-		for _, id := range ids {
-			if f.dead[id].IsZero() {
-				n++
-			}
-		}
-	})
-	return n
-}
 
 // TestL7_AServerThatFailsDelaysNoOther: the servers of a mount fail and recover in random ways, also two at once and under new
 // leaders. Logins at those that work end on time, the breakers of the others stay open, and the mount keeps its limit.
@@ -172,35 +63,50 @@ func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 	}
 }
 
-// keepInUse gives a connection a lease that outlasts the test.
-func (f *fleet) keepInUse(connection string) {
-	intent := reserve("a/"+connection+"/lasting", 24*time.Hour)
-	intent.Grant.Connection = connection
-	f.r.must(intent, &command.Activate{Id: intent.Grant.Id})
-}
+// TestL7_NoConnectionIsStarved: a mount with random limits has more work than it can do, at connections that work, refuse, hang and
+// are down. Each one that works gets an attempt every few seconds, and so does one that has recovered.
+func TestL7_NoConnectionIsStarved(t *testing.T) {
+	const patience = 4 * time.Second // at the lowest rate, a turn of all connections takes two seconds
+	for round := range uint64(testsize.Pick(6, 24)) {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(testseed.Get(t), round))
+			bubble(t, func(r *rig) {
+				conf := lease.MountConfig{RevokeConcurrency: []int{4, 16}[rng.IntN(2)], RevokeRate: []int{0, 10, 100}[rng.IntN(3)],
+					RevokeBackoff: time.Minute}
+				f := newFleet(r, conf)
+				f.set("back", errUnreachable)
+				stuck := f.expire("back", 30)
+				f.lead(2)
+				time.Sleep(5 * time.Second)
 
-// expectOnTime lets n leases expire, and waits until they are gone.
-func (f *fleet) expectOnTime(connection string, n int) {
-	f.r.t.Helper()
-	ids := f.expire(connection, n)
-	time.Sleep(time.Second + 10*callTime)
-	if alive := f.alive(ids); alive > 0 {
-		f.r.t.Fatalf("%d of %d logins at %s outlive their leases, while %v are down", alive, n, connection, f.down())
-	}
-	for _, id := range ids {
-		f.r.waitGone(id, time.Duration(n+1)*callTime)
-	}
-}
-
-// recover repairs a server, lets the leader notice that, and waits for the server's leases.
-func (f *fleet) recover(connection string) {
-	f.r.t.Helper()
-	f.set(connection, nil)
-	noteCheck(f.log, connection, nil)
-	for begun := time.Now(); f.waiting(connection) > 0; time.Sleep(time.Second) {
-		if time.Since(begun) > 80*time.Second { // a requested pause, and a call that hangs
-			f.r.t.Fatalf("%d leases are left at %s", f.waiting(connection), connection)
-		}
+				for i, err := range []error{errAccountRefused, errUnreachable, errHangs} {
+					if c := fmt.Sprint("bad", i); rng.IntN(2) == 0 {
+						f.set(c, err)
+						f.expire(c, 400)
+					}
+				}
+				waitingSince := map[string]time.Time{}
+				busy := 1 + rng.IntN(12)
+				for step := range 100 {
+					for i := range busy {
+						f.expire(fmt.Sprint("busy", i), 2)
+					}
+					if step == 40 {
+						f.set("back", nil)
+						r.must(&command.RetryRevocations{Ids: stuck})
+					}
+					time.Sleep(100 * time.Millisecond)
+					for _, c := range f.working() {
+						if f.waiting(c) == 0 || waitingSince[c].IsZero() || f.lastAttempt(c).After(waitingSince[c]) {
+							waitingSince[c] = time.Now()
+						}
+						if time.Since(waitingSince[c]) > patience {
+							t.Fatalf("%s has had no attempt for %s, beside %d busy connections with %+v", c, patience, busy, conf)
+						}
+					}
+				}
+			})
+		})
 	}
 }
 

@@ -29,10 +29,11 @@ const (
 
 // InProgress is the work under way, which the plan does not start again.
 type InProgress struct {
-	Leases map[string]bool        // IDs being claimed or destroyed
-	Mounts map[string]int         // number of these leases and of batches, by mount UUID
-	Calls  map[lease.Endpoint]int // the same by endpoint
-	Sweeps map[uint64]int         // number of outstanding steps by job
+	Leases map[string]bool           // IDs being claimed or destroyed
+	Mounts map[string]int            // number of these leases and of batches, by mount UUID
+	Calls  map[lease.Endpoint]int    // the same by endpoint
+	Turns  map[lease.Endpoint]uint64 // the higher, the later its last call began
+	Sweeps map[uint64]int            // number of outstanding steps by job
 
 	Expiring, Claiming, Ticking bool // such a command is outstanding
 	Retrying, Reporting         bool // such a command is outstanding
@@ -185,13 +186,13 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 	for _, mount := range mounts {
 		conf := mountConfig(v, mount)
 		timeouts[mount] = conf.RevokeTimeout
-		slots := min(free, roomAt(v, busy, mount).free)
+		limit := free
 		if conf.RevokeRate > 0 {
 			left, next := busy.Rates[mount].callsLeft(conf.RevokeRate, now)
-			slots = min(slots, left)
+			limit = min(limit, left)
 			todo.wakeAt(now, next)
 		}
-		l := attempts(now, v, busy, mount, slots)
+		l := attempts(now, v, busy, mount, limit)
 		l.rated = conf.RevokeRate > 0
 		if l.rated {
 			l.leases = withinRate(todo, now, busy, l, conf.RevokeRate)
@@ -212,30 +213,6 @@ func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount
 		free--
 		return free > 0
 	})
-}
-
-// room is how many more calls a mount may begin.
-type room struct {
-	free       int
-	unreserved int // the other free slots are only for endpoints that work and have no call
-}
-
-// roomAt reserves a slot for each endpoint of a mount but one, up to half of them. Otherwise servers that hang would hold them all until
-// their calls time out. Those calls are slow, so the reserve does not depend on the mount's share.
-func roomAt(v *fsm.View, busy *InProgress, mount string) room {
-	limit, calls := mountConfig(v, mount).RevokeConcurrency, busy.Mounts[mount]
-	shared, reserved := share(limit, busy.Slow), min(v.EndpointsInUse(mount)-1, limit/2)
-	if reserved <= 0 {
-		return room{free: shared - calls, unreserved: shared - calls}
-	}
-	return room{free: limit - calls, unreserved: min(shared, limit-reserved) - calls}
-}
-
-// share returns how many calls a mount with the given limit may have while slow calls are slow, over all mounts. The less room
-// there is for more slow calls, the fewer. So hanging mounts leave room for others, whether they begin to hang at the same time
-// or one after the other.
-func share(limit, slow int) int {
-	return max(1, (limit*(MaxSlow-slow)+MaxSlow-1)/MaxSlow)
 }
 
 func mountConfig(v *fsm.View, id string) lease.MountConfig {

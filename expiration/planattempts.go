@@ -12,36 +12,19 @@ import (
 // candidate is a lease that competes for a slot of its mount.
 type candidate struct {
 	lease *lease.Lease
-	ahead int  // calls to its endpoint that run or come before it
-	open  bool // its circuit breaker
+	ahead int // calls to its endpoint that run or come before it
 	probe bool
 }
 
-// due puts probes first, or the backlog of another endpoint could hide a recovery.
-func (c candidate) due() lease.Time {
-	if c.probe {
-		return 0
-	}
-	return c.lease.Due()
-}
-
-// attempts returns the leases of a mount that are to be claimed, at most slots. Each slot goes to the endpoint that has the fewest,
-// so one whose calls hang does not get back those that it frees.
-func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, slots int) mountQueue {
-	q := mountQueue{mount: mount}
-	if slots <= 0 {
+// attempts returns the leases of a mount that are to be claimed, at most limit.
+func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int) mountQueue {
+	q, s := mountQueue{mount: mount}, slotsOf(v, busy, mount)
+	if limit = min(limit, s.free); limit <= 0 {
 		return q
 	}
-	unreserved, endpoints := roomAt(v, busy, mount).unreserved, v.AttemptEndpoints(mount)
-	if unreserved <= 0 {
-		endpoints = slices.DeleteFunc(endpoints, busy.isOpen)
-	}
-	all := candidates(now, v, busy, endpoints, slots)
-	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.ahead, b.ahead), cmp.Compare(a.due(), b.due()), cmp.Compare(a.lease.ID, b.lease.ID))
-	})
-	for _, c := range all {
-		if len(q.leases) < slots && (len(q.leases) < unreserved || c.ahead == 0 && !c.open) {
+	for _, c := range candidates(now, v, busy, s, limit) {
+		if e := c.lease.Endpoint(); len(q.leases) < limit && s.admits(e, c.ahead) {
+			s.take(e)
 			q.add(c)
 		}
 	}
@@ -59,37 +42,34 @@ func (q *mountQueue) add(c candidate) {
 	q.probes[c.lease.ID] = true
 }
 
-// candidates returns up to limit leases of each endpoint. Of the endpoints that are down and have no other call, the one that has
-// waited longest gets a probe. The others follow in the next plans, since finding a probe takes a long scan.
-func candidates(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, limit int) (all []candidate) {
-	var idle []lease.Endpoint
-	for _, e := range endpoints {
+// candidates returns the leases that may get the next limit slots, in that order. It looks for one probe only, since that takes a long
+// scan. The others follow in the next plans.
+func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit int) (all []candidate) {
+	probing, endpoints := false, 0
+	for _, e := range s.inTurn {
 		open, calls, most := busy.isOpen(e), busy.Calls[e], limit
+		if !s.admits(e, calls) {
+			continue
+		}
 		if now < busy.lockOut(e).HurryUntil {
 			most = min(limit, 2-calls) // the batch and one attempt
 		}
-		leases := attemptsAt(now, v, busy, e, most)
-		for i, l := range leases {
+		before := len(all)
+		for i, l := range attemptsAt(now, v, busy, e, most) {
 			requestedProbe := open && !l.Ending.Force && now >= busy.Targets[e].ProbeAt
-			all = append(all, candidate{lease: l, ahead: calls + i, open: open, probe: requestedProbe})
+			all = append(all, candidate{lease: l, ahead: calls + i, probe: requestedProbe})
 		}
-		if open && calls == 0 && len(leases) == 0 {
-			idle = append(idle, e)
+		if open && calls == 0 && len(all) == before && !probing {
+			if l := probe(now, v, busy, e, busy.Targets[e]); l != nil {
+				all, probing = append(all, candidate{lease: l, probe: true}), true
+			}
+		}
+		if endpoints += min(len(all)-before, 1); endpoints == limit {
+			break
 		}
 	}
-	slices.SortStableFunc(idle, func(a, b lease.Endpoint) int { return cmp.Compare(busy.Targets[a].ProbeAt, busy.Targets[b].ProbeAt) })
-	for _, e := range idle {
-		if l := probe(now, v, busy, e, busy.Targets[e]); l != nil {
-			return append(all, candidate{lease: l, open: true, probe: true})
-		}
-	}
+	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.ahead, b.ahead) })
 	return all
-}
-
-// isOpen reports whether the circuit breaker of an endpoint is open.
-func (p *InProgress) isOpen(e lease.Endpoint) bool {
-	t := p.Targets[e]
-	return t != nil && t.Open
 }
 
 // attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first. While the circuit breaker

@@ -72,10 +72,10 @@ func planLockOuts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mou
 // planBatch plans the next batch of a mount, and reports whether there is one. Each endpoint has its own batches, so that one which
 // hangs delays no other, but their backlogs count together.
 func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lease.Mount) bool {
-	conf, room := m.Config.WithDefaults(), roomAt(v, busy, m.ID)
-	working := slices.DeleteFunc(v.AttemptEndpoints(m.ID), busy.isOpen)
-	size := batchSize(now, busy, m.ID, conf)
-	if size <= 0 || room.free <= 0 || !moreWait(now, v, busy, working, min(backlogRounds*conf.RevokeConcurrency, MaxBatch/2)) {
+	conf, s := m.Config.WithDefaults(), slotsOf(v, busy, m.ID)
+	working := slices.DeleteFunc(s.inTurn, busy.isOpen)
+	size := batchSize(now, v, busy, m.ID, conf)
+	if size <= 0 || !moreWait(now, v, busy, working, min(backlogRounds*conf.RevokeConcurrency, MaxBatch/2)) {
 		return false
 	}
 	var next []*lease.Lease
@@ -84,7 +84,7 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 	}
 	for _, e := range working {
 		lo := busy.lockOut(e)
-		if !lo.ready(now, busy.Mounts[m.ID]) || room.unreserved <= 0 && busy.Calls[e] > 0 {
+		if calls := busy.Calls[e]; !lo.ready(now, calls) || !s.admits(e, calls) {
 			continue
 		}
 		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: conf.RevokeRate > 0}
@@ -102,7 +102,7 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 	return false
 }
 
-// ready reports whether a batch may begin while the mount has so many calls. Batches take turns with attempts, even for a single slot.
+// ready reports whether a batch may begin while the endpoint has so many calls. Batches take turns with attempts, even for one slot.
 func (lo LockOut) ready(now lease.Time, calls int) bool {
 	return len(lo.Running) == 0 && now >= lo.NextAt && (!lo.Yield || calls > 0)
 }
@@ -118,7 +118,7 @@ func moreWait(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.E
 }
 
 // batchSize returns how many leases a batch of a mount that begins now may have.
-func batchSize(now lease.Time, busy *InProgress, mount string, conf lease.MountConfig) int {
+func batchSize(now lease.Time, v *fsm.View, busy *InProgress, mount string, conf lease.MountConfig) int {
 	batches, leases := busy.batchesOf(mount)
 	switch {
 	case batches >= maxBatchesOfMount:
@@ -129,6 +129,9 @@ func batchSize(now lease.Time, busy *InProgress, mount string, conf lease.MountC
 	left, _ := busy.Rates[mount].credentialsLeft(conf.RevokeRate, now)
 	if left -= leases; left <= conf.RevokeConcurrency { // attempts are just as fast
 		return 0
+	}
+	if v.EndpointsInUse(mount) > 1 { // a batch that hangs must not hold all of the rate
+		left = min(left, conf.RevokeRate/2-leases)
 	}
 	return min(left, MaxBatch)
 }

@@ -91,7 +91,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		Config: s.cfg, metrics: s.metrics,
 		busy: InProgress{Leases: map[string]bool{}, Mounts: map[string]int{}, Sweeps: map[uint64]int{},
 			Calls: map[lease.Endpoint]int{}, Targets: map[lease.Endpoint]*Target{}, Rates: map[string]*Rate{},
-			LockOuts: map[lease.Endpoint]*LockOut{}, CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
+			Turns: map[lease.Endpoint]uint64{}, LockOuts: map[lease.Endpoint]*LockOut{},
+			CanLockOut: s.canLockOut, Workers: s.cfg.Workers},
 		// Every task sends once, so with this capacity no task ever blocks.
 		done: make(chan func(), s.cfg.Workers+MaxSlow+MaxSweeps+MaxBatches+5),
 	}
@@ -130,6 +131,7 @@ type run struct {
 	tasks   sync.WaitGroup
 	done    chan func()
 	quick   []call // calls that are not slow yet, the oldest first
+	turn    uint64 // the last in busy.Turns
 
 	unrecordedEnds   []chan struct{} // see expectEnds
 	unrecordedSweeps []func()        // see afterExpire
@@ -164,6 +166,7 @@ func (r *run) step(ctx context.Context) time.Duration {
 	r.State.Read(func(v *fsm.View) {
 		r.updateTargets(now, v, requested)
 		r.updateLockOuts(v)
+		r.forgetTurns(v)
 		todo = Plan(now, v, &r.busy)
 	})
 	r.busy.LastExpireMount, r.busy.LastClaimMount = todo.LastExpireMount, todo.LastClaimMount
@@ -348,18 +351,4 @@ func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 func (r *run) release(id string, e lease.Endpoint) {
 	delete(r.busy.Leases, id)
 	r.freeSlot(e)
-}
-
-func (r *run) takeSlot(e lease.Endpoint) {
-	r.busy.Mounts[e.MountID]++
-	r.busy.Calls[e]++
-}
-
-func (r *run) freeSlot(e lease.Endpoint) {
-	if r.busy.Mounts[e.MountID]--; r.busy.Mounts[e.MountID] == 0 {
-		delete(r.busy.Mounts, e.MountID)
-	}
-	if r.busy.Calls[e]--; r.busy.Calls[e] == 0 {
-		delete(r.busy.Calls, e)
-	}
 }

@@ -35,9 +35,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 		if !t.Open {
 			continue
 		}
-		counts := v.EndpointCounts(e)
-		waiting := counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable)
-		if r.busy.Calls[e] == 0 && (waiting == 0 || r.recoveredInFreeze(m, e, now)) {
+		if r.busy.Calls[e] == 0 && (waitingAt(v, e) == 0 || r.recoveredInFreeze(m, e, now)) {
 			t.responded(now)
 			continue
 		}
@@ -45,6 +43,12 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 		t.RequestedRetries = slices.DeleteFunc(t.RequestedRetries, func(id string) bool { return !waits(v.Lease(id), now) })
 		t.RequestedRetries = t.RequestedRetries[:min(len(t.RequestedRetries), maxRequestedRetries)]
 	}
+}
+
+// waitingAt returns the number of ended leases whose credentials are still at an endpoint.
+func waitingAt(v *fsm.View, e lease.Endpoint) int {
+	counts := v.EndpointCounts(e)
+	return counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable)
 }
 
 // recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe.
