@@ -291,11 +291,16 @@ func count[K comparable](groups map[K]*Group, key K, s lease.Status) {
 	g.Tally[s]++
 }
 
-// waitsAt reports whether credentials of the sample would stay for now at a mount.
-func (p *previewing) waitsAt(m *lease.Mount) bool {
-	return m.IsFrozen(p.now) || slices.ContainsFunc(m.Outages, func(d lease.TargetDown) bool {
-		return p.endpoints[lease.Endpoint{MountID: m.ID, Connection: d.Connection}]
-	})
+// asMet returns a copy of a mount that is down only if a connection of the sample is.
+func (p *previewing) asMet(m *lease.Mount) *lease.Mount {
+	met := *m
+	met.Down = nil
+	for i, d := range m.Outages {
+		if p.endpoints[lease.Endpoint{MountID: m.ID, Connection: d.Connection}] {
+			met.Down = &m.Outages[i]
+		}
+	}
+	return &met
 }
 
 // finish names the groups, and finds what may hold the revocation up.
@@ -309,7 +314,11 @@ func (p *previewing) finish(v *fsm.View) {
 	}
 	for id, g := range p.mounts {
 		g.Key = path(id)
-		if m := v.Mount(id); m != nil && p.waitsAt(m) {
+		m := v.Mount(id)
+		if m == nil {
+			continue
+		}
+		if m = p.asMet(m); m.Down != nil || m.IsFrozen(p.now) {
 			out.Waiting = append(out.Waiting, m)
 		}
 	}

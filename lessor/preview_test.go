@@ -33,11 +33,12 @@ func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
 	db := w.Enable("db", "fake", lease.MountConfig{})
 	w.LeaseAt(t, db, "well")
 	w.LeaseAt(t, db, "dead")
+	w.OpenBreaker(t, db, "another")
 	w.OpenBreaker(t, db, "dead")
 	for prefix, want := range map[string]int{"db/creds/well": 0, "db/creds/dead": 1, "db": 1} {
 		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now())
-		if err != nil || p.Leases == 0 || len(p.Waiting) != want {
-			t.Errorf("%s: got %+v %v, want %d mounts that wait", prefix, p, err, want)
+		if err != nil || p.Leases == 0 || len(p.Waiting) != want || want > 0 && p.Waiting[0].Down.Connection != "dead" {
+			t.Errorf("%s: got %+v %v, want %d mounts that wait for the dead server", prefix, p, err, want)
 		}
 	}
 }

@@ -16,8 +16,7 @@ const (
 	// lockOutTimeout limits a batch at one connection.
 	lockOutTimeout = 10 * time.Second
 	// lockOutPause is how long a connection is left out after a batch hung there. Otherwise each of the following batches would wait for
-	// it, with the logins of the mount's other connections. A drop that succeeds ends the pause, because logins that are left out get no
-	// other batch.
+	// it. A drop that succeeds ends the pause, because logins that are left out get no other batch.
 	lockOutPause = 30 * time.Second
 )
 
@@ -29,8 +28,8 @@ type dueLogin struct {
 	data *leaseData
 }
 
-// LockOut implements backend.Disabler. It works at all connections at once, so that one that hangs does not hold up the others. The
-// roles' statements do not matter: Destroy also disables a login before it runs them.
+// LockOut implements backend.Disabler. Leases from below feature.Connections share batches, so it works at all their connections at
+// once. The roles' statements do not matter: Destroy also disables a login before it runs them.
 func (b *Backend) LockOut(ctx context.Context, batch []*backend.Destruction) (int, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
