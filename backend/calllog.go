@@ -127,7 +127,15 @@ func (l *CallLog) failing(mountID string) []Call {
 
 // at returns the last call through each connection that the leases of an endpoint may have: any, unless it names one.
 func (l *CallLog) at(e lease.Endpoint) []Call {
-	return slices.DeleteFunc(l.of(e.MountID), func(c Call) bool { return e.Connection != "" && c.Connection != e.Connection })
+	if l == nil || e.Connection == "" {
+		return l.of(e.MountID)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if call, known := l.last[e.MountID][e.Connection]; known {
+		return []Call{call}
+	}
+	return nil
 }
 
 // of returns the last call through each connection of a mount.

@@ -110,6 +110,42 @@ func TestL7_NoConnectionIsStarved(t *testing.T) {
 	}
 }
 
+// TestABacklogDrainsUnderASteadyLoad: a burst at a mount that is three quarters busy. Batches must leave enough slots for attempts.
+func TestABacklogDrainsUnderASteadyLoad(t *testing.T) {
+	for _, c := range []struct{ connections, slots int }{{1, 16}, {3, 8}, {8, 16}, {40, 16}} {
+		bubble(t, func(r *rig) {
+			f := newFleet(r, lease.MountConfig{RevokeConcurrency: c.slots})
+			f.lead(2)
+			f.expire("c0", 100)
+			gap := callTime * 4 / time.Duration(3*c.slots)
+			for i := range int(8 * time.Second / gap) {
+				f.expire(fmt.Sprint("c", i%c.connections), 1)
+				time.Sleep(gap)
+			}
+			if n := r.counts("a").Of(lease.Revoking); n > 2*c.slots {
+				t.Errorf("%+v: %d leases wait", c, n)
+			}
+		})
+	}
+}
+
+// TestAShortQueueKeepsItsTurn: connections whose queues are empty after each lease use up a rate.
+func TestAShortQueueKeepsItsTurn(t *testing.T) {
+	bubble(t, func(r *rig) {
+		const rate = 5
+		f := newFleet(r, lease.MountConfig{RevokeRate: rate})
+		f.lead(2)
+		backlog := f.expire("backlog", 20)
+		for i := range 30 * rate {
+			f.expire(fmt.Sprint("c", i%rate), 1)
+			time.Sleep(time.Second / rate)
+		}
+		if alive := f.alive(backlog); alive > 0 {
+			t.Errorf("%d logins of the backlog still work", alive)
+		}
+	})
+}
+
 // TestALargeBacklogHidesNoOtherServer: a plan looks only at the ends of a queue.
 func TestALargeBacklogHidesNoOtherServer(t *testing.T) {
 	bubble(t, func(r *rig) {

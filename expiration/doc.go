@@ -15,7 +15,8 @@
 //   - A mount whose target fails or hangs delays only its own leases (L7, L12). It has its own slots, each call has a deadline,
 //     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
 //     occupies a worker; the number of such calls is limited too.
-//   - The connections of a mount take turns for its slots and its rate, and each has its own queue, circuit breaker and batches (lease.Endpoint).
+//   - The connections of a mount take turns for its slots and its rate, and each has its own queue, circuit breaker and batches
+//     (lease.Endpoint).
 //   - While a target is down, most of its leases only have to wait (L5). After five failures in a row the circuit breaker of its endpoint
 //     opens. The target is then probed with one call at a time, at most five minutes apart, until it responds. Then everything
 //     that waits becomes due at once, irrevocable leases too. Only failures of the target count: not permanent errors, not errors

@@ -58,7 +58,7 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 	}
 	lo.Yield = true
 	if len(b.IDs) < largeBatch {
-		lo.NextAt = r.Now().Add(tick) // leases that end one by one are collected
+		lo.NextAt, lo.CollectUntil = r.Now().Add(tick), r.Now().Add(b.Collect) // leases that end one by one are collected
 	} else if !b.Rated {
 		lo.HurryUntil = r.Now().Add(slowAfter)
 	}
@@ -97,10 +97,10 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	r.rate(b.MountID).Credentials.add(now, disabled)
 }
 
-// updateLockOuts forgets endpoints at which nothing waits. After an outage one begins again, since its last batches have failed.
+// updateLockOuts forgets mounts at which nothing waits. After an outage an endpoint begins again, since its last batches have failed.
 func (r *run) updateLockOuts(v *fsm.View) {
 	for e, lo := range r.busy.LockOuts {
-		if len(lo.Running) == 0 && (v.EndpointCounts(e).Of(lease.Revoking) == 0 || r.busy.isOpen(e)) {
+		if len(lo.Running) == 0 && (v.MountCounts(e.MountID).Of(lease.Revoking) == 0 || r.busy.isOpen(e)) {
 			delete(r.busy.LockOuts, e)
 		}
 	}

@@ -24,7 +24,7 @@ func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit
 	}
 	for _, c := range candidates(now, v, busy, s, limit) {
 		if e := c.lease.Endpoint(); len(q.leases) < limit && s.admits(e, c.ahead) {
-			s.take(e)
+			s.take(e, c.ahead)
 			q.add(c)
 		}
 	}

@@ -18,6 +18,10 @@ const (
 	backlogRounds     = 4       // a mount gets batches while more leases than this wait for each of its slots
 	maxCounted        = 1 << 16 // size of LockOut.Counted
 
+	// tinyBatch is the size below which a batch saves little. A mount makes about one such batch in a tick, however many endpoints it has:
+	// more would take so many slots from the attempts that a steady load could keep up the backlog.
+	tinyBatch = 16
+
 	// maxPaceLag is how late a lease may be for the time that its job's rate gave it. Leases that have piled up, as in a freeze,
 	// would be locked out faster than that rate.
 	maxPaceLag = 250 * time.Millisecond
@@ -30,6 +34,9 @@ type LockOut struct {
 	Counted map[string]bool // IDs that are disabled and have counted towards the mount's rate, until their attempt begins
 	NextAt  lease.Time      // no batch begins before this
 	Yield   bool            // no attempt has begun since the last batch did
+
+	// CollectUntil is until when no tiny batch begins.
+	CollectUntil lease.Time
 
 	// HurryUntil is until when the endpoint gets only one attempt at a time. More would compete with large batches for
 	// the target's connections.
@@ -49,10 +56,11 @@ type Position struct {
 // Batch is a lock-out that the plan wants to make.
 type Batch struct {
 	lease.Endpoint
-	IDs    []string // may be empty: then only the cursor moves
-	Passed Cursor   // after this batch
-	Last   bool     // no more leases are due
-	Rated  bool     // counts towards the mount's rate
+	IDs     []string      // may be empty: then only the cursor moves
+	Passed  Cursor        // after this batch
+	Last    bool          // no more leases are due
+	Rated   bool          // counts towards the mount's rate
+	Collect time.Duration // for LockOut.CollectUntil
 }
 
 // planLockOuts plans batches, and returns the mounts that get none. The attempts of the others are left to the next plan.
@@ -87,8 +95,11 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 		if calls := busy.Calls[e]; !lo.ready(now, calls) || !s.admits(e, calls) {
 			continue
 		}
-		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: conf.RevokeRate > 0}
+		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: conf.RevokeRate > 0, Collect: tick * time.Duration(v.EndpointsInUse(m.ID))}
 		b.fill(now, v, busy, min(size, maxCounted-len(lo.Counted)))
+		if b.Last && len(b.IDs) < tinyBatch && now < lo.CollectUntil {
+			continue
+		}
 		if len(next) > 0 && !busy.isCounted(next[0]) && !slices.Contains(b.IDs, next[0].ID) {
 			continue // the next attempt needs the rate itself
 		}

@@ -12,24 +12,23 @@ import (
 // fewest calls comes first, and those with equally many take turns. So one whose calls hang does not get back the slots that it frees,
 // and one whose calls fail at once does not use up the mount's rate.
 //
-// A slot is reserved for each endpoint with leases but one, up to half of them, and goes only to an endpoint without a call. Otherwise
-// servers that hang would hold all slots until their calls time out. Endpoints that are down get such a slot only while they have less
-// than a quarter of all, since their calls are likely to hang.
+// The first call of an endpoint may take any free slot. Further calls share a pool, which leaves a slot for each endpoint with leases,
+// up to half of them. Otherwise servers that hang would hold all slots until their calls time out. For the same reason, the endpoints
+// that are down and have calls number at most half the slots.
 type slots struct {
-	inTurn     []lease.Endpoint // those at which leases wait; empty if no slot is free
-	free       int
-	unreserved int
-	forDown    int
+	inTurn []lease.Endpoint // those at which leases wait; empty if no slot is free
+
+	free, pool, forDown int // how many more calls, further calls, and endpoints that are down
 
 	busy *InProgress
 }
 
 func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
-	limit, calls := mountConfig(v, mount).RevokeConcurrency, busy.Mounts[mount]
+	limit, calls, inUse := mountConfig(v, mount).RevokeConcurrency, busy.Mounts[mount], v.EndpointsInUse(mount)
 	shared := share(limit, busy.Slow)
-	s := &slots{free: shared - calls, unreserved: shared - calls, forDown: max(limit/4, 1), busy: busy}
-	if reserved := min(v.EndpointsInUse(mount)-1, limit/2); reserved > 0 {
-		s.free, s.unreserved = limit-calls, min(shared, limit-reserved)-calls // calls that hang lower the share, but not the reserve
+	s := &slots{free: limit - calls, forDown: (limit + 1) / 2, busy: busy}
+	if inUse <= 1 { // otherwise calls that hang would lower the share, and so take the slots of the others
+		s.free = shared - calls
 	}
 	if s.free <= 0 {
 		return s
@@ -38,9 +37,11 @@ func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
 	slices.SortStableFunc(s.inTurn, func(a, b lease.Endpoint) int {
 		return cmp.Or(cmp.Compare(busy.Calls[a], busy.Calls[b]), cmp.Compare(busy.Turns[a], busy.Turns[b]))
 	})
+	s.pool = min(shared-1, limit-min(inUse, limit/2+1))
 	for _, e := range s.inTurn {
-		if busy.isOpen(e) {
-			s.forDown -= busy.Calls[e]
+		s.pool -= max(busy.Calls[e]-1, 0)
+		if busy.Calls[e] > 0 && busy.isOpen(e) {
+			s.forDown--
 		}
 	}
 	return s
@@ -48,13 +49,18 @@ func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
 
 // admits reports whether an endpoint that has so many calls may begin another.
 func (s *slots) admits(e lease.Endpoint, calls int) bool {
-	return s.unreserved > 0 || s.free > 0 && calls == 0 && (s.forDown > 0 || !s.busy.isOpen(e))
+	if calls > 0 {
+		return s.free > 0 && s.pool > 0
+	}
+	return s.free > 0 && (s.forDown > 0 || !s.busy.isOpen(e))
 }
 
-func (s *slots) take(e lease.Endpoint) {
+// take gives a slot to an endpoint that has so many calls.
+func (s *slots) take(e lease.Endpoint, calls int) {
 	s.free--
-	s.unreserved--
-	if s.busy.isOpen(e) {
+	if calls > 0 {
+		s.pool--
+	} else if s.busy.isOpen(e) {
 		s.forDown--
 	}
 }
@@ -88,10 +94,10 @@ func (r *run) freeSlot(e lease.Endpoint) {
 	}
 }
 
-// forgetTurns forgets the endpoints at which nothing waits.
+// forgetTurns forgets the mounts at which nothing waits. An endpoint that was forgotten sooner would jump the queue with each lease.
 func (r *run) forgetTurns(v *fsm.View) {
 	for e := range r.busy.Turns {
-		if waitingAt(v, e) == 0 {
+		if waitingIn(v.MountCounts(e.MountID)) == 0 {
 			delete(r.busy.Turns, e)
 		}
 	}

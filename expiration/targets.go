@@ -35,7 +35,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 		if !t.Open {
 			continue
 		}
-		if r.busy.Calls[e] == 0 && (waitingAt(v, e) == 0 || r.recoveredInFreeze(m, e, now)) {
+		if r.busy.Calls[e] == 0 && (waitingIn(v.EndpointCounts(e)) == 0 || r.recoveredInFreeze(m, e, now)) {
 			t.responded(now)
 			continue
 		}
@@ -45,11 +45,8 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 	}
 }
 
-// waitingAt returns the number of ended leases whose credentials are still at an endpoint.
-func waitingAt(v *fsm.View, e lease.Endpoint) int {
-	counts := v.EndpointCounts(e)
-	return counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable)
-}
+// waitingIn returns the number of ended leases whose credentials are not destroyed yet.
+func waitingIn(counts fsm.Tally) int { return counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable) }
 
 // recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe.
 func (r *run) recoveredInFreeze(m *lease.Mount, e lease.Endpoint, now lease.Time) bool {

@@ -69,7 +69,8 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 		Oldest: timeOrNil(p.Oldest), Newest: timeOrNil(p.Newest), Examples: p.Examples,
 		Undestroyed: p.Undestroyed, Seconds: int64(p.Duration.Round(time.Second) / time.Second)}
 	for _, m := range p.Waiting {
-		out.Waiting = append(out.Waiting, client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, c.now), TargetDown: describeDown(m.Down)})
+		out.Waiting = append(out.Waiting,
+			client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, c.now), TargetDown: describeDown(m.Down)})
 	}
 	return response{data: out, warnings: c.reader().Warnings(), mountType: systemType}, nil
 }

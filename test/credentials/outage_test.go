@@ -72,7 +72,8 @@ func TestTargetDownWhileLeasesExpire(t *testing.T) {
 // same mount end although the next probe is far away, also under a new leader. (L7)
 func TestServersOfAMountFailAlone(t *testing.T) {
 	c := start(t)
-	well := c.engine("db", dbtest.StartPostgres(t), map[string]any{"revoke_backoff": "1h", "revoke_backoff_max": "1h", "revoke_timeout": "3s"})
+	config := map[string]any{"revoke_backoff": "1h", "revoke_backoff_max": "1h", "revoke_timeout": "3s"}
+	well := c.engine("db", dbtest.StartPostgres(t), config)
 	dead, hung := well.beside("dead", dbtest.StartPostgres(t)), well.beside("hung", dbtest.StartPostgres(t))
 	roles := map[string]*engine{"app": well, "dead": dead, "hung": hung}
 	for role, e := range roles {
