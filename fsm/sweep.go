@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/table/jobs"
@@ -93,6 +94,7 @@ func (s *sweep) batch() bool {
 		})
 	}
 	s.budget -= len(found)
+	s.endedLeases = slices.Grow(s.endedLeases, len(found))
 	for i, l := range found {
 		if i%leases.PrefetchStep == 0 {
 			s.c.leases.PrefetchRemovals(found[i:min(i+leases.PrefetchStep, len(found))])
@@ -241,6 +243,7 @@ func (s *sweep) unmatched() bool {
 		return true
 	}
 	s.budget -= len(found)
+	s.endedLeases = slices.Grow(s.endedLeases, len(found))
 	for _, id := range found {
 		s.j.Cursor = id
 		if rec := s.c.leases.Get(id); !once || !jobs.FindsAgain(sel, rec.Lease) {
