@@ -82,7 +82,8 @@ func (m *model) applyRest(cmd fsm.Command, r fsm.Result) error {
 	case *command.RevokeFound:
 		onlyPrefix := proto.Equal(c.Criteria, &command.Criteria{Prefix: c.Criteria.Prefix}) // then it is the revocation of a prefix
 		m.openJob(r.Job.ID, func(l *mLease) bool {
-			return (onlyPrefix || !l.ending) && l.namespace == c.Namespace && m.finds(l.id, c.Criteria)
+			ended := l.ending || l.kind == lease.OfToken && m.revokedBy(l.owner) != 0 // below feature.SearchWaits it is left to its own job
+			return (onlyPrefix || !ended) && l.namespace == c.Namespace && m.finds(l.id, c.Criteria)
 		}, false)
 	case *command.Tick:
 	case *command.Resume, *command.Complete, *command.Abandon:
