@@ -24,19 +24,24 @@ type round struct {
 	err   error
 }
 
-// join waits for a round that begins after the call.
-func (r *rounds) join(ctx context.Context) (readPoint, error) {
+// request returns a round that begins after the call.
+func (r *rounds) request() *round {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.next == nil {
 		r.next = &round{done: make(chan struct{})}
 	}
-	mine := r.next
 	if !r.busy {
 		r.busy = true
 		r.wg.Add(1)
 		go r.drive()
 	}
-	r.mu.Unlock()
+	return r.next
+}
+
+// join waits for a round that begins after the call.
+func (r *rounds) join(ctx context.Context) (readPoint, error) {
+	mine := r.request()
 	select {
 	case <-mine.done:
 		return mine.point, mine.err
