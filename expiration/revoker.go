@@ -21,6 +21,10 @@ import (
 // maxRequestedPause is the longest pause that a target may request, so that no target can delay a revocation for ever.
 const maxRequestedPause = lease.IrrevocableRetry
 
+// hurriedTimeout replaces revoke_timeout for leases revoked by force while their target hangs. The lease is dropped whatever the
+// result, and waiting for each would take half an hour for a thousand.
+const hurriedTimeout = time.Second
+
 // revoke makes one claimed attempt, records its outcome and returns it.
 func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	l := a.lease
@@ -36,9 +40,10 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 		span.Set("leasehold.mount_type", out.mount.Type)
 	}
 	watch := awake.Start(ctx)
-	ended := r.metrics.began(a, r.Now())
+	ended, begun := r.metrics.began(a, r.Now()), time.Now()
 	reached, err := a.destroy(ctx)
 	ended(r.Now())
+	out.slow = time.Since(begun) >= hurriedTimeout
 	if ctx.Err() != nil {
 		return out // leadership is lost, so nothing more may be proposed; the next leader claims the lease again
 	}
@@ -86,6 +91,9 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 		return false, err
 	}
 	limit := mount.Config.WithDefaults().RevokeTimeout
+	if a.hurried {
+		limit = min(limit, hurriedTimeout)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the target did not respond within %s", limit))
 	defer cancel()
 	reached = true
@@ -121,6 +129,7 @@ type attempt struct {
 	mount       *lease.Mount
 	label       string // the mount's label in metrics
 	timeout     time.Duration
+	hurried     bool          // see hurriedTimeout
 	retryAtOnce bool          // try again at once, whatever the target returned
 	warning     lease.Warning // of a call that succeeded
 

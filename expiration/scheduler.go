@@ -335,6 +335,7 @@ func (r *run) ended(id string) {
 func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 	r.quick = append(r.quick, call{l.ID, r.Now()})
 	a := attempt{run: r, lease: l, timeout: timeout, earlierEnds: slices.Clone(r.unrecordedEnds)}
+	a.hurried = l.Ending.Force && r.busy.Targets[l.Endpoint()].beginForced(l.ID, r.Now())
 	r.tasks.Add(1)
 	go func() {
 		defer r.tasks.Done()
