@@ -21,10 +21,6 @@ import (
 // maxRequestedPause is the longest pause that a target may request, so that no target can delay a revocation for ever.
 const maxRequestedPause = lease.IrrevocableRetry
 
-// hurriedTimeout replaces revoke_timeout for leases revoked by force while their target hangs. The lease is dropped whatever the
-// result, and waiting for each would take half an hour for a thousand.
-const hurriedTimeout = time.Second
-
 // revoke makes one claimed attempt, records its outcome and returns it.
 func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	l := a.lease
@@ -43,7 +39,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	ended, begun := r.metrics.began(a, r.Now()), time.Now()
 	reached, err := a.destroy(ctx)
 	ended(r.Now())
-	out.slow = time.Since(begun) >= hurriedTimeout
+	out.hung = time.Since(begun) >= hangAfter
 	if ctx.Err() != nil {
 		return out // leadership is lost, so nothing more may be proposed; the next leader claims the lease again
 	}
@@ -56,7 +52,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	switch {
 	case backend.IsWaiting(err), reached && a.refusalCounts(err):
 		out.verdict = works
-	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
+	case reached && !a.hurried && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
 	}
 	if out.verdict == fails && watch.MostlyPaused() {
@@ -129,7 +125,7 @@ type attempt struct {
 	mount       *lease.Mount
 	label       string // the mount's label in metrics
 	timeout     time.Duration
-	hurried     bool          // see hurriedTimeout
+	hurried     bool          // see hurry
 	retryAtOnce bool          // try again at once, whatever the target returned
 	warning     lease.Warning // of a call that succeeded
 

@@ -1,7 +1,6 @@
 package expiration
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,9 +13,6 @@ const breakerFailures = 5
 
 // maxRequestedRetries is the maximum number of leases of one endpoint that wait for an attempt requested by a user.
 const maxRequestedRetries = 64
-
-// hangLife is how long a target counts as hanging after an attempt has shown that.
-const hangLife = 5 * time.Second
 
 // maxFailedPaths limits Target.FailedPaths.
 const maxFailedPaths = 64
@@ -53,15 +49,13 @@ type Target struct {
 
 	recovered  lease.Time // only a connection that recovers after this ends the pause
 	quietUntil lease.Time // the end of the pause that the target has requested
-	hangsUntil lease.Time // see noteForced
-	unhurried  string     // ID of a lease; see beginForced
 }
 
 // verdict is what an attempt shows about the target.
 type verdict uint8
 
 const (
-	inconclusive verdict = iota // nothing: the target was not reached, or its refusal does not count
+	inconclusive verdict = iota // nothing: the target was not reached, had too little time, or its refusal does not count
 	works                       // the target works
 	fails                       // as far as can be known, the target does not work
 )
@@ -72,7 +66,7 @@ type outcome struct {
 	mount   *lease.Mount // nil: gone
 	verdict verdict
 	err     error
-	slow    bool // it took at least hurriedTimeout
+	hung    bool // it took at least hangAfter
 }
 
 // change is the effect of an outcome on a circuit breaker.
@@ -91,9 +85,6 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 		t.probe = ""
 	}
 	conf := out.mount.Config.WithDefaults()
-	if out.lease.Ending.Force {
-		t.noteForced(now, out)
-	}
 	scheduled, triedBefore := probe && !t.early, out.lease.Ending.Attempts > 0
 	switch {
 	case out.verdict == works:
@@ -129,28 +120,6 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 		}
 	}
 	return none
-}
-
-// noteForced notes whether the target hangs. An attempt that is cut short leaves a credential behind, so only the revocation that is
-// under way counts as evidence: its first attempts get the full time, however long the breaker has been open.
-func (t *Target) noteForced(now lease.Time, out outcome) {
-	if t.unhurried == out.lease.ID {
-		t.unhurried = ""
-	}
-	t.hangsUntil = 0
-	if out.verdict == fails && out.slow {
-		t.hangsUntil = now.Add(hangLife)
-	}
-}
-
-// beginForced reports whether the attempt at a lease revoked by force is to be cut short. One at a time is not, so that a target
-// which comes back slow can still show that it works. t may be nil.
-func (t *Target) beginForced(id string, now lease.Time) (hurried bool) {
-	if t == nil || !t.Open || now >= t.hangsUntil {
-		return false
-	}
-	t.unhurried = cmp.Or(t.unhurried, id)
-	return t.unhurried != id
 }
 
 func (t *Target) pause(until lease.Time, earlyProbe bool) {
