@@ -29,7 +29,6 @@ type adapter struct {
 	// understood is the highest feature level that this build supports.
 	understood uint32
 	level      atomic.Uint32 // the cluster's, for readers that must not wait while the state is locked
-	term       atomic.Uint64 // of the last entry that was applied
 	membership membershipIndex
 	writes     snapshotWrites
 	busySince  atomic.Pointer[time.Time] // nil: no entry or snapshot is being applied
@@ -93,7 +92,6 @@ func (a *adapter) Apply(entry *raft.Log) any {
 	}
 	if len(results) > 0 {
 		a.clock.applied(results[0].Now)
-		a.term.Store(entry.Term)
 	}
 	if err := a.checkLevel(); err != nil {
 		a.stop(err)

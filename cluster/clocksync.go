@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,14 +19,10 @@ import (
 type clockSync struct {
 	*peers
 	clock     *logClock
-	before    atomic.Pointer[disk.ClockReading] // of this node's clock, from before it became cold; nil: unknown
+	before    *disk.ClockReading // of this node's clock, from before the start; nil: unknown
 	now, wall func() time.Time
 	skew      time.Duration // maximum difference between wall clocks that agree
 	ready     func() bool   // reports whether this node serves as the leader
-	// appliedTerm returns the term of the last entry that was applied.
-	appliedTerm func() uint64
-	// askLeader asks the leader for log time, and does not wait for the response.
-	askLeader func()
 	// writeEntry writes an entry that changes nothing but log time.
 	writeEntry func(context.Context) error
 	// announceJump tells the state that log time is about to jump, so that locks outlast that.
@@ -155,8 +150,8 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 			wall, now := lease.At(s.wall()), s.clock.Now()
 			offsets = append(offsets, wall.Sub(now))
 			round.members = append(round.members, MemberClock{s.self, server.Suffrage == raft.Voter, true, wall.Sub(now)})
-			if before := s.before.Load(); before != nil {
-				round.estimates = append(round.estimates, clockEstimate{before.LogTime, before.At(wall).Sub(now), wall.Sub(now)})
+			if s.before != nil {
+				round.estimates = append(round.estimates, clockEstimate{s.before.LogTime, s.before.At(wall).Sub(now), wall.Sub(now)})
 			} else {
 				round.withoutReading = append(round.withoutReading, wall.Sub(now))
 			}
@@ -207,16 +202,13 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 	return round
 }
 
-// The highest bits beside the term in a peer.VerbClock request. No term is large enough to use them.
+// The two highest bits beside the term in a peer.VerbClock request. No term is large enough to use them.
 const (
 	// wantLogTime is set by a leader that does not know log time.
 	wantLogTime = 1 << 63
 	// wantEstimate is set if the leader also wants to know what log time would be by the reading from before the start. Earlier
 	// builds ignore it.
 	wantEstimate = 1 << 62
-	// wantSince says that the term is not the leader's own, but the one that wrote its newest log time. A node that has missed that
-	// term responds with a reading instead of log time. Earlier builds ignore it.
-	wantSince = 1 << 61
 )
 
 // clockResponse is a node's response to peer.VerbClock: how far its wall clock, and its log time if known, are ahead of the caller's
@@ -233,7 +225,7 @@ func (s *clockSync) ask(ctx context.Context, to peer.Addr) (*clockResponse, erro
 	before := s.clock.Now()
 	term, warm := s.raft.CurrentTerm(), before
 	if s.clock.cold() {
-		term, warm = s.loggedTerm()|wantLogTime|wantEstimate|wantSince, 0
+		term, warm = term|wantLogTime|wantEstimate, 0
 	}
 	body := binary.BigEndian.AppendUint64(nil, term)
 	body = binary.BigEndian.AppendUint64(body, uint64(warm))
@@ -266,27 +258,23 @@ func (s *clockSync) serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, errShortCall
 	}
 	term := binary.BigEndian.Uint64(body)
-	logTime, estimate, since := term&wantLogTime != 0, term&wantEstimate != 0, term&wantSince != 0
-	term &^= wantLogTime | wantEstimate | wantSince
+	logTime, estimate := term&wantLogTime != 0, term&wantEstimate != 0
+	term &^= wantLogTime | wantEstimate
 	now := lease.Time(binary.BigEndian.Uint64(body[8:]))
 	// A leader of an older term may have been paused for a long time before it sent this request. Log time from a node that does
 	// not lead is ignored too.
 	if now > 0 && term >= s.raft.CurrentTerm() && peer.CheckCaller(ctx, s.LeaderID()) == nil {
-		if doubt := s.clock.setFromLeader(now, term); doubt {
-			s.askLeader()
-		}
+		s.clock.setFromLeader(now)
 	}
-	wall, log, before := lease.At(s.wall()), lease.Time(0), s.before.Load()
-	if since && s.clock.missed(term) {
-		before = s.read()
-	} else if logTime && !s.clock.cold() {
+	wall, log := lease.At(s.wall()), lease.Time(0)
+	if logTime && !s.clock.cold() {
 		log = s.clock.known()
 	}
 	resp := binary.BigEndian.AppendUint64(nil, uint64(wall))
-	if estimate && before != nil {
+	if estimate && s.before != nil {
 		resp = binary.BigEndian.AppendUint64(resp, uint64(log))
-		resp = binary.BigEndian.AppendUint64(resp, uint64(before.LogTime))
-		return binary.BigEndian.AppendUint64(resp, uint64(before.At(wall))), nil
+		resp = binary.BigEndian.AppendUint64(resp, uint64(s.before.LogTime))
+		return binary.BigEndian.AppendUint64(resp, uint64(s.before.At(wall))), nil
 	}
 	if log != 0 {
 		resp = binary.BigEndian.AppendUint64(resp, uint64(log))

@@ -3,10 +3,8 @@ package cluster
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -114,15 +112,8 @@ func (c clockRound) offset() (least time.Duration) {
 // time advances by the time that passed on the voters' clocks. It is not set to what the clocks show, because a clock may have
 // been wrong before, or be wrong now, and leases that end because of a jump of log time cannot be restored.
 //
-// A node that has missed the leader which wrote the newest log time counts as restarted just now, since that leader may have begun
-// with a cold start that did not count all of the time.
-//
 // It fails if ctx ends. The node must stay cold then: the next leader would take over whatever it had concluded from too few responses.
 func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
-	if s.clock.missed(s.loggedTerm()) {
-		s.before.Store(s.read())
-		s.clock.forget()
-	}
 	if !s.clock.cold() {
 		return 0, nil
 	}
@@ -140,7 +131,7 @@ func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 		return 0, err
 	}
 	if round.known {
-		s.clock.setFromLeader(s.clock.Now().Add(round.logAhead), 0)
+		s.clock.setIfCold(s.clock.Now().Add(round.logAhead))
 		return 0, nil
 	}
 	if logged == 0 { // a new cluster: log time starts with the clocks
@@ -152,17 +143,6 @@ func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 	down := round.judge(logged, s.skew)
 	s.logDowntime(down, round.voters)
 	return s.clock.Now().Add(down.passed), nil
-}
-
-// loggedTerm returns the term of the leader that wrote the newest log time in the state.
-func (s *clockSync) loggedTerm() uint64 {
-	ofSnapshot, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_term"], 10, 64)
-	return max(s.appliedTerm(), ofSnapshot)
-}
-
-// read returns a reading of the clocks of a node that is not cold.
-func (s *clockSync) read() *disk.ClockReading {
-	return &disk.ClockReading{LogTime: s.clock.known(), Wall: lease.At(s.wall())}
 }
 
 // mayLearn reports whether more responses could improve the result of a cold start.

@@ -159,7 +159,7 @@ func (l *leading) serve(leading context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.clock.lead(from, term)
+	l.clock.lead(from)
 	if from != 0 {
 		// The members learn log time before an entry has it. Otherwise, should this node die, their readings would look outdated.
 		l.clocks.askAll(leading, coldClockLimit)

@@ -19,8 +19,8 @@ const (
 	driftShare = slewShare / 2
 	// maxJump is how far an entry's log time may be ahead of the leader's clock.
 	maxJump = 10 * time.Second
-	// maxBehind is how far a leader's log time may be behind a follower's, and still count as the same.
-	maxBehind = time.Second
+	// maxAhead is how far a follower may be ahead of the leader, and wait for it to catch up.
+	maxAhead = time.Second
 )
 
 // errClockJump ends a leadership whose clock no longer fits the log.
@@ -40,9 +40,7 @@ var errClockJump = errors.New("log time jumped ahead of the leader's clock")
 // message, but a new leader does not start from it. It starts at least from the best message so far plus the monotonic time
 // since, less the possible drift of the clocks.
 //
-// Log time never goes back (S10). Only the guess of a node can: that of a cold one when it first hears from a leader, and that of
-// one which was cut off while the others had a cold start that did not count their downtime. To find the latter, the clock keeps
-// the term of the last leader whose time it continues.
+// Log time never goes back (S10). Only a node's guess can: when a cold node first hears from a leader, and in setFromResponse.
 type logClock struct {
 	mono func() time.Time
 
@@ -53,7 +51,6 @@ type logClock struct {
 	logged lease.Time // the highest log time applied
 	shown  lease.Time // the highest value returned: later values may be equal, but not lower
 	warm   bool       // a clock message from a leader has arrived, or this node leads
-	term   uint64     // of the last leader whose log time was the same as this node's
 	leads  bool
 	slew   time.Duration // correction that is still to be made, while leading
 	slewed time.Time     // when slew was measured
@@ -122,58 +119,47 @@ func (c *logClock) applied(t lease.Time) {
 	c.sure = max(c.sure, t)
 }
 
-// setFromLeader records a clock message from the leader of a term. It reports a doubt if that leader is new to this node and far
-// behind it: either the message is late, or this node is ahead. Only setFromResponse can tell which.
-func (c *logClock) setFromLeader(t lease.Time, term uint64) (doubt bool) {
+// setFromLeader records the log time that a leader has sent. It replaces this node's estimate, even if that was higher, but is
+// never lower than the log time of applied entries.
+func (c *logClock) setFromLeader(t lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.set(t, false)
-	if !c.aheadOf(t) {
-		c.term = max(c.term, term)
-	}
-	return term > c.term
 }
 
-// setFromResponse records the log time in the response to a request that was sent at the given time. The response cannot be
-// later than the round trip was long.
-func (c *logClock) setFromResponse(t lease.Time, sent time.Time) {
+// setFromResponse is setFromLeader for the response to a request, which is no older than that request. So it can show that this
+// node is ahead, as after it ran on, cut off, while the others had a cold start that did not count their downtime. Followers ask
+// as soon as they know of a new leader: see refreshAge.
+func (c *logClock) setFromResponse(t lease.Time, asked time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	trip := c.at.Sub(sent)
-	c.set(t, c.aheadOf(t.Add(trip+trip/driftShare)))
+	trip := c.at.Sub(asked)
+	c.set(t, max(c.sure, c.shown) > t.Add(trip+trip/driftShare+maxAhead))
 }
 
-func (c *logClock) aheadOf(t lease.Time) bool { return max(c.sure, c.shown) > t.Add(maxBehind) }
+// setIfCold records the log time that a cold start has computed from Now. If a late response has set the clock in the meantime,
+// that computation is wrong, and is not needed.
+func (c *logClock) setIfCold(t lease.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.warm {
+		c.set(t, false)
+	}
+}
 
-// set replaces this node's estimate, even if that was higher, but stays above the log time of applied entries. wrong says that
-// the lower bounds do not hold either.
-func (c *logClock) set(t lease.Time, wrong bool) {
+// set takes over another node's log time. ahead says that this node's lower bounds are wrong too.
+func (c *logClock) set(t lease.Time, ahead bool) {
 	if c.leads {
 		return
 	}
 	c.advance()
-	if wrong || !c.warm { // a cold node may have waited for the others, and the cold start may not have counted that time
+	if ahead || !c.warm { // a cold node may have waited for the others, and the cold start may not have counted that time
 		c.sure, c.shown = 0, 0
 	}
 	c.now = max(t, c.logged)
 	c.sure = max(c.sure, c.now)
 	c.warm = true
-}
-
-// missed reports whether the node is warm, but cannot tell that its time is that of the leader of a term or a later one.
-func (c *logClock) missed(term uint64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.warm && c.term < term
-}
-
-// forget makes the clock cold, as a restart does.
-func (c *logClock) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.advance()
-	c.now, c.sure, c.shown, c.warm = c.logged, c.logged, 0, false
 }
 
 // cold reports whether this node knows log time only from the log, which may be old.
@@ -191,14 +177,14 @@ func (c *logClock) known() lease.Time {
 }
 
 // lead starts a leadership. from is the log time that a cold start has determined; it is ignored otherwise.
-func (c *logClock) lead(from lease.Time, term uint64) {
+func (c *logClock) lead(from lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.advance()
 	if !c.warm {
 		now = max(now, from)
 	}
-	c.now, c.term = max(now, c.logged, c.sure), term
+	c.now = max(now, c.logged, c.sure)
 	c.warm, c.leads, c.slew, c.behind, c.jumped, c.confirmed = true, true, 0, 0, false, 0
 }
 

@@ -30,10 +30,10 @@ func TestS11_NewLeaderGoesOnFromTheLog(t *testing.T) {
 	for _, wall := range []time.Duration{-time.Hour, time.Hour} {
 		h := newManualClock()
 		c := h.clock()
-		c.setFromLeader(at(0), 1)
+		c.setFromLeader(at(0))
 		c.applied(at(0))
 		h.pass(3 * time.Second)
-		c.lead(at(wall), 1)
+		c.lead(at(wall))
 		wantNow(t, c, at(3*time.Second))
 	}
 }
@@ -48,7 +48,7 @@ func TestColdStartGoesOnFromWhatTheVotersSay(t *testing.T) {
 	if !c.cold() {
 		t.Fatal("an old log made the clock warm")
 	}
-	c.lead(at(time.Hour), 1)
+	c.lead(at(time.Hour))
 	wantNow(t, c, at(time.Hour))
 }
 
@@ -58,7 +58,7 @@ func TestS10_ColdStartNeverGoesBack(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
 	c.applied(at(0))
-	c.lead(at(-time.Hour), 1)
+	c.lead(at(-time.Hour))
 	wantNow(t, c, at(0))
 }
 
@@ -67,13 +67,13 @@ func TestFollowerHearsTheLeader(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
 	c.applied(at(-24 * time.Hour))
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	if c.cold() {
 		t.Error("a word from a live leader left the clock cold")
 	}
 	h.pass(time.Second)
 	wantNow(t, c, at(time.Second))
-	c.lead(at(time.Hour), 1)
+	c.lead(at(time.Hour))
 	wantNow(t, c, at(time.Second))
 }
 
@@ -82,10 +82,10 @@ func TestFollowerHearsTheLeader(t *testing.T) {
 func TestS10_HearingLessStandsStill(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	h.pass(time.Second)
 	wantNow(t, c, at(time.Second))
-	c.setFromLeader(at(900*time.Millisecond), 1)
+	c.setFromLeader(at(900 * time.Millisecond))
 	wantNow(t, c, at(time.Second))
 	h.pass(50 * time.Millisecond)
 	wantNow(t, c, at(time.Second))
@@ -99,11 +99,11 @@ func TestS11_ANewLeaderDoesNotStartFromALateWord(t *testing.T) {
 	t.Parallel()
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	h.pass(10 * time.Second)
-	c.setFromLeader(at(100*time.Millisecond), 1)
+	c.setFromLeader(at(100 * time.Millisecond))
 	h.pass(time.Second)
-	c.lead(0, 1)
+	c.lead(0)
 	wantNow(t, c, at(11*time.Second-11*time.Second/driftShare))
 }
 
@@ -111,13 +111,13 @@ func TestS11_ANewLeaderDoesNotStartFromALateWord(t *testing.T) {
 func TestS11_ADeposedLeaderKeepsItsTime(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	c.applied(at(0))
-	c.lead(0, 1)
+	c.lead(0)
 	h.pass(time.Minute)
 	c.follow()
-	c.setFromLeader(at(0), 1)
-	c.lead(0, 1)
+	c.setFromLeader(at(0))
+	c.lead(0)
 	wantNow(t, c, at(time.Minute))
 }
 
@@ -126,8 +126,8 @@ func TestS10_HearingLessThanTheLog(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
 	c.applied(at(0))
-	c.setFromLeader(at(-time.Minute), 1)
-	c.lead(0, 1)
+	c.setFromLeader(at(-time.Minute))
+	c.lead(0)
 	if now, err := c.stamp(); err != nil || now != at(0) {
 		t.Errorf("stamp: got %v, %v, want %v", now, err, at(0))
 	}
@@ -151,9 +151,9 @@ func TestSlewIsOnePartInAHundred(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newManualClock()
 			c := h.clock()
-			c.setFromLeader(at(0), 1)
+			c.setFromLeader(at(0))
 			c.applied(at(0))
-			c.lead(0, 1)
+			c.lead(0)
 			c.slewTowards(tt.ahead, tt.ok)
 			h.pass(tt.pass)
 			wantNow(t, c, at(tt.want))
@@ -165,9 +165,9 @@ func TestSlewIsOnePartInAHundred(t *testing.T) {
 func TestSlewEndsWithLeadership(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	c.applied(at(0))
-	c.lead(0, 1)
+	c.lead(0)
 	c.slewTowards(time.Hour, true)
 	c.follow()
 	h.pass(time.Second)
@@ -179,9 +179,9 @@ func TestSlewEndsWithLeadership(t *testing.T) {
 func TestJumpEndsTheLeadership(t *testing.T) {
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
+	c.setFromLeader(at(0))
 	c.applied(at(0))
-	c.lead(0, 1)
+	c.lead(0)
 	c.applied(at(maxJump))
 	if _, err := c.stamp(); err != nil {
 		t.Errorf("jump of %v: got %v, want no error", maxJump, err)
@@ -191,7 +191,7 @@ func TestJumpEndsTheLeadership(t *testing.T) {
 		t.Errorf("jump over %v: got %v, want %v", maxJump, err, errClockJump)
 	}
 	c.follow()
-	c.lead(0, 1)
+	c.lead(0)
 	if now, err := c.stamp(); err != nil || now != at(2*maxJump+1) {
 		t.Errorf("the next leadership: got %v, %v, want %v", now, err, at(2*maxJump+1))
 	}
@@ -229,23 +229,28 @@ func TestS11_OnlyAResponseSetsAFollowerBack(t *testing.T) {
 	t.Parallel()
 	h := newManualClock()
 	c := h.clock()
-	c.setFromLeader(at(0), 1)
-	sent := h.now()
+	c.setFromLeader(at(0))
+	asked := h.now()
 	h.pass(time.Hour)
 	wantNow(t, c, at(time.Hour))
-	if c.setFromLeader(at(time.Minute), 1) {
-		t.Error("a late message of a known leader raised a doubt")
-	}
-	if !c.setFromLeader(at(time.Minute), 2) || !c.missed(2) {
-		t.Error("a new leader that is far behind raised no doubt")
-	}
-	c.setFromResponse(at(0), sent)
+	c.setFromLeader(at(time.Minute))
+	c.setFromResponse(at(0), asked)
 	wantNow(t, c, at(time.Hour))
 	c.setFromResponse(at(time.Minute), h.now())
 	wantNow(t, c, at(time.Minute))
-	if c.setFromLeader(at(time.Minute), 2) || c.missed(2) {
-		t.Error("the doubt outlasted the response")
-	}
-	c.lead(0, 3)
+	c.lead(0)
+	wantNow(t, c, at(time.Minute))
+}
+
+// TestS11_AResponseDuringAColdStartCountsOnce: the former leader's response arrives after the voters have said how far behind this
+// node is.
+func TestS11_AResponseDuringAColdStartCountsOnce(t *testing.T) {
+	t.Parallel()
+	h := newManualClock()
+	c := h.clock()
+	c.applied(at(0))
+	c.setFromResponse(at(time.Minute), h.now())
+	c.setIfCold(c.Now().Add(time.Minute))
+	c.lead(0)
 	wantNow(t, c, at(time.Minute))
 }

@@ -107,12 +107,10 @@ func (n *Node) makeMembership(fresh bool, pilot *atomic.Pointer[autopilotView]) 
 func (n *Node) makeLeading(clockBefore *disk.ClockReading) {
 	cfg := n.cfg
 	n.clocks = &clockSync{
-		peers: n.peers, clock: n.clock, now: cfg.Now, wall: cfg.Wall, skew: cfg.MaxClockSkew, ready: n.Ready,
+		peers: n.peers, clock: n.clock, before: clockBefore, now: cfg.Now, wall: cfg.Wall, skew: cfg.MaxClockSkew, ready: n.Ready,
 		writeEntry:   func(ctx context.Context) error { return n.membership.writeRecord(ctx, n.ownRecord()) },
 		announceJump: n.announceJump, log: n.log, problems: cfg.Problems,
-		appliedTerm: n.adapter.term.Load, askLeader: func() { n.reads.localReads.request() },
 	}
-	n.clocks.before.Store(clockBefore)
 	leaderships := &leadershipLog{peers: n.peers, state: cfg.State, history: n.history, proposer: n.proposer}
 	levels := &featureLevels{
 		peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, proposer: n.proposer, origin: n.origin,

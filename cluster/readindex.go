@@ -191,7 +191,7 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	if term, err := r.serveTerm(ctx, nil); err == nil {
 		request = append(term, r.peerAddr...)
 	}
-	sent := r.clock.mono()
+	asked := r.clock.mono()
 	body, err := r.calls.Call(ctx, leader, peer.VerbReadIndex, request)
 	if err != nil {
 		return readPoint{}, err
@@ -203,7 +203,7 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 		index: binary.BigEndian.Uint64(body),
 		now:   lease.Time(binary.BigEndian.Uint64(body[8:])),
 	}
-	r.clock.setFromResponse(point.now, sent)
+	r.clock.setFromResponse(point.now, asked)
 	return point, nil
 }
 

@@ -24,24 +24,19 @@ type round struct {
 	err   error
 }
 
-// request returns a round that begins after the call.
-func (r *rounds) request() *round {
+// join waits for a round that begins after the call.
+func (r *rounds) join(ctx context.Context) (readPoint, error) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	if r.next == nil {
 		r.next = &round{done: make(chan struct{})}
 	}
+	mine := r.next
 	if !r.busy {
 		r.busy = true
 		r.wg.Add(1)
 		go r.drive()
 	}
-	return r.next
-}
-
-// join waits for a round that begins after the call.
-func (r *rounds) join(ctx context.Context) (readPoint, error) {
-	mine := r.request()
+	r.mu.Unlock()
 	select {
 	case <-mine.done:
 		return mine.point, mine.err
