@@ -36,10 +36,9 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 		span.Set("leasehold.mount_type", out.mount.Type)
 	}
 	watch := awake.Start(ctx)
-	ended, begun := r.metrics.began(a, r.Now()), time.Now()
+	ended := r.metrics.began(a, r.Now())
 	reached, err := a.destroy(ctx)
 	ended(r.Now())
-	out.hung = time.Since(begun) >= hangAfter
 	if ctx.Err() != nil {
 		return out // leadership is lost, so nothing more may be proposed; the next leader claims the lease again
 	}
@@ -52,7 +51,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	switch {
 	case backend.IsWaiting(err), reached && a.refusalCounts(err):
 		out.verdict = works
-	case reached && !a.hurried && !backend.IsPermanent(err) && !backend.IsStale(err):
+	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
 	}
 	if out.verdict == fails && watch.MostlyPaused() {
@@ -87,15 +86,12 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 		return false, err
 	}
 	limit := mount.Config.WithDefaults().RevokeTimeout
-	if a.hurried {
-		limit = min(limit, hurriedTimeout)
-	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the target did not respond within %s", limit))
 	defer cancel()
 	reached = true
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
 	defer func() { span.End(err != nil) }()
-	if err = target.Destroy(ctx, d); err == nil {
+	if err = callTarget(ctx, target, l, d); err == nil {
 		a.warning = d.Warning
 	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
@@ -125,7 +121,6 @@ type attempt struct {
 	mount       *lease.Mount
 	label       string // the mount's label in metrics
 	timeout     time.Duration
-	hurried     bool          // see hurry
 	retryAtOnce bool          // try again at once, whatever the target returned
 	warning     lease.Warning // of a call that succeeded
 

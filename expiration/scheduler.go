@@ -88,7 +88,7 @@ func New(cfg Config) *Scheduler {
 func (s *Scheduler) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{
-		Config: s.cfg, metrics: s.metrics, hurry: map[lease.Endpoint]hurry{},
+		Config: s.cfg, metrics: s.metrics,
 		busy: InProgress{Leases: map[string]bool{}, Mounts: map[string]int{}, Sweeps: map[uint64]int{},
 			Calls: map[lease.Endpoint]int{}, Targets: map[lease.Endpoint]*Target{}, Rates: map[string]*Rate{},
 			Turns: map[lease.Endpoint]uint64{}, LockOuts: map[lease.Endpoint]*LockOut{},
@@ -132,7 +132,6 @@ type run struct {
 	done    chan func()
 	quick   []call // calls that are not slow yet, the oldest first
 	turn    uint64 // the last in busy.Turns
-	hurry   map[lease.Endpoint]hurry
 
 	unrecordedEnds   []chan struct{} // see expectEnds
 	unrecordedSweeps []func()        // see afterExpire
@@ -168,7 +167,6 @@ func (r *run) step(ctx context.Context) time.Duration {
 		r.updateTargets(now, v, requested)
 		r.updateLockOuts(v)
 		r.forgetTurns(v)
-		r.forgetHurry(now, v)
 		todo = Plan(now, v, &r.busy)
 	})
 	r.busy.LastExpireMount, r.busy.LastClaimMount = todo.LastExpireMount, todo.LastClaimMount
@@ -335,9 +333,8 @@ func (r *run) ended(id string) {
 
 // work starts a worker for a claimed lease.
 func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
-	begun := r.Now()
-	r.quick = append(r.quick, call{l.ID, begun})
-	a := attempt{run: r, lease: l, timeout: timeout, hurried: r.hurries(l), earlierEnds: slices.Clone(r.unrecordedEnds)}
+	r.quick = append(r.quick, call{l.ID, r.Now()})
+	a := attempt{run: r, lease: l, timeout: timeout, earlierEnds: slices.Clone(r.unrecordedEnds)}
 	r.tasks.Add(1)
 	go func() {
 		defer r.tasks.Done()
@@ -346,7 +343,6 @@ func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 			r.ended(l.ID)
 			r.release(l.ID, l.Endpoint())
 			r.noteOutcome(out)
-			r.noteHang(out, begun)
 		}
 	}()
 }

@@ -55,7 +55,7 @@ type Target struct {
 type verdict uint8
 
 const (
-	inconclusive verdict = iota // nothing: the target was not reached, had too little time, or its refusal does not count
+	inconclusive verdict = iota // nothing: the target was not reached, or its refusal does not count
 	works                       // the target works
 	fails                       // as far as can be known, the target does not work
 )
@@ -66,7 +66,6 @@ type outcome struct {
 	mount   *lease.Mount // nil: gone
 	verdict verdict
 	err     error
-	hung    bool // it took at least hangAfter
 }
 
 // change is the effect of an outcome on a circuit breaker.
