@@ -39,7 +39,7 @@ func (rep *Reporter) hint(e *client.Error) string {
 		if e.Errors == nil {
 			return "check whether it took effect before you repeat it: a proxy got no response from its node."
 		}
-		return "check whether it took effect before you repeat it: the cluster lost its leader in the meantime."
+		return "check whether it took effect before you repeat it."
 	case client.Upstream, client.Internal:
 		return "the node's log for details; the engine's target may be down."
 	}
