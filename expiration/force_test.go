@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,6 +32,19 @@ type habitTarget struct {
 	mu        sync.Mutex // guards the fields below
 	calls     map[string]int
 	destroyed map[string]bool
+}
+
+func newHabitTarget(r *rig) *habitTarget {
+	return &habitTarget{Target: r.backend, habits: map[string]habit{}, calls: map[string]int{}, destroyed: map[string]bool{}}
+}
+
+func (h *habitTarget) lead(r *rig) {
+	r.lead(2, func(c *expiration.Config) { c.Backends = backend.NewRegistry(r.backend.With(h)) })
+}
+
+func (r *rig) revokeAll(cause lease.Cause) {
+	r.must(&command.OpenJob{Cause: string(cause), Force: cause == lease.CauseForce,
+		Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a"}})
 }
 
 func (h *habitTarget) Destroy(ctx context.Context, d *backend.Destruction) error {
@@ -64,7 +78,8 @@ func TestS16_ForceLeavesBehindOnlyWhatItMust(t *testing.T) {
 		{habit{takes: 1500 * time.Millisecond}, 1, true},
 		{habit{takes: 25 * time.Second}, 1, true},
 		{habit{takes: time.Second, waits: 2}, 3, true},
-		{habit{takes: time.Second, waits: 100}, 3, false},
+		{habit{takes: time.Second, waits: 100}, 4, false},
+		{habit{takes: 20 * time.Second, waits: 100}, 2, false},
 		{habit{takes: time.Hour}, 1, false},
 		{habit{takes: 10 * time.Second, err: errUnreachable}, 1, false},
 		{habit{err: backend.Waiting(backend.RetryAfter(errors.New("not visible yet"), time.Minute))}, 1, false},
@@ -73,8 +88,7 @@ func TestS16_ForceLeavesBehindOnlyWhatItMust(t *testing.T) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(testseed.Get(t), round))
 			bubble(t, func(r *rig) {
-				h := &habitTarget{Target: r.backend, habits: map[string]habit{}, calls: map[string]int{}, destroyed: map[string]bool{}}
-				kindOf := map[string]int{}
+				h, kindOf := newHabitTarget(r), map[string]int{}
 				for role, kind := range rng.Perm(len(kinds)) {
 					for i := range 1 + rng.IntN(40) {
 						leaseID := id(fmt.Sprint("a/creds/", role), i)
@@ -82,14 +96,56 @@ func TestS16_ForceLeavesBehindOnlyWhatItMust(t *testing.T) {
 						kindOf[leaseID], h.habits[leaseID] = kind, kinds[kind].habit
 					}
 				}
-				r.lead(2, func(c *expiration.Config) { c.Backends = backend.NewRegistry(r.backend.With(h)) })
-				r.must(&command.OpenJob{Cause: string(lease.CauseForce), Force: true,
-					Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a"}})
+				h.lead(r)
+				r.revokeAll(lease.CauseForce)
 				r.waitEmpty("a", time.Hour)
 				for leaseID, kind := range kindOf {
 					if want := kinds[kind]; h.calls[leaseID] != want.calls || h.destroyed[leaseID] != want.destroyed {
 						t.Fatalf("%s: %d calls, destroyed: %t; want %+v", leaseID, h.calls[leaseID], h.destroyed[leaseID], want)
 					}
+				}
+			})
+		})
+	}
+}
+
+// TestS16_ForceDuringACallOutlastsItsWait: people revoke, find that slow, and add force.
+func TestS16_ForceDuringACallOutlastsItsWait(t *testing.T) {
+	bubble(t, func(r *rig) {
+		h := newHabitTarget(r)
+		h.habits["a/x"] = habit{takes: time.Second, waits: 1}
+		r.target("a/x", time.Hour)
+		h.lead(r)
+		r.revokeAll(lease.CausePrefix)
+		time.Sleep(500 * time.Millisecond)
+		r.revokeAll(lease.CauseForce)
+		r.waitEmpty("a", time.Minute)
+		if !h.destroyed["a/x"] {
+			t.Error("the credential was left behind")
+		}
+	})
+}
+
+func TestS16_ForceKeepsTheRateAndTheBreakerWhileLoginsWait(t *testing.T) {
+	for name, conf := range map[string]lease.MountConfig{
+		"a rate": {RevokeRate: 5}, "a timeout that ends the second call": {RevokeTimeout: 2500 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.withDisabler(0, conf)
+				h := newHabitTarget(r)
+				for i := range 200 {
+					h.habits[id("a/x", i)] = habit{takes: time.Second, waits: 100}
+					r.target(id("a/x", i), time.Hour)
+				}
+				h.lead(r)
+				r.revokeAll(lease.CauseForce)
+				r.waitEmpty("a", time.Hour)
+				if strings.Contains(r.logs(), "does not respond") {
+					t.Error("the breaker has opened")
+				}
+				if calls := h.calls[id("a/x", 0)]; conf.RevokeRate > 0 && calls != 1 {
+					t.Errorf("%d calls for one lease", calls)
 				}
 			})
 		})

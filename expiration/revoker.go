@@ -91,7 +91,7 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	reached = true
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
 	defer func() { span.End(err != nil) }()
-	if err = callTarget(ctx, target, l, d); err == nil {
+	if err = a.callTarget(ctx, target, d); err == nil {
 		a.warning = d.Warning
 	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {

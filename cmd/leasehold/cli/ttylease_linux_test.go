@@ -198,28 +198,15 @@ func TestAnInterruptedRevocationGoesOn(t *testing.T) {
 	}
 }
 
-// A forced revocation outlasts the timeout of its request. Another one says that it goes on.
-func TestARevocationThatTimesOutGoesOn(t *testing.T) {
-	for name, test := range map[string]struct {
-		flag, cause string
-		hangs       bool // the client gives up, and not the node
-		code        int
-		want        string
-	}{
-		"forced, the node gives up":   {"-force", "revoke-force", false, 0, "Force revoked any leases"},
-		"forced, the client gives up": {"-force", "revoke-force", true, 0, "150 of 200 leases are left"},
-		"only another job is open":    {"-force", "revoke-prefix", false, 2, "lease jobs -follow 8"},
-		"not forced":                  {"-sync", "revoke-prefix", false, 2, "continues as job 8"},
-	} {
-		t.Run(name, func(t *testing.T) {
+func TestARevocationThatTimesOutNamesItsJob(t *testing.T) {
+	for _, givesUp := range []string{"client", "node"} {
+		t.Run(givesUp, func(t *testing.T) {
 			t.Parallel()
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch {
 				case strings.HasSuffix(r.URL.Path, "/jobs"):
-					fmt.Fprintf(w, `{"data":{"jobs":[{"id":"8","selector":"prefix:db","cause":%q,"total":200,"left":150}]}}`, test.cause)
-				case strings.HasSuffix(r.URL.Path, "/jobs/8"):
-					io.WriteString(w, `{"data":{"id":"8","state":"finished","total":200,"done":200}}`)
-				case test.hangs:
+					io.WriteString(w, `{"data":{"jobs":[{"id":"8","selector":"prefix:db","state":"revoking"}]}}`)
+				case givesUp == "client":
 					<-r.Context().Done()
 				default:
 					w.WriteHeader(http.StatusGatewayTimeout)
@@ -228,9 +215,9 @@ func TestARevocationThatTimesOutGoesOn(t *testing.T) {
 			}))
 			defer server.Close()
 			shown, code := openTerminal(t).runWith(t, []string{"VAULT_CLIENT_TIMEOUT=3"}, server.URL, "",
-				"lease", "revoke", "-yes", test.flag, "-prefix", "db")
-			if code != test.code || !strings.Contains(shown, test.want) || strings.Contains(shown, "lost its leader") {
-				t.Errorf("got exit code %d and %q, want %d and %q", code, shown, test.code, test.want)
+				"lease", "revoke", "-yes", "-force", "-prefix", "db")
+			if code != 2 || !strings.Contains(shown, "lease jobs -follow 8") || strings.Contains(shown, "lost its leader") {
+				t.Errorf("got exit code %d and %q", code, shown)
 			}
 		})
 	}

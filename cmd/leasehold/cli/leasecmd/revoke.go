@@ -117,10 +117,7 @@ func revokeRunE(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, 
 			if err := confirm(cmd.Context(), flags.yes, about, "Revoke all current leases?", "Nothing was revoked."); err != nil {
 				return err
 			}
-			if flags.force {
-				return revokeByForce(cmd, c, out, id)
-			}
-			return revokePrefix(cmd, c, out, id, how)
+			return revokePrefix(cmd, c, out, id, how, flags.force)
 		}
 		return revokeLease(cmd, c, out, id, how)
 	})
@@ -139,32 +136,25 @@ func revokeLease(cmd *cobra.Command, c *client.Client, out *kit.Output, id strin
 	return nil
 }
 
-func revokeByForce(cmd *cobra.Command, c *client.Client, out *kit.Output, prefix string) error {
-	fmt.Fprintln(out.Stderr, "Warning! Credentials that cannot be destroyed are forgotten, and you must clean them up yourself.")
-	done, err := revocation.Force(cmd.Context(), c, out, prefix)
-	if err != nil {
-		return kit.Failed(err, "force revoking leases with prefix %s", prefix)
+func revokePrefix(cmd *cobra.Command, c *client.Client, out *kit.Output, prefix string, how client.Revocation, force bool) error {
+	options, doing := client.RevokeOptions{Prefix: true, How: how}, "revoking"
+	if force {
+		fmt.Fprintln(out.Stderr, "Warning! Credentials that cannot be destroyed are forgotten, and you must clean them up yourself.")
+		options, doing = client.RevokeOptions{Prefix: true, Force: true}, "force revoking"
 	}
-	if done.Leases == 0 {
-		explainNoPrefix(out, prefix)
-		return nil
-	}
-	out.Success("Success! Force revoked any leases with prefix: %s", prefix)
-	fmt.Fprintf(out.Stderr, "To see whether credentials were left behind: leasehold lease history -prefix=%s\n", prefix)
-	return nil
-}
-
-func revokePrefix(cmd *cobra.Command, c *client.Client, out *kit.Output, prefix string, how client.Revocation) error {
 	var done client.Revoked
 	err := revocation.Follow(cmd.Context(), c, out, "prefix:"+prefix, func() (err error) {
-		done, err = c.Revoke(cmd.Context(), prefix, client.RevokeOptions{Prefix: true, How: how})
+		done, err = c.Revoke(cmd.Context(), prefix, options)
 		return err
 	})
 	switch {
 	case err != nil:
-		return kit.Failed(err, "revoking leases with prefix %s", prefix)
+		return kit.Failed(err, "%s leases with prefix %s", doing, prefix)
 	case done.Leases == 0:
 		explainNoPrefix(out, prefix)
+	case force:
+		out.Success("Success! Force revoked any leases with prefix: %s", prefix)
+		fmt.Fprintf(out.Stderr, "To see whether credentials were left behind: leasehold lease history -prefix=%s\n", prefix)
 	default:
 		printRevoked(out, done, how, "Success! Revoked any leases with prefix: %s (if there were any)", prefix)
 		if how == client.Queued {

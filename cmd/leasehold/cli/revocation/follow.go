@@ -14,7 +14,7 @@ import (
 // jobInterval is how often a waiting command polls its job.
 const jobInterval = 500 * time.Millisecond
 
-// JobLookupTimeout is how long an interrupted command looks for its job. Only tests change it.
+// JobLookupTimeout is how long a command that has stopped waiting looks for its job. Only tests change it.
 var JobLookupTimeout = 2 * time.Second
 
 // WaitForJob waits for a job, and shows its progress at a terminal.
@@ -33,58 +33,26 @@ func WaitForJob(ctx context.Context, c *client.Client, out *kit.Output, id strin
 // says that the job goes on.
 func Follow(ctx context.Context, c *client.Client, out *kit.Output, selector string, do func() error) error {
 	err := showingJob(ctx, c, out, selector, do)
-	if errors.Is(err, context.Canceled) || timedOut(err) {
-		explainGoesOn(out, lookUpJob(ctx, c, selector))
-	}
-	return err
-}
-
-// Force revokes a prefix by force, as Follow does. Such a job has no failures to report, so the wait for it can go on after the
-// request has timed out.
-func Force(ctx context.Context, c *client.Client, out *kit.Output, prefix string) (done client.Revoked, err error) {
-	selector := "prefix:" + prefix
-	err = showingJob(ctx, c, out, selector, func() (err error) {
-		done, err = c.Revoke(ctx, prefix, client.RevokeOptions{Prefix: true, Force: true})
+	if !stoppedWaiting(err) {
 		return err
-	})
-	if !errors.Is(err, context.Canceled) && !timedOut(err) {
-		return done, err
 	}
-	j := lookUpJob(ctx, c, selector)
-	if ctx.Err() != nil || j == nil || j.Cause != "revoke-force" {
-		explainGoesOn(out, j)
-		return done, err
-	}
-	fmt.Fprintf(out.Stderr, "Still waiting for job %s: %d of %d leases are left. If their target hangs, each takes its revoke_timeout.\n"+
-		"To give up sooner: leasehold secrets tune -revoke-timeout=1s MOUNT\n", j.ID, j.Left, j.Total)
-	_, err = WaitForJob(ctx, c, out, j.ID)
-	return client.Revoked{Job: j.ID, Leases: j.Total}, err
-}
-
-// timedOut reports whether the client, a proxy or the node has stopped waiting.
-func timedOut(err error) bool {
-	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == client.Uncertain {
-		return true
-	}
-	return errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err)
-}
-
-// lookUpJob is openJob for a command that was interrupted or has timed out. It returns nil if it cannot tell.
-func lookUpJob(ctx context.Context, c *client.Client, selector string) *client.Job {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), JobLookupTimeout)
 	defer cancel()
-	j, _ := openJob(ctx, c, selector)
-	return j
-}
-
-// explainGoesOn says that a revocation outlasts the command. j may be nil.
-func explainGoesOn(out *kit.Output, j *client.Job) {
-	if j != nil {
+	if j, _ := openJob(ctx, c, selector); j != nil {
 		fmt.Fprintf(out.Stderr, "The revocation continues as job %s.\n", j.ID)
 		printJobControls(out, j.ID)
 	} else {
 		fmt.Fprintln(out.Stderr, `If the revocation has started, it continues: "leasehold lease jobs" lists it, and -pause ID pauses it.`)
 	}
+	return err
+}
+
+// stoppedWaiting reports whether the user, the client, a proxy or the node has given up.
+func stoppedWaiting(err error) bool {
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == client.Uncertain {
+		return true
+	}
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err)
 }
 
 // openJob returns the newest job with this selector that has not finished, or nil.
