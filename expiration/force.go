@@ -20,7 +20,7 @@ const (
 // credentials a shorter timeout would leave behind.
 func (a *attempt) callTarget(ctx context.Context, target backend.Target, d *backend.Destruction) error {
 	err := target.Destroy(ctx, d)
-	for end := time.Now().Add(forcedWait); a.mayCallAgain(err) && time.Now().Before(end); {
+	for end := a.Now().Add(forcedWait); a.mayCallAgain(err) && a.Now() < end; {
 		select {
 		case <-ctx.Done():
 			return err
