@@ -133,7 +133,7 @@ var allowedImports = map[string][]string{
 	"lessor/quotas":   {"internal/lease", "fsm", "backend", "internal/telemetry", "lessor/replica"},
 	"lessor/reconcile": {
 		"internal/lease", "fsm", "backend", "lessor/replica", "lessor/keylock", "lessor/revocation", "lessor/barrier",
-		"lessor/periodic", "internal/awake",
+		"lessor/periodic", "lessor/engines", "internal/awake",
 	},
 	"lessor/replica":    {"internal/lease", "fsm", "internal/telemetry"},
 	"lessor/revocation": {"internal/lease", "fsm", "lessor/replica"},

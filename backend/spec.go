@@ -57,6 +57,10 @@ type Spec struct {
 	// Probe tests whether the Target responds again at a connection, which is named as for NoteContactAt. It changes nothing, and its
 	// error has no secrets. Without it, a mount stays down until it is used.
 	Probe func(ctx context.Context, mountID string, store Store, connection string) error
+	// SilentInFreeze reports whether a connection must not be probed while its mount is frozen. Nil: all may be.
+	SilentInFreeze func(store Store, connection string) bool
+	// LostChanges is set if the Target can lose changes that it has confirmed.
+	LostChanges LostChanges
 	// Tasks are the periodic work at the Target.
 	Tasks []Task
 	// DestroysOrphans reports whether the Tasks of a mount destroy credentials that have no lease. Nil means that they never do.

@@ -9,8 +9,8 @@ import (
 )
 
 // Task is periodic work of an engine at its target, such as a comparison. The leader runs it for each mount, one round at a time:
-// when it finds the mount, at the time that the last round asked for, and soon after each change through the mount's API.
-// It runs at least once a minute, whatever it has asked for.
+// when it finds the mount, at the time that the last round asked for, and soon after each change through the mount's API,
+// each freeze and each thaw. It runs at least once a minute, whatever it has asked for.
 //
 // No round begins in a drill, during the hold after a restore, while the mount is frozen or being disabled or all its breakers are open,
 // or after a restore from another cluster until an operator has compared the mount with its target. So an engine with tasks needs an
@@ -25,9 +25,12 @@ type Task struct {
 	// Run does what is due, and returns the log time at which it wants to run next; 0: nothing is planned. The next leader
 	// does not know that time, so Run must derive it from the store. After an error it runs again within a few seconds.
 	Run func(ctx context.Context, r *Round) (next lease.Time, err error)
+	// Forget, which may be nil, drops what the task keeps in memory about mounts that are gone. When a leadership begins or ends, all are.
+	Forget func(gone func(mountID string) bool)
 }
 
-// Round is one run of a Task at one mount, or of a Rotator for one account. Its context ends with the leadership.
+// Round is one run of a Task at one mount, of a Rotator for one account, or of an operator's comparison. The context of the first two
+// ends with the leadership.
 type Round struct {
 	// Request has the mount, its store and the time at which the round began. It has no path, parameters or token.
 	*Request
@@ -39,6 +42,8 @@ type Round struct {
 	// Leases yields the leases and intents with an object at a target, of all mounts, since they may share a target: first those of
 	// this mount, then those of its type. It reads the current state: an object that was listed before and has none of them is an orphan.
 	Leases iter.Seq[*lease.Lease]
+	// LiveAt is Request.Live for the leases whose Plan named a connection. "" counts those from below feature.Connections.
+	LiveAt func(connection string) int
 	// Active returns a lease if it is active now, else nil. A lease stops being active before its object is destroyed.
 	Active func(id string) *lease.Lease
 	// Barrier returns once the state has all that was committed before the call, and fails if this node has been deposed. A round

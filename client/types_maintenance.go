@@ -4,7 +4,7 @@ package client
 type ReconcileRequest struct {
 	Mount string `json:"mount"` // its path
 	// Fix destroys the secrets at the target that belong to no lease, once it is certain that no lease for them will
-	// follow.
+	// follow. At an SQL database, it also ends the logins of ended leases, and lengthens expiries that are too early.
 	Fix bool `json:"fix"`
 }
 
@@ -22,6 +22,21 @@ type Reconciliation struct {
 	Missing      []string `json:"missing"`   // IDs of active leases whose secret is not at the target
 	MissingCount int      `json:"missing_count"`
 	Error        string   `json:"error,omitempty"` // of the first failed orphan
+	// Differences are changes that an SQL database may have lost. Servers before 0.7.0 do not look for them.
+	Differences     []Difference `json:"differences"`
+	DifferenceCount int          `json:"difference_count"` // including those that were fixed
+}
+
+// Difference is something that an SQL database has, and should not have by the leases, static roles and connections of its mount.
+type Difference struct {
+	// Kind is ended_login, irrevocable_login, early_expiry, passed_expiry, refused_password, recent_overlap or root_password.
+	Kind        string   `json:"kind"`
+	Username    string   `json:"username"`
+	LeaseID     string   `json:"lease_id,omitempty"`
+	Description string   `json:"description"`
+	Commands    []string `json:"commands"`        // any one of them fixes it
+	Fixed       bool     `json:"fixed"`           // by this call
+	Error       string   `json:"error,omitempty"` // why this call could not fix it
 }
 
 // RetryRequest selects the failed revocations to retry at once: those that match all fields that are set. At least

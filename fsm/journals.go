@@ -105,7 +105,7 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, wa
 		rec.Error, rec.Warned = warning, true
 	}
 	c.noteEvent(&rec)
-	if name := l.ExternalName(); name != "" && c.level >= feature.FailoverRepairs {
+	if name := l.ExternalName(); name != "" && c.level >= feature.LostChanges {
 		rec.Name = journal.DigestOf(name)
 	}
 	c.journals.history.Append(&rec)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
@@ -27,7 +28,8 @@ func (h *maintenanceHandlers) routes() []route {
 	return []route{
 		{path: "sys/leases/reconcile", operation: write, where: onLeader, access: sudo,
 			input: reconcileFields, body: client.ReconcileRequest{}, output: client.Reconciliation{}, serve: h.reconcile, slow: true,
-			help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease)."},
+			help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease, " +
+				"and repair the logins of an SQL database)."},
 		{path: "sys/leases/retry", operation: write, where: onLeader, access: sudo,
 			input: retryFields, body: client.RetryRequest{}, output: client.RetryCount{}, statuses: "202b",
 			serve: h.retryLeases, slow: true, help: "Retries failed revocations now: lease_id, prefix, mount, error (a part of its text)."},
@@ -44,7 +46,7 @@ func (h *maintenanceHandlers) routes() []route {
 
 var (
 	reconcileFields = field.NewTable(pathField("mount", "The mount to compare with its target."),
-		flagField("fix", "Whether to destroy objects without a lease."))
+		flagField("fix", "Whether to destroy objects without a lease, and to repair the logins of an SQL database."))
 	retryFields = field.NewTable(textField("lease_id", "The lease to revoke."), leasePrefix,
 		pathField("mount", "The mount of the leases."), textField("error", "A part of the error message."))
 	freezeFields = field.NewTable(mountPath, textField("reason", "The reason, which others can read."),
@@ -70,9 +72,11 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 	data := client.Reconciliation{
 		Mount: r.Mount.Path, Items: r.Items, Leases: r.Leases, Orphans: emptyIfNil(r.Orphans), OrphanCount: r.Orphaned,
 		Young: r.Young, Destroyed: r.Destroyed, Failed: r.Failed, Missing: emptyIfNil(r.Missing), MissingCount: r.Missed, Error: r.Error,
+		Differences: shownDifferences(r.Differences), DifferenceCount: len(r.Differences),
 	}
-	warnings := in.Warnings()
-	if r.Orphaned > len(r.Orphans) || r.Missed > len(r.Missing) {
+
+	warnings := append(in.Warnings(), r.Warnings...)
+	if r.Orphaned > len(r.Orphans) || r.Missed > len(r.Missing) || data.DifferenceCount > len(data.Differences) {
 		warnings = append(warnings, "only the first "+strconv.Itoa(reconcile.MaxReported)+" names of each kind are listed")
 	}
 	if fix && r.Young > 0 {
@@ -84,6 +88,30 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 			"which do not count as missing yet: call again in five minutes")
 	}
 	return response{data: data, warnings: warnings, mountType: systemType}, nil
+}
+
+// shownDifferences returns at most reconcile.MaxReported differences of each kind, and prefers those that are not fixed.
+func shownDifferences(all []backend.Difference) []client.Difference {
+	shown := []client.Difference{}
+	counts := map[backend.DifferenceKind]int{}
+	for _, fixed := range []bool{false, true} {
+		for _, d := range all {
+			if d.Fixed != fixed || counts[d.Kind] == reconcile.MaxReported {
+				continue
+			}
+			counts[d.Kind]++
+
+			one := client.Difference{Kind: string(d.Kind), Username: d.Account, LeaseID: d.LeaseID, Description: d.Text, Fixed: d.Fixed}
+			for _, command := range d.Commands {
+				one.Commands = append(one.Commands, "leasehold "+command)
+			}
+			if d.Err != nil {
+				one.Error = lease.ErrorText(d.Err)
+			}
+			shown = append(shown, one)
+		}
+	}
+	return shown
 }
 
 // emptyIfNil returns an empty list for nil, which JSON would encode as null.

@@ -11,6 +11,7 @@ func (n *Node) watchProblems() {
 	n.problems.Watch(health.AuditFails, n.audit.Failing)
 	n.problems.Watch(health.AuditAltered, n.audit.Altered)
 	n.problems.Watch(health.OldSealKey, n.core.Resealer.Stuck)
+	n.problems.WatchAll(health.DatabaseDiffers, n.core.Reconciler.Differences)
 	n.problems.Watch(health.OrphansRemain, n.core.Reconciler.Undestroyed)
 	n.problems.Watch(health.TargetWorkFails, n.core.Periodic.Failing)
 	n.problems.Watch(health.RotationOverdue, n.core.Periodic.Overdue)

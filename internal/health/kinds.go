@@ -34,6 +34,7 @@ const (
 	GossipKeysUnsaved Kind = "gossip_keys_unsaved"
 	OldSealKey        Kind = "old_seal_key"
 	PolicyUnreadable  Kind = "policy_unreadable"
+	DatabaseDiffers   Kind = "database_differs"
 	OrphansRemain     Kind = "orphans_remain"
 	TargetWorkFails   Kind = "target_work_fails"
 	RotationOverdue   Kind = "rotation_overdue"
@@ -76,6 +77,7 @@ var kinds = []description{
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},
 	{OldSealKey, "a replaced seal key can still decrypt some data"},
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
+	{DatabaseDiffers, "a database may have lost changes: finish any restore or replay there first, then run leasehold lease reconcile"},
 	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
 	{TargetWorkFails, "periodic work at a target is failing, such as a rotation or a comparison of accounts"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},

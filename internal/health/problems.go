@@ -43,7 +43,7 @@ type subject struct {
 
 type check struct {
 	kind Kind
-	run  func() error
+	run  func() []error
 }
 
 // Report records the latest outcome for one subject, such as a file, or "" if the kind has only one. An error begins or updates the
@@ -70,6 +70,16 @@ func (p *Problems) Report(kind Kind, name string, err error) {
 
 // Watch adds a check that runs whenever the list is read. The problem lasts while it returns an error. It must not block.
 func (p *Problems) Watch(kind Kind, run func() error) {
+	p.WatchAll(kind, func() []error {
+		if err := run(); err != nil {
+			return []error{err}
+		}
+		return nil
+	})
+}
+
+// WatchAll is Watch for a check that returns an error for each of several problems.
+func (p *Problems) WatchAll(kind Kind, run func() []error) {
 	if p == nil {
 		return
 	}
@@ -91,7 +101,7 @@ func (p *Problems) List() []Problem {
 	checks := p.checks
 	p.mu.Unlock()
 	for _, c := range checks {
-		if err := c.run(); err != nil {
+		for _, err := range c.run() {
 			all = append(all, newProblem(c.kind, err.Error()))
 		}
 	}

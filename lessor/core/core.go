@@ -107,8 +107,10 @@ func New(c Config) *Core {
 	store := tokens.New(r, b, router, keeper, c.Wall, c.Metrics)
 	reconciler := reconcile.New(reconcile.Config{
 		Replica: r, Barrier: b, Backends: c.Backends, Locks: locks, Wall: c.Wall, Log: c.Log, IntentDeadline: c.IntentDeadline,
+		Router: router,
 	})
-	loop := periodic.New(r, c.Log, append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob()), router.Rotators())
+	jobs := append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob(), reconciler.DifferencesJob())
+	loop := periodic.New(r, c.Log, jobs, router.Rotators())
 	loop.Register(c.Metrics)
 	router.OnChange(loop.Changed)
 	return &Core{
@@ -118,7 +120,8 @@ func New(c Config) *Core {
 		}),
 		Router: router,
 		Tokens: store, Roles: tokens.NewRoles(r, b), Wrapping: tokens.NewWrapping(r, b, store, c.Log),
-		Mounts: mounts.NewTable(r, c.Backends, locks), Namespaces: mounts.NewNamespaces(r, locks), Policies: mounts.NewPolicies(r),
+		Mounts: mounts.NewTable(r, c.Backends, locks, loop.Changed), Namespaces: mounts.NewNamespaces(r, locks),
+		Policies:     mounts.NewPolicies(r),
 		AuditDevices: mounts.NewAuditDevices(r, b), Quotas: quotas.NewRules(r), QuotaKeeper: keeper,
 		Reconciler: reconciler, Periodic: loop, Calls: c.Calls,
 		Barrier: b, Resealer: barrier.NewResealer(r, b, c.Log), SealKeyChange: barrier.NewSealKeyChange(r, b, c.Log),

@@ -108,7 +108,7 @@ func (r *Router) Rotators() (all []*periodic.Rotator) {
 					return rotator.Describe(r.BackendRequest(Request{Mount: m}), path)
 				},
 				Run: func(ctx context.Context, a periodic.Attempt) error {
-					round := r.round(ctx, a.Mount, a.Allowed)
+					round := r.Round(ctx, a.Mount, a.Allowed)
 					round.Report = r.reporter(ctx, a.Mount, a.Number)
 					if a.Number == 1 && a.Due.Date != 0 && a.Due.Date <= round.Now {
 						r.rotations.delay.Observe(round.Now.Sub(a.Due.Date).Seconds())

@@ -22,10 +22,11 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 			jobs = append(jobs, &periodic.Job{
 				Name: task.Name, Timeout: task.Timeout, DespiteBreaker: task.DespiteBreaker, DespiteFreeze: task.DespiteFreeze, OnChange: true,
 				Applies: func(m *lease.Mount) bool { return m.Type == mountType },
+				Forget:  task.Forget,
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
 				Every:   func(*lease.Mount) time.Duration { return maxTaskPause },
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
-					round := r.round(ctx, m, allowed)
+					round := r.Round(ctx, m, allowed)
 					round.Warn = func(path, text string) {
 						r.rotations.log.Warn("periodic work has a warning",
 							"work", task.Name, "mount", m.Path, "path", path, "warning", text)
@@ -42,7 +43,8 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 // any request.
 func (r *Router) OnChange(changed func(mountID string)) { r.changed = changed }
 
-func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error) *backend.Round {
+// Round returns what an engine needs for work at the target of a mount. allowed returns an error once that work must stop.
+func (r *Router) Round(ctx context.Context, m *lease.Mount, allowed func() error) *backend.Round {
 	req := r.BackendRequest(Request{Mount: m})
 	r.equipForChange(ctx, req)
 	req.Report = r.reporter(ctx, m, 1)
@@ -52,6 +54,10 @@ func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error
 	round.WallEnd = func(le *lease.Lease) time.Time {
 		behind := max(lease.At(r.wall()).Sub(r.replica.Now()), 0) // as log time is after an outage of all nodes
 		return le.ExpireTime.Add(behind).Std()
+	}
+	round.LiveAt = func(connection string) (n int) {
+		r.replica.Read(func(v *fsm.View) { n = v.EndpointCounts(lease.Endpoint{MountID: m.ID, Connection: connection}).Total() })
+		return n
 	}
 	round.Barrier = func(ctx context.Context) error {
 		_, err := r.replica.Propose(ctx, &command.Tick{})

@@ -30,6 +30,7 @@ func (t *Table) Freeze(ctx context.Context, ns, path, reason string, d time.Dura
 		return lease.Invalidf("duration: give one of at most %s, or none to freeze until it is thawed", lease.FormatTTL(maxFreeze))
 	}
 	_, err := t.replica.Propose(ctx, &command.FreezeMount{Id: m.ID, Reason: reason, Duration: int64(d)})
+	t.onFreeze(m.ID)
 	return err
 }
 
@@ -40,6 +41,7 @@ func (t *Table) Thaw(ctx context.Context, ns, path string) error {
 		return lease.Invalidf("no mount at %q", lease.Printable(path)).WithCode(lease.CodeMountNotFound)
 	}
 	_, err := t.replica.Propose(ctx, &command.ThawMount{Id: m.ID})
+	t.onFreeze(m.ID)
 	return err
 }
 

@@ -39,11 +39,12 @@ type Table struct {
 	replica  *replica.Replica
 	backends backend.Registry
 	locks    *keylock.Locks
+	onFreeze func(mountID string)
 }
 
-// NewTable returns a Table.
-func NewTable(r *replica.Replica, backends backend.Registry, locks *keylock.Locks) *Table {
-	return &Table{r, backends, locks}
+// NewTable returns a Table. It calls onFreeze after it has frozen or thawed a mount.
+func NewTable(r *replica.Replica, backends backend.Registry, locks *keylock.Locks, onFreeze func(mountID string)) *Table {
+	return &Table{r, backends, locks, onFreeze}
 }
 
 // Request describes a mount to enable.

@@ -43,7 +43,7 @@ type Job struct {
 	Every func(*lease.Mount) time.Duration
 	// Run does the work, and returns when to run next; 0: only Every decides. allowed returns an error once it must stop.
 	Run func(ctx context.Context, m *lease.Mount, allowed func() error) (next lease.Time, err error)
-	// Forget, which may be nil, drops what the job remembers about mounts that are gone. When the leadership ends, all are.
+	// Forget, which may be nil, drops what the job remembers about mounts that are gone. When a leadership begins or ends, all are.
 	Forget func(gone func(mountID string) bool)
 
 	OnChange       bool // it also runs after a change through the mount's API, and after a restore
@@ -73,7 +73,7 @@ func New(r *replica.Replica, log *slog.Logger, jobs []*Job, rotators []*Rotator)
 	return &Loop{replica: r, log: log, jobs: jobs, rotators: rotators, wake: make(chan struct{}, 1), changed: make(map[string]bool)}
 }
 
-// Changed tells the loop that a request may have changed the store of a mount.
+// Changed tells the loop that a request may have changed the store of a mount, or has frozen or thawed it.
 func (l *Loop) Changed(mountID string) {
 	l.mu.Lock()
 	l.changed[mountID] = true
@@ -96,9 +96,14 @@ func (l *Loop) takeChanged() map[string]bool {
 func (l *Loop) Run(ctx context.Context) error {
 	s := &schedule{Loop: l, entries: make(map[key]*entry), running: make(map[*Job]int), done: make(chan result),
 		timers: make(map[timersKey]*timers)}
-	defer s.forget(func(string) bool { return true })
+
+	// Requests that outlasted an earlier leadership of this node may have left something behind.
+	all := func(string) bool { return true }
+	s.forget(all)
+	defer s.forget(all)
 	defer l.failures.Clear()
 	defer s.runs.Wait()
+
 	s.scan(ctx, true)
 	scan := time.NewTicker(scanEvery)
 	defer scan.Stop()

@@ -16,6 +16,16 @@ import (
 // handleOrphans processes the items at the target that belong to no lease. valid reports whether that is still true: after
 // a restore the state may have leases for them.
 func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, orphans map[string]backend.Item, fix bool, valid func() bool) {
+	// An orphan whose lease is known to have ended is left to its engine, which knows its role. It counts here all the same, also if it
+	// is gone by now.
+	ended := endedLogins(report)
+	for name, d := range ended {
+		if _, there := orphans[name]; !there && d.Fixed {
+			orphans[name] = backend.Item{ExternalName: name}
+			report.Items++
+		}
+	}
+
 	names := slices.Sorted(maps.Keys(orphans))
 	now := r.replica.Now()
 	earlier := min(now, lease.At(r.wall())).Std() // one clock that is ahead must not make an orphan old
@@ -30,7 +40,13 @@ func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, orphans 
 		if !it.Created.IsZero() {
 			age = max(age, earlier.Sub(it.Created))
 		}
+		d, hasEnded := ended[name]
 		switch {
+		case hasEnded && d.Fixed:
+			report.Destroyed++
+		case hasEnded && d.Err != nil:
+			report.addFailure(d.Err)
+		case hasEnded:
 		case age < r.intentDeadline:
 			report.Young++
 		case fix && ctx.Err() == nil && valid():
@@ -67,11 +83,16 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		r.log.Warn("an orphan was destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "cause", string(lease.CauseOrphan))
 		return
 	}
-	report.Failed++
-	if report.Error == "" {
-		report.Error = lease.ErrorText(err)
-	}
+	report.addFailure(err)
 	r.log.Warn("an orphan could not be destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "err", lease.CauseText(err))
+}
+
+// addFailure counts an orphan that could not be destroyed.
+func (r *Report) addFailure(err error) {
+	r.Failed++
+	if r.Error == "" {
+		r.Error = lease.ErrorText(err)
+	}
 }
 
 // fencedAttempts is how often a target must refuse the newest fencing index before the log counts as rolled back. A single refusal

@@ -1,5 +1,5 @@
 // Package reconcile compares the leases of mounts with the credentials at their targets, and destroys credentials without a
-// lease.
+// lease. It also reports what engines know about changes that their targets have lost, and has them repaired when an operator asks.
 package reconcile
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
+	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/keylock"
 	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/revocation"
@@ -37,6 +38,7 @@ type Config struct {
 	Replica        *replica.Replica
 	Barrier        *barrier.Barrier
 	Backends       backend.Registry
+	Router         *engines.Router
 	Locks          *keylock.Locks
 	Wall           func() time.Time // wall time, in which targets report creation times
 	Log            *slog.Logger
@@ -48,19 +50,21 @@ type Reconciler struct {
 	replica        *replica.Replica
 	barrier        *barrier.Barrier
 	backends       backend.Registry
+	router         *engines.Router
 	locks          *keylock.Locks
 	wall           func() time.Time
 	log            *slog.Logger
 	intentDeadline time.Duration
 	seen           firstSeen
 	failures       sync.Map      // see recordFailures; texts by mount ID
+	differences    sync.Map      // see noteDifferences; lists of errors by mount ID
 	large          chan struct{} // see largeInventoryLock
 }
 
 // New returns a Reconciler.
 func New(c Config) *Reconciler {
 	return &Reconciler{
-		replica: c.Replica, barrier: c.Barrier, backends: c.Backends, locks: c.Locks, wall: c.Wall, log: c.Log,
+		replica: c.Replica, barrier: c.Barrier, backends: c.Backends, router: c.Router, locks: c.Locks, wall: c.Wall, log: c.Log,
 		intentDeadline: c.IntentDeadline, large: make(chan struct{}, 1),
 	}
 }
@@ -83,6 +87,10 @@ type Report struct {
 	Missed  int
 	// Unlisted counts the leases that would be missing, but are so new that the target may not list their items yet.
 	Unlisted int
+
+	// Differences are changes that the target may have lost. Only an operator's comparison looks for them, and lists all.
+	Differences []backend.Difference
+	Warnings    []string
 }
 
 // ErrNoInventory is returned for mounts whose backend cannot list the items at its target.
@@ -90,13 +98,13 @@ var ErrNoInventory = lease.Errorf(lease.Unsupported, "the engine of this mount c
 
 // Reconcile compares the leases of a mount with the inventory of its target. With fix it destroys items that belong to no
 // lease, if they carry this cluster's mark and are older than the deadline of an intent. It must run on the leader, because
-// only the leader's state includes all committed intents.
+// only the leader's state includes all committed intents. It is for an operator's request, so it also covers backend.LostChanges.
 func (r *Reconciler) Reconcile(ctx context.Context, ns, path string, fix bool) (*Report, error) {
 	m := r.mountCovering(ns, path)
 	if m == nil {
 		return nil, lease.Errorf(lease.Invalid, "mount: no mount at %q", lease.Printable(path)).WithCode(lease.CodeMountNotFound)
 	}
-	report, err := r.reconcileMount(ctx, m, fix)
+	report, err := r.reconcileMount(ctx, m, comparison{fix: fix, requested: true})
 	if err == nil && (fix || report.Orphaned == 0) { // a look at orphans is no consent to their destruction
 		err = r.resumeSchedule(ctx, m)
 	}
@@ -125,33 +133,75 @@ func (r *Reconciler) mountCovering(ns, path string) *lease.Mount {
 	return m
 }
 
-func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix bool) (*Report, error) {
+// comparison says what a comparison may do.
+type comparison struct {
+	fix       bool
+	requested bool // by an operator
+}
+
+func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c comparison) (*Report, error) {
 	key := "reconcile\x00" + m.ID
 	unlock, err := r.locks.Lock(ctx, key, key)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	inv := r.backends.OfType(m.Type)
-	if inv == nil || inv.Inventory == nil {
+
+	engine := r.backends.OfType(m.Type)
+	if engine == nil || engine.Inventory == nil {
 		return nil, ErrNoInventory
 	}
 	begun, seq := r.replica.Now(), r.highestFence()
 	lineage, held := r.replica.Restored()
-	if fix && held {
+	if c.fix && held {
 		r.replica.Read(func(v *fsm.View) { err = v.RestoreHold().Refusal() })
 		return nil, err
 	}
-	if fix && m.IsFrozen(begun) {
+	if c.fix && m.IsFrozen(begun) {
 		return nil, revocation.FrozenError(m, "compare without fix, or thaw the mount: nothing is destroyed while it is frozen")
 	}
+	valid := func() bool {
+		now, held := r.replica.Restored()
+		return now == lineage && !held
+	}
+
+	// Lost changes come first, so that a part of the target that is down does not keep the others from being repaired.
+	report := &Report{Mount: m}
+	if c.requested && engine.LostChanges != nil {
+		if err := r.compareLostChanges(ctx, engine, report, c.fix, valid); err != nil {
+			return nil, err
+		}
+	}
+
 	large := &largeInventoryLock{slot: r.large}
 	defer large.unlock()
-	items, err := r.inventory(ctx, inv, m, large)
+	orphans, err := r.findOrphans(ctx, engine, report, large, begun)
+	if err != nil {
+		return nil, withRepairs(err, report)
+	}
+
+	watch := awake.Start(ctx)
+	r.handleOrphans(ctx, report, orphans, c.fix, valid)
+	if report.Failed == 0 || !watch.MostlyPaused() {
+		r.recordFailures(report, c.fix)
+	}
+	if !held && report.Destroyed == report.Orphaned {
+		return report, r.recordClean(ctx, m, seq)
+	}
+	return report, nil
+}
+
+// findOrphans returns the items at the target that belong to no lease, and counts the others in report.
+func (r *Reconciler) findOrphans(
+	ctx context.Context, engine *backend.Spec, report *Report, large *largeInventoryLock, begun lease.Time,
+) (map[string]backend.Item, error) {
+	m := report.Mount
+	items, err := r.inventory(ctx, engine, m, large)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
-	report := &Report{Mount: m, Items: len(items)}
+	report.Items = len(items)
+
 	// The leases are read after the inventory: an intent is always in the log before its item exists.
 	if err := r.matchLeases(ctx, report, items, begun); err != nil {
 		return nil, err
@@ -159,25 +209,17 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix boo
 	if err := r.excludeOtherMounts(ctx, m, items); err != nil {
 		return nil, err
 	}
-	if len(items) > 0 { // some leases may have been destroyed between the two reads
-		again, err := r.inventory(ctx, inv, m, large)
-		if err != nil {
-			return nil, lease.UpstreamError(err)
-		}
-		maps.DeleteFunc(items, func(name string, _ backend.Item) bool { _, there := again[name]; return !there })
+	if len(items) == 0 {
+		return items, nil
 	}
-	watch := awake.Start(ctx)
-	r.handleOrphans(ctx, report, items, fix, func() bool {
-		now, held := r.replica.Restored()
-		return now == lineage && !held
-	})
-	if report.Failed == 0 || !watch.MostlyPaused() {
-		r.recordFailures(report, fix)
+
+	// Some leases may have been destroyed between the two reads.
+	again, err := r.inventory(ctx, engine, m, large)
+	if err != nil {
+		return nil, lease.UpstreamError(err)
 	}
-	if !held && report.Destroyed == report.Orphaned {
-		return report, r.recordClean(ctx, m, seq)
-	}
-	return report, nil
+	maps.DeleteFunc(items, func(name string, _ backend.Item) bool { _, there := again[name]; return !there })
+	return items, nil
 }
 
 // recordClean tells the log that a comparison has left no orphan, if roles with max_holders wait for that.

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -42,9 +43,14 @@ func (r *Reconciler) afterOpenIntents(m *lease.Mount, inherited bool) lease.Time
 
 func (r *Reconciler) forget(gone func(mountID string) bool) {
 	r.seen.forget(gone)
-	for id := range r.failures.Range {
+	forgetIn(&r.failures, gone)
+}
+
+// forgetIn deletes the values of the mounts that are gone from a map by mount ID.
+func forgetIn(byMount *sync.Map, gone func(mountID string) bool) {
+	for id := range byMount.Range {
 		if gone(id.(string)) {
-			r.failures.Delete(id)
+			byMount.Delete(id)
 		}
 	}
 }
@@ -57,7 +63,7 @@ func (r *Reconciler) hasInventory(m *lease.Mount) bool {
 
 func (r *Reconciler) reconcileAndLog(ctx context.Context, m *lease.Mount) {
 	fix := !r.awaitsOperator(m)
-	report, err := r.reconcileMount(ctx, m, fix)
+	report, err := r.reconcileMount(ctx, m, comparison{fix: fix})
 	if errors.Is(err, ErrNoInventory) || errors.Is(err, lease.ErrDrill) {
 		return
 	}

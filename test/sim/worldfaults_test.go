@@ -162,9 +162,15 @@ func loseChanges(a *actor, m *mount) func() {
 		}
 		a.tell("%s loses the changes since %.3f s", m.Name, since.Seconds())
 		a.trouble(m.Name)(15 * time.Second) // calls that it has cut are retried
-		a.record(func(*judge.History) { m.orphans = true })
+		a.record(func(*judge.History) { m.orphans, m.lostChanges = true, true })
 		if lostAccount {
 			a.suspect(m)
+		}
+
+		// Leasehold repairs nothing by itself. An operator may do so soon, or only when all faults are over.
+		if a.chance(2) {
+			a.wait(15*time.Second, 40*time.Second)
+			a.reconcile(m)
 		}
 	})
 	return func() {}

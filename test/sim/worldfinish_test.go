@@ -174,7 +174,9 @@ func (a *actor) useOwnAccount(m *mount) {
 		a.persist("get a credential of "+role+" at "+m.Name, func() bool { return a.issueAs(t[len(t)-1], m, role) != nil })
 	}
 	for _, s := range m.Statics {
-		a.expectPassword(m, s)
+		if !m.lostChanges {
+			a.expectPassword(m, s)
+		}
 		if a.persist("rotate "+s.Name+" at "+m.Name, func() bool { return a.rotate(m, s, true) }) {
 			a.expectOneNewPassword(m, []string{s.FirstHash}, func(name string) bool { return slices.Contains(s.Accounts, name) })
 			a.expectPassword(m, s)

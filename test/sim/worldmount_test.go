@@ -36,6 +36,8 @@ type mount struct {
 	path    string
 	stale   []func(time.Duration) // its stored password may not work; these end that trouble
 	orphans bool                  // its target may have credentials that only an operator's comparison removes
+
+	lostChanges bool // its database has, so its static passwords may be refused until they are rotated
 }
 
 func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {

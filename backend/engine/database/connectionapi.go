@@ -66,11 +66,13 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		in                           *field.Reader
 		written                      *connection
 		warnings, advice, ofSchedule []string
+		isNew                        bool
 	)
 	claim := &claim{engine: b, req: req}
 	defer claim.release()
-	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, _ bool) (err error) {
+	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, exists bool) (err error) {
 		before := *c
+		isNew = !exists
 		in, written = b.dialects.connectionFields.Read(req.Params), c
 		if err := c.read(in); err != nil {
 			return err
@@ -117,6 +119,9 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		return nil, err
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
+	if isNew {
+		b.watches.noteCreation(poolKey{req.Mount.ID, name})
+	}
 	if in.Bool("verify_connection", true) {
 		reportCheck(ctx, req, name, written.dialect(), nil)
 		advice = append(advice, written.examine(ctx, b.dialer, req, name)...)

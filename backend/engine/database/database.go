@@ -16,6 +16,7 @@
 //     injection). No input of an API caller reaches SQL.
 //   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
 //     do harm stays, closed and without sessions.
+//   - A restart or a change of an SQL server causes no write there: what it may have lost is reported (see watch.go).
 //   - A session that cannot be attributed to a user is not killed, and is reported.
 //   - A server that hangs or is down delays only its own callers: connections are limited per target, and every step ends with
 //     its context.
@@ -48,7 +49,8 @@ type Options struct {
 	Dialects map[string]dialect.Dialect
 }
 
-// Backend is the engine. It has no state but its connections to databases, and is safe for concurrent use.
+// Backend is the engine. It has no state but its connections to databases and the times of their looks, and is safe for
+// concurrent use.
 type Backend struct {
 	*backend.RouteTable
 	dialer    dial.Dialer
@@ -57,6 +59,8 @@ type Backend struct {
 	rotations *backend.KeyedLock
 	statics   *backend.KeyedLock // by static role
 	claims    *backend.KeyedLock // by the name of an account
+	watches   *watches
+	turns     *backend.KeyedLock // of looks, by host and port
 }
 
 // New makes the engine.
@@ -65,7 +69,8 @@ func New(opts Options) *Backend {
 		opts.IdleAfter = DefaultIdleAfter
 	}
 	b := &Backend{dialer: opts.Dialer, dialects: newRegistry(opts.Dialects), rotations: backend.NewKeyedLock(maxRotations)}
-	b.pools = newPools(opts.Dialer, b.dialects, opts.IdleAfter)
+	b.watches, b.turns = newWatches(), backend.NewKeyedLock(maxTurnWaiters)
+	b.pools = newPools(opts.Dialer, b.dialects, opts.IdleAfter, b.watches.noteWrite)
 	b.statics, b.claims = backend.NewKeyedLock(maxStaticCalls), backend.NewKeyedLock(maxStaticCalls)
 	b.RouteTable = backend.NewRouteTable(append(b.routes(), b.staticRoutes()...))
 	return b
@@ -82,12 +87,14 @@ func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "database", API: b, Exists: b.Exists,
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, Accounts: b, Probe: b.probe, Close: b.Close,
+		SilentInFreeze: b.isSQL, LostChanges: b,
 		Tasks: []backend.Task{
 			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.compareNodes},
 			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true,
 				Run: b.checkStaticUsers},
 			{Name: "check of paused static roles", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.checkPausedRoles},
-			{Name: "repair after a failover", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.repairFailovers},
+			{Name: "look at SQL servers", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true,
+				Run: b.watchServers, Forget: b.forgetMounts},
 		},
 		DestroysOrphans: b.comparesNodes,
 		Rotators:        []backend.Rotator{b.rootRotator(), b.staticRotator()},

@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/periodic"
+	"github.com/leasehold/leasehold/lessor/reconcile"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
@@ -37,19 +39,74 @@ func newFailingOver(t *testing.T, kind string) *failingOver {
 		"username_template": "{{.Random}}x{{.Mark}}"}))
 	s.write("roles/reader", fields{"db_name": "main", "creation_statements": creation[kind], "default_ttl": "1h"})
 	f := &failingOver{s, pair.replica}
-	f.repair()
-	f.repair()
+	f.revokeLease(f.lease("reader")) // so that the connection is watched
+	f.look()
 	return f
 }
 
-// repair runs a round a minute later.
-func (f *failingOver) repair() {
+// runLooks runs the task that looks at SQL servers.
+func (s *statics) runLooks() error {
+	jobs := s.Router.Jobs()
+	job := jobs[slices.IndexFunc(jobs, func(j *periodic.Job) bool { return j.Name == "look at SQL servers" })]
+	_, err := job.Run(s.t.Context(), s.mount, func() error { return nil })
+	return err
+}
+
+// differences returns the details of the problem database_differs; "" if there is none.
+func (s *statics) differences() string {
+	s.t.Helper()
+	_, err := s.Reconciler.DifferencesJob().Run(s.t.Context(), s.mount, func() error { return nil })
+	must(s.t, err)
+	if all := errors.Join(s.Reconciler.Differences()...); all != nil {
+		return all.Error()
+	}
+	return ""
+}
+
+// look takes a look a minute later. If it goes through the proxy, it must send nothing that changes the server.
+func (f *failingOver) look() {
 	f.t.Helper()
 	f.Clock.Advance(time.Minute)
-	jobs := f.Router.Jobs()
-	job := jobs[slices.IndexFunc(jobs, func(j *periodic.Job) bool { return j.Name == "repair after a failover" })]
-	_, err := job.Run(f.t.Context(), f.mount, func() error { return nil })
+	before := f.proxy.Hits()
+	f.proxy.Plant(dbtest.Fault{At: []string{"ALTER ", "DROP ", "REVOKE ", "KILL ", "pg_terminate_backend"}})
+	defer f.proxy.Heal()
+	must(f.t, f.runLooks())
+	if f.proxy.Hits() > before {
+		f.t.Error("a look has tried to change the server")
+	}
+}
+
+// wantProblem takes a look, and fails unless the problem has all parts; without any, unless there is none.
+func (f *failingOver) wantProblem(parts ...string) {
+	f.t.Helper()
+	f.look()
+	got := f.differences()
+	if len(parts) == 0 && got != "" {
+		f.t.Errorf("got the problem %q, want none", got)
+	}
+	for _, part := range parts {
+		wantPart(f.t, got, part)
+	}
+}
+
+// reconcile compares each difference with the kind of a wanted one, followed by " fixed" if it is.
+func (f *failingOver) reconcile(fix bool, want ...string) *reconcile.Report {
+	f.t.Helper()
+	report, err := f.Reconciler.Reconcile(f.t.Context(), "", f.mount.Path, fix)
 	must(f.t, err)
+	var got []string
+	for _, d := range report.Differences {
+		got = append(got, string(d.Kind)+map[bool]string{true: " fixed"}[d.Fixed])
+	}
+	if slices.Sort(got); !slices.Equal(got, want) || len(report.Warnings) > 0 {
+		f.t.Errorf("got %+v and the warnings %q, want %q", report.Differences, report.Warnings, want)
+	}
+	return report
+}
+
+func (f *failingOver) restart() {
+	must(f.t, f.srv.Stop())
+	must(f.t, f.srv.Start())
 }
 
 // stopReplication returns when the replica has all changes so far, and gets no more.
@@ -74,7 +131,9 @@ func (f *failingOver) moveTo(srv *dbtest.Server) {
 	f.proxy.Redirect(srv.Addr)
 }
 
-func TestAFailoverThatLosesChangesIsRepaired(t *testing.T) {
+const endedLoginsWork = "logins of ended leases work"
+
+func TestAFailoverThatLosesChangesIsReportedAndRepairedOnRequest(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		t.Parallel() // it has its own servers
 		f := newFailingOver(t, kind)
@@ -84,45 +143,36 @@ func TestAFailoverThatLosesChangesIsRepaired(t *testing.T) {
 		f.stopReplication()
 		f.revokeLease(revoked)
 		f.write("rotate-role/app", nil)
-		current := f.after(10 * time.Minute)
+		lost := f.after(10 * time.Minute)
 
 		f.moveTo(f.replica)
-		f.repair() // not at a replica
-		f.wantWorks(old, true)
-		f.wantWorks(current, false)
-		sessions := []func() bool{f.open(revoked.shown), f.open(old)}
+		f.wantProblem() // a replica may still catch up
+		session := f.open(revoked.shown)
 		f.promote()
-		f.repair()
+		f.wantProblem(endedLoginsWork, "write -f db/rotate-role/app")
+		wantPart(t, f.creds().warnings, "the server refuses this password")
+		f.reconcile(false, "ended_login", "refused_password")
+		f.wantWorks(revoked.shown, true)
+
+		f.reconcile(true, "ended_login fixed", "refused_password")
 		f.wantWorks(living.shown, true)
 		f.wantWorks(revoked.shown, false)
-		f.wantWorks(current, true)
+		f.wantWorks(lost, false)
+		if session() {
+			t.Error("a session of the revoked login is left")
+		}
+		f.write("rotate-role/app", nil)
+		f.wantWorks(f.creds(), true)
 		f.wantWorks(old, false)
-		if sessions[0]() || sessions[1]() {
-			t.Error("a session of the revoked login or the former account is left")
-		}
+		f.wantProblem()
 
+		// The first server is back, without a restart and without what has happened meanwhile.
 		f.revokeLease(revokedLater)
-		f.repair()
+		f.look()
 		f.moveTo(first)
-		f.wantWorks(revokedLater.shown, true)
-		f.repair()
+		f.wantProblem(endedLoginsWork)
+		f.reconcile(true, "ended_login fixed", "refused_password")
 		f.wantWorks(revokedLater.shown, false)
-
-		f.proxy.Plant(dbtest.Fault{At: []string{"ALTER "}})
-		for _, srv := range []*dbtest.Server{f.replica, first, f.replica, first} { // as a load balancer does
-			f.moveTo(srv)
-			f.repair()
-		}
-		if f.proxy.Hits() > 0 {
-			t.Error("an account was changed at a server that had been repaired")
-		}
-		f.proxy.Heal()
-
-		f.setByHand(current.username, "as-after-a-crash")
-		must(t, first.Stop())
-		must(t, first.Start())
-		f.repair()
-		f.wantWorks(current, true)
 	})
 }
 
@@ -136,26 +186,26 @@ func TestNoIssuanceFailsAfterASwitchoverOfMySQL(t *testing.T) {
 	f.wantWorks(f.lease("reader").shown, true)
 }
 
-func TestAServerThatRefusesToIdentifyItselfIsRepairedPeriodically(t *testing.T) {
+func TestAServerThatRefusesToIdentifyItselfIsComparedPeriodically(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	f.srv.Exec(t, "REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time FROM PUBLIC")
 	living, revoked := f.lease("reader"), f.lease("reader")
 	f.stopReplication()
 	f.revokeLease(revoked)
-	f.repair()
-	f.repair()
+	f.wantProblem()
+	f.wantProblem()
 
 	f.promote()
 	f.moveTo(f.replica)
-	f.wantWorks(revoked.shown, true)
 	f.Clock.Advance(10 * time.Minute)
-	f.repair()
+	f.wantProblem(endedLoginsWork)
+	f.reconcile(true, "ended_login fixed")
 	f.wantWorks(revoked.shown, false)
 	f.wantWorks(living.shown, true)
 }
 
-func TestAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
+func TestAFixAfterAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	f.write("config/main", fields{"connection_url": "postgresql://{{username}}:{{password}}@" + f.srv.Addr + "," + f.replica.Addr + "/" +
@@ -176,22 +226,38 @@ func TestAFailoverBetweenTheHostsOfAURLGetsExpiriesBack(t *testing.T) {
 	must(t, f.srv.Stop())
 	must(t, f.replica.Start())
 	f.promote()
+	f.wantProblem(endedLoginsWork, "will expire before their leases")
 	if slices.Equal(f.replica.Column(t, query), want) {
-		t.Fatal("the replica has lost nothing")
+		t.Fatal("the replica has lost nothing, or a look has repaired it")
 	}
-	f.repair()
+
+	f.reconcile(true, "early_expiry fixed", "ended_login fixed")
 	if got := f.replica.Column(t, query); !slices.Equal(got, want) {
 		t.Errorf("the new primary has %q, want %q", got, want)
 	}
+	f.wantProblem()
+}
 
-	f.write("roles/kept", fields{"revocation_statements": ""})
-	f.repair()
-	if got := f.replica.Column(t, query); !slices.Equal(got, want) {
-		t.Errorf("without the statements that kept two logins, the server has %q, want %q", got, want)
+func TestAFixUsesTheConnectionAndTheOwnerOfALoginsRole(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	f.write("config/first", f.connection(fields{"username": "leasehold", "password": "change-me-by-rotate-root"}))
+	f.srv.Exec(t, "CREATE ROLE heir ADMIN leasehold", "CREATE SCHEMA shop", "GRANT ALL ON SCHEMA shop TO PUBLIC")
+	f.write("roles/reader", fields{"reassign_owned_to": "heir"})
+	l := f.lease("reader")
+	f.srv.Exec(t, `SET ROLE "`+l.username+`"; CREATE TABLE shop.orders (id int); RESET ROLE`)
+	f.stopReplication()
+	f.revokeLease(l)
+	f.promote()
+	f.moveTo(f.replica)
+
+	f.reconcile(true, "ended_login fixed")
+	if got := f.srv.Column(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'orders'"); !slices.Equal(got, []string{"heir"}) {
+		t.Errorf("the login's table belongs to %q, want the role's owner", got)
 	}
 }
 
-func TestAFailoverByANewURLEndsALostOverlap(t *testing.T) {
+func TestAFailoverByANewURLReportsAnOverlapThatHasJustEnded(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	old := f.create(f.pair())
@@ -203,36 +269,57 @@ func TestAFailoverByANewURLEndsALostOverlap(t *testing.T) {
 	f.promote()
 	f.srv = f.replica
 	f.write("config/main", fields{"connection_url": f.srv.URL(f.srv.Addr), "password": "change-me-by-rotate-root", "force": true})
-	for range 3 {
-		f.repair()
-	}
+	f.wantProblem("the former password may work", "write -f db/rotate-role/app")
+	f.wantWorks(old, true)
+
+	f.write("rotate-role/app", nil)
+	f.wantProblem()
 	f.wantWorks(current, true)
 	f.wantWorks(old, false)
 }
 
-func TestALostRotationOfAnAccountForOtherHostsIsRepaired(t *testing.T) {
+func TestAnAccountThatMayNoLongerLogInFromTheNodesIsNoProblem(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
-	old := f.create(nil)
+	f.create(nil)
 	f.after(10 * time.Minute)
 	file := f.srv.Column(t, "SHOW hba_file")[0]
 	rules, err := os.ReadFile(file)
 	must(t, err)
-	restartWith := func(first string) {
-		must(t, os.WriteFile(file, append([]byte(first), rules...), 0o600))
-		must(t, f.srv.Stop())
-		must(t, f.srv.Start())
+	must(t, os.WriteFile(file, append([]byte("host all a all reject\n"), rules...), 0o600))
+	f.restart()
+	f.wantProblem()
+	f.reconcile(false)
+}
+
+func TestALockedLoginOfAnIrrevocableLeaseIsNoProblemAtMySQL(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "mariadb")
+	l := f.lease("reader")
+	account := "'" + l.username + "'@'%'"
+	f.srv.Exec(t, "CREATE DEFINER = "+account+" VIEW test.stock AS SELECT 1")
+	_, err := f.Lessor.Revoke(t.Context(), "", l.id, false)
+	must(t, err)
+	f.Settle()
+	if got := f.Lease(l.id).Status; got != lease.Irrevocable {
+		t.Fatalf("the lease is %s", got)
 	}
-	const notFromHere = "host all a all reject\n"
-	restartWith(notFromHere)
-	f.repair()
-	f.write("rotate-role/app", nil)
-	f.setByHand(old.username, old.password) // as a failover does
-	restartWith(notFromHere)
-	f.repair()
-	f.repair()
-	current := f.creds()
-	restartWith("") // to log in as the application's hosts can
-	f.wantWorks(current, true)
-	f.wantWorks(old, false)
+	f.restart()
+	f.wantProblem()
+	f.reconcile(false)
+
+	f.srv.Exec(t, "ALTER USER "+account+" ACCOUNT UNLOCK") // as a restore does
+	f.restart()
+	f.wantProblem(endedLoginsWork)
+	f.reconcile(true, "irrevocable_login fixed")
+	f.wantWorks(l.shown, false)
+	f.wantProblem()
+
+	// An account that was set up for an earlier release cannot see MariaDB's locks.
+	if dbtest.ByFlavour(true, false) {
+		f.srv.Exec(t, "REVOKE SELECT ON mysql.global_priv FROM leasehold")
+		f.restart()
+		f.wantProblem()
+		wantPart(t, f.reconcile(false, "irrevocable_login").Differences[0].Text, "mysql.global_priv")
+	}
 }

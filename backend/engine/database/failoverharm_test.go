@@ -40,16 +40,14 @@ func TestAnIdleConnectionWithAnOutdatedPasswordDoesNotLockItsAccount(t *testing.
 	f.wantWorks(changed, true)
 }
 
-func TestARepairThatFailsDoesNotLockAStaticAccount(t *testing.T) {
+func TestARefusedPasswordDoesNotLockAStaticAccount(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "mariadb")
 	f.create(nil)
 	f.after(time.Minute)
-	f.write("config/main", fields{"allowed_roles": "reader"})
 	owners := shown{username: f.a, password: "set-by-its-owner"}
 	f.setByHand(owners.username, owners.password)
-	must(t, f.srv.Stop())
-	must(t, f.srv.Start())
+	f.restart()
 	f.lockAfterFiveFailures(f.a)
 	f.wantWorks(owners, true)
 	f.runBackground()
@@ -67,27 +65,22 @@ func TestAConnectionThatIsPointedElsewhereChangesNoAccountUnasked(t *testing.T) 
 	alive := other.open(shown{username: other.a, password: firstPassword})
 	advice := f.write("config/main", fields{"connection_url": other.srv.URL(other.srv.Addr), "password": "change-me-by-rotate-root"})
 	wantPart(t, advice, "write rotate-role for each")
-	f.repair()
+	f.look()
 	if !alive() {
 		t.Error("a session at the other server was ended")
 	}
 	wantPart(t, f.creds().warnings, "the server refuses this password")
-	must(t, other.srv.Stop())
-	must(t, other.srv.Start())
-	f.repair()
+	other.restart()
+	f.look()
 	other.wantWorks(shown{username: other.a, password: firstPassword}, true)
 	other.wantWorks(shown{username: other.b, password: firstPassword}, true)
 
 	f.write("rotate-role/app", nil)
-	current := f.creds()
-	other.setByHand(current.username, "as-after-a-crash")
-	must(t, other.srv.Stop())
-	must(t, other.srv.Start())
-	f.repair()
-	other.wantWorks(current, true)
+	other.wantWorks(f.creds(), true)
+	f.wantProblem()
 }
 
-func TestARestartDropsNoAccountThatIsOnlyNamedAfterALogin(t *testing.T) {
+func TestAFixAfterARestartEndsNoAccountThatIsOnlyNamedAfterALogin(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	l := f.lease("reader")
@@ -95,20 +88,20 @@ func TestARestartDropsNoAccountThatIsOnlyNamedAfterALogin(t *testing.T) {
 	f.srv.Exec(t, `CREATE ROLE "`+copied.username+`" LOGIN PASSWORD '`+copied.password+`' ADMIN leasehold`)
 	f.revokeLease(l)
 	f.wantWorks(copied, true)
-	must(t, f.srv.Stop())
-	must(t, f.srv.Start())
-	f.repair()
+	f.restart()
+	f.wantProblem()
+	f.reconcile(true)
 	f.wantWorks(copied, true)
 }
 
-func TestARestartLeavesDisabledAccountsDisabled(t *testing.T) {
+func TestAFixAfterARestartLeavesDisabledAccountsDisabled(t *testing.T) {
 	t.Parallel() // it has its own servers
 	f := newFailingOver(t, "postgres")
 	l, static := f.lease("reader"), f.create(fields{"rotation_statements": `ALTER ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`})
 	f.srv.Exec(t, "ALTER ROLE a NOLOGIN", `ALTER ROLE "`+l.username+`" VALID UNTIL '1999-01-01'`)
-	must(t, f.srv.Stop())
-	must(t, f.srv.Start())
-	f.repair()
+	f.restart()
+	f.wantProblem("each needs lease renew or lease revoke")
+	f.reconcile(true, "passed_expiry")
 	f.wantWorks(l.shown, false)
 	f.wantWorks(static, false)
 }

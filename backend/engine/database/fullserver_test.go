@@ -28,10 +28,10 @@ func TestLoginsAreEndedAtAServerThatTheirSessionsFill(t *testing.T) {
 		f := newFailingOver(t, kind)
 		all := []leased{f.lease("reader"), f.lease("reader"), f.lease("reader"), f.lease("reader")}
 		f.write("reset/main", nil) // closes the pool, as a restart or five idle minutes do
-		f.repair()
+		f.look()
 		session := fillServer(t, f.srv, all[0].username, all[0].password)
 		fillServer(t, f.srv, "leasehold", "change-me-by-rotate-root") // MySQL reserves one more for administrators
-		f.repair()
+		f.look()
 
 		_, err := f.Lessor.RevokePrefix(t.Context(), "", "db/creds/reader", lessor.PrefixOptions{})
 		must(t, err)
@@ -89,10 +89,10 @@ func TestALoginThatFillsAReplicaIsEnded(t *testing.T) {
 		greedy := f.lease("reader")
 		session := (&login{name: greedy.username, password: greedy.password}).sessionAt(t, f.replica)
 		f.write("reset/main", nil)
-		f.repair()
+		f.look()
 		fillServer(t, f.replica, greedy.username, greedy.password)
 		fillServer(t, f.replica, "leasehold", "change-me-by-rotate-root")
-		f.repair()
+		f.look()
 
 		_, err := f.Lessor.RevokePrefix(t.Context(), "", "db/creds/reader", lessor.PrefixOptions{})
 		must(t, err)

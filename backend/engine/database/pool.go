@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // DefaultIdleAfter is how long an unused pool, or an unused connection in a pool, is kept.
@@ -25,6 +24,7 @@ type pools struct {
 	dialer    dial.Dialer
 	dialects  *registry
 	idleAfter time.Duration
+	onWrite   func(poolKey) // is told when the server of a connection may have been changed
 
 	mu     sync.Mutex // guards all fields below, and users and retired of each pool
 	open   map[poolKey]*pool
@@ -44,19 +44,16 @@ type pool struct {
 	changes chan struct{}           // see change
 	refusal atomic.Pointer[refusal] // see logInUnasked
 
+	noteWrite func() // calls pools.onWrite
+
 	lockOutHungAt atomic.Pointer[time.Time] // see lockOutPause
 
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser
-	// tryPausedAt is when checkPausedRoles logs in next. Nothing else uses it.
-	tryPausedAt lease.Time
-	// identifyAt is when repairFailovers asks the server next, and failoverErr is its result until then. Nothing else uses them.
-	identifyAt  lease.Time
-	failoverErr error
 }
 
-func newPools(dialer dial.Dialer, dialects *registry, idleAfter time.Duration) *pools {
-	return &pools{dialer: dialer, dialects: dialects, idleAfter: idleAfter, open: map[poolKey]*pool{}}
+func newPools(dialer dial.Dialer, dialects *registry, idleAfter time.Duration, onWrite func(poolKey)) *pools {
+	return &pools{dialer: dialer, dialects: dialects, idleAfter: idleAfter, onWrite: onWrite, open: map[poolKey]*pool{}}
 }
 
 var errClosed = errors.New("the database engine is shutting down")
@@ -83,6 +80,7 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 			return nil, errors.New("the connection's plugin is not known to this version")
 		}
 		p = &pool{dialect: d, conn: c, version: version, changes: make(chan struct{}, max(c.maxOpen()-1, 1))}
+		p.noteWrite = func() { ps.onWrite(key) }
 		settings := c.settings()
 		settings.LoggedIn = func() { p.refusal.Store(nil) }
 		if p.Server, err = d.Open(ps.dialer, settings); err != nil {
@@ -167,6 +165,29 @@ func (ps *pools) drop(key poolKey) {
 	if p := ps.open[key]; p != nil {
 		ps.retire(key, p)
 	}
+}
+
+// closeIdle closes the sessions of a connection's pool that no call is using, if it leads to an SQL server.
+func (ps *pools) closeIdle(key poolKey) {
+	if p := ps.find(key); p != nil {
+		if server, ok := p.Server.(dialect.Replicated); ok {
+			server.CloseIdle()
+		}
+	}
+}
+
+// forgetRefusal ends the pause of logInUnasked at a connection.
+func (ps *pools) forgetRefusal(key poolKey) {
+	if p := ps.find(key); p != nil {
+		p.refusal.Store(nil)
+	}
+}
+
+// find returns the pool of a connection, or nil. It does not count as a use, so the pool may be closed at any time.
+func (ps *pools) find(key poolKey) *pool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.open[key]
 }
 
 func (ps *pools) close() {

@@ -23,6 +23,7 @@ func (p *pool) change(ctx context.Context, call func() error) error {
 
 // Create implements dialect.Server.
 func (p *pool) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
+	defer p.noteWrite()
 	err = p.change(ctx, func() (err error) {
 		warnings, err = p.Server.Create(ctx, l)
 		return err
@@ -32,10 +33,17 @@ func (p *pool) Create(ctx context.Context, l *dialect.Login) (warnings []string,
 
 // Renew implements dialect.Server.
 func (p *pool) Renew(ctx context.Context, l *dialect.Login) error {
+	defer p.noteWrite()
 	if l.Script == nil || l.Script.Empty() {
 		return p.Server.Renew(ctx, l)
 	}
 	return p.change(ctx, func() error { return p.Server.Renew(ctx, l) })
+}
+
+// Drop implements dialect.Server.
+func (p *pool) Drop(ctx context.Context, l *dialect.Login) error {
+	defer p.noteWrite()
+	return p.Server.Drop(ctx, l)
 }
 
 // Names implements dialect.Server. In MariaDB it waits behind a change that waits for a backup.
@@ -49,10 +57,12 @@ func (p *pool) Names(ctx context.Context, mark, after string, limit int) (names 
 
 // SetPassword implements dialect.Server.
 func (p *pool) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	defer p.noteWrite()
 	return p.change(ctx, func() error { return p.Server.SetPassword(ctx, change) })
 }
 
 // DiscardOldPassword implements dialect.Server.
 func (p *pool) DiscardOldPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	defer p.noteWrite()
 	return p.change(ctx, func() error { return p.Server.DiscardOldPassword(ctx, change) })
 }

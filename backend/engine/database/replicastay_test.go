@@ -30,7 +30,7 @@ func (f *failingOver) runLoop(wait func()) {
 	wait()
 }
 
-func TestAReplicaIsVisitedInAFreezeButNotInAHoldOrADrill(t *testing.T) {
+func TestAReplicaIsNotVisitedInAFreezeAHoldOrADrill(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		t.Parallel() // it has its own servers
 		f := newFailingOver(t, kind)
@@ -43,13 +43,19 @@ func TestAReplicaIsVisitedInAFreezeButNotInAHoldOrADrill(t *testing.T) {
 			eventually(t, "no connection at the replica", func() bool { return !f.connectedAt(f.replica) })
 		}
 
-		must(t, f.Mounts.Freeze(t.Context(), "", "db", "maintenance", 0))
-		f.Clock.Advance(2 * time.Hour)
-		disconnect()
-		f.runLoop(func() { eventually(t, "a connection in a freeze", func() bool { return f.connectedAt(f.replica) }) })
-		wantEnded(t, session, false)
-		f.wantWorks(ended.shown, true)
-		must(t, f.Mounts.Thaw(t.Context(), "", "db"))
+		connected := func() bool { return f.connectedAt(f.replica) }
+		disconnected := func() bool { return !f.connectedAt(f.replica) && !f.connectedAt(f.srv) }
+		f.runLoop(func() {
+			eventually(t, "a connection at the replica", connected)
+			must(t, f.Mounts.Freeze(t.Context(), "", "db", "maintenance", 0))
+			f.Clock.Advance(2 * time.Hour)
+			eventually(t, "no connection in a freeze", disconnected)
+			wantEnded(t, session, false)
+			f.wantWorks(ended.shown, true)
+
+			must(t, f.Mounts.Thaw(t.Context(), "", "db"))
+			eventually(t, "a connection after the thaw", connected)
+		})
 
 		disconnect()
 		before.Plant(dbtest.Fault{})

@@ -156,6 +156,9 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if err := r.propose(ctx, ps); err != nil {
 		return nil, false, err
 	}
+	for _, h := range r.holders() {
+		defer ps.onWrite(poolKey{h.mount.ID, h.name})
+	}
 	ctx = context.WithoutCancel(ctx) // a caller who leaves must not prevent the test and the rollback
 	changed, ofChange, failure := r.change(ctx)
 	if failure != nil {

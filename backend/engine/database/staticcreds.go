@@ -132,8 +132,11 @@ func (r *staticRole) warnings(req *backend.Request) []string {
 		return []string{"this password is from the role's former connection, and has not worked at this one yet"}
 	case r.Pending != nil && !r.Pending.Beside:
 		return []string{"a rotation is not complete, and this password may no longer work: read again"}
-	case r.Refused:
+	case r.Refused && r.Schedule.Paused:
 		return []string{refusedWarning}
+	case r.Refused:
+		return []string{"the server refuses this password: finish any restore or replay there first, then rotate the role, " +
+			"or have lease reconcile try it again"}
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ func (s *staticRun) endOverlap(ctx context.Context, invalidate func(*staticRun, 
 	if err := invalidate(s, ctx); err != nil {
 		return err
 	}
+	s.noteOverlapEnd(ctx)
 	s.role.Former = nil
 	return s.save(ctx)
 }
@@ -48,6 +49,7 @@ func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 		if set := s.setPassword(ctx, "set the password again", s.change(ctx, r.Current)); !set.ok {
 			return set.err
 		}
+		r.Refused = false
 	} else if mayBeSecond { // the server may have refused to make the current password the primary one
 		r.CheckAt = cmp.Or(r.CheckAt, s.req.CurrentTime())
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -13,10 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// tryPausedEvery applies to servers that are not polled, where each login needs a connection.
-const tryPausedEvery = time.Minute
-
-// checkPausedRoles is a task that changes nothing at a server. It fails while a role is Refused, which raises a problem.
+// checkPausedRoles is a task that changes nothing at a server. It fails while the password of a paused role is refused, which raises a
+// problem. It tries the passwords only at dialect.Nodes: at an SQL server, the looks do.
 func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
 	if !round.HasLevel(feature.StaticChecks) {
 		return 0, nil
@@ -37,46 +34,40 @@ func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (n
 func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, p *pool, roles []namedRole) error {
 	// Work that is merely due, such as the end of an overlap, does not count: a freeze holds it up.
 	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.isRestored(round.Lineage()) || r.unfinished() })
-	if server := p.conn.strategy(); len(roles) > 0 && (server.polled || round.Now >= p.tryPausedAt) {
-		p.tryPausedAt = round.Now.Add(tryPausedEvery)
-		for i, login := range server.tryAll(p, ctx, roles) {
-			s := &staticRun{req: round.Request, name: roles[i].name, role: roles[i].staticRole}
-			err := b.statics.Do(ctx, round.Mount.ID, s.name, func() error { return s.follow(ctx, idle, observation{current: login}) })
-			if err != nil && !errors.Is(err, errRoleChanged) { // a change outdates the login
-				return err
-			}
+	if p.nodes != nil && len(roles) > 0 {
+		if err := b.tryAtNodes(ctx, round, p.nodes, roles); err != nil {
+			return err
 		}
 	}
-	if i := slices.IndexFunc(roles, func(r namedRole) bool { return r.Refused }); i >= 0 {
+
+	// At an SQL server, the refusal of a role that is not paused is one of the KnownDifferences.
+	i := slices.IndexFunc(roles, func(r namedRole) bool { return r.Refused && (r.Schedule.Paused || p.nodes != nil) })
+	if i >= 0 {
 		return fmt.Errorf("static role %q: %s", roles[i].name, refusedWarning)
 	}
 	return nil
 }
 
-func (p *pool) tryAtNodes(ctx context.Context, roles []namedRole) (logins []result) {
+// tryAtNodes records for each role whether a node refuses its password.
+func (b *Backend) tryAtNodes(ctx context.Context, round *backend.Round, nodes dialect.Nodes, roles []namedRole) error {
 	var list []dialect.Credential
 	for _, r := range roles {
 		list = append(list, r.Current)
 	}
-	refusals, err := p.nodes.Refusals(ctx, list)
-	for _, refusal := range refusals {
-		logins = append(logins, result{ok: refusal == nil && err == nil, refused: refusal != nil})
-	}
-	return logins
-}
+	refusals, unasked := nodes.Refusals(ctx, list)
 
-// tryInTurn returns fewer results if the server hangs.
-func (p *pool) tryInTurn(ctx context.Context, roles []namedRole) (logins []result) {
-	for _, r := range roles {
-		if r.Refused || r.Unchecked { // more failed logins could lock the account for its owner
-			logins = append(logins, result{})
+	for i, refusal := range refusals {
+		refused := refusal != nil
+		if refused == roles[i].Refused || (!refused && unasked != nil) { // a node that is down may still refuse it
 			continue
 		}
-		err := p.Accepts(ctx, r.Current)
-		if errors.Is(err, context.DeadlineExceeded) {
-			break
+		s := &staticRun{req: round.Request, name: roles[i].name, role: roles[i].staticRole}
+		err := b.statics.Do(ctx, round.Mount.ID, s.name, func() error {
+			return s.update(ctx, func(r *staticRole) { r.Refused = refused })
+		})
+		if err != nil && !errors.Is(err, errRoleChanged) { // a change outdates the login
+			return err
 		}
-		logins = append(logins, result{ok: err == nil, refused: p.dialect.Classify(err).Login})
 	}
-	return logins
+	return nil
 }

@@ -3,20 +3,26 @@
 package database_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 )
 
-// wantRefusal runs all background work after a while. An error of a task is what raises the problem target_work_fails.
+// wantRefusal runs all background work after a while. An error of a task raises the problem target_work_fails. At an SQL
+// server, a role that is not paused raises database_differs instead.
 func (s *statics) wantRefusal(after time.Duration, want bool) {
 	s.t.Helper()
 	const text = "the server refuses this password"
 	s.Clock.Advance(after)
 	must(s.t, s.work())
 	_ = s.checkNodes() // it fails while a node is down
+	must(s.t, s.runLooks())
 	_, err := s.Router.Jobs()[2].Run(s.t.Context(), s.mount, func() error { return nil })
+	if strings.Contains(s.differences(), `refused the password of static role "app"`) && err == nil {
+		err = errors.New(`"app": ` + text)
+	}
 	if warnings := s.creds().warnings; (err != nil) != want || strings.Contains(warnings, text) != want {
 		s.t.Fatalf("got the problem %v and the warnings %q, want a refusal in both: %v", err, warnings, want)
 	}

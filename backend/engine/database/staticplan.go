@@ -101,7 +101,6 @@ const (
 	dropPending
 	confirmPending  // record that the server has reported the change
 	confirmCurrent  // record that the current password is in force
-	recordLogin     // record whether it is refused
 	beginOverlap    // for a password that a restore may have lost
 	closeAccount    // end the overlap of two accounts
 	discardPassword // end that of one account with two passwords
@@ -126,8 +125,6 @@ func (r *staticRole) plan(p phase, o observation) step {
 		return step{do: closeAccount}
 	case p == checkDue:
 		return r.planCheck(o)
-	case o.current.refused && !r.Refused, o.current.ok && r.Refused: // from checkPausedRoles: somebody else may own the password
-		return step{do: recordLogin}
 	}
 	return step{do: stop}
 }

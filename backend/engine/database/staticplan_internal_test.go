@@ -213,23 +213,6 @@ func TestAPendingPasswordIsKeptIfItCanBe(t *testing.T) {
 	}
 }
 
-func TestThePlanOfAPausedRoleOnlyRecordsChanges(t *testing.T) {
-	for _, tc := range []struct {
-		refused bool
-		login   result
-		want    action
-	}{
-		{false, callOK, stop}, {false, callLost, stop}, {false, callRefused, recordLogin},
-		{true, callOK, recordLogin}, {true, callLost, stop}, {true, callRefused, stop},
-	} {
-		r := roleWith{aPause}.build()
-		r.Refused = tc.refused
-		if got := r.plan(idle, observation{current: tc.login}); got != (step{do: tc.want}) {
-			t.Errorf("got %+v for %+v", got, tc)
-		}
-	}
-}
-
 // lastStep gives plan the results that it asks for. If server lacks one, the step is the one that asks for it.
 func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 	o := server

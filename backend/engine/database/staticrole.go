@@ -36,7 +36,7 @@ type staticRole struct {
 	Ahead     time.Duration      `json:"ahead,omitempty"`      // Rotated minus the real time of the change; never negative
 	TakenOver bool               `json:"taken_over,omitempty"` // Current is from an operator; only a rotation clears it
 	Moved     bool               `json:"moved,omitempty"`      // Current has not worked at this connection yet; implies a CheckAt
-	Refused   bool               `json:"refused,omitempty"`    // Current was refused in a pause or by a new server, and has not worked since
+	Refused   bool               `json:"refused,omitempty"`    // Current was refused in a pause or at a look, and has not worked since
 	Unchecked bool               `json:"unchecked,omitempty"`  // Current has never logged in from here, so a refusal says nothing
 	Pending   *pending           `json:"pending,omitempty"`    // nil unless a rotation has begun; for one of Usernames
 	Former    *former            `json:"former,omitempty"`     // nil unless an older password may work; for one of Usernames

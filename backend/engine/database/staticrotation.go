@@ -119,17 +119,17 @@ func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
 	})
 }
 
-// reset sets the current or the former password again; if they share an account, the other one becomes its second.
-func (s *staticRun) reset(ctx context.Context, c dialect.Credential) result {
+// resetCurrent sets the current password again. If the former one shares its account, that becomes its second.
+func (s *staticRun) resetCurrent(ctx context.Context) result {
 	const doing = "set the password again"
 	r := s.role
 	if !s.pool.conn.allows(s.name) {
 		return s.resultOf(doing, &uncommitted{errNotAllowed(s.name)}, s.failure)
 	}
-	change := s.change(ctx, c)
+	change := s.change(ctx, r.Current)
 	if r.Former != nil && r.formerSharesAccount() {
 		// The server may not have lost anything, and would then retain the same password.
-		change.Retain, change.Current = true, r.otherPassword(c)
+		change.Retain, change.Current = true, r.Former.Password
 	}
 	return s.setPassword(ctx, doing, change)
 }
@@ -140,7 +140,7 @@ func (s *staticRun) repairCurrent(ctx context.Context) (reset, login result) {
 	if r.twoAccounts() && r.Former == nil { // what has lost the password may have lost the end of its overlap too
 		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
 	}
-	if reset = s.reset(ctx, r.Current); reset.ok && !r.twoAccounts() {
+	if reset = s.resetCurrent(ctx); reset.ok && !r.twoAccounts() {
 		login = s.logIn(ctx, "log in with the password", r.Current)
 	}
 	return reset, login

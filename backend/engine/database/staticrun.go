@@ -35,17 +35,15 @@ type strategy struct {
 	addsPasswords bool // a new password never takes one away: otherwise a node that fails would leave none that works at all
 	polled        bool // passwords are tried in every round, and checkStaticUsers sets the enforced ones again
 
-	closeAccount, discardPassword func(*staticRun, context.Context) error            // the actions of these names
-	tryAll                        func(*pool, context.Context, []namedRole) []result // the current passwords; sets only ok and refused
+	closeAccount, discardPassword func(*staticRun, context.Context) error // the actions of these names
 }
 
 func (c *connection) strategy() *strategy {
 	if c.distributed() {
-		return &strategy{addsPasswords: true, polled: true, tryAll: (*pool).tryAtNodes,
+		return &strategy{addsPasswords: true, polled: true,
 			closeAccount: (*staticRun).closeAtNodes, discardPassword: (*staticRun).closeAtNodes}
 	}
-	return &strategy{tryAll: (*pool).tryInTurn,
-		closeAccount: (*staticRun).closeFormerAccount, discardPassword: (*staticRun).discardSecondPassword}
+	return &strategy{closeAccount: (*staticRun).closeFormerAccount, discardPassword: (*staticRun).discardSecondPassword}
 }
 
 func (b *Backend) staticRotator() backend.Rotator {
@@ -136,7 +134,7 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 		case tryFormer:
 			o.former = s.try(ctx, r.Former.Credential)
 		case resetCurrent:
-			o.reset = s.reset(ctx, r.Current)
+			o.reset = s.resetCurrent(ctx)
 		case repairCurrent:
 			o.reset, o.current = s.repairCurrent(ctx)
 		case checkRestored:
@@ -175,8 +173,6 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			r.Lineage, r.CheckAt = o.lineage, never
 			r.Moved, r.Refused, r.Unchecked = false, false, false
 			return s.save(ctx)
-		case recordLogin:
-			return s.update(ctx, func(r *staticRole) { r.Refused = o.current.refused })
 		case closeAccount:
 			return s.endOverlap(ctx, o.server.closeAccount)
 		case discardPassword:

@@ -239,6 +239,7 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 		return err
 	}
 	defer b.pools.put(key, p)
+	defer b.closeUnkept(key)
 	internal, err := (&leaseData{Connection: name, Plugin: p.conn.Plugin, Mark: r.Mark}).encode()
 	if err != nil {
 		return err

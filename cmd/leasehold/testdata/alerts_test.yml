@@ -250,6 +250,25 @@ tests:
       - eval_time: 3m
         alertname: LeaseholdEndsOverdue
         exp_alerts: []
+  - name: "DatabaseDiffers: the problem moves to the next leader"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="database_differs"}', values: "0 1 1 1 1 0 0 0"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="database_differs"}', values: "0 0 0 0 0 1 1 0"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: LeaseholdProblem
+        exp_alerts: []
+      - eval_time: 5m
+        alertname: LeaseholdDatabaseDiffers
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "warning"}
+            exp_annotations:
+              summary: "A database may have lost changes in a restart, a failover or a restore"
+              description: 'Revoked logins may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
+      - eval_time: 7m
+        alertname: LeaseholdDatabaseDiffers
+        exp_alerts: []
   - name: "NotDestroyed: the leader's scheduler is stuck"
     interval: 1m
     input_series:

@@ -105,6 +105,7 @@ func TestAnExemptionNeedsItsCause(t *testing.T) {
 			r.lease(10, "new")
 			r.change(30, "new")
 			r.change(20, "u", "u").By = target.Call{} // a failover
+			r.Events = append(r.Events, judge.Event{Call: call(40), Action: judge.Reconcile, Mount: "db"})
 		},
 		"a restore must lose the creation": func(r run, cause bool) {
 			r.Mounts[0].Repairs = true

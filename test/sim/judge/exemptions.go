@@ -40,7 +40,9 @@ var (
 		"operate/backup.md#the-hold")
 	lostRevocation = exemption(Unavoidable, "a restore lost the revocation",
 		"operate/backup.md#the-hold")
-	repairPending = exemption(Unavoidable, "a database's failover is not repaired yet",
+	lossUnnoticed = exemption(Unavoidable, "a database's failover is not noticed yet",
+		"engines/database.md#after-a-failover")
+	repairPending = exemption(Unavoidable, "no operator has had a database's failover repaired yet",
 		"engines/database.md#after-a-failover")
 	putBack = exemption(Unavoidable, "Redis gets the user later",
 		"engines/redis.md#the-comparison")

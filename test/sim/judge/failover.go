@@ -3,37 +3,35 @@ package judge
 import (
 	"slices"
 	"time"
-
-	"github.com/leasehold/leasehold/test/sim/target"
 )
 
-// identifyEvery is how often Leasehold asks a database whether it has changed.
-const identifyEvery = 10 * time.Second
+// lookEvery is how often Leasehold asks a database whether it has changed.
+const lookEvery = 10 * time.Second
 
-// roundBefore returns the time since which Leasehold has surely begun and finished a repair by t, unless something hindered it.
-func (j *judge) roundBefore(t Time) Time {
-	from := t - identifyEvery - promptly
-	return from - j.lag(from, t)
+// mayBeUnnoticed reports whether Leasehold may have had no chance by t to find what a database has lost at a time.
+func (j *judge) mayBeUnnoticed(m *Mount, lost, t Time) bool {
+	from := t - lookEvery - promptly
+	from -= j.lag(from, t)
+	suspended := j.maybeOn(HoldKey, from, t) || j.maybeOn(FrozenKey(m.Name), from, t)
+	return lost >= from || suspended || j.troubled(m, from, t) || j.mayAwaitReconcile(m, from)
 }
 
-// mayNotPutBack reports whether Leasehold may have had no chance by t to put back what a database has lost at a time.
-func (j *judge) mayNotPutBack(m *Mount, lost, t Time) bool {
-	from := j.roundBefore(t)
-	return !m.Repairs && (lost >= from || j.troubled(m, from, t) || j.maybeOn(HoldKey, from, t) || j.mayAwaitReconcile(m, from))
+// mayBeUnfixed reports whether no operator's comparison has surely repaired by t the logins that a database has lost at a time.
+func (j *judge) mayBeUnfixed(m *Mount, lost, t Time) bool {
+	return !m.Repairs && !slices.ContainsFunc(j.Events, func(e Event) bool {
+		inTime := lost < e.Sent && e.Got <= t
+		return e.concerns(Reconcile, m, "") && e.Outcome == OK && inTime && !j.troubled(m, e.Sent, e.Got)
+	})
 }
 
-// mayNotTakeAway is mayNotPutBack for a repair that also waits in a freeze.
-func (j *judge) mayNotTakeAway(m *Mount, lost, t Time) bool {
-	return j.mayNotPutBack(m, lost, t) || (!m.Repairs && j.maybeOn(FrozenKey(m.Name), j.roundBefore(t), t))
-}
-
-// awaitsExpiry reports whether the database itself was the last to change a credential's expiry, and the repair may be outstanding.
+// awaitsExpiry reports whether the database itself was the last to change a credential's expiry, and no operator has had it lengthened
+// before it passed.
 func (j *judge) awaitsExpiry(m *Mount, c *Credential, node string, t Time) bool {
 	past := j.until(node, c.User, t)
 	for i := len(past) - 1; i > 0; i-- {
 		if !past[i].Until.Equal(past[i-1].Until) {
-			lost := j.since(past[i].At)
-			return !byLeasehold(past[i]) && !c.renewedBetween(lost, t) && j.mayNotPutBack(m, lost, t)
+			lost, passed := j.since(past[i].At), j.since(past[i].Until)
+			return !byLeasehold(past[i]) && !c.renewedBetween(lost, t) && j.mayBeUnfixed(m, lost, min(t, passed))
 		}
 	}
 	return false
@@ -46,35 +44,22 @@ func (j *judge) mayBeForced(c *Credential, t Time) bool {
 	})
 }
 
-// afterFailover returns the excuses for wrong passwords at t, if a database has lost changes of the role's accounts since from.
-func (r staticRole) afterFailover(wanted Showing, from, t Time) []excuse {
+// awaitsRotation reports whether a database has lost changes of the role's accounts between from and t. Only a rotation repairs that.
+func (r staticRole) awaitsRotation(from, t Time) bool {
+	return !r.mount.Repairs && r.setBack(from, t)
+}
+
+// unwarnedLoss returns the excuses for a read at t that has no warning, although a database has lost its password.
+func (r staticRole) unwarnedLoss(s Showing, t Time) []excuse {
 	lost, found := r.lastSetBack(t)
-	if r.mount.Repairs || !found || lost < from {
+	if r.mount.Repairs || !found || lost < r.firstSet(s) {
 		return nil
 	}
 	return []excuse{
-		repairPending.when(r.mayNotPutBack(r.mount, lost, t)),
+		lossUnnoticed.when(r.mayBeUnnoticed(r.mount, lost, t)),
 		warnedRestore.when(r.frozenSinceRestore(t)),
-		notSetAgain.when(r.maybePaused(r.roundBefore(t), t) || r.takenOver(t)),
-		deleted.when(r.forgot(wanted, from, t)),
+		notSetAgain.when(r.takenOver(t)),
 	}
-}
-
-// endAwaitsThaw reports whether a database has lost changes of the role's accounts since from, and a freeze may keep an overlap from
-// being ended again at t.
-func (r staticRole) endAwaitsThaw(from, t Time) bool {
-	return !r.mount.Repairs && r.setBack(from, t) && r.maybeOn(FrozenKey(r.mount.Name), r.roundBefore(t), t)
-}
-
-// setsLostPassword reports whether a change at a database gives an account a password that the database itself had taken away, and
-// ends no session.
-func (j *judge) setsLostPassword(c target.Change) bool {
-	t := j.since(c.At)
-	before := j.state(c.Node, c.Name, t-1)
-	return c.Sessions >= before.Sessions && slices.ContainsFunc(c.Secrets, func(hash string) bool {
-		turn, had := j.turn(c.Node, c.Name, hash, t-1)
-		return had && !byLeasehold(turn) && !slices.Contains(before.Secrets, hash)
-	})
 }
 
 // setBack reports whether a database has changed the role's passwords by itself between from and until.

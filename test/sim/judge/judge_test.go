@@ -193,16 +193,19 @@ func TestRules(t *testing.T) {
 			r.show(1, 20, "a")
 			r.Showings[18].TTL = at(choose(wrong, 60, 42))
 		}, judge.Dead},
-		{"a password that the database has lost is not set again", func(r run, wrong bool) {
+		{"a password that the database has lost is shown without a warning", func(r run, wrong bool) {
 			r.change(0, "a", "a")
 			r.show(1, 100, "a")
 			r.change(40, "a", "older").By = target.Call{}
 			r.change(choose(wrong, 70, 50), "a", "a")
 		}, judge.Works},
-		{"the end of an overlap that the database has lost is not repeated", func(r run, wrong bool) {
-			r.rotate(30.2)
-			r.change(40, "a", "a").By = target.Call{}
-			r.change(choose(wrong, 70, 50), "a", "unknown")
+		{"a login that the database has brought back outlives an operator's comparison", func(r run, wrong bool) {
+			r.lease(1, "u")
+			r.revoke(4)
+			r.change(4.05, "u")
+			r.change(20, "u", "u").By = target.Call{}
+			r.Events = append(r.Events, judge.Event{Call: call(choose(wrong, 40, 70)), Action: judge.Reconcile, Mount: "db"})
+			r.change(70, "u")
 		}, judge.Dead},
 		{"static-creds warns in a calm time", func(r run, wrong bool) {
 			r.change(0, "a", "a")

@@ -152,7 +152,7 @@ func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse 
 		roundsNotBegun.when(returned && m.Repairs && !byLeasehold(turn) && j.mayAwaitReconcile(m, t-promptly)),
 		roundsEnded.when(returned && m.Repairs && j.mayBeDisconnected(m, c.Issue.Sent, t)),
 		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && noRound),
-		repairPending.when(returned && !byLeasehold(turn) && j.mayNotTakeAway(m, j.since(turn.At), t)),
+		repairPending.when(returned && !byLeasehold(turn) && j.mayBeUnfixed(m, j.since(turn.At), t)),
 		roundsEnded.when(returned && !m.Repairs && !byLeasehold(turn) && j.mayBeDisconnected(m, c.Issue.Sent, t)),
 		// A new namespace with the same name may be another tenant's, so it does not get the history.
 		roundsEnded.when(returned && !m.Repairs && !byLeasehold(turn) && j.did(DeleteNamespace, m, "", c.Issue.Sent, t)),

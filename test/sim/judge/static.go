@@ -53,7 +53,7 @@ func (r staticRole) maybePaused(from, until Time) bool {
 func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	turn, had := r.turn(node, s.User, s.Hash, t)
 	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
-	return append(r.afterFailover(s, r.firstSet(s), t),
+	return append(r.unwarnedLoss(s, t),
 		oldFile.when(lost && redis && !r.canPutBack(r.mount, node, t)),
 		warnedRestore.when(lost && redis && r.frozenSinceRestore(t)),
 		notSetAgain.when(lost && redis && r.takenOver(t)),
@@ -106,11 +106,12 @@ func (r staticRole) checkShown() {
 	}
 }
 
-// checkWarnings is invariant 1 for reads with a warning, which promise nothing. The manual has three reasons for one: a refusal in a
-// pause, an interrupted rotation without overlap, and a restored password that has not been tried, or that a paused role cannot replace.
+// checkWarnings is invariant 1 for reads with a warning, which promise nothing. The manual has four reasons for one: a refusal in a
+// pause, one after a database's failover, an interrupted rotation without overlap, and a restored password that has not been tried, or that
+// a paused role cannot replace.
 func (r staticRole) checkWarnings() {
 	for _, s := range r.shown {
-		if !s.Warned || r.refusedInPause(s) {
+		if !s.Warned || r.refusedInPause(s) || r.awaitsRotation(r.firstSet(s), s.Got) {
 			continue
 		}
 		set := r.firstSet(s)
@@ -230,12 +231,8 @@ func (r staticRole) lastBeforeRestore(s Showing) (Restore, bool) {
 func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
 	f := r.finding(Works, s, t)
 	turn, had := r.turn(node, s.User, s.Hash, t)
-	pausedFrom := t - promptly
-	if !r.mount.Repairs { // a database does not get back what it has refused in a pause; later reads must warn
-		pausedFrom = r.since(turn.At)
-	}
-	lostInPause := had && !byLeasehold(turn) && r.maybePaused(pausedFrom, t)
-	excuses := append(r.lostByTarget(s, node, t), notSetAgain.when(lostInPause))
+	lostInPause := had && !byLeasehold(turn) && r.maybePaused(t-promptly, t)
+	excuses := append(r.lostByTarget(s, node, t), notSetAgain.when(lostInPause), repairPending.when(r.awaitsRotation(r.firstSet(s), t)))
 	if !r.excused(f, append(excuses, r.endedEarly(s, r.since(turn.At), end)...)...) {
 		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
 	}

@@ -60,7 +60,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 	})
 	if !r.excused(f,
 		suspended.when(r.suspended(r.mount, t)),
-		repairPending.when(r.endAwaitsThaw(max(old.Sent, r.firstSet(successor)), t)),
+		repairPending.when(r.awaitsRotation(max(old.Sent, r.firstSet(successor)), t)),
 		retried.when(r.delayedAt(r.mount, node, rotationPause, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.lag(successor.Sent, t)),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),
@@ -69,7 +69,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 		notReconciled.when(returned && r.mayAwaitReconcile(r.mount, t-promptly)),
 		pausedRestore.when(lost && r.restoredPaused(old, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
-	) && !r.excused(f, r.afterFailover(successor, max(old.Sent, r.firstSet(successor)), t)...) {
+	) {
 		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
 	}
 }

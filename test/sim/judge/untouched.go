@@ -12,7 +12,7 @@ import (
 const attemptLimit = 45 * time.Second
 
 // checkUntouched is invariant 5 for holds and freezes: Leasehold takes no password and no session away, and gives none to an account
-// that it has not leased. In a freeze it may put back a password that the account has had.
+// that it has not leased. In a freeze it may put back a password that an account of Redis has had.
 func (j *judge) checkUntouched(m *Mount) {
 	for _, c := range j.Changes {
 		t := j.since(c.At)
@@ -23,7 +23,7 @@ func (j *judge) checkUntouched(m *Mount) {
 			if !j.surelyOn(key, t, t) || !j.harms(m, c) {
 				continue
 			}
-			if key != HoldKey && ((m.Repairs && j.onlyPutsBack(c)) || (!m.Repairs && j.setsLostPassword(c))) {
+			if key != HoldKey && m.Repairs && j.onlyPutsBack(c) {
 				continue
 			}
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}

@@ -26,7 +26,8 @@ func ByFlavour[T any](forMariaDB, forMySQL T) T {
 
 // Respell makes the changes to MariaDB's grants that the manual asks of MySQL's users, if the machine has MySQL.
 func Respell(grant string) string {
-	forMySQL := strings.NewReplacer("CONNECTION ADMIN", "CONNECTION_ADMIN", "SELECT ON mysql.proc", "SHOW_ROUTINE ON *.*")
+	forMySQL := strings.NewReplacer("CONNECTION ADMIN", "CONNECTION_ADMIN", "SELECT ON mysql.proc", "SHOW_ROUTINE ON *.*",
+		"mysql.global_priv", "mysql.user") // which only repeats another grant
 	return ByFlavour(grant, forMySQL.Replace(grant))
 }
 

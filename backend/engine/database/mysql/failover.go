@@ -2,21 +2,77 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
 var _ dialect.Replicated = (*server)(nil)
 
+// isWritable also asks InnoDB, because the readers of Aurora do not set read_only.
+const isWritable = "CONCAT(@@read_only) IN ('0', 'OFF') AND CONCAT(@@innodb_read_only) IN ('0', 'OFF')"
+
 func (s *server) RunID(ctx context.Context) (id string, err error) {
-	err = s.db.QueryRowContext(ctx, "SELECT IF(CONCAT(@@read_only) IN ('0', 'OFF'), "+serverRun+", SPACE(0))").Scan(&id)
+	err = s.db.QueryRowContext(ctx, "SELECT IF("+isWritable+", "+serverRun+", SPACE(0))").Scan(&id)
 	return id, err
 }
 
 func (s *server) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
 	names, err := s.Names(ctx, mark, after, limit)
-	for _, name := range names {
-		logins = append(logins, dialect.LoginState{Name: name})
+	if len(names) == 0 {
+		return nil, err
 	}
-	return logins, err
+	c, err := sqldb.Take(ctx, s.db, Dialect{})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+
+	unlocked, err := unlockedUsers(ctx, c, names)
+	hidden := needsOperator(err)
+	if err != nil && !hidden {
+		return nil, err
+	}
+
+	connected := map[string]bool{}
+	_, _, err = findProcesses(ctx, c, func(p process) bool {
+		connected[p.user] = true
+		return false
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range names {
+		logins = append(logins, dialect.LoginState{
+			Name: name, Connected: connected[name], Disabled: !hidden && !unlocked[name], MayBeDisabled: hidden,
+		})
+	}
+	return logins, nil
 }
+
+// unlockedUsers returns those of the users that have an account which is not locked. MariaDB shows that only in a table that needs a
+// grant of its own.
+func unlockedUsers(ctx context.Context, c *sql.Conn, names []string) (map[string]bool, error) {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, syntax.QuoteText(name))
+	}
+	query := "SELECT RTRIM(User), account_locked = 'Y' FROM mysql.user"
+	if stateOf(c).mariadb {
+		query = briefly + "SELECT RTRIM(User), JSON_CONTAINS(Priv, 'true', '$.account_locked') FROM mysql.global_priv"
+	}
+	rows, err := table(ctx, c, query+" WHERE User IN ("+strings.Join(quoted, ", ")+")", 2)
+
+	unlocked := map[string]bool{}
+	for _, row := range rows {
+		if row[1] != "1" {
+			unlocked[row[0]] = true
+		}
+	}
+	return unlocked, err
+}
+
+func (s *server) CloseIdle() { sqldb.CloseIdle(s.conn, s.db, s.replicas) }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
 var _ dialect.Replicated = (*server)(nil)
@@ -25,17 +26,20 @@ func (s *server) RunID(ctx context.Context) (id string, err error) {
 
 func (s *server) LoginStates(ctx context.Context, mark, after string, limit int) (logins []dialect.LoginState, err error) {
 	const columns = "rolname, CASE WHEN isfinite(rolvaliduntil) THEN extract(epoch FROM rolvaliduntil)::bigint END, " +
-		"NOT rolcanlogin AND oid NOT IN (SELECT usesysid FROM pg_catalog.pg_stat_activity WHERE usesysid IS NOT NULL)"
+		"rolvaliduntil <= pg_catalog.now(), rolcanlogin, " +
+		"oid IN (SELECT usesysid FROM pg_catalog.pg_stat_activity WHERE usesysid IS NOT NULL)"
 	err = s.session(ctx, func(conn *pgconn.PgConn) error {
 		results, err := query(ctx, conn, pageQuery(columns, mark, after, limit))
 		if err != nil {
 			return err
 		}
 		for _, row := range results[0].Rows {
-			if len(row) != 3 {
+			if len(row) != 5 {
 				return errors.New("the database did not return every column")
 			}
-			login := dialect.LoginState{Name: string(row[0]), Closed: string(row[2]) == "t"}
+			login := dialect.LoginState{
+				Name: string(row[0]), Expired: string(row[2]) == "t", Disabled: string(row[3]) == "f", Connected: string(row[4]) == "t",
+			}
 			if seconds, err := strconv.ParseInt(string(row[1]), 10, 64); err == nil {
 				login.Until = time.Unix(seconds, 0)
 			}
@@ -45,3 +49,5 @@ func (s *server) LoginStates(ctx context.Context, mark, after string, limit int)
 	})
 	return logins, err
 }
+
+func (s *server) CloseIdle() { sqldb.CloseIdle(s.conn, s.db, s.replicas) }

@@ -22,6 +22,18 @@ func Open(c *dialect.Connection, d dialect.Dialect, connectors []driver.Connecto
 	return db
 }
 
+// CloseIdle closes the idle connections of the pools that Open has made for c. The pools stay usable.
+func CloseIdle(c *dialect.Connection, primary *sql.DB, replicas Replicas) {
+	pools := []*sql.DB{primary}
+	for _, r := range replicas {
+		pools = append(pools, r.DB)
+	}
+	for _, db := range pools {
+		db.SetMaxIdleConns(0)
+		db.SetMaxIdleConns(c.MaxIdle)
+	}
+}
+
 // fullServerWait limits how long Take waits at a server that accepts no more connections.
 const fullServerWait = 2 * time.Second
 

@@ -14,17 +14,22 @@ func leaseReconcileCommand(conn *kit.Connection, out *kit.Output) *cobra.Command
 	var fix bool
 	cmd := &cobra.Command{
 		Use:   "reconcile [-fix] MOUNT",
-		Short: "Find credentials at a target that belong to no lease",
+		Short: "Compare a target with its leases, and repair it on request",
 		Long: `Lists everything at an engine's target that carries this cluster's mark, and compares it with the
 leases. An orphan exists at the target but has no lease; a missing credential has a lease but does
 not exist at the target. Nothing is changed unless -fix is given, which destroys orphans older than
 two minutes. The engine must be able to list its target: database, aws, rabbitmq, or webhook with an
-inventory_url.`,
+inventory_url.
+
+At PostgreSQL, MySQL and MariaDB it also finds what a failover or a restore has lost: logins of ended
+leases, expiries that are too early, and static passwords that are refused. -fix ends those logins at
+once, and lengthens the expiries that have not passed. For the rest, it names the command. Finish any
+restore or replay of the database before you use -fix.`,
 		Example: `  leasehold lease reconcile hooks
   leasehold lease reconcile -fix hooks
   leasehold lease reconcile -field=orphan_count db`,
 	}
-	cmd.Flags().BoolVar(&fix, "fix", false, "destroy orphans that are older than two minutes")
+	cmd.Flags().BoolVar(&fix, "fix", false, "destroy orphans that are older than two minutes, and repair the logins of an SQL database")
 	cmd.RunE = conn.AtPath(kit.OneArg("which mount?"), func(cmd *cobra.Command, c *client.Client, mount string) error {
 		found, err := c.Reconcile(cmd.Context(), client.ReconcileRequest{Mount: mount + "/", Fix: fix})
 		if err != nil {
@@ -66,11 +71,39 @@ func printReconciliation(out *kit.Output, r *client.Reconciliation, fixed bool) 
 		add("orphans that could not be destroyed", r.Failed)
 	}
 	add("missing: leases with nothing at the target", r.MissingCount)
+	if r.DifferenceCount > 0 {
+		add("changes that the database may have lost", r.DifferenceCount)
+	}
 	out.Table(rows)
+
 	printNames(out, "Orphan", r.Orphans)
 	printNames(out, "Missing", r.Missing)
+	printDifferences(out, r.Differences)
 	if r.Error != "" {
 		fmt.Fprintf(out.Stderr, "Warning! %d orphans could not be destroyed. The first error: %s\n", r.Failed, r.Error)
+	}
+}
+
+// printDifferences prints a paragraph for each difference, with what has been done about it or what to run.
+func printDifferences(out *kit.Output, differences []client.Difference) {
+	for _, d := range differences {
+		fmt.Fprintf(out.Stdout, "\n%s: %s\n", d.Username, d.Description)
+		if d.LeaseID != "" {
+			fmt.Fprintf(out.Stdout, "  Lease:      %s\n", d.LeaseID)
+		}
+
+		switch {
+		case d.Fixed:
+			fmt.Fprintln(out.Stdout, "  Fixed.")
+		case d.Error != "":
+			fmt.Fprintf(out.Stdout, "  Not fixed:  %s\n", d.Error)
+		default:
+			label := "To fix it:"
+			for _, command := range d.Commands {
+				fmt.Fprintf(out.Stdout, "  %-12s%s\n", label, command)
+				label = "or:"
+			}
+		}
 	}
 }
 

@@ -137,8 +137,10 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 		resp.Names = names[:min(len(names), r.Limit)]
 		for _, name := range resp.Names {
 			a := m.accounts[name]
-			closed := m.options.Flavour == Postgres && a.disabled && c.process.sessions[name] == 0
-			resp.Logins = append(resp.Logins, dialect.LoginState{Name: name, Until: a.until, Closed: closed})
+			resp.Logins = append(resp.Logins, dialect.LoginState{
+				Name: name, Until: a.until, Expired: !a.until.IsZero() && !time.Now().Before(a.until),
+				Disabled: a.disabled, Connected: c.process.sessions[name] > 0,
+			})
 		}
 	case opKill:
 		c.kill(r.Name)

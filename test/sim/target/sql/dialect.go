@@ -53,7 +53,7 @@ func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.S
 		}
 		return sqldb.Open(c, d, connectors)
 	}
-	p := &pool{db: open(c.URL), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, ""), end: end}
+	p := &pool{settings: c, db: open(c.URL), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, ""), end: end}
 	for _, addr := range c.Replicas {
 		p.replicas = append(p.replicas, &sqldb.Replica{Addr: addr, DB: open(addr)})
 	}
@@ -82,6 +82,7 @@ func (d modelDialect) connector(dialer dial.Dialer, c *dialect.Connection, passw
 
 // pool has the methods of dialect.Server that are the same for both flavours.
 type pool struct {
+	settings *dialect.Connection
 	db       *sql.DB
 	replicas sqldb.Replicas
 	// slots makes callers wait in order: database/sql would pick one of them at random, and a seed would not replay.
@@ -89,6 +90,8 @@ type pool struct {
 	connector connector // for logins outside the pool
 	end       context.CancelFunc
 }
+
+var _ dialect.Replicated = (*pool)(nil)
 
 // use runs fn on a connection. If fn closes that, it is not used again.
 func (p *pool) use(ctx context.Context, fn func(*conn) error) error {
@@ -126,6 +129,8 @@ func (p *pool) RunID(ctx context.Context) (string, error) {
 	resp, err := p.call(ctx, request{Op: opRun})
 	return resp.Server, err
 }
+
+func (p *pool) CloseIdle() { sqldb.CloseIdle(p.settings, p.db, p.replicas) }
 
 func (p *pool) call(ctx context.Context, r request) (resp response, err error) {
 	err = p.use(ctx, func(c *conn) error {

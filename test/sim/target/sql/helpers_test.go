@@ -29,15 +29,17 @@ type simulated struct {
 
 func eachFlavour(t *testing.T, run func(*testing.T, *simulated)) {
 	for _, flavour := range []sql.Flavour{sql.Postgres, sql.MySQL} {
-		t.Run(flavour.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				env := target.NewEnv(simnet.New(1))
-				model := sql.New(env, sql.Options{Name: node, Flavour: flavour, Users: []sql.User{static}})
-				t.Cleanup(model.Close)
-				run(t, &simulated{t, flavour, env, dialtest.Simulated(env.Net, "leasehold"), model})
-			})
-		})
+		t.Run(flavour.String(), func(t *testing.T) { withFlavour(t, flavour, run) })
 	}
+}
+
+func withFlavour(t *testing.T, flavour sql.Flavour, run func(*testing.T, *simulated)) {
+	synctest.Test(t, func(t *testing.T) {
+		env := target.NewEnv(simnet.New(1))
+		model := sql.New(env, sql.Options{Name: node, Flavour: flavour, Users: []sql.User{static}})
+		t.Cleanup(model.Close)
+		run(t, &simulated{t, flavour, env, dialtest.Simulated(env.Net, "leasehold"), model})
+	})
 }
 
 func (s *simulated) lastChange(name string) target.Change {

@@ -166,6 +166,30 @@ func (m *Model) SetPassword(user, password string) {
 	m.commit([]step{{Verb: verbPassword, Name: user, Value: password}}, m.event("an administrator sets the password of "+user))
 }
 
+// SetExpiry is what an administrator does to a login of PostgreSQL.
+func (m *Model) SetExpiry(user string, until time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.commit([]step{{Verb: verbExpire, Name: user, Until: until}}, m.event("an administrator sets the expiry of "+user))
+}
+
+// Disable is what an administrator does to block an account. Its sessions stay.
+func (m *Model) Disable(user string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.commit([]step{{Verb: verbDisable, Name: user}}, m.event("an administrator disables "+user))
+}
+
+// Connections returns how many connections over the network are open, also at ReplicaAddr.
+func (m *Model) Connections() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process == nil {
+		return 0
+	}
+	return len(m.process.clients)
+}
+
 // ResetOwnAccount is SetPassword for Leasehold's account and its initial password.
 func (m *Model) ResetOwnAccount() { m.SetPassword(OwnAccount, InitialPassword) }
 

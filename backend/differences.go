@@ -1,0 +1,47 @@
+package backend
+
+import "context"
+
+// LostChanges is for an engine whose target can lose changes that it has confirmed, as an SQL database does when it fails over or is
+// restored. Nobody but an operator can tell such a loss from an administrator's intent, or from a recovery that is half done. So the
+// engine only reports what it finds, and repairs it on request.
+type LostChanges interface {
+	// KnownDifferences returns what the engine has found at the target of a mount and has stored. It contacts nothing. One Difference
+	// may stand for many accounts.
+	KnownDifferences(req *Request) ([]Difference, error)
+	// Reconcile compares the target now, for an operator, and updates what is known. With fix, it also repairs the accounts of leases.
+	Reconcile(ctx context.Context, r *Round, fix bool) (*Reconciled, error)
+}
+
+// Reconciled is the result of LostChanges.Reconcile.
+type Reconciled struct {
+	Differences []Difference
+	Warnings    []string // about parts of the target that could not be compared
+}
+
+// DifferenceKind names a kind of Difference. The API shows these names, so they never change.
+type DifferenceKind string
+
+// The kinds of differences.
+const (
+	EndedLogin       DifferenceKind = "ended_login"       // its lease has ended, and it is neither destroyed nor disabled
+	IrrevocableLogin DifferenceKind = "irrevocable_login" // its lease is irrevocable, and it is not disabled
+	EarlyExpiry      DifferenceKind = "early_expiry"      // the login will expire before its lease
+	PassedExpiry     DifferenceKind = "passed_expiry"     // it has done so
+	RefusedPassword  DifferenceKind = "refused_password"  // of a static role
+	RecentOverlap    DifferenceKind = "recent_overlap"    // its end may have been lost
+	RootPassword     DifferenceKind = "root_password"     // the engine's own account has another password than the last one
+)
+
+// Difference is something that a target has, and should not have by Leasehold's state.
+type Difference struct {
+	Kind    DifferenceKind
+	Account string // its name at the target; "" if there are several
+	LeaseID string // "" unless the account is that of a lease
+	Text    string // says what is wrong, without secrets
+	// Commands are the alternatives that fix it, each as the arguments of the program leasehold.
+	Commands []string
+
+	Fixed bool  // by this call of Reconcile
+	Err   error // why this call could not fix it
+}

@@ -1,0 +1,136 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// maxRuns is how many runs are remembered, which must cover the servers behind a load balancer.
+const maxRuns = 16
+
+// serverRecords has a value for each connection that has had a look.
+var serverRecords = stored.Collection[serverRecord]{Prefix: "looks/servers/", Noun: "server of the connection"}
+
+// serverRecord is what looks have found out about the server of a connection.
+type serverRecord struct {
+	Address  string     `json:"address"`            // of the connection at the last look
+	Runs     runs       `json:"runs"`               // the first is the current one; never empty once stored
+	Since    lease.Time `json:"since"`              // when that became the current one
+	Compared lease.Time `json:"compared,omitempty"` // when the logins were compared since then, or never
+
+	Untried []string `json:"untried,omitempty"` // static roles whose passwords are still to be tried at this run
+	Moved   bool     `json:"moved,omitempty"`   // those passwords date from another address
+
+	Logins loginCounts `json:"logins,omitzero"`
+	// RefusedRoot is the digest of the connection's confirmed password, if the server has refused it and accepted another one.
+	RefusedRoot string `json:"refused_root,omitempty"`
+}
+
+// isSettled reports whether the logins were compared late enough after the last change.
+func (r *serverRecord) isSettled() bool {
+	return r.Compared != never && r.Compared.Sub(r.Since) >= changeSettles
+}
+
+// needsComparison reports whether a look must compare the logins: right after a change, once more when that has settled, and for as
+// long as any differ, since the replay of a log or an administrator may put them right.
+func (r *serverRecord) needsComparison(now lease.Time) bool {
+	settles := !r.isSettled() && now.Sub(r.Since) >= changeSettles
+	return r.Compared == never || settles || r.Logins != loginCounts{}
+}
+
+// loginCounts counts the logins that differ from their leases.
+type loginCounts struct {
+	Working int `json:"working,omitempty"` // although their leases have ended
+	Early   int `json:"early,omitempty"`   // will expire before their leases
+	Passed  int `json:"passed,omitempty"`  // have done so
+}
+
+func (c *loginCounts) add(login loginDifference) {
+	switch {
+	case login.kind == backend.EarlyExpiry:
+		c.Early++
+	case login.kind == backend.PassedExpiry:
+		c.Passed++
+	case login.works():
+		c.Working++
+	}
+}
+
+// runs are results of dialect.Replicated.RunID: the latest first, none twice, and at most maxRuns.
+type runs []string
+
+func (r runs) with(id string) runs {
+	others := slices.DeleteFunc(slices.Clone(r), func(other string) bool { return other == id })
+	return append(runs{id}, others[:min(len(others), maxRuns-1)]...)
+}
+
+// Release 0.6.0 repairs a server by itself, and keeps its plans under these keys. They are never written here, because a leader of that
+// release would act on them. Nor are they deleted before their owners, because it would take that for a change of server.
+var releasedRecords = stored.Collection[releasedRecord]{Prefix: "failover/servers/", Noun: "server of the connection"}
+
+const releasedChecksPrefix = "failover/static-roles/"
+
+type releasedRecord struct {
+	Address   string     `json:"address"`
+	Runs      runs       `json:"runs"`
+	Since     lease.Time `json:"since"`
+	Compared  bool       `json:"compared,omitempty"`
+	Retried   bool       `json:"retried,omitempty"`
+	RolesDone bool       `json:"roles_done,omitempty"`
+}
+
+// loadServerRecord returns the record of a connection. The first one goes on where release 0.6.0 has stopped, so that an upgrade is
+// not taken for a change of server, and a repair that it has interrupted is reported.
+func loadServerRecord(store backend.Store, name string) (*serverRecord, error) {
+	record, err := serverRecords.Get(store, name)
+	if record != nil || err != nil {
+		return record, err
+	}
+	released, err := releasedRecords.Get(store, name)
+	if released == nil {
+		return &serverRecord{}, err
+	}
+
+	record = &serverRecord{Address: released.Address, Runs: released.Runs, Since: released.Since}
+	if released.Compared {
+		record.Compared = released.Since.Add(changeSettles)
+	}
+	if !released.RolesDone {
+		record.Untried, err = staticRoleNames(store, name)
+	}
+	return record, err
+}
+
+// forgetDeleted deletes what is stored about connections and static roles that no longer exist.
+func forgetDeleted(ctx context.Context, store backend.Store) error {
+	return cmp.Or(
+		deleteWithoutOwner(ctx, store, serverRecords.Prefix, connections.Prefix),
+		deleteWithoutOwner(ctx, store, releasedRecords.Prefix, connections.Prefix),
+		deleteWithoutOwner(ctx, store, overlapEnds.Prefix, staticRoles.Prefix),
+		deleteWithoutOwner(ctx, store, releasedChecksPrefix, staticRoles.Prefix),
+	)
+}
+
+// deleteWithoutOwner deletes the values below prefix whose names do not exist below ownerPrefix.
+func deleteWithoutOwner(ctx context.Context, store backend.Store, prefix, ownerPrefix string) error {
+	names, err := store.List(prefix)
+	if len(names) == 0 {
+		return err
+	}
+	owners, err := store.List(ownerPrefix)
+	if err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		if _, exists := slices.BinarySearch(owners, name); !exists {
+			err = cmp.Or(err, store.Delete(ctx, prefix+name))
+		}
+	}
+	return err
+}

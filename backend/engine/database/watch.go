@@ -1,0 +1,260 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// An SQL server can lose confirmed changes when it restarts, or when another one takes its place. The task in this file decides when
+// to look at each connection's server for that (look.go). It never changes anything there: the same signs appear when an
+// administrator has made a change on purpose, and in the middle of a recovery. What it finds is reported (differences.go), and an
+// operator has it repaired (reconcile.go).
+
+const (
+	// lookEvery is the pause between two looks at a connection that is watched.
+	lookEvery = 10 * time.Second
+	// recentWrite is how long a write counts as one that a failover may lose.
+	recentWrite = 10 * time.Minute
+	// turnWait is how long the task waits for its turn at a host. It must be short, because only a few mounts have rounds at a time,
+	// and a host that hangs must not occupy all of them.
+	turnWait = time.Second
+	// maxTurnWaiters limits the looks that run or wait.
+	maxTurnWaiters = 4096
+)
+
+// sqlConnection is a connection whose server is a dialect.Replicated.
+type sqlConnection struct {
+	name string
+	*connection
+}
+
+// sqlConnectionsByHost groups the connections to SQL servers by their first host and port. It skips those that cannot be read.
+func (b *Backend) sqlConnectionsByHost(store backend.Store) ([][]sqlConnection, error) {
+	names, err := connections.Names(store)
+	byHost := map[string][]sqlConnection{}
+	for _, name := range names {
+		c, _, err := b.dialects.loadConnection(store, name)
+		if err == nil && c.dialect() != nil && !c.distributed() {
+			host := c.hosts()[0]
+			byHost[host] = append(byHost[host], sqlConnection{name, c})
+		}
+	}
+
+	var groups [][]sqlConnection
+	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+		groups = append(groups, byHost[host])
+	}
+	return groups, err
+}
+
+// hosts returns the host and port of each server at which the connection opens sessions: first those of its URL.
+func (c *connection) hosts() []string {
+	hosts := strings.Split(c.address(), ", ")
+	for _, replica := range c.Replicas {
+		hosts = append(hosts, strings.ToLower(replica))
+	}
+	return hosts
+}
+
+// isSQL reports whether the connection at a path leads to an SQL server.
+func (b *Backend) isSQL(store backend.Store, path string) bool {
+	c, _, err := b.dialects.loadConnection(store, strings.TrimPrefix(path, connections.Prefix))
+	return err == nil && !c.distributed()
+}
+
+// canLook reports whether the cluster has what a look needs: a mark for its logins, and their names in the history.
+func canLook(req *backend.Request) bool {
+	return req.Cluster != "" && req.HasLevel(feature.LostChanges)
+}
+
+// watchServers is the task.
+func (b *Backend) watchServers(ctx context.Context, r *backend.Round) (next lease.Time, err error) {
+	if !canLook(r.Request) {
+		return 0, nil
+	}
+	groups, err := b.sqlConnectionsByHost(r.Store)
+	if err != nil {
+		return 0, err
+	}
+
+	exists := map[string]bool{}
+	for _, c := range slices.Concat(groups...) {
+		exists[c.name] = true
+	}
+	b.forgetWatches(func(key poolKey) bool { return key.mount == r.Mount.ID && !exists[key.name] })
+
+	due := make([]lease.Time, len(groups))
+	err = repeatUntilAllReturn(ctx, len(groups), func(i int) (err error) {
+		due[i], err = b.watchHost(ctx, r, groups[i])
+		return err
+	})
+	for _, at := range due {
+		next = earlier(next, at)
+	}
+	return next, errors.Join(err, forgetDeleted(ctx, r.Store))
+}
+
+// watchHost takes the looks that are due at the connections to one host. It returns when to come back, and why the last look at each
+// connection has failed.
+func (b *Backend) watchHost(ctx context.Context, r *backend.Round, list []sqlConnection) (next lease.Time, failures error) {
+	if err := r.Allowed(); err != nil {
+		return 0, err
+	}
+
+	var due []*watch
+	for _, c := range list {
+		w, err := b.updateWatch(r, c)
+		failures = errors.Join(failures, err)
+		if w.isWatched() {
+			due = append(due, w)
+		}
+	}
+
+	// The connection that has waited longest comes first, so that one that hangs does not starve the others.
+	slices.SortStableFunc(due, func(a, b *watch) int { return cmp.Compare(a.nextLook, b.nextLook) })
+
+	// A connection that is not watched can get a lease or a write at any time, without a round being asked for.
+	next = r.CurrentTime().Add(lookEvery)
+	hostResponds := true
+	for _, w := range due {
+		if hostResponds && w.nextLook <= r.CurrentTime() {
+			hostResponds = b.lookInTurn(ctx, r, w)
+		}
+		next = min(next, max(w.nextLook, r.CurrentTime().Add(turnWait)))
+		if w.failure != nil {
+			failures = errors.Join(failures, fmt.Errorf("connection %q: %w", w.key.name, w.failure))
+		}
+	}
+	return next, failures
+}
+
+// updateWatch brings the watch of a connection in line with its settings, its leases and the mount's freeze. It closes the sessions
+// for which there is no reason.
+func (b *Backend) updateWatch(r *backend.Round, c sqlConnection) (*watch, error) {
+	inUse, err := hasLeases(r, c.name)
+	frozen := r.MayDestroy() != nil && r.Allowed() == nil
+
+	w := b.watches.of(poolKey{r.Mount.ID, c.name})
+	w.update(c.hosts(), inUse, frozen, r.CurrentTime())
+	if frozen || !inUse {
+		b.watches.releaseSession(w)
+		b.pools.closeIdle(w.key)
+	}
+	return w, err
+}
+
+// hasLeases reports whether any lease needs a connection, also one that is being issued or revoked.
+func hasLeases(r *backend.Round, name string) (bool, error) {
+	if r.LiveAt(connections.Prefix+name) > 0 {
+		return true, nil
+	}
+	if r.LiveAt("") == 0 {
+		return false, nil
+	}
+
+	// Leases from below feature.Connections do not name their connection, so only their roles tell.
+	n, err := liveOn(r.Request, name)
+	return n > 0, err
+}
+
+// lookInTurn takes one look that nobody has asked for. It reports whether the next connection to the same host should get its look
+// now: not if the host is busy with those of other mounts, and not if it hangs.
+func (b *Backend) lookInTurn(ctx context.Context, r *backend.Round, w *watch) (hostResponds bool) {
+	waiting, cancel := context.WithTimeout(ctx, turnWait)
+	defer cancel()
+	done, err := b.turns.Lock(waiting, "", w.hosts[0])
+	if err != nil {
+		return false
+	}
+	defer done()
+
+	// The mount may have been frozen since the round began.
+	if r.MayDestroy() != nil {
+		return false
+	}
+
+	l := &look{Round: r, engine: b, name: w.key.name, began: r.CurrentTime()}
+	l.tryPaused = l.began >= w.nextTryOfPaused
+	w.failure = l.run(ctx)
+	w.noteLook(l, r.CurrentTime())
+
+	// With another password than the confirmed one, the pool would send one that is refused at each new connection.
+	if w.hasLeases && l.accepted == confirmedPassword && r.MayDestroy() == nil {
+		b.keepSession(ctx, r.Store, w)
+	}
+	return !l.timedOut
+}
+
+// keepSession keeps a session open at each server of a connection, so that its logins can still be ended when their sessions have
+// filled one. It reports no error: the calls that need a session do.
+func (b *Backend) keepSession(ctx context.Context, store backend.Store, w *watch) {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	_ = b.pools.use(ctx, store, w.key, func(p *pool) error {
+		staysOpen := p.conn.maxIdle() > 0 && p.conn.idleTime() > lookEvery
+		if !staysOpen {
+			b.watches.releaseSession(w)
+			return nil
+		}
+		if !b.watches.claimSession(w) {
+			return nil
+		}
+
+		err := p.Ping(ctx)
+		if visitor, ok := p.Server.(dialect.ReplicaVisitor); ok && err == nil {
+			visitor.StayAtReplicas(ctx)
+		}
+		return err
+	})
+}
+
+// forgetWatches stops watching some connections, and closes their idle sessions.
+func (b *Backend) forgetWatches(gone func(poolKey) bool) {
+	for _, key := range b.watches.remove(gone) {
+		b.pools.closeIdle(key)
+	}
+}
+
+// forgetMounts implements backend.Task.Forget.
+func (b *Backend) forgetMounts(gone func(mountID string) bool) {
+	b.forgetWatches(func(key poolKey) bool { return gone(key.mount) })
+}
+
+// repeatUntilAllReturn makes n calls concurrently, and returns their last errors. While one hangs, no other round can begin, so it
+// repeats the others.
+func repeatUntilAllReturn(ctx context.Context, n int, call func(i int) error) error {
+	waiting, stop := context.WithCancel(ctx)
+	errs := make([]error, n)
+	var first, all sync.WaitGroup
+	first.Add(n)
+	for i := range n {
+		all.Go(func() {
+			errs[i] = call(i)
+			first.Done()
+			for {
+				select {
+				case <-waiting.Done():
+					return
+				case <-time.After(roundEvery):
+					errs[i] = call(i)
+				}
+			}
+		})
+	}
+	first.Wait()
+	stop()
+	all.Wait()
+	return errors.Join(errs...)
+}

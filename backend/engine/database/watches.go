@@ -1,0 +1,167 @@
+package database
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// maxKeptSessions limits the connections that keep a session open at one host and port, in all mounts together. It does not limit the
+// sessions that calls open.
+const maxKeptSessions = 4
+
+// watches is what the leader keeps in memory about the connections to SQL servers. It is safe for concurrent use.
+type watches struct {
+	mu   sync.Mutex // guards the fields below, and keptAt of each watch
+	all  map[poolKey]*watch
+	kept map[string]int // sessions by host and port
+}
+
+// watch decides whether a connection gets looks. It does while it has leases, and otherwise until a look has succeeded that began at
+// quietAfter or later.
+type watch struct {
+	key     poolKey
+	written atomic.Bool // since the last update
+	keptAt  []string    // the hosts at which it keeps a session
+
+	// Only the task uses the fields below, one round at a time.
+	hosts           []string
+	hasLeases       bool
+	frozen          bool
+	quietAfter      lease.Time // never: no look is owed
+	nextLook        lease.Time
+	nextTryOfPaused lease.Time
+	failure         error // of the last look
+}
+
+func newWatches() *watches {
+	return &watches{all: map[poolKey]*watch{}, kept: map[string]int{}}
+}
+
+// of returns the watch of a connection. If this leader knows nothing of it yet, the former one may just have written there.
+func (ws *watches) of(key poolKey) *watch {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	w := ws.all[key]
+	if w == nil {
+		w = &watch{key: key}
+		w.written.Store(true)
+		ws.all[key] = w
+	}
+	return w
+}
+
+// noteWrite records that a connection's server may have been changed.
+func (ws *watches) noteWrite(key poolKey) { ws.of(key).written.Store(true) }
+
+// noteCreation records that a connection is new, so that its server has nothing to lose yet.
+func (ws *watches) noteCreation(key poolKey) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if earlier := ws.all[key]; earlier != nil {
+		ws.release(earlier)
+	}
+	ws.all[key] = &watch{key: key}
+}
+
+// remove deletes some watches, and returns their keys.
+func (ws *watches) remove(gone func(poolKey) bool) (keys []poolKey) {
+	ws.mu.Lock()
+	all := make([]poolKey, 0, len(ws.all))
+	for key := range ws.all {
+		all = append(all, key)
+	}
+	ws.mu.Unlock()
+
+	keys = slices.DeleteFunc(all, func(key poolKey) bool { return !gone(key) })
+
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for _, key := range keys {
+		if w := ws.all[key]; w != nil {
+			ws.release(w)
+			delete(ws.all, key)
+		}
+	}
+	return keys
+}
+
+// claimSession reports whether a connection may keep a session at each of its hosts. Those that claimed first keep theirs.
+func (ws *watches) claimSession(w *watch) bool {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.release(w)
+
+	isFull := func(host string) bool { return ws.kept[host] >= maxKeptSessions }
+	if ws.all[w.key] != w || slices.ContainsFunc(w.hosts, isFull) {
+		return false
+	}
+	w.keptAt = w.hosts
+	for _, host := range w.keptAt {
+		ws.kept[host]++
+	}
+	return true
+}
+
+// keepsSession reports whether a connection has claimed a session.
+func (ws *watches) keepsSession(key poolKey) bool {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	w := ws.all[key]
+	return w != nil && w.keptAt != nil
+}
+
+// releaseSession lets another connection keep a session instead.
+func (ws *watches) releaseSession(w *watch) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.release(w)
+}
+
+// release is releaseSession while ws.mu is held.
+func (ws *watches) release(w *watch) {
+	for _, host := range w.keptAt {
+		ws.kept[host]--
+		if ws.kept[host] == 0 {
+			delete(ws.kept, host)
+		}
+	}
+	w.keptAt = nil
+}
+
+// update takes in what has happened since the last round.
+func (w *watch) update(hosts []string, hasLeases, frozen bool, now lease.Time) {
+	if w.written.Swap(false) {
+		w.quietAfter = now.Add(recentWrite)
+	}
+
+	// After a freeze, and at another address, the server may be any other. One look that succeeds is enough to tell.
+	moved := w.hosts != nil && !slices.Equal(w.hosts, hosts)
+	if frozen || moved {
+		w.quietAfter = max(w.quietAfter, now)
+		w.nextLook = never
+		w.failure = nil
+	}
+
+	w.hosts = hosts
+	w.hasLeases = hasLeases
+	w.frozen = frozen
+}
+
+func (w *watch) isWatched() bool { return !w.frozen && (w.hasLeases || w.quietAfter != never) }
+
+// noteLook records a look that has ended at now.
+func (w *watch) noteLook(l *look, now lease.Time) {
+	w.nextLook = now.Add(lookEvery)
+	if !l.complete {
+		return
+	}
+	if l.tryPaused {
+		w.nextTryOfPaused = l.began.Add(tryPausedEvery)
+	}
+	if l.began >= w.quietAfter {
+		w.quietAfter = never
+	}
+}

@@ -1,0 +1,133 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/periodic"
+)
+
+// readDifferencesEvery is how often the leader reads what engines have stored about lost changes. Health checks are too frequent to
+// decrypt it for each of them.
+const readDifferencesEvery = 5 * time.Second
+
+// DifferencesJob returns the job that keeps Differences up to date. It contacts no target.
+func (r *Reconciler) DifferencesJob() *periodic.Job {
+	return &periodic.Job{
+		Name: "report of lost changes", Timeout: time.Minute,
+		OnChange: true, OnlyLooks: true, DespiteFreeze: true, DespiteBreaker: true,
+		Applies: func(m *lease.Mount) bool { return r.lostChanges(m) != nil },
+		First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
+		Every:   func(*lease.Mount) time.Duration { return readDifferencesEvery },
+		Run: func(_ context.Context, m *lease.Mount, _ func() error) (lease.Time, error) {
+			return 0, r.noteDifferences(m)
+		},
+		Forget: func(gone func(mountID string) bool) { forgetIn(&r.differences, gone) },
+	}
+}
+
+// Differences returns an error for each known difference between a mount and its target, with the command that fixes it. Only the
+// leader has any.
+func (r *Reconciler) Differences() (all []error) {
+	for _, ofMount := range r.differences.Range {
+		all = append(all, ofMount.([]error)...)
+	}
+	return all
+}
+
+// lostChanges returns nil unless the target of a mount can lose changes.
+func (r *Reconciler) lostChanges(m *lease.Mount) backend.LostChanges {
+	if engine := r.backends.OfType(m.Type); engine != nil {
+		return engine.LostChanges
+	}
+	return nil
+}
+
+// noteDifferences reads what the engine of a mount has stored, for Differences.
+func (r *Reconciler) noteDifferences(m *lease.Mount) error {
+	engine := r.lostChanges(m)
+	if engine == nil { // a drill has begun
+		return nil
+	}
+	known, err := engine.KnownDifferences(r.router.BackendRequest(engines.Request{Mount: m}))
+	if err != nil {
+		return err
+	}
+
+	program := "leasehold "
+	r.replica.Read(func(v *fsm.View) {
+		if ns := v.Namespace(m.Namespace); ns != nil && ns.Path != "" {
+			program = "VAULT_NAMESPACE=" + ns.Path + " " + program
+		}
+	})
+
+	var problems []error
+	for _, d := range known {
+		commands := program + strings.Join(d.Commands, ", or "+program)
+		problems = append(problems, fmt.Errorf("%s: %s. Finish any restore or replay first, then run: %s", m.Path, d.Text, commands))
+	}
+	r.differences.Store(m.ID, problems)
+	return nil
+}
+
+var errRestored = errors.New("the state was restored from a snapshot")
+
+// compareLostChanges has the engine look for lost changes, and with fix repair them. valid reports whether the state is still the
+// one with which the comparison began, and is not on hold.
+func (r *Reconciler) compareLostChanges(ctx context.Context, engine *backend.Spec, report *Report, fix bool, valid func() bool) error {
+	m := report.Mount
+	round := r.router.Round(ctx, m, func() error {
+		if !valid() {
+			return errRestored
+		}
+		return ctx.Err()
+	})
+	round.Warn = func(path, text string) {
+		r.log.Warn("a comparison has a warning", "mount", m.Path, "path", path, "warning", text)
+	}
+
+	result, err := engine.LostChanges.Reconcile(ctx, round, fix)
+	if err != nil {
+		return lease.UpstreamError(err)
+	}
+	report.Differences, report.Warnings = result.Differences, result.Warnings
+
+	// Whoever has fixed something expects the problem to be gone when the command returns.
+	return r.noteDifferences(m)
+}
+
+// endedLogins returns the differences of a report that are orphans too, by name.
+func endedLogins(report *Report) map[string]backend.Difference {
+	ended := map[string]backend.Difference{}
+	for _, d := range report.Differences {
+		if d.Kind == backend.EndedLogin {
+			ended[d.Account] = d
+		}
+	}
+	return ended
+}
+
+// withRepairs adds to the error of a comparison that it has changed the target before it failed.
+func withRepairs(err error, report *Report) error {
+	fixed := 0
+	for _, d := range report.Differences {
+		if d.Fixed {
+			fixed++
+		}
+	}
+	own, ok := errors.AsType[*lease.Error](err)
+	if fixed == 0 || !ok {
+		return err
+	}
+
+	extended := *own
+	extended.Message += fmt.Sprintf("; before that, %d of the logins were fixed at the servers that responded", fixed)
+	return &extended
+}
