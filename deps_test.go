@@ -74,7 +74,7 @@ var allowedImports = map[string][]string{
 	"internal/seal":           {"internal/textfile"},
 	"internal/simnet":         {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
-	"internal/telemetry":      {},
+	"internal/telemetry":      {"internal/dial"},
 	"internal/testseed":       {},
 	"internal/testsize":       {},
 	"internal/textfile":       {"internal/lease/charset"},

@@ -22,7 +22,9 @@ func (n *Node) openTracer(ctx context.Context) (*telemetry.Tracer, error) {
 	if !export.On {
 		return nil, nil
 	}
-	return telemetry.OpenTracer(ctx, telemetry.TracerConfig{Export: export, Node: c.NodeID, Version: n.machine.Version, Log: log})
+	return telemetry.OpenTracer(ctx, telemetry.TracerConfig{
+		Export: export, Node: c.NodeID, Version: n.machine.Version, Log: log, Dialer: n.machine.Dialer,
+	})
 }
 
 // closeTracer sends the remaining traces. An unreachable collector does not prevent the stop.

@@ -21,7 +21,6 @@ import (
 const (
 	dialTimeout      = 5 * time.Second
 	handshakeTimeout = 5 * time.Second
-	idleTimeout      = time.Minute
 	maxHeaderBytes   = 32 << 10
 	maxIdlePerHost   = 4
 	maxConnsPerHost  = 64
@@ -69,7 +68,7 @@ func NewHTTPClient(t *http.Transport) *http.Client {
 	t.ForceAttemptHTTP2 = true
 	t.DisableCompression = true // a small compressed response could exceed its limit
 	t.MaxResponseHeaderBytes = maxHeaderBytes
-	t.IdleConnTimeout = idleTimeout
+	dial.DropSilentConnections(t)
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 

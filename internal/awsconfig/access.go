@@ -26,7 +26,6 @@ const (
 	defaultRegion   = "us-east-1"
 	dialTimeout     = 5 * time.Second
 	responseTimeout = time.Minute // from the end of a request to the start of its response
-	idleTimeout     = 30 * time.Second
 )
 
 // Access says how to reach a service. What is empty comes from the SDK's usual sources.
@@ -70,8 +69,9 @@ func (a Access) Load(ctx context.Context, dialer dial.Dialer) (conf awssdk.Confi
 		TLSHandshakeTimeout:   dialTimeout,
 		ResponseHeaderTimeout: responseTimeout,
 		ExpectContinueTimeout: time.Second,
-		IdleConnTimeout:       idleTimeout,
 	}
+	dial.DropSilentConnections(transport)
+
 	conf.Region = cmp.Or(conf.Region, defaultRegion)
 	conf.HTTPClient = &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

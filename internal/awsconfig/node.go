@@ -55,5 +55,6 @@ type metadataClient struct{ *imds.Client }
 func withDialer(client *awshttp.BuildableClient, dialer dial.Dialer, timeout time.Duration) *awshttp.BuildableClient {
 	return client.WithTransportOptions(func(t *http.Transport) {
 		t.DialContext = dial.Func(dialer, dial.Options{Timeout: timeout, KeepAlive: awshttp.DefaultDialKeepAliveTimeout})
+		dial.DropSilentConnections(t)
 	})
 }

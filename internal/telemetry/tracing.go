@@ -18,6 +18,10 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 const (
@@ -30,6 +34,7 @@ type TracerConfig struct {
 	Export        ExportSettings
 	Node, Version string
 	Log           *slog.Logger
+	Dialer        dial.Dialer // for OTLP over HTTP
 }
 
 // Tracer sends traces of requests to a collector. A nil Tracer is disabled: it creates and sends nothing. Safe for
@@ -44,7 +49,7 @@ var exportLog atomic.Pointer[slog.Logger]
 
 // OpenTracer does not connect yet: if the collector is unavailable, a line is logged from time to time.
 func OpenTracer(ctx context.Context, cfg TracerConfig) (*Tracer, error) {
-	exporter, err := cfg.Export.exporter(ctx)
+	exporter, err := cfg.Export.exporter(ctx, cfg.Dialer)
 	if err != nil {
 		return nil, fmt.Errorf("open the exporter of traces: %w", err)
 	}
@@ -69,16 +74,22 @@ func OpenTracer(ctx context.Context, cfg TracerConfig) (*Tracer, error) {
 }
 
 // exporter returns an exporter for the requested protocol.
-func (w ExportSettings) exporter(ctx context.Context) (sdk.SpanExporter, error) {
-	switch {
-	case w.grpc && w.endpoint != "":
-		return otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(w.endpoint))
-	case w.grpc:
-		return otlptracegrpc.New(ctx)
-	case w.endpoint != "":
-		return otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(withTracePath(w.endpoint)))
+func (w ExportSettings) exporter(ctx context.Context, dialer dial.Dialer) (sdk.SpanExporter, error) {
+	if w.grpc {
+		// These pings are sent only during an export: collectors close a connection that is pinged while idle.
+		pings := grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: dial.PingAfter, Timeout: dial.PingTimeout})
+		options := []otlptracegrpc.Option{otlptracegrpc.WithDialOption(pings)}
+		if w.endpoint != "" {
+			options = append(options, otlptracegrpc.WithEndpointURL(w.endpoint))
+		}
+		return otlptracegrpc.New(ctx, options...)
 	}
-	return otlptracehttp.New(ctx)
+
+	options := []otlptracehttp.Option{otlptracehttp.WithHTTPClient(exportClient(dialer))}
+	if w.endpoint != "" {
+		options = append(options, otlptracehttp.WithEndpointURL(withTracePath(w.endpoint)))
+	}
+	return otlptracehttp.New(ctx, options...)
 }
 
 // withTracePath adds the default path of traces to a collector's address without a path.

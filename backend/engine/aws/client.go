@@ -29,7 +29,6 @@ const (
 	callTimeout    = 30 * time.Second // for a call with its retries
 	attemptTimeout = 10 * time.Second // for one attempt
 	dialTimeout    = 5 * time.Second
-	idleTimeout    = time.Minute
 	maxRetryPause  = 3 * time.Second
 	maxResponse    = 1 << 20 // bytes
 	maxConnections = 64      // per host
@@ -68,8 +67,9 @@ func newClients(dialer dial.Dialer) *clients {
 		ForceAttemptHTTP2:     true,
 		MaxIdleConnsPerHost:   maxConnections / 4,
 		MaxConnsPerHost:       maxConnections,
-		IdleConnTimeout:       idleTimeout,
 	}
+	dial.DropSilentConnections(transport)
+
 	return &clients{dialer: dialer, transport: transport, http: &http.Client{
 		Transport:     bounded{transport},
 		Timeout:       attemptTimeout,
