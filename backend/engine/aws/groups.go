@@ -80,13 +80,18 @@ func (s *session) groupPolicies(ctx context.Context, group string) (documents, a
 	return documents, arns, nil
 }
 
-// merge combines several policies into one with all statements, in order. A single policy stays unchanged.
+// merge combines several policies into one with all statements, in order. The result has no white space, which would count
+// towards the size that STS allows.
 func merge(documents []string) (string, error) {
 	if len(documents) == 0 {
 		return "", nil
 	}
 	if len(documents) == 1 {
-		return documents[0], nil
+		var compact bytes.Buffer
+		if err := json.Compact(&compact, []byte(documents[0])); err != nil {
+			return "", notMerged(err)
+		}
+		return compact.String(), nil
 	}
 	all := struct {
 		Version   string

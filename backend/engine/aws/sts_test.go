@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -210,4 +211,12 @@ func TestGroupsWithoutPolicyGiveNoSession(t *testing.T) {
 			t.Errorf("got %v and the sessions %+v, want a refusal", err, m.server.Sessions())
 		}
 	})
+}
+
+// IAM keeps a group's policy as it was written, and STS counts white space towards the size of a session's policy.
+func TestASinglePolicyLosesItsWhiteSpace(t *testing.T) {
+	got, err := aws.Merge([]string{strings.ReplaceAll(document, ",", ",\n    ")})
+	if err != nil || got != document {
+		t.Errorf("got %q, %v; want %q", got, err, document)
+	}
 }
