@@ -42,6 +42,22 @@ func WaitingUrgently(err error) error { return Waiting(urgentError{err}) }
 // IsUrgent reports whether err is marked by WaitingUrgently.
 func IsUrgent(err error) bool { return errors.As(err, new(urgentError)) }
 
+// MaxThrottlePause limits the pause that a target can request with an error that is marked by Throttled.
+const MaxThrottlePause = time.Minute
+
+type throttledError struct{ err error }
+
+func (e throttledError) Error() string { return e.err.Error() }
+func (e throttledError) Unwrap() error { return e.err }
+
+// Throttled marks an error of Destroy: the target gets more calls than it allows. All revocations at the endpoint pause briefly, for as
+// long as RetryAfter says if it marks the error too. The lease keeps its attempts. Unlike with Waiting, the response does not show that
+// revocations work, since a gateway may throttle in front of a target that is down: the circuit breaker stays as it is.
+func Throttled(err error) error { return throttledError{err} }
+
+// IsThrottled reports whether err is marked by Throttled.
+func IsThrottled(err error) bool { return errors.As(err, new(throttledError)) }
+
 type refusalError struct{ err error }
 
 func (e refusalError) Error() string { return e.err.Error() }

@@ -18,11 +18,13 @@
 //   - The connections of a mount take turns for its slots and its rate, and each has its own queue, circuit breaker and batches
 //     (lease.Endpoint).
 //   - While a target is down, most of its leases only have to wait (L5). After five failures in a row the circuit breaker of its endpoint
-//     opens. The target is then probed with one call at a time, at most five minutes apart, until it responds. Then everything
-//     that waits becomes due at once, irrevocable leases too. Only failures of the target count: not permanent errors, not errors
-//     before the call, and not failures of leases that are irrevocable already. The state records whether a breaker is open
-//     (lease.Mount.Outages), so that the next leader begins with a probe.
+//     opens. The target is then probed with one call at a time, at most five minutes apart, until it responds to a call that began
+//     after that. Then everything that waits becomes due at once, irrevocable leases too. Only failures of the target count: not
+//     permanent errors, not errors before the call, and not failures of leases that are irrevocable already. The state records
+//     whether a breaker is open (lease.Mount.Outages), so that the next leader begins with a probe.
 //   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
+//   - Neither does a lease whose target throttles (backend.Throttled), and it closes no breaker either. The endpoint pauses, for a
+//     minute at most, and gets fewer calls at a time until they succeed again. Leases that are revoked by force do not wait for that.
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.

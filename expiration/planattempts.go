@@ -74,6 +74,7 @@ func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit i
 
 // attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first. While the circuit breaker
 // is open, these are only the leases revoked by force, which need one attempt whatever the result, and those that users requested.
+// A throttle holds back all but the former.
 func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) (leases []*lease.Lease) {
 	if limit <= 0 {
 		return nil
@@ -86,17 +87,35 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 		scanned++
 		return len(leases) < limit && scanned < maxScan
 	})
+
 	if !busy.isOpen(e) {
-		leases = append(leases, due(now, v, busy, e, limit)...)
+		leases = append(leases, dueWithinThrottle(now, v, busy, e, limit)...)
 		slices.SortFunc(leases, byDue)
 		return leases[:min(len(leases), limit)]
 	}
+
+	limit = min(limit, busy.throttleAt(e).room(now, busy.Calls[e]))
 	for _, id := range busy.Targets[e].RequestedRetries {
 		if l := v.Lease(id); len(leases) < limit && waits(l, now) && !l.Ending.Force && !busy.has(l) {
 			leases = append(leases, l)
 		}
 	}
 	return leases
+}
+
+// dueWithinThrottle is due for as many leases as the endpoint's throttle allows.
+func dueWithinThrottle(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
+	th := busy.throttleAt(e)
+	limit = min(limit, th.room(now, busy.Calls[e]))
+
+	// While nothing gets through, the single attempt is chosen like a probe. Otherwise leases that are throttled for reasons of their
+	// own would keep the others waiting for one pause each.
+	if limit > 0 && th.window == 1 && th.pauses > 0 {
+		if fresh := untried(now, v, busy, e, busy.Targets[e]); fresh != nil {
+			return []*lease.Lease{fresh}
+		}
+	}
+	return due(now, v, busy, e, limit)
 }
 
 func byDue(a, b *lease.Lease) int {
@@ -127,7 +146,7 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit 
 // probe returns the lease for the next probe of a target that does not respond, nil for none. It prefers a lease that was never
 // tried. Any other lease has to wait until t.ProbeAt.
 func probe(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *Target) *lease.Lease {
-	if now < t.ProbeAt && !t.EarlyProbe {
+	if (now < t.ProbeAt && !t.EarlyProbe) || now < t.throttle.until {
 		return nil
 	}
 	if fresh := untried(now, v, busy, e, t); fresh != nil {

@@ -31,6 +31,7 @@ func planTargets(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress) {
 		if t.Open {
 			todo.wakeAt(now, t.ProbeAt)
 		}
+		todo.wakeAt(now, t.throttle.until)
 		if todo.Report == nil && !busy.Reporting {
 			todo.Report = report(t, m, e.Connection)
 		}

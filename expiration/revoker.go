@@ -24,7 +24,7 @@ const maxRequestedPause = lease.IrrevocableRetry
 // revoke makes one claimed attempt, records its outcome and returns it.
 func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	l := a.lease
-	out = outcome{lease: l}
+	out = outcome{lease: l, begun: r.Now()}
 	r.State.Read(func(v *fsm.View) {
 		out.mount = v.Mount(l.MountID)
 		a.mount, a.label = out.mount, r.metrics.label(v, out.mount)
@@ -49,6 +49,8 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	}
 	out.err = err
 	switch {
+	case backend.IsThrottled(err):
+		out.verdict = throttled
 	case backend.IsWaiting(err), reached && a.refusalCounts(err):
 		out.verdict = works
 	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
@@ -111,6 +113,7 @@ func (r *run) destruction(l *lease.Lease, mount *lease.Mount, claim uint64) (*ba
 		Generation: uint64(l.Generation), Fence: lease.Fence(claim), Attempt: l.Ending.Attempts + 1,
 		ExpireTime: l.ExpireTime.Std(),
 		Internal:   internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
+		Paced: !l.Ending.Force,
 	}, nil
 }
 
@@ -184,11 +187,18 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 	if a.mount != nil {
 		conf = a.mount.Config
 	}
-	retryAfter := retryPause(conf.WithDefaults(), a.lease.Ending.Attempts, a.Rand(), cause)
+
+	// Attempts that were throttled or had to wait do not lengthen the pause after a real failure.
+	waiting := backend.IsWaiting(cause) || backend.IsThrottled(cause)
+	earlier := a.lease.Ending.Attempts
+	if !waiting {
+		earlier -= int(a.lease.Ending.Waits)
+	}
+	retryAfter := retryPause(conf.WithDefaults(), earlier, a.Rand(), cause)
 	if a.retryAtOnce {
 		retryAfter = 0
 	}
-	waiting := backend.IsWaiting(cause)
+
 	a.State.Read(func(v *fsm.View) { waiting = waiting && v.FeatureLevel() >= feature.LockWaits })
 	res, err := a.record(ctx, &command.Fail{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Error: lease.CauseText(cause),
 		RetryAfter: int64(retryAfter), Permanent: backend.IsPermanent(cause) && !a.retryAtOnce, Waiting: waiting})

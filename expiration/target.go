@@ -17,8 +17,8 @@ const maxRequestedRetries = 64
 // maxFailedPaths limits Target.FailedPaths.
 const maxFailedPaths = 64
 
-// Target is what this leadership has learned about a lease.Endpoint from its attempts: the state of its circuit breaker. Nothing is
-// known about a target that is nil.
+// Target is what this leadership has learned about a lease.Endpoint from its attempts: the state of its circuit breaker, and
+// whether it throttles. Nothing is known about a target that is nil.
 //
 // While the breaker is open, one attempt is made at a time, a probe, with growing pauses. So the other leases lose none of their
 // quick attempts to an outage. Probes prefer leases that were never tried, since leases that fail for reasons of their own must
@@ -49,6 +49,9 @@ type Target struct {
 
 	recovered  lease.Time // only a connection that recovers after this ends the pause
 	quietUntil lease.Time // the end of the pause that the target has requested
+	openedAt   lease.Time // 0 if an earlier leader has opened the breaker
+
+	throttle throttle
 }
 
 // verdict is what an attempt shows about the target.
@@ -58,12 +61,14 @@ const (
 	inconclusive verdict = iota // nothing: the target was not reached, or its refusal does not count
 	works                       // the target works
 	fails                       // as far as can be known, the target does not work
+	throttled                   // the target gets too many calls, which shows neither
 )
 
 // outcome is the result of an attempt.
 type outcome struct {
 	lease   *lease.Lease // as it was claimed
 	mount   *lease.Mount // nil: gone
+	begun   lease.Time
 	verdict verdict
 	err     error
 }
@@ -85,7 +90,13 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	}
 	conf := out.mount.Config.WithDefaults()
 	scheduled, triedBefore := probe && !t.early, out.lease.Ending.Attempts > 0
+	t.throttle.noteOutcome(now, out)
+
 	switch {
+	case out.verdict == works && t.Open && !probe && out.begun <= t.openedAt:
+		// The call was already under way when the breaker opened, so the failures are the newer evidence.
+	case out.verdict == throttled:
+		t.noteFailedPath(out.lease) // the throttle alone decides when the next attempt or probe begins
 	case out.verdict == works:
 		t.failures, t.FailedPaths = 0, nil
 		if t.Open {
@@ -113,7 +124,8 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	default:
 		t.failed(now, out)
 		if t.failures++; t.failures >= breakerFailures {
-			t.Open, t.Recovering, t.recovered = true, false, now
+			t.Open, t.Recovering = true, false
+			t.openedAt, t.recovered = now, now
 			t.pause(now.Add(retryPause(conf, t.pauses, chance, out.err)), triedBefore)
 			return opened
 		}
@@ -142,7 +154,7 @@ func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.
 func (t *Target) responded(now lease.Time) {
-	*t = Target{Recovering: true, From: now}
+	*t = Target{Recovering: true, From: now, throttle: t.throttle}
 }
 
 // beginProbe records that a probe with this lease begins. It uses up EarlyProbe, whatever its outcome will be.
@@ -151,11 +163,18 @@ func (t *Target) beginProbe(id string, now lease.Time) {
 }
 
 // idle reports whether t holds nothing worth keeping.
-func (t *Target) idle() bool { return !t.Open && !t.Recovering && t.failures == 0 }
+func (t *Target) idle() bool {
+	return !t.Open && !t.Recovering && t.failures == 0 && t.throttle == throttle{}
+}
 
 // retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it
 // is longer.
 func retryPause(conf lease.MountConfig, failures int, chance float64, err error) time.Duration {
+	// The endpoint's throttle sets the pace. If the lease's own pause grew too, the unluckiest lease would outlast the others by minutes.
+	if backend.IsThrottled(err) {
+		return max(jitteredPause(conf, 0, chance), requestedThrottlePause(err))
+	}
+
 	if backend.IsUrgent(err) {
 		failures = min(failures, 1)
 	}

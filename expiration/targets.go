@@ -32,6 +32,9 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 			delete(r.busy.Targets, e)
 			continue
 		}
+		if now >= t.throttle.until && (t.throttle.window == 0 || waitingIn(v.EndpointCounts(e)) == 0) {
+			t.throttle = throttle{}
+		}
 		if !t.Open {
 			continue
 		}
@@ -48,14 +51,15 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 // waitingIn returns the number of ended leases whose credentials are not destroyed yet.
 func waitingIn(counts fsm.Tally) int { return counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable) }
 
-// recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe.
+// recoveredInFreeze goes by the last call of any kind, since a frozen mount has no revocation that could be a probe. A revocation
+// that has succeeded without closing the breaker was already under way when it opened.
 func (r *run) recoveredInFreeze(m *lease.Mount, e lease.Endpoint, now lease.Time) bool {
 	down := m.DownAt(e.Connection)
 	if !m.IsFrozen(now) || down == nil {
 		return false
 	}
 	last, _ := r.Backends.Calls().LastAt(e)
-	return last.Result == backend.CallOK && last.Time > down.Since
+	return last.Result == backend.CallOK && last.Kind != backend.CallRevoke && last.Time > down.Since
 }
 
 // begin records that the attempt at a claimed lease begins.
@@ -101,9 +105,11 @@ func (r *run) probeRecovered(now lease.Time) {
 // noteOutcome updates what is known about the target after an attempt.
 func (r *run) noteOutcome(out outcome) {
 	e := out.lease.Endpoint()
-	if out.mount == nil || out.verdict != fails && r.busy.Targets[e] == nil {
+	worthKeeping := out.verdict == fails || out.verdict == throttled || r.busy.Targets[e] != nil
+	if out.mount == nil || !worthKeeping {
 		return
 	}
+
 	t, facts := r.target(e), endpointFacts(out.mount, e)
 	switch t.noteOutcome(r.Now(), out, r.Rand()) {
 	case opened:

@@ -33,7 +33,8 @@ type rig struct {
 	cluster   string // short ID of the test's own cluster
 	mark      string // mark of that cluster; only objects of this test contain it
 	fence     atomic.Uint64
-	virtual   bool // the test runs in a synctest bubble
+	deadline  time.Duration // of calls that are not meant to hang
+	virtual   bool          // the test runs in a synctest bubble
 	hanging   bool
 	cancelled bool
 	calls     *backend.CallLog // may be nil
@@ -47,7 +48,7 @@ func newRig(t *testing.T, h *Harness) *rig {
 	cluster := "suite-" + strings.ToLower(rand.Text()[:8])
 	return &rig{
 		T: t, Harness: h, engine: engine, clock: time.Now().Truncate(time.Second),
-		cluster: cluster, mark: backend.Mark(cluster),
+		cluster: cluster, mark: backend.Mark(cluster), deadline: callDeadline,
 	}
 }
 
@@ -138,7 +139,7 @@ func (r *rig) callContext() (context.Context, context.CancelFunc) {
 	if r.hanging && r.virtual {
 		return context.WithTimeout(context.Background(), hangDeadline)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), callDeadline)
+	ctx, cancel := context.WithTimeout(context.Background(), r.deadline)
 	switch {
 	case r.cancelled:
 		cancel()
@@ -194,7 +195,7 @@ func (r *rig) destroy(c *credential) error {
 		return r.engine.Target.Destroy(ctx, &backend.Destruction{
 			LeaseID: c.leaseID, ExternalName: c.name, Role: c.plan.Role, Mount: c.request.Mount,
 			Generation: c.generation, Fence: lease.Fence(r.index(c)), Attempt: c.attempt,
-			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store,
+			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store, Paced: true,
 		})
 	})
 }

@@ -8,6 +8,8 @@
 //	func TestConformance(t *testing.T) {
 //		backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness { … })
 //	}
+//
+// A backend that calls its target by HTTP also passes RunHTTP.
 package backendtest
 
 import (

@@ -43,6 +43,7 @@ var exerciseOperations = []operation{
 	exerciseOf("outlast an outage", 20, (*exercise).outlastOutage),
 	exerciseOf("lose one of two servers", 20, (*exercise).loseOneServer),
 	exerciseOf("throttle revocations", 25, (*exercise).throttleRevocations),
+	exerciseOf("outlast throttling", 20, (*exercise).outlastThrottling),
 	exerciseOf("lock out", 30, (*exercise).lockOut),
 	exerciseOf("pause a job", 25, (*exercise).pauseJob),
 	exerciseOf("interrupt an issuance", 35, (*exercise).interruptIssuance),

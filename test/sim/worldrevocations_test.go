@@ -33,7 +33,7 @@ func (e *exercise) failRevocation() {
 	time.Sleep(time.Second) // until AWS shows them
 	var repair func()
 	if kind == "webhook" {
-		status := pick(e.rng, []int{202, 400, 401, 403, 422, 429, 500})
+		status := pick(e.rng, []int{202, 400, 401, 403, 422, 503, 500})
 		if repair = e.override("revoke", webhook.Override{Status: status}); slices.Contains([]int{400, 403, 422}, status) {
 			attempts = 1
 		}
@@ -169,6 +169,22 @@ func (e *exercise) throttleRevocations() {
 	}
 	resume()
 	e.expectDestroyed(time.Second+dueLimit, list...)
+}
+
+// outlastThrottling revokes leases that have a single attempt each at a service that throttles. (L17)
+func (e *exercise) outlastThrottling() {
+	e.connect("webhook", quickRetries(1))
+	list := e.credentials(3)
+	pause := pick(e.rng, []time.Duration{time.Second, 3 * time.Second})
+	repair := e.override("revoke", webhook.Override{Status: pick(e.rng, []int{429, 503}), RetryAfter: pause})
+
+	e.put(revokeOwnCreds, nil)
+	time.Sleep(3 * pause)
+	irrevocable := e.get("sys/leases/count?type=irrevocable").number("data.lease_count")
+	e.checkTimed(irrevocable == 0, "throttling has made %d leases irrevocable", irrevocable)
+
+	repair()
+	e.expectDestroyed(pause+dueLimit, list...)
 }
 
 // pauseJob holds a revocation up, first by a freeze and then by a pause.

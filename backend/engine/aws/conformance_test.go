@@ -170,7 +170,7 @@ func (m *mount) mend(l *testLease) {
 // may be repeated).
 func TestS13_DestroyGoesOnWhereItStopped(t *testing.T) {
 	want := []string{
-		"ListAccessKeys", "DeleteAccessKey", "ListAttachedUserPolicies", "DetachUserPolicy", "DetachUserPolicy",
+		"DeleteAccessKey", "ListAccessKeys", "ListAttachedUserPolicies", "DetachUserPolicy", "DetachUserPolicy",
 		"ListUserPolicies", "DeleteUserPolicy", "ListGroupsForUser", "RemoveUserFromGroup", "DeleteUser",
 	}
 	synctest.Test(t, func(t *testing.T) {

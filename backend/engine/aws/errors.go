@@ -4,26 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-const (
-	maxCode = 64
-	// throttlePause is the pause after a throttled destruction if AWS names none.
-	throttlePause = 10 * time.Second
-)
+const maxCode = 64
 
 // The error codes of IAM and STS that are handled specially.
 const (
@@ -31,14 +25,16 @@ const (
 	codeExists   = "EntityAlreadyExists"
 	codeConflict = "DeleteConflict"
 	codeLimit    = "LimitExceeded"
+	// codeSignature is also the response to a signature for another region, or with a time that is off by more than some minutes.
+	codeSignature = "SignatureDoesNotMatch"
 )
 
 // keyCodes mean that AWS does not accept the access key of a call. Shortly after a key was created or deleted, some of AWS's
 // servers accept it and others do not.
-var keyCodes = []string{"InvalidClientTokenId", "UnrecognizedClientException", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AuthFailure"}
+var keyCodes = []string{"InvalidClientTokenId", "UnrecognizedClientException", "InvalidAccessKeyId", codeSignature, "AuthFailure"}
 
 // signatureCodes come with messages that quote the request.
-var signatureCodes = []string{"SignatureDoesNotMatch", "IncompleteSignature"}
+var signatureCodes = []string{codeSignature, "IncompleteSignature"}
 
 // requestCodes mean that AWS cannot fulfil the role's settings: a retry does not help.
 var requestCodes = []string{codeAbsent, codeLimit, "MalformedPolicyDocument", "PackedPolicyTooLarge", "PolicyNotAttachable",
@@ -54,6 +50,9 @@ type failure struct {
 	detail string        // the message of AWS or of the connection, for the log only (T24, malicious targets)
 	pause  time.Duration // requested by AWS; 0: none
 	cause  error
+
+	status    int // of the response; 0: there was none
+	throttled bool
 }
 
 func (f *failure) Error() string { return f.text }
@@ -67,7 +66,11 @@ func (f *failure) rejectsOnlyThisCall() bool {
 
 // newFailure converts an error of the SDK, whose own texts are long and may quote secrets.
 func newFailure(action string, err error, secrets []string) *failure {
-	f := &failure{action: action, cause: err}
+	f := &failure{action: action, cause: err, throttled: isThrottling(err)}
+	if response := responseOf(err); response != nil {
+		f.status, f.pause = response.StatusCode, askedPause(response)
+	}
+
 	var api smithy.APIError
 	var send *smithyhttp.RequestSendError
 	var garbled *smithy.DeserializationError
@@ -76,15 +79,13 @@ func newFailure(action string, err error, secrets []string) *failure {
 	case errors.As(err, &api):
 		f.code = strings.ToValidUTF8(cut(backend.Scrub(api.ErrorCode(), secrets), maxCode), "")
 		f.reason = fmt.Sprintf("AWS responded with %s to %s", f.code, action)
-		var httpErr *smithyhttp.ResponseError
-		f.denied = errors.As(err, &httpErr) && httpErr.HTTPStatusCode() >= 400 && httpErr.HTTPStatusCode() < 500
+		f.denied = f.status >= 400 && f.status < 500
 		message = api.ErrorMessage()
 		if slices.Contains(signatureCodes, f.code) {
 			message = ""
 		}
-		if f.pause = askedPause(err); f.pause == 0 && throttled(f.code) {
-			f.pause = throttlePause
-		}
+	case f.throttled:
+		f.reason = fmt.Sprintf("AWS, or a proxy in front of it, responded with status %d to %s", f.status, action)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		f.reason = "AWS did not respond to " + action + " in time"
 	case errors.As(err, &send):
@@ -122,29 +123,6 @@ func withoutURL(err error) error {
 		return e.Err
 	}
 	return err
-}
-
-// askedPause returns the pause that the response requests, in seconds or milliseconds. It is limited, because the user exists as
-// long as its destruction waits.
-func askedPause(err error) time.Duration {
-	var httpErr *smithyhttp.ResponseError
-	if !errors.As(err, &httpErr) || httpErr.Response == nil || httpErr.Response.Response == nil {
-		return 0
-	}
-	read := func(header http.Header, name string, unit time.Duration) time.Duration {
-		n, err := strconv.ParseUint(header.Get(name), 10, 31)
-		if err != nil {
-			return 0
-		}
-		return min(time.Duration(n)*unit, lease.IrrevocableRetry)
-	}
-	header := httpErr.Response.Header
-	return max(read(header, "Retry-After", time.Second), read(header, "X-Amz-Retry-After", time.Millisecond))
-}
-
-func throttled(code string) bool {
-	_, ok := retry.DefaultThrottleErrorCodes[code]
-	return ok
 }
 
 // codeOf returns AWS's error code of a call, "" if there is none.
@@ -203,8 +181,10 @@ func callerError(err error) error {
 		e.Message += ": the ttl is longer than the role's maximum session duration at AWS: ask for less, or raise that"
 	case f.code == codeLimit && f.action == "iam:CreateAccessKey":
 		e.Message += ": the user has two access keys already: delete the one that is not in use"
+	case f.code == codeSignature:
+		e.Message += ": check the secret key and the region of config/root, and this node's clock"
 	case slices.Contains(keyCodes, f.code):
-		e.Message += ": it does not know the access key of config/root"
+		e.Message += ": it does not know the access key of config/root, at least in that region"
 	case accessDenied(f):
 		e.Message += ": the credentials of config/root are not allowed to do this"
 	}
@@ -218,8 +198,10 @@ func destroyError(err error) error {
 	if !ok {
 		return err
 	}
-	if f.pause > 0 {
-		err = backend.RetryAfter(f, f.pause)
+
+	err = outgoing.MarkDestroyError(err, f.status, f.pause)
+	if f.throttled {
+		err = backend.Throttled(err)
 	}
 	if f.rejectsOnlyThisCall() {
 		err = backend.Refusal(err)

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"crypto/x509"
 	"io"
 	"time"
 
@@ -9,6 +10,13 @@ import (
 
 // Hurry sets all pauses between retries.
 func (b *Backend) Hurry(d time.Duration) { b.pace = pace{d, d, d} }
+
+// Trust makes the engine accept only the server with this certificate.
+func (b *Backend) Trust(certificate *x509.Certificate) {
+	roots := x509.NewCertPool()
+	roots.AddCert(certificate)
+	b.clients.transport.TLSClientConfig.RootCAs = roots
+}
 
 // Name returns the name that a template gives; token: for a federated user.
 func Name(template, display, role string, token bool, mark, random string, rand io.Reader) string {

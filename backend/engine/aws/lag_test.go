@@ -179,10 +179,10 @@ func TestThrottling(t *testing.T) {
 		for _, test := range []struct {
 			after int
 			want  time.Duration
-		}{{0, 10 * time.Second}, {7, 7 * time.Second}, {100_000, time.Hour}} {
+		}{{0, 0}, {7, 7 * time.Second}, {100_000, time.Hour}} {
 			m.server.Plant(awstest.Fault{Kind: awstest.Throttle, After: test.after})
 			err := m.destroy(t.Context(), m.engine, l)
-			if backend.RequestedPause(err) != test.want || backend.IsPermanent(err) {
+			if backend.RequestedPause(err) != test.want || backend.IsPermanent(err) || !backend.IsThrottled(err) {
 				t.Errorf("asked to wait %d s: got %v with a pause of %v, want %v", test.after, err, backend.RequestedPause(err), test.want)
 			}
 			m.server.Heal()
@@ -193,7 +193,7 @@ func TestThrottling(t *testing.T) {
 		m.server.Plant(awstest.Fault{Kind: awstest.Throttle, Times: 1})
 		m.end(l)
 		m.server.Heal()
-		if calls := m.server.Calls(); calls[1] != "ListAccessKeys" || calls[2] == "ListAccessKeys" {
+		if calls := m.server.Calls(); calls[1] != "DeleteAccessKey" || calls[2] == "DeleteAccessKey" {
 			t.Errorf("calls %v, want the first one twice", calls)
 		}
 		m.server.Forget()
@@ -285,7 +285,7 @@ func TestNoConnection(t *testing.T) {
 		l, _ := m.issue("creds/full", nil)
 		m.server.Close()
 		err := m.destroy(t.Context(), m.engine, l)
-		if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "no connection to AWS for iam:ListAccessKeys") {
+		if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "no connection to AWS for iam:DeleteAccessKey") {
 			t.Errorf("destroy: %v", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Nanosecond)

@@ -26,6 +26,8 @@ type session struct {
 	root    *root
 	version backend.Version
 	client  *client
+
+	deletion *deletion // nil unless the session is for a paced destruction
 }
 
 // open returns a session. It does not connect.
@@ -63,10 +65,16 @@ func (s *session) load(ctx context.Context) (changed bool, err error) {
 	return changed, nil
 }
 
-// call makes a call. If the key is refused, it retries with a newer key, or with the same one if that is new.
+// call makes a call, with all its retries.
 func call[T any](ctx context.Context, s *session, action string, do func(ctx context.Context, c *client) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
+	return step(ctx, s.deletion, func() (T, error) { return callWithValidKey(ctx, s, action, do) })
+}
+
+// callWithValidKey makes a call. If the key is refused, it retries with a newer key, or with the same one if that is new.
+func callWithValidKey[T any](ctx context.Context, s *session, action string, do func(context.Context, *client) (T, error)) (T, error) {
 	var none T
 	for try := 1; ; try++ {
 		if ctx.Err() != nil {
@@ -109,11 +117,13 @@ func pause(ctx context.Context, d time.Duration) bool {
 // callIAM makes a call to IAM. name is the method's name, as in IAM permissions.
 func callIAM[I, O any](ctx context.Context, s *session, name string,
 	method func(*iam.Client, context.Context, *I, ...func(*iam.Options)) (*O, error), in *I, options ...func(*iam.Options)) (*O, error) {
+	options = append(options, func(o *iam.Options) { o.Retryer = s.deletion.retryer(o.Retryer) })
 	return call(ctx, s, "iam:"+name, func(ctx context.Context, c *client) (*O, error) { return method(c.iam, ctx, in, options...) })
 }
 
 // callSTS makes one call to STS.
 func callSTS[I, O any](ctx context.Context, s *session, name string,
 	method func(*sts.Client, context.Context, *I, ...func(*sts.Options)) (*O, error), in *I) (*O, error) {
-	return call(ctx, s, "sts:"+name, func(ctx context.Context, c *client) (*O, error) { return method(c.sts, ctx, in) })
+	retries := func(o *sts.Options) { o.Retryer = s.deletion.retryer(o.Retryer) }
+	return call(ctx, s, "sts:"+name, func(ctx context.Context, c *client) (*O, error) { return method(c.sts, ctx, in, retries) })
 }

@@ -58,6 +58,10 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if err != nil {
 		return destroyError(err)
 	}
+
+	if d.Paced {
+		s.deletion = new(deletion)
+	}
 	if err := s.endUser(ctx, d, k); err != nil {
 		return destroyError(err)
 	}

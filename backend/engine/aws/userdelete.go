@@ -56,14 +56,19 @@ func (u *user) empty(ctx context.Context, k *leaseData) error {
 	return u.leaveGroups(ctx, k.Role.Groups)
 }
 
-// deleteKeys deletes the user's access keys. It includes the known one even if IAM does not list it.
+// deleteKeys deletes the user's access keys. The known one comes first, so that it stops working even if no other call gets through.
 func (u *user) deleteKeys(ctx context.Context, known string) error {
+	deleteKey := func(id string) error { return u.deleteKey(ctx, id) }
+	if err := each(optional(known), deleteKey); err != nil {
+		return err
+	}
+
 	list, err := u.keys(ctx)
 	if err := ignoreAbsent(err); err != nil {
 		return err
 	}
 	ids := idsOf(list, func(k types.AccessKeyMetadata) *string { return k.AccessKeyId })
-	return each(append(ids, optional(known)...), func(id string) error { return u.deleteKey(ctx, id) })
+	return each(ids, deleteKey)
 }
 
 // detachPolicies detaches managed policies. It includes the known ones even if IAM does not list them.

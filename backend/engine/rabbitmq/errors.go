@@ -30,6 +30,7 @@ const (
 // response is a response of the management API. As an error, it is one that was not expected.
 type response struct {
 	status int
+	header http.Header
 	body   []byte
 }
 
@@ -90,6 +91,8 @@ func (a *response) explain() explained {
 		return `the user has the tag protected: remove that with "rabbitmqctl set_user_tags"`
 	case a.status == http.StatusBadRequest && a.says("invalid_regexp"):
 		return "the broker rejects a regular expression: correct the role"
+	case a.status == http.StatusTooManyRequests:
+		return "the broker, or a proxy in front of it, limits the rate of calls (status 429)"
 	case a.status/100 == 3:
 		return "the response is a redirect, which is not followed: write its destination as connection_uri"
 	case a.status/100 == 2, a.status == http.StatusNotFound, a.status == http.StatusMethodNotAllowed:

@@ -149,7 +149,7 @@ func (s *session) send(ctx context.Context, method, path string, body []byte, li
 	if int64(len(data)) > limit {
 		return nil, explained(fmt.Sprintf("the broker's response is longer than %d bytes", limit))
 	}
-	return &response{resp.StatusCode, data}, nil
+	return &response{status: resp.StatusCode, header: resp.Header, body: data}, nil
 }
 
 // scrub returns a text from outside without the account's passwords. more are those that the session does not know.

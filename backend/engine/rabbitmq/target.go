@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -157,6 +158,9 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	failure := s.failure("delete the user", err)
 	if explain(err) == notAdministrator {
 		return backend.Permanent(backend.Unusable(failure))
+	}
+	if a, ok := errors.AsType[*response](err); ok {
+		return outgoing.MarkDestroyError(failure, a.status, outgoing.RetryAfter(a.header, time.Now()))
 	}
 	return failure
 }

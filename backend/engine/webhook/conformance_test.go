@@ -1,6 +1,8 @@
 package webhook_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
@@ -39,4 +41,16 @@ func TestConformance(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHTTPFaults(t *testing.T) {
+	backendtest.RunHTTP(t, func(t *testing.T, front *backendtest.Front) *backendtest.Harness {
+		s := newService(t, front.Dialer, func(_ *testing.T, _ *dialtest.Dialer, h http.Handler) *httptest.Server { return front.Serve(h) })
+		m := forServiceVia(t, front.Dialer, s.srv)
+		return &backendtest.Harness{
+			Backend: m.engine,
+			Request: func() *backend.Request { return m.request(backend.Read, "creds/ci", nil) },
+			Living:  s.living,
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -157,10 +158,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if a.status == http.StatusConflict {
 		err = backend.Stale(err)
 	}
-	if pause := a.pause(b.now()); pause > 0 {
-		return backend.RetryAfter(err, pause)
-	}
-	return err
+	return outgoing.MarkDestroyError(err, a.status, outgoing.RetryAfter(a.header, b.now()))
 }
 
 // destroyError returns the error of a revoke call without a response: permanent if an operator must change the configuration,
@@ -274,17 +272,4 @@ func statusText(status int) string {
 		return strconv.Itoa(status) + " " + text
 	}
 	return strconv.Itoa(status)
-}
-
-// pause returns the pause that the service requests in Retry-After, in seconds or as a date. The object exists as long as its
-// lease waits, so the pause is limited to the one between slow retries.
-func (a *response) pause(now time.Time) time.Duration {
-	value := a.header.Get("Retry-After")
-	var d time.Duration
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
-		d = time.Duration(seconds) * time.Second
-	} else if at, err := http.ParseTime(value); err == nil {
-		d = at.Sub(now)
-	}
-	return min(max(d, 0), lease.IrrevocableRetry)
 }

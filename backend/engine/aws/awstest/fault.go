@@ -92,6 +92,11 @@ func (s *Server) meet(action string) met {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := met{action: action, words: s.words, onHang: s.onHang}
+	if s.limit != nil && !s.limit.allows(time.Now()) {
+		found.kind = Throttle
+		return found
+	}
+
 	for _, f := range s.faults {
 		if f.Action != "" && f.Action != action {
 			continue

@@ -53,6 +53,7 @@ type Server struct {
 	pageSize int
 	userPath string // of the users that the operator may manage; "": all
 	faults   []*planted
+	limit    *rateLimit // nil: none
 	words    string
 	onHang   func()
 	healed   chan struct{}

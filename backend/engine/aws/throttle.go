@@ -1,0 +1,103 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// firstStepPause is the first pause before a throttled step of a deletion is repeated. It doubles up to maxRetryPause.
+const firstStepPause = 200 * time.Millisecond
+
+// deletion is the progress of one attempt to delete a user, which decides what a throttled call leads to.
+//
+// A deletion takes seven calls or more, and the next attempt begins again with the first. If every throttled call ended its attempt, a
+// low rate would be spent on first steps, and no user would ever be gone. So only a throttled first call ends the attempt, which makes
+// the leader slow down. Once AWS has served a call, the attempt waits and repeats the step.
+type deletion struct {
+	begun     bool     // a call was not throttled
+	throttled *failure // the last call that was throttled and waited for; nil: none
+}
+
+// step makes one call of the deletion. A nil deletion makes the call once.
+func step[T any](ctx context.Context, d *deletion, call func() (T, error)) (T, error) {
+	if d == nil {
+		return call()
+	}
+
+	pauses := backoff.New(firstStepPause, maxRetryPause)
+	for {
+		out, err := call()
+		f, failed := errors.AsType[*failure](err)
+		switch {
+		case failed && ctx.Err() != nil && d.throttled != nil:
+			return out, d.throttled // the time has gone into waiting, so this is no sign that AWS hangs
+		case !failed || !f.throttled:
+			d.begun = true
+			return out, err
+		case !d.begun || f.pause > maxRetryPause:
+			return out, err
+		}
+
+		d.throttled = f
+		if !pause(ctx, max(f.pause, pauses.Next())) {
+			return out, err
+		}
+	}
+}
+
+// retryer returns the SDK's retryer for the calls of a deletion, which leaves throttling to step. The SDK would ignore Retry-After, and
+// use up the quota of retries that issuances need. A nil deletion changes nothing.
+func (d *deletion) retryer(usual awssdk.Retryer) awssdk.Retryer {
+	if d == nil {
+		return usual
+	}
+	return exceptThrottling{usual}
+}
+
+type exceptThrottling struct{ awssdk.Retryer }
+
+func (r exceptThrottling) IsErrorRetryable(err error) bool {
+	return !isThrottling(err) && r.Retryer.IsErrorRetryable(err)
+}
+
+// isThrottling reports whether an error of the SDK asks the caller to slow down. AWS says so with a code, a proxy with a status.
+func isThrottling(err error) bool {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
+		if _, listed := retry.DefaultThrottleErrorCodes[api.ErrorCode()]; listed {
+			return true
+		}
+	}
+
+	response := responseOf(err)
+	return response != nil && outgoing.Throttles(response.StatusCode, askedPause(response))
+}
+
+// responseOf returns the response that an error of the SDK is about, nil if there was none.
+func responseOf(err error) *http.Response {
+	if e, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && e.Response != nil {
+		return e.Response.Response
+	}
+	return nil
+}
+
+// askedPause returns the pause that a response requests, in the standard header or in that of AWS. It is limited, because the user
+// exists as long as its destruction waits.
+func askedPause(response *http.Response) time.Duration {
+	pause := outgoing.RetryAfter(response.Header, time.Now())
+	if milliseconds, err := strconv.ParseUint(response.Header.Get("X-Amz-Retry-After"), 10, 31); err == nil {
+		pause = max(pause, time.Duration(milliseconds)*time.Millisecond)
+	}
+	return min(pause, lease.IrrevocableRetry)
+}

@@ -1,0 +1,84 @@
+package expiration
+
+import (
+	"math"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The pause of an endpoint whose target throttles without saying for how long. It doubles while nothing gets through.
+const (
+	firstThrottlePause   = 100 * time.Millisecond
+	longestThrottlePause = 10 * time.Second
+)
+
+// throttle slows down the attempts at an endpoint whose target limits its rate. Each throttled attempt pauses the endpoint and halves
+// the number of attempts that may run at once, and each other one raises that number by one. So the leader finds the target's rate, and
+// does not use it up with calls that are refused. The zero throttle limits nothing.
+type throttle struct {
+	until  lease.Time // no attempt begins before this
+	window int        // how many attempts may run at once; 0: as many as the mount allows
+	pauses int        // since the last attempt that was not throttled
+}
+
+// noteOutcome updates th after an attempt.
+func (th *throttle) noteOutcome(now lease.Time, out outcome) {
+	concurrency := out.mount.Config.WithDefaults().RevokeConcurrency
+	if out.verdict != throttled {
+		th.speedUp(concurrency)
+		return
+	}
+
+	if th.window == 0 {
+		th.window = concurrency
+	}
+	th.window = max(th.window/2, 1)
+
+	// Attempts that are throttled together make one pause.
+	pause := requestedThrottlePause(out.err)
+	if now >= th.until {
+		pause = max(pause, backoff.Delay(firstThrottlePause, longestThrottlePause, th.pauses))
+		th.pauses++
+	}
+	th.until = max(th.until, now.Add(pause))
+}
+
+// speedUp allows one more attempt at a time. It does not end a pause, since the attempt that got through may have begun before it.
+func (th *throttle) speedUp(concurrency int) {
+	th.pauses = 0
+	if th.window == 0 {
+		return
+	}
+
+	th.window++
+	if th.window >= concurrency {
+		th.window = 0
+	}
+}
+
+// room returns how many more attempts may begin at now, while so many calls are running.
+func (th throttle) room(now lease.Time, calls int) int {
+	switch {
+	case now < th.until:
+		return 0
+	case th.window == 0:
+		return math.MaxInt
+	}
+	return max(th.window-calls, 0)
+}
+
+// requestedThrottlePause returns the pause that a target has requested with a throttled attempt, within its bound.
+func requestedThrottlePause(err error) time.Duration {
+	return min(backend.RequestedPause(err), backend.MaxThrottlePause)
+}
+
+// throttleAt returns the throttle of an endpoint.
+func (p *InProgress) throttleAt(e lease.Endpoint) throttle {
+	if t := p.Targets[e]; t != nil {
+		return t.throttle
+	}
+	return throttle{}
+}

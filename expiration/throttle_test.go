@@ -1,0 +1,189 @@
+package expiration_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/expiration"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+var errThrottled = backend.Throttled(errors.New("too many requests"))
+
+// destroyer is a backend whose Destroy is a function of the lease's ID.
+type destroyer struct {
+	*fake.Backend
+	destroy func(leaseID string) error
+}
+
+func (d destroyer) Destroy(_ context.Context, of *backend.Destruction) error {
+	return d.destroy(of.LeaseID)
+}
+
+// leadWith runs a leader whose calls go to destroy.
+func (r *rig) leadWith(destroy func(leaseID string) error) {
+	r.must(&command.SetFeatureLevel{Level: feature.LockWaits})
+	r.lead(2, func(cfg *expiration.Config) {
+		cfg.Backends = backend.NewRegistry(r.backend.With(destroyer{r.backend, destroy}))
+	})
+}
+
+// endSoon creates n leases below a path that end in a second.
+func (r *rig) endSoon(path string, n int) {
+	for i := range n {
+		r.target(id(path, i), time.Second)
+	}
+}
+
+func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
+	bubble(t, func(r *rig) {
+		var calls, failures atomic.Int32
+		var down atomic.Bool
+		r.endSoon("a/creds", 1)
+		r.leadWith(func(string) error {
+			if down.Load() {
+				failures.Add(1)
+				return errors.New("down")
+			}
+			calls.Add(1)
+			return errThrottled
+		})
+
+		time.Sleep(5 * time.Minute)
+		l := r.lease(id("a/creds", 0))
+		if l.Status != lease.Revoking || l.Ending.Error != "too many requests" || calls.Load() < 25 || calls.Load() > 40 {
+			t.Errorf("got %s with %+v after %d calls, want a lease that says why it waits, and a call about every 10 s",
+				l.Status, l.Ending, calls.Load())
+		}
+		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 0 {
+			t.Errorf("the target was reported: %v", reports)
+		}
+
+		// It has all its attempts left, with their short pauses.
+		down.Store(true)
+		time.Sleep(4 * time.Minute)
+		if got := r.lease(l.ID).Status; got != lease.Irrevocable || failures.Load() < lease.DefaultRevokeAttempts {
+			t.Errorf("%s after %d failures, want irrevocable after %d", got, failures.Load(), lease.DefaultRevokeAttempts)
+		}
+	})
+}
+
+func TestThrottlingPausesTheEndpointForAsLongAsTheTargetAsks(t *testing.T) {
+	for asked, want := range map[time.Duration]time.Duration{20 * time.Second: 20 * time.Second, time.Hour: time.Minute} {
+		bubble(t, func(r *rig) {
+			var calls atomic.Int32
+			r.target("a/creds/throttled", time.Second)
+			r.target("a/creds/next", 2*time.Second)
+			r.target("a/creds/forced", time.Hour)
+			r.target("b/creds/elsewhere", 2*time.Second)
+			r.leadWith(func(string) error {
+				if calls.Add(1) == 1 {
+					return backend.RetryAfter(errThrottled, asked)
+				}
+				return nil
+			})
+
+			near(t, "a lease of another mount went", r.waitGone("b/creds/elsewhere", time.Hour), 2*time.Second, time.Millisecond)
+			r.must(&command.Revoke{Ids: []string{"a/creds/forced"}, Cause: string(lease.CauseForce), Force: true})
+			near(t, "a forced lease went", r.waitGone("a/creds/forced", time.Hour), 0, time.Millisecond)
+			near(t, "the next lease went", r.waitGone("a/creds/next", time.Hour), want-time.Second-time.Millisecond, 2*time.Millisecond)
+			r.waitGone("a/creds/throttled", time.Second)
+		})
+	}
+}
+
+// The target allows no burst, as nginx by default, so sixteen calls at once would get one through.
+func TestTheLeaderFindsTheRateOfATarget(t *testing.T) {
+	const leases, interval = 200, 100 * time.Millisecond
+	bubble(t, func(r *rig) {
+		var mu sync.Mutex
+		var next time.Time
+		calls := 0
+		r.endSoon("a/creds", leases)
+		r.leadWith(func(string) error {
+			time.Sleep(5 * time.Millisecond)
+			mu.Lock()
+			defer mu.Unlock()
+			calls++
+			if time.Now().Before(next) {
+				return errThrottled
+			}
+			next = time.Now().Add(interval)
+			return nil
+		})
+
+		time.Sleep(2 * leases * interval)
+		mu.Lock()
+		defer mu.Unlock()
+		if r.leases() > 0 || calls > 4*leases {
+			t.Errorf("%d leases are left after %d calls, want none after at most %d", r.leases(), calls, 4*leases)
+		}
+	})
+}
+
+func TestLeasesThatAreAlwaysThrottledDelayAnotherByOnePause(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.endSoon("a/busy", 50)
+		r.leadWith(func(leaseID string) error {
+			if strings.HasPrefix(leaseID, "a/busy/") {
+				return errThrottled
+			}
+			return nil
+		})
+
+		time.Sleep(time.Minute)
+		r.target("a/idle/1", time.Second)
+		r.waitGone("a/idle/1", 12*time.Second)
+	})
+}
+
+func TestThrottlingClosesNoBreaker(t *testing.T) {
+	bubble(t, func(r *rig) {
+		var response atomic.Pointer[error]
+		response.Store(new(errors.New("down")))
+		r.endSoon("a/creds", 20)
+		r.leadWith(func(string) error { return *response.Load() })
+		time.Sleep(2 * time.Second)
+
+		response.Store(&errThrottled)
+		time.Sleep(5 * time.Minute)
+		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 1 || r.mount("a").Down == nil {
+			t.Errorf("got the reports %v, want only that the target is down", reports)
+		}
+
+		response.Store(new(error))
+		time.Sleep(15 * time.Second)
+		if r.leases() > 0 || r.mount("a").Down != nil {
+			t.Errorf("%d leases are left, and the target is down: %v; want neither", r.leases(), r.mount("a").Down)
+		}
+	})
+}
+
+func TestASuccessThatWasUnderWayClosesNoBreaker(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.target("a/slow/1", 500*time.Millisecond)
+		r.endSoon("a/creds", 20)
+		r.leadWith(func(leaseID string) error {
+			if leaseID != "a/slow/1" {
+				return errors.New("down")
+			}
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+
+		r.waitGone("a/slow/1", 3*time.Second)
+		time.Sleep(time.Second)
+		if logs := r.logs(); r.mount("a").Down == nil || strings.Contains(logs, "responds again") {
+			t.Errorf("the breaker was closed:\n%s", logs)
+		}
+	})
+}
