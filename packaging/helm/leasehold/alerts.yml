@@ -46,7 +46,7 @@ groups:
           summary: "{{ $labels.peer }} does not store and apply the log"
           description: Do not stop another node. "leasehold operator members" shows what is wrong.
       - alert: LeaseholdProblem # the kinds that are left out have alerts of their own
-        expr: leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue|two_clusters"} == 1
+        expr: leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue|two_clusters|database_differs"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -101,6 +101,13 @@ groups:
         annotations:
           summary: Ended leases of {{ $labels.mount }} are not being destroyed
           description: Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.
+      - alert: LeaseholdDatabaseDiffers
+        expr: max by (job) (leasehold_problem{kind="database_differs"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A database may have lost changes in a restart, a failover or a restore
+          description: Revoked logins may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
       - alert: LeaseholdBackendDown
         expr: max by (job, mount) (leasehold_backend_up) == 0
         for: 5m
