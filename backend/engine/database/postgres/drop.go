@@ -27,15 +27,16 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 }
 
 func (s *server) drop(ctx context.Context, l *dialect.Login) error {
-	oid, primary, err := s.disable(ctx, l.Name, lockBriefly, lockName(l.Name))
+	login, err := s.disable(ctx, l.Name, lockBriefly, lockName(l.Name))
 	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
 	if classify(err).Locked {
-		if oid == "" {
-			_, _, _ = s.disable(ctx, l.Name) // a failure is met again below
+		if login.oid == "" {
+			_, _ = s.disable(ctx, l.Name) // a failure is met again below
 		}
 		s.interrupt(ctx, l.Name)
-		oid, primary, err = s.disable(ctx, l.Name, lockName(l.Name))
+		login, err = s.disable(ctx, l.Name, lockName(l.Name))
 	}
+	oid := login.oid
 	if classify(err).Code != "" && oid != "" {
 		s.interrupt(ctx, l.Name)
 	}
@@ -46,12 +47,11 @@ func (s *server) drop(ctx context.Context, l *dialect.Login) error {
 	if oid == "" || err != nil {
 		return err
 	}
-	if err := s.session(ctx, func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }); err != nil {
+
+	if err := s.endAllSessions(ctx, l.Name, login); err != nil {
 		return err
 	}
-	if err := s.endReplicaSessions(ctx, l.Name, primary); err != nil {
-		return err
-	}
+
 	if sqldb.Custom(l) {
 		return s.dropBy(ctx, l, oid)
 	}
@@ -61,32 +61,38 @@ func (s *server) drop(ctx context.Context, l *dialect.Login) error {
 	return s.remove(ctx, l, oid)
 }
 
+// disabledLogin is what disable has found.
+type disabledLogin struct {
+	oid       string // "" if the login does not exist
+	primary   string // the serverIdentity, if there are replicas
+	inAccount bool   // the login is a member of the account, which therefore has not joined it
+}
+
 // disable prevents new logins. It also makes our account a member of the login, which is required to end its sessions and to
-// reassign its objects. It returns the login's OID, "" if it does not exist, and the serverIdentity if there are replicas.
-// The steps in lock come first.
-func (s *server) disable(ctx context.Context, name string, lock ...string) (oid, primary string, err error) {
-	quoted := syntax.QuoteName(name)
+// reassign its objects, unless that takes a reversal. The steps in lock come first.
+func (s *server) disable(ctx context.Context, name string, lock ...string) (login disabledLogin, err error) {
 	identity := "''"
 	if len(s.replicas) > 0 {
 		identity = serverIdentity
 	}
-	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' || " +
-		accountIfMember + " FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
+	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || CASE WHEN pg_has_role(current_user, oid, 'USAGE') THEN 'joined' " +
+		"WHEN " + inAccount + " THEN 'in account' ELSE '' END FROM pg_catalog.pg_roles u WHERE rolname = " + syntax.QuoteText(name)
+
 	err = s.transactIn(ctx, outOfTurn, append(lock, idleBriefly, look), func(conn *pgconn.PgConn, found string) error {
-		var rest string
-		oid, rest, _ = strings.Cut(found, " ")
+		oid, rest, _ := strings.Cut(found, " ")
+		primary, relation, _ := strings.Cut(rest, " ")
+		login = disabledLogin{oid: oid, primary: primary, inAccount: relation == "in account"}
 		if oid == "" {
 			_, err := run(ctx, conn, "COMMIT")
 			return err
 		}
-		_, err := run(ctx, conn, s.commitQuickly(), lockBriefly, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
-		primary, rest, _ = strings.Cut(rest, " ")
-		member, us, _ := strings.Cut(rest, " ")
-		if member == "true" || err != nil && !classify(err).Locked {
+
+		_, err := run(ctx, conn, s.commitQuickly(), lockBriefly, "ALTER ROLE "+syntax.QuoteName(name)+" NOLOGIN", "COMMIT")
+		if relation != "" || (err != nil && !classify(err).Locked) {
 			return err
 		}
-		steps := append([]string{beginWrite, pinSettings, s.commitQuickly(), lockBriefly}, join(conn, name, us)...)
-		steps = append(steps, "COMMIT")
+
+		steps := []string{beginWrite, pinSettings, s.commitQuickly(), lockBriefly, join(conn, name), "COMMIT"}
 		if err != nil {
 			steps = slices.Insert(steps, 0, "ROLLBACK")
 		}
@@ -96,7 +102,7 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 		}
 		return cmp.Or(joined, err)
 	})
-	return oid, primary, err
+	return login, err
 }
 
 // commitQuickly is for a transaction that is repeated if its commit is lost.
@@ -105,22 +111,6 @@ func (s *server) commitQuickly() string {
 		return "SET LOCAL synchronous_commit = local" // only what is on the disk is replicated
 	}
 	return "SET LOCAL synchronous_commit = off"
-}
-
-// accountIfMember is the quoted name of our account if a row of pg_roles is its member, and otherwise empty.
-const accountIfMember = "CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END"
-
-// join returns the steps that make our account a member of a login. us is the login's accountIfMember.
-func join(conn *pgconn.PgConn, name, us string) []string {
-	quoted := syntax.QuoteName(name)
-	grant := "GRANT " + quoted + " TO CURRENT_USER"
-	if hasGrantOptions(conn) { // the defaults depend on the account, and on createrole_self_grant
-		grant += " WITH INHERIT TRUE, SET TRUE"
-	}
-	if us != "" { // mutual membership is not allowed
-		return []string{"REVOKE " + us + " FROM " + quoted, grant}
-	}
-	return []string{grant}
 }
 
 // lockBriefly limits the wait for each lock in the rest of a transaction. A change of owner needs its table alone, and while it waits
@@ -217,13 +207,38 @@ func (s *server) release(ctx context.Context, l *dialect.Login, oid string, last
 		if err != nil {
 			return err
 		}
-		if err := handOver(ctx, conn, l, oid); err != nil {
+
+		// The new owner is chosen before the reversal, which changes the login's groups and rights.
+		reversal, err := reversalOf(ctx, conn, l.Name)
+		if err != nil {
+			return err
+		}
+		had, err := holdingsBefore(ctx, conn, oid, reversal)
+		if err != nil {
+			return err
+		}
+		steps, err := had.reassignment(ctx, conn, l)
+		if err != nil {
+			return err
+		}
+
+		if err := reversal.apply(ctx, conn); err != nil {
+			return err
+		}
+		if err := had.handOver(ctx, conn, steps); err != nil {
 			return err
 		}
 		if err := revokeRights(ctx, conn, l, oid); err != nil {
 			return err
 		}
+		if err := reversal.undoForOwner(ctx, conn, oid); err != nil {
+			return err
+		}
+
 		if err := granted.stillHold(ctx, conn); err != nil {
+			return err
+		}
+		if err := had.stillWorkOrWarn(ctx, conn, l); err != nil {
 			return err
 		}
 		_, err = run(ctx, conn, append(slices.Clone(last), "COMMIT")...)
@@ -291,72 +306,4 @@ func revokeAsGrantors(ctx context.Context, conn *pgconn.PgConn, name, oid string
 func passedOnQuery(oid string) string {
 	return `SELECT pg_describe_object(o.classid, o.objid, 0) FROM (` + aclsQuery + `) o, aclexplode(o.acl) g
 		WHERE g.grantor = ` + oid + ` AND g.grantee <> g.grantor ORDER BY 1 LIMIT 1`
-}
-
-// dropBy drops a disabled login with the role's own statements. If they keep the login but prevent its use, the lease ends as
-// well. What they leave is dropped like a login without statements.
-func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error {
-	ended, err := s.revokeBy(ctx, l, oid)
-	if stillNeeded(err) { // they reach only one database
-		if found, elsewhere := s.releaseElsewhere(ctx, l, oid); elsewhere != nil {
-			return elsewhere
-		} else if found {
-			ended, err = s.revokeBy(ctx, l, oid)
-		}
-	}
-	if ended || err != nil && !needsOperator(err) {
-		return err
-	}
-	return sqldb.DropError(l, err, s.remove(ctx, l, oid))
-}
-
-// revokeBy runs the role's statements in one transaction, and reports whether they have dropped or disabled the login. The login
-// is enabled again within the transaction, to distinguish statements that disable it from those that do not.
-func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (ended bool, err error) {
-	steps, err := sqldb.Statements(l).Render(l.Values())
-	if err = errors.Join(l.Faulty, err); err != nil {
-		return false, err
-	}
-	alter := "ALTER ROLE " + syntax.QuoteName(l.Name)
-	err = s.transact(ctx, l.Name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
-		ended = owns == ""
-		if ended { // a concurrent call has dropped it
-			_, err := run(ctx, conn, "COMMIT")
-			return err
-		}
-		if _, err := run(ctx, conn, alter+" LOGIN", lockBriefly); err != nil {
-			return err
-		}
-		var had *holdings
-		var granted memberships
-		if owns == "t" {
-			if granted, err = takeOverMemberships(ctx, conn, l, oid); err != nil {
-				return err
-			}
-			if had, err = holdingsOf(ctx, conn, oid); err != nil {
-				return err
-			}
-		}
-		if err := had.checkOwnersIn(ctx, conn, steps); err != nil {
-			return err
-		}
-		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", oidOf(l.Name)+" AND rolcanlogin")...)
-		if err != nil {
-			return stepError(err, results, len(steps))
-		}
-		if err := had.keptFromAccount(ctx, conn); err != nil {
-			return err
-		}
-		if err := granted.stillHold(ctx, conn); err != nil {
-			return err
-		}
-		last := []string{"COMMIT"}
-		ended = value(results) == ""
-		if !ended {
-			last = []string{alter + " NOLOGIN", "COMMIT"}
-		}
-		_, err = run(ctx, conn, last...)
-		return discardChanged(sqldb.Statements(l), err)
-	})
-	return ended && err == nil, err
 }

@@ -77,7 +77,10 @@ type bulkChange struct {
 	at    *server
 	steps func(name string) []string
 	todo  [][]string // the names for each transaction
+	// trial, if set, is a query that ends each transaction, which is then rolled back.
+	trial string
 
+	rows    [][][]byte // of trial
 	done    []string
 	locked  []string // skipped because of another session
 	lockErr error    // for one of those
@@ -91,6 +94,16 @@ func (s *server) newBulkChange(names []string, steps func(name string) []string)
 // advance runs transactions for one turn with a connection.
 func (b *bulkChange) advance(ctx context.Context, conn *pgconn.PgConn) error {
 	for begun := time.Now(); len(b.todo) > 0 && time.Since(begun) < sqldb.LockOutTurn; {
+		if err := b.next(ctx, conn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish runs all remaining transactions.
+func (b *bulkChange) finish(ctx context.Context, conn *pgconn.PgConn) error {
+	for len(b.todo) > 0 {
 		if err := b.next(ctx, conn); err != nil {
 			return err
 		}
@@ -113,8 +126,16 @@ func (b *bulkChange) next(ctx context.Context, conn *pgconn.PgConn) error {
 			steps = append(steps, step)
 		}
 	}
-	results, err := run(ctx, conn, append(steps, "COMMIT")...)
+	last := []string{"COMMIT"}
+	if b.trial != "" {
+		last = []string{b.trial, "ROLLBACK"}
+	}
+
+	results, err := run(ctx, conn, append(steps, last...)...)
 	if err == nil {
+		if b.trial != "" {
+			b.rows = append(b.rows, results[len(steps)].Rows...)
+		}
 		b.done = append(b.done, names...)
 		return nil
 	}
@@ -130,7 +151,7 @@ func (b *bulkChange) next(ctx context.Context, conn *pgconn.PgConn) error {
 // skip records why a login could not be changed, and reports whether to go on with the others.
 func (b *bulkChange) skip(name string, err error) bool {
 	switch class := classify(err); {
-	case class.Code == "SQLSTATE 42704": // it was dropped meanwhile
+	case class.Code == absentRole: // it was dropped meanwhile
 	case class.Locked, class.Busy, class.Code == "SQLSTATE 57014": // a lock timeout that comes just too late looks like a cancellation
 		b.locked, b.lockErr = append(b.locked, name), err
 		return len(b.locked) < maxLockWaits

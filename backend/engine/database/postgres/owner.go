@@ -65,6 +65,22 @@ type holdings struct {
 	example  string // such as "view public.report"; an active object if there is one
 	database string
 	active   string // the OIDs of the active objects (see activeQuery) as an array; "": none
+
+	// Only holdingsBefore sets these.
+	needs         needs
+	accountGroups []string // the groups through which the login is a member of the account
+}
+
+// holdingsBefore is holdingsOf for a transaction that is about to hand them over, and has not yet applied the login's reversal.
+func holdingsBefore(ctx context.Context, conn *pgconn.PgConn, oid string, r reversal) (*holdings, error) {
+	h, err := holdingsOf(ctx, conn, oid)
+	if h == nil {
+		return nil, err
+	}
+
+	h.accountGroups = r.groups
+	h.needs, err = needsOf(ctx, conn, oid)
+	return h, err
 }
 
 // holdingsOf returns nil if the login owns nothing there.
@@ -104,17 +120,13 @@ func (h *holdings) keptFromAccount(ctx context.Context, conn *pgconn.PgConn) err
 	return err
 }
 
-// handOver gives what a login owns in one database to a safe owner. It returns an error if the login still owns something, since
-// DROP OWNED would destroy that.
-func handOver(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) error {
-	h, err := holdingsOf(ctx, conn, oid)
+// handOver runs the steps of a reassignment. It returns an error if the login still owns something, since DROP OWNED would destroy that.
+// h may be nil.
+func (h *holdings) handOver(ctx context.Context, conn *pgconn.PgConn, steps []string) error {
 	if h == nil {
-		return err
+		return nil
 	}
-	steps, err := h.reassignment(ctx, conn, l)
-	if err != nil {
-		return err
-	}
+
 	if err := h.reassign(ctx, conn, steps); needsOperator(err) {
 		return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but keeps its objects in database %s "+
 			"(the account must be a member of their new owner, which needs CREATE on their schemas): %w", sqldb.Brief(h.database, 16), err)}
@@ -124,8 +136,9 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid st
 	if err := h.keptFromAccount(ctx, conn); err != nil {
 		return err
 	}
-	if h, err = holdingsOf(ctx, conn, oid); h != nil {
-		return h.keeps("revocation_statements do not reassign it", nameAnOwner)
+	left, err := holdingsOf(ctx, conn, h.owner)
+	if left != nil {
+		return left.keeps("revocation_statements do not reassign it", nameAnOwner)
 	}
 	return err
 }
@@ -148,8 +161,12 @@ func (h *holdings) reassign(ctx context.Context, conn *pgconn.PgConn, steps []st
 }
 
 // reassignment returns the statements that hand the holdings over: to the owner that the role names, in its field or else in its
-// statements, and otherwise to the login's group.
+// statements, and otherwise to the login's group. h may be nil.
 func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login) ([]string, error) {
+	if h == nil {
+		return nil, nil
+	}
+
 	mentions := func(t *statement.Template) bool { return strings.Contains(strings.ToUpper(t.String()), "REASSIGN") }
 	if l.Owner == "" && (l.Faulty != nil || slices.ContainsFunc(sqldb.Statements(l), mentions)) {
 		own := slices.DeleteFunc(slices.Clone(sqldb.Statements(l)), func(t *statement.Template) bool { return t.Verb() != "REASSIGN" })
@@ -194,6 +211,11 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 	if hasGrantOptions(conn) { // the login is a member of each role that it has created, with nothing but ADMIN
 		which += " AND o.oid NOT IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid AND NOT (inherit_option OR set_option))"
 	}
+	if h.active == "" { // nothing runs with the account's rights, so another group will do
+		for _, group := range h.accountGroups {
+			which += " AND o.rolname <> " + syntax.QuoteText(group)
+		}
+	}
 	if named != "" {
 		which, remedy = "o.rolname = "+syntax.QuoteText(named), nameAnotherOwner
 	}
@@ -209,6 +231,8 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 		return "", err
 	case owner == "" && named != "":
 		return "", h.keeps("its new owner "+sqldb.Brief(named, 32)+" does not exist", remedy)
+	case owner == "" && len(h.accountGroups) > 0:
+		return "", h.keeps("its group has the rights of the connection's account", remedy)
 	case owner == "":
 		return "", h.keeps("belongs to no group", remedy)
 	case row[1] != "1":

@@ -8,6 +8,9 @@ import (
 
 const insufficientPrivilege = "42501"
 
+// absentRole is the Code of the error for a statement about a role that does not exist.
+const absentRole = "SQLSTATE 42704"
+
 func denied(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && e.Code == insufficientPrivilege

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +64,8 @@ const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time()
 
 // endReplicaSessions ends the sessions of a disabled login at the replicas. It must precede the drop, which takes away the account's
 // membership in the login and with it the right to end them.
-func (s *server) endReplicaSessions(ctx context.Context, name, primary string) error {
+func (s *server) endReplicaSessions(ctx context.Context, name string, login disabledLogin) error {
+	primary := login.primary
 	var powerless atomic.Bool
 	err := s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
 		if was := r.Primary.Load(); was != nil && *was == primary {
@@ -86,12 +88,17 @@ func (s *server) endReplicaSessions(ctx context.Context, name, primary string) e
 			case oid == "": // a standby has yet to replay the creation
 				closed = !standby
 				return nil
-			case standby && !mayEnd: // it has yet to replay the membership
+			case standby && !mayEnd && !login.inAccount: // it has yet to replay the membership
 				powerless.Store(true)
 				return nil
 			}
 			closed = !open
-			return endSessions(ctx, conn, oid)
+			err = endSessions(ctx, conn, oid)
+			if denied(err) && login.inAccount {
+				return &dialect.OperatorError{Err: errors.New("it is disabled, but owns objects and is a member of the connection's " +
+					"account: to end its sessions, run GRANT pg_signal_backend TO " + syntax.QuoteName(s.conn.Username))}
+			}
+			return err
 		})
 		return closed, err
 	})

@@ -54,25 +54,59 @@ func terminate(oid string) string {
 // interrupt ends the sessions of a login that could not be disabled, also at the replicas. It does not wait until there are none, since a
 // pool opens new ones at once. The drop is repeated, whatever happens here.
 func (s *server) interrupt(ctx context.Context, name string) {
-	end := func(ctx context.Context, at *server) error {
-		return at.session(ctx, func(conn *pgconn.PgConn) error {
+	_ = s.session(ctx, func(conn *pgconn.PgConn) error {
+		reversal, err := reversalToSignal(ctx, conn, name)
+		if err == nil {
+			_, err = reversal.query(ctx, conn, terminate("("+oidOf(name)+")"))
+		}
+		return err
+	})
+
+	_ = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
+		return true, (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
 			_, err := query(ctx, conn, terminate("("+oidOf(name)+")"))
 			return err
 		})
-	}
-	_ = end(ctx, s)
-	_ = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
-		return true, end(ctx, &server{db: r.DB})
 	})
+}
+
+// endAllSessions ends the sessions of a disabled login, at the primary and then at the replicas.
+func (s *server) endAllSessions(ctx context.Context, name string, login disabledLogin) error {
+	err := s.session(ctx, func(conn *pgconn.PgConn) error {
+		if !login.inAccount {
+			return endSessions(ctx, conn, login.oid)
+		}
+		reversal, err := reversalToSignal(ctx, conn, name)
+		if err != nil {
+			return err
+		}
+		return endSessionsWith(ctx, conn, login.oid, reversal)
+	})
+	if err != nil && classify(err).Code != absentRole { // a concurrent call may have dropped it
+		return err
+	}
+
+	if login.inAccount {
+		reversed, err := s.reverseUnlessOwner(ctx, name, login.oid)
+		if err != nil {
+			return err
+		}
+		login.inAccount = !reversed
+	}
+	return s.endReplicaSessions(ctx, name, login)
 }
 
 // endSessions waits until a disabled login has no sessions and can get no new ones.
 func endSessions(ctx context.Context, conn *pgconn.PgConn, oid string) error {
+	return endSessionsWith(ctx, conn, oid, reversal{})
+}
+
+func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r reversal) error {
 	var first map[string]bool // processes that start later find the login disabled
 	begun := time.Now()
 	pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
 	for {
-		results, err := query(ctx, conn, transactionsQuery, sessionsQuery, terminate(oid))
+		results, err := r.query(ctx, conn, transactionsQuery, sessionsQuery, terminate(oid))
 		if err != nil {
 			return err
 		}

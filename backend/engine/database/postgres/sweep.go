@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -24,6 +25,8 @@ type sweep struct {
 	names   []string
 	primary *server  // nil at a replica, where the account cannot join a login
 	joined  []string // also in vain
+
+	reversals map[string]reversal // by name, for the logins that the account can join only for a moment
 }
 
 func (w *sweep) run(ctx context.Context) error {
@@ -74,15 +77,38 @@ func (w *sweep) look(ctx context.Context) (map[string]bool, error) {
 	if err := w.join(ctx, users); err != nil {
 		return nil, err
 	}
-	results, err = query(ctx, w.conn, "SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND "+
-		"usesysid IN (SELECT oid"+rolesNamed(users)+" AND "+mayEnd+")")
+	results, err = query(ctx, w.conn, terminateAll(users))
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range results[0].Rows {
+	reversed, err := w.terminateReversed(ctx, users)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range append(results[0].Rows, reversed...) {
 		awaited[string(row[0])] = true
 	}
 	return awaited, nil
+}
+
+// terminateAll ends those sessions of some logins that the account may end, and selects their processes.
+func terminateAll(users []string) string {
+	return "SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND " +
+		"usesysid IN (SELECT oid" + rolesNamed(users) + " AND " + mayEnd + ")"
+}
+
+// terminateReversed runs terminateAll for the logins that need a reversal, and rolls that back. Whether a login owns objects cannot be
+// known while it has sessions.
+func (w *sweep) terminateReversed(ctx context.Context, users []string) (rows [][][]byte, err error) {
+	users = slices.DeleteFunc(slices.Clone(users), func(user string) bool { return len(w.reversals[user].steps) == 0 })
+	if len(users) == 0 {
+		return nil, nil
+	}
+
+	change := w.primary.newBulkChange(users, func(name string) []string { return w.reversals[name].steps })
+	change.trial = terminateAll(users)
+	err = change.finish(ctx, w.conn)
+	return change.rows, err
 }
 
 // join makes the account a member of logins, as Drop does. Thousands of memberships would slow down each of its statements, so this is
@@ -93,23 +119,33 @@ func (w *sweep) join(ctx context.Context, users []string) error {
 		return nil
 	}
 	w.joined = append(w.joined, users...)
-	results, err := query(ctx, w.conn, "SELECT rolname, "+accountIfMember+rolesNamed(users)+" AND NOT "+mayEnd)
+	results, err := query(ctx, w.conn, "SELECT rolname, "+inAccount+rolesNamed(users)+" AND NOT "+mayEnd)
 	if err != nil {
 		return err
 	}
-	us := map[string]string{}
+
+	var outside, inside []string
 	for _, row := range results[0].Rows {
-		us[string(row[0])] = string(row[1])
+		if string(row[1]) == "t" {
+			inside = append(inside, string(row[0]))
+		} else {
+			outside = append(outside, string(row[0]))
+		}
 	}
-	users = slices.DeleteFunc(users, func(user string) bool {
-		_, needed := us[user]
-		return !needed
-	})
-	change := w.primary.newBulkChange(users, func(name string) []string { return join(w.conn, name, us[name]) })
-	for len(change.todo) > 0 && err == nil {
-		err = change.next(ctx, w.conn)
+
+	if len(inside) > 0 {
+		results, err := query(ctx, w.conn, reversalsQuery(inside...))
+		if err != nil {
+			return err
+		}
+		if w.reversals == nil {
+			w.reversals = map[string]reversal{}
+		}
+		maps.Copy(w.reversals, readReversals(w.conn, results[0]))
 	}
-	return err
+
+	change := w.primary.newBulkChange(outside, func(name string) []string { return []string{join(w.conn, name)} })
+	return change.finish(ctx, w.conn)
 }
 
 // sweepReplicas ends the sessions of some logins at each replica, until that has learned which of them are disabled.
