@@ -72,10 +72,13 @@ type sessionRights struct {
 	connections int // how many it may open; 0: any number
 }
 
+// isReadOnly is the condition that the server takes no changes. Aurora's readers have only innodb_read_only set.
+const isReadOnly = "(CONCAT(@@read_only) NOT IN ('0', 'OFF') OR CONCAT(@@innodb_read_only) NOT IN ('0', 'OFF'))"
+
 func ownRights(ctx context.Context, c *sql.Conn) (a sessionRights, err error) {
 	var user, host string
 	err = c.QueryRowContext(ctx, "SELECT CURRENT_USER(), SUBSTRING_INDEX(CURRENT_USER(), '@', -1), VERSION(), "+
-		"CONCAT(@@read_only) NOT IN ('0', 'OFF'), @@max_user_connections").Scan(&user, &host, &a.version, &a.readOnly, &a.connections)
+		isReadOnly+", @@max_user_connections").Scan(&user, &host, &a.version, &a.readOnly, &a.connections)
 	if err == nil {
 		a.mariadb = strings.Contains(a.version, "MariaDB")
 		a.name = account(strings.TrimSuffix(user, "@"+host), host)

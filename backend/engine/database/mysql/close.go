@@ -44,7 +44,8 @@ func (s *server) withClosed(ctx context.Context, l *dialect.Login, login *closed
 		s.sweepReplicas(ctx, l)
 		err = &dialect.NotDisabled{Err: err}
 	}
-	if numbered(err, errReadOnly) { // failures would open the circuit breaker, and other logins would keep their sessions
+	if numbered(err, errReadOnly, errReadOnlyMode) {
+		// Failures would open the circuit breaker, and other logins would keep their sessions.
 		return &dialect.WaitError{Err: err}
 	}
 	return err
@@ -66,6 +67,10 @@ func (s *server) takeLockForDrop(ctx context.Context, c *sql.Conn, name string) 
 // briefly precedes a statement, so that MariaDB gives it up after some seconds. Its statements about accounts ignore lock_wait_timeout.
 // MySQL takes it for a comment.
 const briefly = "/*M!100102 SET STATEMENT max_statement_time = 3 FOR */ "
+
+// alterLogin begins each statement that changes a login. The binary log may be replayed at a server that no longer has the login, and
+// would stop there without IF EXISTS. MariaDB also sends a statement to its replicas that has failed because of a concurrent drop.
+const alterLogin = "ALTER USER IF EXISTS "
 
 // accountLockWait is how long MySQL may wait to lock an account, and how long other logins are not tried after it could not.
 const accountLockWait = 3 * time.Second
@@ -102,8 +107,7 @@ func (s *server) lockAccounts(ctx context.Context, c *sql.Conn, name string, hos
 	}
 	lock := func() error {
 		for _, host := range hosts {
-			_, err := c.ExecContext(ctx, briefly+"ALTER USER "+account(name, host)+" ACCOUNT LOCK")
-			if err := unlessNumbered(err, errCannotUser); err != nil {
+			if _, err := c.ExecContext(ctx, briefly+alterLogin+account(name, host)+" ACCOUNT LOCK"); err != nil {
 				return err
 			}
 		}

@@ -194,7 +194,7 @@ func (s *server) keepDefiner(ctx context.Context, c *sql.Conn, l *dialect.Login,
 		return nil
 	}
 	for _, host := range hosts {
-		if _, err := c.ExecContext(ctx, "ALTER USER "+account(l.Name, host)+" PASSWORD EXPIRE"); unlessNumbered(err, errSyntax) != nil {
+		if _, err := c.ExecContext(ctx, alterLogin+account(l.Name, host)+" PASSWORD EXPIRE"); unlessNumbered(err, errSyntax) != nil {
 			return err
 		}
 	}

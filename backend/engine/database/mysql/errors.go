@@ -23,6 +23,7 @@ const (
 	errNoPrivilege    = 1227
 	errLockWait       = 1205
 	errReadOnly       = 1290 // or another option of the server forbids the statement
+	errReadOnlyMode   = 1836 // innodb_read_only, as at Aurora's readers
 	errTimeLimit      = 1969
 	errNoVariable     = 1193
 	errSyntax         = 1064
@@ -40,8 +41,8 @@ var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142
 
 // temporaryNumbers are error codes for too many connections, a full disk, a server that stops, is read-only or has no quorum,
 // locks, and interrupted statements.
-var temporaryNumbers = []uint16{1021, errServerFull, 1047, 1053, 1114, errLockWait, 1213, errReadOnly, 1317, 1792, 1836, 1927,
-	errTimeLimit, 3024}
+var temporaryNumbers = []uint16{1021, errServerFull, 1047, 1053, 1114, errLockWait, 1213, errReadOnly, 1317, 1792, errReadOnlyMode,
+	1927, errTimeLimit, 3024}
 
 // Classify implements dialect.Dialect.
 func (Dialect) Classify(err error) dialect.ErrorClass { return classify(err) }

@@ -43,7 +43,7 @@ func (s *server) session(ctx context.Context, name string, list []*statement.Tem
 // read-only. Each of them is closed by its failure, until a new one reaches the primary.
 func (s *server) sessionAtPrimary(ctx context.Context, name string, list []*statement.Template, fn func(*sql.Conn) error) error {
 	err := s.session(ctx, name, list, fn)
-	for retries := 0; retries < s.conn.MaxIdle && numbered(err, errReadOnly); retries++ {
+	for retries := 0; retries < s.conn.MaxIdle && numbered(err, errReadOnly, errReadOnlyMode); retries++ {
 		next := s.session(ctx, name, list, fn)
 		if errors.As(next, new(*dialect.Unsent)) {
 			break // it would hide that an earlier attempt was sent

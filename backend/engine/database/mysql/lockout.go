@@ -91,8 +91,7 @@ func (b *bulkLock) next(ctx context.Context, c *sql.Conn) error {
 	for _, name := range names {
 		accounts = append(accounts, b.accounts[name]...)
 	}
-	// Without IF EXISTS, a concurrent drop would fail the statement, which MariaDB would still send to its replicas.
-	_, err := c.ExecContext(ctx, briefly+"ALTER USER IF EXISTS "+strings.Join(accounts, ", ")+" ACCOUNT LOCK")
+	_, err := c.ExecContext(ctx, briefly+alterLogin+strings.Join(accounts, ", ")+" ACCOUNT LOCK")
 	switch {
 	case err == nil:
 		b.locked += len(names)

@@ -51,7 +51,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 			return nil
 		}
 		for _, host := range after {
-			step := "ALTER USER " + account(l.Name, host) + " IDENTIFIED BY " + syntax.QuoteText(l.Secret)
+			step := alterLogin + account(l.Name, host) + " IDENTIFIED BY " + syntax.QuoteText(l.Secret)
 			if _, err := c.ExecContext(ctx, step); err != nil {
 				return err
 			}
