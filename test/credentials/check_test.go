@@ -35,4 +35,9 @@ func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
 	run(2, "", "failed to find entry", "database", "check", "db", "none")
 	srv.Exec(t, mend)
 	run(0, "Success! db/config/weak", "", "database", "check")
+
+	// The server logs every statement. That is worth a warning, but must not fail the scripts that wait for a connection.
+	run(0, "Success! db/config/weak", "log_statement", "database", "check", "db", "weak")
+	run(0, `"problems": []`, "", "database", "check", "-format=json", "db", "weak")
+	run(0, "log_statement", "", "database", "check", "-format=json", "db", "weak")
 }

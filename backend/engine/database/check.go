@@ -28,7 +28,34 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	problems := append(c.examine(ctx, b.dialer, req, name), c.unsafeRoles(req.Store, name)...)
-	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
+	advice := c.serverAdvice(ctx, b.dialer)
+	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems, Advice: advice}, nil
+}
+
+// serverAdvice returns warnings about the server's settings. The connection is ready in spite of them.
+func (c *connection) serverAdvice(ctx context.Context, dialer dial.Dialer) []string {
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	defer cancel()
+
+	d := c.dialect()
+	srv, err := d.Open(dialer, c.settings())
+	if err != nil {
+		return nil // examine reports that
+	}
+	defer srv.Close()
+
+	adviser, ok := srv.(dialect.ServerAdviser)
+	if !ok {
+		return nil
+	}
+	advice, err := adviser.ServerAdvice(ctx)
+	if err != nil {
+		advice = append(advice, "the server's settings could not be checked: "+dialect.Cause(d, err))
+	}
+	for i, text := range advice {
+		advice[i] = backend.Scrub(text, nil)
+	}
+	return advice
 }
 
 // reportCheck records a contact with the stored settings of a connection. err is the driver's.

@@ -74,6 +74,7 @@ func TestMembershipsOutliveTheLoginThatGrantedThem(t *testing.T) {
 func TestTheCheckFindsUsersThatANewAccountCannotManage(t *testing.T) {
 	s := newStatics(t, "postgres")
 	s.write("config/main", fields{"username": s.srv.User, "password": s.srv.Password})
+	s.write("config/main", fields{"password_authentication": "scram-sha-256"}) // or the check warns of the server's log
 	s.write("roles/dynamic", fields{"db_name": "main", "creation_statements": creation[s.kind]})
 	issued, err := s.Lessor.Issue(t.Context(), s.Request(s.mount, backend.Read, "creds/dynamic"))
 	must(t, err)
@@ -121,6 +122,7 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 			s.srv.Exec(t, "CREATE TABLE inherited ()", "CREATE ROLE heir LOGIN CREATEROLE PASSWORD 'of-the-heir' "+attributes,
 				"GRANT SELECT ON inherited TO heir WITH GRANT OPTION")
 			defer s.srv.Exec(t, "DROP TABLE inherited", "DROP ROLE heir")
+			s.write("config/main", fields{"password_authentication": "scram-sha-256"}) // or the check warns of the server's log
 			s.write("roles/app", fields{"db_name": "main",
 				"creation_statements": creation[s.kind] + `GRANT SELECT ON inherited TO "{{name}}"`})
 			l := s.lease("app")

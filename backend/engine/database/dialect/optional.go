@@ -56,6 +56,12 @@ type AccountAdviser interface {
 	AccountAdvice(ctx context.Context, username string) string
 }
 
+// ServerAdviser is a Server whose settings can do harm without keeping the account from its work.
+type ServerAdviser interface {
+	// ServerAdvice returns a warning for each, with its remedy. It changes nothing.
+	ServerAdvice(ctx context.Context) (advice []string, err error)
+}
+
 // UserChecker is a Server at which the right to manage a user depends on that user.
 type UserChecker interface {
 	// CheckUsers is Server.Check for logins, whose rights must be revoked too, and for accounts, which must only be changed. It skips

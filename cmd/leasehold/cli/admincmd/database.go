@@ -25,6 +25,7 @@ type checkedConnection struct {
 	Connection string   `json:"connection"`
 	Ready      bool     `json:"ready"`
 	Problems   []string `json:"problems"`
+	Warnings   []string `json:"warnings,omitempty"` // of a connection that is ready all the same
 }
 
 func databaseCheckCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
@@ -33,8 +34,9 @@ func databaseCheckCommand(conn *kit.Connection, out *kit.Output) *cobra.Command 
 		Short: "Check that a connection's account can create and end logins",
 		Long: `Checks whether the account of a connection can create, disable and drop logins, and see and end
 their sessions. Each missing privilege is printed with the statement that grants it, and the exit
-code is then 2. Nothing is changed in the database. Without a connection, it checks all connections
-of the mount; without a mount, those of all database engines.`,
+code is then 2. Warnings about the server's settings, such as a log that gets passwords, do not
+change the exit code. Nothing is changed in the database. Without a connection, it checks all
+connections of the mount; without a mount, those of all database engines.`,
 		Example: `  leasehold database check
   leasehold database check postgresql main
   leasehold database check postgresql/config/main`,
@@ -55,8 +57,10 @@ of the mount; without a mount, those of all database engines.`,
 				return kit.Failed(err, "checking %s", result.Connection)
 			case err != nil: // the others are still checked
 				result.Problems = append(result.Problems, err.Error())
+			case response.Data["ready"] == true:
+				result.Ready, result.Warnings = true, response.Warnings
 			default:
-				result.Ready, result.Problems = response.Data["ready"] == true, append(result.Problems, response.Warnings...)
+				result.Problems = append(result.Problems, response.Warnings...)
 			}
 			results = append(results, result)
 		}
@@ -118,6 +122,7 @@ func printChecks(out *kit.Output, results []checkedConnection) (err error) {
 	for _, r := range results {
 		if r.Ready {
 			out.Success("Success! %s can create and end logins.", r.Connection)
+			out.Warn(r.Warnings)
 			continue
 		}
 		fmt.Fprintf(out.Stdout, "%s is not ready.\n", r.Connection)
