@@ -5,14 +5,15 @@ package database_test
 import (
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
-// shop is a PostgreSQL server as a hosting service provides it. The connection's account, master, is no superuser, and owns the schema shop.
-// Migrations run with leased logins, and the application connects as web.
+// shop is a PostgreSQL server as a hosting service provides it. The connection's account, master, is no superuser, and owns the schema
+// shop. Migrations run with leased logins, and the application connects as web.
 type shop struct {
 	*mount
 	web *sql.DB
@@ -113,8 +114,8 @@ var (
 
 func (m migration) and(other migration) migration {
 	return migration{
-		creates: append(append([]string{}, m.creates...), other.creates...),
-		uses:    append(append([]string{}, m.uses...), other.uses...),
+		creates: slices.Concat(m.creates, other.creates),
+		uses:    slices.Concat(m.uses, other.uses),
 	}
 }
 
@@ -146,9 +147,11 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		stays                           bool   // the lease ends, and the login stays on purpose
 	}{
 		{name: "a group", grants: "IN ROLE shop_owner", migration: everything},
-		{name: "a group that the login acts as", grants: `IN ROLE shop_owner; ALTER ROLE "{{name}}" SET ROLE shop_owner`, migration: everything},
+		{name: "a group that the login acts as", grants: `IN ROLE shop_owner; ALTER ROLE "{{name}}" SET ROLE shop_owner`,
+			migration: everything},
 		{name: "a group that the statements reassign to", grants: "IN ROLE shop_owner", revocation: toOwner, migration: everything},
-		{name: "a group and a login that is only disabled", grants: "IN ROLE shop_owner", revocation: disable, migration: everything, stays: true},
+		{name: "a group and a login that is only disabled", grants: "IN ROLE shop_owner", revocation: disable,
+			migration: everything, stays: true},
 		{name: "a group that the statements revoke", grants: "IN ROLE shop_owner", revocation: `REVOKE shop_owner FROM "{{name}}"`,
 			migration: everything},
 
@@ -156,21 +159,24 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		{name: "direct grants and a named owner", grants: direct, owner: "shop_owner", migration: everything},
 		{name: "direct grants that are revoked before a drop", grants: direct, revocation: revoke + `; DROP ROLE "{{name}}"`,
 			migration: everything, kept: "belongs to no group"},
-		{name: "direct grants that are only revoked", grants: direct, revocation: revoke, migration: everything, kept: "belongs to no group"},
+		{name: "direct grants that are only revoked", grants: direct, revocation: revoke,
+			migration: everything, kept: "belongs to no group"},
 		{name: "direct grants, and tables for the account", grants: direct, revocation: toAccount, migration: tablesOnly},
 		{name: "direct grants, and a view for the account", grants: direct, revocation: toAccount, migration: everything,
 			kept: "master has the rights of the connection's account"},
 		{name: "direct grants that a view needs and the group lacks", grants: "IN ROLE shop_writer" + direct, migration: viewOnly,
 			kept: "view shop.stock in database postgres, and that would lose SELECT on shop.items"},
-		{name: "direct grants that a function needs and the new owner lacks", grants: direct, revocation: fmt.Sprintf(reassign, "shop_writer"),
-			migration: functionOnly, kept: "function shop.total() in database postgres, and that would lose SELECT on shop.items"},
+		{name: "direct grants that a function needs and the new owner lacks", grants: direct,
+			revocation: fmt.Sprintf(reassign, "shop_writer"),
+			migration:  functionOnly, kept: "function shop.total() in database postgres, and that would lose SELECT on shop.items"},
 		{name: "direct grants that no object needs", grants: "IN ROLE shop_writer" + direct, migration: tablesOnly},
 
 		{name: "the account", grants: account, migration: everything, kept: "master has the rights of the connection's account"},
 		{name: "the account, and only tables", grants: account, migration: tablesOnly, kept: "has the rights of the connection's account"},
 		{name: "the account, which the login acts as", grants: account + `; ALTER ROLE "{{name}}" SET ROLE master`, migration: everything},
 		{name: "the account, which gets tables", grants: account, revocation: toAccount, migration: tablesOnly},
-		{name: "the account, which would get a view", grants: account, revocation: fmt.Sprintf(reassign, "CURRENT_USER"), migration: everything,
+		{name: "the account, which would get a view", grants: account,
+			revocation: fmt.Sprintf(reassign, "CURRENT_USER"), migration: everything,
 			kept: "would give it the account's rights"},
 		{name: "the account and a named owner", grants: account, owner: "shop_owner", migration: everything},
 		{name: "the account and an owner that lacks privileges", grants: account, owner: "shop_writer", migration: everything,
@@ -181,7 +187,8 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 			migration: everything, stays: true},
 		{name: "a group in the account", grants: "IN ROLE shop_admin", migration: everything,
 			kept: "shop_admin has the rights of the connection's account"},
-		{name: "a group in the account, and statements that reassign", grants: "IN ROLE shop_admin", revocation: toOwner, migration: everything},
+		{name: "a group in the account, and statements that reassign", grants: "IN ROLE shop_admin", revocation: toOwner,
+			migration: everything},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newShop(t, srv)

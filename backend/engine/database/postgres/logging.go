@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -50,6 +49,7 @@ func (s *server) ServerAdvice(ctx context.Context) (advice []string, err error) 
 		return nil, err
 	}
 
-	return []string{fmt.Sprintf("passwords can end up in the server's log, because of %s: write the connection with "+
-		"password_authentication=scram-sha-256, and then rotate its password and those of its static roles", strings.Join(settings, ", "))}, nil
+	const remedy = "write the connection with password_authentication=scram-sha-256, " +
+		"and then rotate its password and those of its static roles"
+	return []string{"passwords can end up in the server's log, because of " + strings.Join(settings, ", ") + ": " + remedy}, nil
 }
