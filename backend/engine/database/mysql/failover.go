@@ -11,11 +11,8 @@ import (
 
 var _ dialect.Replicated = (*server)(nil)
 
-// isWritable also asks InnoDB, because the readers of Aurora do not set read_only.
-const isWritable = "CONCAT(@@read_only) IN ('0', 'OFF') AND CONCAT(@@innodb_read_only) IN ('0', 'OFF')"
-
 func (s *server) RunID(ctx context.Context) (id string, err error) {
-	err = s.db.QueryRowContext(ctx, "SELECT IF("+isWritable+", "+serverRun+", SPACE(0))").Scan(&id)
+	err = s.db.QueryRowContext(ctx, "SELECT IF("+isReadOnly+", SPACE(0), "+serverRun+")").Scan(&id)
 	return id, err
 }
 
