@@ -158,8 +158,8 @@ func (m mariadb) command(s *Server) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	flags := slices.Concat(m.flags(s), unfriendly(unfriendlyMySQL), m.options)
-	return exec.Command(program, append(flags, "--bind-address=127.0.0.1", "--port="+port,
+	flags := slices.Concat(m.flags(s), []string{"--bind-address=127.0.0.1"}, unfriendly(unfriendlyMySQL), m.options)
+	return exec.Command(program, append(flags, "--port="+port,
 		"--ssl-cert="+filepath.Join(s.dir, "cert.pem"), "--ssl-key="+filepath.Join(s.dir, "key.pem"))...), nil
 }
 

@@ -188,6 +188,9 @@ func (s *Server) Start() error {
 	return s.await()
 }
 
+// Dir returns the server's own directory. Its data directory is "data" in there.
+func (s *Server) Dir() string { return s.dir }
+
 func (s *Server) logFile() string { return filepath.Join(s.dir, "server.log") }
 
 // Log returns the server's log.
