@@ -45,6 +45,7 @@ if [[ "$tag" == system ]]; then
   need nft nftables
   need ip iproute2
   need mkfs.ext4 e2fsprogs
+  need mariadb-binlog mariadb-client # restores a database
   need jq jq
   need zip zip
   need openssl openssl

@@ -10,9 +10,9 @@ export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w -buildvcs=false" # 
 unset CDPATH "${!VAULT_@}" "${!BAO_@}"
 
 folder=$(realpath -m "${LEASEHOLD_SERVERS:-/var/cache/leasehold-servers}")
-tools="postgresql pgbouncer git make curl jq openssl ca-certificates iproute2 haproxy"
+tools="postgresql pgbouncer git make curl jq openssl ca-certificates iproute2 nftables haproxy"
 declare -A packages=(
-  [trixie]="mariadb-server-core mariadb-client-core redis-server redis-sentinel"
+  [trixie]="mariadb-server-core mariadb-client redis-server redis-sentinel"
   [sid]="mysql-server-core mysql-client-core valkey-server valkey-sentinel rabbitmq-server docker-compose docker-buildx"
 )
 results=$(mktemp -d)
@@ -27,7 +27,8 @@ step() {
 }
 
 test_suite() {
-  local engines=(./backend/engine/database/... ./test/sim/target/{sql,redis}) pages="TestTutorial|TestMySQLPage|TestRedisPage"
+  local engines=(./backend/engine/database/... ./test/sim/target/{sql,redis})
+  local pages="TestTutorial|TestMySQLPage|TestRedisPage|TestRestoreDatabasePage"
   if [[ $suite == sid ]]; then
     engines+=(./backend/engine/rabbitmq/... ./test/sim/target/rabbitmq)
     pages+="|TestRabbitMQPage"
