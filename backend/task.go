@@ -25,7 +25,7 @@ type Task struct {
 	// Run does what is due, and returns the log time at which it wants to run next; 0: nothing is planned. The next leader
 	// does not know that time, so Run must derive it from the store. After an error it runs again within a few seconds.
 	Run func(ctx context.Context, r *Round) (next lease.Time, err error)
-	// Forget, which may be nil, drops what the task keeps in memory about mounts that are gone. When a leadership begins or ends, all are.
+	// Forget, which may be nil, drops what the task keeps in memory about mounts that are gone. When the leadership ends, all are.
 	Forget func(gone func(mountID string) bool)
 }
 

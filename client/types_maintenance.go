@@ -24,7 +24,8 @@ type Reconciliation struct {
 	Error        string   `json:"error,omitempty"` // of the first failed orphan
 	// Differences are changes that an SQL database may have lost. Servers before 0.7.0 do not look for them.
 	Differences     []Difference `json:"differences"`
-	DifferenceCount int          `json:"difference_count"` // including those that were fixed
+	DifferenceCount int          `json:"difference_count"`
+	Fixed           int          `json:"fixed"` // how many of those were fixed, with Fix
 }
 
 // Difference is something that an SQL database has, and should not have by the leases, static roles and connections of its mount.

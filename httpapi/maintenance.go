@@ -72,7 +72,7 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 	data := client.Reconciliation{
 		Mount: r.Mount.Path, Items: r.Items, Leases: r.Leases, Orphans: emptyIfNil(r.Orphans), OrphanCount: r.Orphaned,
 		Young: r.Young, Destroyed: r.Destroyed, Failed: r.Failed, Missing: emptyIfNil(r.Missing), MissingCount: r.Missed, Error: r.Error,
-		Differences: shownDifferences(r.Differences), DifferenceCount: len(r.Differences),
+		Differences: shownDifferences(r.Differences), DifferenceCount: len(r.Differences), Fixed: r.Fixed(),
 	}
 
 	warnings := append(in.Warnings(), r.Warnings...)
@@ -101,9 +101,8 @@ func shownDifferences(all []backend.Difference) []client.Difference {
 			}
 			counts[d.Kind]++
 
-			one := client.Difference{Kind: string(d.Kind), Username: d.Account, LeaseID: d.LeaseID, Description: d.Text, Fixed: d.Fixed}
-			for _, command := range d.Commands {
-				one.Commands = append(one.Commands, "leasehold "+command)
+			one := client.Difference{
+				Kind: string(d.Kind), Username: d.Account, LeaseID: d.LeaseID, Description: d.Text, Commands: d.Commands, Fixed: d.Fixed,
 			}
 			if d.Err != nil {
 				one.Error = lease.ErrorText(d.Err)

@@ -13,7 +13,7 @@ import (
 
 // otherProblems selects the kinds of problems that have no alert of their own.
 const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|` +
-	`memory_low|rotation_overdue|two_clusters"}`
+	`memory_low|rotation_overdue|two_clusters|database_differs"}`
 
 // alertScenario causes the conditions that some alerts detect.
 type alertScenario struct {
@@ -35,6 +35,9 @@ func (s alertScenario) play(t *testing.T) {
 
 // fullDiskSelectors are those of TestTheSeriesOfAFullDiskOccur.
 var fullDiskSelectors = []string{"leasehold_disk_full", `vault_raft_boltdb_storeLogs{quantile="0.99"}`}
+
+// databaseSelectors are those of TestTheSeriesOfADatabaseThatDiffersOccur.
+var databaseSelectors = []string{`leasehold_problem{kind="database_differs"}`}
 
 var alertScenarios = []alertScenario{
 	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
@@ -64,7 +67,7 @@ var alertScenarios = []alertScenario{
 // can change it or not. Here each one that an alert selects moves, with the labels that the alert asks for.
 func TestEverySeriesOfAnAlertOccurs(t *testing.T) {
 	t.Parallel()
-	caused := slices.Clone(fullDiskSelectors)
+	caused := slices.Concat(fullDiskSelectors, databaseSelectors)
 	for _, s := range alertScenarios {
 		caused = append(caused, s.selectors...)
 		t.Run(s.name, s.play)

@@ -78,10 +78,10 @@ const (
 
 	// Level 12: the claim of a lock-out.
 
-	LockOuts        = 12 // many credentials that are due are disabled in batches before they are destroyed
-	Connections     = 12 // a lease names the connection of its credential, and each connection has its own circuit breaker
-	LostRenewals    = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
-	LockDelays      = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
-	LostChanges     = 12 // the history identifies the objects of leases, so the database engine can tell what a server has lost
-	StaticChecks    = 12 // a static role stores whether its password is refused or cannot be tried, and whether an overlap has no others
+	LockOuts     = 12 // many credentials that are due are disabled in batches before they are destroyed
+	Connections  = 12 // a lease names the connection of its credential, and each connection has its own circuit breaker
+	LostRenewals = 12 // after a recovery, the extension gives each lease as much time as a renewal that may have been lost
+	LockDelays   = 12 // locks that a restore or a recovery has forgotten delay the grants of their own mount only
+	LostChanges  = 12 // the history identifies the objects of leases, so the database engine can tell what a server has lost
+	StaticChecks = 12 // a static role stores whether its password is refused or cannot be tried, and whether an overlap has no others
 )

@@ -43,7 +43,7 @@ type Job struct {
 	Every func(*lease.Mount) time.Duration
 	// Run does the work, and returns when to run next; 0: only Every decides. allowed returns an error once it must stop.
 	Run func(ctx context.Context, m *lease.Mount, allowed func() error) (next lease.Time, err error)
-	// Forget, which may be nil, drops what the job remembers about mounts that are gone. When a leadership begins or ends, all are.
+	// Forget, which may be nil, drops what the job remembers about mounts that are gone. When the leadership ends, all are.
 	Forget func(gone func(mountID string) bool)
 
 	OnChange       bool // it also runs after a change through the mount's API, and after a restore
@@ -96,11 +96,7 @@ func (l *Loop) takeChanged() map[string]bool {
 func (l *Loop) Run(ctx context.Context) error {
 	s := &schedule{Loop: l, entries: make(map[key]*entry), running: make(map[*Job]int), done: make(chan result),
 		timers: make(map[timersKey]*timers)}
-
-	// Requests that outlasted an earlier leadership of this node may have left something behind.
-	all := func(string) bool { return true }
-	s.forget(all)
-	defer s.forget(all)
+	defer s.forget(func(string) bool { return true })
 	defer l.failures.Clear()
 	defer s.runs.Wait()
 

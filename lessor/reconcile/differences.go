@@ -61,6 +61,18 @@ func (r *Reconciler) noteDifferences(m *lease.Mount) error {
 		return err
 	}
 
+	var problems []error
+	for _, d := range r.withProgram(m, known) {
+		commands := strings.Join(d.Commands, ", or ")
+		problems = append(problems, fmt.Errorf("%s: %s. Finish any restore or replay first, then run: %s", m.Path, d.Text, commands))
+	}
+	r.differences.Store(m.ID, problems)
+	return nil
+}
+
+// withProgram completes the commands of differences, so that they can be pasted. Without its namespace, a command would act on another
+// mount of the same name.
+func (r *Reconciler) withProgram(m *lease.Mount, differences []backend.Difference) []backend.Difference {
 	program := "leasehold "
 	r.replica.Read(func(v *fsm.View) {
 		if ns := v.Namespace(m.Namespace); ns != nil && ns.Path != "" {
@@ -68,13 +80,12 @@ func (r *Reconciler) noteDifferences(m *lease.Mount) error {
 		}
 	})
 
-	var problems []error
-	for _, d := range known {
-		commands := program + strings.Join(d.Commands, ", or "+program)
-		problems = append(problems, fmt.Errorf("%s: %s. Finish any restore or replay first, then run: %s", m.Path, d.Text, commands))
+	for _, d := range differences {
+		for i, command := range d.Commands {
+			d.Commands[i] = program + command
+		}
 	}
-	r.differences.Store(m.ID, problems)
-	return nil
+	return differences
 }
 
 var errRestored = errors.New("the state was restored from a snapshot")
@@ -97,7 +108,8 @@ func (r *Reconciler) compareLostChanges(ctx context.Context, engine *backend.Spe
 	if err != nil {
 		return lease.UpstreamError(err)
 	}
-	report.Differences, report.Warnings = result.Differences, result.Warnings
+	report.Differences = r.withProgram(m, result.Differences)
+	report.Warnings = result.Warnings
 
 	// Whoever has fixed something expects the problem to be gone when the command returns.
 	return r.noteDifferences(m)
@@ -114,14 +126,19 @@ func endedLogins(report *Report) map[string]backend.Difference {
 	return ended
 }
 
-// withRepairs adds to the error of a comparison that it has changed the target before it failed.
-func withRepairs(err error, report *Report) error {
-	fixed := 0
-	for _, d := range report.Differences {
+// Fixed returns how many of the differences the comparison has fixed.
+func (r *Report) Fixed() (n int) {
+	for _, d := range r.Differences {
 		if d.Fixed {
-			fixed++
+			n++
 		}
 	}
+	return n
+}
+
+// withRepairs adds to the error of a comparison that it has changed the target before it failed.
+func withRepairs(err error, report *Report) error {
+	fixed := report.Fixed()
 	own, ok := errors.AsType[*lease.Error](err)
 	if fixed == 0 || !ok {
 		return err

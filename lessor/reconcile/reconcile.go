@@ -88,7 +88,8 @@ type Report struct {
 	// Unlisted counts the leases that would be missing, but are so new that the target may not list their items yet.
 	Unlisted int
 
-	// Differences are changes that the target may have lost. Only an operator's comparison looks for them, and lists all.
+	// Differences are changes that the target may have lost. Only an operator's comparison looks for them. Their commands
+	// are complete.
 	Differences []backend.Difference
 	Warnings    []string
 }

@@ -134,7 +134,7 @@ func (b *Backend) rootDifference(req *backend.Request, name string) ([]backend.D
 func refusedPassword(req *backend.Request, r namedRole) backend.Difference {
 	return backend.Difference{
 		Kind: backend.RefusedPassword, Account: r.Current.Username,
-		Text:     fmt.Sprintf("the server refused the password of static role %q, which only lease reconcile tries again", r.name),
+		Text:     fmt.Sprintf("the server refused the password of static role %q at the last try", r.name),
 		Commands: []string{rotateCommand(req, r)},
 	}
 }
@@ -142,7 +142,7 @@ func refusedPassword(req *backend.Request, r namedRole) backend.Difference {
 func recentOverlap(req *backend.Request, r namedRole) backend.Difference {
 	return backend.Difference{
 		Kind: backend.RecentOverlap, Account: r.idleUsername(),
-		Text:     fmt.Sprintf("the server changed soon after an overlap of static role %q ended, so the former password may work", r.name),
+		Text:     fmt.Sprintf("the server may have lost the end of an overlap of static role %q, so the former password may work", r.name),
 		Commands: []string{rotateCommand(req, r)},
 	}
 }

@@ -3,8 +3,10 @@
 package database_test
 
 import (
+	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/lessor"
@@ -101,5 +103,51 @@ func TestALoginThatFillsAReplicaIsEnded(t *testing.T) {
 			t.Errorf("it is not revoked: %+v", left.Ending)
 		}
 		wantEnded(t, session, true)
+	})
+}
+
+func TestASessionIsKeptAlthoughTheFirstLoginFillsTheServerBeforeALook(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	l := f.lease("reader")
+	fillServer(t, f.srv, l.username, l.password)
+
+	// Without a call, the session of the issuance would be closed after max_connection_idle_time.
+	const lastCall = "SELECT max(state_change)::text FROM pg_stat_activity WHERE usename = 'leasehold'"
+	before := f.srv.Column(t, lastCall)
+	f.look()
+	if after := f.srv.Column(t, lastCall); slices.Equal(after, before) {
+		t.Errorf("the session was last used at %s, before the look", after)
+	}
+}
+
+func TestAPasswordThatMeetsAFullServerIsTriedAgain(t *testing.T) {
+	t.Parallel() // it has its own servers
+	f := newFailingOver(t, "postgres")
+	f.create(nil)
+	f.after(10 * time.Minute)
+	f.setByHand(f.a, "from-a-backup")
+	f.setByHand(f.b, firstPassword)
+	f.restart()
+
+	// The look itself takes the last slot.
+	f.srv.Exec(t, "SELECT 1")
+	spare, err := f.srv.Login(t.Context(), f.b, firstPassword)
+	must(t, err)
+	last := fillServer(t, f.srv, f.b, firstPassword)
+	free := func(s *dbtest.Session) {
+		const sessions = "SELECT pid FROM pg_stat_activity WHERE usename = 'b'"
+		before := len(f.srv.Column(t, sessions))
+		s.Close()
+		eventually(t, "a free slot", func() bool { return len(f.srv.Column(t, sessions)) < before })
+	}
+	free(spare)
+	f.Clock.Advance(time.Minute)
+	_ = f.runLooks() // it reports the full server
+
+	free(last)
+	eventually(t, "a refusal", func() bool {
+		f.Clock.Advance(time.Minute)
+		return f.runLooks() == nil && f.differences() != ""
 	})
 }

@@ -35,25 +35,29 @@ type look struct {
 	name   string // of the connection
 	began  lease.Time
 
-	requested bool // by an operator: the logins are compared in any case
-	tryAll    bool // every static password is tried, also one that was refused
-	tryPaused bool // the passwords of paused roles are tried
+	requested    bool // by an operator: the logins are compared in any case
+	tryAll       bool // every static password is tried, also one that was refused
+	tryPaused    bool // the passwords of paused roles are tried
+	compareAgain bool // the logins are compared if some differed before
 
 	// These are its results.
+	login    loginOutcome
 	runID    string // "" if the server did not respond, or is read-only
-	accepted acceptedPassword
+	compared bool
 	logins   []loginDifference // if they were compared
 	complete bool              // nothing is left to find out
 	timedOut bool
 }
 
-// acceptedPassword says with which of the connection's passwords a look has logged in.
-type acceptedPassword int
+// loginOutcome is what has become of a look's login with the connection's account.
+type loginOutcome int
 
 const (
-	noLogin acceptedPassword = iota
-	confirmedPassword
-	otherPassword
+	noResponse loginOutcome = iota
+	serverFull
+	accountRefused
+	acceptedConfirmed // with the connection's confirmed password
+	acceptedOther     // with one of its other passwords
 )
 
 func (l *look) key() poolKey { return poolKey{l.Mount.ID, l.name} }
@@ -103,19 +107,26 @@ func (l *look) connect(ctx context.Context, p *pool) (server dialect.Replicated,
 
 	class := p.dialect.Classify(err)
 	switch {
-	case class.AtLimit && l.engine.watches.keepsSession(l.key()):
+	case class.AtLimit:
+		l.login = serverFull
+	case class.Login:
+		l.login = accountRefused
+	case err != nil && (refusesConnection(class, err) || class.Code == ""):
+		l.login = noResponse
+	case lastPassword == p.conn.Password:
+		l.login = acceptedConfirmed
+	default:
+		l.login = acceptedOther
+	}
+
+	// A full server can still be asked through the session that is kept there.
+	if l.login == serverFull && l.engine.watches.keepsSession(l.key()) {
 		server = pooled
 		id, err = pooled.RunID(ctx)
-	case err != nil && (refusesConnection(class, err) || class.Code == ""):
-	case lastPassword == p.conn.Password:
-		l.accepted = confirmedPassword
-	default:
-		l.accepted = otherPassword
 	}
 
 	l.timedOut = errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil
 	if l.runID, err = l.interpret(p, id, err); l.runID == "" {
-		l.accepted = noLogin
 		closeServer()
 		return nil, nil, err
 	}
@@ -170,9 +181,9 @@ func (l *look) compare(ctx context.Context, p *pool, server dialect.Replicated) 
 		return err
 	}
 	switch {
-	case l.accepted == confirmedPassword:
+	case l.login == acceptedConfirmed:
 		record.RefusedRoot = ""
-	case l.accepted == otherPassword && (l.requested || !slices.Equal(record.Runs, stored.Runs)):
+	case l.login == acceptedOther && (l.requested || !slices.Equal(record.Runs, stored.Runs)):
 		record.RefusedRoot = digest(p.conn.Password)
 	}
 
@@ -182,7 +193,7 @@ func (l *look) compare(ctx context.Context, p *pool, server dialect.Replicated) 
 	}
 
 	var loginsErr error
-	if l.requested || record.needsComparison(l.began) {
+	if l.requested || record.needsComparison(l.began) || (l.compareAgain && record.Logins != loginCounts{}) {
 		loginsErr = l.recordLogins(ctx, p, server, record)
 	}
 	staticErr := l.checkStaticRoles(ctx, p, record)
@@ -203,9 +214,15 @@ func (l *look) noteRun(ctx context.Context, p *pool, record *serverRecord) error
 		return nil
 	}
 
-	// A load balancer may lead to several servers in turn, and the static passwords are tried only once at each. Of a server that does
-	// not identify itself, and of the very first one, nothing says that it has started again.
-	started := !first && !slices.Contains(record.Runs, l.runID) && !strings.HasPrefix(l.runID, unidentified)
+	// A run that is back so soon shows a load balancer, behind which the static passwords are tried only once at each server. Otherwise
+	// it is a former primary that has kept running as a replica, and may lack changes like any other.
+	known := slices.Contains(record.Runs, l.runID)
+	if known && l.began.Sub(record.Since) < recentWrite {
+		record.Balanced = true
+	}
+
+	// Of a server that does not identify itself, and of the very first one, nothing says that it has started again.
+	started := !first && !(known && record.Balanced) && !strings.HasPrefix(l.runID, unidentified)
 	if started || moved {
 		l.warn("the database has restarted or failed over, so its logins and static roles are checked for lost changes")
 		if err := l.doubtStaticRoles(ctx, record); err != nil {
@@ -225,13 +242,18 @@ func (l *look) noteRun(ctx context.Context, p *pool, record *serverRecord) error
 
 // recordLogins compares the logins, and counts those that an operator must see to.
 func (l *look) recordLogins(ctx context.Context, p *pool, server dialect.Replicated, record *serverRecord) (err error) {
-	if l.logins, err = l.compareLogins(ctx, p, server); err != nil {
+	if l.logins, err = l.compareLogins(ctx, p, server, record.Ended); err != nil {
 		return err
 	}
+	l.compared = true
 
 	var counts loginCounts
+	record.Ended = nil
 	for _, login := range l.logins {
 		counts.add(login)
+		if login.kind == backend.EndedLogin && login.works() && len(record.Ended) < maxRememberedLogins {
+			record.Ended = append(record.Ended, endedLogin{Name: login.Name, LeaseID: login.leaseID, Role: login.role})
+		}
 	}
 	if counts != record.Logins && counts != (loginCounts{}) && !l.requested {
 		l.warn("the database's logins differ from the leases: finish any restore or replay first, then run leasehold lease reconcile")

@@ -27,13 +27,14 @@ func (d loginDifference) works() bool {
 	return d.Connected || !(d.Disabled || d.Expired || mayBeDisabled)
 }
 
-// compareLogins returns the logins of the server that differ from their leases, sorted by name.
-func (l *look) compareLogins(ctx context.Context, p *pool, server dialect.Replicated) ([]loginDifference, error) {
+// compareLogins returns the logins of the server that differ from their leases, sorted by name. remembered are ended ones that an
+// earlier look has found.
+func (l *look) compareLogins(ctx context.Context, p *pool, server dialect.Replicated, remembered []endedLogin) ([]loginDifference, error) {
 	logins, err := l.listLogins(ctx, p, server)
 	if err != nil {
 		return nil, err
 	}
-	suspects, err := l.suspectLogins(logins)
+	suspects, err := l.suspectLogins(logins, remembered)
 	if len(suspects) == 0 {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (l *look) listLogins(ctx context.Context, p *pool, server dialect.Replicate
 
 // suspectLogins returns the differences that one listing shows, by name. It reads the history after the leases, so it misses no lease
 // that leaves in between.
-func (l *look) suspectLogins(logins map[string]dialect.LoginState) (map[string]loginDifference, error) {
+func (l *look) suspectLogins(logins map[string]dialect.LoginState, remembered []endedLogin) (map[string]loginDifference, error) {
 	suspects := map[string]loginDifference{}
 	orphans := maps.Clone(logins)
 	for le := range l.Leases {
@@ -118,6 +119,13 @@ func (l *look) suspectLogins(logins map[string]dialect.LoginState) (map[string]l
 	if err != nil {
 		return nil, err
 	}
+	for _, login := range remembered {
+		_, isOrphan := orphans[login.Name]
+		if _, inHistory := ended[login.Name]; isOrphan && !inHistory {
+			ended[login.Name] = backend.EndedLease{ID: login.LeaseID, Role: login.Role}
+		}
+	}
+
 	for name, le := range ended {
 		// Whoever has revoked a lease by force has been told that its login may stay.
 		if le.Forced {

@@ -10,8 +10,12 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxRuns is how many runs are remembered, which must cover the servers behind a load balancer.
-const maxRuns = 16
+const (
+	// maxRuns is how many runs are remembered, which must cover the servers behind a load balancer.
+	maxRuns = 16
+	// maxRememberedLogins limits serverRecord.Ended.
+	maxRememberedLogins = 100
+)
 
 // serverRecords has a value for each connection that has had a look.
 var serverRecords = stored.Collection[serverRecord]{Prefix: "looks/servers/", Noun: "server of the connection"}
@@ -20,6 +24,7 @@ var serverRecords = stored.Collection[serverRecord]{Prefix: "looks/servers/", No
 type serverRecord struct {
 	Address  string     `json:"address"`            // of the connection at the last look
 	Runs     runs       `json:"runs"`               // the first is the current one; never empty once stored
+	Balanced bool       `json:"balanced,omitempty"` // the address has led to several servers in turn
 	Since    lease.Time `json:"since"`              // when that became the current one
 	Compared lease.Time `json:"compared,omitempty"` // when the logins were compared since then, or never
 
@@ -27,8 +32,16 @@ type serverRecord struct {
 	Moved   bool     `json:"moved,omitempty"`   // those passwords date from another address
 
 	Logins loginCounts `json:"logins,omitzero"`
+	// Ended has the first of the logins that work although their leases are gone. The problem must last when the history forgets those.
+	Ended []endedLogin `json:"ended,omitempty"`
 	// RefusedRoot is the digest of the connection's confirmed password, if the server has refused it and accepted another one.
 	RefusedRoot string `json:"refused_root,omitempty"`
+}
+
+type endedLogin struct {
+	Name    string `json:"name"`
+	LeaseID string `json:"lease_id"`
+	Role    string `json:"role,omitempty"`
 }
 
 // isSettled reports whether the logins were compared late enough after the last change.
@@ -36,11 +49,10 @@ func (r *serverRecord) isSettled() bool {
 	return r.Compared != never && r.Compared.Sub(r.Since) >= changeSettles
 }
 
-// needsComparison reports whether a look must compare the logins: right after a change, once more when that has settled, and for as
-// long as any differ, since the replay of a log or an administrator may put them right.
+// needsComparison reports whether a look must compare the logins: right after a change, and once more when that has settled.
 func (r *serverRecord) needsComparison(now lease.Time) bool {
 	settles := !r.isSettled() && now.Sub(r.Since) >= changeSettles
-	return r.Compared == never || settles || r.Logins != loginCounts{}
+	return r.Compared == never || settles
 }
 
 // loginCounts counts the logins that differ from their leases.

@@ -174,11 +174,10 @@ func (l *look) tryPassword(ctx context.Context, p *pool, name string, moved bool
 	loginErr := p.Accepts(ctx, r.Current)
 	class := p.dialect.Classify(loginErr)
 	if loginErr != nil && !class.WrongPassword {
-		responded := class.Code != "" && (!class.Temporary || class.AtLimit)
-		if !responded && l.requested {
+		if class.Code == "" || class.Temporary { // a server that is full has not looked at the password
 			return false, p.conn.failure("try the password", loginErr, r.secrets()...)
 		}
-		return responded, nil
+		return true, nil
 	}
 
 	// The check that follows a rotation would set the password, and the account at another address may be somebody else's.

@@ -15,8 +15,11 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxHostsAtOnce limits the hosts at which an operator's comparison works at a time.
-const maxHostsAtOnce = 16
+// The limits of an operator's comparison.
+const (
+	maxHostsAtOnce    = 16
+	maxTimeoutsAtHost = 2 // in a row
+)
 
 // begunDrops has the names of the logins that a fix has begun to end. It tells one that an interrupted fix has left disabled from one
 // that revocation statements keep on purpose.
@@ -85,22 +88,34 @@ func (r *reconciliation) lookAtAll(ctx context.Context, groups [][]sqlConnection
 	hosts.SetLimit(maxHostsAtOnce)
 	for i, list := range groups {
 		hosts.Go(func() error {
-			var hangs error
-			for _, c := range list {
-				l := requestedLook{&look{Round: r.Round, engine: r.engine, name: c.name, requested: true, tryAll: tryPasswords}, hangs}
-				if hangs == nil {
-					l.err = r.takeLook(ctx, c, l.look)
-				}
-				if l.timedOut {
-					hangs = l.err
-				}
-				looks[i] = append(looks[i], l)
-			}
+			looks[i] = r.lookAtHost(ctx, list, tryPasswords)
 			return nil
 		})
 	}
 	_ = hosts.Wait() // each look has its own error
 	return slices.Concat(looks...)
+}
+
+var errSkipped = errors.New("it was skipped, because other connections to its host did not respond in time")
+
+// lookAtHost gives a host up after a few timeouts in a row. A single one may only be that of one database behind a pooler.
+func (r *reconciliation) lookAtHost(ctx context.Context, list []sqlConnection, tryPasswords bool) (looks []requestedLook) {
+	timeouts := 0
+	for _, c := range list {
+		l := &look{Round: r.Round, engine: r.engine, name: c.name, requested: true, tryAll: tryPasswords}
+		if timeouts == maxTimeoutsAtHost {
+			looks = append(looks, requestedLook{l, errSkipped})
+			continue
+		}
+
+		looks = append(looks, requestedLook{l, r.takeLook(ctx, c, l)})
+		if l.timedOut {
+			timeouts++
+		} else {
+			timeouts = 0
+		}
+	}
+	return looks
 }
 
 func (r *reconciliation) takeLook(ctx context.Context, c sqlConnection, l *look) error {
@@ -117,7 +132,7 @@ func (r *reconciliation) takeLook(ctx context.Context, c sqlConnection, l *look)
 func (r *reconciliation) chooseConnections(looks []requestedLook) ([]*loginFix, error) {
 	unreached := map[string]bool{}
 	for _, l := range looks {
-		unreached[l.name] = l.err != nil && l.logins == nil
+		unreached[l.name] = !l.compared
 	}
 
 	type loginAtServer struct{ name, runID string }
@@ -257,7 +272,7 @@ func (r *reconciliation) confirm(ctx context.Context, groups [][]sqlConnection, 
 
 	compared, working := map[string]bool{}, map[string]bool{}
 	for _, l := range r.lookAtAll(ctx, again, false) {
-		compared[l.name] = l.err == nil
+		compared[l.name] = l.compared
 		for _, d := range l.logins {
 			working[d.Name] = working[d.Name] || d.works()
 		}

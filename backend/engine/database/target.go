@@ -247,7 +247,11 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 	for after := ""; ; {
 		page, err := p.Names(ctx, mark, after, inventoryPage)
 		if err != nil {
-			return p.conn.failure(fmt.Sprintf("list the logins of connection %q", name), err)
+			failure := p.conn.failure(fmt.Sprintf("list the logins of connection %q", name), err)
+			if p.dialect.Classify(err).WrongPassword { // as after the restore of an old backup
+				failure.Message += ": write its password to " + connections.Prefix + name
+			}
+			return failure
 		}
 		for _, login := range page {
 			if err := fn(backend.Item{ExternalName: login, Internal: internal}); err != nil {

@@ -27,6 +27,8 @@ const (
 	lookEvery = 10 * time.Second
 	// recentWrite is how long a write counts as one that a failover may lose.
 	recentWrite = 10 * time.Minute
+	// maxComparePause is the longest time between two comparisons of a connection's logins while some differ.
+	maxComparePause = time.Minute
 	// turnWait is how long the task waits for its turn at a host. It must be short, because only a few mounts have rounds at a time,
 	// and a host that hangs must not occupy all of them.
 	turnWait = time.Second
@@ -130,7 +132,7 @@ func (b *Backend) watchHost(ctx context.Context, r *backend.Round, list []sqlCon
 	hostResponds := true
 	for _, w := range due {
 		if hostResponds && w.nextLook <= r.CurrentTime() {
-			hostResponds = b.lookInTurn(ctx, r, w)
+			hostResponds = b.lookInTurn(ctx, r, w, len(due))
 		}
 		next = min(next, max(w.nextLook, r.CurrentTime().Add(turnWait)))
 		if w.failure != nil {
@@ -170,8 +172,8 @@ func hasLeases(r *backend.Round, name string) (bool, error) {
 }
 
 // lookInTurn takes one look that nobody has asked for. It reports whether the next connection to the same host should get its look
-// now: not if the host is busy with those of other mounts, and not if it hangs.
-func (b *Backend) lookInTurn(ctx context.Context, r *backend.Round, w *watch) (hostResponds bool) {
+// now: not if the host is busy with those of other mounts, and not if it hangs. atHost is how many connections are watched there.
+func (b *Backend) lookInTurn(ctx context.Context, r *backend.Round, w *watch, atHost int) (hostResponds bool) {
 	waiting, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
 	done, err := b.turns.Lock(waiting, "", w.hosts[0])
@@ -186,13 +188,20 @@ func (b *Backend) lookInTurn(ctx context.Context, r *backend.Round, w *watch) (h
 	}
 
 	l := &look{Round: r, engine: b, name: w.key.name, began: r.CurrentTime()}
-	l.tryPaused = l.began >= w.nextTryOfPaused
+	l.tryPaused = l.began.Sub(w.triedPaused) >= tryPausedEvery
+
+	// All connections to a server see the same logins, so one login that differs must not have each of them list all at each look.
+	l.compareAgain = l.began.Sub(w.compared) >= min(time.Duration(atHost)*lookEvery, maxComparePause)
+
 	w.failure = l.run(ctx)
 	w.noteLook(l, r.CurrentTime())
 
-	// With another password than the confirmed one, the pool would send one that is refused at each new connection.
-	if w.hasLeases && l.accepted == confirmedPassword && r.MayDestroy() == nil {
+	switch {
+	case !w.hasLeases, r.MayDestroy() != nil:
+	case l.login == acceptedConfirmed, l.login == serverFull: // a full server may still have a session of an issuance
 		b.keepSession(ctx, r.Store, w)
+	case l.login != noResponse: // the pool would send a password that is refused with each new session
+		b.watches.releaseSession(w)
 	}
 	return !l.timedOut
 }

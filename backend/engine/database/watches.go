@@ -27,13 +27,14 @@ type watch struct {
 	keptAt  []string    // the hosts at which it keeps a session
 
 	// Only the task uses the fields below, one round at a time.
-	hosts           []string
-	hasLeases       bool
-	frozen          bool
-	quietAfter      lease.Time // never: no look is owed
-	nextLook        lease.Time
-	nextTryOfPaused lease.Time
-	failure         error // of the last look
+	hosts       []string
+	hasLeases   bool
+	frozen      bool
+	quietAfter  lease.Time // never: no look is owed
+	nextLook    lease.Time
+	triedPaused lease.Time // when the last look began that tried the passwords of paused roles
+	compared    lease.Time // when the last one began that compared the logins
+	failure     error      // of the last look
 }
 
 func newWatches() *watches {
@@ -155,13 +156,13 @@ func (w *watch) isWatched() bool { return !w.frozen && (w.hasLeases || w.quietAf
 // noteLook records a look that has ended at now.
 func (w *watch) noteLook(l *look, now lease.Time) {
 	w.nextLook = now.Add(lookEvery)
-	if !l.complete {
-		return
+	if l.tryPaused && l.runID != "" {
+		w.triedPaused = l.began
 	}
-	if l.tryPaused {
-		w.nextTryOfPaused = l.began.Add(tryPausedEvery)
+	if l.compared {
+		w.compared = l.began
 	}
-	if l.began >= w.quietAfter {
+	if l.complete && l.began >= w.quietAfter {
 		w.quietAfter = never
 	}
 }

@@ -14,7 +14,6 @@ type ErrorClass struct {
 	Permanent     bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
 	Login         bool   // the account or its password was refused
 	WrongPassword bool   // Login, and for no other reason; an SQL server may lock the account after a few
-	Disabled      bool   // the account is turned off, which the server says only after it has accepted the password
 	Temporary     bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
 	Locked        bool   // it waited too long for another session's lock
 	Busy          bool   // a concurrent change of the same rows of the catalog: a retry may succeed

@@ -62,7 +62,6 @@ func classify(err error) dialect.ErrorClass {
 		Permanent:     slices.Contains(permanentNumbers, e.Number),
 		Login:         e.Number == errAccessDenied || e.Number == 1698,
 		WrongPassword: e.Number == errAccessDenied,
-		Disabled:      slices.Contains([]uint16{1820, 1862, 3118, 4151}, e.Number), // PASSWORD EXPIRE and ACCOUNT LOCK
 		Temporary:     fromProxy || slices.Contains(temporaryNumbers, e.Number),
 		AtLimit:       e.Number == errServerFull,
 		Locked:        e.Number == errLockWait || e.Number == errTimeLimit,

@@ -76,7 +76,6 @@ func classify(err error) dialect.ErrorClass {
 	switch {
 	case strings.HasPrefix(e.Code, "28"):
 		v.Login = true
-		v.Disabled = e.Routine == "InitializeSessionUserId"               // NOLOGIN has the same code as a refusal by pg_hba.conf
 		v.WrongPassword = e.Code == "28P01" || e.Routine == "auth_failed" // the latter also for LDAP and the like
 	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
 		v.Login, v.WrongPassword = true, true

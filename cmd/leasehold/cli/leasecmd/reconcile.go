@@ -21,10 +21,10 @@ not exist at the target. Nothing is changed unless -fix is given, which destroys
 two minutes. The engine must be able to list its target: database, aws, rabbitmq, or webhook with an
 inventory_url.
 
-At PostgreSQL, MySQL and MariaDB it also finds what a failover or a restore has lost: logins of ended
-leases, expiries that are too early, and static passwords that are refused. -fix ends those logins at
-once, and lengthens the expiries that have not passed. For the rest, it names the command. Finish any
-restore or replay of the database before you use -fix.`,
+At PostgreSQL, MySQL and MariaDB it also finds what a failover or a restore has lost: logins of
+ended leases, expiries that are too early, and static passwords that are refused. -fix ends those
+logins at once, and lengthens the expiries that have not passed. For the rest, it names the command.
+Finish any restore or replay of the database before you use -fix.`,
 		Example: `  leasehold lease reconcile hooks
   leasehold lease reconcile -fix hooks
   leasehold lease reconcile -field=orphan_count db`,
@@ -74,6 +74,9 @@ func printReconciliation(out *kit.Output, r *client.Reconciliation, fixed bool) 
 	if r.DifferenceCount > 0 {
 		add("changes that the database may have lost", r.DifferenceCount)
 	}
+	if r.DifferenceCount > 0 && fixed {
+		add("of those, fixed", r.Fixed)
+	}
 	out.Table(rows)
 
 	printNames(out, "Orphan", r.Orphans)
@@ -81,6 +84,9 @@ func printReconciliation(out *kit.Output, r *client.Reconciliation, fixed bool) 
 	printDifferences(out, r.Differences)
 	if r.Error != "" {
 		fmt.Fprintf(out.Stderr, "Warning! %d orphans could not be destroyed. The first error: %s\n", r.Failed, r.Error)
+	}
+	if left := r.DifferenceCount - r.Fixed; fixed && left > 0 {
+		fmt.Fprintf(out.Stderr, "Warning! %d of the changes that the database may have lost are not fixed.\n", left)
 	}
 }
 

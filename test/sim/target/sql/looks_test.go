@@ -181,6 +181,48 @@ func TestAtMostFourSessionsAreKeptAtAHostAndOnlyForLeases(t *testing.T) {
 	})
 }
 
+func TestConnectionsThatCannotLogInLeaveTheKeptSessionsToOthers(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		names := m.addTenants(4, nil)
+		for _, role := range names {
+			m.issueOf(role)
+		}
+		m.pass(aLook)
+		for _, name := range names {
+			m.write("config/"+name, map[string]any{"password": "wrong", "verify_connection": false})
+		}
+
+		m.write("config/main", map[string]any{"max_connection_idle_time": "30s"})
+		m.issue()
+		m.pass(2 * time.Minute)
+		if n := s.model.Connections(); n != 1 {
+			t.Errorf("%d sessions are kept, want 1 for the only connection that works", n)
+		}
+	})
+}
+
+func TestALoginThatDiffersIsListedOnceAMinuteByEachOfManyConnections(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		for _, role := range m.addTenants(9, nil) {
+			m.issueOf(role)
+		}
+		m.loseRevocation()
+		m.pass(2 * time.Minute)
+
+		listings := 0
+		for _, c := range m.callsDuring(func() { m.pass(time.Minute) }) {
+			if strings.HasPrefix(c.What, "list lh-") {
+				listings++
+			}
+		}
+		if listings != 2*10 {
+			t.Errorf("got %d listings in a minute, want the two of one comparison for each of 10 connections", listings)
+		}
+	})
+}
+
 func TestLooksTakeTurnsAtAHostAlsoAmongMounts(t *testing.T) {
 	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/test/sim/target"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
@@ -131,7 +132,7 @@ func TestOnlyAnExpiryThatHasNotPassedIsLengthened(t *testing.T) {
 		}
 		s.wantLogin(blocked.user, blocked.password, false)
 		for _, d := range report.Differences {
-			got, want := strings.Join(d.Commands, ", "), "lease renew "+blocked.id+", lease revoke "+blocked.id
+			got, want := strings.Join(d.Commands, ", "), "leasehold lease renew "+blocked.id+", leasehold lease revoke "+blocked.id
 			if d.Kind == backend.PassedExpiry && got != want {
 				t.Errorf("got the commands %q, want %q", got, want)
 			}
@@ -345,5 +346,65 @@ func TestAServerThatIsDownDoesNotKeepAnotherFromBeingFixed(t *testing.T) {
 		lessortest.WantError(t, err, lease.Upstream, "1 of the logins were fixed")
 		s.wantLogin(l.user, l.password, false)
 		m.wantProblem()
+	})
+}
+
+func TestOneConnectionThatHangsDoesNotKeepAnotherAtItsHostFromBeingFixed(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		m.write("config/first", s.model.Connection())
+		back := m.loseRevocation()
+		m.pass(aLook)
+
+		defer s.env.Gate.Inject(target.Fault{Only: func(c target.Call) bool { return c.What == "run" }, Times: 1, Hang: true})()
+		report := m.reconcile(true)
+		wantDifferences(t, report, "ended_login "+back.user+" fixed")
+		if len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], `"first" was not fully compared`) {
+			t.Errorf("got the warnings %q, want one for the connection that hangs", report.Warnings)
+		}
+	})
+}
+
+func TestAProblemOutlastsTheHistory(t *testing.T) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		_, err := m.Proposer.Propose(t.Context(), &command.KeepHistory{Duration: int64(time.Minute), Bytes: 1 << 20})
+		must(t, err)
+		back := m.loseRevocation()
+		for range 4 {
+			m.pass(2 * time.Minute)
+			_, err = m.Proposer.Propose(t.Context(), &command.Tick{})
+			must(t, err)
+		}
+		if ended, _ := m.Router.Round(t.Context(), m.mount.mount, nil).History([]string{back.user}); len(ended) > 0 {
+			t.Fatal("the history still has the lease")
+		}
+
+		m.pass(aLook)
+		m.wantProblem(runFix)
+		wantDifferences(t, m.reconcile(true), "ended_login "+back.user+" fixed")
+		m.wantProblem()
+	})
+}
+
+func TestTheCommandsForAMountInANamespaceNameIt(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		_, err := m.Namespaces.Put(t.Context(), "", "team", nil)
+		must(t, err)
+		ns := m.NamespaceID("team/")
+		m.mount.mount, err = m.Mounts.Enable(t.Context(), mounts.Request{Namespace: ns, Path: "sql", Type: "database"})
+		must(t, err)
+		m.write("config/main", s.model.Connection())
+		m.lose(func() { m.write("rotate-root/main", nil) })
+		m.pass(aLook)
+
+		const command = "VAULT_NAMESPACE=team/ leasehold write -f sql/rotate-root/main"
+		m.wantProblem(command)
+		report, err := m.Reconciler.Reconcile(t.Context(), ns, "sql/", false)
+		must(t, err)
+		if len(report.Differences) != 1 || report.Differences[0].Commands[0] != command {
+			t.Errorf("got %+v, want the command %q", report.Differences, command)
+		}
 	})
 }

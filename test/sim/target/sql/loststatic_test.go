@@ -93,7 +93,7 @@ func TestAPasswordIsTriedOnceForEachStartAndNeverAfterARefusal(t *testing.T) {
 		wantTries(1)
 		s.model.SetPassword(static.Name, password)
 		wantTries(0)
-		m.wantProblem("only lease reconcile tries again")
+		m.wantProblem("rotate-role/static")
 
 		wantDifferences(t, m.reconcile(false))
 		m.wantProblem()
@@ -103,7 +103,7 @@ func TestAPasswordIsTriedOnceForEachStartAndNeverAfterARefusal(t *testing.T) {
 	})
 }
 
-func TestATryWithoutAResponseIsRepeated(t *testing.T) {
+func TestATryWithoutAResponseIsReportedAndRepeated(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		m.createStatic()
@@ -113,11 +113,52 @@ func TestATryWithoutAResponseIsRepeated(t *testing.T) {
 		m.restart()
 		m.pass(aLook)
 		m.wantProblem()
+		if problem := fmt.Sprint(m.Periodic.Failing()); !strings.Contains(problem, "try the password") {
+			t.Errorf("got the problem %q, want that the password cannot be tried", problem)
+		}
 
 		heal()
 		m.newLeader()
 		m.pass(aLook)
 		m.wantProblem("rotate-role/static")
+	})
+}
+
+// The model numbers its runs, so a new one that has never restarted is the first run again.
+func TestAFormerPrimaryThatTakesOverWithoutARestartIsChecked(t *testing.T) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		m.issue()
+		m.pass(aLook)
+		m.restart() // stands for the second server
+		m.pass(untilQuiet)
+		m.createStatic()
+
+		s.replaceServer(sql.Options{Users: []sql.User{static}})
+		m.passWithoutWrites(aLook)
+		m.wantProblem("rotate-role/static")
+	})
+}
+
+func TestBehindALoadBalancerAPasswordIsTriedOnceAtEachServer(t *testing.T) {
+	withFlavour(t, sql.MySQL, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		m.issue()
+		m.createStatic()
+		users := []sql.User{{Name: static.Name, Password: m.staticPassword()}}
+
+		tries := m.loginsOf(static.Name, func() {
+			for _, stay := range []time.Duration{aLook, untilQuiet, aLook} {
+				m.restart() // stands for the second server
+				m.pass(stay)
+				s.replaceServer(sql.Options{Users: users})
+				m.pass(aLook)
+			}
+		})
+		if tries != 1 {
+			t.Errorf("the password was tried %d times, want once at the second server", tries)
+		}
+		m.wantProblem()
 	})
 }
 

@@ -1,0 +1,53 @@
+//go:build integration
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/client"
+)
+
+// TestTheSeriesOfADatabaseThatDiffersOccur is the scenario of TestEverySeriesOfAnAlertOccurs that needs a database.
+func TestTheSeriesOfADatabaseThatDiffersOccur(t *testing.T) {
+	alertScenario{"a database that differs", differingDatabase, databaseSelectors}.play(t)
+}
+
+func differingDatabase(t *testing.T, w *seriesWatch) {
+	db := dbtest.StartPostgres(t)
+	args, _ := single(t, key(1))
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("POST", "sys/mounts/db", `{"type":"database"}`)
+	s.must("POST", "db/config/main", fmt.Sprintf(`{"plugin_name":"postgresql-database-plugin","allowed_roles":"*",`+
+		`"connection_url":%q,"username":%q,"password":%q}`, db.URL(db.Addr), db.User, db.Password))
+	s.must("POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE \"{{name}}\" LOGIN"}`)
+
+	var issued struct {
+		LeaseID string `json:"lease_id"`
+		Data    struct{ Username string }
+	}
+	if err := json.Unmarshal([]byte(s.must("GET", "db/creds/app", "")), &issued); err != nil {
+		t.Fatal(err)
+	}
+	s.must("POST", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":true}`, issued.LeaseID))
+
+	// The login is back after a restart, as from a backup.
+	db.Exec(t, `CREATE ROLE "`+issued.Data.Username+`" LOGIN`)
+	if err := db.Restart(false); err != nil {
+		t.Fatal(err)
+	}
+	w.await(databaseSelectors[0], equal(1))
+
+	var fixed client.Envelope[client.Reconciliation]
+	if err := json.Unmarshal([]byte(s.must("POST", "sys/leases/reconcile", `{"mount":"db","fix":true}`)), &fixed); err != nil {
+		t.Fatal(err)
+	}
+	if got := fixed.Data; got.Fixed != 1 || len(got.Differences) != 1 || got.Differences[0].LeaseID != issued.LeaseID {
+		t.Errorf("got %+v, want that the login of %s is fixed", got, issued.LeaseID)
+	}
+	w.await(databaseSelectors[0], equal(0))
+}
