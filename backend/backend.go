@@ -316,10 +316,6 @@ type Destruction struct {
 	Rollback bool
 	// Warning is set by a Destroy that succeeds, but could not confirm everything.
 	Warning lease.Warning
-
-	// Paced means that the caller answers a Throttled error by slowing down and calling again. Otherwise, as with force, this call
-	// may be the only one.
-	Paced bool
 }
 
 // ConfigOption is the prefix of options that are settings of the mount and not of its engine: they are never shown as options.

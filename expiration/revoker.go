@@ -113,7 +113,6 @@ func (r *run) destruction(l *lease.Lease, mount *lease.Mount, claim uint64) (*ba
 		Generation: uint64(l.Generation), Fence: lease.Fence(claim), Attempt: l.Ending.Attempts + 1,
 		ExpireTime: l.ExpireTime.Std(),
 		Internal:   internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause.Unfinished(), Now: r.Now(),
-		Paced: !l.Ending.Force,
 	}, nil
 }
 

@@ -58,7 +58,7 @@ func TestL17_ManyUsersAtAThrottlingIAM(t *testing.T) {
 	}
 }
 
-// Force has no second attempt, so the SDK repeats its throttled calls.
+// Force has no second attempt, so its throttled calls are repeated.
 func TestForceOutlastsAThrottledCallToIAM(t *testing.T) {
 	bubble(t, func(r *rig) {
 		iam := newIAMMount(r)
@@ -70,6 +70,41 @@ func TestForceOutlastsAThrottledCallToIAM(t *testing.T) {
 		r.waitGone("aws/creds/ci/1", time.Minute)
 		if left := iam.server.Users(); len(left) != 0 {
 			t.Errorf("IAM still has the users %v", left)
+		}
+	})
+}
+
+// The attempt that is running when force arrives is the lease's last.
+func TestForceDuringAThrottledAttemptLeavesNoUser(t *testing.T) {
+	bubble(t, func(r *rig) {
+		iam := newIAMMount(r)
+		iam.issue("aws/creds/ci/1")
+		r.lead(2, iam.configure)
+		iam.server.Plant(awstest.Fault{Kind: awstest.Throttle, Times: 2})
+
+		r.must(&command.Revoke{Ids: []string{"aws/creds/ci/1"}, Cause: string(lease.CauseRevoked)})
+		time.Sleep(20 * time.Millisecond)
+		r.must(&command.Revoke{Ids: []string{"aws/creds/ci/1"}, Cause: string(lease.CauseForce), Force: true})
+
+		r.waitGone("aws/creds/ci/1", time.Minute)
+		if left := iam.server.Users(); len(left) != 0 {
+			r.t.Errorf("IAM still has the users %v", left)
+		}
+	})
+}
+
+// A revocation with sync=true would return the error of a failed attempt.
+func TestTwoThrottledCallsToIAMFailNoAttempt(t *testing.T) {
+	bubble(t, func(r *rig) {
+		iam := newIAMMount(r)
+		iam.issue("aws/creds/ci/1")
+		r.lead(2, iam.configure)
+		iam.server.Plant(awstest.Fault{Kind: awstest.Throttle, Times: 2})
+
+		r.must(&command.Revoke{Ids: []string{"aws/creds/ci/1"}, Cause: string(lease.CauseRevoked)})
+		r.waitGone("aws/creds/ci/1", time.Minute)
+		if _, fails := proposed[*command.Fail](r); len(fails) > 0 {
+			r.t.Errorf("an attempt has failed: %v", fails[0].Error)
 		}
 	})
 }

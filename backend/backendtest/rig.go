@@ -195,7 +195,7 @@ func (r *rig) destroy(c *credential) error {
 		return r.engine.Target.Destroy(ctx, &backend.Destruction{
 			LeaseID: c.leaseID, ExternalName: c.name, Role: c.plan.Role, Mount: c.request.Mount,
 			Generation: c.generation, Fence: lease.Fence(r.index(c)), Attempt: c.attempt,
-			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store, Paced: true,
+			ExpireTime: c.expire, Internal: c.internal, Store: c.request.Store,
 		})
 	})
 }

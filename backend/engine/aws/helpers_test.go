@@ -134,7 +134,6 @@ type testLease struct {
 	internal []byte
 	attempt  int
 	living   bool // the lease is active
-	paced    bool // see Destruction.Paced
 }
 
 func (m *mount) prepare(path string, params map[string]any) *testLease {
@@ -190,7 +189,7 @@ func (m *mount) destroy(ctx context.Context, on *aws.Backend, l *testLease) erro
 	l.attempt++
 	return on.Destroy(ctx, &backend.Destruction{
 		LeaseID: "cloud/aws/" + l.plan.Path + "/x", ExternalName: l.name, Role: l.plan.Role, Mount: l.req.Mount,
-		Generation: 1, Fence: 2, Attempt: l.attempt, Internal: l.internal, Store: m.store, Paced: l.paced,
+		Generation: 1, Fence: 2, Attempt: l.attempt, Internal: l.internal, Store: m.store,
 	})
 }
 

@@ -27,7 +27,7 @@ type session struct {
 	version backend.Version
 	client  *client
 
-	deletion *deletion // nil unless the session is for a paced destruction
+	deletion *deletion // nil unless the session is for a destruction
 }
 
 // open returns a session. It does not connect.

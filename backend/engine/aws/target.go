@@ -59,9 +59,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		return destroyError(err)
 	}
 
-	if d.Paced {
-		s.deletion = new(deletion)
-	}
+	s.deletion = newDeletion(s.root.MaxRetries)
 	if err := s.endUser(ctx, d, k); err != nil {
 		return destroyError(err)
 	}

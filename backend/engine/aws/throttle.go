@@ -18,16 +18,26 @@ import (
 )
 
 // firstStepPause is the first pause before a throttled step of a deletion is repeated. It doubles up to maxRetryPause.
-const firstStepPause = 200 * time.Millisecond
+const firstStepPause = time.Second
 
 // deletion is the progress of one attempt to delete a user, which decides what a throttled call leads to.
 //
 // A deletion takes seven calls or more, and the next attempt begins again with the first. If every throttled call ended its attempt, a
-// low rate would be spent on first steps, and no user would ever be gone. So only a throttled first call ends the attempt, which makes
-// the leader slow down. Once AWS has served a call, the attempt waits and repeats the step.
+// low rate would be spent on first steps, and no user would ever be gone. So once AWS has served a call, the attempt waits and repeats
+// each step for as long as it has time. The first call is repeated only max_retries times. Then the attempt ends, which makes the leader
+// slow down. It must not end sooner: force has no second attempt, and a caller with sync=true gets the result of the first.
 type deletion struct {
+	retries   int      // how often the first call may still be repeated
 	begun     bool     // a call was not throttled
 	throttled *failure // the last call that was throttled and waited for; nil: none
+}
+
+// newDeletion returns a deletion for a mount with this max_retries.
+func newDeletion(maxRetries int) *deletion {
+	if maxRetries < 0 {
+		maxRetries = retry.DefaultMaxAttempts - 1
+	}
+	return &deletion{retries: maxRetries}
 }
 
 // step makes one call of the deletion. A nil deletion makes the call once.
@@ -46,12 +56,15 @@ func step[T any](ctx context.Context, d *deletion, call func() (T, error)) (T, e
 		case !failed || !f.throttled:
 			d.begun = true
 			return out, err
-		case !d.begun || f.pause > maxRetryPause:
+		case !d.begun && d.retries == 0:
 			return out, err
+		case !d.begun:
+			d.retries--
 		}
 
+		// A longer pause could use up the attempt's time. If the attempt ends throttled, the leader waits for as long as AWS asks.
 		d.throttled = f
-		if !pause(ctx, max(f.pause, pauses.Next())) {
+		if !pause(ctx, max(min(f.pause, maxRetryPause), pauses.Next())) {
 			return out, err
 		}
 	}

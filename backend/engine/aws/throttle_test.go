@@ -29,20 +29,30 @@ func TestHTTPFaults(t *testing.T) {
 	})
 }
 
-// The leader decides when to call again, so the SDK does not.
-func TestADeletionWhoseFirstCallIsThrottledEndsAtOnce(t *testing.T) {
+// After that, the leader decides when to call again.
+func TestAThrottledFirstCallOfADeletionIsRepeatedMaxRetriesTimes(t *testing.T) {
+	for maxRetries, want := range map[int]int{-1: 3, 0: 1, 5: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMount(t)
+			l, _ := m.issue("creds/full", nil)
+			m.write("config/root", map[string]any{"max_retries": maxRetries})
+			m.server.Forget()
+			m.server.Plant(awstest.Fault{Kind: awstest.Throttle})
+
+			err := m.destroy(t.Context(), m.engine, l)
+			if calls := m.server.Calls(); !backend.IsThrottled(err) || !slices.Equal(calls, slices.Repeat([]string{"DeleteAccessKey"}, want)) {
+				t.Errorf("max_retries %d: got %v after the calls %v, want throttling after %d for the key", maxRetries, err, calls, want)
+			}
+		})
+	}
+}
+
+func TestADeletionThatHasBegunOutlastsALongRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
-		l.paced = true
-		m.write("config/root", map[string]any{"max_retries": 5})
-		m.server.Forget()
-		m.server.Plant(awstest.Fault{Kind: awstest.Throttle})
-
-		err := m.destroy(t.Context(), m.engine, l)
-		if calls := m.server.Calls(); !backend.IsThrottled(err) || !slices.Equal(calls, []string{"DeleteAccessKey"}) {
-			t.Errorf("got %v after the calls %v, want throttling after one call for the key", err, calls)
-		}
+		m.server.Plant(awstest.Fault{Kind: awstest.Throttle, Skip: 1, Times: 1, After: 60})
+		m.end(l)
 	})
 }
 
@@ -50,7 +60,6 @@ func TestADeletionThatHasBegunOutlastsThrottling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
-		l.paced = true
 		m.server.Limit(1, 1)
 		m.end(l)
 	})
@@ -63,11 +72,10 @@ func TestADeletionThatThrottlingLeavesNoTimeIsThrottled(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMount(t)
 				l, _ := m.issue("creds/full", nil)
-				l.paced = true
 				m.server.Plant(awstest.Fault{Kind: awstest.Throttle, Skip: 1, Times: 3})
 				m.server.Plant(awstest.Fault{Kind: then, Skip: 4})
 
-				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				if err := m.destroy(ctx, m.engine, l); !backend.IsThrottled(err) {
 					t.Errorf("got %v, want throttling", err)
