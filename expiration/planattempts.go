@@ -104,18 +104,35 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 }
 
 // dueWithinThrottle is due for as many leases as the endpoint's throttle allows.
+//
+// A target may throttle only some roles or leases, and each attempt at one of those pauses all others. So while there is a throttle,
+// leases are chosen much like probes: by the turn of their path, then those with the fewest attempts, then those that became due last.
 func dueWithinThrottle(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
 	th := busy.throttleAt(e)
 	limit = min(limit, th.room(now, busy.Calls[e]))
-
-	// While nothing gets through, the single attempt is chosen like a probe. Otherwise leases that are throttled for reasons of their
-	// own would keep the others waiting for one pause each.
-	if limit > 0 && th.window == 1 && th.pauses > 0 {
-		if fresh := untried(now, v, busy, e, busy.Targets[e]); fresh != nil {
-			return []*lease.Lease{fresh}
-		}
+	oldest := due(now, v, busy, e, limit)
+	if th == (throttle{}) || len(oldest) == 0 {
+		return oldest
 	}
-	return due(now, v, busy, e, limit)
+
+	// The oldest leases compete too, since the scan does not reach them in a long queue.
+	var found []*lease.Lease
+	scanned := 0
+	v.LatestAttempts(e, now, func(l *lease.Lease) bool {
+		if !busy.has(l) && byDue(l, oldest[len(oldest)-1]) > 0 {
+			found = append(found, l)
+		}
+		scanned++
+		return scanned < maxScan
+	})
+	slices.Reverse(oldest)
+	found = append(found, oldest...)
+
+	t := busy.Targets[e]
+	slices.SortStableFunc(found, func(a, b *lease.Lease) int {
+		return cmp.Or(cmp.Compare(t.turn(a), t.turn(b)), cmp.Compare(a.Ending.Attempts, b.Ending.Attempts))
+	})
+	return found[:min(len(found), limit)]
 }
 
 func byDue(a, b *lease.Lease) int {

@@ -29,7 +29,7 @@ type Target struct {
 	Open             bool
 	ProbeAt          lease.Time // when the next probe may be made
 	RequestedRetries []string   // IDs of leases to be tried out of turn
-	FailedPaths      []string   // of the leases whose attempts failed, the latest last
+	FailedPaths      []string   // of the leases whose attempts failed or were throttled, the latest last
 
 	// EarlyProbe allows one probe before ProbeAt, with a lease that was never tried. It is set when the pause is due to a lease that
 	// had failed before.
@@ -98,7 +98,8 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	case out.verdict == throttled:
 		t.noteFailedPath(out.lease) // the throttle alone decides when the next attempt or probe begins
 	case out.verdict == works:
-		t.failures, t.FailedPaths = 0, nil
+		t.failures = 0
+		t.forgetFailedPath(out.lease) // the other paths may still be throttled
 		if t.Open {
 			t.responded(now)
 			return closed
@@ -144,12 +145,16 @@ func (t *Target) failed(now lease.Time, out outcome) {
 }
 
 func (t *Target) noteFailedPath(l *lease.Lease) {
-	failed := l.Path()
-	t.FailedPaths = append(slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == failed }), failed)
+	t.forgetFailedPath(l)
+	t.FailedPaths = append(t.FailedPaths, l.Path())
 	t.FailedPaths = t.FailedPaths[max(len(t.FailedPaths)-maxFailedPaths, 0):]
 }
 
-// turn ranks a lease as a probe: 0 if no attempt has failed at its path, and the higher, the more recently one has.
+func (t *Target) forgetFailedPath(l *lease.Lease) {
+	t.FailedPaths = slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == l.Path() })
+}
+
+// turn ranks a lease for a probe or under a throttle: 0 if its path has not failed, and the higher, the more recently it has.
 func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l.Path()) + 1 }
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.

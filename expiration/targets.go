@@ -32,7 +32,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 			delete(r.busy.Targets, e)
 			continue
 		}
-		if now >= t.throttle.until && (t.throttle.window == 0 || waitingIn(v.EndpointCounts(e)) == 0) {
+		if now >= t.throttle.until.Add(throttleMemory) {
 			t.throttle = throttle{}
 		}
 		if !t.Open {

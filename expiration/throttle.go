@@ -15,6 +15,9 @@ const (
 	longestThrottlePause = 10 * time.Second
 )
 
+// throttleMemory is how long a throttle outlasts its last pause. Until then, the paths that were throttled come after the others.
+const throttleMemory = time.Minute
+
 // throttle slows down the attempts at an endpoint whose target limits its rate. Each throttled attempt pauses the endpoint and halves
 // the number of attempts that may run at once, and each other one raises that number by one. So the leader finds the target's rate, and
 // does not use it up with calls that are refused. The zero throttle limits nothing.
@@ -49,13 +52,8 @@ func (th *throttle) noteOutcome(now lease.Time, out outcome) {
 // speedUp allows one more attempt at a time. It does not end a pause, since the attempt that got through may have begun before it.
 func (th *throttle) speedUp(concurrency int) {
 	th.pauses = 0
-	if th.window == 0 {
-		return
-	}
-
-	th.window++
-	if th.window >= concurrency {
-		th.window = 0
+	if th.window > 0 {
+		th.window = min(th.window+1, concurrency)
 	}
 }
 

@@ -146,6 +146,30 @@ func TestLeasesThatAreAlwaysThrottledDelayAnotherByOnePause(t *testing.T) {
 	})
 }
 
+// The healthy leases outnumber the mount's slots, so they must stay ahead after the window has opened fully.
+func TestAThrottledRoleDelaysAllLeasesOfAnotherByOnePause(t *testing.T) {
+	const throttled, healthy = 50, 40
+	bubble(t, func(r *rig) {
+		r.endSoon("a/busy", throttled)
+		r.leadWith(func(leaseID string) error {
+			time.Sleep(20 * time.Millisecond)
+			if strings.HasPrefix(leaseID, "a/busy/") {
+				return backend.RetryAfter(errThrottled, time.Minute)
+			}
+			return nil
+		})
+		time.Sleep(90 * time.Second)
+
+		// Leases of the throttled role are due both before and after the healthy ones.
+		r.endSoon("a/idle", healthy)
+		r.target("a/busy/late", 2*time.Second)
+		time.Sleep(time.Minute)
+		if left := r.leases() - throttled - 1; left != 0 {
+			r.t.Errorf("%d leases of the healthy role are left", left)
+		}
+	})
+}
+
 func TestThrottlingClosesNoBreaker(t *testing.T) {
 	bubble(t, func(r *rig) {
 		var response atomic.Pointer[error]
