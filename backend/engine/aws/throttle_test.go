@@ -40,7 +40,8 @@ func TestAThrottledFirstCallOfADeletionIsRepeatedMaxRetriesTimes(t *testing.T) {
 			m.server.Plant(awstest.Fault{Kind: awstest.Throttle})
 
 			err := m.destroy(t.Context(), m.engine, l)
-			if calls := m.server.Calls(); !backend.IsThrottled(err) || !slices.Equal(calls, slices.Repeat([]string{"DeleteAccessKey"}, want)) {
+			calls := m.server.Calls()
+			if !backend.IsThrottled(err) || !slices.Equal(calls, slices.Repeat([]string{"DeleteAccessKey"}, want)) {
 				t.Errorf("max_retries %d: got %v after the calls %v, want throttling after %d for the key", maxRetries, err, calls, want)
 			}
 		})
