@@ -91,11 +91,12 @@ func (b *Backend) watchServers(ctx context.Context, r *backend.Round) (next leas
 		return 0, err
 	}
 
-	exists := map[string]bool{}
+	// A connection that is not in the list may have been created since, so the store is asked again.
+	listed := map[string]bool{}
 	for _, c := range slices.Concat(groups...) {
-		exists[c.name] = true
+		listed[c.name] = true
 	}
-	b.forgetWatches(func(key poolKey) bool { return key.mount == r.Mount.ID && !exists[key.name] })
+	b.forgetWatches(func(key poolKey) bool { return key.mount == r.Mount.ID && !listed[key.name] && !b.isSQL(r.Store, key.name) })
 
 	due := make([]lease.Time, len(groups))
 	err = repeatUntilAllReturn(ctx, len(groups), func(i int) (err error) {

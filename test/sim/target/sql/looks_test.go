@@ -38,6 +38,7 @@ func TestNewConnectionsWithoutLeasesCostNothing(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		m := newWatched(t, s)
 		m.addTenants(20, nil)
+		m.pass(time.Second) // a round may meet a connection before it knows that it is new
 		m.passInSilence(time.Minute)
 
 		m.reconcile(false)
