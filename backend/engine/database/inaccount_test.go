@@ -114,3 +114,20 @@ func TestOnlyAnOwnerInTheAccountNeedsPgSignalBackendAtAReplica(t *testing.T) {
 	wantEnded(t, atReplica, true)
 	s.wantWorking(t, "after the drop", tablesOnly.and(viewOnly))
 }
+
+func TestALoginThatStaysInTheAccountKeepsItsLeaseForObjectsInOtherDatabases(t *testing.T) {
+	s := newShop(t, dbtest.StartPostgres(t))
+	l := s.issueFor(t, "IN ROLE master", fields{"revocation_statements": `REVOKE master FROM "{{name}}"; ALTER ROLE "{{name}}" NOLOGIN`})
+	if l == nil {
+		return
+	}
+	s.srv.Exec(t, "CREATE DATABASE archive OWNER master")
+	archive := s.database("archive")
+	exec(t, archive, `BEGIN; SET LOCAL ROLE "`+l.name+`"; CREATE VIEW old AS SELECT 1; COMMIT`)
+
+	l.wantKept("in database archive, which would keep the rights of the connection's account")
+
+	exec(t, archive, `REASSIGN OWNED BY "`+l.name+`" TO shop_owner`)
+	must(t, l.destroy(t.Context()))
+	wantValue(t, archive, "SELECT pg_has_role('"+l.name+"', 'master', 'MEMBER')", "false")
+}

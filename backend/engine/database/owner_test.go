@@ -79,7 +79,8 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		{name: "a group that passes policies", login: "IN ROLE own_bypass", creates: view, why: "own_bypass has more rights (BYPASSRLS)"},
 		{name: "a group that it does not inherit", login: "NOINHERIT IN ROLE own_payroll" + direct, creates: view,
 			why: "(table own.salaries)"},
-		{name: "to the named owner", login: writer + ", own_payroll", named: "own_other", creates: view, owner: "own_other"},
+		{name: "to the named owner", login: writer + ", own_payroll", named: "own_other", owner: "own_other",
+			creates: "CREATE VIEW own.thing AS SELECT 1"}, // it has fewer rights than the login, and the view needs none of them
 		{name: "a table to an owner with more rights", login: writer, named: "own_payroll", creates: table, owner: "own_payroll"},
 		{name: "no view to such an owner", login: writer, named: "own_payroll", creates: view, why: "(table own.salaries)"},
 		{name: "no code in an index either", login: writer, named: "own_admin", creates: indexed, why: "(CREATEROLE)"},

@@ -109,8 +109,17 @@ var (
 		creates: []string{"CREATE FUNCTION shop.total() RETURNS bigint SECURITY DEFINER LANGUAGE sql AS 'SELECT count(*) FROM shop.items'"},
 		uses:    []string{"SELECT shop.total()"},
 	}
-	everything = tablesOnly.and(viewOnly).and(functionOnly)
+	privateView = migration{creates: []string{"CREATE VIEW shop.scratch AS TABLE shop.items"}}
+	everything  = tablesOnly.and(viewOnly).and(functionOnly)
 )
+
+// definer is a migration that creates a SECURITY DEFINER function, after the statements in first.
+func definer(body string, first ...string) migration {
+	return migration{
+		creates: append(first, "CREATE FUNCTION shop.work() RETURNS void SECURITY DEFINER LANGUAGE sql AS $$"+body+"$$"),
+		uses:    []string{"SELECT shop.work()"},
+	}
+}
 
 func (m migration) and(other migration) migration {
 	return migration{
@@ -136,12 +145,21 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		reassign = `REASSIGN OWNED BY "{{name}}" TO %s; DROP OWNED BY "{{name}}"; DROP ROLE IF EXISTS "{{name}}"`
 		revoke   = `REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM "{{name}}"; REVOKE ALL ON SCHEMA shop FROM "{{name}}"`
 		disable  = `ALTER ROLE "{{name}}" NOLOGIN`
+
+		revokeTables = `REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM "{{name}}"; `
+		writer       = "IN ROLE shop_writer" + direct + `; GRANT ALL ON ALL SEQUENCES IN SCHEMA shop TO "{{name}}"`
+		carts        = "CREATE TABLE shop.carts (id int, items int)"
+		rowSecurity  = "ALTER TABLE shop.items ENABLE ROW LEVEL SECURITY"
 	)
+	serialTable := []string{"CREATE TABLE shop.log (id serial)", "ALTER TABLE shop.log OWNER TO master",
+		"GRANT ALL ON shop.log TO shop_writer"}
+	viewWithRows := migration{creates: viewOnly.creates, uses: []string{"SELECT 1/count(*) FROM shop.stock"}}
 	toOwner, toAccount := fmt.Sprintf(reassign, "shop_owner"), `GRANT "{{name}}" TO master; `+fmt.Sprintf(reassign, "master")
 
 	srv := dbtest.StartPostgres(t)
 	for _, c := range []struct {
 		name, grants, revocation, owner string
+		setUp                           []string
 		migration                       migration
 		kept                            string // why the lease is irrevocable
 		stays                           bool   // the lease ends, and the login stays on purpose
@@ -165,11 +183,51 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		{name: "direct grants, and a view for the account", grants: direct, revocation: toAccount, migration: everything,
 			kept: "master has the rights of the connection's account"},
 		{name: "direct grants that a view needs and the group lacks", grants: "IN ROLE shop_writer" + direct, migration: viewOnly,
-			kept: "view shop.stock in database postgres, and that would lose SELECT on shop.items"},
+			kept: "view shop.stock in database postgres, and that would lose SELECT, UPDATE on shop.items"},
 		{name: "direct grants that a function needs and the new owner lacks", grants: direct,
 			revocation: fmt.Sprintf(reassign, "shop_writer"),
 			migration:  functionOnly, kept: "function shop.total() in database postgres, and that would lose SELECT on shop.items"},
 		{name: "direct grants that no object needs", grants: "IN ROLE shop_writer" + direct, migration: tablesOnly},
+		{name: "a named owner that lacks privileges", grants: "IN ROLE shop_owner", owner: "shop_writer", migration: viewOnly,
+			kept: "would lose SELECT, UPDATE on shop.items"},
+
+		{name: "its own tables are revoked and reassigned", grants: "IN ROLE shop_owner", revocation: revokeTables + toOwner,
+			migration: everything},
+		{name: "its own tables are revoked, and it is disabled", grants: "IN ROLE shop_owner", revocation: revokeTables + disable,
+			migration: everything, stays: true},
+		{name: "its own tables are only revoked", grants: "IN ROLE shop_owner", revocation: revokeTables, migration: everything},
+		{name: "its own tables are revoked in the account", grants: account, revocation: revokeTables + toOwner, migration: everything},
+
+		{name: "a column with the name of a table", grants: writer, migration: definer("SELECT id, items FROM shop.carts", carts)},
+		{name: "a table with the name of one in another schema", grants: writer,
+			setUp:     []string{"CREATE TABLE public.items ()", "GRANT SELECT ON public.items TO PUBLIC"},
+			migration: definer("TABLE public.items")},
+		{name: "a table in a list", grants: writer, kept: "would lose SELECT on shop.items",
+			migration: definer("SELECT FROM (TABLE shop.carts) c, -- and\n ONLY shop.\"items\"", carts)},
+		{name: "a serial column", grants: writer, setUp: serialTable, migration: definer("INSERT INTO shop.log DEFAULT VALUES"),
+			kept: "would lose USAGE on sequence shop.log_id_seq"},
+		{name: "a sequence", grants: writer, setUp: serialTable, migration: definer("SELECT nextval('shop.log_id_seq')"),
+			kept: "would lose USAGE on sequence shop.log_id_seq"},
+
+		{name: "a private view", grants: direct, revocation: fmt.Sprintf(reassign, "shop_writer"), migration: privateView},
+		{name: "a view that only the new owner may use", grants: writer, setUp: []string{"GRANT shop_writer TO web"},
+			migration: privateView.and(migration{[]string{"GRANT SELECT ON shop.scratch TO shop_writer"}, []string{"TABLE shop.scratch"}}),
+			kept:      "view shop.scratch"},
+		{name: "a private view behind a function", grants: writer, migration: privateView.and(definer("TABLE shop.scratch")),
+			kept: "view shop.scratch"},
+		{name: "a private view behind a view", grants: writer, kept: "view shop.scratch", migration: privateView.and(migration{
+			[]string{"CREATE VIEW shop.shown AS TABLE shop.scratch", "GRANT SELECT ON shop.shown TO web"}, []string{"TABLE shop.shown"}})},
+
+		{name: "row security that the account passes", grants: account, owner: "shop_owner", setUp: []string{rowSecurity},
+			migration: viewWithRows, kept: "row security would hide rows of shop.items"},
+		{name: "row security that admits the new owner to all rows", grants: account, owner: "shop_owner", migration: viewWithRows,
+			setUp: []string{rowSecurity, "CREATE POLICY every ON shop.items TO shop_owner USING (true)"}},
+		{name: "a policy for its group", grants: "IN ROLE shop_owner", migration: viewWithRows,
+			setUp: []string{rowSecurity, "CREATE POLICY few ON shop.items TO shop_owner USING (id = 7)"}},
+		{name: "a policy that the new owner lacks", grants: "IN ROLE shop_owner", owner: "shop_writer", migration: viewWithRows,
+			setUp: []string{rowSecurity, "CREATE POLICY few ON shop.items TO shop_owner USING (id = 7)",
+				"GRANT ALL ON shop.items TO shop_writer"},
+			kept: "row security would hide rows of shop.items"},
 
 		{name: "the account", grants: account, migration: everything, kept: "master has the rights of the connection's account"},
 		{name: "the account, and only tables", grants: account, migration: tablesOnly, kept: "has the rights of the connection's account"},
@@ -182,9 +240,15 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		{name: "the account and an owner that lacks privileges", grants: account, owner: "shop_writer", migration: everything,
 			kept: "would lose SELECT on shop.items"},
 		{name: "the account and a group, and only tables", grants: "IN ROLE shop_writer" + account, migration: tablesOnly},
-		{name: "the account and a group", grants: "IN ROLE shop_writer" + account, migration: everything, kept: "belongs to 2 groups"},
+		{name: "the account and a group", grants: "IN ROLE shop_writer" + account, migration: everything,
+			kept: "would lose SELECT on shop.items"},
+		{name: "the account and a sufficient group", grants: "IN ROLE shop_owner" + account, migration: everything},
 		{name: "the account and a login that is only disabled", grants: account, revocation: `REVOKE master FROM "{{name}}"; ` + disable,
-			migration: everything, stays: true},
+			migration: everything, kept: "which would keep the rights of the connection's account"},
+		{name: "the account, a group, and a login that is only disabled", grants: "IN ROLE shop_owner" + account, revocation: disable,
+			migration: functionOnly, kept: "function shop.total() in database postgres, which would keep the rights"},
+		{name: "the account, only tables, and a login that is only disabled", grants: account, revocation: disable,
+			migration: tablesOnly, stays: true},
 		{name: "a group in the account", grants: "IN ROLE shop_admin", migration: everything,
 			kept: "shop_admin has the rights of the connection's account"},
 		{name: "a group in the account, and statements that reassign", grants: "IN ROLE shop_admin", revocation: toOwner,
@@ -193,6 +257,7 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := newShop(t, srv)
 			defer s.clear(t)
+			srv.Exec(t, c.setUp...)
 			l := s.issueFor(t, c.grants, fields{"revocation_statements": c.revocation, "reassign_owned_to": c.owner})
 			if l == nil {
 				return
@@ -247,12 +312,35 @@ func TestAForeignKeyKeepsAnOwnerThatMayUseItsSchema(t *testing.T) {
 	s.wantWorking(t, "after the drop", tablesOnly)
 }
 
-func TestANamedOwnerThatLacksAPrivilegeIsOnlyWarnedOf(t *testing.T) {
+func TestANamedOwnerGetsTheObjectsOnceItHasThePrivilegesInTheError(t *testing.T) {
 	s := newShop(t, dbtest.StartPostgres(t))
-	l := s.issueFor(t, "IN ROLE shop_owner", fields{"reassign_owned_to": "shop_writer"})
-	l.run(functionOnly.creates...)
+	l := s.issueFor(t, "IN ROLE shop_owner", fields{"reassign_owned_to": "shop_writer",
+		"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO shop_writer; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`})
+	l.run(viewOnly.creates...)
+
+	const cause = "would lose SELECT, UPDATE on shop.items"
+	l.wantKept(cause)
+	if err := l.destroy(t.Context()); strings.Count(fmt.Sprint(err), cause) != 1 {
+		t.Errorf("got %v, want the cause once", err)
+	}
+
+	s.srv.Exec(t, "GRANT SELECT, UPDATE ON shop.items TO shop_writer")
+	must(t, l.destroy(t.Context()))
+	wantValue(t, s.srv.DB(t), "SELECT viewowner FROM pg_views WHERE viewname = 'stock'", "shop_writer")
+	s.wantWorking(t, "after the GRANT", viewOnly)
+}
+
+// The account acts for the login here, but not for the new owner, so it cannot give that one the privileges on its tables. The statements
+// are undone, and only their REASSIGN OWNED is repeated.
+func TestAForeignKeyKeepsAnOwnerThatMayUseItsTables(t *testing.T) {
+	s := newShop(t, dbtest.StartPostgres(t))
+	s.srv.Exec(t, "CREATE ROLE shop_other", "GRANT ALL ON SCHEMA shop TO shop_other")
+	l := s.issueFor(t, "IN ROLE shop_owner", fields{"revocation_statements": `REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM "{{name}}"; ` +
+		`REASSIGN OWNED BY "{{name}}" TO shop_other; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`})
+	s.srv.Exec(t, `GRANT shop_other TO "`+l.name+`"`)
+	l.run(tablesOnly.creates...)
 
 	must(t, l.destroy(t.Context()))
-	s.srv.Exec(t, grantIn(t, l.dropWarning.Text))
-	s.wantWorking(t, "after the warning's GRANT", functionOnly)
+	wantValue(t, s.srv.DB(t), "SELECT tableowner FROM pg_tables WHERE tablename = 'orders'", "shop_other")
+	s.wantWorking(t, "after the lease", tablesOnly)
 }

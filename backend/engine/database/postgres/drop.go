@@ -238,7 +238,7 @@ func (s *server) release(ctx context.Context, l *dialect.Login, oid string, last
 		if err := granted.stillHold(ctx, conn); err != nil {
 			return err
 		}
-		if err := had.stillWorkOrWarn(ctx, conn, l); err != nil {
+		if err := had.stillWork(ctx, conn); err != nil {
 			return err
 		}
 		_, err = run(ctx, conn, append(slices.Clone(last), "COMMIT")...)

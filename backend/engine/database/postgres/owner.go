@@ -66,8 +66,9 @@ type holdings struct {
 	database string
 	active   string // the OIDs of the active objects (see activeQuery) as an array; "": none
 
-	// Only holdingsBefore sets these.
-	needs         needs
+	// These describe the login before a transaction changes it. holdingsOf leaves them empty.
+	needs         string   // see needsOf
+	ownPrivileges string   // see ownPrivilegesOf
 	accountGroups []string // the groups through which the login is a member of the account
 }
 
@@ -79,6 +80,9 @@ func holdingsBefore(ctx context.Context, conn *pgconn.PgConn, oid string, r reve
 	}
 
 	h.accountGroups = r.groups
+	if h.ownPrivileges, err = ownPrivilegesOf(ctx, conn, oid); err != nil {
+		return nil, err
+	}
 	h.needs, err = needsOf(ctx, conn, oid)
 	return h, err
 }
@@ -98,7 +102,7 @@ func holdingsOf(ctx context.Context, conn *pgconn.PgConn, oid string) (*holdings
 // keeps returns the error for a login that has to stay.
 func (h *holdings) keeps(why, remedy string) error {
 	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, and %s: %s",
-		sqldb.Brief(h.example, 40), sqldb.Brief(h.database, 16), sqldb.Brief(why, 64), remedy)}
+		sqldb.Brief(h.example, 40), sqldb.Brief(h.database, 16), why, remedy)}
 }
 
 const (
@@ -211,10 +215,8 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 	if hasGrantOptions(conn) { // the login is a member of each role that it has created, with nothing but ADMIN
 		which += " AND o.oid NOT IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid AND NOT (inherit_option OR set_option))"
 	}
-	if h.active == "" { // nothing runs with the account's rights, so another group will do
-		for _, group := range h.accountGroups {
-			which += " AND o.rolname <> " + syntax.QuoteText(group)
-		}
+	for _, group := range h.accountGroups { // another group will do, if stillWork finds its privileges sufficient
+		which += " AND o.rolname <> " + syntax.QuoteText(group)
 	}
 	if named != "" {
 		which, remedy = "o.rolname = "+syntax.QuoteText(named), nameAnotherOwner
@@ -232,7 +234,7 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 	case owner == "" && named != "":
 		return "", h.keeps("its new owner "+sqldb.Brief(named, 32)+" does not exist", remedy)
 	case owner == "" && len(h.accountGroups) > 0:
-		return "", h.keeps("its group has the rights of the connection's account", remedy)
+		return "", h.keeps(sqldb.Brief(h.accountGroups[0], 20)+" has the rights of the connection's account", remedy)
 	case owner == "":
 		return "", h.keeps("belongs to no group", remedy)
 	case row[1] != "1":

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,10 +23,15 @@ func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error
 			ended, err = s.revokeBy(ctx, l, oid)
 		}
 	}
-	if ended || err != nil && !needsOperator(err) {
+	if ended || errors.Is(err, errStaysInAccount) || (err != nil && !needsOperator(err)) {
 		return err
 	}
-	return sqldb.DropError(l, err, s.remove(ctx, l, oid))
+
+	rest := s.remove(ctx, l, oid)
+	if err != nil && rest != nil && err.Error() == rest.Error() { // both have met the same obstacle
+		return rest
+	}
+	return sqldb.DropError(l, err, rest)
 }
 
 // revokeBy runs the role's statements in one transaction, and reports whether they have dropped or disabled the login. The login
@@ -71,6 +77,10 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 		if err != nil {
 			return stepError(err, results, len(steps))
 		}
+		ended = value(results) == ""
+		if err := had.restoreOwnPrivileges(ctx, conn); err != nil {
+			return err
+		}
 		if err := reversal.undoForOwner(ctx, conn, oid); err != nil {
 			return err
 		}
@@ -85,8 +95,13 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 			return err
 		}
 
+		if ended && len(reversal.groups) > 0 {
+			if err := leavesNoCodeInAccount(ctx, conn, oid); err != nil {
+				return err
+			}
+		}
+
 		last := []string{"COMMIT"}
-		ended = value(results) == ""
 		if !ended {
 			last = []string{alter + " NOLOGIN", "COMMIT"}
 		}
@@ -94,4 +109,27 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 		return discardChanged(sqldb.Statements(l), err)
 	})
 	return ended && err == nil, err
+}
+
+// errStaysInAccount is in the error for a login that the role's statements mean to keep, so it is not dropped either.
+var errStaysInAccount = errors.New("would keep the rights of the connection's account: run REASSIGN OWNED there")
+
+// leavesNoCodeInAccount returns an error if a login that stays a member of the account owns an active object, which would have the
+// account's rights with no lease to show it. Objects in other databases cannot be seen from here, so all of them count.
+func leavesNoCodeInAccount(ctx context.Context, conn *pgconn.PgConn, oid string) error {
+	left, err := holdingsOf(ctx, conn, oid)
+	if err != nil {
+		return err
+	}
+
+	if left == nil || left.active == "" {
+		results, err := inspect(ctx, conn, "SELECT datname FROM pg_database WHERE datname <> current_database() AND oid IN "+
+			"(SELECT dbid FROM pg_shdepend WHERE "+dependsOn(oid)+" AND deptype = 'o' AND "+lastingObject+") ORDER BY 1 LIMIT 1")
+		if value(results) == "" {
+			return err
+		}
+		left = &holdings{example: "an object", database: value(results)}
+	}
+	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, which %w",
+		sqldb.Brief(left.example, 40), sqldb.Brief(left.database, 16), errStaysInAccount)}
 }

@@ -1,0 +1,41 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// REVOKE ALL ON ALL TABLES, with which many revocation statements begin, also takes a login's privileges on its own tables, and
+// REASSIGN OWNED passes that loss on. The checks of foreign keys then fail for everybody. To give these privileges back is safe: an owner
+// may grant them to itself at any time.
+
+// ownPrivilegesOf returns the privileges of a login on its own relations in one database as JSON, or "" if there are none.
+func ownPrivilegesOf(ctx context.Context, conn *pgconn.PgConn, oid string) (string, error) {
+	results, err := inspect(ctx, conn, `SELECT json_agg(had) FROM (SELECT oid AS relation, array_agg(privilege_type) AS privileges
+		FROM pg_class, aclexplode(coalesce(relacl, acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner)))
+		WHERE relowner = `+oid+` AND grantee = relowner AND relkind IN ('r', 'p', 'v', 'm', 'f', 'S') GROUP BY oid) had`)
+	return value(results), err
+}
+
+// restoreOwnPrivileges grants the present owner of each relation what the login had there as its owner. If the account may not do that,
+// stillWork finds what breaks. h may be nil.
+func (h *holdings) restoreOwnPrivileges(ctx context.Context, conn *pgconn.PgConn) error {
+	if h == nil || h.ownPrivileges == "" {
+		return nil
+	}
+
+	results, err := inspect(ctx, conn, `SELECT format('GRANT %s ON %s TO %s', array_to_string(privileges, ', '),
+			oid::regclass, relowner::regrole)
+		FROM json_to_recordset(`+syntax.QuoteText(h.ownPrivileges)+`) had (relation oid, privileges text[]) JOIN pg_class ON oid = relation
+		WHERE relacl IS NOT NULL AND NOT privileges <@ ARRAY(SELECT privilege_type FROM aclexplode(relacl) WHERE grantee = relowner)`)
+	if value(results) == "" {
+		return err
+	}
+
+	var grants []string
+	for _, row := range results[0].Rows {
+		grants = append(grants, string(row[0]))
+	}
+	return attempt(ctx, conn, grants...)
+}
