@@ -23,8 +23,8 @@
 //     permanent errors, not errors before the call, and not failures of leases that are irrevocable already. The state records
 //     whether a breaker is open (lease.Mount.Outages), so that the next leader begins with a probe.
 //   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
-//   - Neither does a lease whose target throttles (backend.Throttled), and it closes no breaker either. The endpoint pauses, for a
-//     minute at most, and gets fewer calls at a time until they succeed again. Leases that are revoked by force do not wait for that.
+//   - Neither does a lease whose target throttles (backend.Throttled), and it closes no breaker either. The endpoint pauses, for ten
+//     seconds at most, and gets fewer calls at a time until they succeed again. Leases that are revoked by force do not wait for that.
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.

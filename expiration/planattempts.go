@@ -88,51 +88,19 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 		return len(leases) < limit && scanned < maxScan
 	})
 
+	room := min(limit, busy.throttleAt(e).room(now, busy.Calls[e]))
 	if !busy.isOpen(e) {
-		leases = append(leases, dueWithinThrottle(now, v, busy, e, limit)...)
+		leases = append(leases, due(now, v, busy, e, room)...)
 		slices.SortFunc(leases, byDue)
 		return leases[:min(len(leases), limit)]
 	}
 
-	limit = min(limit, busy.throttleAt(e).room(now, busy.Calls[e]))
 	for _, id := range busy.Targets[e].RequestedRetries {
-		if l := v.Lease(id); len(leases) < limit && waits(l, now) && !l.Ending.Force && !busy.has(l) {
+		if l := v.Lease(id); len(leases) < room && waits(l, now) && !l.Ending.Force && !busy.has(l) {
 			leases = append(leases, l)
 		}
 	}
 	return leases
-}
-
-// dueWithinThrottle is due for as many leases as the endpoint's throttle allows.
-//
-// A target may throttle only some roles or leases, and each attempt at one of those pauses all others. So while there is a throttle,
-// leases are chosen much like probes: by the turn of their path, then those with the fewest attempts, then those that became due last.
-func dueWithinThrottle(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
-	th := busy.throttleAt(e)
-	limit = min(limit, th.room(now, busy.Calls[e]))
-	oldest := due(now, v, busy, e, limit)
-	if th == (throttle{}) || len(oldest) == 0 {
-		return oldest
-	}
-
-	// The oldest leases compete too, since the scan does not reach them in a long queue.
-	var found []*lease.Lease
-	scanned := 0
-	v.LatestAttempts(e, now, func(l *lease.Lease) bool {
-		if !busy.has(l) && byDue(l, oldest[len(oldest)-1]) > 0 {
-			found = append(found, l)
-		}
-		scanned++
-		return scanned < maxScan
-	})
-	slices.Reverse(oldest)
-	found = append(found, oldest...)
-
-	t := busy.Targets[e]
-	slices.SortStableFunc(found, func(a, b *lease.Lease) int {
-		return cmp.Or(cmp.Compare(t.turn(a), t.turn(b)), cmp.Compare(a.Ending.Attempts, b.Ending.Attempts))
-	})
-	return found[:min(len(found), limit)]
 }
 
 func byDue(a, b *lease.Lease) int {

@@ -98,8 +98,7 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	case out.verdict == throttled:
 		t.noteFailedPath(out.lease) // the throttle alone decides when the next attempt or probe begins
 	case out.verdict == works:
-		t.failures = 0
-		t.forgetFailedPath(out.lease) // the other paths may still be throttled
+		t.failures, t.FailedPaths = 0, nil
 		if t.Open {
 			t.responded(now)
 			return closed
@@ -145,16 +144,12 @@ func (t *Target) failed(now lease.Time, out outcome) {
 }
 
 func (t *Target) noteFailedPath(l *lease.Lease) {
-	t.forgetFailedPath(l)
-	t.FailedPaths = append(t.FailedPaths, l.Path())
+	failed := l.Path()
+	t.FailedPaths = append(slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == failed }), failed)
 	t.FailedPaths = t.FailedPaths[max(len(t.FailedPaths)-maxFailedPaths, 0):]
 }
 
-func (t *Target) forgetFailedPath(l *lease.Lease) {
-	t.FailedPaths = slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == l.Path() })
-}
-
-// turn ranks a lease for a probe or under a throttle: 0 if its path has not failed, and the higher, the more recently it has.
+// turn ranks a lease as a probe: 0 if no attempt has failed at its path, and the higher, the more recently one has.
 func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l.Path()) + 1 }
 
 // responded closes the circuit breaker, and starts to make all waiting leases due.
@@ -177,7 +172,7 @@ func (t *Target) idle() bool {
 func retryPause(conf lease.MountConfig, failures int, chance float64, err error) time.Duration {
 	// The endpoint's throttle sets the pace. If the lease's own pause grew too, the unluckiest lease would outlast the others by minutes.
 	if backend.IsThrottled(err) {
-		return max(jitteredPause(conf, 0, chance), requestedThrottlePause(err))
+		return max(jitteredPause(conf, 0, chance), min(backend.RequestedPause(err), backend.MaxThrottlePause))
 	}
 
 	if backend.IsUrgent(err) {

@@ -1,6 +1,7 @@
 package expiration
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -9,14 +10,18 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// The pause of an endpoint whose target throttles without saying for how long. It doubles while nothing gets through.
 const (
-	firstThrottlePause   = 100 * time.Millisecond
+	// firstThrottlePause is the pause of an endpoint whose target throttles without saying for how long. It doubles while nothing gets
+	// through, up to pausePerAttempt.
+	firstThrottlePause = 100 * time.Millisecond
+	// longestThrottlePause limits the pause that a target can request for the whole endpoint.
 	longestThrottlePause = 10 * time.Second
+	// pausePerAttempt is how long one throttled attempt may hold up the others. The target may throttle only some roles or tenants, and
+	// the credentials of the rest must not wait long for those. So a longer pause is followed by more attempts at once.
+	pausePerAttempt = time.Second
+	// throttleMemory is how long a throttle outlasts its last pause.
+	throttleMemory = time.Minute
 )
-
-// throttleMemory is how long a throttle outlasts its last pause. Until then, the paths that were throttled come after the others.
-const throttleMemory = time.Minute
 
 // throttle slows down the attempts at an endpoint whose target limits its rate. Each throttled attempt pauses the endpoint and halves
 // the number of attempts that may run at once, and each other one raises that number by one. So the leader finds the target's rate, and
@@ -35,18 +40,16 @@ func (th *throttle) noteOutcome(now lease.Time, out outcome) {
 		return
 	}
 
-	if th.window == 0 {
-		th.window = concurrency
-	}
-	th.window = max(th.window/2, 1)
-
 	// Attempts that are throttled together make one pause.
-	pause := requestedThrottlePause(out.err)
+	pause := min(backend.RequestedPause(out.err), longestThrottlePause)
 	if now >= th.until {
-		pause = max(pause, backoff.Delay(firstThrottlePause, longestThrottlePause, th.pauses))
+		pause = max(pause, backoff.Delay(firstThrottlePause, pausePerAttempt, th.pauses))
 		th.pauses++
 	}
 	th.until = max(th.until, now.Add(pause))
+
+	halved := cmp.Or(th.window, concurrency) / 2
+	th.window = max(halved, int(pause/pausePerAttempt), 1)
 }
 
 // speedUp allows one more attempt at a time. It does not end a pause, since the attempt that got through may have begun before it.
@@ -66,11 +69,6 @@ func (th throttle) room(now lease.Time, calls int) int {
 		return math.MaxInt
 	}
 	return max(th.window-calls, 0)
-}
-
-// requestedThrottlePause returns the pause that a target has requested with a throttled attempt, within its bound.
-func requestedThrottlePause(err error) time.Duration {
-	return min(backend.RequestedPause(err), backend.MaxThrottlePause)
 }
 
 // throttleAt returns the throttle of an endpoint.

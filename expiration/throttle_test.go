@@ -3,6 +3,7 @@ package expiration_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,8 +61,8 @@ func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
 
 		time.Sleep(5 * time.Minute)
 		l := r.lease(id("a/creds", 0))
-		if l.Status != lease.Revoking || l.Ending.Error != "too many requests" || calls.Load() < 25 || calls.Load() > 40 {
-			t.Errorf("got %s with %+v after %d calls, want a lease that says why it waits, and a call about every 10 s",
+		if l.Status != lease.Revoking || l.Ending.Error != "too many requests" || calls.Load() < 55 || calls.Load() > 65 {
+			t.Errorf("got %s with %+v after %d calls, want a lease that says why it waits, and a call about every 5 s",
 				l.Status, l.Ending, calls.Load())
 		}
 		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 0 {
@@ -78,7 +79,7 @@ func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
 }
 
 func TestThrottlingPausesTheEndpointForAsLongAsTheTargetAsks(t *testing.T) {
-	for asked, want := range map[time.Duration]time.Duration{20 * time.Second: 20 * time.Second, time.Hour: time.Minute} {
+	for asked, want := range map[time.Duration]time.Duration{5 * time.Second: 5 * time.Second, time.Hour: 10 * time.Second} {
 		bubble(t, func(r *rig) {
 			var calls atomic.Int32
 			r.target("a/creds/throttled", time.Second)
@@ -96,7 +97,7 @@ func TestThrottlingPausesTheEndpointForAsLongAsTheTargetAsks(t *testing.T) {
 			r.must(&command.Revoke{Ids: []string{"a/creds/forced"}, Cause: string(lease.CauseForce), Force: true})
 			near(t, "a forced lease went", r.waitGone("a/creds/forced", time.Hour), 0, time.Millisecond)
 			near(t, "the next lease went", r.waitGone("a/creds/next", time.Hour), want-time.Second-time.Millisecond, 2*time.Millisecond)
-			r.waitGone("a/creds/throttled", time.Second)
+			r.waitGone("a/creds/throttled", time.Minute)
 		})
 	}
 }
@@ -130,7 +131,7 @@ func TestTheLeaderFindsTheRateOfATarget(t *testing.T) {
 	})
 }
 
-func TestLeasesThatAreAlwaysThrottledDelayAnotherByOnePause(t *testing.T) {
+func TestLeasesThatAreAlwaysThrottledDelayAnotherByASecondEach(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.endSoon("a/busy", 50)
 		r.leadWith(func(leaseID string) error {
@@ -142,12 +143,12 @@ func TestLeasesThatAreAlwaysThrottledDelayAnotherByOnePause(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		r.target("a/idle/1", time.Second)
-		r.waitGone("a/idle/1", 12*time.Second)
+		r.waitGone("a/idle/1", 51*time.Second)
 	})
 }
 
-// The healthy leases outnumber the mount's slots, so they must stay ahead after the window has opened fully.
-func TestAThrottledRoleDelaysAllLeasesOfAnotherByOnePause(t *testing.T) {
+// Each pause is as long as a pause can be, and the healthy leases outnumber the mount's slots.
+func TestAThrottledRoleDelaysAllLeasesOfAnotherByASecondForEachOfItsOwn(t *testing.T) {
 	const throttled, healthy = 50, 40
 	bubble(t, func(r *rig) {
 		r.endSoon("a/busy", throttled)
@@ -208,6 +209,33 @@ func TestASuccessThatWasUnderWayClosesNoBreaker(t *testing.T) {
 		time.Sleep(time.Second)
 		if logs := r.logs(); r.mount("a").Down == nil || strings.Contains(logs, "responds again") {
 			t.Errorf("the breaker was closed:\n%s", logs)
+		}
+	})
+}
+
+// A service throttles one tenant, who has a tenth of a role's leases.
+func TestAThrottledTenantDoesNotKeepTheOtherCredentialsOfItsRoleAlive(t *testing.T) {
+	bubble(t, func(r *rig) {
+		for i := range 300 {
+			name := fmt.Sprintf("a/creds/%04d", i)
+			if i%10 == 0 {
+				name += "-busy"
+			}
+			r.target(name, time.Duration(i+1)*time.Second)
+		}
+		var destroyed atomic.Int32
+		r.leadWith(func(leaseID string) error {
+			time.Sleep(20 * time.Millisecond)
+			if strings.HasSuffix(leaseID, "-busy") {
+				return backend.RetryAfter(errThrottled, time.Minute)
+			}
+			destroyed.Add(1)
+			return nil
+		})
+
+		time.Sleep(6 * time.Minute)
+		if got := destroyed.Load(); got != 270 {
+			t.Errorf("a minute after the last expiry, %d of the 270 other credentials are destroyed", got)
 		}
 	})
 }
