@@ -177,7 +177,7 @@ func (l *look) compare(ctx context.Context, p *pool, server dialect.Replicated) 
 		return serverRecords.Put(ctx, l.Store, l.name, record)
 	}
 
-	if err := l.noteRun(ctx, p, record); err != nil {
+	if err := l.noteRun(ctx, record); err != nil {
 		return err
 	}
 	switch {
@@ -206,10 +206,8 @@ func (l *look) compare(ctx context.Context, p *pool, server dialect.Replicated) 
 }
 
 // noteRun records a change of server, and what has to be found out after it.
-func (l *look) noteRun(ctx context.Context, p *pool, record *serverRecord) error {
+func (l *look) noteRun(ctx context.Context, record *serverRecord) error {
 	first := len(record.Runs) == 0
-	moved := !first && record.Address != p.conn.address()
-	record.Address = p.conn.address()
 	if !first && record.Runs[0] == l.runID {
 		return nil
 	}
@@ -223,12 +221,11 @@ func (l *look) noteRun(ctx context.Context, p *pool, record *serverRecord) error
 
 	// Of a server that does not identify itself, and of the very first one, nothing says that it has started again.
 	started := !first && !(known && record.Balanced) && !strings.HasPrefix(l.runID, unidentified)
-	if started || moved {
+	if started {
 		l.warn("the database has restarted or failed over, so its logins and static roles are checked for lost changes")
 		if err := l.doubtStaticRoles(ctx, record); err != nil {
 			return err
 		}
-		record.Moved = record.Moved || moved
 	}
 	if !first {
 		l.engine.pools.drop(l.key())

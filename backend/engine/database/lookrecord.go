@@ -22,14 +22,12 @@ var serverRecords = stored.Collection[serverRecord]{Prefix: "looks/servers/", No
 
 // serverRecord is what looks have found out about the server of a connection.
 type serverRecord struct {
-	Address  string     `json:"address"`            // of the connection at the last look
 	Runs     runs       `json:"runs"`               // the first is the current one; never empty once stored
 	Balanced bool       `json:"balanced,omitempty"` // the address has led to several servers in turn
 	Since    lease.Time `json:"since"`              // when that became the current one
 	Compared lease.Time `json:"compared,omitempty"` // when the logins were compared since then, or never
 
 	Untried []string `json:"untried,omitempty"` // static roles whose passwords are still to be tried at this run
-	Moved   bool     `json:"moved,omitempty"`   // those passwords date from another address
 
 	Logins loginCounts `json:"logins,omitzero"`
 	// Ended has the first of the logins that work although their leases are gone. The problem must last when the history forgets those.
@@ -87,13 +85,12 @@ var releasedRecords = stored.Collection[releasedRecord]{Prefix: "failover/server
 
 const releasedChecksPrefix = "failover/static-roles/"
 
+// releasedRecord has the fields of such a record that are read.
 type releasedRecord struct {
-	Address   string     `json:"address"`
 	Runs      runs       `json:"runs"`
 	Since     lease.Time `json:"since"`
-	Compared  bool       `json:"compared,omitempty"`
-	Retried   bool       `json:"retried,omitempty"`
-	RolesDone bool       `json:"roles_done,omitempty"`
+	Compared  bool       `json:"compared"`
+	RolesDone bool       `json:"roles_done"`
 }
 
 // loadServerRecord returns the record of a connection. The first one goes on where release 0.6.0 has stopped, so that an upgrade is
@@ -108,7 +105,7 @@ func loadServerRecord(store backend.Store, name string) (*serverRecord, error) {
 		return &serverRecord{}, err
 	}
 
-	record = &serverRecord{Address: released.Address, Runs: released.Runs, Since: released.Since}
+	record = &serverRecord{Runs: released.Runs, Since: released.Since}
 	if released.Compared {
 		record.Compared = released.Since.Add(changeSettles)
 	}

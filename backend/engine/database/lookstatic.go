@@ -44,6 +44,32 @@ func (s *staticRun) noteOverlapEnd(ctx context.Context) {
 	s.pool.noteWrite()
 }
 
+// serverChangedSince reports whether the role's connection is known to lead to another run of a server than it did at a time.
+func (s *staticRun) serverChangedSince(ctx context.Context, since lease.Time) (bool, error) {
+	server, ok := s.pool.Server.(dialect.Replicated)
+	if !ok {
+		return false, nil
+	}
+	record, err := loadServerRecord(s.req.Store, s.role.Connection)
+	if err != nil || len(record.Runs) == 0 {
+		return false, err
+	}
+
+	// The server is asked, because no look may have seen the change yet.
+	id, err := server.RunID(ctx)
+	switch {
+	case dialect.NeedsOperator(s.pool.dialect, err): // it does not identify itself
+		return false, nil
+	case err != nil:
+		return false, s.failure("identify the server", err)
+	case record.Balanced:
+		return !slices.Contains(record.Runs, id), nil
+	}
+
+	changedAtALook := len(record.Runs) > 1 && record.Since >= since
+	return changedAtALook || id != record.Runs[0], nil
+}
+
 // staticRoleNames returns the names of a connection's static roles.
 func staticRoleNames(store backend.Store, connection string) (names []string, err error) {
 	roles, err := staticRolesByConnection(store)
@@ -123,7 +149,7 @@ func (l *look) checkStaticRoles(ctx context.Context, p *pool, record *serverReco
 			break
 		}
 		failure := l.engine.statics.Do(ctx, l.Mount.ID, name, func() (err error) {
-			tried[name], err = l.tryPassword(ctx, p, name, record.Moved)
+			tried[name], err = l.tryPassword(ctx, p, name)
 			return err
 		})
 		if failure != nil && err == nil {
@@ -138,7 +164,6 @@ func (l *look) checkStaticRoles(ctx context.Context, p *pool, record *serverReco
 		}
 	}
 	record.Untried = untried
-	record.Moved = record.Moved && len(untried) > 0
 	return err
 }
 
@@ -160,8 +185,8 @@ func (l *look) rolesToTry(record *serverRecord) ([]string, error) {
 }
 
 // tryPassword logs in with the current password of a role, and records whether the server refuses it. It reports whether there is no
-// need to try again. moved means that the password dates from another address. The caller holds the role's lock.
-func (l *look) tryPassword(ctx context.Context, p *pool, name string, moved bool) (done bool, err error) {
+// need to try again. The caller holds the role's lock.
+func (l *look) tryPassword(ctx context.Context, p *pool, name string) (done bool, err error) {
 	r, err := staticRoles.Get(l.Store, name)
 	if err != nil {
 		return false, err
@@ -180,22 +205,15 @@ func (l *look) tryPassword(ctx context.Context, p *pool, name string, moved bool
 		return true, nil
 	}
 
-	// The check that follows a rotation would set the password, and the account at another address may be somebody else's.
 	refused := loginErr != nil
-	cancelCheck := refused && moved && r.CheckAt != never
-	if refused == r.Refused && !cancelCheck {
+	if refused == r.Refused {
 		return true, nil
 	}
 	if refused {
 		l.LogWarning(staticRoles.Prefix+name, "the database refuses the password of "+r.Current.Username)
 	}
 	s := &staticRun{req: l.Request, name: name, role: r}
-	err = s.update(ctx, func(r *staticRole) {
-		r.Refused = refused
-		if cancelCheck {
-			r.CheckAt = never
-		}
-	})
+	err = s.update(ctx, func(r *staticRole) { r.Refused = refused })
 	return err == nil, err
 }
 

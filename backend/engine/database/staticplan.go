@@ -48,6 +48,9 @@ type observation struct {
 	repeated bool           // an earlier attempt may have set a pending password too
 	reset    result         // of setting the current password again
 
+	askedForRun bool // the server was asked whether it has changed since the rotation
+	changed     bool // it has
+
 	requestedAt lease.Time // when the operator asked; never after now
 	skipOverlap bool       // the operator wants all older passwords to end at once
 	preparation action     // checkRestored or cutOverlap, whichever ran last for the request
@@ -85,6 +88,7 @@ const (
 	tryCurrent action = iota
 	tryPending
 	tryFormer
+	askForRun
 	resetCurrent  // set the current password again, to undo a change
 	repairCurrent // set it again because the server has lost it
 	checkRestored // go through the phase restored; the last step if that fails or rotates
@@ -101,6 +105,7 @@ const (
 	dropPending
 	confirmPending  // record that the server has reported the change
 	confirmCurrent  // record that the current password is in force
+	reportRefusal   // record that it is refused, and leave the rest to an operator
 	beginOverlap    // for a password that a restore may have lost
 	closeAccount    // end the overlap of two accounts
 	discardPassword // end that of one account with two passwords
@@ -258,6 +263,10 @@ func (r *staticRole) planCheck(o observation) step {
 		return step{do: confirmCurrent}
 	case o.current.inconclusive(), o.reset.ok && !r.twoAccounts(): // another password would do no better
 		return step{do: stop, err: o.current.err}
+	case r.enforced(o.lineage) && !o.askedForRun:
+		return step{do: askForRun}
+	case o.changed: // a replay may be about to begin, or an administrator has replaced the password
+		return step{do: reportRefusal}
 	case r.enforced(o.lineage) && !o.reset.tried:
 		return step{do: repairCurrent}
 	}

@@ -157,9 +157,10 @@ var planCases = map[phase][]planCase{
 		{"the password works", nil, observation{current: callOK}, confirmCurrent, ""},
 		{"nodes have their own check", nil, observation{server: &strategy{polled: true}}, confirmCurrent, ""},
 		{"the server is down", nil, observation{current: callLost}, stop, ""},
-		{"the only account stays refused", nil, observation{current: callRefused, reset: callOK}, stop, ""},
-		{"one of two does", roleWith{aPair}, observation{current: callRefused, reset: callOK}, replaceRefused, "b"},
-		{"the password may not be reused", nil, observation{current: callRefused, reset: callDenied}, replaceRefused, "a"},
+		{"the only account stays refused", nil, observation{askedForRun: true, current: callRefused, reset: callOK}, stop, ""},
+		{"the server has changed", nil, observation{askedForRun: true, changed: true, current: callRefused}, reportRefusal, ""},
+		{"one of two does", roleWith{aPair}, observation{askedForRun: true, current: callRefused, reset: callOK}, replaceRefused, "b"},
+		{"the password may not be reused", nil, observation{askedForRun: true, current: callRefused, reset: callDenied}, replaceRefused, "a"},
 		{"another server never gets it", roleWith{aMove}, observation{current: callRefused}, replaceRefused, "a"},
 	},
 	restored: {
@@ -217,6 +218,7 @@ func TestAPendingPasswordIsKeptIfItCanBe(t *testing.T) {
 func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 	o := server
 	o.current, o.pending, o.former, o.reset = result{}, result{}, result{}, result{}
+	o.askedForRun, o.changed = false, false
 	for {
 		next, before := r.plan(p, o), o
 		switch next.do {
@@ -226,6 +228,8 @@ func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 			o.pending = server.pending
 		case tryFormer:
 			o.former = server.former
+		case askForRun:
+			o.askedForRun, o.changed = server.askedForRun, server.changed
 		case resetCurrent, repairCurrent:
 			o.reset = server.reset
 		}

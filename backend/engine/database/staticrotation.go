@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// checkAfter is when a new password is tried once more: a failover may have lost it, and on a cluster without locks, a late call
-// of a deposed leader may have replaced it.
+// checkAfter is when a new password is tried once more: on a cluster without locks, a late call of a deposed leader may have
+// replaced it. If the server has changed meanwhile, a refusal is only reported.
 const checkAfter = time.Minute
 
 // rotate gives an account a new password or goes on with the pending one, and reports the outcome.

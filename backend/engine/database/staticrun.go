@@ -133,6 +133,12 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			o.pending = s.logIn(ctx, "log in with the new password", r.Pending.Credential)
 		case tryFormer:
 			o.former = s.try(ctx, r.Former.Credential)
+		case askForRun:
+			changed, err := s.serverChangedSince(ctx, r.CheckAt.Add(-checkAfter))
+			if err != nil {
+				return err
+			}
+			o.askedForRun, o.changed = true, changed
 		case resetCurrent:
 			o.reset = s.resetCurrent(ctx)
 		case repairCurrent:
@@ -173,6 +179,8 @@ func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
 			r.Lineage, r.CheckAt = o.lineage, never
 			r.Moved, r.Refused, r.Unchecked = false, false, false
 			return s.save(ctx)
+		case reportRefusal:
+			return s.update(ctx, func(r *staticRole) { r.Refused, r.CheckAt = true, never })
 		case closeAccount:
 			return s.endOverlap(ctx, o.server.closeAccount)
 		case discardPassword:

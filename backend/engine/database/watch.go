@@ -96,7 +96,9 @@ func (b *Backend) watchServers(ctx context.Context, r *backend.Round) (next leas
 	for _, c := range slices.Concat(groups...) {
 		listed[c.name] = true
 	}
-	b.forgetWatches(func(key poolKey) bool { return key.mount == r.Mount.ID && !listed[key.name] && !b.isSQL(r.Store, key.name) })
+	b.forgetWatches(func(key poolKey) bool {
+		return key.mount == r.Mount.ID && !listed[key.name] && !b.isSQL(r.Store, key.name)
+	})
 
 	due := make([]lease.Time, len(groups))
 	err = repeatUntilAllReturn(ctx, len(groups), func(i int) (err error) {

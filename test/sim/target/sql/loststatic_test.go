@@ -182,18 +182,43 @@ func TestAccountsThatAreDisabledOrForOtherHostsAreNoProblem(t *testing.T) {
 	})
 }
 
-func TestTheCheckAfterARotationStillSetsALostPassword(t *testing.T) {
-	eachFlavour(t, func(t *testing.T, s *simulated) {
-		m := newWatched(t, s)
-		m.createStatic()
-		m.lose(func() { m.write("rotate-role/static", nil) })
-		m.passWithoutWrites(aLook)
-		m.wantProblem("rotate-role/static")
+func TestTheCheckAfterARotationSetsThePasswordAgainOnlyAtTheSameServer(t *testing.T) {
+	for name, change := range map[string]func(*watched){
+		"the same server":            nil,
+		"a restart that a look sees": (*watched).restart,
+		"a restart in a freeze": func(m *watched) {
+			m.freeze()
+			m.pass(90 * time.Second)
+			m.restart()
+			m.thaw()
+		},
+		"an outage": func(m *watched) {
+			m.s.model.Stop(node, false)
+			m.pass(90 * time.Second)
+			m.s.model.Start(node)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachFlavour(t, func(t *testing.T, s *simulated) {
+				m := newWatched(t, s)
+				m.createStatic()
+				m.write("rotate-role/static", nil)
+				s.model.SetPassword(static.Name, "set-by-hand")
+				if change == nil {
+					m.pass(70 * time.Second)
+					s.wantLogin(static.Name, m.staticPassword(), true)
+					m.wantProblem()
+					return
+				}
 
-		m.pass(50 * time.Second)
-		s.wantLogin(static.Name, m.staticPassword(), true)
-		m.wantProblem()
-	})
+				change(m)
+				m.pass(2 * time.Minute)
+				s.wantLogin(static.Name, "set-by-hand", true)
+				m.wantProblem("rotate-role/static")
+				must(t, m.Periodic.Failing())
+			})
+		})
+	}
 }
 
 func TestTheCheckAfterARotationChangesNoForeignAccount(t *testing.T) {
