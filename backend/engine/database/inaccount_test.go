@@ -71,7 +71,7 @@ func TestALoginStaysInTheAccountWhileItOwnsObjectsInAnyDatabase(t *testing.T) {
 	exec(t, archive, `BEGIN; SET LOCAL ROLE "`+l.name+`"; CREATE TABLE old (id int); COMMIT`)
 	before := l.memberships(t)
 
-	l.wantKept("would lose SELECT on shop.items")
+	l.wantKept("would lose DELETE, INSERT, SELECT, UPDATE on shop.items")
 	wantValue(t, archive, "SELECT tableowner FROM pg_tables WHERE tablename = 'old'", "shop_writer")
 	l.wantMemberships(t, before)
 	s.wantWorking(t, "while the login is kept", everything)

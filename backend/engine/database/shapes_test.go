@@ -113,10 +113,10 @@ var (
 	everything  = tablesOnly.and(viewOnly).and(functionOnly)
 )
 
-// definer is a migration that creates a SECURITY DEFINER function, after the statements in first.
-func definer(body string, first ...string) migration {
+// definer is a migration that creates a SECURITY DEFINER function.
+func definer(body string) migration {
 	return migration{
-		creates: append(first, "CREATE FUNCTION shop.work() RETURNS void SECURITY DEFINER LANGUAGE sql AS $$"+body+"$$"),
+		creates: []string{"CREATE FUNCTION shop.work() RETURNS void SECURITY DEFINER LANGUAGE sql AS $$" + body + "$$"},
 		uses:    []string{"SELECT shop.work()"},
 	}
 }
@@ -148,11 +148,13 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 
 		revokeTables = `REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM "{{name}}"; `
 		writer       = "IN ROLE shop_writer" + direct + `; GRANT ALL ON ALL SEQUENCES IN SCHEMA shop TO "{{name}}"`
-		carts        = "CREATE TABLE shop.carts (id int, items int)"
+		allItems     = "GRANT ALL ON shop.items TO shop_writer"
 		rowSecurity  = "ALTER TABLE shop.items ENABLE ROW LEVEL SECURITY"
 	)
 	serialTable := []string{"CREATE TABLE shop.log (id serial)", "ALTER TABLE shop.log OWNER TO master",
-		"GRANT ALL ON shop.log TO shop_writer"}
+		"GRANT ALL ON shop.log TO shop_writer", allItems}
+	report := []string{"CREATE MATERIALIZED VIEW shop.report AS TABLE shop.items", "ALTER TABLE shop.report OWNER TO master",
+		"GRANT ALL ON shop.report TO shop_owner"}
 	viewWithRows := migration{creates: viewOnly.creates, uses: []string{"SELECT 1/count(*) FROM shop.stock"}}
 	toOwner, toAccount := fmt.Sprintf(reassign, "shop_owner"), `GRANT "{{name}}" TO master; `+fmt.Sprintf(reassign, "master")
 
@@ -186,7 +188,7 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 			kept: "view shop.stock in database postgres, and that would lose SELECT, UPDATE on shop.items"},
 		{name: "direct grants that a function needs and the new owner lacks", grants: direct,
 			revocation: fmt.Sprintf(reassign, "shop_writer"),
-			migration:  functionOnly, kept: "function shop.total() in database postgres, and that would lose SELECT on shop.items"},
+			migration:  functionOnly, kept: "function shop.total() in database postgres, and that would lose DELETE, INSERT, "},
 		{name: "direct grants that no object needs", grants: "IN ROLE shop_writer" + direct, migration: tablesOnly},
 		{name: "a named owner that lacks privileges", grants: "IN ROLE shop_owner", owner: "shop_writer", migration: viewOnly,
 			kept: "would lose SELECT, UPDATE on shop.items"},
@@ -198,23 +200,39 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		{name: "its own tables are only revoked", grants: "IN ROLE shop_owner", revocation: revokeTables, migration: everything},
 		{name: "its own tables are revoked in the account", grants: account, revocation: revokeTables + toOwner, migration: everything},
 
-		{name: "a column with the name of a table", grants: writer, migration: definer("SELECT id, items FROM shop.carts", carts)},
-		{name: "a table with the name of one in another schema", grants: writer,
-			setUp:     []string{"CREATE TABLE public.items ()", "GRANT SELECT ON public.items TO PUBLIC"},
-			migration: definer("TABLE public.items")},
-		{name: "a table in a list", grants: writer, kept: "would lose SELECT on shop.items",
-			migration: definer("SELECT FROM (TABLE shop.carts) c, -- and\n ONLY shop.\"items\"", carts)},
+		{name: "a function whose new owner lacks a table that it does not name", grants: writer, migration: definer("SELECT 1"),
+			kept: "TRUNCATE, UPDATE on shop.items"},
+		{name: "a function whose new owner has all that the login had", grants: writer, setUp: []string{allItems}, migration: functionOnly},
+		{name: "a function whose named owner owns the tables", grants: writer, owner: "shop_writer", migration: everything,
+			setUp: []string{"ALTER TABLE shop.items OWNER TO shop_writer"}},
+		{name: "a function that truncates", grants: writer, setUp: []string{allItems, "REVOKE TRUNCATE ON shop.items FROM shop_writer"},
+			migration: definer("TRUNCATE shop.items"), kept: "would lose TRUNCATE on shop.items"},
+		{name: "a function that refreshes", grants: "IN ROLE shop_owner" + account, setUp: report,
+			migration: definer("REFRESH MATERIALIZED VIEW shop.report"), kept: "could no longer refresh shop.report"},
+		{name: "a function under row security", grants: account, owner: "shop_owner", setUp: []string{rowSecurity},
+			migration: functionOnly, kept: "row security would hide rows of shop.items"},
 		{name: "a serial column", grants: writer, setUp: serialTable, migration: definer("INSERT INTO shop.log DEFAULT VALUES"),
-			kept: "would lose USAGE on sequence shop.log_id_seq"},
+			kept: "USAGE on sequence shop.log_id_seq"},
 		{name: "a sequence", grants: writer, setUp: serialTable, migration: definer("SELECT nextval('shop.log_id_seq')"),
-			kept: "would lose USAGE on sequence shop.log_id_seq"},
+			kept: "USAGE on sequence shop.log_id_seq"},
+
+		{name: "a view whose new owner has only some columns", grants: writer, migration: viewOnly,
+			setUp: []string{"ALTER TABLE shop.items ADD price int", "GRANT SELECT (id), UPDATE (id) ON shop.items TO shop_writer"},
+			kept:  "would lose SELECT, UPDATE on shop.items"},
+		{name: "a view whose login had only some columns", migration: viewOnly, kept: "would lose SELECT, UPDATE on shop.items",
+			grants: `IN ROLE shop_writer; GRANT SELECT (id), UPDATE (id) ON shop.items TO "{{name}}"`},
+
+		{name: "a disabled login whose view needs the revoked group", grants: "IN ROLE shop_owner", migration: viewOnly,
+			revocation: `REVOKE shop_owner FROM "{{name}}"; ` + disable, kept: "would lose SELECT, UPDATE on shop.items"},
+		{name: "a disabled login whose view needs the revoked grants", grants: direct, owner: "shop_owner", migration: viewOnly,
+			revocation: revokeTables + disable, kept: "would lose SELECT, UPDATE on shop.items"},
 
 		{name: "a private view", grants: direct, revocation: fmt.Sprintf(reassign, "shop_writer"), migration: privateView},
 		{name: "a view that only the new owner may use", grants: writer, setUp: []string{"GRANT shop_writer TO web"},
 			migration: privateView.and(migration{[]string{"GRANT SELECT ON shop.scratch TO shop_writer"}, []string{"TABLE shop.scratch"}}),
 			kept:      "view shop.scratch"},
 		{name: "a private view behind a function", grants: writer, migration: privateView.and(definer("TABLE shop.scratch")),
-			kept: "view shop.scratch"},
+			kept: "function shop.work()"},
 		{name: "a private view behind a view", grants: writer, kept: "view shop.scratch", migration: privateView.and(migration{
 			[]string{"CREATE VIEW shop.shown AS TABLE shop.scratch", "GRANT SELECT ON shop.shown TO web"}, []string{"TABLE shop.shown"}})},
 
@@ -238,10 +256,10 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 			kept: "would give it the account's rights"},
 		{name: "the account and a named owner", grants: account, owner: "shop_owner", migration: everything},
 		{name: "the account and an owner that lacks privileges", grants: account, owner: "shop_writer", migration: everything,
-			kept: "would lose SELECT on shop.items"},
+			kept: "would lose DELETE, INSERT, SELECT, UPDATE on shop.items"},
 		{name: "the account and a group, and only tables", grants: "IN ROLE shop_writer" + account, migration: tablesOnly},
 		{name: "the account and a group", grants: "IN ROLE shop_writer" + account, migration: everything,
-			kept: "would lose SELECT on shop.items"},
+			kept: "would lose DELETE, INSERT, SELECT, UPDATE on shop.items"},
 		{name: "the account and a sufficient group", grants: "IN ROLE shop_owner" + account, migration: everything},
 		{name: "the account and a login that is only disabled", grants: account, revocation: `REVOKE master FROM "{{name}}"; ` + disable,
 			migration: everything, kept: "which would keep the rights of the connection's account"},
@@ -279,6 +297,23 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 			}
 		})
 	}
+}
+
+// What a login had is recorded before its objects change hands, and must fit into one response.
+func TestFunctionsChangeHandsInASchemaOfManyTables(t *testing.T) {
+	s := newShop(t, dbtest.StartPostgres(t))
+	l := s.issueFor(t, "IN ROLE shop_owner", nil)
+	l.run(everything.creates...)
+
+	const loop = "DO $$BEGIN FOR i IN %d..%d LOOP EXECUTE format('%s', i); END LOOP; END$$"
+	l.run(fmt.Sprintf(loop, 1, 100, "CREATE FUNCTION shop.f%s() RETURNS int SECURITY DEFINER RETURN 1"))
+	for first := 0; first < 5000; first += 1000 { // a transaction can lock only so many tables
+		s.srv.Exec(t, fmt.Sprintf(loop, first, first+999, "CREATE TABLE shop.t%1$s (); GRANT ALL ON shop.t%1$s TO shop_owner"))
+	}
+
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+	s.wantWorking(t, "after the lease", everything)
 }
 
 // Only the role's own statements may delete what its login has created.

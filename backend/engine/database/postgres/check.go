@@ -15,7 +15,7 @@ import (
 // neededQuery selects what the account may not use of the catalog, as the object of a GRANT. Everybody may, unless it was revoked.
 const neededQuery = `SELECT 'SELECT ON pg_catalog.' || name FROM (VALUES ('pg_roles'), ('pg_stat_activity'), ('pg_locks'), ('pg_shdepend'),
 		('pg_auth_members'), ('pg_database'), ('pg_class'), ('pg_attribute'), ('pg_namespace'), ('pg_proc'), ('pg_type'), ('pg_trigger'),
-		('pg_index'), ('pg_depend'), ('pg_constraint'), ('pg_rewrite'), ('pg_attrdef'), ('pg_policy')) t (name)
+		('pg_index'), ('pg_depend'), ('pg_constraint'), ('pg_rewrite'), ('pg_policy')) t (name)
 		WHERE NOT pg_catalog.has_table_privilege('pg_catalog.' || name, 'SELECT')
 	UNION ALL SELECT 'EXECUTE ON FUNCTION pg_catalog.' || name FROM (VALUES ('pg_terminate_backend(integer, bigint)'),
 		('pg_terminate_backend(integer)'), ('pg_stat_get_activity(integer)'), ('pg_lock_status()'),

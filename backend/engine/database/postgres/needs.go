@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -8,19 +9,12 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-// Views, SECURITY DEFINER functions and foreign keys work with their owner's privileges, whoever uses them. An owner that has fewer than
-// the login had would break them, and with them the application.
+// Views, foreign keys and SECURITY DEFINER functions work with their owner's privileges, whoever uses them. An owner that has fewer than
+// the login had would break them, and with them the application. The catalog says what a view or a foreign key uses. It does not say
+// what a function uses, so a function needs everything that the login had.
 //
-// A need is a row of (classid, objid, kind, target, privilege, policy): the object needs its owner to have the privilege on a target of
-// the kind table, sequence or schema. For the kind rows, it needs the rows of a table that the policy admits, or all if that is 0.
-
-// relationInSource matches the schema, if any, and the name of a relation in a function's source, in lower case and without double quotes.
-// The catalog does not know what a function uses. A comma counts anywhere after the start of a list of tables, since it is better to
-// keep a login than to miss a table.
-const relationInSource = `(?:(?:\m(?:from|join|into|update|table|using|truncate|only|copy|nextval|currval)\M` +
-	`|(?<=\m(?:from|using|truncate|format)\M[^;]*),)` +
-	`(?:[\s('|]|--[^\n]*\n|/\*[^*]*\*/)*)+` + // brackets, comments, and the punctuation of dynamic SQL
-	`(?:([\w%]+)\.)?(\w+)`
+// A need is a row of (object, kind, target, part, privilege). The object is a relation, or 0 for all of the login's functions. Its owner
+// needs the privilege on the target. The part is the number of a column, or the policy that admits rows, or else 0.
 
 // usedByOthers is the condition that the view v may serve others than its owner: by a grant, a membership, or another object.
 const usedByOthers = `(EXISTS (SELECT FROM aclexplode(v.relacl) WHERE grantee <> v.relowner)
@@ -28,81 +22,106 @@ const usedByOthers = `(EXISTS (SELECT FROM aclexplode(v.relacl) WHERE grantee <>
 	OR EXISTS (SELECT FROM pg_auth_members WHERE (roleid = v.relowner OR pg_get_userbyid(roleid) = 'pg_read_all_data')
 		AND pg_get_userbyid(member) NOT IN (session_user, current_user))
 	OR EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_class'::regclass AND refobjid = v.oid AND deptype = 'n'
-		AND (classid, objid) NOT IN (SELECT 'pg_rewrite'::regclass, oid FROM pg_rewrite WHERE ev_class = v.oid))
-	OR EXISTS (SELECT FROM pg_proc WHERE pronamespace <> 'pg_catalog'::regnamespace AND strpos(lower(prosrc), lower(v.relname)) > 0))`
+		AND (classid, objid) NOT IN (SELECT 'pg_rewrite'::regclass, oid FROM pg_rewrite WHERE ev_class = v.oid)))`
 
 // needsQuery selects the needs of a login's objects as JSON. It leaves out what the login itself lacks, as nothing works because of that.
 func needsQuery(oid string) string {
-	return `WITH privileges (privilege) AS (VALUES ('SELECT'), ('INSERT'), ('UPDATE'), ('DELETE')),
-		views AS (SELECT oid, relowner, relacl FROM pg_class v WHERE relowner = ` + oid + ` AND relhasrules
-			AND concat(reloptions) !~ 'security_invoker=(t|on|y|1)' AND (relkind <> 'v' OR ` + usedByOthers + `)),
-		functions AS (SELECT oid, lower(replace(CASE prosrc WHEN '' THEN pg_get_functiondef(oid) ELSE prosrc END, '"', '')) AS source
-			FROM pg_proc WHERE proowner = ` + oid + ` AND prosecdef),
-		named AS (SELECT f.*, c.oid AS relation, c.relkind, c.relnamespace
-			FROM functions f, regexp_matches(source, ` + syntax.QuoteText(relationInSource) + `, 'g') parts,
-				pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-			WHERE lower(c.relname) = parts[2] AND c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S')
-			AND (parts[1] IS NULL OR strpos(parts[1], '%') > 0 OR parts[1] = lower(n.nspname))),
+	return `WITH privileges (kind, privilege) AS (
+			SELECT 'table', privilege_type FROM aclexplode(acldefault('r', ` + oid + `))
+			UNION ALL VALUES ('sequence', 'SELECT'), ('sequence', 'UPDATE'), ('sequence', 'USAGE'),
+				('schema', 'CREATE'), ('schema', 'USAGE')),
 
-		used (classid, objid, relation, privilege) AS (
-			SELECT 'pg_class'::regclass, v.oid, d.refobjid, privilege FROM privileges, views v JOIN pg_rewrite r ON r.ev_class = v.oid
-				JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
-				WHERE d.refobjid <> v.oid
-				AND (privilege = 'SELECT' OR privilege IN (SELECT privilege_type FROM aclexplode(v.relacl) WHERE grantee <> v.relowner))
-			UNION SELECT 'pg_proc'::regclass, oid, relation, privilege FROM privileges, named
-				WHERE relkind <> 'S' AND (privilege = 'SELECT' OR source ~* ('[[:<:]]' || privilege || '[[:>:]]'))
-			UNION SELECT 'pg_proc'::regclass, f.oid, d.refobjid, 'SELECT' FROM functions f
-				JOIN pg_depend d ON d.classid = 'pg_proc'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass),
+		-- A view reads its tables, and writes to them as far as others may write to the view.
+		of_views AS (SELECT v.oid, kind, d.refobjid, privilege
+			FROM privileges, pg_class v JOIN pg_rewrite r ON r.ev_class = v.oid
+			JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
+			WHERE v.relowner = ` + oid + ` AND d.refobjid <> v.oid
+			AND concat(v.reloptions) !~ 'security_invoker=(t|on|y|1)' AND (v.relkind <> 'v' OR ` + usedByOthers + `)
+			AND kind = 'table' AND privilege IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
+			AND (privilege = 'SELECT' OR privilege IN (SELECT privilege_type FROM aclexplode(v.relacl) WHERE grantee <> v.relowner))),
+
+		-- A function may use every schema, table and sequence, apart from those of the system.
+		schemas AS (SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'
+			AND EXISTS (SELECT FROM pg_proc WHERE proowner = ` + oid + ` AND prosecdef)),
+		of_functions AS (SELECT 0::oid, kind, target, privilege FROM privileges JOIN (
+			SELECT 'schema', oid FROM schemas
+			UNION ALL SELECT CASE relkind WHEN 'S' THEN 'sequence' ELSE 'table' END, oid FROM pg_class
+				WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND relnamespace IN (TABLE schemas)) targets (kind, target) USING (kind)),
+
+		used (object, kind, target, privilege) AS (TABLE of_views UNION TABLE of_functions),
 
 		-- The server checks each end of a foreign key as that table's owner, and locks the rows, which takes UPDATE.
 		keys AS (SELECT c.oid, c.relnamespace, privilege FROM privileges, pg_constraint k, unnest(ARRAY[conrelid, confrelid]) side
-			JOIN pg_class c ON c.oid = side WHERE contype = 'f' AND c.relowner = ` + oid + `
+			JOIN pg_class c ON c.oid = side WHERE contype = 'f' AND c.relowner = ` + oid + ` AND kind = 'table'
 			AND (privilege IN ('SELECT', 'UPDATE') OR (privilege = 'DELETE' AND confdeltype = 'c' AND side = conrelid))),
 
-		needs (classid, objid, kind, target, privilege, policy) AS (
-			SELECT classid, objid, 'table', relation, privilege, 0::oid FROM used
-			UNION SELECT 'pg_class'::regclass, oid, 'table', oid, privilege, 0 FROM keys
-			UNION SELECT 'pg_class'::regclass, oid, 'schema', relnamespace, 'USAGE', 0 FROM keys
-			UNION SELECT 'pg_proc'::regclass, oid, 'schema', relnamespace, 'USAGE', 0 FROM named
-			UNION SELECT 'pg_proc'::regclass, oid, 'sequence', relation, 'USAGE', 0 FROM named WHERE relkind = 'S'
-			UNION SELECT u.classid, u.objid, 'sequence', s.oid, 'USAGE', 0 FROM used u JOIN pg_attrdef a ON a.adrelid = u.relation
-				JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid AND d.refclassid = 'pg_class'::regclass
-				JOIN pg_class s ON s.oid = d.refobjid AND s.relkind = 'S'
-				WHERE u.classid = 'pg_proc'::regclass AND privilege = 'INSERT'
-			UNION SELECT classid, objid, 'rows', relation, 'rows', policy FROM used JOIN pg_class c ON c.oid = relation AND relrowsecurity,
-				LATERAL (SELECT 0::oid UNION SELECT oid FROM pg_policy WHERE polrelid = relation AND polpermissive) policies (policy))
+		needs (object, kind, target, part, privilege) AS (
+			SELECT object, kind, target, 0::oid, privilege FROM used
+			UNION SELECT oid, 'table', oid, 0, privilege FROM keys
+			UNION SELECT oid, 'schema', relnamespace, 0, 'USAGE' FROM keys
 
-		SELECT json_agg(needs) FROM needs, (SELECT ` + oid + `::oid AS owner) login WHERE ` + needIsMet
+			-- A privilege on a column never replaces one on its table, but it may be all that the login had.
+			UNION SELECT object, 'column', target, attnum::int::oid, privilege
+				FROM used JOIN pg_attribute ON attrelid = target AND attnum > 0 AND attacl IS NOT NULL
+				WHERE kind = 'table' AND privilege IN ('SELECT', 'INSERT', 'UPDATE', 'REFERENCES')
+
+			-- Under row security, the login saw all rows, or those that its policies admit.
+			UNION SELECT object, 'rows', target, policy, 'rows' FROM used JOIN pg_class c ON c.oid = target AND relrowsecurity,
+				LATERAL (SELECT 0::oid UNION SELECT oid FROM pg_policy WHERE polrelid = target AND polpermissive) policies (policy)
+				WHERE kind = 'table' AND privilege = 'SELECT'
+
+			-- A function may refresh a materialized view, which takes the rights of that view's owner.
+			UNION SELECT 0, 'owner', oid, 0, 'ownership' FROM pg_class WHERE relkind = 'm' AND relnamespace IN (TABLE schemas)),
+
+		had AS (SELECT object, kind, target, part, array_agg(privilege ORDER BY privilege) AS privileges
+			FROM needs, (SELECT ` + oid + `::oid AS owner) login WHERE ` + needIsMet + ` GROUP BY object, kind, target, part)
+
+		-- Targets with the same privileges share a row, so that each takes only a few bytes.
+		SELECT json_agg(packed) FROM (SELECT kind, privileges, array_agg(object)::text AS objects, array_agg(target)::text AS targets,
+			array_agg(part)::text AS parts FROM had GROUP BY kind, privileges) packed`
 }
 
 // needIsMet is the condition that the role owner meets a need. It is NULL if the target no longer exists.
 const needIsMet = `CASE kind
+	WHEN 'table' THEN has_table_privilege(owner, target, privilege)
+	WHEN 'column' THEN has_column_privilege(owner, target, part::int::smallint, privilege)
+	WHEN 'sequence' THEN has_sequence_privilege(owner, target, privilege)
 	WHEN 'schema' THEN has_schema_privilege(owner, target, privilege)
-	WHEN 'sequence' THEN has_sequence_privilege(owner, target, 'USAGE, UPDATE')
+	WHEN 'owner' THEN (SELECT pg_has_role(owner, relowner, 'USAGE') FROM pg_class WHERE oid = target)
 	WHEN 'rows' THEN (SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE oid = owner)
 		OR (SELECT pg_has_role(owner, relowner, 'USAGE') AND NOT relforcerowsecurity FROM pg_class WHERE oid = target)
 		OR EXISTS (SELECT FROM pg_policy p, unnest(polroles) grantee WHERE polrelid = target AND polpermissive
-			AND (p.oid = policy OR (polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true'))
-			AND CASE grantee WHEN 0 THEN true ELSE pg_has_role(owner, grantee, 'USAGE') END)
-	ELSE CASE privilege WHEN 'DELETE' THEN has_table_privilege(owner, target, privilege)
-		ELSE has_any_column_privilege(owner, target, privilege) END END`
+			AND (p.oid = part OR (polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true'))
+			AND CASE grantee WHEN 0 THEN true ELSE pg_has_role(owner, grantee, 'USAGE') END) END`
 
 // unmetNeedsQuery selects an object whose present owner does not meet some of the needs: the object, the kind, the privileges and their
 // target.
-func unmetNeedsQuery(needs string) string {
-	return `SELECT pg_describe_object(classid, objid, 0), kind, string_agg(DISTINCT privilege, ', '), CASE kind
+func (h *holdings) unmetNeedsQuery() string {
+	return `WITH needs AS MATERIALIZED (SELECT object, kind, target, part, privilege
+			FROM json_to_recordset(` + syntax.QuoteText(h.needs) + `)
+				packed (kind text, privileges text[], objects oid[], targets oid[], parts oid[]),
+			unnest(objects, targets, parts) unpacked (object, target, part), unnest(privileges) privilege),
+
+		-- One function stands for all that have the same owner now.
+		owners (object, classid, objid, owner) AS (SELECT oid, 'pg_class'::regclass, oid, relowner FROM pg_class
+			UNION ALL SELECT 0, 'pg_proc'::regclass, min(oid), proowner FROM pg_proc
+				WHERE prosecdef AND oid = ANY (` + syntax.QuoteText(cmp.Or(h.active, "{}")) + `::oid[]) GROUP BY proowner)
+
+		SELECT pg_describe_object(classid, objid, 0), kind, string_agg(DISTINCT privilege, ', '), CASE kind
 			WHEN 'schema' THEN 'schema ' || target::regnamespace::text
 			WHEN 'sequence' THEN 'sequence ' || target::regclass::text ELSE target::regclass::text END
-		FROM json_to_recordset(` + syntax.QuoteText(needs) + `)
-				needs (classid regclass, objid oid, kind text, target oid, privilege text, policy oid),
-			LATERAL (SELECT proowner FROM pg_proc WHERE classid = 'pg_proc'::regclass AND oid = objid
-				UNION ALL SELECT relowner FROM pg_class WHERE classid = 'pg_class'::regclass AND oid = objid) owners (owner)
-		WHERE NOT ` + needIsMet + ` GROUP BY classid, objid, kind, target ORDER BY 1, 2 DESC, 4 LIMIT 1`
+		FROM needs JOIN owners USING (object) WHERE NOT ` + needIsMet + `
+		GROUP BY object, classid, objid, kind, target ORDER BY object DESC, kind DESC, target LIMIT 1`
 }
 
 // needsOf returns the needs of a login's objects in one database as JSON, or "" if there are none. It must be called before anything
 // changes: a grant to the new owner, for example, cannot be told from its ownership afterwards.
 func needsOf(ctx context.Context, conn *pgconn.PgConn, oid string) (string, error) {
+	// With a large catalog, the server would take longer to compile this query and that of stillWork than to run them.
+	if _, err := run(ctx, conn, "SET LOCAL jit = off"); err != nil {
+		return "", err
+	}
+
 	results, err := inspect(ctx, conn, needsQuery(oid))
 	return value(results), err
 }
@@ -113,7 +132,7 @@ func (h *holdings) stillWork(ctx context.Context, conn *pgconn.PgConn) error {
 		return nil
 	}
 
-	results, err := inspect(ctx, conn, unmetNeedsQuery(h.needs))
+	results, err := inspect(ctx, conn, h.unmetNeedsQuery())
 	row := firstRow(results, 4)
 	object, kind, privileges, target := row[0], row[1], row[2], sqldb.Brief(row[3], 40)
 	if object == "" {
@@ -121,8 +140,11 @@ func (h *holdings) stillWork(ctx context.Context, conn *pgconn.PgConn) error {
 	}
 
 	broken := holdings{example: object, database: h.database}
-	if kind == "rows" {
+	switch kind {
+	case "rows":
 		return broken.keeps("row security would hide rows of "+target, "give it an owner with a policy USING (true) there")
+	case "owner":
+		return broken.keeps("that could no longer refresh "+target, "give both the same owner")
 	}
 	return broken.keeps("that would lose "+privileges+" on "+target, "grant that to its new owner, or name another")
 }

@@ -12,9 +12,10 @@ import (
 
 // ownPrivilegesOf returns the privileges of a login on its own relations in one database as JSON, or "" if there are none.
 func ownPrivilegesOf(ctx context.Context, conn *pgconn.PgConn, oid string) (string, error) {
-	results, err := inspect(ctx, conn, `SELECT json_agg(had) FROM (SELECT oid AS relation, array_agg(privilege_type) AS privileges
+	results, err := inspect(ctx, conn, `WITH own AS (SELECT oid, array_agg(privilege_type ORDER BY privilege_type) AS privileges
 		FROM pg_class, aclexplode(coalesce(relacl, acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner)))
-		WHERE relowner = `+oid+` AND grantee = relowner AND relkind IN ('r', 'p', 'v', 'm', 'f', 'S') GROUP BY oid) had`)
+		WHERE relowner = `+oid+` AND grantee = relowner AND relkind IN ('r', 'p', 'v', 'm', 'f', 'S') GROUP BY oid)
+		SELECT json_agg(had) FROM (SELECT array_agg(oid) AS relations, privileges FROM own GROUP BY privileges) had`)
 	return value(results), err
 }
 
@@ -27,7 +28,8 @@ func (h *holdings) restoreOwnPrivileges(ctx context.Context, conn *pgconn.PgConn
 
 	results, err := inspect(ctx, conn, `SELECT format('GRANT %s ON %s TO %s', array_to_string(privileges, ', '),
 			oid::regclass, relowner::regrole)
-		FROM json_to_recordset(`+syntax.QuoteText(h.ownPrivileges)+`) had (relation oid, privileges text[]) JOIN pg_class ON oid = relation
+		FROM json_to_recordset(`+syntax.QuoteText(h.ownPrivileges)+`) had (relations oid[], privileges text[]),
+			unnest(relations) relation JOIN pg_class ON oid = relation
 		WHERE relacl IS NOT NULL AND NOT privileges <@ ARRAY(SELECT privilege_type FROM aclexplode(relacl) WHERE grantee = relowner)`)
 	if value(results) == "" {
 		return err

@@ -15,15 +15,15 @@ import (
 // dropBy drops a disabled login with the role's own statements. If they keep the login but prevent its use, the lease ends as
 // well. What they leave is dropped like a login without statements.
 func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error {
-	ended, err := s.revokeBy(ctx, l, oid)
+	settled, err := s.revokeBy(ctx, l, oid)
 	if stillNeeded(err) { // they reach only one database
 		if found, elsewhere := s.releaseElsewhere(ctx, l, oid); elsewhere != nil {
 			return elsewhere
 		} else if found {
-			ended, err = s.revokeBy(ctx, l, oid)
+			settled, err = s.revokeBy(ctx, l, oid)
 		}
 	}
-	if ended || errors.Is(err, errStaysInAccount) || (err != nil && !needsOperator(err)) {
+	if settled || (err != nil && !needsOperator(err)) {
 		return err
 	}
 
@@ -34,17 +34,20 @@ func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error
 	return sqldb.DropError(l, err, rest)
 }
 
-// revokeBy runs the role's statements in one transaction, and reports whether they have dropped or disabled the login. The login
-// is enabled again within the transaction, to distinguish statements that disable it from those that do not.
-func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (ended bool, err error) {
+// revokeBy runs the role's statements in one transaction, and reports whether they settle what becomes of the login: they have dropped
+// it, or they mean to keep it disabled, even if they had to be undone. The login is enabled again within the transaction, to distinguish
+// statements that disable it from those that do not.
+func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (settled bool, err error) {
 	steps, err := sqldb.Statements(l).Render(l.Values())
 	if err = errors.Join(l.Faulty, err); err != nil {
 		return false, err
 	}
+
+	var gone, kept bool
 	alter := "ALTER ROLE " + syntax.QuoteName(l.Name)
 	err = s.transact(ctx, l.Name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
-		ended = owns == ""
-		if ended { // a concurrent call has dropped it
+		gone, kept = owns == "", false
+		if gone { // a concurrent call has dropped it
 			_, err := run(ctx, conn, "COMMIT")
 			return err
 		}
@@ -73,11 +76,13 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 		if err := reversal.apply(ctx, conn); err != nil {
 			return err
 		}
-		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", oidOf(l.Name)+" AND rolcanlogin")...)
+		canLogIn := "SELECT rolcanlogin FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(l.Name)
+		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", canLogIn)...)
 		if err != nil {
 			return stepError(err, results, len(steps))
 		}
-		ended = value(results) == ""
+		gone, kept = value(results) == "", value(results) == "f"
+
 		if err := had.restoreOwnPrivileges(ctx, conn); err != nil {
 			return err
 		}
@@ -95,24 +100,21 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 			return err
 		}
 
-		if ended && len(reversal.groups) > 0 {
+		if kept && len(reversal.groups) > 0 {
 			if err := leavesNoCodeInAccount(ctx, conn, oid); err != nil {
 				return err
 			}
 		}
 
 		last := []string{"COMMIT"}
-		if !ended {
+		if !gone && !kept {
 			last = []string{alter + " NOLOGIN", "COMMIT"}
 		}
 		_, err = run(ctx, conn, last...)
 		return discardChanged(sqldb.Statements(l), err)
 	})
-	return ended && err == nil, err
+	return kept || (gone && err == nil), err
 }
-
-// errStaysInAccount is in the error for a login that the role's statements mean to keep, so it is not dropped either.
-var errStaysInAccount = errors.New("would keep the rights of the connection's account: run REASSIGN OWNED there")
 
 // leavesNoCodeInAccount returns an error if a login that stays a member of the account owns an active object, which would have the
 // account's rights with no lease to show it. Objects in other databases cannot be seen from here, so all of them count.
@@ -130,6 +132,7 @@ func leavesNoCodeInAccount(ctx context.Context, conn *pgconn.PgConn, oid string)
 		}
 		left = &holdings{example: "an object", database: value(results)}
 	}
-	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, which %w",
-		sqldb.Brief(left.example, 40), sqldb.Brief(left.database, 16), errStaysInAccount)}
+	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, which would keep "+
+		"the rights of the connection's account: run REASSIGN OWNED there",
+		sqldb.Brief(left.example, 40), sqldb.Brief(left.database, 16))}
 }
