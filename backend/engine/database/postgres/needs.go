@@ -70,6 +70,11 @@ func needsQuery(oid string) string {
 				LATERAL (SELECT 0::oid UNION SELECT oid FROM pg_policy WHERE polrelid = target AND polpermissive) policies (policy)
 				WHERE kind = 'table' AND privilege = 'SELECT'
 
+			-- Unlike a view, a materialized one calls its functions as its owner.
+			UNION SELECT v.oid, 'function', d.refobjid, 0, 'EXECUTE' FROM pg_class v JOIN pg_rewrite r ON r.ev_class = v.oid
+				JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_proc'::regclass
+				WHERE v.relowner = ` + oid + ` AND v.relkind = 'm'
+
 			-- A function may refresh a materialized view, which takes the rights of that view's owner.
 			UNION SELECT 0, 'owner', oid, 0, 'ownership' FROM pg_class WHERE relkind = 'm' AND relnamespace IN (TABLE schemas)),
 
@@ -87,6 +92,7 @@ const needIsMet = `CASE kind
 	WHEN 'column' THEN has_column_privilege(owner, target, part::int::smallint, privilege)
 	WHEN 'sequence' THEN has_sequence_privilege(owner, target, privilege)
 	WHEN 'schema' THEN has_schema_privilege(owner, target, privilege)
+	WHEN 'function' THEN has_function_privilege(owner, target, privilege)
 	WHEN 'owner' THEN (SELECT pg_has_role(owner, relowner, 'USAGE') FROM pg_class WHERE oid = target)
 	WHEN 'rows' THEN (SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE oid = owner)
 		OR (SELECT pg_has_role(owner, relowner, 'USAGE') AND NOT relforcerowsecurity FROM pg_class WHERE oid = target)
@@ -109,6 +115,7 @@ func (h *holdings) unmetNeedsQuery() string {
 
 		SELECT pg_describe_object(classid, objid, 0), kind, string_agg(DISTINCT privilege, ', '), CASE kind
 			WHEN 'schema' THEN 'schema ' || target::regnamespace::text
+			WHEN 'function' THEN 'function ' || target::regproc::text
 			WHEN 'sequence' THEN 'sequence ' || target::regclass::text ELSE target::regclass::text END
 		FROM needs JOIN owners USING (object) WHERE NOT ` + needIsMet + `
 		GROUP BY object, classid, objid, kind, target ORDER BY object DESC, kind DESC, target LIMIT 1`
