@@ -51,8 +51,8 @@ func (e throttledError) Error() string { return e.err.Error() }
 func (e throttledError) Unwrap() error { return e.err }
 
 // Throttled marks an error of Destroy: the target gets more calls than it allows. All revocations at the endpoint pause briefly, and this
-// one for as long as RetryAfter says if it marks the error too. The lease keeps its attempts. Unlike with Waiting, the response does not show that
-// revocations work, since a gateway may throttle in front of a target that is down: the circuit breaker stays as it is.
+// one for as long as RetryAfter says if it marks the error too. The lease keeps its attempts. Unlike with Waiting, the response does not
+// show that revocations work, since a gateway may throttle in front of a target that is down: the circuit breaker stays as it is.
 func Throttled(err error) error { return throttledError{err} }
 
 // IsThrottled reports whether err is marked by Throttled.

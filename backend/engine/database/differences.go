@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 )
@@ -132,11 +133,11 @@ func (b *Backend) rootDifference(req *backend.Request, name string) ([]backend.D
 }
 
 func refusedPassword(req *backend.Request, r namedRole) backend.Difference {
-	return backend.Difference{
-		Kind: backend.RefusedPassword, Account: r.Current.Username,
-		Text:     fmt.Sprintf("the server refused the password of static role %q at the last try", r.name),
-		Commands: []string{rotateCommand(req, r)},
+	text := fmt.Sprintf("the server refused the password of static role %q at the last try", r.name)
+	if r.inOverlap(req.CurrentTime()) {
+		text += ", and the former one ends at " + r.Former.Until.Std().UTC().Format(time.RFC3339)
 	}
+	return backend.Difference{Kind: backend.RefusedPassword, Account: r.Current.Username, Text: text, Commands: []string{rotateCommand(req, r)}}
 }
 
 func recentOverlap(req *backend.Request, r namedRole) backend.Difference {

@@ -212,16 +212,14 @@ func (l *look) noteRun(ctx context.Context, record *serverRecord) error {
 		return nil
 	}
 
-	// A run that is back so soon shows a load balancer, behind which the static passwords are tried only once at each server. Otherwise
-	// it is a former primary that has kept running as a replica, and may lack changes like any other.
-	known := slices.Contains(record.Runs, l.runID)
-	if known && l.began.Sub(record.Since) < recentWrite {
+	// A run that is back so soon shows a load balancer, behind which the static passwords are tried only once at each server.
+	if slices.Contains(record.Runs, l.runID) && l.began.Sub(record.Since) < recentWrite {
 		record.Balanced = true
 	}
 
 	// Of a server that does not identify itself, and of the very first one, nothing says that it has started again.
-	started := !first && !(known && record.Balanced) && !strings.HasPrefix(l.runID, unidentified)
-	if started {
+	if !first && record.isNew(l.runID) && !strings.HasPrefix(l.runID, unidentified) {
+		record.Started = l.began
 		l.warn("the database has restarted or failed over, so its logins and static roles are checked for lost changes")
 		if err := l.doubtStaticRoles(ctx, record); err != nil {
 			return err

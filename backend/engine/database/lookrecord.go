@@ -25,7 +25,8 @@ type serverRecord struct {
 	Runs     runs       `json:"runs"`               // the first is the current one; never empty once stored
 	Balanced bool       `json:"balanced,omitempty"` // the address has led to several servers in turn
 	Since    lease.Time `json:"since"`              // when that became the current one
-	Compared lease.Time `json:"compared,omitempty"` // when the logins were compared since then, or never
+	Started  lease.Time `json:"started,omitempty"`  // when a look last found a run that may have lost changes, or never
+	Compared lease.Time `json:"compared,omitempty"` // when the logins were compared after Since, or never
 
 	Untried []string `json:"untried,omitempty"` // static roles whose passwords are still to be tried at this run
 
@@ -40,6 +41,15 @@ type endedLogin struct {
 	Name    string `json:"name"`
 	LeaseID string `json:"lease_id"`
 	Role    string `json:"role,omitempty"`
+}
+
+// isNew reports whether a run may have lost changes since the last look. Behind a load balancer, only one that was never seen counts.
+// Otherwise a known one is a former primary that has kept running as a replica, and may lack changes like any other.
+func (r *serverRecord) isNew(runID string) bool {
+	if r.Balanced {
+		return !slices.Contains(r.Runs, runID)
+	}
+	return r.Runs[0] != runID
 }
 
 // isSettled reports whether the logins were compared late enough after the last change.

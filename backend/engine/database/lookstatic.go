@@ -62,12 +62,10 @@ func (s *staticRun) serverChangedSince(ctx context.Context, since lease.Time) (b
 		return false, nil
 	case err != nil:
 		return false, s.failure("identify the server", err)
-	case record.Balanced:
-		return !slices.Contains(record.Runs, id), nil
 	}
 
-	changedAtALook := len(record.Runs) > 1 && record.Since >= since
-	return changedAtALook || id != record.Runs[0], nil
+	startedAtALook := record.Started != never && record.Started >= since
+	return startedAtALook || record.isNew(id), nil
 }
 
 // staticRoleNames returns the names of a connection's static roles.

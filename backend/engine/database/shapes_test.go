@@ -234,12 +234,19 @@ func TestTheApplicationOutlivesTheLeaseOfItsMigration(t *testing.T) {
 		{name: "a disabled login whose view needs the revoked grants", grants: direct, owner: "shop_owner", migration: viewOnly,
 			revocation: revokeTables + disable, kept: "would lose SELECT, UPDATE on shop.items"},
 
-		{name: "a private view", grants: direct, revocation: fmt.Sprintf(reassign, "shop_writer"), migration: privateView},
+		{name: "a private view", grants: direct, revocation: fmt.Sprintf(reassign, "shop_writer"), migration: privateView,
+			kept: "view shop.scratch"}, // somebody may be granted it later
 		{name: "a view that only the new owner may use", grants: writer, setUp: []string{"GRANT shop_writer TO web"},
 			migration: privateView.and(migration{[]string{"GRANT SELECT ON shop.scratch TO shop_writer"}, []string{"TABLE shop.scratch"}}),
 			kept:      "view shop.scratch"},
 		{name: "a private view behind a function", grants: writer, migration: privateView.and(definer("TABLE shop.scratch")),
-			kept: "function shop.work()"},
+			kept: "view shop.scratch"},
+		{name: "its own functions are revoked", grants: "IN ROLE shop_owner",
+			revocation: `REVOKE ALL ON ALL FUNCTIONS IN SCHEMA shop FROM "{{name}}"; ` + toOwner,
+			migration: migration{[]string{
+				"CREATE FUNCTION shop.helper() RETURNS int LANGUAGE sql AS 'SELECT 1'", "REVOKE EXECUTE ON FUNCTION shop.helper FROM PUBLIC",
+				"CREATE FUNCTION shop.api() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT shop.helper()'",
+			}, []string{"SELECT shop.api()"}}},
 		{name: "a private view behind a view", grants: writer, kept: "view shop.scratch", migration: privateView.and(migration{
 			[]string{"CREATE VIEW shop.shown AS TABLE shop.scratch", "GRANT SELECT ON shop.shown TO web"}, []string{"TABLE shop.shown"}})},
 

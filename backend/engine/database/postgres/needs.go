@@ -16,14 +16,6 @@ import (
 // A need is a row of (object, kind, target, part, privilege). The object is a relation, or 0 for all of the login's functions. Its owner
 // needs the privilege on the target. The part is the number of a column, or the policy that admits rows, or else 0.
 
-// usedByOthers is the condition that the view v may serve others than its owner: by a grant, a membership, or another object.
-const usedByOthers = `(EXISTS (SELECT FROM aclexplode(v.relacl) WHERE grantee <> v.relowner)
-	OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = v.oid AND attacl IS NOT NULL)
-	OR EXISTS (SELECT FROM pg_auth_members WHERE (roleid = v.relowner OR pg_get_userbyid(roleid) = 'pg_read_all_data')
-		AND pg_get_userbyid(member) NOT IN (session_user, current_user))
-	OR EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_class'::regclass AND refobjid = v.oid AND deptype = 'n'
-		AND (classid, objid) NOT IN (SELECT 'pg_rewrite'::regclass, oid FROM pg_rewrite WHERE ev_class = v.oid)))`
-
 // needsQuery selects the needs of a login's objects as JSON. It leaves out what the login itself lacks, as nothing works because of that.
 func needsQuery(oid string) string {
 	return `WITH privileges (kind, privilege) AS (
@@ -36,7 +28,7 @@ func needsQuery(oid string) string {
 			FROM privileges, pg_class v JOIN pg_rewrite r ON r.ev_class = v.oid
 			JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
 			WHERE v.relowner = ` + oid + ` AND d.refobjid <> v.oid
-			AND concat(v.reloptions) !~ 'security_invoker=(t|on|y|1)' AND (v.relkind <> 'v' OR ` + usedByOthers + `)
+			AND concat(v.reloptions) !~ 'security_invoker=(t|on|y|1)'
 			AND kind = 'table' AND privilege IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
 			AND (privilege = 'SELECT' OR privilege IN (SELECT privilege_type FROM aclexplode(v.relacl) WHERE grantee <> v.relowner))),
 

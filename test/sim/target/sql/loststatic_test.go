@@ -192,6 +192,17 @@ func TestTheCheckAfterARotationSetsThePasswordAgainOnlyAtTheSameServer(t *testin
 			m.restart()
 			m.thaw()
 		},
+		"a restart after a switchover and back": func(m *watched) {
+			users := []sql.User{{Name: static.Name, Password: "set-by-hand"}}
+			m.restart() // stands for the second server
+			m.pass(aLook)
+			m.s.replaceServer(sql.Options{Users: users})
+			m.pass(time.Minute)
+			m.write("rotate-role/static", nil)
+			m.s.model.SetPassword(static.Name, "set-by-hand")
+			m.restart()
+			m.restart() // the model's second run is known
+		},
 		"an outage": func(m *watched) {
 			m.s.model.Stop(node, false)
 			m.pass(90 * time.Second)
