@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // ErrNoLeader means that nobody holds the name of an Election.
@@ -55,7 +57,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[*LockHolder, error] {
 			switch {
 			case err == nil && state.Data.Index == index:
 				failures = 0
-				_ = sleep(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait; the next call checks ctx
+				sleep.For(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait; the next call checks ctx
 			case err == nil:
 				failures, index = 0, state.Data.Index
 				var leader *LockHolder

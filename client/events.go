@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // LeaseFilter selects leases, events and history. Empty fields select all.
@@ -101,7 +103,7 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 			if another || answered && time.Since(began) > longestWait {
 				continue
 			}
-			if sleep(ctx, retryDelay(failures/len(c.nodes.bases), requested)) != nil {
+			if sleep.For(ctx, retryDelay(failures/len(c.nodes.bases), requested)) != nil {
 				yield(LeaseEvent{}, ctx.Err())
 				return
 			}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // hedgesPerWindow is how many requests the renewal of a lock may send in its time. A balancer without health checks may pass each of
@@ -57,7 +59,7 @@ func (c *Client) hedged(ctx context.Context, window time.Duration, r request, ba
 	for n := 0; ; n++ {
 		used := c.connections.current()
 		requests.Go(func() { send(n) })
-		if sleep(ctx, wait) != nil {
+		if sleep.For(ctx, wait) != nil {
 			requests.Wait()
 			if n > 0 {
 				failure = markUncertain(failure)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // held is a credential or a token that a Keeper holds.
@@ -99,7 +100,7 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		case denied && h.token != nil && h.token.own: // it is revoked together with the token
 			return nil
-		case finalRefusal(err), sleep(ctx, jitter(delays.Next())) != nil:
+		case finalRefusal(err), sleep.For(ctx, jitter(delays.Next())) != nil:
 			return fmt.Errorf("give back %s: %w", h.name(), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Limits of the waits between attempts to replace what a Keeper holds.
@@ -252,7 +253,7 @@ func (k *Keeper) report(err error) {
 // retire revokes after the overlap, or at Stop. Renewals go on until then.
 func (k *Keeper) retire(overlap time.Duration, all ...*held) {
 	k.others.Go(func() {
-		_ = sleep(k.life, overlap) // Stop ends the wait
+		sleep.For(k.life, overlap) // Stop ends the wait
 		if err := k.giveBack(time.Now(), all...); err != nil {
 			k.report(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // IssueRequest requests a lease from a mount of type "lease". Durations are in Go's form ("10m").
@@ -292,7 +293,7 @@ func (c *Client) WaitJob(ctx context.Context, id string, progress func(*Job)) (*
 		if job.State == JobFinished {
 			return job, nil
 		}
-		if err := sleep(ctx, delays.Next()); err != nil {
+		if err := sleep.For(ctx, delays.Next()); err != nil {
 			return job, fmt.Errorf("job %s is not finished: %w", id, err)
 		}
 	}

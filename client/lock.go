@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Errors of locks. errors.Is finds them in the error of a call, and in the cause of a HeldLock's context.
@@ -140,7 +142,7 @@ func (s *Semaphore) pause(ctx context.Context, n int, err error) error {
 	if refused, ok := errors.AsType[*Error](err); ok && refused.Code == Limited {
 		requested = refused.RetryAfter
 	}
-	return sleep(ctx, retryDelay(min(n, 2), requested))
+	return sleep.For(ctx, retryDelay(min(n, 2), requested))
 }
 
 func (s *Semaphore) report(err error) {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -63,7 +65,7 @@ func (s *Semaphore) acquire(ctx context.Context, wait time.Duration) (*HeldLock,
 			return held, nil
 		case wait > 0 && errors.Is(err, ErrLockHeld):
 			failures = 0
-			err = sleep(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait
+			err = sleep.For(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait
 		case wait > 0 && toldToRepeat(err) && (failures == 0 || time.Since(begun) > longestHold):
 			failures, err = 1, nil // at once and unreported, to keep the place in the queue
 		case (worthRetry(ctx, err) || errors.Is(err, errRepeat)) && (wait > 0 || failures < s.c.retries):

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -118,7 +120,7 @@ func (h *HeldLock) checkDeadline() time.Duration {
 // watchDeadline is apart from the renewals, so that nothing that holds them up can delay the end of the context.
 func (h *HeldLock) watchDeadline() {
 	for h.ctx.Err() == nil {
-		_ = sleep(h.ctx, min(h.checkDeadline(), suspendCheck)) // the loop checks the context
+		sleep.For(h.ctx, min(h.checkDeadline(), suspendCheck)) // the loop checks the context
 	}
 }
 
@@ -128,7 +130,7 @@ func (h *HeldLock) keepRenewed() {
 	for h.Err() == nil {
 		term := h.currentTerm()
 		if wait := term.left() - term.ttl*2/3; wait > 0 {
-			_ = sleep(h.ctx, min(wait, suspendCheck)) // the loop checks the context
+			sleep.For(h.ctx, min(wait, suspendCheck)) // the loop checks the context
 			continue
 		}
 		next, err := h.renewInTime(term.ttl)
@@ -186,7 +188,7 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 			h.failure = r.err
 			h.mu.Unlock()
 			h.s.report(r.err)
-			if pause := max(ttl/25, shortestSilence/2); sleep(ctx, pause/2+rand.N(pause/2)) != nil {
+			if pause := max(ttl/25, shortestSilence/2); sleep.For(ctx, pause/2+rand.N(pause/2)) != nil {
 				return term{}, ctx.Err()
 			}
 		}

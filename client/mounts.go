@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Mounts lists the secrets engines by path; paths end in a slash.
@@ -110,7 +111,7 @@ func (c *Client) WaitMigration(ctx context.Context, id string, progress func(*Mi
 		default:
 			return found, fmt.Errorf("migration %s has the unknown status %q", id, status)
 		}
-		if err := sleep(ctx, delays.Next()); err != nil {
+		if err := sleep.For(ctx, delays.Next()); err != nil {
 			return found, fmt.Errorf("migration %s is not finished: %w", id, err)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 	"unicode"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // nodes are the addresses of a cluster. All copies of a Client share them, so that after one call has found a node
@@ -129,7 +131,7 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	timer := time.AfterFunc(timeout, func() {
 		defer close(done)
 		for c.alive(ctx, base, timeout) {
-			if sleep(ctx, timeout) != nil {
+			if sleep.For(ctx, timeout) != nil {
 				return
 			}
 		}
@@ -161,7 +163,7 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 			continue
 		}
 		others.Go(func() {
-			if sleep(ctx, headStart) == nil && c.checkHealth(ctx, other) == nil {
+			if sleep.For(ctx, headStart) == nil && c.checkHealth(ctx, other) == nil {
 				cancel()
 			}
 		})

@@ -101,15 +101,3 @@ func retryAfter(header http.Header) time.Duration {
 	}
 	return 0
 }
-
-// sleep waits for d, or until ctx ends, in which case it returns the context's error.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // maxResponseBytes limits, in bytes, the response that is read into memory. A list at the server's limit of 100,000 lease
@@ -103,7 +105,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
 			return nil, err
 		}
-		if sleep(ctx, c.delayAfter(ctx, n, err)) != nil {
+		if sleep.For(ctx, c.delayAfter(ctx, n, err)) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}

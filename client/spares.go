@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -46,7 +48,7 @@ func (c *Client) withSpares(ctx context.Context, r request) (result *response, f
 		defer answered()
 		failure = send(&plain, r)
 	})
-	for n := 0; n < maxSpares && sleep(waiting, c.spareAfter) == nil; n++ {
+	for n := 0; n < maxSpares && sleep.For(waiting, c.spareAfter) == nil; n++ {
 		c.connections.leave(used)
 		used = c.connections.current()
 		requests.Go(func() { _ = send(plain.noRetries(), spare) })

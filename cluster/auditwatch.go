@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -66,13 +67,13 @@ type auditWatch struct {
 
 // run watches until ctx ends.
 func (w *auditWatch) run(ctx context.Context) {
-	for w.audit != nil && sleep(ctx, auditInterval) {
+	for w.audit != nil && sleep.For(ctx, auditInterval) == nil {
 		if suspect := w.down.Load() || w.audit.AllFailing(); !suspect || w.test() || !w.IsLeader() {
 			continue
 		}
 		if err := w.handOver(ctx); err != nil {
 			w.log.Warn("leadership was not handed over", "err", err)
-			sleep(ctx, auditRetryPause)
+			sleep.For(ctx, auditRetryPause)
 		}
 	}
 }

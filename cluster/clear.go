@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // clearMargin is the number of entries that stay in a log when it is cleared. It is more than the number of entries that may be
@@ -91,10 +92,8 @@ func (c *compaction) fillLogs(ctx context.Context) error {
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // clockSync keeps log time close to the voters' wall clocks, and the members' log time close to the leader's.
@@ -45,10 +46,8 @@ func (s *clockSync) run(ctx context.Context) error {
 			warned = s.logOffset(clocks.ahead, warned)
 			s.problems.Report(health.LogTimeOff, "", checkOffset(clocks.ahead))
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 	}
 }
@@ -100,10 +99,8 @@ func (s *clockSync) watchForJump(ctx context.Context) error {
 		if _, err := s.clock.stamp(); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -123,7 +124,7 @@ func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
 	s.clock.mu.Unlock()
 	round := s.askAll(ctx, coldClockLimit)
 	for end := s.now().Add(coldClockWait); s.mayLearn(round, logged) && ctx.Err() == nil && s.now().Before(end); {
-		sleep(ctx, askedPause)
+		sleep.For(ctx, askedPause)
 		if next := s.askAll(ctx, coldClockLimit); next.known || next.heard >= round.heard { // a voter may miss one round
 			round = next
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Limits on what a restart has to replay. Raft counts entries, and an entry may contain up to 256 commands, so raft's own
@@ -58,10 +59,8 @@ func (c *compaction) run(ctx context.Context) {
 	since.begin(c.state)
 	var failed time.Time // of the last attempt; zero if that succeeded
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, ticker) != nil {
 			return
-		case <-ticker.C:
 		}
 		c.clearDisk()
 		retry := !failed.IsZero() && c.now().Sub(failed) >= c.interval

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // If a disk is set back to an older image, for example by restoring a virtual machine, it lacks what its node has voted and
@@ -84,10 +85,7 @@ func (d *diskCheck) askUntilResponse(ctx context.Context, whom func() raft.Serve
 			responders <- string(s.ID)
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(askedPause):
-		}
+		sleep.For(ctx, askedPause)
 	}
 }
 
@@ -149,10 +147,8 @@ func (d *diskCheck) run(ctx context.Context) error {
 			})
 		}
 		asked.Wait()
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // watchdogChecks is how often the watchdog looks at an append within Config.StallLimit.
@@ -36,7 +37,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 		}
 		n.log.Error("the disk does not finish an append: giving up leadership", "outstanding", n.stores.Outstanding())
 		// The node now reports that it is unhealthy, and load balancers need a moment to see that.
-		if !sleep(ctx, n.cfg.StallLimit/5) {
+		if sleep.For(ctx, n.cfg.StallLimit/5) != nil {
 			return
 		}
 		outstanding := n.stores.Outstanding()

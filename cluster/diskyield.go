@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // While a leader's disk hangs, raft's main loop is stuck in an append. Its heartbeats go on, so nobody takes over, and it cannot
@@ -56,7 +57,7 @@ func newDiskYield(n *Node) *diskYield {
 
 // run watches the appends while this node leads.
 func (y *diskYield) run(ctx context.Context) {
-	for y.awaitLeadership(ctx) && sleep(ctx, y.step-min(y.stores.Outstanding(), y.step/2)) {
+	for y.awaitLeadership(ctx) && sleep.For(ctx, y.step-min(y.stores.Outstanding(), y.step/2)) == nil {
 		if y.stores.Outstanding() < y.step || !y.IsLeader() || len(y.otherVoters()) < 2 { // one other voter is no majority
 			continue
 		}
@@ -86,7 +87,7 @@ func (y *diskYield) awaitLeadership(ctx context.Context) bool {
 // handOver makes another voter stand for election, unless the disk stops hanging before a majority has shown that theirs work, or
 // one of them leads already.
 func (y *diskYield) handOver(ctx context.Context, term uint64, hangs func() bool) (successor raft.Server, ok bool) {
-	hangsForAStep := func() bool { return hangs() && sleep(ctx, y.step) && hangs() }
+	hangsForAStep := func() bool { return hangs() && sleep.For(ctx, y.step) == nil && hangs() }
 	passed := 0
 	r := reason{leader: y.self, ask: y.askToProbe(term), limit: stepsToPass * y.step, holds: func() bool {
 		passed++
@@ -128,14 +129,14 @@ func (y *diskYield) standAside(ctx context.Context, term uint64, successor raft.
 	// Not earlier, since the log's output may be on the same disk.
 	y.log.Warn("the disk hangs, and another node takes over", "successor", successor.ID, "outstanding", y.stores.Outstanding())
 	for !ended() {
-		if !sleep(ctx, y.step) {
+		if sleep.For(ctx, y.step) != nil {
 			return
 		}
 	}
 	y.log.Info("the disk has finished the append")
 	for range stepsToLose {
 		if y.successor() != nil {
-			sleep(ctx, y.step)
+			sleep.For(ctx, y.step)
 		}
 	}
 	leads := y.successor() != nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // levelPause is the time between two checks while the cluster's level is below this build's.
@@ -61,7 +62,7 @@ func (f *featureLevels) establish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if answered || round == foundingRounds || !sleep(ctx, levelPause) {
+		if answered || round == foundingRounds || sleep.For(ctx, levelPause) != nil {
 			break
 		}
 	}
@@ -118,10 +119,8 @@ func (f *featureLevels) raise(ctx context.Context) error {
 		if featureLevelOf(f.state) < f.understood {
 			pause = min(pause, retry) // more members may be joining
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }
@@ -206,16 +205,12 @@ func (p *proposer) awaitLevel(ctx context.Context, needs uint32) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, levelWait)
 	defer cancel()
-	for {
-		select {
-		case <-ctx.Done():
-			return fsm.FeatureLevelTooLow(needs)
-		case <-time.After(levelPause / 4):
-			if needs <= p.level() {
-				return nil
-			}
+	for sleep.For(ctx, levelPause/4) == nil {
+		if needs <= p.level() {
+			return nil
 		}
 	}
+	return fsm.FeatureLevelTooLow(needs)
 }
 
 // tooOld returns the error with which a node stops because the cluster uses commands that this build does not understand.

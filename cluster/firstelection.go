@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // firstPause is the time between two looks at the other voters while too few of them are up.
@@ -27,7 +29,7 @@ func (f *firstElection) run(ctx context.Context) {
 		return
 	}
 	for ctx.Err() == nil && f.waits() && f.founding && !f.isMember(f.self) {
-		sleep(ctx, firstPause)
+		sleep.For(ctx, firstPause)
 	}
 	// A new cluster waits for all, since its first leader needs them to agree on the feature level.
 	r := reason{ask: f.ask, limit: f.heartbeat / turnsPerTimeout, unanimous: f.founding, holds: f.waits}
@@ -35,9 +37,9 @@ func (f *firstElection) run(ctx context.Context) {
 		turnEnds := time.Now().Add(f.heartbeat / turnsPerTimeout)
 		switch _, outcome := f.elect(ctx, r); outcome {
 		case tooFewAgree:
-			sleep(ctx, firstPause)
+			sleep.For(ctx, firstPause)
 		case notNow:
-			sleep(ctx, time.Until(turnEnds))
+			sleep.For(ctx, time.Until(turnEnds))
 			r.turn++
 		default:
 			return

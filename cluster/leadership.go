@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -138,10 +139,8 @@ func (l *leading) lead(ctx context.Context) {
 			<-ctx.Done() // raft will report the loss of leadership
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, restartPause) != nil {
 			return
-		case <-time.After(restartPause):
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Shares of a node's memory limit, in percent. What is above refuseShare is for requests in flight, the garbage collector,
@@ -65,10 +67,8 @@ func (n *Node) watchMemory(ctx context.Context) {
 	defer tick.Stop()
 	var warned time.Time
 	for low := false; ; {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			return
-		case <-tick.C:
 		}
 		switch m := n.memory(); {
 		case m.Low() && (warned.IsZero() || n.cfg.Now().Sub(warned) >= memoryReminder):

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Raft cannot distinguish a member that is behind from a node with data of another cluster. So the data of all members has a
@@ -98,10 +99,8 @@ func (d *dataOrigin) learn(ctx context.Context) {
 				d.log.Debug("the owner of this data was not recorded", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // reconcile is the leader's duty to delete the records of nodes that are not members, which may exist because a leader stopped
@@ -23,10 +24,8 @@ func (m *membership) reconcile(ctx context.Context) error {
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("members were not reconciled", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 	}
 }

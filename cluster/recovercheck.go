@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // recoveryCheckLimit is how long the other members have to respond before they count as lost.
@@ -66,7 +67,7 @@ func (n *Node) acceptRequest(id disk.Identity) (members []raft.Server, err error
 // watchRequests refuses a request as soon as the running node sees a reason. The next start may not see it: the others may be
 // restarting too.
 func (n *Node) watchRequests(ctx context.Context) {
-	for ; n.cfg.DataDir != "" && ctx.Err() == nil; sleep(ctx, requestInterval) {
+	for ; n.cfg.DataDir != "" && ctx.Err() == nil; sleep.For(ctx, requestInterval) {
 		id := n.admission.now()
 		r, _ := readRequest(n.cfg.DataDir) // the next start reports a damaged file
 		if !r.pendingFor(id) {

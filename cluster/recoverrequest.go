@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
@@ -74,7 +75,7 @@ func RequestRecovery(ctx context.Context, dir string, members []string, now time
 // awaitRefusal gives a running node the time to refuse the request. An interruption withdraws it.
 func awaitRefusal(ctx context.Context, dir string) error {
 	for range refusalWait / askedPause {
-		sleep(ctx, askedPause)
+		sleep.For(ctx, askedPause)
 		switch r, err := readRequest(dir); {
 		case err != nil || r == nil || r.Begun:
 			return err

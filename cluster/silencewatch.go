@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/cluster/silence"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // pollLimit is how long the other voters have to agree that the leader is silent. A later response is outdated, and shows that not only
@@ -120,10 +121,8 @@ func (w *silenceWatch) probe(ctx context.Context, leader peer.Addr, since silenc
 		if err == nil || errors.Is(err, syscall.ECONNREFUSED) { // a process that has ended is crashWatch's case
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, silence.Interval) != nil {
 			return
-		case <-time.After(silence.Interval):
 		}
 	}
 	w.mu.Lock()

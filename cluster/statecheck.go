@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // All nodes apply the same entries, so they all have the same state, unless memory or a disk has corrupted it, or a build has a
@@ -128,10 +129,8 @@ func (c *stateCheck) run(ctx context.Context) error {
 	tick := time.NewTicker(c.interval)
 	defer tick.Stop()
 	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := sleep.UntilTick(ctx, tick); err != nil {
+			return err
 		}
 		if servers := c.servers(); len(servers) > 1 && featureLevelOf(c.state) >= fsm.LevelOf(&command.Compare{}) {
 			if res, err := c.proposer.propose(ctx, &command.Compare{}); err == nil {
@@ -158,10 +157,8 @@ func (c *stateCheck) statesAt(ctx context.Context, servers []raft.Server, index 
 		if len(states) == len(servers) {
 			return states
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, comparePause) != nil {
 			return states
-		case <-time.After(comparePause):
 		}
 	}
 }

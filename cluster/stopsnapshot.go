@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // A node that stops in order takes a snapshot if its next start would otherwise replay stopCommands, and one command for every
@@ -72,7 +73,7 @@ func (n *Node) beginStopSnapshot(ctx context.Context) {
 		}
 	}()
 	for waiting.Err() == nil && !writes.running.Load() {
-		sleep(waiting, drainPause)
+		sleep.For(waiting, drainPause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // surveyInterval is the time between two rounds of the survey.
@@ -47,7 +48,7 @@ type survey struct {
 // run asks until ctx ends.
 func (s *survey) run(ctx context.Context) {
 	var asked []peer.Addr
-	for sleep(ctx, surveyInterval) {
+	for sleep.For(ctx, surveyInterval) == nil {
 		asked = s.targets(asked)
 		var reports []memberReport
 		for _, report := range s.askAll(ctx, asked) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -33,10 +34,8 @@ func (t *transfer) run(ctx context.Context) error {
 		if err = t.try(ctx); err == nil || t.raft.State() != raft.Leader {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, transferPause) != nil {
 			return err
-		case <-time.After(transferPause):
 		}
 	}
 	return fmt.Errorf("transfer leadership: %w", err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -21,10 +22,8 @@ const (
 func (a *attempt) callTarget(ctx context.Context, target backend.Target, d *backend.Destruction) error {
 	err := target.Destroy(ctx, d)
 	for end := a.Now().Add(forcedWait); a.mayCallAgain(err) && a.Now() < end; {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, forcedPause) != nil {
 			return err
-		case <-time.After(forcedPause):
 		}
 		next := target.Destroy(ctx, d)
 		if next != nil && ctx.Err() != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
@@ -238,10 +239,8 @@ func (a *attempt) record(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 		if err == nil || !isUnknown(err) || a.Now() >= end {
 			return res, err
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pauses.Next()) != nil {
 			return res, err
-		case <-time.After(pauses.Next()):
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -157,9 +159,7 @@ func (w *electionWatch) run(ctx context.Context) {
 		if w.node.CouldElect(ctx) {
 			w.majorityAt.Store(new(w.now()))
 		}
-		select {
-		case <-time.After(majorityPoll):
-		case <-ctx.Done():
+		if sleep.For(ctx, majorityPoll) != nil {
 			return
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // HandOverWait is how long a planned hand-over waits for the calls that the next leader could not continue.
@@ -62,9 +64,7 @@ func (g *handOverGate) run(ctx context.Context, transfer func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, HandOverWait)
 	defer cancel()
 	for g.calls.Load() > 0 && g.node.Ready() {
-		select {
-		case <-time.After(handOverPoll):
-		case <-ctx.Done():
+		if sleep.For(ctx, handOverPoll) != nil {
 			g.log.Warn("leadership is handed over although calls still run that the next leader cannot continue", "calls", g.calls.Load())
 			return transfer()
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -290,10 +291,8 @@ func (l *rateLimiter) exchange(ctx context.Context) {
 	tick := time.NewTicker(exchangeInterval)
 	defer tick.Stop()
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			return
-		case <-tick.C:
 		}
 		leader := l.forward.node.LeaderID()
 		if leader == "" || leader == l.forward.node.ID() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // KeepHistory changes how long, and in how many bytes, it is kept what became of leases. A zero leaves that limit as it is.
@@ -41,10 +42,8 @@ func (l *Lessor) FitHistory(exhausted func() uint64) func(context.Context) error
 		tick := time.NewTicker(fitInterval)
 		defer tick.Stop()
 		for {
-			select {
-			case <-ctx.Done():
+			if sleep.UntilTick(ctx, tick) != nil {
 				return nil
-			case <-tick.C:
 			}
 			bytes := int(exhausted() / historyShare)
 			if bytes == 0 || !l.defaultHistoryExceeds(bytes) {

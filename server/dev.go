@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
@@ -22,10 +23,8 @@ func (n *Node) enableDevMount(ctx context.Context) error {
 		if code := lease.CodeOf(err); err == nil || code != 0 && code != lease.Unavailable {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(5 * time.Millisecond):
+		if err := sleep.For(ctx, 5*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

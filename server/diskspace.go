@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // spaceInterval is the time between two looks at the free space.
@@ -29,10 +30,8 @@ func (n *Node) watchSpace(ctx context.Context) {
 	}
 
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			return
-		case <-tick.C:
 		}
 
 		if dir := n.config.DataDir(); dir != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // originInterval is how often a node checks whether a restore has changed the cluster's ID.
@@ -77,10 +78,8 @@ func (n *Node) followOrigin(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		n.backups.origin.Store(new(n.origin()))
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			return
-		case <-tick.C:
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // drillInterval is how often a node checks whether the cluster has become a drill.
@@ -15,10 +16,8 @@ const drillInterval = 500 * time.Millisecond
 // announceDrill logs that the cluster is a drill: after the restore, and after each start.
 func (n *Node) announceDrill(ctx context.Context) {
 	for applied := n.state.Applied(); !n.state.IsDrill(); applied = n.state.Applied() {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, drillInterval) != nil {
 			return
-		case <-time.After(drillInterval):
 		}
 		n.awaitChange(ctx, applied)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -106,10 +107,8 @@ func (n *Node) watchKey(ctx context.Context) {
 			n.machine.Fail(err)
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 		if pause == keyInterval && n.missingKey() == nil {
 			n.awaitChange(ctx, applied)

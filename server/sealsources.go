@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // snapshotWait is how long a change of the seal key waits for the snapshot that follows it.
@@ -28,10 +29,8 @@ func (n keyedNode) FinishedKey(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	for !n.isCurrent(ctx) {
-		select {
-		case <-ctx.Done():
-			return "", ctx.Err()
-		case <-time.After(verifyPause):
+		if err := sleep.For(ctx, verifyPause); err != nil {
+			return "", err
 		}
 	}
 

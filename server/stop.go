@@ -3,7 +3,8 @@ package server
 import (
 	"context"
 	"errors"
-	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Drain prepares Close so that no client notices it. It hands leadership over, and then serves for drain_time more, while balancers
@@ -16,10 +17,7 @@ func (n *Node) Drain(ctx context.Context) {
 		return
 	}
 	n.log.Info("draining: a second signal skips this", "drain_time", n.config.DrainTime)
-	select {
-	case <-time.After(n.config.DrainTime):
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, n.config.DrainTime)
 	n.handOver(ctx) // it may have been elected again
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -162,10 +163,8 @@ func (s *Stores) KeepClock(ctx context.Context, log *slog.Logger, read func() (n
 	defer tick.Stop()
 	notes, failing := clockWriter{store: s.Clock}, false
 	for running := true; running; {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			running = false // save a last reading, then end
-		case <-tick.C:
 		}
 		now, known := read()
 		if !known {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // progressInterval is how often a node saves its progress if that has changed. This is not synced each time. Log entries also
@@ -63,10 +64,8 @@ func (s *Stores) KeepProgress(ctx context.Context, log *slog.Logger, current fun
 		failing bool
 	)
 	for running := true; running; {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			running = false // save once more, with a sync, then end
-		case <-tick.C:
 		}
 		now := current()
 		if running && now.Committed == last.Committed && maps.Equal(now.Seen, last.Seen) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -115,10 +116,8 @@ func (d *Discovery) KeepJoined(ctx context.Context, known []string, log *slog.Lo
 		} else {
 			delays.Reset()
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, wait/2+rand.N(wait)) != nil {
 			return
-		case <-time.After(wait/2 + rand.N(wait)):
 		}
 	}
 }

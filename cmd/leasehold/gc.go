@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // The garbage collector's headroom over live memory follows the load: it is sized so that collecting takes collectorShare of a
@@ -45,10 +47,8 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}, delayUpTo uint64
 	ticker := time.NewTicker(tuneInterval)
 	defer ticker.Stop()
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, ticker) != nil {
 			return
-		case <-ticker.C:
 		}
 		metrics.Read(sample)
 		now := sample[1].Value.Uint64()

@@ -9,6 +9,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Clock is monotonic time that stands still while the process is paused. It is read at every tick, so a much longer gap between two
@@ -38,10 +40,8 @@ func (c *Clock) Run(ctx context.Context, watch func()) {
 	tick := time.NewTicker(c.tick)
 	defer tick.Stop()
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.UntilTick(ctx, tick) != nil {
 			return
-		case <-tick.C:
 		}
 		c.read()
 		watch()

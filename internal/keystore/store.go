@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Settings are those of a node's configuration.
@@ -146,10 +147,8 @@ func (s *Store) Start(ctx context.Context) (seal.StaticKeys, error) {
 		if s.cfg.Waiting != nil {
 			s.cfg.Waiting(oneLine(err))
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(pause):
+		if err := sleep.For(ctx, pause); err != nil {
+			return nil, err
 		}
 		if err := s.change(ctx, s.reread); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Error("the settings were not reloaded", "err", err)

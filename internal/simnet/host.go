@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Host is a machine's access to a Network, until it is killed or powered off.
@@ -86,7 +88,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, opError("dial", netip.AddrPort{}, err)
 	}
-	if until, stalled := h.noDNS.Load(name); stalled && sleep(ctx, time.Until(until.(time.Time))) != nil {
+	if until, stalled := h.noDNS.Load(name); stalled && delay(ctx, time.Until(until.(time.Time))) != nil {
 		return nil, opError("dial", netip.AddrPort{}, &net.DNSError{Err: "no answer", Name: name, IsTimeout: true})
 	}
 	ips, err := h.net.LookupNetIP(ctx, "ip", name)
@@ -96,7 +98,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to := netip.AddrPortFrom(ips[0], port)
 	for {
 		wait, answered := h.handshake(to)
-		if err := sleep(ctx, wait); err != nil {
+		if err := delay(ctx, wait); err != nil {
 			return nil, opError("dial", to, err)
 		}
 		if answered {
@@ -194,12 +196,9 @@ func splitAddr(addr string) (name string, port uint16, err error) {
 	return name, uint16(number), nil
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
+func delay(ctx context.Context, d time.Duration) error {
 	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
+		sleep.For(ctx, d)
 	}
 	return ctx.Err()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
@@ -50,10 +51,8 @@ func (r *Resealer) Run(ctx context.Context) error {
 			}
 		}
 		r.stuck.Store(pause == resealStuck)
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }
@@ -98,10 +97,8 @@ func (r *Resealer) resealAll(ctx context.Context) (done int, err error) {
 				return done, err
 			}
 			done += result.Count
-			select {
-			case <-ctx.Done():
-				return done, ctx.Err()
-			case <-time.After(resealPause):
+			if err := sleep.For(ctx, resealPause); err != nil {
+				return done, err
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/history"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -74,7 +75,7 @@ func (l *load) hashes(ctx context.Context) ([]string, error) {
 		if len(last) == l.c.Size() && len(indexes) == 1 {
 			return last, nil
 		}
-		pause(ctx, 30*time.Millisecond)
+		sleep.For(ctx, 30*time.Millisecond)
 	}
 	return nil, fmt.Errorf("the nodes do not reach one index within %s (L9): %v", catchUp, last)
 }
@@ -83,7 +84,7 @@ func (l *load) hashes(ctx context.Context) ([]string, error) {
 // external name) and the list of leases that was read afterwards. If that takes too long it returns what there is, and the
 // checker reports the difference.
 func (l *load) settle(ctx context.Context, t *target) (held map[string]string, listed []string, err error) {
-	for end := time.Now().Add(tidy); ; pause(ctx, 100*time.Millisecond) {
+	for end := time.Now().Add(tidy); ; sleep.For(ctx, 100*time.Millisecond) {
 		held = t.held()
 		if listed, err = l.leasesOf(ctx, "hooks/creds"); err != nil {
 			return nil, nil, err
@@ -191,6 +192,6 @@ func (l *load) awaitCleanup(ctx context.Context, t *target) error {
 			return fmt.Errorf("%d leases that ended are still there, %d are listed and the target holds %d (L5)",
 				ending, len(listed), len(t.held()))
 		}
-		pause(ctx, 200*time.Millisecond)
+		sleep.For(ctx, 200*time.Millisecond)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/history"
 )
 
@@ -45,7 +46,7 @@ func (l *load) issue(me, node int, group string, rng *rand.Rand, tries int) {
 			}
 			return
 		}
-		pause(l.ctx, time.Duration(20+rng.IntN(100))*time.Millisecond)
+		sleep.For(l.ctx, time.Duration(20+rng.IntN(100))*time.Millisecond)
 	}
 }
 

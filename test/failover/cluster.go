@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/faults"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -123,7 +124,7 @@ func closed(ctx context.Context, pid int) error {
 		if err != nil || strings.HasPrefix(state, "Z") && len(threads) <= 1 {
 			return nil
 		}
-		pause(ctx, 5*time.Millisecond)
+		sleep.For(ctx, 5*time.Millisecond)
 	}
 	return ctx.Err()
 }
@@ -175,7 +176,7 @@ func findLeader(ctx context.Context, c Cluster, but ...int) (int, error) {
 				return node, nil
 			}
 		}
-		pause(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	return 0, fmt.Errorf("no node leads: %w", context.Cause(ctx))
 }
@@ -196,17 +197,7 @@ func awaitHealthy(ctx context.Context, c Cluster) error {
 		if leaders == 1 && followers == c.Size()-1 {
 			return nil
 		}
-		pause(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	return fmt.Errorf("not every node serves: %w", context.Cause(ctx))
-}
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // composeProject separates the network and the volumes from those of a stack that is in use. The container names and ports are
@@ -137,7 +139,7 @@ func (c *compose) Start(ctx context.Context, node int) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("node %d does not answer: %w", node, context.Cause(ctx))
 		}
-		pause(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	return nil
 }

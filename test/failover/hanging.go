@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // hangingTarget is a fault of a target, not of a node: the target accepts calls and does not respond to them.
@@ -86,8 +88,8 @@ func (r *Run) hangTarget(ctx context.Context, node int) (func() error, error) {
 	for i, to := range [...]int{node, leader} {
 		for n, patient := range renewers[i] {
 			renewing.Go(func() {
-				pause(during, time.Duration(n)*renewEvery/renewingCalls)
-				for ; during.Err() == nil; pause(during, renewEvery) {
+				sleep.For(during, time.Duration(n)*renewEvery/renewingCalls)
+				for ; during.Err() == nil; sleep.For(during, renewEvery) {
 					a := patient.send(context.Background(), to, http.MethodPut, "sys/leases/renew",
 						fmt.Sprintf(`{"lease_id":%q}`, lease.ID))
 					mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/faults"
 )
 
@@ -122,7 +123,7 @@ func (r *Run) restartInTurn(ctx context.Context, _ int) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	pause(ctx, rollPause)
+	sleep.For(ctx, rollPause)
 	for node := 1; node <= r.cluster.Size() && err == nil; node++ {
 		if err = r.cluster.Stop(ctx, node); err != nil {
 			break
@@ -131,7 +132,7 @@ func (r *Run) restartInTurn(ctx context.Context, _ int) (func() error, error) {
 			break
 		}
 		err = r.awaitHealthy(ctx)
-		pause(ctx, rollPause)
+		sleep.For(ctx, rollPause)
 	}
 	s := stock.end()
 	r.stock.add(s)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Faults after which the disk of a member lacks votes and entries that it has acknowledged. Only the leader has these entries
@@ -43,7 +45,7 @@ func (r *Run) loseDisk(old bool) func(context.Context, int) (func() error, error
 			return r.awaitLostDisk(leader, node, third)
 		}
 		err = r.cluster.Kill(ctx, third)
-		pause(ctx, time.Second) // the leader and the node acknowledge writes
+		sleep.For(ctx, time.Second) // the leader and the node acknowledge writes
 		err = errors.Join(err, r.cluster.Kill(ctx, leader), r.cluster.Kill(ctx, node))
 		if err == nil {
 			err = replaceData(filepath.Join(r.cluster.Dir(node), "data"), image)
@@ -66,7 +68,7 @@ func (r *Run) awaitLostDisk(leader, node, third int) error {
 	if err := r.each([]int{node, third}, func(n int) error { return r.cluster.Start(ctx, n) }); err != nil {
 		return err
 	}
-	pause(ctx, electionTime)
+	sleep.For(ctx, electionTime)
 	if err := r.cluster.Start(ctx, leader); err != nil {
 		return err
 	}
@@ -114,7 +116,7 @@ func (r *Run) awaitSeen(ctx context.Context, node, witness int) error {
 			notes.Seen[fmt.Sprintf("n%d", node)].Starts == own.Starts {
 			return nil
 		}
-		pause(ctx, 50*time.Millisecond)
+		sleep.For(ctx, 50*time.Millisecond)
 	}
 	return fmt.Errorf("node %d has not noticed that node %d was started again: %w", witness, node, context.Cause(ctx))
 }
@@ -152,7 +154,7 @@ func (r *Run) awaitVote(ctx context.Context, node int) error {
 				}
 			}
 		}
-		pause(ctx, 50*time.Millisecond)
+		sleep.For(ctx, 50*time.Millisecond)
 	}
 	return fmt.Errorf("node %d does not vote again: %w", node, context.Cause(ctx))
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/history"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -134,7 +135,7 @@ func (r *quotaRace) run() (killed int) {
 						close(halfway)
 					}
 				}); try++ {
-					pause(r.ctx, time.Duration(i%10)*time.Millisecond)
+					sleep.For(r.ctx, time.Duration(i%10)*time.Millisecond)
 				}
 			}
 		})
@@ -202,7 +203,7 @@ func (r *quotaRace) settle(p *contested) {
 		r.t.Errorf("%s: the target made %d credentials for %d leases and %d calls without an answer",
 			p.quota, made, len(p.acked), p.unknown.Load())
 	}
-	for end := time.Now().Add(tidy + recoveryLimit); ; pause(r.ctx, 100*time.Millisecond) {
+	for end := time.Now().Add(tidy + recoveryLimit); ; sleep.For(r.ctx, 100*time.Millisecond) {
 		for r.issue(p, 1, func() {}) {
 		}
 		active := r.active(p)

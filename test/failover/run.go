@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/faults"
 	"github.com/leasehold/leasehold/test/failover/history"
 	"github.com/leasehold/leasehold/test/harness"
@@ -181,7 +182,7 @@ func (r *Run) awaitHealthy(ctx context.Context) error {
 
 // strike does one round: strike, heal and audit.
 func (r *Run) strike(ctx context.Context, f faults.Fault) error {
-	pause(ctx, r.between(300*time.Millisecond, 2*time.Second))
+	sleep.For(ctx, r.between(300*time.Millisecond, 2*time.Second))
 	leader, err := r.leader(ctx)
 	if err != nil {
 		return err
@@ -226,7 +227,7 @@ func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal fu
 	if !r.Long {
 		most = min(f.Most, f.Least+time.Second)
 	}
-	pause(ctx, r.between(f.Least, most))
+	sleep.For(ctx, r.between(f.Least, most))
 	if f.Aim == faults.Leader && !f.Keeps {
 		r.awaitSuccessor(ctx, f, node)
 	}
@@ -241,7 +242,7 @@ func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal fu
 		err = r.awaitHealthy(ctx)
 	}
 	if err == nil {
-		pause(ctx, 300*time.Millisecond)
+		sleep.For(ctx, 300*time.Millisecond)
 	}
 	stop()
 	<-probed
@@ -275,7 +276,7 @@ func (r *Run) revive(ctx context.Context) error {
 func (r *Run) probe(ctx context.Context, struck int) {
 	me := int(r.load.names.Add(1))
 	rng := rand.New(rand.NewPCG(r.Seed, uint64(me)))
-	for end := time.Now().Add(probeLimit); ctx.Err() == nil && time.Now().Before(end); pause(ctx, probeRate) {
+	for end := time.Now().Add(probeLimit); ctx.Err() == nil && time.Now().Before(end); sleep.For(ctx, probeRate) {
 		if first, _ := r.rec.measured(r.load.now()); first > 0 {
 			return
 		}

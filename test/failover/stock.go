@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // balancer is a TCP load balancer in front of the cluster, as in production. It connects each client to the next node that
@@ -162,7 +164,7 @@ func (s *stock) client(ctx context.Context, c *api.Client, bare bool) {
 	try := func(what string, call func() (*api.Secret, error)) *api.Secret {
 		secret, err := call()
 		s.note(bare, what, err)
-		pause(ctx, 10*time.Millisecond)
+		sleep.For(ctx, 10*time.Millisecond)
 		return secret
 	}
 	for ctx.Err() == nil {

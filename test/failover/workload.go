@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/test/failover/history"
 	"github.com/leasehold/leasehold/test/harness"
 	"github.com/leasehold/leasehold/test/lockcheck"
@@ -109,7 +110,7 @@ func (l *load) client(me, node int, rng *rand.Rand) {
 		l.gate.RLock()
 		l.act(me, node, rng)
 		l.gate.RUnlock()
-		pause(l.ctx, time.Duration(rng.Int64N(int64(rest))))
+		sleep.For(l.ctx, time.Duration(rng.Int64N(int64(rest))))
 	}
 }
 
@@ -135,7 +136,7 @@ func (l *load) act(me, node int, rng *rand.Rand) {
 // pruner revokes whole groups while clients issue leases below them, and opens new ones.
 func (l *load) pruner(me int, t *target, rng *rand.Rand) {
 	for n := 1; l.ctx.Err() == nil; n++ {
-		pause(l.ctx, pruneEvery/2+time.Duration(rng.Int64N(int64(pruneEvery))))
+		sleep.For(l.ctx, pruneEvery/2+time.Duration(rng.Int64N(int64(pruneEvery))))
 		node, engine := 1+rng.IntN(l.c.Size()), slots
 		if n%3 == 0 {
 			engine = hooks

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Mount is the path at which a run must enable a mount of type lock.
@@ -191,8 +192,5 @@ func (c *Contender) upTo(most time.Duration) time.Duration {
 }
 
 func (c *Contender) pause(ctx context.Context, most time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(c.upTo(most)):
-	}
+	sleep.For(ctx, c.upTo(most))
 }

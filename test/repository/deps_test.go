@@ -73,6 +73,7 @@ var allowedImports = map[string][]string{
 	"internal/diagnose":       {"client", "internal/health"},
 	"internal/seal":           {"internal/textfile"},
 	"internal/simnet":         {},
+	"internal/sleep":          {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {"internal/dial"},
 	"internal/testseed":       {},
@@ -199,7 +200,7 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 	"backend/field", "internal/dial"}
 
 // importedByAll are leaf packages that every package may import.
-var importedByAll = []string{"internal/backoff", "internal/feature"}
+var importedByAll = []string{"internal/backoff", "internal/feature", "internal/sleep"}
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
 func commandImports(more ...string) []string {
@@ -311,7 +312,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 // standardOnly are the packages that may import nothing but the standard library.
 var standardOnly = []string{
 	"internal/lease", "client", "internal/seal", "internal/audit", "internal/lease/charset", "internal/lease/spelling",
-	"internal/textfile", "internal/dial", "internal/simnet", "internal/backoff", "internal/feature",
+	"internal/textfile", "internal/dial", "internal/simnet", "internal/backoff", "internal/feature", "internal/sleep",
 }
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
@@ -344,7 +345,7 @@ func TestPurePackages(t *testing.T) {
 // Packages that wait may use timers, but get the time as an argument.
 func TestClockIsNotReadInPurePackages(t *testing.T) {
 	reading := regexp.MustCompile(`time\.(Now|Since|Until)\(`)
-	waiting := regexp.MustCompile(`time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
+	waiting := regexp.MustCompile(`time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(|sleep\.For\(`)
 	forbid(t, waiting, "fsm", "internal/lease")
 	forbid(t, reading, "lessor", "expiration", "internal/policy", "internal/seal",
 		"backend/engine/lease", "backend/field", "backend/engine/kv", "backend/tokenparams",

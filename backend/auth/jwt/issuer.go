@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Limits for requests to an issuer.
@@ -240,12 +241,8 @@ func (i *issuer) await(ctx context.Context) (*keySet, error) {
 func (i *issuer) runFetch(f *keyFetch) {
 	ctx, cancel := context.WithCancel(i.backend.ctx)
 	defer cancel()
-	pause := time.NewTimer(i.limit.Reserve().Delay())
-	defer pause.Stop()
-	select {
-	case <-pause.C:
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, i.limit.Reserve().Delay())
+
 	asked, at := time.Now(), i.mount.CurrentTime()
 	i.mu.Lock()
 	i.asked = asked

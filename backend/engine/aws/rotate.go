@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -268,7 +269,7 @@ func (u *user) testKey(ctx context.Context, id, secret string) error {
 		default:
 			taken = 0
 		}
-		if taken < requiredProofs && !pause(ctx, u.b.pace.proof) {
+		if taken < requiredProofs && sleep.For(ctx, u.b.pace.proof) != nil {
 			if err == nil {
 				err = newFailure("iam:GetUser", ctx.Err(), nil)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Retries with a refused key that was created recently.
@@ -96,21 +97,9 @@ func callWithValidKey[T any](ctx context.Context, s *session, action string, do 
 		if changed {
 			continue
 		}
-		if age := s.b.now().Sub(s.root.KeySince); s.root.KeySince.IsZero() || age > newKeyTime || !pause(ctx, s.b.pace.key) {
+		if age := s.b.now().Sub(s.root.KeySince); s.root.KeySince.IsZero() || age > newKeyTime || sleep.For(ctx, s.b.pace.key) != nil {
 			return none, f
 		}
-	}
-}
-
-// pause waits for d and reports whether the context still allows to continue.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
 	}
 }
 

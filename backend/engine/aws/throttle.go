@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // firstStepPause is the first pause before a throttled step of a deletion is repeated. It doubles up to maxRetryPause.
@@ -64,7 +65,7 @@ func step[T any](ctx context.Context, d *deletion, call func() (T, error)) (T, e
 
 		// A longer pause could use up the attempt's time. If the attempt ends throttled, the leader waits for as long as AWS asks.
 		d.throttled = f
-		if !pause(ctx, max(min(f.pause, maxRetryPause), pauses.Next())) {
+		if sleep.For(ctx, max(min(f.pause, maxRetryPause), pauses.Next())) != nil {
 			return out, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // settleTries is the number of attempts at a step that does not find the user created just before.
@@ -214,7 +215,7 @@ func (u *user) untilFound(ctx context.Context, step func() error) error {
 		err := step()
 		unknown := absent(err) && strings.Contains(err.Error(), u.name) ||
 			accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name)
-		if !unknown || try >= settleTries || !pause(ctx, u.b.pace.user) {
+		if !unknown || try >= settleTries || sleep.For(ctx, u.b.pace.user) != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -69,9 +70,7 @@ func awaitSwitch(ctx context.Context, req *backend.Request, name string) (*stati
 		if r == nil || r.Pending == nil || r.Pending.Beside || req.Now.Sub(r.Pending.Since) > rotateTimeout {
 			return r, err
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
+		if sleep.For(ctx, pauses.Next()) != nil {
 			return r, nil
 		}
 	}

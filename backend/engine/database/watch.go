@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // An SQL server can lose confirmed changes when it restarts, or when another one takes its place. The task in this file decides when
@@ -255,13 +256,8 @@ func repeatUntilAllReturn(ctx context.Context, n int, call func(i int) error) er
 		all.Go(func() {
 			errs[i] = call(i)
 			first.Done()
-			for {
-				select {
-				case <-waiting.Done():
-					return
-				case <-time.After(roundEvery):
-					errs[i] = call(i)
-				}
+			for sleep.For(waiting, roundEvery) == nil {
+				errs[i] = call(i)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -47,9 +48,7 @@ func (s *session) listUsers(ctx context.Context) ([]string, error) {
 		if statusOf(err) != http.StatusInternalServerError {
 			break
 		}
-		select {
-		case <-time.After(time.Duration(i) * listPause):
-		case <-ctx.Done():
+		if sleep.For(ctx, time.Duration(i)*listPause) != nil {
 			return nil, err
 		}
 		names, err = s.listUndisturbed(ctx)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // lagTimeout is how long a node gets to learn of a change. With Khepri, a change is confirmed once a majority has it, and a balancer may
@@ -21,9 +22,7 @@ func despiteLag(ctx context.Context, call func() error, lags func(error) bool) e
 		if err == nil || !lags(err) {
 			return err
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
+		if sleep.For(ctx, pauses.Next()) != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // hanging measures a cluster while a target accepts calls and does not respond.
@@ -146,10 +147,7 @@ func (h *hanging) requestCredentials(ctx context.Context, address string, releas
 			defer mu.Unlock()
 			responses[status]++
 		})
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
+		sleep.UntilTick(ctx, tick)
 	}
 	release()
 	wg.Wait()

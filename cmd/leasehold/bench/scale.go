@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // scale measures what grows with the number of leases.
@@ -103,10 +104,8 @@ func (s *scale) memory(ctx context.Context) error {
 	if len(s.t.pids) == 0 {
 		return nil
 	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(s.rest):
+	if err := sleep.For(ctx, s.rest); err != nil {
+		return err
 	}
 	fmt.Fprintf(s.out, "resident memory of the nodes: %v MiB after %s of rest, %v MiB without mapped files; at most %v MiB\n",
 		s.t.memory("VmRSS"), s.rest, s.t.memory("RssAnon"), s.t.memory("VmHWM"))

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -158,12 +159,7 @@ func (s *server) waitForLimit(ctx context.Context, asked time.Duration) bool {
 	if time.Since(time.Unix(0, s.lastAccepted.Load())) > s.retryFor+min(asked, maxRetryAfter) {
 		return false
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(rand.N(limitedPause)):
-		return true
-	}
+	return sleep.For(ctx, rand.N(limitedPause)) == nil
 }
 
 // read returns the data at a path; nil if there is none.

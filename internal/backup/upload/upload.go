@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
@@ -129,10 +130,8 @@ func (w *worker) run(ctx context.Context) {
 			pauses.Reset()
 		}
 		w.failure.Store(&err)
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

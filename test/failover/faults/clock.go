@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // ClockTag is the build tag of nodes that read their time of day from a file; see cmd/leasehold.
@@ -141,10 +143,7 @@ func awaitReading(ctx context.Context, dir string) error {
 		if _, err := fmt.Sscanf(string(text), "%d %d", &log, &wall); err == nil && wall-log > skew/2 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(20 * time.Millisecond):
-		}
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	return fmt.Errorf("%s: the node has not recorded that its clock was corrected: %w", dir, ctx.Err())
 }

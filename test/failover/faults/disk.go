@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // disk is a node's own file system: ext4 on a loop device over a sparse file.
@@ -140,10 +142,8 @@ func startAgain(c Cluster, node int) error {
 		if responds(ctx, c.API(node)) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("node %d neither answers nor ends within %v", node, startLimit)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 	return c.Start(ctx, node)
@@ -230,10 +230,8 @@ func freeze(ctx context.Context, pid int) error {
 		if moving == 0 && len(files) > 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("process %d does not stop: %w", pid, ctx.Err())
-		case <-time.After(time.Millisecond):
+		if err := sleep.For(ctx, time.Millisecond); err != nil {
+			return fmt.Errorf("process %d does not stop: %w", pid, err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // killProcedures are the procedures of managed servers that allow no account to KILL: Amazon's and Azure's.
@@ -275,10 +276,8 @@ func (e *sessionEnd) kill(ctx context.Context, c *sql.Conn, p process) error {
 }
 
 func pauseForSessions(ctx context.Context, pause time.Duration) error {
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("the login's sessions could not be ended: %w", ctx.Err())
+	if err := sleep.For(ctx, pause); err != nil {
+		return fmt.Errorf("the login's sessions could not be ended: %w", err)
 	}
+	return nil
 }

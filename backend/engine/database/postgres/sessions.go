@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // PostgreSQL checks early in a login whether the role may log in, but shows the session only later, when it is set up completely.
@@ -122,10 +123,8 @@ func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r rev
 		if !wait {
 			return nil
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
-			return fmt.Errorf("the login's sessions could not be ended: %w", ctx.Err())
+		if err := sleep.For(ctx, pauses.Next()); err != nil {
+			return fmt.Errorf("the login's sessions could not be ended: %w", err)
 		}
 	}
 }

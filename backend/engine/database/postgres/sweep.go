@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // mayEnd is the condition that the account may end the sessions of the role u. A single refusal would fail the statement for all.
@@ -49,10 +50,8 @@ func (w *sweep) run(ctx context.Context) error {
 		if !wait || time.Since(begun) > sqldb.SweepWait {
 			return nil
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := sleep.For(ctx, pauses.Next()); err != nil {
+			return err
 		}
 	}
 }

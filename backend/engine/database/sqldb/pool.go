@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Open opens a limited pool. It connects with the first connector whose account is accepted, and remembers which one that was.
@@ -46,9 +47,7 @@ func Take(ctx context.Context, db *sql.DB, d dialect.Dialect) (*sql.Conn, error)
 		if err == nil || !d.Classify(err).AtLimit || db.Stats().OpenConnections == 0 || time.Since(begun) > fullServerWait {
 			return c, err
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
+		if sleep.For(ctx, pauses.Next()) != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Limits of the work at one replica. After it took too long, the next calls get a shorter timeout for a while: otherwise a replica that
@@ -115,10 +116,8 @@ func (r *Replica) untilClosed(ctx context.Context, end func(context.Context, *Re
 		if closed || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(pauses.Next()):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := sleep.For(ctx, pauses.Next()); err != nil {
+			return err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // Command returns "operator" with its subcommands.
@@ -98,10 +99,8 @@ func initialize(ctx context.Context, c *client.Client) (made *client.InitRespons
 		if !errors.As(err, &refused) || refused.Code != client.Unavailable || time.Since(begin) > initLimit {
 			return made, err
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, initPause) != nil {
 			return made, err
-		case <-time.After(initPause):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/backup"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 func snapshotRecoverCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, machine Machine) *cobra.Command {
@@ -201,10 +202,8 @@ func whileUnavailable(ctx context.Context, call func() error) error {
 		if client.CodeOf(err) != client.Unavailable && !errors.Is(err, errNoCluster) || time.Since(begin) > initLimit {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, initPause) != nil {
 			return err
-		case <-time.After(initPause):
 		}
 	}
 }

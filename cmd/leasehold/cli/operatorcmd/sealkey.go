@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // sealKeyPause is the polling interval while a key change is being finished.
@@ -121,10 +122,8 @@ func awaitSealKey(ctx context.Context, c *client.Client, out *kit.Output) error 
 			fmt.Fprintln(out.Stderr, "Waiting: "+waits)
 			last = waits
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(sealKeyPause):
+		if err := sleep.For(ctx, sealKeyPause); err != nil {
+			return err
 		}
 	}
 }

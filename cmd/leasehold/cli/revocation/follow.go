@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 // jobInterval is how often a waiting command polls its job.
@@ -80,10 +81,8 @@ func showingJob(ctx context.Context, c *client.Client, out *kit.Output, selector
 	go func() {
 		defer close(done)
 		for {
-			select {
-			case <-ctx.Done():
+			if sleep.For(ctx, jobInterval) != nil {
 				return
-			case <-time.After(jobInterval):
 			}
 			j, err := openJob(ctx, c, selector)
 			if err != nil {

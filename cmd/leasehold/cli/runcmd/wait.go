@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/sleep"
 )
 
 const (
@@ -147,10 +148,8 @@ func (h *holder) whileResponding(ctx context.Context, call func(context.Context)
 	defer cancel(nil)
 	go func(c *client.Client) {
 		for {
-			select {
-			case <-ctx.Done():
+			if sleep.For(ctx, max(time.Until(h.end)-shortestCall, healthPause)) != nil {
 				return
-			case <-time.After(max(time.Until(h.end)-shortestCall, healthPause)):
 			}
 			limited, stop := h.limit(ctx)
 			if _, _, err := c.Health(limited); err != nil && limited.Err() != nil {

@@ -5,15 +5,6 @@ import (
 	"time"
 )
 
-// sleep waits for d, and reports whether ctx is still running.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // cancelAfter limits calls whose responses may well come later. After a missed deadline, the connection would count as dead, and be
 // closed with all other calls on it.
 func cancelAfter(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
