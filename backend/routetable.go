@@ -91,7 +91,7 @@ func newRoutePath(path string) *routePath {
 	prefix, rest, named := strings.Cut(path, "{")
 	name, suffix, closed := strings.Cut(rest, "}")
 	multiSegment := name == "path"
-	if named != closed || strings.Contains(suffix, "{") || multiSegment && suffix != "" {
+	if named != closed || strings.Contains(suffix, "{") || (multiSegment && suffix != "") {
 		panic("backend: no path of a route: " + path)
 	}
 	return &routePath{prefix: prefix, suffix: suffix, named: named, multiSegment: multiSegment}

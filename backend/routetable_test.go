@@ -47,7 +47,7 @@ func TestRouteTableFindsPaths(t *testing.T) {
 		class, err := table.Route(c.op, c.path)
 		var e *lease.Error
 		errors.As(err, &e)
-		if class != c.class || err != nil && e.Code != c.code || (err == nil) != (c.code == 0) {
+		if class != c.class || (err != nil && e.Code != c.code) || (err == nil) != (c.code == 0) {
 			t.Errorf("operation %d on %q: got class %d, error %v; want %d, code %v", c.op, c.path, class, err, c.class, c.code)
 		}
 		if _, name, _ := table.Find(c.op, c.path); name != c.name {

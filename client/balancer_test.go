@@ -111,7 +111,7 @@ func TestLeavingAConnectionCutsNoCallAndLeaksNothing(t *testing.T) {
 			}()
 			_, err := c.Read(t.Context(), "slow", nil)
 			synctest.Wait()
-			if err != nil || f.dialed.Load() > 2 != test.leaves || test.leaves && f.open.Load() > 0 {
+			if err != nil || f.dialed.Load() > 2 != test.leaves || (test.leaves && f.open.Load() > 0) {
 				t.Errorf("%+v: got %v, and %d connections of which %d are open", test, err, f.dialed.Load(), f.open.Load())
 			}
 		})

@@ -210,7 +210,7 @@ func withoutAgentHint(texts []string) []string {
 // deletedSecret reads the envelope that comes with a 404 for something deleted; nil for any other body.
 func deletedSecret(status int, body []byte) *Secret {
 	left := new(Secret)
-	if status != http.StatusNotFound || (&response{body: body}).decode(left) != nil || left.Data == nil && left.Warnings == nil {
+	if status != http.StatusNotFound || (&response{body: body}).decode(left) != nil || (left.Data == nil && left.Warnings == nil) {
 		return nil
 	}
 	left.raw = body

@@ -90,8 +90,8 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 				s.begun, failures = true, 0
 			}
 			refused, _ := errors.AsType[*Error](err)
-			final := refused != nil && !repeatable(refused.StatusCode) || ctx.Err() != nil
-			if final || !s.begun && (failures >= c.retries*len(c.nodes.bases) || !worthRetry(ctx, err)) {
+			final := (refused != nil && !repeatable(refused.StatusCode)) || ctx.Err() != nil
+			if final || (!s.begun && (failures >= c.retries*len(c.nodes.bases) || !worthRetry(ctx, err))) {
 				yield(LeaseEvent{}, err)
 				return
 			}
@@ -100,7 +100,7 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 				requested = refused.RetryAfter
 			}
 			another := (failures+1)%len(c.nodes.bases) != 0 // that was not asked since
-			if another || answered && time.Since(began) > longestWait {
+			if another || (answered && time.Since(began) > longestWait) {
 				continue
 			}
 			if sleep.For(ctx, retryDelay(failures/len(c.nodes.bases), requested)) != nil {

@@ -112,7 +112,7 @@ const hedgeDelay = 3 * time.Second
 // revokeHedged sends further requests, at growing intervals, while the earlier ones stay open: behind a balancer, the client cannot
 // tell a node that hangs from a slow target. It returns the first final result, or the last failure.
 func (h *held) revokeHedged(ctx context.Context) error {
-	if h.limitedUses || h.token != nil && h.token.limitedUses { // each request spends a use
+	if h.limitedUses || (h.token != nil && h.token.limitedUses) { // each request spends a use
 		return h.revokeOnce(ctx)
 	}
 	var attempts sync.WaitGroup

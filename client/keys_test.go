@@ -47,11 +47,11 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 					}
 				}
 				want := []string{"1 10m", "2 10m", "3 10m", "4 10m", "1 10m"}
-				if own != "" && path != "lease/a" || path[0] == 's' || path[:2] == "au" {
+				if (own != "" && path != "lease/a") || path[0] == 's' || path[:2] == "au" {
 					want = []string{" ", " ", " ", " ", " "}
 				}
 				made := want[0] != " "
-				if !reflect.DeepEqual(reported, want) || keys[0] != keys[3] || (keys[3] == keys[4]) == made || !made && keys[0] != own {
+				if !reflect.DeepEqual(reported, want) || keys[0] != keys[3] || (keys[3] == keys[4]) == made || (!made && keys[0] != own) {
 					t.Errorf("%s, with the caller's key %q: got keys %q, %q, want %q", path, own, keys, reported, want)
 				}
 			}

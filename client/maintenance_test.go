@@ -121,7 +121,7 @@ func TestWaitMigration(t *testing.T) {
 			})
 			var seen []string
 			got, err := c.WaitMigration(ctx, "7", func(m *client.Migration) { seen = append(seen, m.Info.Status) })
-			if (test.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), test.err) {
+			if (test.err == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), test.err)) {
 				t.Errorf("%s: got error %v, want %q", test.name, err, test.err)
 			}
 			if last := test.statuses[len(test.statuses)-1]; got.Data.Info.Status != last || !reflect.DeepEqual(seen, test.statuses) {

@@ -134,7 +134,7 @@ func TestASilentNodeIsLeft(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := &asked{node: func(r *http.Request) (*http.Response, error) {
 					switch {
-					case r.URL.Host != "a" || test.alive && r.URL.Path == "/v1/sys/health":
+					case r.URL.Host != "a" || (test.alive && r.URL.Path == "/v1/sys/health"):
 						return respond(200, `{}`), nil
 					}
 					ctx, cancel := context.WithTimeout(r.Context(), test.takes)
@@ -197,7 +197,7 @@ func TestWhatIsAnsweredOnceIsSentOnce(t *testing.T) {
 				if name == "renew, any times" {
 					fault.want = []string{"a", "b"}
 				}
-				if !reflect.DeepEqual(got, fault.want) || len(fault.want) == 1 && len(cluster.hosts) != 1 {
+				if !reflect.DeepEqual(got, fault.want) || (len(fault.want) == 1 && len(cluster.hosts) != 1) {
 					t.Errorf("%s, %v: got %q asked, want %q", name, fault.err, cluster.hosts, fault.want)
 				}
 			}

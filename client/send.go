@@ -102,7 +102,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if doubt = doubt || CodeOf(err) == Uncertain; doubt {
 			err = markUncertain(err)
 		}
-		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
+		if n >= c.retries || !worthRetry(ctx, err) || (doubt && r.once()) {
 			return nil, err
 		}
 		if sleep.For(ctx, c.delayAfter(ctx, n, err)) != nil {
@@ -145,8 +145,8 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		if leave {
 			c.nodes.leave(base)
 		}
-		last := !leave || r.once() && CodeOf(err) != Unavailable || r.begun != nil && *r.begun
-		last = last || r.stream != nil && r.stream.started.Load() // the next node would get only the rest
+		last := !leave || (r.once() && CodeOf(err) != Unavailable) || (r.begun != nil && *r.begun)
+		last = last || (r.stream != nil && r.stream.started.Load()) // the next node would get only the rest
 		if CodeOf(failure) == Uncertain {
 			err = markUncertain(err)
 		}
@@ -305,7 +305,7 @@ func (c *Client) exchange(r *http.Request) (*http.Response, error) {
 		return response, nil
 	}
 	code := Unavailable
-	if connected.Load() || c.connections.foreign != nil && !asked.Load() && !errors.Is(err, syscall.ECONNREFUSED) {
+	if connected.Load() || (c.connections.foreign != nil && !asked.Load() && !errors.Is(err, syscall.ECONNREFUSED)) {
 		code = Uncertain
 	}
 	return nil, &noResponse{is: code, err: redact(err)}

@@ -89,7 +89,7 @@ func (t TLSConfig) authorities() ([]byte, error) {
 
 func isDirectory(name string) bool {
 	info, err := os.Stat(name)
-	return err == nil && info.IsDir() || errors.Is(err, fs.ErrNotExist) // a file that is being replaced
+	return (err == nil && info.IsDir()) || errors.Is(err, fs.ErrNotExist) // a file that is being replaced
 }
 
 // transport makes a transport with the given content of the files.

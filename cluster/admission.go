@@ -56,7 +56,7 @@ func (a *admission) open(store disk.IdentityStore, node string, empty, renewed b
 	if err != nil {
 		return err
 	}
-	if !found || empty && id.Status == disk.StatusMember {
+	if !found || (empty && id.Status == disk.StatusMember) {
 		id = disk.NewIdentity(node) // without raft's data, the rest of a directory counts as empty
 	}
 	switch {
@@ -89,7 +89,7 @@ func (a *admission) become(s disk.Status, since uint64) error {
 	a.change.Lock()
 	defer a.change.Unlock()
 	id := a.now()
-	if id.Status == disk.StatusMember || s == disk.StatusBootstrap && id.Status != disk.StatusEmpty {
+	if id.Status == disk.StatusMember || (s == disk.StatusBootstrap && id.Status != disk.StatusEmpty) {
 		return nil
 	}
 	if id.Status == disk.StatusSetBack {

@@ -198,7 +198,7 @@ func TestMembersTellHowTheyAre(t *testing.T) {
 			}
 			var m cluster.Member
 			c.Wait(id+" to be known and to answer", func() bool { m = find(id); return m.APIAddr != "" && m.Answered })
-			if want != "" && m.Role != want || m.Term != leader.Term() || m.Applied == 0 || !m.EverHeard || m.Version != "test" ||
+			if (want != "" && m.Role != want) || m.Term != leader.Term() || m.Applied == 0 || !m.EverHeard || m.Version != "test" ||
 				m.APIAddr != "http://"+id+".test" {
 				t.Errorf("%s, want role %q: %+v", id, want, m)
 			}

@@ -32,7 +32,7 @@ func TestBootstrapServers(t *testing.T) {
 		for _, s := range servers {
 			ids = append(ids, s.ID)
 		}
-		if got := strings.Join(ids, " "); ok != (tt.want != "") || ok && got != tt.want {
+		if got := strings.Join(ids, " "); ok != (tt.want != "") || (ok && got != tt.want) {
 			t.Errorf("%s: got %q, %v, want %q", tt.name, got, ok, tt.want)
 		}
 	}

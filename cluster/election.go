@@ -70,7 +70,7 @@ func (e *elections) elect(ctx context.Context, r reason) (raft.Server, electionO
 	if !ok {
 		return candidate, tooFewAgree
 	}
-	if !yields && string(candidate.ID) != e.self || !r.holds() {
+	if (!yields && string(candidate.ID) != e.self) || !r.holds() {
 		return candidate, notNow
 	}
 	if r.announce != nil {
@@ -163,7 +163,7 @@ func (r reason) choose(opinions []opinion, voters int) (candidate raft.Server, o
 			agreed++
 		}
 	}
-	if r.ask != nil && agreed <= voters/2 || r.unanimous && agreed < voters {
+	if (r.ask != nil && agreed <= voters/2) || (r.unanimous && agreed < voters) {
 		return raft.Server{}, false
 	}
 	slices.SortFunc(opinions, func(a, b opinion) int {

@@ -42,7 +42,7 @@ func idOf(e *raft.Log) entryID {
 
 // differs reports whether two IDs certainly belong to different entries.
 func (a entryID) differs(b entryID) bool {
-	return a.term != b.term || a.appended != 0 && b.appended != 0 && a.appended != b.appended
+	return a.term != b.term || (a.appended != 0 && b.appended != 0 && a.appended != b.appended)
 }
 
 // predecessor is information about earlier entries that a leader writes into each entry, in raft.Log.Extensions.
@@ -113,7 +113,7 @@ func (h *history) diverged(at uint64) error {
 
 // contradicts reports whether an entry cannot belong to the history that ends with the snapshot's last entry.
 func contradicts(snap, e entryID) bool {
-	return e.index <= snap.index && e.term > snap.term || e.index == snap.index && e.term != snap.term
+	return (e.index <= snap.index && e.term > snap.term) || (e.index == snap.index && e.term != snap.term)
 }
 
 // follow records in each entry how far the log was committed, and when the previous entry was appended. If the leader has already
@@ -250,8 +250,8 @@ func (s historySnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	s.mu.Lock()
 	snap := s.snap
 	s.mu.Unlock()
-	if own, found := s.entry(index); index == snap.index && term != snap.term ||
-		index > snap.index && index <= s.committed() && found && own.differs(at) {
+	if own, found := s.entry(index); (index == snap.index && term != snap.term) ||
+		(index > snap.index && index <= s.committed() && found && own.differs(at)) {
 		return nil, s.diverged(index)
 	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)

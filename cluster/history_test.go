@@ -186,7 +186,7 @@ func TestS1_AFrozenNodeKeepsWhatItApplied(t *testing.T) {
 		mustPut(t, c.WaitLeaderOtherThan("n3"), "after", "text")
 		c.Rejoin("n3")
 		c.Wait("either side to stop", func() bool { // the others stop if n3's later term makes it lead before it notices
-			return c.Fatal("n3") != nil || c.Fatal("n1") != nil && c.Fatal("n2") != nil
+			return c.Fatal("n3") != nil || (c.Fatal("n1") != nil && c.Fatal("n2") != nil)
 		})
 		mustGetHere(t, c.Node("n3"), "lost", "text")
 		mustGetHere(t, c.Node("n3"), "after", "")

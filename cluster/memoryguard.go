@@ -98,7 +98,7 @@ func (g *memoryGuard) refuses() bool {
 // firstAt returns a voter that has reached a share of its limit, "" if none has. The caller holds mu.
 func (g *memoryGuard) firstAt(share uint64) (id string, m Memory) {
 	for _, v := range g.voters {
-		if m := g.estimate(v); m.reaches(share) || v.full && share == refuseShare {
+		if m := g.estimate(v); m.reaches(share) || (v.full && share == refuseShare) {
 			return string(v.server.ID), m
 		}
 	}
@@ -197,7 +197,7 @@ func (g *memoryGuard) record(v *voterMemory, report memberReport, answered bool)
 			v.counted = v.next
 		}
 	}
-	v.full = answered && (v.reported.reaches(refuseShare) || v.full && v.reported.reaches(resumeShare))
+	v.full = answered && (v.reported.reaches(refuseShare) || (v.full && v.reported.reaches(resumeShare)))
 	if id, m := g.firstAt(refuseShare); id != "" && (g.warned.IsZero() || g.now().Sub(g.warned) >= memoryReminder) {
 		g.warned = g.now()
 		g.log.Error("new leases, tokens and data are refused because a voter is low on memory: "+memoryAdvice,

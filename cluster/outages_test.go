@@ -92,7 +92,7 @@ func (o fullOutage) counts() bool {
 	}
 	troubled := map[string]bool{o.wrong: true, o.forgot: true, o.away: true}
 	delete(troubled, "")
-	return len(troubled) == 0 || len(troubled) == 1 && (o.forgot == "" || o.forgot != o.wrong)
+	return len(troubled) == 0 || (len(troubled) == 1 && (o.forgot == "" || o.forgot != o.wrong))
 }
 
 // play returns the cluster after the outage, and the log time before it. Only the wall clocks show the outage's length.

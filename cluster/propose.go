@@ -300,7 +300,7 @@ func (p *proposer) gather(ctx context.Context) []*proposal {
 		if prop == nil {
 			break
 		}
-		if size+prop.size > maxBatchBytes || count > 0 && count+len(prop.framed) > maxBatchCommands {
+		if size+prop.size > maxBatchBytes || (count > 0 && count+len(prop.framed) > maxBatchCommands) {
 			p.held = prop
 			break
 		}

@@ -141,7 +141,7 @@ func (n *Node) prepareRequest(request any) {
 func (n *Node) verifyReceived(entries []*raft.Log) error {
 	for _, e := range entries {
 		err := disk.VerifyEntry(e)
-		if err == nil || errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < feature.Checksums {
+		if err == nil || (errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < feature.Checksums) {
 			continue
 		}
 		return fmt.Errorf("node %s has received a damaged entry: %w", n.cfg.NodeID, err)

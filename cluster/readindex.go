@@ -224,7 +224,7 @@ func confirmedByCaller(servers []raft.Server, leader string, term uint64, caller
 			continue
 		}
 		voters++
-		if string(s.ID) == leader || string(s.ID) == caller && string(s.Address) == string(request[8:]) {
+		if string(s.ID) == leader || (string(s.ID) == caller && string(s.Address) == string(request[8:])) {
 			agreed++
 		}
 	}

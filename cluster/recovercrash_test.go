@@ -109,7 +109,7 @@ func openDying(t *testing.T, cfg cluster.Config, dir string, steps int) (died bo
 	if err == nil {
 		err = n.Close()
 	}
-	if (err != nil) != dead() || err != nil && !strings.Contains(err.Error(), errDied.Error()) {
+	if (err != nil) != dead() || (err != nil && !strings.Contains(err.Error(), errDied.Error())) {
 		t.Fatalf("after %d steps: got %v, died: %t", steps, err, dead())
 	}
 	return dead()

@@ -92,7 +92,7 @@ func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 					t.Errorf("%s: %s is at time %d, index %d, command %d; was at %d, %d, %d", when, n.ID(), n.Now(), n.AppliedIndex(),
 						seen(n, (*fsm.View).Seq), now, index, seq)
 				}
-				if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held || held && hold.Reason != "a test" {
+				if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held || (held && hold.Reason != "a test") {
 					t.Errorf("%s: %s holds %+v, want %v", when, n.ID(), hold, held)
 				}
 				mustGet(t, n, "p", "old")

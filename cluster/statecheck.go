@@ -183,7 +183,7 @@ func (c *stateCheck) judge(ctx context.Context, servers []raft.Server, states ma
 			right = &report
 		}
 		other, seen := hashes[report.Build]
-		differ = differ || seen && other != report.Hash
+		differ = differ || (seen && other != report.Hash)
 		hashes[report.Build] = report.Hash
 	}
 	if right == nil {

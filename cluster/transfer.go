@@ -83,7 +83,7 @@ func (t *transfer) target(ctx context.Context) (raft.Server, bool) {
 func bestOf(opinions []opinion) (raft.Server, bool) {
 	var best opinion
 	for i, o := range opinions {
-		if i == 0 || o.agrees && !best.agrees || o.agrees == best.agrees && o.lastIndex > best.lastIndex {
+		if i == 0 || (o.agrees && !best.agrees) || (o.agrees == best.agrees && o.lastIndex > best.lastIndex) {
 			best = o
 		}
 	}

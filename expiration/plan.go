@@ -80,7 +80,7 @@ type Todo struct {
 func Plan(now lease.Time, v *fsm.View, busy *InProgress) Todo {
 	todo := Todo{LastExpireMount: busy.LastExpireMount, LastClaimMount: busy.LastClaimMount}
 	locksDue := v.LocksDue()
-	todo.Tick = !busy.Ticking && (v.Undrained(now) || locksDue != 0 && locksDue <= now)
+	todo.Tick = !busy.Ticking && (v.Undrained(now) || (locksDue != 0 && locksDue <= now))
 	if v.RestoreHold() != nil {
 		return todo // nothing ends while the state is held (S23); the release wakes the loop
 	}

@@ -267,7 +267,7 @@ func TestPlanSweeps(t *testing.T) {
 	sum := 0
 	for i, s := range got {
 		sum += int(s.Limit)
-		if i > 0 && s.Job <= got[i-1].Job || s.Job == first {
+		if (i > 0 && s.Job <= got[i-1].Job) || s.Job == first {
 			t.Errorf("step %d is for job %d, want the oldest first and each once", i, s.Job)
 		}
 	}

@@ -208,7 +208,7 @@ func (r *run) propose(ctx context.Context, cmd fsm.Command, settle func(fsm.Resu
 			if err != nil {
 				r.Log.Debug("proposal", "command", cmd.ProtoReflect().Descriptor().Name(), "err", err)
 			}
-			r.pace(err == nil || !isUnknown(err) && !errors.Is(err, lease.ErrStaleEpoch))
+			r.pace(err == nil || (!isUnknown(err) && !errors.Is(err, lease.ErrStaleEpoch)))
 			settle(res, err)
 		}
 	}()

@@ -28,7 +28,7 @@ func (r *run) takeOver() {
 func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.Endpoint][]string) {
 	for e, t := range r.busy.Targets {
 		m := v.Mount(e.MountID)
-		if m == nil || t.idle() && m.DownAt(e.Connection) == nil {
+		if m == nil || (t.idle() && m.DownAt(e.Connection) == nil) {
 			delete(r.busy.Targets, e)
 			continue
 		}

@@ -36,7 +36,7 @@ func TestS25_AStepTakesEffectOnlyInItsTerm(t *testing.T) {
 		t.Fatalf("got %v, known: %v", err, known)
 	}
 	for item := range uint32(5) {
-		if done := progress.Of(item).Done; (done != nil) != (item == 1) || done != nil && (done.Lease.ID != id || done.Lease.Generation != 1) {
+		if done := progress.Of(item).Done; (done != nil) != (item == 1) || (done != nil && (done.Lease.ID != id || done.Lease.Generation != 1)) {
 			t.Errorf("item %d has the result %+v", item, done)
 		}
 	}

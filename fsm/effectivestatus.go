@@ -17,7 +17,7 @@ func (c *core) effectiveStatus(l *lease.Lease, now lease.Time) lease.Status {
 
 // covered reports whether an open job, a disabled mount, a closed namespace or a revoked token has ended l.
 func (c *core) covered(l *lease.Lease, now lease.Time) bool {
-	if m, ok := c.mounts.Get(l.MountID); ok && m.Tainted > l.Seq || c.mounts.Closing(l.Namespace) != nil {
+	if m, ok := c.mounts.Get(l.MountID); (ok && m.Tainted > l.Seq) || c.mounts.Closing(l.Namespace) != nil {
 		return true
 	}
 	if c.jobs.Covers(l, c.matches) {

@@ -111,7 +111,7 @@ func (c *core) checkSealed(fail *failures) {
 		count(w.Request.Grant.Data)
 		count(w.Request.Internal)
 	}
-	if c.sealed.Outdated() != outdated || change != nil && (change.Clear != 0) != (outdated == 0) {
+	if c.sealed.Outdated() != outdated || (change != nil && (change.Clear != 0) != (outdated == 0)) {
 		fail.add("%d values are outdated, want %d, and the change of the seal key is %+v", c.sealed.Outdated(), outdated, change)
 	}
 }
@@ -129,7 +129,7 @@ func (c *core) checkNamespaces(fail *failures) {
 		if path := strings.Trim(ns.Path, "/") + "/"; path == ns.Path && path != "/" && c.mounts.NamespaceByPath(path) != ns {
 			fail.add("namespace %s is not at its path %q", ns.ID, ns.Path)
 		}
-		if ns.Tainted != 0 && (!c.jobs.IsSweeping(ns.Tainted) && held[ns.ID] == 0 || c.mounts.HasChildren(ns)) {
+		if ns.Tainted != 0 && ((!c.jobs.IsSweeping(ns.Tainted) && held[ns.ID] == 0) || c.mounts.HasChildren(ns)) {
 			fail.add("namespace %s is closed, and is empty or has children", ns.ID)
 		}
 	}
@@ -146,7 +146,7 @@ func (c *core) checkNamespaces(fail *failures) {
 func (c *core) checkCreators(fail *failures) {
 	for _, m := range records[*command.Creator](c.keys.FreezeCreators()) {
 		done := m.Until == 0 && m.EarlierUntil == 0 && len(m.Key) == 0
-		if r := c.leases.Get(m.LeaseId); r == nil || done || len(m.Key) > 0 && r.Lease.Status == lease.Active {
+		if r := c.leases.Get(m.LeaseId); r == nil || done || (len(m.Key) > 0 && r.Lease.Status == lease.Active) {
 			fail.add("a creator is remembered: %v", m)
 		}
 	}

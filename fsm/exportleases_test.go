@@ -26,7 +26,7 @@ func (c *core) checkLeases(fail *failures) {
 		if l.Status == lease.Irrevocable {
 			irrevocable = append(irrevocable, l)
 		}
-		if (l.Status >= lease.Revoking) != (l.Ending != nil) || l.Kind == lease.Plain && l.Status != lease.Active {
+		if (l.Status >= lease.Revoking) != (l.Ending != nil) || (l.Kind == lease.Plain && l.Status != lease.Active) {
 			fail.add("%s of kind %v is %s with ending %v", l.ID, l.Kind, l.Status, l.Ending)
 		}
 		if uint64(l.Fence) < l.Seq || l.Seq > c.seq || uint64(l.Fence) > c.seq {

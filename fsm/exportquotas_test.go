@@ -20,7 +20,7 @@ func (c *core) checkQuotas(fail *failures) {
 		}
 		want := c.naiveUse(q, c.now)
 		for _, enough := range []int{0, 1, want, want + 1, 1000} {
-			if got := c.used(q, c.now, enough); got < want || got > want && got >= enough {
+			if got := c.used(q, c.now, enough); got < want || (got > want && got >= enough) {
 				fail.add("%+v counts %d, want %d (enough: %d)", *q, got, want, enough)
 			}
 		}
@@ -54,7 +54,7 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 			if byStatus && l.MountID == q.MountID && l.Role == role {
 				n++
 			}
-		case byTime && (q.MountID == "" || l.MountID == q.MountID && strings.HasPrefix(l.ID+"/", m.Path+below)):
+		case byTime && (q.MountID == "" || (l.MountID == q.MountID && strings.HasPrefix(l.ID+"/", m.Path+below))):
 			n++
 		}
 	}
@@ -65,7 +65,7 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 func (c *core) naivelyIn(q *Quota, namespace string) bool {
 	of, _ := c.mounts.Namespace(q.Namespace)
 	ns, _ := c.mounts.Namespace(namespace)
-	return ns == of || q.Inheritable && q.MountID == "" && strings.HasPrefix(ns.Path, of.Path)
+	return ns == of || (q.Inheritable && q.MountID == "" && strings.HasPrefix(ns.Path, of.Path))
 }
 
 // NaiveQuotaFull reports whether a quota refuses what a command would lease at now. It looks at all quotas and all leases.
@@ -109,8 +109,8 @@ func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 	holder := false
 	v.Quotas(LeaseCount, func(q *Quota) bool {
 		of, _ := c.mounts.Get(q.MountID)
-		below := q.MountID == "" || q.MountID == l.MountID && strings.HasPrefix(l.ID, strings.TrimSuffix(of.Path+q.Path, "/")+"/")
-		if c.naivelyIn(q, l.Namespace) && below && (q.Role == "" || l.Kind == lease.OfToken && q.Role == l.Role) {
+		below := q.MountID == "" || (q.MountID == l.MountID && strings.HasPrefix(l.ID, strings.TrimSuffix(of.Path+q.Path, "/")+"/"))
+		if c.naivelyIn(q, l.Namespace) && below && (q.Role == "" || (l.Kind == lease.OfToken && q.Role == l.Role)) {
 			rules = append(rules, q)
 		}
 		if q.IncludeSecrets && q.Namespace == l.Namespace && login == (lease.Login{Auth: of.Path, Role: q.Role}) {

@@ -18,7 +18,7 @@ var maxFoundJobs = 64
 func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 	criteria := jobs.CriteriaFromRecord(m.Criteria)
 	switch {
-	case criteria == (lease.Criteria{}) || criteria.Value != "" && criteria.Label == "":
+	case criteria == (lease.Criteria{}) || (criteria.Value != "" && criteria.Label == ""):
 		r.Err = lease.Errorf(lease.Invalid, "a search without criteria would revoke everything")
 	case c.jobs.Searches() >= maxFoundJobs:
 		r.Err = lease.Errorf(lease.Limited, "%d search revocations are still marking their leases: wait until one has finished",
@@ -78,7 +78,7 @@ func (s *sweep) found() bool {
 // takes reports whether the job of a search has to count a lease if it matches. One that has ended before may still have its
 // credential, so the job waits for it too. Those that it counts already are left to unmatched, or they would be paced twice.
 func (s *sweep) takes(l *lease.Lease) bool {
-	return l.Ending == nil || s.c.level >= feature.SearchWaits && !l.Ending.CountedBy(s.j.ID)
+	return l.Ending == nil || (s.c.level >= feature.SearchWaits && !l.Ending.CountedBy(s.j.ID))
 }
 
 // CriteriaRecord converts criteria for RevokeFound.

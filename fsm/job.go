@@ -69,7 +69,7 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 	}
 	for _, id := range slices.Backward(ids) {
 		j := c.jobs.Edit(id)
-		if j == nil || j.Paused && sel.Kind == lease.SelectPrefix && c.level >= feature.FirmPauses {
+		if j == nil || (j.Paused && sel.Kind == lease.SelectPrefix && c.level >= feature.FirmPauses) {
 			continue
 		}
 		if j.State != lease.JobFinished && j.Cause == cause && j.Force == force {

@@ -89,7 +89,7 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 			var got, want []string
 			l, before, taken := w.lockAt("mutex/a"), highest, map[int]bool{}
 			for _, h := range l.Holders {
-				if known, ok := tokens[h.LeaseID]; ok && known != h.FencingToken || !ok && h.FencingToken <= before || taken[h.Number] {
+				if known, ok := tokens[h.LeaseID]; (ok && known != h.FencingToken) || (!ok && h.FencingToken <= before) || taken[h.Number] {
 					t.Fatalf("seed %d step %d: %+v after the fencing token %d", seed, step, h.LockSlot, before)
 				}
 				got, highest = append(got, h.LeaseID), max(highest, h.FencingToken)

@@ -280,7 +280,7 @@ func (c *core) endWait(w *locks.Waiter) {
 
 // keepTicket stores a waiter as away, if it can come back: with its key, or through the node that follows its call.
 func (c *core) keepTicket(w *locks.Waiter) {
-	if w.Key() == "" && !w.Unattended || c.locks.WaiterCount() >= maxWaiters {
+	if (w.Key() == "" && !w.Unattended) || c.locks.WaiterCount() >= maxWaiters {
 		return
 	}
 	g := w.Request.Grant

@@ -22,7 +22,7 @@ func (w *world) wantUse(quota string, want int) {
 	w.s.Read(func(v *fsm.View) {
 		q := v.Quota(fsm.LeaseCount, quota)
 		users, _ := v.QuotaUsers(q, v.Now(), 1)
-		if got := v.QuotaUse(q, v.Now()); got != want || want > 0 && (len(users) == 0 || users[0].Leases != want) {
+		if got := v.QuotaUse(q, v.Now()); got != want || (want > 0 && (len(users) == 0 || users[0].Leases != want)) {
 			w.t.Errorf("the quota %q counts %d, used by %v, want %d", quota, got, users, want)
 		}
 	})

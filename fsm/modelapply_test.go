@@ -82,7 +82,7 @@ func (m *model) applyRest(cmd fsm.Command, r fsm.Result) error {
 	case *command.RevokeFound:
 		onlyPrefix := proto.Equal(c.Criteria, &command.Criteria{Prefix: c.Criteria.Prefix}) // then it is the revocation of a prefix
 		m.openJob(r.Job.ID, func(l *mLease) bool {
-			ended := l.ending || l.kind == lease.OfToken && m.revokedBy(l.owner) != 0 // below feature.SearchWaits it is left to its own job
+			ended := l.ending || (l.kind == lease.OfToken && m.revokedBy(l.owner) != 0) // below feature.SearchWaits it is left to its own job
 			return (onlyPrefix || !ended) && l.namespace == c.Namespace && m.finds(l.id, c.Criteria)
 		}, false)
 	case *command.Tick:
@@ -194,7 +194,7 @@ func (m *model) unrenewable(l *mLease) string {
 
 func (m *model) renew(c *command.Renew) string {
 	l := m.leases[c.Id]
-	if l == nil || l.namespace != c.Namespace || l.pending && !l.ending {
+	if l == nil || l.namespace != c.Namespace || (l.pending && !l.ending) {
 		return m.renewUnknown(l, c)
 	}
 	if why := m.unrenewable(l); why != "" {

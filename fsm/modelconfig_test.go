@@ -289,7 +289,7 @@ func (m *model) openTidy(r fsm.Result) error {
 
 func (m *model) entry(mount, key string) (mEntry, bool) {
 	e, ok := m.entries[mount+" "+key]
-	if !ok || e.expires != 0 && e.expires <= m.now {
+	if !ok || (e.expires != 0 && e.expires <= m.now) {
 		return mEntry{}, false
 	}
 	return e, true

@@ -108,7 +108,7 @@ func (g *generator) grant(mount string) *command.Grant {
 	if g.IntN(4) == 0 {
 		gr.DefaultTtl = g.ttl()
 	}
-	if g.IntN(6) == 0 || g.m.creators != nil && g.IntN(2) == 0 {
+	if g.IntN(6) == 0 || (g.m.creators != nil && g.IntN(2) == 0) {
 		gr.Idempotency = &command.Idempotency{Key: []byte{byte('a' + g.IntN(3))}, Body: []byte{byte('x' + g.IntN(2))},
 			Ttl: g.ttl() * int64(g.IntN(2)), Attempt: uint32(g.IntN(4))} // no effect below their feature level
 	}
@@ -224,7 +224,7 @@ func (g *generator) expire() fsm.Command {
 	cmd := &command.Expire{Epoch: g.epoch()}
 	for _, id := range sortedNames(g.m.leases) {
 		l := g.m.leases[id]
-		if g.m.expired(l) && g.IntN(2) == 0 || g.IntN(12) == 0 {
+		if (g.m.expired(l) && g.IntN(2) == 0) || g.IntN(12) == 0 {
 			gen := l.generation
 			if g.IntN(10) == 0 && gen > 0 {
 				gen--
@@ -238,7 +238,7 @@ func (g *generator) expire() fsm.Command {
 func (g *generator) targets() []string {
 	var ids []string
 	for _, id := range sortedNames(g.m.leases) {
-		if l := g.m.leases[id]; l.kind == lease.Target && g.IntN(2) == 0 || g.IntN(20) == 0 {
+		if l := g.m.leases[id]; (l.kind == lease.Target && g.IntN(2) == 0) || g.IntN(20) == 0 {
 			ids = append(ids, l.id)
 		}
 	}

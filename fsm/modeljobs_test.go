@@ -27,7 +27,7 @@ func (m *model) claim(c *command.Claim, r fsm.Result) error {
 			possible = l.next <= m.now
 		}
 		certain := possible && l.ending && l.nextKnown
-		if granted[id] && !possible || !granted[id] && certain {
+		if (granted[id] && !possible) || (!granted[id] && certain) {
 			return fmt.Errorf("%s claimed: %v; model: %+v", id, granted[id], l)
 		}
 		if granted[id] {
@@ -49,7 +49,7 @@ func (m *model) outcome(id string, claim uint64, then func(*mLease)) string {
 }
 
 func (m *model) fail(l *mLease, c *command.Fail, r fsm.Result) {
-	if l.force || r.Count > 0 && m.maybeForced(l) {
+	if l.force || (r.Count > 0 && m.maybeForced(l)) {
 		m.gone(l)
 		return
 	}

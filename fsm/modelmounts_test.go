@@ -18,7 +18,7 @@ func (mt *mMount) isFrozen(now lease.Time) bool {
 // mountClashes reports whether the current or future path of a mount is above, at or below a path.
 func (m *model) mountClashes(ns, path string) bool {
 	for _, mt := range m.mounts {
-		if mt.namespace == ns && (nested(mt.path, path) || mt.movingTo != "" && nested(mt.movingTo, path)) {
+		if mt.namespace == ns && (nested(mt.path, path) || (mt.movingTo != "" && nested(mt.movingTo, path))) {
 			return true
 		}
 	}
@@ -120,7 +120,7 @@ func (m *model) retry(c *command.RetryRevocations, r fsm.Result) error {
 	certain, possible := 0, 0
 	for _, id := range c.Ids {
 		l := m.leases[id]
-		if l == nil || l.namespace != c.Namespace || l.kind != lease.Target || l.claim != 0 || !l.dead && !l.ending || m.awaitsCreator(l) {
+		if l == nil || l.namespace != c.Namespace || l.kind != lease.Target || l.claim != 0 || (!l.dead && !l.ending) || m.awaitsCreator(l) {
 			continue
 		}
 		possible++
@@ -162,7 +162,7 @@ func (m *model) compareMounts(v *fsm.View) error {
 		}
 		f := got.Frozen
 		if (f != nil) != want.frozen ||
-			want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil}) ||
+			(want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil})) ||
 			got.IsFrozen(m.now) != want.isFrozen(m.now) {
 			return fmt.Errorf("mount %s is frozen: %+v, want %+v", id, f, want)
 		}

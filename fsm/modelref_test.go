@@ -228,8 +228,8 @@ func (m *model) endToken(hash string, spare, force bool) {
 
 // awaitsCreator reports whether a credential may not be destroyed yet, since its creator may be at work (S8, S12).
 func (m *model) awaitsCreator(l *mLease) bool {
-	return m.waits && l.pending && !l.abandoned && !l.tried && !m.expired(l) ||
-		l.destroyAgainAt > m.now && l.attempts == 0 && l.claim == 0
+	return (m.waits && l.pending && !l.abandoned && !l.tried && !m.expired(l)) ||
+		(l.destroyAgainAt > m.now && l.attempts == 0 && l.claim == 0)
 }
 
 // end ends one lease, by request or because it has expired.
@@ -283,7 +283,7 @@ func (m *model) swept(job uint64) error {
 			return fmt.Errorf("job %d is swept and %s is still there", job, l.id)
 		}
 		l.ending = true
-		l.force = l.force || force && !l.maybeForce
+		l.force = l.force || (force && !l.maybeForce)
 	}
 	return nil
 }
@@ -321,7 +321,7 @@ func (m *model) compare(v *fsm.View) error {
 			return fmt.Errorf("%s: got %+v, want %+v", id, l, want)
 		}
 		if e := l.Ending; want.ending && (e == nil || e.Attempts != want.attempts || e.Claim != want.claim ||
-			want.nextKnown && e.NextAttempt != want.next) {
+			(want.nextKnown && e.NextAttempt != want.next)) {
 			return fmt.Errorf("%s: ending %+v, want %+v", id, e, want)
 		}
 		if !want.dead && l.Ending != nil {

@@ -53,7 +53,7 @@ func finds(v *fsm.View, l *lease.Lease, k *lease.Criteria) bool {
 	either := func(want, got string) bool { return want == "" || want == got }
 	return below(k.Prefix, l.ID) && either(k.MountID, l.MountID) && either(k.Role, l.Role) && either(k.Owner, l.Owner) &&
 		either(k.DisplayName, who.DisplayName) && either(k.Login.Auth, who.Auth) && either(k.Login.Role, who.Login.Role) &&
-		(!k.Address.IsValid() || who.Address.IsValid() && k.Address.Contains(who.Address)) &&
+		(!k.Address.IsValid() || (who.Address.IsValid() && k.Address.Contains(who.Address))) &&
 		(k.Label == "" || l.Labels()[k.Label] == k.Value)
 }
 
@@ -106,12 +106,12 @@ func scan(v *fsm.View, s *fsm.Search) []string {
 	var all []*lease.Lease
 	v.Ascend(s.Namespace, "", func(l *lease.Lease) bool {
 		inTime := func(at, after, before lease.Time) bool {
-			return (after == 0 || at > after) && (before == 0 || at != 0 && at < before)
+			return (after == 0 || at > after) && (before == 0 || (at != 0 && at < before))
 		}
 		if finds(v, l, &s.Criteria) && (s.Accessor == "" || v.Requester(l).Accessor == s.Accessor) &&
-			(s.Status == 0 && l.Status != lease.Pending || v.EffectiveStatus(l, s.Now) == s.Status) && inTime(l.IssueTime, s.IssuedAfter,
+			((s.Status == 0 && l.Status != lease.Pending) || v.EffectiveStatus(l, s.Now) == s.Status) && inTime(l.IssueTime, s.IssuedAfter,
 			s.IssuedBefore) &&
-			inTime(l.ExpireTime, s.ExpiresAfter, s.ExpiresBefore) && (s.Order != fsm.ByEnd || l.ExpireTime != 0 && l.Ending == nil) {
+			inTime(l.ExpireTime, s.ExpiresAfter, s.ExpiresBefore) && (s.Order != fsm.ByEnd || (l.ExpireTime != 0 && l.Ending == nil)) {
 			all = append(all, l)
 		}
 		return true

@@ -159,7 +159,7 @@ func (c *core) tokenMount(namespace string) (*lease.Mount, bool) {
 
 // isTokenMount reports whether tokenMount returns m for some namespace.
 func (c *core) isTokenMount(m *lease.Mount) bool {
-	return m.ID == c.cluster.TokenMountID || m.Namespace != "" && m.Path == mounts.TokenPath
+	return m.ID == c.cluster.TokenMountID || (m.Namespace != "" && m.Path == mounts.TokenPath)
 }
 
 // MountOf returns the mount with the longest path with which path begins, or nil. The mount's path without its last slash also

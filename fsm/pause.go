@@ -75,7 +75,7 @@ func (c *core) pausedBy(l *lease.Lease) *lease.Job {
 	}
 	var paused *lease.Job
 	c.jobs.Paused(func(j *lease.Job) bool {
-		if l.Ending != nil && l.Ending.CountedBy(j.ID) || j.State == lease.JobSweeping && reaches(j, l) {
+		if (l.Ending != nil && l.Ending.CountedBy(j.ID)) || (j.State == lease.JobSweeping && reaches(j, l)) {
 			paused = j
 		}
 		return paused == nil
@@ -127,7 +127,7 @@ func (v *View) PauseCovering(j *lease.Job) *lease.Job {
 		return paused
 	}
 	s := pauseScan{v: v, wanted: func(l *lease.Lease) bool {
-		return reaches(j, l) || sel.Kind == lease.SelectFound && l.Namespace == sel.Namespace && c.matches(l, sel.Criteria)
+		return reaches(j, l) || (sel.Kind == lease.SelectFound && l.Namespace == sel.Namespace && c.matches(l, sel.Criteria))
 	}}
 	namespace, from := c.mounts.BeginOf(sel)
 	c.jobs.Paused(func(paused *lease.Job) bool {

@@ -20,7 +20,7 @@ func (c *core) applyPutQuota(r *Result, cmd *command.PutQuota) {
 		return
 	}
 	switch m, ok := c.mounts.Get(q.MountID); {
-	case q.Name == "" || q.Kind != LeaseCount && q.Kind != RateLimit:
+	case q.Name == "" || (q.Kind != LeaseCount && q.Kind != RateLimit):
 		r.Err = lease.Errorf(lease.Invalid, "a quota needs a name and a known kind")
 	case q.MountID != "" && (!ok || m.Namespace != q.Namespace):
 		r.Err = lease.Errorf(lease.Invalid, "the mount of the quota is gone")
@@ -228,7 +228,7 @@ func (c *core) notePressure(q *Quota) *QuotaUse {
 		now = NearlyFull
 	}
 	rose := now > q.Pressure
-	if rose || now < q.Pressure && used < calm {
+	if rose || (now < q.Pressure && used < calm) {
 		q = c.quotas.SetPressure(q, now)
 	}
 	if rose {

@@ -27,7 +27,7 @@ func (w *world) limit(what string, want int, command func(n int) fsm.Command) {
 	w.t.Helper()
 	for n := range want + 1 {
 		r := w.one(command(n))
-		if refused := r.Err != nil && r.Err.Code == lease.Limited; refused != (n == want) || !refused && r.Err != nil {
+		if refused := r.Err != nil && r.Err.Code == lease.Limited; refused != (n == want) || (!refused && r.Err != nil) {
 			w.t.Fatalf("%s: number %d of %d: %v", what, n+1, want, r.Err)
 		}
 	}

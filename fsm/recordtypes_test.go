@@ -24,7 +24,7 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 		news := false
 		for name, value := range s.Parts() {
 			field := strings.Split(name, ".")[0] // the fields of a plain value count as one
-			news = news || value != "" && !filled[field]
+			news = news || (value != "" && !filled[field])
 			filled[field] = filled[field] || value != ""
 		}
 		if news {

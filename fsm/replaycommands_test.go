@@ -155,7 +155,7 @@ var historyCommands = []struct {
 	}},
 	{ofPaces, 5, func(h *history) fsm.Command {
 		j := h.job(lease.JobSweeping, lease.JobRevoking)
-		if j == nil || j.Selector.Kind == lease.SelectOwnerless && !h.exact() {
+		if j == nil || (j.Selector.Kind == lease.SelectOwnerless && !h.exact()) {
 			return nil
 		}
 		return &command.PaceJob{Job: j.ID, Namespace: j.Selector.Namespace, Paused: h.often(), Rate: oneOf[uint32](h, 0, 1, 5, 2e6)}

@@ -45,7 +45,7 @@ func (s *script) command(verb string, a *args) []string {
 		if cmd := build(verb, a); cmd != nil {
 			r := s.one(cmd)
 			s.note(name, r)
-			if r.Lease != nil && (verb == "resume" || verb == "reserve" && !r.Repeated) {
+			if r.Lease != nil && (verb == "resume" || (verb == "reserve" && !r.Repeated)) {
 				s.creators[r.Lease.ID], s.creators[name] = uint64(r.Lease.Fence), uint64(r.Lease.Fence)
 			}
 			return s.result(r)

@@ -108,14 +108,14 @@ func (q *searching) compare(a, b Position) int {
 func (q *searching) wanted(r *leases.Record) bool {
 	l := r.Lease
 	if l.Namespace != q.Namespace || !selfMatches(l, &q.Criteria) || !q.c.requesterMatches(r, &q.Criteria) ||
-		q.Accessor != "" && q.c.requester(l).Accessor != q.Accessor {
+		(q.Accessor != "" && q.c.requester(l).Accessor != q.Accessor) {
 		return false
 	}
-	if q.IssuedAfter != 0 && l.IssueTime <= q.IssuedAfter || q.IssuedBefore != 0 && l.IssueTime >= q.IssuedBefore {
+	if (q.IssuedAfter != 0 && l.IssueTime <= q.IssuedAfter) || (q.IssuedBefore != 0 && l.IssueTime >= q.IssuedBefore) {
 		return false
 	}
-	if q.ExpiresAfter != 0 && l.ExpireTime <= q.ExpiresAfter ||
-		q.ExpiresBefore != 0 && (l.ExpireTime == 0 || l.ExpireTime >= q.ExpiresBefore) {
+	if (q.ExpiresAfter != 0 && l.ExpireTime <= q.ExpiresAfter) ||
+		(q.ExpiresBefore != 0 && (l.ExpireTime == 0 || l.ExpireTime >= q.ExpiresBefore)) {
 		return false
 	}
 	if q.Order == ByEnd && (l.ExpireTime == 0 || l.Ending != nil) {
@@ -133,7 +133,7 @@ func (q *searching) wanted(r *leases.Record) bool {
 // sorted returns the page of results that few leases contain.
 func (q *searching) sorted(few []*lease.Lease) Found {
 	few = slices.DeleteFunc(few, func(l *lease.Lease) bool {
-		return q.After != (Position{}) && q.compare(q.position(l), q.After) <= 0 || !q.wanted(q.c.leases.Get(l.ID))
+		return (q.After != (Position{}) && q.compare(q.position(l), q.After) <= 0) || !q.wanted(q.c.leases.Get(l.ID))
 	})
 	slices.SortFunc(few, func(a, b *lease.Lease) int { return q.compare(q.position(a), q.position(b)) })
 	few = slices.Compact(few) // some sources return a lease twice
@@ -211,7 +211,7 @@ func (q *searching) byEnd() {
 			step = q.c.leases.Due().EndsAfter(lease.Time(from.Key), from.ID, size)
 		}
 		for _, l := range step {
-			if !q.Descending && l.ExpireTime >= until || q.Descending && l.ExpireTime <= q.ExpiresAfter || !q.visit(q.c.leases.Get(l.ID)) {
+			if (!q.Descending && l.ExpireTime >= until) || (q.Descending && l.ExpireTime <= q.ExpiresAfter) || !q.visit(q.c.leases.Get(l.ID)) {
 				return
 			}
 		}

@@ -127,7 +127,7 @@ func (c *core) spansOf(q *Quota) []leases.Span {
 		return []leases.Span{c.leases.Below(q.Namespace, m.Path+below)}
 	}
 	spans := []leases.Span{c.leases.Below(q.Namespace, "")}
-	if top, ok := c.mounts.Namespace(q.Namespace); ok && (q.Inheritable && q.MountID == "" || q.IncludeSecrets) {
+	if top, ok := c.mounts.Namespace(q.Namespace); ok && ((q.Inheritable && q.MountID == "") || q.IncludeSecrets) {
 		c.mounts.EachBelow(top, func(ns *Namespace) { spans = append(spans, c.leases.Below(ns.ID, "")) })
 	}
 	return spans

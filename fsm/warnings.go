@@ -25,7 +25,7 @@ func (list *recentWarnings) add(l *lease.Lease, w lease.Warning) {
 func (v *View) RevocationWarning(ns string, jobID uint64, leaseID string) (id string, w lease.Warning) {
 	for _, one := range v.c.host.warnings {
 		l := one.lease
-		covered := jobID != 0 && l.Ending.CountedBy(jobID) || l.ID == leaseID && l.Namespace == ns
+		covered := (jobID != 0 && l.Ending.CountedBy(jobID)) || (l.ID == leaseID && l.Namespace == ns)
 		if covered && (id == "" || w.Minor) {
 			id, w = l.ID, one.warning
 		}

@@ -111,7 +111,7 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 // recordRefusal records an error response, and also the request if it was not carried out. It returns the response to send,
 // which is a different one if no device accepts the record.
 func (a *auditor) recordRefusal(c *call, f failure) failure {
-	if c.responseRecorded || c.fromPeer && !c.requestRecorded && c.w.Header().Get(headerNotLeader) != "" {
+	if c.responseRecorded || (c.fromPeer && !c.requestRecorded && c.w.Header().Get(headerNotLeader) != "") {
 		return f // it is already recorded, or the node that forwarded the request will record it
 	}
 	yes, err := a.records(c)

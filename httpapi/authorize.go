@@ -80,7 +80,7 @@ func (a *authorizer) reauthorize(c *call, now lease.Time) error {
 	alive := c.token.NumUses == lease.SpentUses // by this call, which may finish
 	a.state.Read(func(v *fsm.View) {
 		t := v.Token(c.token.Hash)
-		alive = alive || t != nil && v.TokenAlive(t, now)
+		alive = alive || (t != nil && v.TokenAlive(t, now))
 	})
 	if !alive {
 		return lease.ErrDenied
@@ -211,7 +211,7 @@ func (a *authorizer) decide(c *call, request policy.Request, prefix string) (pol
 	}
 	request.Path = canonical
 	second := c.acl.Check(request)
-	if second.Refusal == policy.DeniedByRule || second.Allowed && (!d.Allowed || d.OwnOnly) {
+	if second.Refusal == policy.DeniedByRule || (second.Allowed && (!d.Allowed || d.OwnOnly)) {
 		return second, canonical
 	}
 	return d, own

@@ -93,7 +93,7 @@ func (h *batchHandlers) record(it *batchItem) {
 		p.revokeUndelivered(c, it.response)
 	}
 	it.response = response{}
-	c.unrecorded = c.unrecorded || !c.requestRecorded && !it.isRecorded()
+	c.unrecorded = c.unrecorded || (!c.requestRecorded && !it.isRecorded())
 	it.failure = p.refuse(c, c.uncertainIfBegun(it.err))
 }
 

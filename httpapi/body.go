@@ -80,7 +80,7 @@ func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
 // readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it,
 // other methods can have a body too, since Vault's own documentation uses `curl -X GET -d`.
 func (c *call) readParams() error {
-	if c.item != nil || c.route != nil && c.route.batch && c.op == opWrite {
+	if c.item != nil || (c.route != nil && c.route.batch && c.op == opWrite) {
 		return nil
 	}
 	if err := c.readAllParams(); err != nil {

@@ -34,7 +34,7 @@ func (cs *consistency) confirm(c *call) error {
 
 // recheck confirms the state that a result without a log entry is based on. outdated means that the state has changed since.
 func (cs *consistency) recheck(c *call, result error) (outdated bool, err error) {
-	if c.confirmed || c.term == 0 || c.route != nil && c.route.where != onLeader || !dependsOnState(result) {
+	if c.confirmed || c.term == 0 || (c.route != nil && c.route.where != onLeader) || !dependsOnState(result) {
 		return false, nil
 	}
 	if err := cs.confirm(c); err != nil {
@@ -51,7 +51,7 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 	c.writes.Context = c.ctx
 	c.ctx = c.writes
 	a, err := p.handle(c)
-	if err == errJoined || err == nil && !c.nothingProposed && c.isProven() {
+	if err == errJoined || (err == nil && !c.nothingProposed && c.isProven()) {
 		return a, err
 	}
 	switch outdated, lost := p.consistency.recheck(c, err); {

@@ -117,7 +117,7 @@ func (c *call) reads() bool {
 	if c.route.unwraps {
 		return false // it uses up a token, even with GET
 	}
-	return c.route.where != onLeader || c.mount == nil && c.op != opWrite && c.op != opDelete
+	return c.route.where != onLeader || (c.mount == nil && c.op != opWrite && c.op != opDelete)
 }
 
 // refresh makes a read linearizable, or checks that the state is new enough for a stale one.
@@ -206,7 +206,7 @@ func (cs *consistency) awaitIndex(c *call) error {
 	if cs.state.WaitApplied(ctx, index) == nil {
 		return nil
 	}
-	if c.term != 0 || c.route != nil && c.route.where == thisNode {
+	if c.term != 0 || (c.route != nil && c.route.where == thisNode) {
 		return errTooNew
 	}
 	if err := cs.forward.toLeader(c); err != nil {

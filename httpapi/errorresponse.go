@@ -88,7 +88,7 @@ func (c *call) refusesToken(err error) bool {
 
 // withoutCluster says why a node that is starting has no leader or no state.
 func (p *pipeline) withoutCluster(err error) error {
-	if errors.Is(err, lease.ErrNotInitialized) && (p.initializesItself || p.state.Applied() == 0 && p.node.LeaderID() != "") {
+	if errors.Is(err, lease.ErrNotInitialized) && (p.initializesItself || (p.state.Applied() == 0 && p.node.LeaderID() != "")) {
 		return errStarting
 	}
 	if !errors.Is(err, errNoLeader) {

@@ -140,7 +140,7 @@ const maxTargetMessage = 256
 // which the response does not contain (T24), truncated and on one line. The engines have already removed secrets.
 func targetMessage(err error) string {
 	var e *lease.Error
-	if !errors.As(err, &e) || e.Code != lease.Upstream && (e.Code != lease.Invalid || e.Err == nil) {
+	if !errors.As(err, &e) || (e.Code != lease.Upstream && (e.Code != lease.Invalid || e.Err == nil)) {
 		return ""
 	}
 	return oneLine(e.Error(), maxTargetMessage)
@@ -152,7 +152,7 @@ const maxReason = 1 << 10
 // loginRefusal returns why a login failed, which a caller without a token must not learn; "" if the response already says it.
 func (s *resource) loginRefusal(err error) string {
 	var e *lease.Error
-	if s.route == nil || s.route.class != backend.Login && s.route.class != backend.Open || !errors.As(err, &e) || e.Err == nil {
+	if s.route == nil || (s.route.class != backend.Login && s.route.class != backend.Open) || !errors.As(err, &e) || e.Err == nil {
 		return ""
 	}
 	return oneLine(e.Err.Error(), maxReason)

@@ -97,7 +97,7 @@ func (s *stream) wants(events ...string) {
 			s.t.Fatalf("the stream ended before %q", want)
 		}
 		got := strings.TrimSpace(e.Type + " " + max(e.LeaseID, e.Mount))
-		if e.LeaseID != "" && got != want || e.LeaseID == "" && !strings.HasPrefix(want, e.Type) {
+		if (e.LeaseID != "" && got != want) || (e.LeaseID == "" && !strings.HasPrefix(want, e.Type)) {
 			s.t.Fatalf("got %q, want %q", got, want)
 		}
 	}

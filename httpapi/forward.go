@@ -179,7 +179,7 @@ func (f *forwarder) awaitTakeover(c *call) bool {
 		if f.leads(c) {
 			return true
 		}
-		if f.node.LeaderID() != f.node.ID() || f.node.Ready() && c.isForOtherTerm(f.node.Term()) {
+		if f.node.LeaderID() != f.node.ID() || (f.node.Ready() && c.isForOtherTerm(f.node.Term())) {
 			return false
 		}
 		select {

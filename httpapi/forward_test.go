@@ -167,8 +167,8 @@ func TestT6_InternalHeadersOfClientsAreIgnored(t *testing.T) {
 			"at the leader": p.root("POST", "locks/x", "", forged), "through the follower": p.via("POST", "locks/x", "root", "", forged),
 			"without a token": p.call("POST", "locks/x", "", "", forged),
 		} {
-			if strings.Contains(a.text, "forged") || what == "without a token" && a.status != 403 ||
-				what != "without a token" && a.status != 200 {
+			if strings.Contains(a.text, "forged") || (what == "without a token" && a.status != 403) ||
+				(what != "without a token" && a.status != 200) {
 				t.Errorf("%s: got %d %s", what, a.status, a.text)
 			}
 		}

@@ -27,7 +27,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, method, path, body string) {
 		target, err := url.Parse("/v1/" + path)
-		if err != nil || target.Host != "" || strings.Contains(path, "revoke") && strings.Contains(path, "token") ||
+		if err != nil || target.Host != "" || (strings.Contains(path, "revoke") && strings.Contains(path, "token")) ||
 			strings.Contains(path, "tidy") ||
 			strings.Contains(path, "force") || strings.Contains(body, "sync") || strings.Contains(path, "sync") {
 			return // these revoke the token or wait for the leader's duties

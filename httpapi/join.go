@@ -125,8 +125,8 @@ var (
 // what exists at the address.
 func (q leaderQuery) leaderPeer(ctx context.Context, addr, ca string) (string, error) {
 	u, err := url.Parse(addr)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil ||
-		u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "" || u.Port() != "" && !validPort(u.Port()) {
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil ||
+		(u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.Fragment != "" || (u.Port() != "" && !validPort(u.Port())) {
 		return "", errJoinAddr
 	}
 	trusted := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -179,7 +179,7 @@ func validPort(port string) bool {
 // credentials, multicast and unspecified ones, and those of this machine unless the caller is on it.
 func (q leaderQuery) check(ip netip.Addr) error {
 	ip = ip.WithZone("").Unmap()
-	if ip.IsGlobalUnicast() || q.local && ip.IsLoopback() {
+	if ip.IsGlobalUnicast() || (q.local && ip.IsLoopback()) {
 		return nil
 	}
 	return fmt.Errorf("%s is not a valid address for another node", ip)

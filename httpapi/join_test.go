@@ -181,7 +181,7 @@ func TestT16_JoinAddresses(t *testing.T) {
 	} {
 		for _, local := range []bool{true, false} {
 			err := httpapi.CheckJoinAddress(local, addr)
-			if may := verdict == "anybody" || verdict == "local" && local; may != (err == nil) {
+			if may := verdict == "anybody" || (verdict == "local" && local); may != (err == nil) {
 				t.Errorf("%s, asked from this machine: %t: got %v, want it for %s", addr, local, err, verdict)
 			}
 		}

@@ -135,7 +135,7 @@ func grant(caps string) func(path string) string {
 
 // only returns a function that reports what a rule for the path allows.
 func only(has policy.Capability, sudo bool) func(*cell) bool {
-	return func(c *cell) bool { return c.open || c.anyToken || c.capability&has != 0 && (sudo || !c.sudo) }
+	return func(c *cell) bool { return c.open || c.anyToken || (c.capability&has != 0 && (sudo || !c.sudo)) }
 }
 
 // deniedByName is what a token may do whose policy denies the path: only what needs no token.
@@ -207,7 +207,7 @@ func (m *matrix) invalidTokens() []*bearer {
 		"none": "", "unknown": "lhs.unknown", "expired": short, "revoked": revoked, "spent": spent, "bound to another network": bound,
 	} {
 		list = append(list, &bearer{name: name, make: func() string { return token },
-			may: func(c *cell) bool { return c.open || c.optionalToken && token == "" }, invalid: true})
+			may: func(c *cell) bool { return c.open || (c.optionalToken && token == "") }, invalid: true})
 	}
 	return list
 }

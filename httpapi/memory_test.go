@@ -91,7 +91,7 @@ func TestLowMemoryRefusesOnlyGrowth(t *testing.T) {
 			{"DELETE", "kv/metadata/a", "", none, 204},
 		} {
 			a := r.root(c.method, c.path, c.body, c.edit)
-			if a.status != c.want || c.want == 503 && (a.errors()[0] != lowOnMemory || a.header.Get("Retry-After") == "") {
+			if a.status != c.want || (c.want == 503 && (a.errors()[0] != lowOnMemory || a.header.Get("Retry-After") == "")) {
 				t.Errorf("%s %s %s: got %d %s, want %d", c.method, c.path, c.body, a.status, a.text, c.want)
 			}
 		}
@@ -211,7 +211,7 @@ func TestLowMemoryAdmitsTheLoginsOfOperators(t *testing.T) {
 			memory.full.Store(true)
 			a := r.call("POST", "auth/approle/login", "", login)
 			memory.full.Store(false)
-			if (a.status == http.StatusOK) != c.admitted || !c.admitted && a.status != http.StatusServiceUnavailable {
+			if (a.status == http.StatusOK) != c.admitted || (!c.admitted && a.status != http.StatusServiceUnavailable) {
 				t.Errorf("%s on %s: got %d %s, want admitted %t", c.capabilities, c.path, a.status, a.text, c.admitted)
 			}
 			if again := r.call("POST", "auth/approle/login", "", login); (again.status == http.StatusOK) == c.admitted {

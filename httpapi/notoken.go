@@ -9,7 +9,7 @@ func (c *call) needsNoToken() bool {
 	if c.route == nil {
 		return false
 	}
-	return c.route.access == open || c.route.access == optionalToken && c.bearer() == ""
+	return c.route.access == open || (c.route.access == optionalToken && c.bearer() == "")
 }
 
 // handleWithoutToken serves paths of a mount that require no token and create none, such as the first step of a login with

@@ -79,7 +79,7 @@ func (q *request) readOrList() error {
 		return err
 	}
 	isScan, err := q.queryBool("scan")
-	if err != nil || isList && isScan {
+	if err != nil || (isList && isScan) {
 		return errBadQuery
 	}
 	switch {

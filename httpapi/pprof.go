@@ -119,7 +119,7 @@ func (h *profileHandlers) profile(c *call) (response, error) {
 func withDebug(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.URL.Path, debugPath)
-		if !ok || name != "" && name[0] != '/' {
+		if !ok || (name != "" && name[0] != '/') {
 			api.ServeHTTP(w, r)
 			return
 		}

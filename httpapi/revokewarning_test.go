@@ -33,7 +33,7 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 				}
 				got := ask(t, r.server.Handler(), "PUT", "sys/leases/"+route+"/"+id, "root", `{"sync": true}`)
 				want(t, what, got, c.status)
-				if header := got.header.Get(client.WarningHeader); header != text || c.status == 200 && !strings.Contains(got.text, text) {
+				if header := got.header.Get(client.WarningHeader); header != text || (c.status == 200 && !strings.Contains(got.text, text)) {
 					t.Errorf("%s: got the header %q and the body %s, want the warning %q", what, header, got.text, text)
 				}
 				history := ask(t, r.server.Handler(), "GET", "sys/leases/history/"+id, "root", "")
@@ -72,7 +72,7 @@ func TestTheWarningOfARevocationInANamespaceReachesEveryCaller(t *testing.T) {
 				id, warning := issue()
 				got := ask(t, follower, "PUT", "sys/leases/"+route+"/"+id, lessortest.RootToken, `{"sync":true}`, team)
 				want(t, route+" at a follower", got, status)
-				if header := got.header.Get(client.WarningHeader); header != warning || !minor && !strings.Contains(got.text, warning) {
+				if header := got.header.Get(client.WarningHeader); header != warning || (!minor && !strings.Contains(got.text, warning)) {
 					t.Errorf("%s at a follower: got the header %q and the body %s, want %q", route, header, got.text, warning)
 				}
 			}

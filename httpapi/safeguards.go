@@ -79,7 +79,7 @@ func (h *leaseHandlers) warnOfTarget(c *call, a *response) {
 // refuseIdleSafeguards refuses a change with a parameter that is meant to hold it back and would have no effect. Many routes revoke
 // indirectly, such as a remount, a thaw or a restore, so this holds for all of them, except where parameters are the client's own.
 func (c *call) refuseIdleSafeguards() error {
-	if c.route.where != onLeader || c.mount != nil && c.op != opDelete {
+	if c.route.where != onLeader || (c.mount != nil && c.op != opDelete) {
 		return nil
 	}
 	params := c.params
@@ -123,7 +123,7 @@ func (c *call) refuseIdleCriteria() error {
 // coversCaptured reports whether the value of a parameter is a prefix that includes all of the one in the path.
 func (c *call) coversCaptured(value any) bool {
 	prefix, ok := value.(string)
-	return value == nil || ok && lease.Within(strings.Trim(c.captured, "/"), c.stored(engines.Names.Prefix, prefix))
+	return value == nil || (ok && lease.Within(strings.Trim(c.captured, "/"), c.stored(engines.Names.Prefix, prefix)))
 }
 
 // checkPreview returns an error for a value of the parameter preview that the route would not follow.
@@ -146,7 +146,7 @@ func (c *call) checkPreview(value any) error {
 func (c *call) refuseEmpty(outcome string, fields ...field.Field) {
 	for _, f := range fields {
 		value, sent := c.params[f.Name]
-		if text, ok := value.(string); sent && (value == nil || ok && strings.Trim(text, "/ \t\r\n") == "") {
+		if text, ok := value.(string); sent && (value == nil || (ok && strings.Trim(text, "/ \t\r\n") == "")) {
 			c.reader().Failf("%s: %s has no value: give one, or leave the parameter out", outcome, f.Name)
 		}
 	}

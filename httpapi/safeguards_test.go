@@ -81,7 +81,7 @@ func TestNoChangeIgnoresASafeguard(t *testing.T) {
 				before := len(r.Proposer.Commands())
 				got := r.root(row.Method, path+"?"+safeguard, "")
 				previewed := got.status == 200 && got.data()["looked_at"] != nil
-				if len(r.Proposer.Commands()) != before || !previewed && got.status != 400 && got.status != 415 {
+				if len(r.Proposer.Commands()) != before || (!previewed && got.status != 400 && got.status != 415) {
 					t.Errorf("%s %s?%s: got %d %s, want a preview or a refusal", row.Method, path, safeguard, got.status, got.text)
 				}
 			}

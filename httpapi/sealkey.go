@@ -81,7 +81,7 @@ func (h *sealKeyHandlers) sealKey(c *call) (response, error) {
 	change, storage := status.Change, h.keys.Storage(c.ctx)
 	for _, m := range members {
 		shown.Members = append(shown.Members, client.SealKeyMember{NodeID: m.ID, Answered: m.Answered, Keys: append([]string{}, m.Keys...),
-			Cleared: m.Answered && (change.ID == 0 || change.Clear != 0 && m.Cleared == change.Clear),
+			Cleared: m.Answered && (change.ID == 0 || (change.Clear != 0 && m.Cleared == change.Clear)),
 			Wrapped: storage[m.ID].Wrapped, Sources: storage[m.ID].Sources})
 	}
 	return response{data: shown, warnings: status.Warnings, mountType: systemType}, nil

@@ -79,7 +79,7 @@ func excepts(rule string, r *seamRoute, used map[int]bool) bool {
 		method, path, _ := strings.Cut(e.route, " ")
 		prefix, wide := strings.CutSuffix(path, "*")
 		if strings.HasPrefix(rule, e.rule) && (method == "*" || method == r.Method) &&
-			(r.Pattern == path || wide && strings.HasPrefix(r.Pattern, prefix)) {
+			(r.Pattern == path || (wide && strings.HasPrefix(r.Pattern, prefix))) {
 			used[i] = true
 			return true
 		}
@@ -105,7 +105,7 @@ func TestT5_EveryRouteByEveryWayInObeysEveryRule(t *testing.T) {
 			for k, rule := range rules {
 				var plain string
 				for i, way := range waysIn {
-					if !way.leadsTo(r) || r.RootOnly && way.ns != "" && rule.name != "namespace" {
+					if !way.leadsTo(r) || (r.RootOnly && way.ns != "" && rule.name != "namespace") {
 						continue
 					}
 					if i > 0 && (n+k+i)%stride != 0 {
@@ -232,7 +232,7 @@ func overQuota(got reply) bool {
 
 // verdict says whether access control has refused a request.
 func verdict(got reply) string {
-	if isDenied(got) || slices.Contains(got.errors(), badWrapping) && got.status == http.StatusBadRequest {
+	if isDenied(got) || (slices.Contains(got.errors(), badWrapping) && got.status == http.StatusBadRequest) {
 		return "refused"
 	}
 	return "admitted"

@@ -390,7 +390,7 @@ func (w *seamWorld) sample(row httpapi.Row, rows []httpapi.Row) *seamRoute {
 	}
 	given, found := seamSamples[row.Method+" "+row.Pattern]
 	for key, sample := range seamSamples {
-		if !found && (key == row.Pattern || strings.HasSuffix(key, "/") && strings.HasPrefix(row.Pattern, key)) {
+		if !found && (key == row.Pattern || (strings.HasSuffix(key, "/") && strings.HasPrefix(row.Pattern, key))) {
 			given = sample
 		}
 	}

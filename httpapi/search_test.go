@@ -139,7 +139,7 @@ func TestSearchPages(t *testing.T) {
 		r, _ := newSearchRig(t)
 		for _, order := range []string{"id", "-id", "issue_time", "-issue_time", "expire_time", "-expire_time"} {
 			all, paged, after := r.root("GET", "sys/leases/search?fields=id&sort="+order, "").data()["leases"], []any{}, ""
-			for pages := 0; pages == 0 || after != "" && pages < 20; pages++ {
+			for pages := 0; pages == 0 || (after != "" && pages < 20); pages++ {
 				d := r.root("GET", "sys/leases/search?fields=id&limit=2&sort="+order+"&after="+url.QueryEscape(after), "").data()
 				paged = append(paged, d["leases"].([]any)...)
 				after, _ = d["next"].(string)

@@ -49,7 +49,7 @@ func TestT5_EveryPathByEveryTokenInEverySpelling(t *testing.T) {
 // refused reports whether the response is a refusal. Without a valid token, the routes that unwrap responses return an
 // error about the wrapping token.
 func (c *cell) refused(b *bearer, got reply) bool {
-	return isDenied(got) || b.invalid && c.opens && got.status == 400 && got.errors()[0] == badWrapping
+	return isDenied(got) || (b.invalid && c.opens && got.status == 400 && got.errors()[0] == badWrapping)
 }
 
 // checkRefusal checks that a caller without a valid token gets no information, and that others see the path that was refused.
@@ -65,7 +65,7 @@ func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 		}
 	default:
 		want(m.t, b.name, got, 403, multi("permission denied"))
-		if len(list) != 2 || list[1] == "invalid token" || b.rule != nil && !strings.Contains(list[1], c.path) {
+		if len(list) != 2 || list[1] == "invalid token" || (b.rule != nil && !strings.Contains(list[1], c.path)) {
 			m.t.Errorf("token %q: got %q, want a second text that names the path", b.name, list)
 		}
 	}
@@ -96,7 +96,7 @@ func TestT5_EveryPathInANamespace(t *testing.T) {
 				} {
 					got := send(b, form[0], form[1])
 					asked++
-					if got.status != plain.status || isDenied(got) && got.text != plain.text {
+					if got.status != plain.status || (isDenied(got) && got.text != plain.text) {
 						t.Errorf("token %q, %s in %q: got %d %s, want %d %s",
 							b.name, form[1], form[0], got.status, got.text, plain.status, plain.text)
 					}

@@ -54,7 +54,7 @@ func (r *rig) tokenIn(got reply) string {
 // wantWrites checks a write, and what the three paths for capabilities say about it.
 func (r *rig) wantWrites(what, token, path string, allowed bool, in ...func(*http.Request)) {
 	r.t.Helper()
-	if got := r.call("PUT", path, token, `{"v":"1"}`, in...); allowed && got.status != 204 || !allowed && !isDenied(got) {
+	if got := r.call("PUT", path, token, `{"v":"1"}`, in...); (allowed && got.status != 204) || (!allowed && !isDenied(got)) {
 		r.t.Errorf("%s: writing %s: got %d %s, want allowed %v", what, path, got.status, got.text, allowed)
 	}
 	asked := `{"path":"` + path + `"`
@@ -111,7 +111,7 @@ func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 			r.wantWrites("a + with "+allow, plus, "kv/any/x", allow == "wildcards")
 			for _, path := range []string{"sys/policies/acl/team", "sys/policy/team"} {
 				got := r.root("GET", path, "")
-				if !strings.Contains(got.text, field) || allow == "" && strings.Contains(got.text, "allow_") {
+				if !strings.Contains(got.text, field) || (allow == "" && strings.Contains(got.text, "allow_")) {
 					t.Errorf("%s: got %s, want %q", path, got.text, field)
 				}
 			}

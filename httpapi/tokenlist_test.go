@@ -70,7 +70,7 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 						break
 					}
 					keys, _ := a.data()["keys"].([]any)
-					if a.status != 200 || len(keys) == 0 || limit > 0 && len(keys) > limit {
+					if a.status != 200 || len(keys) == 0 || (limit > 0 && len(keys) > limit) {
 						t.Fatalf("namespace %q, limit %d: got %d %s", path, limit, a.status, a.text)
 					}
 					for _, k := range keys {

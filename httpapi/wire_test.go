@@ -222,7 +222,7 @@ func TestHeadersOfEveryAnswer(t *testing.T) {
 				}
 			}
 			id := got.header.Get("X-Leasehold-Request-Id")
-			if reported := got.str("request_id"); id == "" || reported != "" && reported != id {
+			if reported := got.str("request_id"); id == "" || (reported != "" && reported != id) {
 				t.Errorf("%s: got the request ID %q in the header, %q in the body", path, id, reported)
 			}
 		}

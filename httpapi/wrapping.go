@@ -25,7 +25,7 @@ func (c *call) readWrapping() error {
 	if ttl == 0 && strings.ContainsAny(text, "123456789") {
 		ttl = time.Second // a shorter time must not lead to an unwrapped response
 	}
-	if c.route == nil || c.route.where != thisNode && !c.route.unwraps {
+	if c.route == nil || (c.route.where != thisNode && !c.route.unwraps) {
 		c.wrapTTL = ttl
 	}
 	return nil

@@ -176,7 +176,7 @@ func TestWrappingTTLsOfPolicies(t *testing.T) {
 				{"LIST", "sys/policies/acl"}, {"GET", "sys/policies/acl?list=1"},
 			} {
 				got := r.call(q[0], q[1], token, "", wrapFor(c.ttl))
-				if isDenied(got) == c.allowed || c.allowed && got.status != 200 {
+				if isDenied(got) == c.allowed || (c.allowed && got.status != 200) {
 					t.Errorf("%s %s with %q for %q: got %d %s, want allowed: %t",
 						q[0], q[1], c.bounds, c.ttl, got.status, got.text, c.allowed)
 				}

@@ -69,7 +69,7 @@ func TestS20_ACallerThatLeftFindsItsIntentOpen(t *testing.T) {
 			w.Clock.Advance(lessor.DefaultIntentDeadline)
 			w.Settle()
 			checkNoOrphans(t, w)
-			if living := len(w.Fake.Living()); living != 1 && returns || living != 0 && !returns {
+			if living := len(w.Fake.Living()); (living != 1 && returns) || (living != 0 && !returns) {
 				t.Errorf("%d live at the target", living)
 			}
 			if _, err := w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil)); err != nil {

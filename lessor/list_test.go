@@ -126,7 +126,7 @@ func pages(t *testing.T, w *lessortest.World, dir, after string, limit int) []st
 	var all []string
 	for {
 		keys, more, err := w.Lessor.List("", dir, after, limit)
-		if err != nil || len(keys) > limit || more && len(keys) != limit {
+		if err != nil || len(keys) > limit || (more && len(keys) != limit) {
 			t.Fatalf("list %q after %q: got %d keys, more %v, %v; limit %d", dir, after, len(keys), more, err, limit)
 		}
 		all = append(all, keys...)

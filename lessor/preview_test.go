@@ -37,7 +37,7 @@ func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
 	w.OpenBreaker(t, db, "dead")
 	for prefix, want := range map[string]int{"db/creds/well": 0, "db/creds/dead": 1, "db": 1} {
 		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now())
-		if err != nil || p.Leases == 0 || len(p.Waiting) != want || want > 0 && p.Waiting[0].Down.Connection != "dead" {
+		if err != nil || p.Leases == 0 || len(p.Waiting) != want || (want > 0 && p.Waiting[0].Down.Connection != "dead") {
 			t.Errorf("%s: got %+v %v, want %d mounts that wait for the dead server", prefix, p, err, want)
 		}
 	}

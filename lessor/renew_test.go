@@ -49,7 +49,7 @@ func TestRenewArithmetic(t *testing.T) {
 				if got := le.Remaining(w.Clock.Now()); got != tt.want || le.LastRenewal != w.Clock.Now() || le.Generation != 1 {
 					t.Errorf("got %s, lease %+v; want %s", got, le, tt.want)
 				}
-				if tt.warning == "" && len(warnings) > 0 || tt.warning != "" && (len(warnings) != 1 || warnings[0] != tt.warning) {
+				if (tt.warning == "" && len(warnings) > 0) || (tt.warning != "" && (len(warnings) != 1 || warnings[0] != tt.warning)) {
 					t.Errorf("got warnings %q, want %q", warnings, tt.warning)
 				}
 				if mountType == "fake" {

@@ -56,7 +56,7 @@ func TestTheWholeChainIsWatched(t *testing.T) {
 		}
 		var log strings.Builder
 		all.watched[1].warnOfEnd(slog.New(slog.NewTextHandler(&log, nil)))
-		if got := log.String(); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := log.String(); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got the log %q, want %q", ending, got, want)
 		}
 		if end := all.endOf(all.api); end.Equal(now.Add(29*day)) != (want != "") || !end.Equal(all.firstEnd()) {

@@ -91,7 +91,7 @@ func (w *watchedCert) consider(candidate candidateCert, log *slog.Logger, reques
 	leaf := w.Certificate().Leaf
 	log = log.With("setting", w.setting, "serial", fmt.Sprintf("%X", leaf.SerialNumber.Bytes()), "ends", leaf.NotAfter)
 	switch {
-	case candidate.err != nil && (requested || !candidate.changed && !w.logged):
+	case candidate.err != nil && (requested || (!candidate.changed && !w.logged)):
 		w.logged = true
 		log.Error("a certificate was not replaced: the previous one stays in use", "err", candidate.err)
 	case candidate.err != nil:

@@ -20,7 +20,7 @@ func (n *Node) enableDevMount(ctx context.Context) error {
 		if err == nil {
 			_, err = n.core.Mounts.Enable(ctx, mounts.Request{Path: devMount, Type: all.DemoType, Description: "for a first look"})
 		}
-		if code := lease.CodeOf(err); err == nil || code != 0 && code != lease.Unavailable {
+		if code := lease.CodeOf(err); err == nil || (code != 0 && code != lease.Unavailable) {
 			return err
 		}
 		if err := sleep.For(ctx, 5*time.Millisecond); err != nil {

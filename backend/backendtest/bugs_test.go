@@ -230,7 +230,7 @@ func second(b *fake.Backend) func(context.Context, *backend.Intent) (*backend.Cr
 	return func(ctx context.Context, in *backend.Intent) (*backend.Created, error) {
 		fixtures := slices.Contains(b.Living(), in.ExternalName)
 		made, err := b.Create(ctx, in)
-		if fixtures || err == nil && made.Data["password"] != "secret-1-of-"+in.ExternalName {
+		if fixtures || (err == nil && made.Data["password"] != "secret-1-of-"+in.ExternalName) {
 			b.Add(in.ExternalName+"-2", time.Time{})
 		}
 		return made, err

@@ -16,7 +16,7 @@ func testLastCall(r *rig) {
 	want := func(what, result string) {
 		r.Helper()
 		last, _ := r.calls.Last(observedMount)
-		if recorded := last.Time != before.Time; recorded != (result != "") || recorded && last.Result != result {
+		if recorded := last.Time != before.Time; recorded != (result != "") || (recorded && last.Result != result) {
 			r.Errorf("%s: got the last call %+v after %+v, want a new one with the result %q", what, last, before, result)
 		}
 		before = last

@@ -82,7 +82,7 @@ func (s *storeTest) wantNone(key string) {
 // swap checks the outcome of a CompareAndSwap.
 func (s *storeTest) swap(key string, seen backend.Version, value []byte, want error) {
 	s.Helper()
-	if err := s.CompareAndSwap(background, key, seen, value, 0); !errors.Is(err, want) || want == nil && err != nil {
+	if err := s.CompareAndSwap(background, key, seen, value, 0); !errors.Is(err, want) || (want == nil && err != nil) {
 		s.Errorf("swap %q for %q: got %v, want %v", key, value, err, want)
 	}
 }

@@ -56,7 +56,7 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 }
 
 func isAboutSize(err *lease.Error) bool {
-	return err.Code == lease.TooLarge || err.Code == lease.Invalid && sizeLimit.MatchString(err.Error())
+	return err.Code == lease.TooLarge || (err.Code == lease.Invalid && sizeLimit.MatchString(err.Error()))
 }
 
 // offline is a dial.Dialer that reaches nothing.

@@ -210,7 +210,7 @@ func mountKeys(call Call) []string {
 // match returns the first fault that matches the call. It is a copy, since the stored fault counts its calls.
 func (b *Backend) match(call Call) *Fault {
 	for _, f := range b.faults {
-		if f.Action != "" && f.Action != call.Action || f.Name != "" && f.Name != call.ExternalName {
+		if (f.Action != "" && f.Action != call.Action) || (f.Name != "" && f.Name != call.ExternalName) {
 			continue
 		}
 		struck := *f

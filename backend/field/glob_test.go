@@ -36,7 +36,7 @@ func TestGlobsAreSetsOfTexts(t *testing.T) {
 		for _, q := range patterns {
 			meets, within := false, true
 			for i := range texts {
-				meets = meets || fits[p][i] && fits[q][i]
+				meets = meets || (fits[p][i] && fits[q][i])
 				within = within && (!fits[p][i] || fits[q][i])
 			}
 			if got := field.Glob(p).Overlaps(q); got != meets {

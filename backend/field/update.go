@@ -11,7 +11,7 @@ type storable interface {
 // Null, or else the zero value; it changes nothing if Null is Unchanged. The Reader must have a table, and Update panics if T is not
 // the type of the field's Kind.
 func Update[T storable](in *Reader, name string, to *T) {
-	if !in.Has(name) || in.Raw(name) == nil && in.Field(name).Null == Unchanged {
+	if !in.Has(name) || (in.Raw(name) == nil && in.Field(name).Null == Unchanged) {
 		return
 	}
 	*to = read[T](in, name, nil)

@@ -273,7 +273,7 @@ func FuzzRead(f *testing.F) {
 		if err := read(&p, params, allOld...); err != nil {
 			return
 		}
-		if p.TTL < 0 || p.MaxTTL < 0 || p.MaxTTL > 0 && p.TTL > p.MaxTTL || p.Period < 0 || p.ExplicitMaxTTL < 0 || p.NumUses < 0 {
+		if p.TTL < 0 || p.MaxTTL < 0 || (p.MaxTTL > 0 && p.TTL > p.MaxTTL) || p.Period < 0 || p.ExplicitMaxTTL < 0 || p.NumUses < 0 {
 			t.Errorf("%s: accepted %+v", body, p)
 		}
 		if !slices.IsSorted(p.Policies) || len(slices.Compact(slices.Clone(p.Policies))) != len(p.Policies) ||
@@ -289,7 +289,7 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("%s: stored as %s, read back as %+v, %v", body, stored, back, err)
 		}
 		shown, err := json.Marshal(p.Data())
-		if err != nil || strings.Contains(string(shown), "null") && !strings.Contains(string(body), "null") {
+		if err != nil || (strings.Contains(string(shown), "null") && !strings.Contains(string(body), "null")) {
 			t.Errorf("%s: shown as %s, %v", body, shown, err)
 		}
 		var again tokenparams.Params

@@ -47,7 +47,7 @@ func TestNotesSurviveAPowerCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		written, err := os.ReadFile(filepath.Join(dir, "notes"))
-		if err != nil || i > 0 && len(written) != len(old) {
+		if err != nil || (i > 0 && len(written) != len(old)) {
 			t.Fatalf("the file has %d bytes after %d (%v)", len(written), len(old), err)
 		}
 		for range 10 {

@@ -94,7 +94,7 @@ var errElements = errors.New("its elements are damaged")
 // elements checks the elements of a page, and the pages to which they refer.
 func (c *pageCheck) elements(page, from, to []byte) error {
 	kind, count := binary.LittleEndian.Uint16(page[8:]), uint64(binary.LittleEndian.Uint16(page[10:]))
-	if kind != branchPage && kind != leafPage || kind == branchPage && count == 0 || pageHeader+count*elementSize > uint64(len(page)) {
+	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) || pageHeader+count*elementSize > uint64(len(page)) {
 		return errElements
 	}
 	// Keys and values follow the elements without a gap, and then zeros. A count that is too low would hide entries.
@@ -118,8 +118,8 @@ func (c *pageCheck) elements(page, from, to []byte) error {
 		}
 		next += key + value
 		keys[i] = page[start : start+key]
-		if bytes.Compare(keys[i], from) < 0 || to != nil && bytes.Compare(keys[i], to) >= 0 ||
-			i > 0 && bytes.Compare(keys[i-1], keys[i]) >= 0 {
+		if bytes.Compare(keys[i], from) < 0 || (to != nil && bytes.Compare(keys[i], to) >= 0) ||
+			(i > 0 && bytes.Compare(keys[i-1], keys[i]) >= 0) {
 			return errors.New("its keys are not in order")
 		}
 		switch {

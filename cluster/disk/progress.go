@@ -118,6 +118,6 @@ type Report struct {
 // Behind reports whether a disk has lost something since it was seen. Starts and terms are compared within one count only: a new
 // count begins when the cluster has accepted the loss.
 func (d Report) Behind(seen Report) bool {
-	earlierStart := d.Starts < seen.Starts || d.Starts == seen.Starts && d.StartID != seen.StartID
-	return d.Index < seen.Index || d.CountID == seen.CountID && (earlierStart || d.Term < seen.Term)
+	earlierStart := d.Starts < seen.Starts || (d.Starts == seen.Starts && d.StartID != seen.StartID)
+	return d.Index < seen.Index || (d.CountID == seen.CountID && (earlierStart || d.Term < seen.Term))
 }

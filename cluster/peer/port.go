@@ -83,7 +83,7 @@ func Listen(ctx context.Context, cfg Config) (*Port, error) {
 		addr = l.Addr().String()
 	}
 	if host, _, err := net.SplitHostPort(addr); err == nil {
-		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
 			l.Close()
 			return nil, fmt.Errorf("peer address %q cannot be advertised to others: set one", addr)
 		}
@@ -166,7 +166,7 @@ func (p *Port) sort(raw *trackedConn) {
 		return
 	}
 	known, proto, err := p.acceptIntroduction(conn, first[0])
-	if err != nil || useOf(proto) != useOf(first[0]) && !p.assign(raw, useOf(proto)) {
+	if err != nil || (useOf(proto) != useOf(first[0]) && !p.assign(raw, useOf(proto))) {
 		if err != nil {
 			p.refused.accepting(conn.RemoteAddr(), err)
 		}

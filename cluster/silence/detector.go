@@ -111,7 +111,7 @@ func (d *Detector) learn(s Sample) {
 	// Raft notices a gap only after one to two time-outs, so a leader can survive a shorter one.
 	outage := late+Interval >= d.timeout || gap >= 2*d.timeout
 	// A leader that stalls for so long has failed. If it was not replaced for it, its followers have learned the gap.
-	outage = outage || d.last.Leads && gap >= MinLimit
+	outage = outage || (d.last.Leads && gap >= MinLimit)
 	elected := s.Leader == "" || s.Leader != d.last.Leader || s.Term != d.last.Term
 	if !outage && !d.last.At.Before(d.settled) {
 		d.late = max(fade(d.late, passed, lateHalfLife), float64(late))

@@ -189,7 +189,7 @@ func retryStale(call func() error) error {
 	for kept := transportPool; ; kept-- {
 		err := call()
 		var network net.Error
-		if err == nil || kept == 0 || errors.As(err, &network) && network.Timeout() {
+		if err == nil || kept == 0 || (errors.As(err, &network) && network.Timeout()) {
 			return err
 		}
 	}

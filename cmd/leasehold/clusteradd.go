@@ -121,7 +121,7 @@ func (n *newNode) clusterFor(m member) (c *newCluster, err error) {
 		n.warnOfPlainKeys()
 	}
 	peerCert := model.config.ClusterTLS.CertFile
-	if slices.ContainsFunc(n.members, liveMember.hasOwnAPICert) || peerCert != "" && peerCert != model.config.Listener.TLSCertFile {
+	if slices.ContainsFunc(n.members, liveMember.hasOwnAPICert) || (peerCert != "" && peerCert != model.config.Listener.TLSCertFile) {
 		warnf(n.cmd, "other nodes serve their API with a separate certificate: get one for %s from its issuer, "+
 			"and name it in listener.tls_cert_file and tls_key_file", m.ID)
 	}
@@ -159,7 +159,7 @@ func (n *newNode) makeRoom(c *newCluster, m member, files map[string][]byte) (fr
 func (n *newNode) isCurrent(f nodeFolder, c *newCluster, files map[string][]byte) bool {
 	for name, text := range files {
 		old, err := os.ReadFile(filepath.Join(f.path, name))
-		if own := name == "leasehold.hcl" || strings.HasPrefix(name, "tls/node"); err != nil || !own && !bytes.Equal(old, text) {
+		if own := name == "leasehold.hcl" || strings.HasPrefix(name, "tls/node"); err != nil || (!own && !bytes.Equal(old, text)) {
 			return false
 		}
 	}
@@ -171,7 +171,7 @@ func (n *newNode) isCurrent(f nodeFolder, c *newCluster, files map[string][]byte
 	lacksMember := func(m member) bool {
 		return !slices.ContainsFunc(f.config.Gossip.RetryJoin, func(address string) bool { return hostOf(address) == m.Host })
 	}
-	if slices.ContainsFunc(c.names, lacksName) || n.api != nil && slices.ContainsFunc(c.Members, lacksMember) {
+	if slices.ContainsFunc(c.names, lacksName) || (n.api != nil && slices.ContainsFunc(c.Members, lacksMember)) {
 		return false
 	}
 	if (f.config.Seal.KeyFile != "") != c.HasKeyFile() {
@@ -179,5 +179,5 @@ func (n *newNode) isCurrent(f nodeFolder, c *newCluster, files map[string][]byte
 	}
 	// A folder that was corrected by hand may be closer to the members than a new one.
 	closer := len(n.differences(c.Shared.config())) - len(n.differences(f.config))
-	return closer > 0 || closer == 0 && c.Shared.allIn(f.config)
+	return closer > 0 || (closer == 0 && c.Shared.allIn(f.config))
 }

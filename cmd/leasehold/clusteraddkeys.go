@@ -21,8 +21,8 @@ func (n *newNode) sealKeyFile(settings sharedSettings) ([]byte, error) {
 	}
 	status, err := n.api.SealKeyStatus(n.cmd.Context())
 	keyFile, reported := n.running["seal.key_file"]
-	wrapped := reported && keyFile == "" ||
-		err == nil && slices.ContainsFunc(status.Data.Members, func(m client.SealKeyMember) bool { return m.Wrapped })
+	wrapped := (reported && keyFile == "") ||
+		(err == nil && slices.ContainsFunc(status.Data.Members, func(m client.SealKeyMember) bool { return m.Wrapped }))
 	switch {
 	case wrapped && !slices.ContainsFunc([]string{"seal.awskms", "seal.transit", "seal.command"}, settings.hasBlock):
 		return nil, fmt.Errorf("the members get the seal key from a source that no configuration in %s names: %s", n.dir, n.updateHint())

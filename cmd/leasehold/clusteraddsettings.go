@@ -112,7 +112,7 @@ func (values sharedSettings) adopt(key, text string) bool {
 	s, found := config.Find(key)
 	block, _ := config.SplitKey(key)
 	if !found || sharingOf[key] == notCopied || text == config.IsSet || slices.Contains(abbreviated, key) ||
-		optionalBlocks[block] != "" && !values.hasBlock(block) {
+		(optionalBlocks[block] != "" && !values.hasBlock(block)) {
 		return false
 	}
 	switch s.Field(new(config.Config)).(type) {

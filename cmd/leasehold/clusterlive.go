@@ -85,7 +85,7 @@ func askMembers(ctx context.Context, conn *kit.Connection, stored []storedCert) 
 
 // belongsWith reports whether a stored certificate is from the member's cluster.
 func (m liveMember) belongsWith(s storedCert) bool {
-	return s.node == m.ID && s.chain[0].VerifyHostname(m.Host) == nil || slices.ContainsFunc(s.trusted, m.trusts)
+	return (s.node == m.ID && s.chain[0].VerifyHostname(m.Host) == nil) || slices.ContainsFunc(s.trusted, m.trusts)
 }
 
 func (m liveMember) trusts(ca *x509.Certificate) bool {

@@ -131,7 +131,7 @@ func TestBreaksAreFound(t *testing.T) {
 		is := offer{}
 		is.addRoutes(t, strings.Replace(released, c.old, c.new, 1))
 		got := is.breaks(parseOffer(was.String()))
-		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want) {
+		if (c.want == "" && len(got) > 0) || (c.want != "" && !slices.Contains(got, c.want)) {
 			t.Errorf("with %s for %s: got %q, want %q", c.new, c.old, got, c.want)
 		}
 	}

@@ -34,7 +34,7 @@ func TestExamplesParse(t *testing.T) {
 			text, code := helpOf(t, call)
 			// An unknown subcommand gets the help of its group. Only "lock" has both arguments and subcommands.
 			group := groupFooter.FindStringSubmatch(text)
-			if code != 0 || group != nil && group[1] != "lock" && group[1] != strings.Join(call, " ") {
+			if code != 0 || (group != nil && group[1] != "lock" && group[1] != strings.Join(call, " ")) {
 				t.Errorf("leasehold %s: exit code %d\n%s", strings.Join(call, " "), code, text)
 			}
 		}

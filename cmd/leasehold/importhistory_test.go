@@ -136,7 +136,7 @@ func harm(before, after secretHistory, overwrite bool, warnings []string) string
 				return strings.Contains(w, "-overwrite "+verb) && strings.Contains(w, fmt.Sprintf("app (version %d)", n))
 			})
 		}
-		if !named("drops") && (!after.kept[n] || after.readable[n] != before.readable[n] && !named("deletes")) {
+		if !named("drops") && (!after.kept[n] || (after.readable[n] != before.readable[n] && !named("deletes"))) {
 			return fmt.Sprintf("version %d is lost or changed", n)
 		}
 	}

@@ -110,7 +110,7 @@ func (x *Index) Add(e *Entry) {
 // Replace gives e a new value of its lease, and moves it if necessary.
 func (x *Index) Replace(e *Entry, l *lease.Lease) {
 	was, due := e.Lease.Due(), l.Due()
-	if placeOf(e.Lease) == placeOf(l) && (was == due || due != 0 && was.Second() == due.Second() && x.inBucket(e)) {
+	if placeOf(e.Lease) == placeOf(l) && (was == due || (due != 0 && was.Second() == due.Second() && x.inBucket(e))) {
 		e.Lease = l
 		return
 	}
@@ -252,7 +252,7 @@ func (x *Index) Scan(place Place, key lease.Endpoint, now lease.Time, fn func(*l
 func (x *Index) Ascend(place Place, key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
 	if s := x.sets[place].get(key); s != nil {
 		s.Ascend(position(from, after), func(e item) bool {
-			return e.key == from && e.Lease.ID == after || fn(e.Lease)
+			return (e.key == from && e.Lease.ID == after) || fn(e.Lease)
 		})
 	}
 }

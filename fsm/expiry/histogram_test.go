@@ -86,7 +86,7 @@ func compare(t *testing.T, got *Histogram, want map[int64]int, at int64) {
 // checkNode returns the sum below a node, and checks that the node is neither too large nor holds anything empty.
 func checkNode(t *testing.T, n *node) (sum int) {
 	t.Helper()
-	if len(n.buckets) > 0 && len(n.children) > 0 || n.size() == 0 || n.size() > maxWidth {
+	if (len(n.buckets) > 0 && len(n.children) > 0) || n.size() == 0 || n.size() > maxWidth {
 		t.Fatalf("a node of %d buckets and %d children", len(n.buckets), len(n.children))
 	}
 	for _, m := range n.buckets {

@@ -50,7 +50,7 @@ func TestKeysWithOneHashAtTheEndOfATable(t *testing.T) {
 	}
 	one.free(minSlots - 1)
 	for key, want := range map[string]bool{"a": false, "b": true, "c": true} {
-		if i, found := one.find(last, key); found != want || found && one.values[i].key != key {
+		if i, found := one.find(last, key); found != want || (found && one.values[i].key != key) {
 			t.Errorf("%s: found is %t in slot %d, want %t", key, found, i, want)
 		}
 	}

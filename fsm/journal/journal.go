@@ -127,7 +127,7 @@ func (j *Journal) Parts(number uint64) []Part {
 
 // Load adds a part that All returned. The parts must come in order. It returns an error if the data cannot be read.
 func (j *Journal) Load(p Part) error {
-	if p.First == 0 || len(j.chunks) > 0 && p.First != j.next {
+	if p.First == 0 || (len(j.chunks) > 0 && p.First != j.next) {
 		return fmt.Errorf("the journal continues with record %d instead of %d", p.First, j.next)
 	}
 	if p.Records == 0 && len(p.Data) == 0 {

@@ -44,7 +44,7 @@ func EngineHelp(engine, path string, fields func(method string) *field.Table) st
 	lines := make(map[string][]MethodHelp)
 	for i := range engineRoutes {
 		e := &engineRoutes[i]
-		if e.engine != engine || path != "" && !matchesTemplate(e.path, path) {
+		if e.engine != engine || (path != "" && !matchesTemplate(e.path, path)) {
 			continue
 		}
 		shown := strings.TrimSuffix("{mount_path}/"+e.path, "/")

@@ -83,7 +83,7 @@ func (s *schemas) structure(t reflect.Type) object {
 	fields, required := object{}, []string{}
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if !f.IsExported() || name == "-" || f.Anonymous && name == "" {
+		if !f.IsExported() || name == "-" || (f.Anonymous && name == "") {
 			continue
 		}
 		if name == "" {

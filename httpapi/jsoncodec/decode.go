@@ -70,7 +70,7 @@ func (d *decoder) notAnObject() error {
 		kind = "string"
 	case c == 't' || c == 'f':
 		kind = "bool"
-	case c == '-' || c >= '0' && c <= '9':
+	case c == '-' || (c >= '0' && c <= '9'):
 		kind = "number"
 	default:
 		return d.invalid()
@@ -246,5 +246,5 @@ func (d *decoder) number() (any, error) {
 }
 
 func numberByte(c byte) bool {
-	return c >= '0' && c <= '9' || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E'
+	return (c >= '0' && c <= '9') || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E'
 }

@@ -100,7 +100,7 @@ func (x *Index) exempted(r Request) bool {
 
 // Find returns the rules that must all allow a request: the most specific one, and those that are additive.
 func (x *Index) Find(r Request) []*fsm.Quota {
-	if x.exempted(r) || r.Canonical != "" && x.exempted(Request{Namespace: r.Namespace, FullPath: r.Canonical}) {
+	if x.exempted(r) || (r.Canonical != "" && x.exempted(Request{Namespace: r.Namespace, FullPath: r.Canonical})) {
 		return nil
 	}
 	var found []*fsm.Quota
@@ -108,7 +108,7 @@ func (x *Index) Find(r Request) []*fsm.Quota {
 	look := func(at scope, below bool) {
 		specific := decided
 		for _, q := range x.rules[at] {
-			if below && !q.Inheritable || slices.Contains(found, q) {
+			if (below && !q.Inheritable) || slices.Contains(found, q) {
 				continue
 			}
 			if q.Additive || !specific {

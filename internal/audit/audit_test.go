@@ -211,7 +211,7 @@ func TestT14_NothingForgesALine(t *testing.T) {
 			t.Errorf("%d lines, want %d", got, want)
 		}
 		for _, c := range string(text) {
-			if c < ' ' && c != '\n' || c >= 0x7f && c <= 0xa0 || c == 0x2028 || c == 0x2029 || c == 0x202e || c == 0xfeff ||
+			if (c < ' ' && c != '\n') || (c >= 0x7f && c <= 0xa0) || c == 0x2028 || c == 0x2029 || c == 0x202e || c == 0xfeff ||
 				c == 0xfffd || c > 0xe0000 {
 				t.Fatalf("%U is in the log", c)
 			}

@@ -112,7 +112,7 @@ func (d *device) put(r *record) error {
 	switch {
 	case d.closed:
 		return errClosed
-	case len(d.queue) >= maxQueued || d.bytes+len(r.text) > maxQueuedBytes && len(d.queue) > 0:
+	case len(d.queue) >= maxQueued || (d.bytes+len(r.text) > maxQueuedBytes && len(d.queue) > 0):
 		return errQueueFull
 	}
 	d.queue = append(d.queue, r)

@@ -115,7 +115,7 @@ func (c *jsonHasher) value(b []byte, name string) []byte {
 		c.at++
 	}
 	word := c.in[start:c.at]
-	if c.hash != nil && secretNumbers[name] && len(word) > 0 && (word[0] == '-' || word[0] >= '0' && word[0] <= '9') {
+	if c.hash != nil && secretNumbers[name] && len(word) > 0 && (word[0] == '-' || (word[0] >= '0' && word[0] <= '9')) {
 		return c.hashed(b, string(word))
 	}
 	return append(b, word...)

@@ -302,7 +302,7 @@ func SplitAddr(addr string) (host string, ok bool) {
 
 func unspecified(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+	return host == "" || (ip != nil && ip.IsUnspecified())
 }
 
 func loopback(host string) bool {

@@ -108,7 +108,7 @@ func Default() Config {
 // well.
 func (c Config) JoinTokenRequired() bool {
 	host, _ := SplitAddr(c.Listener.ClusterAddress)
-	return c.RequireJoinToken == "true" || c.RequireJoinToken == "" && !loopback(host)
+	return c.RequireJoinToken == "true" || (c.RequireJoinToken == "" && !loopback(host))
 }
 
 // DataDir returns the directory of the node's data; "" if no data outlives the process.

@@ -133,7 +133,7 @@ func (c *checker) keyPair(id, secret string, a awsconfig.Access) {
 func (c *checker) serverURL(key, address string, seesKey bool) {
 	switch u, err := url.Parse(address); {
 	case address == "":
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https"):
 		c.fault(key, `is not a URL: expected something like "https://10.0.0.9:8200"`)
 	case seesKey && u.Scheme == "http" && !loopback(u.Hostname()):
 		c.fault(key, "is plain http, and the seal key could be read on the network: write https://")

@@ -60,7 +60,7 @@ func (t Transit) KeepToken(ctx context.Context, dialer dial.Dialer) (left time.D
 	if left == 0 && known {
 		left = time.Duration(*token.TTL) * time.Second
 	}
-	limited := known && (token.ExplicitMaxTTL > 0 || token.Period == 0 && token.Role == "") ||
+	limited := (known && (token.ExplicitMaxTTL > 0 || (token.Period == 0 && token.Role == ""))) ||
 		slices.ContainsFunc(renewal.Warnings, func(w string) bool { return strings.Contains(w, "TTL value is capped") })
 	replaced := t.DisableRenewal && t.TokenFile != "" // by another program, such as an agent
 	switch {

@@ -152,7 +152,7 @@ func (s *Store) wrapAll(ctx context.Context, st *state, fresh bool) (proved bool
 			st.put(withCopy(find(st.wrapped, st.keys[k].ID()), c))
 		}
 		st.failures[source.Name] = errs[i]
-		proved = proved || errs[i] == nil && !source.Offline
+		proved = proved || (errs[i] == nil && !source.Offline)
 	}
 	return proved
 }

@@ -80,7 +80,7 @@ func (st *state) loadAdded(loaded []seal.WrappedKey) {
 func (st *state) save() error {
 	text, _ := json.MarshalIndent(wrappedFile{fileFormat, st.wrapped}, "", "  ") // never fails for this type
 	text = append(text, '\n')
-	if present, err := os.ReadFile(st.WrappedFile); bytes.Equal(present, text) || len(st.wrapped) == 0 && errors.Is(err, fs.ErrNotExist) {
+	if present, err := os.ReadFile(st.WrappedFile); bytes.Equal(present, text) || (len(st.wrapped) == 0 && errors.Is(err, fs.ErrNotExist)) {
 		return nil
 	}
 	err := os.MkdirAll(filepath.Dir(st.WrappedFile), 0o700)

@@ -46,5 +46,5 @@ func (i *Identity) Meta() (meta map[string]string, except string) {
 
 // Equal reports whether two identities are the same. Either may be nil.
 func (i *Identity) Equal(other *Identity) bool {
-	return i == other || i != nil && other != nil && i.name == other.name && i.source == other.source && maps.Equal(i.meta, other.meta)
+	return i == other || (i != nil && other != nil && i.name == other.name && i.source == other.source && maps.Equal(i.meta, other.meta))
 }

@@ -162,7 +162,7 @@ func TestWordsOfTheAPI(t *testing.T) {
 		lease.SelectPrefix: "prefix", lease.SelectToken: "token", lease.SelectMount: "mount",
 		lease.SelectNamespace: "namespace", lease.SelectOwnerless: "ownerless", 0: "unknown", 200: "unknown",
 	} {
-		if got := kind.String(); got != want || seen[got] && got != "unknown" {
+		if got := kind.String(); got != want || (seen[got] && got != "unknown") {
 			t.Errorf("selector %d is called %q, want %q", kind, got, want)
 		}
 		seen[want] = true

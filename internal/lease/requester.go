@@ -53,7 +53,7 @@ func ParseNetwork(text string) (netip.Prefix, error) {
 
 // Within reports whether a lease ID is prefix or lies below it, by whole segments. The empty prefix contains everything.
 func Within(id, prefix string) bool {
-	return prefix == "" || strings.HasPrefix(id, prefix) && (len(id) == len(prefix) || id[len(prefix)] == '/')
+	return prefix == "" || (strings.HasPrefix(id, prefix) && (len(id) == len(prefix) || id[len(prefix)] == '/'))
 }
 
 // FoldsNames reports whether the mount at a path stores the names of roles and users in lower case, however they are written. All auth

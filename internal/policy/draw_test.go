@@ -167,7 +167,7 @@ func (ref reference) wrapsWithin(pattern string, ttl time.Duration) bool {
 			most = append(most, r.MaxWrap)
 		}
 	}
-	return (len(least) == 0 || ttl >= slices.Min(least)) && (len(most) == 0 || ttl > 0 && ttl <= slices.Min(most))
+	return (len(least) == 0 || ttl >= slices.Min(least)) && (len(most) == 0 || (ttl > 0 && ttl <= slices.Min(most)))
 }
 
 // badParameter returns the name of the parameter for which a request is refused, "" if there is none.
@@ -230,7 +230,7 @@ func among(values []any, got any, all bool) bool {
 			count++
 		}
 	}
-	return all && count == len(list) || !all && count > 0
+	return (all && count == len(list)) || (!all && count > 0)
 }
 
 // containsAll reports whether a value contains everything that is in a denied list or object.
@@ -244,7 +244,7 @@ func containsAll(denied, got any) bool {
 	case map[string]any:
 		object, _ := got.(map[string]any)
 		for name, d := range denied {
-			if e, there := object[name]; !there || !same(d, e) && !containsAll(d, e) {
+			if e, there := object[name]; !there || (!same(d, e) && !containsAll(d, e)) {
 				return false
 			}
 		}
@@ -257,8 +257,8 @@ func containsAll(denied, got any) bool {
 func same(rule, got any) bool {
 	r, g := strings.Trim(printValue(rule), `"`), strings.Trim(printValue(got), `"`)
 	if _, isText := rule.(string); isText && got != nil && g[0] != '[' {
-		return strings.HasPrefix(r, "*") && strings.HasSuffix(g, r[1:]) ||
-			strings.HasSuffix(r, "*") && strings.HasPrefix(g, r[:len(r)-1]) || r == g
+		return (strings.HasPrefix(r, "*") && strings.HasSuffix(g, r[1:])) ||
+			(strings.HasSuffix(r, "*") && strings.HasPrefix(g, r[:len(r)-1])) || r == g
 	}
 	if (rule == nil) != (got == nil) || (r[0] == '[') != (g[0] == '[') {
 		return false

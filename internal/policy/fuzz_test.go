@@ -27,11 +27,11 @@ func FuzzParse(f *testing.F) {
 		}
 		a := policy.NewACL(p)
 		for _, r := range p.Rules {
-			if strings.HasPrefix(r.Path, "/") || r.Capabilities.Has(policy.Deny) && r.Capabilities != policy.Deny {
+			if strings.HasPrefix(r.Path, "/") || (r.Capabilities.Has(policy.Deny) && r.Capabilities != policy.Deny) {
 				t.Errorf("Parse(%q): got rule %+v", text, r)
 			}
 			if strings.Contains(r.Path, "{{") {
-				if !p.Templated() || a.Reaches("") && len(a.Rules()) == 0 {
+				if !p.Templated() || (a.Reaches("") && len(a.Rules()) == 0) {
 					t.Errorf("Parse(%q): the template in %q was taken as text, or grants without a value", text, r.Path)
 				}
 				continue

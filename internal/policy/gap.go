@@ -113,7 +113,7 @@ func (s ends) follow(body []byte, path string, wildcards bool) (plus int, some b
 // literalLength returns the number of bytes from a position to the next gap or "+" segment.
 func literalLength(body []byte, from int) int {
 	for i := from; i < len(body); i++ {
-		if c := body[i]; c == narrowGap || c == wideGap || c == '+' && isSegment(body, i) {
+		if c := body[i]; c == narrowGap || c == wideGap || (c == '+' && isSegment(body, i)) {
 			return i - from
 		}
 	}

@@ -83,7 +83,7 @@ func (l *lexer) next() (token, error) {
 		return l.quoted()
 	case strings.HasPrefix(rest, "<<"):
 		return l.heredoc()
-	case c == '-' || c >= '0' && c <= '9':
+	case c == '-' || (c >= '0' && c <= '9'):
 		return l.number()
 	}
 	if n := identLength(rest); n > 0 {
@@ -126,7 +126,7 @@ func (l *lexer) skip() error {
 
 func identLength(s string) int {
 	for i, r := range s {
-		if r == '_' || unicode.IsLetter(r) || i > 0 && (r == '-' || r == '.' || unicode.IsDigit(r)) {
+		if r == '_' || unicode.IsLetter(r) || (i > 0 && (r == '-' || r == '.' || unicode.IsDigit(r))) {
 			continue
 		}
 		return i
@@ -159,7 +159,7 @@ func isNumber(s string) bool {
 		return n > 0
 	}
 	s = strings.TrimPrefix(s, "-")
-	if len(s) > 1 && s[0] == '0' && s[1] >= '0' && s[1] <= '9' || !digits() {
+	if (len(s) > 1 && s[0] == '0' && s[1] >= '0' && s[1] <= '9') || !digits() {
 		return false
 	}
 	if strings.HasPrefix(s, ".") {

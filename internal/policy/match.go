@@ -194,7 +194,7 @@ func (w *walk) through(t *segmentTree) {
 // none. wild is where the first "+" was used, -1 if none was. plus is the number of "+" so far.
 func (w *walk) visit(t *segmentTree, at, wild, plus int) {
 	if at > len(w.path) {
-		if !w.bare || t.exact != nil && t.exact.mentionsList() {
+		if !w.bare || (t.exact != nil && t.exact.mentionsList()) {
 			w.consider(t.exact)
 		}
 		return
@@ -232,5 +232,5 @@ func (w *walk) consider(r *rule) {
 // Without this check, a path of k segments could take 2^k steps.
 func (w *walk) cannotOutrank(wild, plus int) bool {
 	b := w.best
-	return b != nil && (b.wild > wild || b.wild == wild && !b.glob && b.plus < plus)
+	return b != nil && (b.wild > wild || (b.wild == wild && !b.glob && b.plus < plus))
 }

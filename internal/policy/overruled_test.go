@@ -26,7 +26,7 @@ path "a/+/b/*" { policy = "read" }`: `path "a/+/b/+/c*" on line 1 denies nothing
 		`path "secret/+/*" { policy = "read" } path "secret/+/private/*" { policy = "deny" }`: "",
 	} {
 		got := mustParse(t, text).Overruled()
-		if want == "" && len(got) != 0 || want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want)) {
+		if (want == "" && len(got) != 0) || (want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want))) {
 			t.Errorf("%s:\n got %q\nwant %q", text, got, want)
 		}
 	}

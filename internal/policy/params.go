@@ -37,7 +37,7 @@ func (c *constraints) add(r *Rule) {
 }
 
 func shorter(a, b time.Duration) time.Duration {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a
@@ -225,7 +225,7 @@ func everyValue(name string, allowed []any, got any, in Reading) bool {
 	var single []any // the possible entries of a list
 	for _, written := range allowed {
 		read := in.Value(name, written)
-		if matches(read, got) || !isList && matches(written, got) {
+		if matches(read, got) || (!isList && matches(written, got)) {
 			return true
 		}
 		if _, whole := written.([]any); whole {

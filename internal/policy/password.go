@@ -76,7 +76,7 @@ func (p *Password) Alphabet() string { return string(p.alphabet) }
 // addRules adds the rules of one "rule" item: `rule "charset" {...}`, or in JSON {"rule": {"charset": {...}}}, where each object may
 // be a list of objects.
 func (p *Password) addRules(labels []string, v value) error {
-	if len(labels) > 1 || len(labels) == 1 && labels[0] != "charset" {
+	if len(labels) > 1 || (len(labels) == 1 && labels[0] != "charset") {
 		return fmt.Errorf(`unknown rule %q on line %d: there is only rule "charset"`, shorten(labels[len(labels)-1]), v.line)
 	}
 	switch is := v.is.(type) {

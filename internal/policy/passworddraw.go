@@ -89,7 +89,7 @@ func (c *passwordCounts) count(r remainder) *big.Int {
 		later = c.groups[r.group].later
 	}
 	for i, need := range r.needs {
-		if int(need) > r.length || need > 0 && later&(1<<i) == 0 {
+		if int(need) > r.length || (need > 0 && later&(1<<i) == 0) {
 			return new(big.Int)
 		}
 	}

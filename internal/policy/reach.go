@@ -91,7 +91,7 @@ func (r *reach) anyGranted(path string) bool {
 	if r.left -= len(path) + 16; r.left < 0 {
 		return false
 	}
-	return r.a.applying(path, true).grants() || !strings.HasSuffix(path, "/") && r.a.applying(path, false).grants()
+	return r.a.applying(path, true).grants() || (!strings.HasSuffix(path, "/") && r.a.applying(path, false).grants())
 }
 
 // grantedBelow reports whether anything is granted on path, or on path with further segments that no pattern contains
@@ -145,7 +145,7 @@ func (r *reach) searchTree(t *segmentTree, path string) bool {
 	}
 	try := func(child *segmentTree, segment string) bool {
 		here := path + segment
-		return child.exact.grants() && r.anyGranted(here) || r.searchTree(child, here+"/")
+		return (child.exact.grants() && r.anyGranted(here)) || r.searchTree(child, here+"/")
 	}
 	for segment, child := range t.literal {
 		if try(child, segment) {

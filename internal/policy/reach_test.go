@@ -100,7 +100,7 @@ func TestReachesIsThatSomePathIsGranted(t *testing.T) {
 				}
 			}
 		}
-		if got := a.Reaches(folder); got && granted == "" || !got && usable != "" {
+		if got := a.Reaches(folder); (got && granted == "") || (!got && usable != "") {
 			t.Fatalf("%q: got %v, but granted is %q\nrules %+v", folder, got, cmp.Or(usable, granted), rules)
 		}
 	})

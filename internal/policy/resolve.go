@@ -61,7 +61,7 @@ func (a *ACL) resolveTemplates(v *verdict, path string, in scope) {
 			switch pattern, gap := t.fill(buf[:0], &a.login); {
 			case gap.Reason != "":
 				v.addDropped(t, gap, pattern, path, bare)
-			case fits(pattern, path) || in == forListing && fits(pattern, bare):
+			case fits(pattern, path) || (in == forListing && fits(pattern, bare)):
 				matching = a.merge(matching, string(pattern), t.Rule)
 			}
 		}
@@ -110,7 +110,7 @@ func (v *verdict) addDropped(t *templateRule, gap Gap, pattern []byte, path, bar
 // effect returns what the rule could have done to the rule r that applies: taken its place, or added restrictions to it.
 func (d *dropped) effect(r *rule) (replaces, restricts bool) {
 	order := d.rank.compare(r.rank())
-	replaces = !d.bare && (order > 0 || order == 0 && r.plus > 0)
+	replaces = !d.bare && (order > 0 || (order == 0 && r.plus > 0))
 	return replaces, replaces || order == 0
 }
 
@@ -176,7 +176,7 @@ func (v *verdict) explains(l *dropped, d Decision) bool {
 		return l.Capabilities&d.Missing != 0
 	case NotGranted:
 		replaces, merges := l.effect(v.rule)
-		return replaces && v.rule.granted&d.Missing&^l.Capabilities != 0 || merges && l.Capabilities&d.Missing&^v.rule.granted != 0
+		return (replaces && v.rule.granted&d.Missing&^l.Capabilities != 0) || (merges && l.Capabilities&d.Missing&^v.rule.granted != 0)
 	}
 	return false
 }

@@ -73,7 +73,7 @@ type templateRule struct {
 // fill appends the rule's pattern for a login to buf. Each value that is missing or refused leaves a gap, and the first is returned.
 func (t *templateRule) fill(buf []byte, login *Login) ([]byte, Gap) {
 	pattern, gap := t.insert(buf, login, t.allow.refuses)
-	if gap == (Gap{}) && (len(pattern) > MaxPattern || t.allow.Wildcards && strings.Contains(string(pattern), "+*")) {
+	if gap == (Gap{}) && (len(pattern) > MaxPattern || (t.allow.Wildcards && strings.Contains(string(pattern), "+*"))) {
 		return t.insert(buf, login, func(string) string { return unusableValue })
 	}
 	return pattern, gap

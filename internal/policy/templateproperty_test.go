@@ -175,7 +175,7 @@ func TestTemplatesDecideAsANaiveReference(t *testing.T) {
 			switch {
 			case len(ref.dropped) == 0 && got != want,
 				denied && got.Refusal != policy.DeniedByRule,
-				got.Allowed && (!want.Allowed || want.OwnOnly && !got.OwnOnly),
+				got.Allowed && (!want.Allowed || (want.OwnOnly && !got.OwnOnly)),
 				oneCapability && ref.exact(want.Rule) && want.Allowed && (!got.Allowed || got.OwnOnly != want.OwnOnly):
 				t.Fatalf("%+v:\n got %+v\nwant %+v, denied %v\n%+v", req, got, want, denied, ref)
 			}

@@ -23,7 +23,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add(at, bytes.Repeat([]byte{1}, 64))
 	f.Fuzz(func(t *testing.T, place string, blob []byte) {
 		plain, err := ring.Open(place, blob)
-		if genuine := place == at && bytes.Equal(blob, good); (err == nil) != genuine || genuine && string(plain) != "a secret" {
+		if genuine := place == at && bytes.Equal(blob, good); (err == nil) != genuine || (genuine && string(plain) != "a secret") {
 			t.Errorf("Open(%q, %x): got %q, %v", place, blob, plain, err)
 		}
 	})

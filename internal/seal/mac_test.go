@@ -50,7 +50,7 @@ func TestT11_AuthenticationCodes(t *testing.T) {
 		{"cut", ring, "use", "manifest", version, mac[:31], seal.ErrDamaged},
 		{"empty", ring, "use", "manifest", version, nil, seal.ErrDamaged},
 	} {
-		if err := c.ring.CheckMAC(c.use, []byte(c.data), c.version, c.mac); !errors.Is(err, c.want) || c.want == nil && err != nil {
+		if err := c.ring.CheckMAC(c.use, []byte(c.data), c.version, c.mac); !errors.Is(err, c.want) || (c.want == nil && err != nil) {
 			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
 		}
 	}

@@ -122,7 +122,7 @@ func TestABlobOpensNowhereElse(t *testing.T) {
 		}
 		blob := sealed(t, ring, from, "x")
 		for j, to := range places {
-			if _, err := ring.Open(to, blob); (err == nil) != (i == j) || i != j && !errors.Is(err, seal.ErrDamaged) {
+			if _, err := ring.Open(to, blob); (err == nil) != (i == j) || (i != j && !errors.Is(err, seal.ErrDamaged)) {
 				t.Errorf("sealed for %q, opened for %q: got %v", from, to, err)
 			}
 		}

@@ -221,7 +221,7 @@ func (s *Schedule) pause(ctx context.Context, wait time.Duration, origin fsm.Ori
 // restore. The file itself tells that, so it also holds for the next leader and after a restart.
 func (s *Schedule) untilDue(ctx context.Context, present fsm.Origin) (time.Duration, error) {
 	file, origin, err := s.findNewest(ctx, present)
-	if !sameCluster(origin, present) || !present.Held && origin != present {
+	if !sameCluster(origin, present) || (!present.Held && origin != present) {
 		return 0, err
 	}
 	return s.cfg.Every - s.cfg.Now().Sub(file.taken), nil

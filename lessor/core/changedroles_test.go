@@ -235,7 +235,7 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 				}
 				want("renewal", warnings, "2m")
 				found, err := w.Lessor.Lookup("", le.ID, w.Clock.Now())
-				if err != nil || (c.left == 0) != (found.TokenEnd == 0) || c.left != 0 && found.TokenEnd != le.IssueTime.Add(c.left) {
+				if err != nil || (c.left == 0) != (found.TokenEnd == 0) || (c.left != 0 && found.TokenEnd != le.IssueTime.Add(c.left)) {
 					t.Errorf("look-up: got %+v, %v; want the token's end after %v", found, err, c.left)
 				}
 			})

@@ -81,7 +81,7 @@ func (l *RotationLog) record(ctx context.Context, m *lease.Mount, outcome backen
 		l.audit(e)
 	}
 	// The retries of many roles at a server that is down would displace all other events.
-	if outcome.Err != nil && attempt > 1 || l.replica.FeatureLevel() < feature.Rotation {
+	if (outcome.Err != nil && attempt > 1) || l.replica.FeatureLevel() < feature.Rotation {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)

@@ -180,7 +180,7 @@ func (b *Batch) merge(events, renewals *unread, limit int) {
 			return
 		case len(events.records) == 0 && len(renewals.records) == 0:
 			return
-		case len(renewals.records) == 0 || len(events.records) > 0 && events.records[0].Seq <= renewals.records[0].Seq:
+		case len(renewals.records) == 0 || (len(events.records) > 0 && events.records[0].Seq <= renewals.records[0].Seq):
 			r, events.records = &events.records[0], events.records[1:]
 			b.Next.event = r.Number + 1
 		default:

@@ -44,5 +44,5 @@ func (f *Filter) Matches(r *journal.Record) bool {
 	}
 	auth := strings.TrimPrefix(r.From.Auth, "auth/")
 	role, below := strings.CutPrefix(f.Auth, auth)
-	return auth != "" && (strings.TrimSuffix(auth, "/") == f.Auth || below && r.From.Role == lease.StoredName(r.From.Auth, role))
+	return auth != "" && (strings.TrimSuffix(auth, "/") == f.Auth || (below && r.From.Role == lease.StoredName(r.From.Auth, role)))
 }

@@ -89,7 +89,7 @@ func (f *Feed) History(namespace string, want Filter, before uint64, limit int) 
 	f.state.Read(func(v *fsm.View) { parts, _ = v.Journal(fsm.History, 0) })
 	budget := historyBudget
 	for _, p := range slices.Backward(parts) {
-		if before != 0 && p.First >= before || !mayMatch(p, &want) {
+		if (before != 0 && p.First >= before) || !mayMatch(p, &want) {
 			continue
 		}
 		if budget--; budget < 0 {

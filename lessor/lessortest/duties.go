@@ -67,7 +67,7 @@ func (w *World) step(ctx context.Context) (busy bool, err error) {
 	var sweep []*lease.Job
 	tick := false
 	w.State.Read(func(v *fsm.View) {
-		tick = v.Undrained(now) || v.LocksDue() != 0 && v.LocksDue() <= now
+		tick = v.Undrained(now) || (v.LocksDue() != 0 && v.LocksDue() <= now)
 		sweep = v.SweepingJobs(10)
 		for _, mount := range v.DueMounts(now) {
 			v.Due(mount, now, func(le *lease.Lease) bool {

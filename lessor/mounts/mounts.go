@@ -126,7 +126,7 @@ func (t *Table) configure(mountType string, config *lease.MountConfig) error {
 // IssuesLeases reports whether a mount can have leases.
 func (t *Table) IssuesLeases(m *lease.Mount) bool {
 	b := t.backends.Of(m)
-	return m.Path == TokenPath || b != nil && b.IssuesLeases()
+	return m.Path == TokenPath || (b != nil && b.IssuesLeases())
 }
 
 // newMount generates the IDs of a mount.

@@ -46,7 +46,7 @@ func (t *Table) Retry(ctx context.Context, ns string, req RetryRequest) (n int, 
 			return n, nil, &lease.Error{Code: lease.Uncertain, Message: "not all of them were reached in time: call again", Err: err}
 		}
 		t.replica.Read(w.chunk)
-		if len(w.found) == 0 || !w.done && len(w.found) < retryBatch {
+		if len(w.found) == 0 || (!w.done && len(w.found) < retryBatch) {
 			continue
 		}
 		res, err := t.replica.Propose(ctx, &command.RetryRevocations{Namespace: ns, Ids: w.found})

@@ -153,7 +153,7 @@ func (t *timers) read(a *account) {
 	switch {
 	case err != nil:
 		a.due.At, a.err = earlier(a.due.At, now), err
-	case due.At == 0 || due.At > now && due.Date != a.due.Date: // what failed was done by a request, or is no longer wanted
+	case due.At == 0 || (due.At > now && due.Date != a.due.Date): // what failed was done by a request, or is no longer wanted
 		a.due, a.failures, a.err, a.notBefore = due, 0, nil, 0
 	case due.Settings != a.due.Settings:
 		a.due, a.failures, a.notBefore = due, min(a.failures, 1), 0 // one failure is kept, so that it still counts as a retry

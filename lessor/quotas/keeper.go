@@ -96,7 +96,7 @@ func (k *Keeper) full(r LeaseRequest) (full *fsm.Quota, refusal error) {
 // exempt reports whether a quota must not refuse a lease, and records that in the command.
 func (k *Keeper) exempt(r LeaseRequest, quota string) bool {
 	for _, t := range [...]*lease.Token{r.Caller, r.Owner} {
-		if t != nil && (t.Root() || k.MayChange != nil && k.MayChange(t, quota)) {
+		if t != nil && (t.Root() || (k.MayChange != nil && k.MayChange(t, quota))) {
 			*r.Exempt = true
 			return true
 		}

@@ -258,7 +258,7 @@ func (r *Role) apply(req *Request) (warnings []string) {
 	if !r.Renewable {
 		req.Renewable = new(bool)
 	}
-	if req.NumUses == 0 || r.NumUses > 0 && r.NumUses < req.NumUses {
+	if req.NumUses == 0 || (r.NumUses > 0 && r.NumUses < req.NumUses) {
 		req.NumUses = r.NumUses
 	}
 	return append(capByRole(&req.ExplicitMaxTTL, r.ExplicitMaxTTL, "Explicit max TTL"), capByRole(&req.Period, r.Period, "Period")...)

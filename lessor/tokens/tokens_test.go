@@ -173,7 +173,7 @@ func TestCreateTokenTimes(t *testing.T) {
 			if left := got.Lease.Remaining(w.Clock.Now()); left != tt.want || got.Lease.Renewable != tt.renewable {
 				t.Errorf("got %s, renewable %v; want %s, %v", left, got.Lease.Renewable, tt.want, tt.renewable)
 			}
-			if tt.warning == "" && len(got.Warnings) > 0 || !contains(append(got.Warnings, ""), tt.warning) {
+			if (tt.warning == "" && len(got.Warnings) > 0) || !contains(append(got.Warnings, ""), tt.warning) {
 				t.Errorf("got warnings %q, want %q", got.Warnings, tt.warning)
 			}
 		})

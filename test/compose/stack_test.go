@@ -77,7 +77,7 @@ func (s *stack) send(node int, method, path string, body any) (int, map[string]a
 	}
 	defer resp.Body.Close()
 	decoded := make(map[string]any)
-	if text, err := io.ReadAll(resp.Body); err != nil || len(text) > 0 && json.Unmarshal(text, &decoded) != nil {
+	if text, err := io.ReadAll(resp.Body); err != nil || (len(text) > 0 && json.Unmarshal(text, &decoded) != nil) {
 		return 0, nil
 	}
 	return resp.StatusCode, decoded

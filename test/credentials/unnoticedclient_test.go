@@ -80,7 +80,7 @@ func (c *plainClient) do(call plainCall) (result, bool) {
 		cause = fmt.Sprint(part.Status, " ", cmp.Or(part.Errors...))
 		// A lock stays held if a call for it has timed out.
 		timedOut := part.Status == http.StatusServiceUnavailable || part.Status == http.StatusGatewayTimeout ||
-			part.Status == http.StatusConflict && call.kind == takeLock
+			(part.Status == http.StatusConflict && call.kind == takeLock)
 		report := c.t.Logf
 		if c.patient || !timedOut {
 			report = c.t.Errorf

@@ -34,11 +34,11 @@ func (b block) commands() string {
 func (d document) unaccounted(t *testing.T, stepped map[string]bool) (lines []int) {
 	t.Helper()
 	for _, b := range d.allBlocks(t) {
-		if b.kind != "text" && b.kind != "" || !command.MatchString(b.text) || stepped[fmt.Sprint(d.name, b.line)] {
+		if (b.kind != "text" && b.kind != "") || !command.MatchString(b.text) || stepped[fmt.Sprint(d.name, b.line)] {
 			continue
 		}
 		m := mark.FindStringSubmatch(b.above)
-		if m == nil || m[2] != "" && !testExists(t, m[2]) {
+		if m == nil || (m[2] != "" && !testExists(t, m[2])) {
 			lines = append(lines, b.line)
 		}
 	}

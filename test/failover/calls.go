@@ -121,7 +121,7 @@ func (l *load) end(e history.Event, a response) {
 		return
 	case a.good():
 		e.Outcome = history.OK
-	case a.unknown() || e.Sync && a.status == http.StatusBadRequest && a.contains("failed to revoke"):
+	case a.unknown() || (e.Sync && a.status == http.StatusBadRequest && a.contains("failed to revoke")):
 	default:
 		l.unexpected(e.Verb, e.Node, e.Lease+e.Group, a)
 		return

@@ -121,7 +121,7 @@ func closed(ctx context.Context, pid int) error {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		_, state, _ := strings.Cut(string(text), ") ")
 		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
-		if err != nil || strings.HasPrefix(state, "Z") && len(threads) <= 1 {
+		if err != nil || (strings.HasPrefix(state, "Z") && len(threads) <= 1) {
 			return nil
 		}
 		sleep.For(ctx, 5*time.Millisecond)

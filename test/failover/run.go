@@ -121,7 +121,7 @@ func (r *Run) play(ctx context.Context) error {
 	if len(plan) == 0 {
 		return fmt.Errorf("no fault is selected by %q", r.Only)
 	}
-	for i := 0; i < len(plan) || i < len(plan)+extraStrikes && r.needsMore(); i++ {
+	for i := 0; i < len(plan) || (i < len(plan)+extraStrikes && r.needsMore()); i++ {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -18,7 +18,7 @@ func chosen(only string, kinds []faults.Fault) func(name string) bool {
 				continue
 			}
 			whole := slices.ContainsFunc(kinds, func(f faults.Fault) bool { return f.Name == part })
-			if part == name || !whole && strings.Contains(name, part) {
+			if part == name || (!whole && strings.Contains(name, part)) {
 				return true
 			}
 		}

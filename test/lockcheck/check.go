@@ -143,7 +143,7 @@ func (c *checker) checkOrder(all []*Acquisition) {
 				if b.Calls[0].Sent <= s.queued {
 					continue
 				}
-				before := s.granted && b.Token < a.Token || b.last().Back < s.until
+				before := (s.granted && b.Token < a.Token) || b.last().Back < s.until
 				mayBeAway := a.Key == "" && b.last().Back > a.Calls[0].Sent+awaitedFor
 				if before && b.grantedAfter() > s.from && !mayBeAway {
 					c.report(RuleOrder, "the second has overtaken the first", a, b)
@@ -173,7 +173,7 @@ func (a *Acquisition) stays() (stays []stay) {
 	lost := false
 	for _, call := range a.Calls {
 		// A request without a key goes to the end of the queue again if its grant is revoked before the response.
-		if call.Outcome == Unknown || call.Outcome == Refused && a.Key == "" {
+		if call.Outcome == Unknown || (call.Outcome == Refused && a.Key == "") {
 			lost = true
 			continue
 		}

@@ -83,7 +83,7 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 			c.plant(h)
 			found, _ := lockcheck.Check(h)
 			other := slices.ContainsFunc(found, func(v lockcheck.Violation) bool { return v.Rule != c.want })
-			if other || c.want != "" && len(found) == 0 {
+			if other || (c.want != "" && len(found) == 0) {
 				t.Errorf("found %v, want %q", found, c.want)
 			}
 		})

@@ -216,7 +216,7 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 		} {
 			text := fmt.Sprintf(body, secrets.plantOdd(t, kind+" at "+path))
 			r := c.send(i%3+1, "POST", path, text)
-			if r.status == 0 || r.status >= 500 && r.status != 502 {
+			if r.status == 0 || (r.status >= 500 && r.status != 502) {
 				t.Errorf("%s at %s: got %v", kind, path, r)
 			}
 			secrets.find(t, "answer to POST "+path+", "+kind, []byte(r.body))

@@ -20,7 +20,7 @@ const releaseLine = "//go:build system && release"
 // builtWith reports whether a file is built on Linux with the given tag, without the race detector or with it.
 func builtWith(line constraint.Expr, tag string) bool {
 	for _, race := range []bool{false, true} {
-		if line.Eval(func(t string) bool { return t == tag || t == "linux" || t == "unix" || t == "race" && race }) {
+		if line.Eval(func(t string) bool { return t == tag || t == "linux" || t == "unix" || (t == "race" && race) }) {
 			return true
 		}
 	}

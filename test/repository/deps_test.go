@@ -252,7 +252,7 @@ func TestTablesStandAlone(t *testing.T) {
 			continue
 		}
 		for _, imp := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-			if imp == module+"fsm" || imp == module+"internal/feature" || strings.HasPrefix(imp, tables) && imp != p.ImportPath {
+			if imp == module+"fsm" || imp == module+"internal/feature" || (strings.HasPrefix(imp, tables) && imp != p.ImportPath) {
 				t.Errorf("%s imports %s", p.ImportPath, imp)
 			}
 		}

@@ -45,7 +45,7 @@ func earliestEnd(book []op, at time.Duration) time.Duration {
 		}
 	}
 	for _, o := range book {
-		if o.Kind == kRenew && o.Call <= at && (o.Out == unknown || o.Out == ok && o.Ret > at) {
+		if o.Kind == kRenew && o.Call <= at && (o.Out == unknown || (o.Out == ok && o.Ret > at)) {
 			end = min(end, o.Call+o.Inc)
 		}
 	}
@@ -62,7 +62,7 @@ func (o op) revokes() bool { return o.Kind == kRevoke || o.Kind == kPrefix || o.
 // auditLists checks that a list or a search contains every active lease, once, and none that is gone. (S1, S5)
 func (h indexedHistory) auditLists() (wrong []violation) {
 	for _, list := range h.Ops {
-		if list.Kind != kList && list.Kind != kSearch || list.Out != ok {
+		if (list.Kind != kList && list.Kind != kSearch) || list.Out != ok {
 			continue
 		}
 		shown := make(map[string]bool, len(list.Listed))
@@ -81,9 +81,9 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 			alive := book[0].Ret <= list.Call && !revoked(book, list.Ret) && earliestEnd(book, list.Ret) > list.Ret+epsilon
 			gone := slices.ContainsFunc(book, func(o op) bool {
 				return o.Out == ok && o.Ret < list.Call &&
-					(o.Kind == kLookup && o.Status == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
+					((o.Kind == kLookup && o.Status == absent) || (o.Kind == kRevoke && o.Sync && o.Err == ""))
 			})
-			if alive && !shown[key] || gone && shown[key] {
+			if (alive && !shown[key]) || (gone && shown[key]) {
 				wrong = append(wrong,
 					violation{"S1 S5", fmt.Sprintf("at %v a %s shows %s: %v; it is gone: %v", list.Call, list.Kind, id, shown[key], gone)})
 			}
@@ -125,7 +125,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 		}
 	}
 	for _, e := range h.Events {
-		if e.Action != string(fake.Create) && e.Action != string(fake.Destroy) || e.Done {
+		if (e.Action != string(fake.Create) && e.Action != string(fake.Destroy)) || e.Done {
 			continue
 		}
 		bad := func(guarantee, format string, args ...any) {
@@ -269,11 +269,11 @@ func (h indexedHistory) auditQuota() (wrong []violation) {
 			if other.Out == ok && other.Ret <= o.Ret && !revoked(book, o.Ret) && earliestEnd(book, o.Ret) > o.Ret+epsilon {
 				least++
 			}
-			if other.Call <= o.Ret && (other.Out == unknown || other.Out == ok && mayLive(book, o.Call)) {
+			if other.Call <= o.Ret && (other.Out == unknown || (other.Out == ok && mayLive(book, o.Call))) {
 				most++
 			}
 		}
-		if least > seats || o.Out == refused && most < seats {
+		if least > seats || (o.Out == refused && most < seats) {
 			wrong = append(wrong,
 				violation{"S27", fmt.Sprintf("%d to %d leases of a quota of %d live: %s", least, most, seats, describe(o))})
 		}

@@ -158,7 +158,7 @@ func (c *client) forward(ctx context.Context, l *life, write bool, work func(ctx
 	if on != l && !on.gone() {
 		time.Sleep(c.s.net.TravelTime(on.id, l.id))
 	}
-	if l.gone() || on.gone() || on != l && c.s.net.IsCut(on.id, l.id) {
+	if l.gone() || on.gone() || (on != l && c.s.net.IsCut(on.id, l.id)) {
 		return unknown, errLost
 	}
 	return outcome(err), err
@@ -181,7 +181,7 @@ func (c *client) begin(kind string, l *life, id string) op {
 
 func (c *client) end(o op, out string, err error) {
 	ended := errors.Is(err, lease.ErrLeaseExpired) || errors.Is(err, lease.ErrLeaseNotFound) || errors.Is(err, lease.ErrIrrevocable)
-	if out == failed && (o.Kind == kRenew && ended || o.Mount == seatsMount && lease.CodeOf(err) == lease.Limited) {
+	if out == failed && ((o.Kind == kRenew && ended) || (o.Mount == seatsMount && lease.CodeOf(err) == lease.Limited)) {
 		out = refused
 	}
 	o.Ret, o.Out = c.s.since(), out

@@ -71,7 +71,7 @@ func (s *session) send(bearer, path string, body map[string]any, want int) (*api
 	what := fmt.Sprintf("%s%s at %s (sent at %.4f, key: %v) -> %d",
 		path, describeFields(body), s.entry.id, call.Sent.Seconds(), s.keyed, status)
 	secret := new(api.Secret)
-	if status != want || status == http.StatusOK && json.Unmarshal(text, secret) != nil {
+	if status != want || (status == http.StatusOK && json.Unmarshal(text, secret) != nil) {
 		s.fail(&call, fmt.Sprintf("%s %s, want %d", what, bytes.TrimSpace(text), want))
 		return nil, call
 	}

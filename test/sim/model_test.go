@@ -146,7 +146,7 @@ func (h indexedHistory) linearizable() (wrong []violation) {
 	for _, id := range sortedKeys(h.books) {
 		var ops []porcupine.Operation
 		for _, o := range h.books[id] {
-			if o.Kind == kStale || o.Kind == kLookup && o.Out != ok {
+			if o.Kind == kStale || (o.Kind == kLookup && o.Out != ok) {
 				continue
 			}
 			ret := o.Ret

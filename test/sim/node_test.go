@@ -448,7 +448,7 @@ func (s *sim) leader() *life {
 func (s *sim) revive(all bool) error {
 	for _, h := range s.hosts {
 		s.mu.Lock()
-		due := h.life == nil && !h.off && (all || h.back > 0 && h.back <= s.since())
+		due := h.life == nil && !h.off && (all || (h.back > 0 && h.back <= s.since()))
 		s.mu.Unlock()
 		if due {
 			if err := s.startHost(h); err != nil {

@@ -234,7 +234,7 @@ func (s *sim) remaining() (ids []string) {
 	}
 	l.state.Read(func(v *fsm.View) {
 		v.Ascend("", "", func(le *lease.Lease) bool {
-			if le.Kind != lease.OfToken || le.ExpireTime != 0 && le.ExpireTime.Sub(le.IssueTime) < time.Hour {
+			if le.Kind != lease.OfToken || (le.ExpireTime != 0 && le.ExpireTime.Sub(le.IssueTime) < time.Hour) {
 				ids = append(ids, fmt.Sprintf("%s (%v)", le.ID, le.Status))
 			}
 			return true

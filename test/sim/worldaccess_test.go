@@ -39,7 +39,7 @@ func allows(policy, path string) bool {
 		return false
 	}
 	waits := strings.HasSuffix(path, "/creds/"+soloRole) || strings.HasPrefix(path, locksPath+"/job")
-	return policy == allowsAll || policy == deniesWaits && !waits
+	return policy == allowsAll || (policy == deniesWaits && !waits)
 }
 
 func policyKey(m *mount) string { return "policy " + m.namespace }

@@ -202,7 +202,7 @@ func (a *actor) expectPassword(m *mount, s judge.Static) {
 			a.tellCall(m.root(), "read "+a.pathOf(m)+"/static-creds/"+s.Name, reply{judge.Call{Sent: a.since()}, err})
 		}
 		// A paused role gets neither its first password, nor a new one after a restore.
-		if errors.Is(err, errWarned) || err != nil && strings.Contains(err.Error(), "it is paused") {
+		if errors.Is(err, errWarned) || (err != nil && strings.Contains(err.Error(), "it is paused")) {
 			a.setPaused(m, s, "")
 		}
 		if errors.Is(err, errWarned) && strings.Contains(err.Error(), "the server refuses") { // as the warning asks

@@ -99,12 +99,12 @@ func (a *actor) provide(m *mount) bool {
 		return false
 	}
 	for _, role := range m.roles {
-		if missing, known := a.lacks(m, "roles/"+role); !known || missing && !a.writeRole(m, role) {
+		if missing, known := a.lacks(m, "roles/"+role); !known || (missing && !a.writeRole(m, role)) {
 			return false
 		}
 	}
 	for _, s := range m.Statics {
-		if missing, known := a.lacks(m, "static-roles/"+s.Name); !known || missing && !a.createStatic(m, s) {
+		if missing, known := a.lacks(m, "static-roles/"+s.Name); !known || (missing && !a.createStatic(m, s)) {
 			return false
 		}
 	}

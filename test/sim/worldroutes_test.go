@@ -125,7 +125,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	}
 	kinds := [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}}
 	// Whether a call succeeds depends on the steps before it, so some routes take several plans.
-	for seed := 0; seed < judgedPlans || len(missing) > 0 && seed < routePlans; seed++ {
+	for seed := 0; seed < judgedPlans || (len(missing) > 0 && seed < routePlans); seed++ {
 		p := planOfEverything(uint64(seed), kinds[seed%len(kinds)]...)
 		if seed >= len(kinds) && seed%3 != 0 {
 			p = planOfExercises(uint64(seed))

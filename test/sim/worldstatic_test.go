@@ -80,7 +80,7 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) (string, error
 
 // schedule returns a random period and overlap for a role.
 func (a *actor) schedule(m *mount, s judge.Static) (fields map[string]any, overlap int) {
-	if len(s.Accounts) == 2 || m.twoPasswords && !a.chance(4) {
+	if len(s.Accounts) == 2 || (m.twoPasswords && !a.chance(4)) {
 		overlap = shortestOverlap + a.rng.IntN(longestOverlap-shortestOverlap+1)
 	}
 	return map[string]any{"rotation_period": pick(a.rng, []int{0, 15, 25, 3600, 3600, 3600}), "overlap": overlap}, overlap

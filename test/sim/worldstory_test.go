@@ -152,7 +152,7 @@ func matters(l line, v judge.Violation, leaseIDs []string) bool {
 	case lease != "":
 		return slices.Contains(leaseIDs, lease) || strings.Contains(v.Text, lease)
 	case aboutAsking.MatchString(l.text): // one that failed may have left an account behind
-		return v.Rule == judge.Healed && !strings.HasSuffix(l.text, "-> ok") || strings.HasPrefix(v.Text, "the token ")
+		return (v.Rule == judge.Healed && !strings.HasSuffix(l.text, "-> ok")) || strings.HasPrefix(v.Text, "the token ")
 	case static != nil: // the names of a role's accounts begin with its own
 		return slices.ContainsFunc(v.Accounts, func(name string) bool { return strings.HasPrefix(name, static[2]) })
 	}
@@ -185,7 +185,7 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 		case l.kind == persistLine && told[variable.ReplaceAllString(l.text, "")]:
 		case l.kind == persistLine && l.at < v.At && strings.HasSuffix(l.text, "-> ok"):
 		case l.kind == persistLine && aboutLease.MatchString(l.text) && !matters(l, v, leaseIDs):
-		case l.kind == failedCallLine && (failed[l.text] || l.account != "" && !slices.Contains(v.Accounts, l.account)):
+		case l.kind == failedCallLine && (failed[l.text] || (l.account != "" && !slices.Contains(v.Accounts, l.account))):
 		case strings.Contains(l.text, "(login of ") && v.Rule != judge.Dead && v.Rule != judge.Limited:
 		case l.at > v.At:
 		case namesMount && !strings.Contains(v.Text, l.mount) && v.Rule != judge.Permitted:

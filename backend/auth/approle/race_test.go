@@ -33,7 +33,7 @@ func (r *rig) concurrently(n int, f func(i int) error) int {
 			switch {
 			case err == nil:
 				wins.Add(1)
-			case !errors.As(err, &e) || e.Code != lease.Invalid && e.Code != lease.NotFound:
+			case !errors.As(err, &e) || (e.Code != lease.Invalid && e.Code != lease.NotFound):
 				r.Errorf("%d: %v", i, err)
 			}
 		})

@@ -179,7 +179,7 @@ func (s *secretID) add(ctx context.Context, r *request, ro *role, key string) er
 		return err
 	}
 	now, err := roles.Get(r.Store, r.name)
-	if err != nil || now != nil && now.Generation == ro.Generation {
+	if err != nil || (now != nil && now.Generation == ro.Generation) {
 		return err
 	}
 	if err := r.Store.Delete(ctx, key); err != nil {

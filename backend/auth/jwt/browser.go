@@ -70,7 +70,7 @@ func (r *role) readType(in *field.Reader) {
 	case typeOIDC:
 		r.Type = typeOIDC
 	case "":
-		if !made && r.defaultType == typeOIDC || len(in.Strings("allowed_redirect_uris")) > 0 {
+		if (!made && r.defaultType == typeOIDC) || len(in.Strings("allowed_redirect_uris")) > 0 {
 			r.Type = typeOIDC
 		}
 	default:
@@ -129,7 +129,7 @@ func (r *role) ofBrowser() []string {
 func (r *browserRole) returnsTo(uri string) bool {
 	asked := portless(uri)
 	return slices.ContainsFunc(r.RedirectURIs, func(allowed string) bool {
-		return allowed == uri || asked != "" && portless(allowed) == asked
+		return allowed == uri || (asked != "" && portless(allowed) == asked)
 	})
 }
 

@@ -288,7 +288,7 @@ func (i *issuer) verify(ctx context.Context, token *jose.JSONWebSignature) ([]by
 		if payload, ok := set.keys.verify(token); ok {
 			return payload, nil
 		}
-		if i.fetch == nil || !set.copied && !set.asked.Before(arrived) || !i.namesIssuer(token) {
+		if i.fetch == nil || (!set.copied && !set.asked.Before(arrived)) || !i.namesIssuer(token) {
 			return nil, unsigned(token)
 		}
 		set, err = i.await(ctx)

@@ -139,7 +139,7 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, i *issuer, l 
 	if !known {
 		return nil, c, refused(fmt.Errorf("role %q could not be found", l.role))
 	}
-	if r.Type == typeOIDC && req.Path == "login" || r.Type != typeOIDC && l.grant != nil {
+	if (r.Type == typeOIDC && req.Path == "login") || (r.Type != typeOIDC && l.grant != nil) {
 		return nil, c, refused(fmt.Errorf("role %q has the type %s, which does not match this login", l.role, cmp.Or(r.Type, typeJWT)))
 	}
 	plan, err := r.admit(c, i.ClientID)

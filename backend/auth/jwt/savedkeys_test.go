@@ -153,7 +153,7 @@ func (c *cluster) call(op backend.Operation, path string, p params, want lease.C
 	req := c.Request(c.mount, op, path)
 	req.Params = p
 	_, err := c.Tokens.Login(c.t.Context(), req)
-	if (err == nil) != (want == accepted) || err != nil && lease.CodeOf(err) != want {
+	if (err == nil) != (want == accepted) || (err != nil && lease.CodeOf(err) != want) {
 		c.t.Fatalf("got %v, want %v", err, want)
 	}
 }

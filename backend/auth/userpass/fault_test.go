@@ -67,7 +67,7 @@ func TestAFailingStoreLetsNobodyIn(t *testing.T) {
 			req.Store = &test.store
 			plan, err := w.b.Login(context.Background(), req)
 			var e *lease.Error
-			if plan != nil || !errors.Is(err, errStore) && (!errors.As(err, &e) || e.Code != lease.Unavailable) {
+			if plan != nil || (!errors.Is(err, errStore) && (!errors.As(err, &e) || e.Code != lease.Unavailable)) {
 				t.Errorf("%s, password %s: got %v, %v", test.what, password, plan, err)
 			}
 		}

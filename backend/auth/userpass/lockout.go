@@ -167,7 +167,7 @@ func (s *slot) drop(l lockout, now lease.Time) {
 	first := 0
 	for i, f := range s.Names {
 		locked, end := rank(f)
-		if least, soonest := rank(s.Names[first]); locked < least || locked == least && end < soonest {
+		if least, soonest := rank(s.Names[first]); locked < least || (locked == least && end < soonest) {
 			first = i
 		}
 	}

@@ -101,7 +101,7 @@ func TestAnotherKeyWhileUsersAreLeased(t *testing.T) {
 			if resp != nil {
 				got = len(resp.Warnings)
 			}
-			if err != nil || got != want || want == 1 && !strings.Contains(resp.Warnings[0], "7 leases") {
+			if err != nil || got != want || (want == 1 && !strings.Contains(resp.Warnings[0], "7 leases")) {
 				t.Errorf("key %s: %v, %v; want %d warnings", key, resp, err, want)
 			}
 			m.point(m.server)

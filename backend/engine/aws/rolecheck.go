@@ -127,7 +127,7 @@ func (r *role) checkLists(in *field.Reader) {
 			in.Failf("%s: %d entries, at most %d are allowed", name, len(list), MaxARNs)
 		}
 		for _, arn := range list {
-			if !isARN(arn) || name == "role_arns" && !strings.Contains(arn, ":role/") {
+			if !isARN(arn) || (name == "role_arns" && !strings.Contains(arn, ":role/")) {
 				in.Failf("%s: %q is not a valid ARN for this field", name, field.CleanText(cut(arn, 100)))
 			}
 		}

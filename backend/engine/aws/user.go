@@ -48,7 +48,7 @@ func (s *session) replaceKey(ctx context.Context, in *backend.Intent, k *leaseDa
 	var key *types.AccessKey
 	oldest, err := u.deleteSpareKeys(ctx, in)
 	// A policy for one path also denies the list for a user that IAM does not show yet.
-	if err == nil || accessDenied(err) && s.b.logTime(in.Request.CurrentTime()).Sub(k.Planned) < settleTime {
+	if err == nil || (accessDenied(err) && s.b.logTime(in.Request.CurrentTime()).Sub(k.Planned) < settleTime) {
 		key, err = u.makeKey(ctx)
 	}
 	gone := absent(err)
@@ -213,8 +213,8 @@ var errNoKey = &failure{action: "iam:CreateAccessKey", reason: "iam:CreateAccess
 func (u *user) untilFound(ctx context.Context, step func() error) error {
 	for try := 1; ; try++ {
 		err := step()
-		unknown := absent(err) && strings.Contains(err.Error(), u.name) ||
-			accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name)
+		unknown := (absent(err) && strings.Contains(err.Error(), u.name)) ||
+			(accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name))
 		if !unknown || try >= settleTries || sleep.For(ctx, u.b.pace.user) != nil {
 			return err
 		}

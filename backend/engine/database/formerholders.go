@@ -54,7 +54,7 @@ func rememberHolder(ctx context.Context, d *backend.Destruction, holder formerHo
 		if err != nil {
 			return err
 		}
-		if r == nil || r.MaxHolders == 0 || d.Role == "" && r.Connection != holder.Connection {
+		if r == nil || r.MaxHolders == 0 || (d.Role == "" && r.Connection != holder.Connection) {
 			continue
 		}
 		err = formerHolders.Update(backend.ForRemoval(ctx), d.Store, name, func(list *formerHolderList, _ bool) error {

@@ -190,7 +190,7 @@ func (c *comparison) goal() *dialect.Goal {
 // mount's rate holds it back.
 func (c *comparison) isDue(le *lease.Lease) bool {
 	e := le.Ending
-	return e != nil && e.NextAttempt != 0 && (e.Attempts > 0 || e.Job == 0 && c.Mount.Config.RevokeRate == 0 && e.NextAttempt <= c.Now)
+	return e != nil && e.NextAttempt != 0 && (e.Attempts > 0 || (e.Job == 0 && c.Mount.Config.RevokeRate == 0 && e.NextAttempt <= c.Now))
 }
 
 func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {

@@ -85,7 +85,7 @@ func (c *connection) admitOwnPolicy(ctx context.Context, req *backend.Request, b
 // none before does not hold the write up.
 func (c *connection) checkPoliciesOfRoles(req *backend.Request, name string, before *connection) error {
 	d := c.dialect()
-	if d != before.dialect() || c.PasswordPolicy == before.PasswordPolicy && c.Authentication == before.Authentication {
+	if d != before.dialect() || (c.PasswordPolicy == before.PasswordPolicy && c.Authentication == before.Authentication) {
 		return nil
 	}
 	check := func(role, policy string, scripts ...dialect.Script) error {

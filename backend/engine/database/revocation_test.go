@@ -69,8 +69,8 @@ func TestRevocationsOfTutorials(t *testing.T) {
 					t.Fatal(err)
 				}
 				err := l.destroy(t.Context())
-				if end.fault == "" && err != nil ||
-					end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault)) {
+				if (end.fault == "" && err != nil) ||
+					(end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault))) {
 					t.Errorf("%s\ngot %v, want %q", end.statements, err, end.fault)
 				}
 				l.wantRefused()
@@ -171,7 +171,7 @@ func TestRevocationsOfUsers(t *testing.T) {
 		l := m.issue("app")
 		s := l.session()
 		err := l.destroy(t.Context())
-		if end.fault == "" && err != nil || end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault)) {
+		if (end.fault == "" && err != nil) || (end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault))) {
 			t.Errorf("%s\ngot %v, want %q", end.statements, err, end.fault)
 		}
 		l.wantLiving(false)

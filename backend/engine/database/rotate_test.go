@@ -197,7 +197,7 @@ func TestRotationWhileRevocationsRun(t *testing.T) {
 				}
 			})
 		}
-		for n := 0; n < 5 || !allDid(done[:], 3) && !t.Failed(); n++ {
+		for n := 0; n < 5 || (!allDid(done[:], 3) && !t.Failed()); n++ {
 			if _, err := m.do(backend.Write, "rotate-root/main", nil); err != nil {
 				t.Error(err)
 			}

@@ -187,7 +187,7 @@ func written(data map[string]any, err error, warnings ...string) (*backend.Respo
 	if errors.As(err, &left) {
 		warnings, err = append(warnings, "old versions could not be removed yet: the next write to this path removes them"), nil
 	}
-	if err != nil || data == nil && len(warnings) == 0 {
+	if err != nil || (data == nil && len(warnings) == 0) {
 		return nil, err
 	}
 	return &backend.Response{Data: data, Warnings: warnings}, nil

@@ -76,7 +76,7 @@ func FuzzValue(f *testing.F) {
 		_, err = m.handle(backend.Write, "a", value)
 		var e *lease.Error
 		switch {
-		case len(value) == 0 || errors.As(err, &e) && e.Code == lease.TooLarge:
+		case len(value) == 0 || (errors.As(err, &e) && e.Code == lease.TooLarge):
 			if err == nil || m.read(t, "a") != nil {
 				t.Fatalf("%q: got %v and a value, want an error alone", text, err)
 			}

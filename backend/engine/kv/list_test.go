@@ -44,7 +44,7 @@ func TestList(t *testing.T) {
 		{"", map[string]any{"after": "z/"}, nil},
 	} {
 		resp, err := m.handle(backend.List, test.path, test.params)
-		if err != nil || test.want == nil && resp != nil || test.want != nil && (resp == nil || !reflect.DeepEqual(resp.Data, test.want)) {
+		if err != nil || (test.want == nil && resp != nil) || (test.want != nil && (resp == nil || !reflect.DeepEqual(resp.Data, test.want))) {
 			t.Errorf("%q %v: got %+v, %v; want %v", test.path, test.params, resp, err, test.want)
 		}
 		if resp != nil && (resp.Warnings != nil || resp.Duration != 0) {

@@ -72,7 +72,7 @@ func (l limits) within(store backend.Store) (*backend.RoleLimits, error) {
 	if l.Default == 0 {
 		l.Default, l.DefaultSince = all.Default, max(l.DefaultSince, all.DefaultSince)
 	}
-	if l.Max == 0 || 0 < all.Max && all.Max < l.Max {
+	if l.Max == 0 || (0 < all.Max && all.Max < l.Max) {
 		l.Max = all.Max
 	}
 	return &backend.RoleLimits{DefaultTTL: l.Default, MaxTTL: l.Max, DefaultSince: l.DefaultSince}, nil

@@ -135,7 +135,7 @@ func TestNoPasswordIsLostWhereverARotationStops(t *testing.T) {
 				}
 			}
 			m.proxy.Heal()
-			if changed := !m.hasFirstPassword(); changed != test.changed || changed && m.snapshots == 0 {
+			if changed := !m.hasFirstPassword(); changed != test.changed || (changed && m.snapshots == 0) {
 				t.Errorf("the password was changed: %v, want %v; %d snapshots", changed, test.changed, m.snapshots)
 			}
 			m.works()

@@ -53,7 +53,7 @@ func TestAUserHasExactlyTheRightsOfItsRole(t *testing.T) {
 		ch, err := conn.Channel()
 		must(t, err)
 		err = test.do(ch, test.name)
-		if e, ok := errors.AsType[*amqp.Error](err); test.allowed && err != nil || !test.allowed && (!ok || e.Code != amqp.AccessRefused) {
+		if e, ok := errors.AsType[*amqp.Error](err); (test.allowed && err != nil) || (!test.allowed && (!ok || e.Code != amqp.AccessRefused)) {
 			t.Errorf("%s: got %v, want it allowed: %v", test.name, err, test.allowed)
 		}
 	}

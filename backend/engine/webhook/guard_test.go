@@ -59,7 +59,7 @@ func TestT16_AddressesOfAHostListedByName(t *testing.T) {
 	}
 	for addr, want := range tests {
 		err := g.check("hooks.test", "443", netip.MustParseAddr(addr))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want a refusal that speaks of %q", addr, err, want)
 		}
 	}
@@ -143,7 +143,7 @@ func TestT16_PermitTable(t *testing.T) {
 	}
 	for _, test := range tests {
 		_, err := c.permit(test.url, false)
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+		if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%.60q: got %v, want %q", test.url, err, test.want)
 		}
 	}
@@ -292,7 +292,7 @@ func FuzzResponse(f *testing.F) {
 			}
 			return
 		}
-		if made.TTL < 0 || made.TTL >= ttl && made.TTL != 0 {
+		if made.TTL < 0 || (made.TTL >= ttl && made.TTL != 0) {
 			t.Errorf("%q: ttl %v of %v asked", body, made.TTL, ttl)
 		}
 		// The data of the lease must still lead to the service.
@@ -324,7 +324,7 @@ func FuzzPermit(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%q: permitted, but cannot be called: %v", raw, err)
 		}
-		if host, err := outgoing.Host(req.URL.Hostname()); err != nil || host != "hooks.test" && host != "::1" {
+		if host, err := outgoing.Host(req.URL.Hostname()); err != nil || (host != "hooks.test" && host != "::1") {
 			t.Errorf("%q: permitted, and would call %q", raw, req.URL.Hostname())
 		}
 	})

@@ -152,7 +152,7 @@ func TestT16_ResponsesAreCutAt64KiB(t *testing.T) {
 		})
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 		tooLong := size > 64<<10
-		if tooLong != (err != nil) || tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes") {
+		if tooLong != (err != nil) || (tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes")) {
 			t.Errorf("an answer of %d bytes: got %v", size, err)
 		}
 	}

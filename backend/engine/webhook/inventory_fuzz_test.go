@@ -28,7 +28,7 @@ func FuzzInventory(f *testing.F) {
 			}
 			return
 		}
-		if p.last < after || p.more && p.last == after {
+		if p.last < after || (p.more && p.last == after) {
 			t.Errorf("%q: goes on behind %q after %q", body, p.last, after)
 		}
 		for _, item := range p.items {

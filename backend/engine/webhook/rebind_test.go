@@ -32,7 +32,7 @@ func TestT16_TheAddressThatIsCheckedIsTheOneThatIsCalled(t *testing.T) {
 	for i, refused := range []bool{false, true, false, true} {
 		m.engine.Close() // so that each call resolves the name again
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if refused != backend.IsPermanent(err) || !refused && err != nil {
+		if refused != backend.IsPermanent(err) || (!refused && err != nil) {
 			t.Errorf("call %d: got %v, want refused: %v", i+1, err, refused)
 		}
 	}

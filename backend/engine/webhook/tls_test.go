@@ -131,7 +131,7 @@ func TestMutualTLS(t *testing.T) {
 	} {
 		m.write("config", step.config)
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if (err == nil) != (step.want == "") || err != nil && !strings.Contains(err.Error(), step.want) || backend.IsPermanent(err) {
+		if (err == nil) != (step.want == "") || (err != nil && !strings.Contains(err.Error(), step.want)) || backend.IsPermanent(err) {
 			t.Errorf("%.60v: got %v, want %q, to be tried again", step.config, err, step.want)
 		}
 		if text := fmt.Sprint(err); strings.Contains(text, "PRIVATE") {

@@ -256,7 +256,7 @@ func TestResponsesToRenew(t *testing.T) {
 	} {
 		m := responding(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
 		got, err := m.engine.Renew(t.Context(), m.renewal(m.prepare("ci", nil).Internal))
-		if want < 0 && (err == nil || errors.Is(err, backend.ErrRefused)) || want >= 0 && (err != nil || got != want) {
+		if (want < 0 && (err == nil || errors.Is(err, backend.ErrRefused))) || (want >= 0 && (err != nil || got != want)) {
 			t.Errorf("%s: got %v, %v; want %v", body, got, err, want)
 		}
 	}

@@ -91,7 +91,7 @@ func TestParseResponse(t *testing.T) {
 	}
 	for _, c := range cases {
 		status, body, whole, err := parseResponse([]byte(c.in))
-		if (err != nil) != c.bad || whole != c.whole || c.whole && (status != c.status || string(body) != c.body) {
+		if (err != nil) != c.bad || whole != c.whole || (c.whole && (status != c.status || string(body) != c.body)) {
 			t.Errorf("%q: got %d, %q, whole %v, %v", c.in, status, body, whole, err)
 		}
 	}

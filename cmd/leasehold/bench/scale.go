@@ -47,7 +47,7 @@ restart of a follower, snapshots, kills of the leader, and the revocation of all
 		Example: "  leasehold bench scale -leases=1000000 -data=100",
 		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if s.leases < 1 || s.data != 0 && s.data < len(emptyData) {
+			if s.leases < 1 || (s.data != 0 && s.data < len(emptyData)) {
 				return kit.Usagef("-leases must be at least 1, and -data 0 or at least %d.", len(emptyData))
 			}
 			nodes, err := t.allNodes()

@@ -37,7 +37,7 @@ func TestHelpIsWhole(t *testing.T) {
 	seen := 0
 	eachCommand(func(path string, cmd *cobra.Command) {
 		seen++
-		if cmd.Short == "" || cmd.Long == "" || !strings.Contains(cmd.Example, "leasehold "+path) && !cmd.HasSubCommands() {
+		if cmd.Short == "" || cmd.Long == "" || (!strings.Contains(cmd.Example, "leasehold "+path) && !cmd.HasSubCommands()) {
 			t.Errorf("%s: short text %q, long text %q, example %q: one is missing", path, cmd.Short, cmd.Long, cmd.Example)
 		}
 		for line := range strings.Lines(cmd.Long + "\n") {

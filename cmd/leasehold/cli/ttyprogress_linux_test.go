@@ -93,7 +93,7 @@ func TestSnapshotsShowTheirProgress(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "a.snap")
 			shown, code := openTerminal(t).runWith(t, who.env, server.URL, "",
 				append([]string{"operator", "raft", "snapshot", "save", file}, who.args...)...)
-			if got := lastLine(shown) == size+" saved"; code != 0 || got != who.shown || !who.shown && shown != "\x00" {
+			if got := lastLine(shown) == size+" saved"; code != 0 || got != who.shown || (!who.shown && shown != "\x00") {
 				t.Errorf("saving: exit code %d and %q, want 0, and %q: %v", code, shown, size+" saved", who.shown)
 			}
 			if draws := strings.Count(shown, "\x1b[K"); who.shown && draws < 2 {
@@ -103,7 +103,7 @@ func TestSnapshotsShowTheirProgress(t *testing.T) {
 				append([]string{"operator", "raft", "snapshot", "restore", "-yes", file}, who.args...)...)
 			bar := "[########################] 100%  " + size + " sent"
 			got := strings.Contains(shown, "\r"+bar+"\x1b[K")
-			if code != 0 || got != who.shown || !who.shown && strings.Contains(shown, "sent") {
+			if code != 0 || got != who.shown || (!who.shown && strings.Contains(shown, "sent")) {
 				t.Errorf("restoring: exit code %d and %q, want 0, and %q: %v", code, shown, bar, who.shown)
 			}
 		})
@@ -138,7 +138,7 @@ func TestLongListsShowTheirProgress(t *testing.T) {
 			defer file.Close()
 			term.stdout = file
 			shown, code := term.runWith(t, who.env, server.URL, "", append([]string{"lease", "list", "hooks"}, who.args...)...)
-			if got := lastLine(shown) == "1,234 listed"; code != 0 || got != who.shown || !who.shown && shown != "\x00" {
+			if got := lastLine(shown) == "1,234 listed"; code != 0 || got != who.shown || (!who.shown && shown != "\x00") {
 				t.Errorf("exit code %d and %q, want 0, and \"1,234 listed\": %v", code, shown, who.shown)
 			}
 			listed, err := os.ReadFile(file.Name())

@@ -91,7 +91,7 @@ func (p *Plan) blocker(item *Item) (status Status, why string) {
 // block gives an object that would be written a status that prevents it.
 func (item *Item) block(status Status, why string) {
 	switch {
-	case status == "" || !item.works() && item.Values == nil:
+	case status == "" || (!item.works() && item.Values == nil):
 	case item.Status == Same, item.Status == NotCompared:
 		if status != NeedsSecret {
 			item.warn("it already exists here, although %s", why)

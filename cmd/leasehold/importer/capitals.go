@@ -79,7 +79,7 @@ func (p *Plan) withCapitalValues(r rootedRule) rootedRule {
 		match := literalAlias.FindStringSubmatch(template)
 		m := p.byAccessor[match[1]]
 		if m == nil || m.mountType == "userpass" || m.mountType == "kubernetes" ||
-			match[2] == "metadata.role_name" && m.mountType == "approle" {
+			(match[2] == "metadata.role_name" && m.mountType == "approle") {
 			return template
 		}
 		return "X"

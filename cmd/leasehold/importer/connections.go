@@ -116,7 +116,7 @@ func liftAccount(v values, setting *regexp.Regexp, decode func(string) string) {
 }
 
 func connectionSecrets(v values) (secrets []string) {
-	if strings.Contains(v.text("connection_url"), "{{password}}") || v.has("username") && !v.has("tls_certificate") {
+	if strings.Contains(v.text("connection_url"), "{{password}}") || (v.has("username") && !v.has("tls_certificate")) {
 		secrets = append(secrets, "password")
 	}
 	return slices.Concat(secrets, with("tls_certificate", "private_key")(v), with("sentinel_username", "sentinel_password")(v))

@@ -124,7 +124,7 @@ func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.
 	}
 	for _, r := range old.Rules {
 		removed := slices.ContainsFunc(initialDefault().Rules, samePath(r)) && !slices.ContainsFunc(here.Rules, samePath(r))
-		if hasRule(here, r) || p.isInitial(old, r) && !removed {
+		if hasRule(here, r) || (p.isInitial(old, r) && !removed) {
 			continue
 		}
 		lost = append(lost, p.asNeededHere(ns, r.Path))

@@ -44,7 +44,7 @@ func (p *Plan) arrivesAsItIs(item *Item) bool {
 	case NeedsSecret: // a plan expects the secret to be filled in
 		return !p.applied
 	case New, Differs:
-		due := item.Status == New || p.options.Overwrite && item.write != nil
+		due := item.Status == New || (p.options.Overwrite && item.write != nil)
 		return due && (!p.applied || item.Result == Created || item.Result == Overwritten)
 	}
 	return false

@@ -134,7 +134,7 @@ func (p *Plan) checkSource(ctx context.Context) error {
 	if err := p.from.identify(ctx); err != nil {
 		return err
 	}
-	same := p.from.client.Address() == p.to.client.Address() || p.from.cluster != "" && p.from.cluster == p.to.cluster
+	same := p.from.client.Address() == p.to.client.Address() || (p.from.cluster != "" && p.from.cluster == p.to.cluster)
 	if same && strings.Trim(p.options.From.Namespace, "/") == strings.Trim(p.options.To.Namespace, "/") {
 		return ErrSameServer
 	}

@@ -214,7 +214,7 @@ func (t *tree) describeWrites(differ []string) {
 // copy writes a value if that is still due, and reads it back. replaced is its status before the write; "" if none was tried.
 func (t *tree) copy(ctx context.Context, compare copier, key string) (replaced, after Status, err error) {
 	before, write, err := compare(ctx, key)
-	if due := before == New || before == Differs && t.options.Overwrite; err != nil || !due || write == nil {
+	if due := before == New || (before == Differs && t.options.Overwrite); err != nil || !due || write == nil {
 		return "", before, err
 	}
 	if err := write(); err != nil {

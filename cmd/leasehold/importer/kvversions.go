@@ -76,10 +76,10 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	}
 	return status, func() error {
 		settings := request(table, want, have)
-		if unfinished || versions != nil && (s.exceedsLimit() || s.mayFill()) {
+		if unfinished || (versions != nil && (s.exceedsLimit() || s.mayFill())) {
 			return s.withRaisedLimit(ctx, settings, versions)
 		}
-		if changed != nil || here == nil && !old.has("current_version") {
+		if changed != nil || (here == nil && !old.has("current_version")) {
 			if err := t.put(ctx, "metadata/"+key, settings); err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ func (s *secret) remarkOnSettings(unknown []string) {
 
 // remarkOnEnds names a secret whose copy gains or loses a scheduled deletion. A copy gets its end from the settings that apply here.
 func (s *secret) remarkOnEnds() {
-	limited := s.deleteAfter > 0 || s.deleteAfter == 0 && s.old.duration("delete_version_after") > 0
+	limited := s.deleteAfter > 0 || (s.deleteAfter == 0 && s.old.duration("delete_version_after") > 0)
 	last := s.old.number("current_version")
 	for _, n := range versionNumbers(s.old) {
 		switch about := s.old.object("versions").object(strconv.Itoa(n)); {

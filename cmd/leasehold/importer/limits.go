@@ -33,7 +33,7 @@ func received(body values) (map[string]any, error) {
 
 // wouldWrite reports whether Apply writes an object, once it has its secrets.
 func (p *Plan) wouldWrite(item *Item) bool {
-	return item.Status == New || item.Status == NeedsSecret || item.Status == Differs && p.options.Overwrite
+	return item.Status == New || item.Status == NeedsSecret || (item.Status == Differs && p.options.Overwrite)
 }
 
 // refuse gives an object the reason why this server would refuse its write.

@@ -154,7 +154,7 @@ func (l *login) hasPlainValue(selector string) bool {
 	case "userpass":
 		return plain(l.name)
 	case "approle":
-		return selector == "name" && plain(l.old.text("role_id")) || selector == "metadata.role_name" && plain(l.name)
+		return (selector == "name" && plain(l.old.text("role_id"))) || (selector == "metadata.role_name" && plain(l.name))
 	case "kubernetes":
 		return selector != "name" || l.old.text("alias_name_source") != "serviceaccount_name"
 	}
@@ -288,7 +288,7 @@ func (l *login) admits(h holder) bool {
 	name, metadata := h.alias.text("name"), h.alias.object("metadata")
 	switch method := l.mount.mountType; {
 	case h.external:
-		return l.old.has("groups_claim") || method != "jwt" && method != "oidc"
+		return l.old.has("groups_claim") || (method != "jwt" && method != "oidc")
 	case method == "userpass":
 		return strings.EqualFold(name, l.name)
 	case method == "approle":
@@ -381,7 +381,7 @@ func (l *login) judgeCallers(obstacle *Item) {
 	if len(losers) > 0 {
 		notes = append(notes, some(losers))
 	}
-	unwritten := obstacle != nil && !obstacle.differs() || slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
+	unwritten := (obstacle != nil && !obstacle.differs()) || slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
 	switch {
 	case !l.arrives() || unwritten || l.blocked == Withheld || l.blocked == Unsupported:
 		l.Callers.CanMove = No

@@ -148,7 +148,7 @@ func typeOf(entry values) string { return strings.TrimPrefix(entry.text("type"),
 func (api API) engine(entry values, auth bool) (*backend.Spec, string) {
 	options, _ := field.ParseStringMap(entry["options"]) // the write reports what is wrong with them
 	for _, spec := range api.Engines {
-		if name := typeOf(entry); (spec.Auth != nil) != auth || spec.Type != name && !slices.Contains(spec.Aliases, name) {
+		if name := typeOf(entry); (spec.Auth != nil) != auth || (spec.Type != name && !slices.Contains(spec.Aliases, name)) {
 			continue
 		}
 		if variant := spec.For(options); variant != spec {

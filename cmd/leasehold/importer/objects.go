@@ -71,7 +71,7 @@ func (k *kind) read(ctx context.Context, s *server, path string) (values, error)
 	if k.unreadable && client.CodeOf(err) == client.Unsupported {
 		return values{}, nil
 	}
-	if response == nil || !k.listed() && response.unset() { // servers show settings that were never written
+	if response == nil || (!k.listed() && response.unset()) { // servers show settings that were never written
 		return nil, err
 	}
 	if k.decode != nil && !s.leasehold {
@@ -210,7 +210,7 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 
 func warnOfSharedAccount(item *Item, k *kind, want, have values, overwrite bool) {
 	old, used := item.old.text(k.account), want.text(k.account)
-	if item.Status == Same || item.Status == Differs && !overwrite {
+	if item.Status == Same || (item.Status == Differs && !overwrite) {
 		used = have.text(k.account)
 	}
 	switch {
@@ -303,7 +303,7 @@ func (m *mount) needsOf(item *Item, configs []*Item) (needs []need) {
 			needs = append(needs, need{on: config})
 		}
 	}
-	if m.longerTTLs && (item.stage == loginStage || item.stage == roleStage && item.Kind != staticKind) { // its leases would last longer
+	if m.longerTTLs && (item.stage == loginStage || (item.stage == roleStage && item.Kind != staticKind)) { // its leases would last longer
 		needs = append(needs, need{on: m.item, exactly: true})
 	}
 	return needs

@@ -71,7 +71,7 @@ func stepsOf(pattern string, slashes bool) (steps []step) {
 }
 
 func (s step) takes(c byte) bool {
-	return s.char == c || s.char == 0 && (s.slash || c != '/') && (!s.lower || c < 'A' || c > 'Z')
+	return s.char == c || (s.char == 0 && (s.slash || c != '/') && (!s.lower || c < 'A' || c > 'Z'))
 }
 
 func literalSteps(text string) (steps []step) {
@@ -113,7 +113,7 @@ func commonPath(a, b rootedRule, general bool) (path string, exists bool) {
 		if general && moreA && moreB && a.steps[i].many && b.steps[j].many && !bytes.HasSuffix(sofar, []byte{unusual}) {
 			sofar = append(sofar, unusual)
 		}
-		if moreA && a.steps[i].many && follow(i+1, j, sofar) || moreB && b.steps[j].many && follow(i, j+1, sofar) {
+		if (moreA && a.steps[i].many && follow(i+1, j, sofar)) || (moreB && b.steps[j].many && follow(i, j+1, sofar)) {
 			return true
 		}
 		if !moreA || !moreB {
@@ -182,12 +182,12 @@ func (r rootedRule) contains(other rootedRule) bool {
 	if literalTemplate.MatchString(prefix) { // it may have no value
 		return false
 	}
-	return r.Path == other.Path || glob && !strings.Contains(prefix, "+") && strings.HasPrefix(other.Path, prefix)
+	return r.Path == other.Path || (glob && !strings.Contains(prefix, "+") && strings.HasPrefix(other.Path, prefix))
 }
 
 // mayLimit reports whether r could allow less than another rule at a path that both match, whichever of them ranks higher.
 func (r rootedRule) mayLimit(other rootedRule) bool {
-	if other.Capabilities.Has(policy.Deny) || !restricts(r.Rule) && other.Capabilities&^r.Capabilities == 0 {
+	if other.Capabilities.Has(policy.Deny) || (!restricts(r.Rule) && other.Capabilities&^r.Capabilities == 0) {
 		return false
 	}
 	if r.meets(other) {

@@ -25,7 +25,7 @@ func (r *resident) reaches(policyName string) bool {
 // duePolicies returns the policies of a namespace that Apply would write.
 func (p *Plan) duePolicies(ns *namespace) (due []*aclPolicy) {
 	for _, acl := range ns.policies {
-		if item := acl.item; item != nil && item.write != nil && (item.Status == New || item.Status == Differs && p.options.Overwrite) {
+		if item := acl.item; item != nil && item.write != nil && (item.Status == New || (item.Status == Differs && p.options.Overwrite)) {
 			due = append(due, acl)
 		}
 	}
@@ -107,7 +107,7 @@ func (p *Plan) protectResidents(ns *namespace, logins []*login) {
 		moved := map[string]bool{} // the roles that are, or will be, as at the old server
 		for _, l := range logins {
 			status, _ := p.verdict(l)
-			moved[l.Path] = status == "" && (l.Status == Same || l.Status == Differs && p.options.Overwrite)
+			moved[l.Path] = status == "" && (l.Status == Same || (l.Status == Differs && p.options.Overwrite))
 		}
 		for _, acl := range p.duePolicies(ns) {
 			var gainers []string
@@ -126,7 +126,7 @@ func (p *Plan) protectResidents(ns *namespace, logins []*login) {
 
 // redirects reports whether Apply would give the roles of m another target, or make them trust another issuer, by writing config.
 func (p *Plan) redirects(m *mount, config *Item) bool {
-	due := config.Status == New || config.Status == NeedsSecret || config.Status == Differs && p.options.Overwrite
+	due := config.Status == New || config.Status == NeedsSecret || (config.Status == Differs && p.options.Overwrite)
 	if config.Kind == connectionKind {
 		return due && (config.changed == nil || leadsElsewhere(config))
 	}
@@ -142,7 +142,7 @@ func (p *Plan) protectTargets(ctx context.Context, m *mount, k *kind, configs, i
 	}
 	moved := map[string]bool{}
 	for _, role := range imported {
-		moved[role.name] = role.Status == Same || role.Status == Differs && p.options.Overwrite
+		moved[role.name] = role.Status == Same || (role.Status == Differs && p.options.Overwrite)
 	}
 	names, _, err := p.to.list(ctx, m.path+k.path)
 	names = slices.DeleteFunc(names, func(name string) bool { return moved[name] })

@@ -142,7 +142,7 @@ func (p *Plan) planResume(ctx context.Context, item *Item, mount string, k *kind
 		item.fail(err)
 	case gone && !p.isOldServer(origin):
 		item.set(Withheld, "it was imported from %s, which is not in -from", origin)
-	case !gone && (old == nil || k.name == staticKind && old.text("username") != here.text("username")):
+	case !gone && (old == nil || (k.name == staticKind && old.text("username") != here.text("username"))):
 		item.set(Withheld, "the old server does not have it")
 	case k.name == connectionKind:
 		item.set(Paused, "its scheduled rotation is resumed")

@@ -80,7 +80,7 @@ func empty(value any) bool {
 		return value == "0"
 	}
 	v := reflect.ValueOf(value)
-	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+	return v.IsZero() || ((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0)
 }
 
 // descriptive are fields that describe an object or its state at the old server. They are not settings.
@@ -203,13 +203,13 @@ func (item *Item) warnOfUncompared(table *field.Table, want, have values) {
 
 // alike compares two values as this server would store them.
 func alike(a, b any) bool {
-	if a == "default-service" || a == "service" && b == "default-service" { // the only type of token
+	if a == "default-service" || (a == "service" && b == "default-service") { // the only type of token
 		a = ""
 	}
 	if b == "default-service" {
 		b = ""
 	}
-	return empty(a) && empty(b) || reflect.DeepEqual(a, b)
+	return (empty(a) && empty(b)) || reflect.DeepEqual(a, b)
 }
 
 // request returns the fields to send. Empty ones are left out, unless they differ from the default or clear a value.
@@ -217,7 +217,7 @@ func request(table *field.Table, want, have values) values {
 	body := values{}
 	for name, value := range want {
 		f := table.Find(name)
-		if !empty(value) || have.has(name) || value != nil && (f.Kind == field.Bool || f.Null != nil) {
+		if !empty(value) || have.has(name) || (value != nil && (f.Kind == field.Bool || f.Null != nil)) {
 			body[name] = value
 		}
 	}

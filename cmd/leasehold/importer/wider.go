@@ -114,7 +114,7 @@ func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 				lost = append(lost, "they can no longer list "+shown)
 			case !allowed && here.Allowed:
 				for i, r := range rules {
-					if at.pattern(r) == here.Rule && (r.Capabilities.Has(policy.List) || sudo && r.Capabilities.Has(policy.Sudo)) {
+					if at.pattern(r) == here.Rule && (r.Capabilities.Has(policy.List) || (sudo && r.Capabilities.Has(policy.Sudo))) {
 						warnOfListing(owners[i], ownerOf(at, oldRule), shown)
 					}
 				}
@@ -194,7 +194,7 @@ func listRuleOfVault(acl *policy.ACL, folder string) string {
 	bare := strings.TrimSuffix(folder, "/")
 	with := acl.Check(policy.Request{Path: folder, Capability: policy.Read}).Rule
 	without := acl.Check(policy.Request{Path: bare, Capability: policy.Read}).Rule
-	if with == "" || with != folder && without == bare {
+	if with == "" || (with != folder && without == bare) {
 		return without
 	}
 	return with

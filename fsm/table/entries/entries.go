@@ -44,7 +44,7 @@ type Table struct {
 // New returns an empty table that counts its values in sealed.
 func New(sealed *table.SealedCounts) Table {
 	return Table{byKey: ordered.NewMap[string, entry](), leftBehind: ordered.NewSet[string](), sealed: sealed,
-		ends: ordered.NewTree(func(a, b end) bool { return a.at < b.at || a.at == b.at && a.key < b.key })}
+		ends: ordered.NewTree(func(a, b end) bool { return a.at < b.at || (a.at == b.at && a.key < b.key) })}
 }
 
 // Get returns a value, and the version that a caller must have seen in order to change it. Re-encrypting a value does not change
@@ -88,7 +88,7 @@ func (t *Table) Swap(m *command.SwapEntry, now lease.Time) *lease.Error {
 	if there && old.expired(now) {
 		old, there = entry{}, false
 	}
-	switch same := bytes.Equal(old.value, m.Seen) || old.mark != "" && seal.Mark(m.Seen) == old.mark; {
+	switch same := bytes.Equal(old.value, m.Seen) || (old.mark != "" && seal.Mark(m.Seen) == old.mark); {
 	case err != nil:
 		return err
 	case there != (len(m.Seen) > 0) || !same:

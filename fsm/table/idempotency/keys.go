@@ -41,7 +41,7 @@ type Table struct {
 
 // New returns an empty table.
 func New() Table {
-	less := func(a, b *idempotent) bool { return a.expires < b.expires || a.expires == b.expires && a.key < b.key }
+	less := func(a, b *idempotent) bool { return a.expires < b.expires || (a.expires == b.expires && a.key < b.key) }
 	return Table{byKey: ordered.NewMap[string, *idempotent](), chosen: ordered.NewTree(less), shortLived: ordered.NewTree(less),
 		creators: ordered.NewMap[string, creator]()}
 }

@@ -43,7 +43,7 @@ func New(changed func(id uint64)) Table {
 	return Table{
 		byID: ordered.NewMap[uint64, *lease.Job](), changed: changed, open: set(), sweeping: set(), paused: set(), tidying: set(),
 		finished: ordered.NewTree(func(a, b *lease.Job) bool {
-			return a.Finished < b.Finished || a.Finished == b.Finished && a.ID < b.ID
+			return a.Finished < b.Finished || (a.Finished == b.Finished && a.ID < b.ID)
 		}),
 		searching: make(map[uint64]lease.Selector), waiting: make(map[uint64][]uint64),
 		byPrefix: make(map[string]jobsOfPrefix), covered: make(map[string]uint64),

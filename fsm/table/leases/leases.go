@@ -72,7 +72,7 @@ func New(lookups Lookups, sealed *table.SealedCounts) Table {
 		lookups: lookups, sealed: sealed, byID: hashindex.New[*Record](), tree: leaseTree{records: ordered.NewTree(lessRecord)},
 		due: dueindex.New(), claimed: make(map[string]struct{}), owners: make(map[string]*owned),
 		irrevocable: ordered.NewTree(func(a, b *lease.Lease) bool {
-			return a.ExpireTime < b.ExpireTime || a.ExpireTime == b.ExpireTime && a.ID < b.ID
+			return a.ExpireTime < b.ExpireTime || (a.ExpireTime == b.ExpireTime && a.ID < b.ID)
 		}),
 		principals: newPrincipals(), guests: guests{home: make(map[*Record]string), balance: make(map[loginKey]int)},
 		rolePaths: newRolePaths(), counts: newCounters(), prefixes: prefixtree.New(),

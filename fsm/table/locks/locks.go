@@ -98,7 +98,7 @@ type deadline struct {
 }
 
 func newDeadlines() ordered.Tree[deadline] {
-	return ordered.NewTree(func(a, b deadline) bool { return a.at < b.at || a.at == b.at && a.key < b.key })
+	return ordered.NewTree(func(a, b deadline) bool { return a.at < b.at || (a.at == b.at && a.key < b.key) })
 }
 
 // Table holds the locks and their waiters.
@@ -126,7 +126,7 @@ func New(sealed *table.SealedCounts) Table {
 	return Table{
 		sealed: sealed, byName: ordered.NewMap[string, Lock](), byLease: make(map[string]string), due: newDeadlines(),
 		waiters: ordered.NewMap[string, *Waiter](), byKey: make(map[string]*Waiter), queued: make(map[string]int),
-		queues:     ordered.NewTree(func(a, b *Waiter) bool { return a.Name < b.Name || a.Name == b.Name && a.Ticket < b.Ticket }),
+		queues:     ordered.NewTree(func(a, b *Waiter) bool { return a.Name < b.Name || (a.Name == b.Name && a.Ticket < b.Ticket) }),
 		waitersDue: newDeadlines(), delays: ordered.NewMap[string, lease.Time](),
 	}
 }

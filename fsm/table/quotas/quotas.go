@@ -109,7 +109,7 @@ func (t *Table) Marks(q *Quota) (warnAt, calm int) {
 // Put stores a rule that the command seq writes, unless its limits are invalid or another rule has its place.
 func (t *Table) Put(q *Quota, seq uint64) *lease.Error {
 	switch other := t.bySlot[q.slot()]; {
-	case q.Kind == LeaseCount && (q.MountID == "" && q.Path != "" || strings.Contains(q.Path, "*")):
+	case q.Kind == LeaseCount && ((q.MountID == "" && q.Path != "") || strings.Contains(q.Path, "*")):
 		return lease.Errorf(lease.Invalid, "invalid mount path %q", q.Path)
 	case q.Kind == LeaseCount && q.MaxLeases <= 0:
 		return lease.Errorf(lease.Invalid, "'max_leases' is invalid")
@@ -180,7 +180,7 @@ func (t *Table) count(q *Quota, delta int) {
 	}
 	t.ofLeases += delta
 	at := q.slot()
-	if at.Path, at.Role = lease.FoldName(q.Path), lease.FoldName(q.Role); at == q.slot() || q.Role != "" && at.Role == "" {
+	if at.Path, at.Role = lease.FoldName(q.Path), lease.FoldName(q.Role); at == q.slot() || (q.Role != "" && at.Role == "") {
 		return
 	}
 	if t.misspelt[at] = table.KeepSorted(t.misspelt[at], q.Name, delta > 0); len(t.misspelt[at]) == 0 {

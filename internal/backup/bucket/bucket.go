@@ -61,7 +61,7 @@ func Open(ctx context.Context, c Config, dialer dial.Dialer) (*Bucket, error) {
 	}
 	client := s3.NewFromConfig(conf, func(o *s3.Options) {
 		// An endpoint from the environment has no setting for the style, and few servers have a name for each bucket.
-		o.UsePathStyle = c.PathStyle || c.Endpoint == "" && o.BaseEndpoint != nil
+		o.UsePathStyle = c.PathStyle || (c.Endpoint == "" && o.BaseEndpoint != nil)
 		o.BaseEndpoint, o.Logger = c.BaseEndpoint(o.BaseEndpoint), logging.Nop{}
 		// Several servers reject the SDK's newer checksums.
 		o.RequestChecksumCalculation = awssdk.RequestChecksumCalculationWhenRequired

@@ -51,7 +51,7 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 	all := b.newestOfEach(ctx, entries)
 	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Header.Of(cluster) && one.Err == nil })
 	hasStorageID := func(one Backup) bool {
-		return one.Err == nil && one.Header.StorageID == cluster || one.Err != nil && one.Folder() == b.FolderOf(cluster)
+		return (one.Err == nil && one.Header.StorageID == cluster) || (one.Err != nil && one.Folder() == b.FolderOf(cluster))
 	}
 	if i := slices.IndexFunc(all, hasStorageID); i >= 0 && cluster != "" {
 		// The storage ID of a cluster's first site is also its ID, which later sites keep. An unreadable backup may be of one.

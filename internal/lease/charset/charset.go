@@ -161,5 +161,5 @@ func EscapeJSON(lines []byte) []byte {
 }
 
 func needsEscape(r rune) bool {
-	return unicode.IsControl(r) || r > utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+	return unicode.IsControl(r) || (r > utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control))
 }

@@ -42,12 +42,12 @@ func (c *Checker) atomicPrefixes(group string, calls []Event) (found []Violation
 }
 
 func isDead(e Event) bool {
-	return e.Verb == Lookup && e.Outcome == OK && e.Seen != Active || e.Verb == Renew && e.Outcome == Refused ||
+	return (e.Verb == Lookup && e.Outcome == OK && e.Seen != Active) || (e.Verb == Renew && e.Outcome == Refused) ||
 		e.Verb == Destroyed
 }
 
 func isAlive(e Event) bool {
-	return e.Verb == Lookup && e.Outcome == OK && e.Seen == Active || e.Verb == Renew && e.Outcome == OK
+	return (e.Verb == Lookup && e.Outcome == OK && e.Seen == Active) || (e.Verb == Renew && e.Outcome == OK)
 }
 
 // endedBy reports whether a lease may have ended before e for another reason than the revoke-prefix.

@@ -214,7 +214,7 @@ func (c *Checker) forget() {
 		var open []Event
 		for _, e := range l.events {
 			// A lease whose last lookup showed it active, and which was destroyed, expired during the audit.
-			if e.Outcome == Unknown && last.Call-e.Call < lateLimit || e.Verb == Destroyed {
+			if (e.Outcome == Unknown && last.Call-e.Call < lateLimit) || e.Verb == Destroyed {
 				open = append(open, e)
 			}
 		}

@@ -120,7 +120,7 @@ func (s state) lookedUp(e Event) (bool, state) {
 		s.least, s.most = e.End, e.End
 		return fits, s
 	case Revoking:
-		return s.phase == ending || s.phase == live && s.mayBeDead(e), s.dead(s.phase)
+		return s.phase == ending || (s.phase == live && s.mayBeDead(e)), s.dead(s.phase)
 	}
 	if s.phase == none || s.phase == gone {
 		return true, s

@@ -137,7 +137,7 @@ func TestFact69_ListIsSortedByExpiryThenID(t *testing.T) {
 		a, b := first[i], first[j]
 		ta, _ := time.Parse(time.RFC3339Nano, expiry[a.id])
 		tb, _ := time.Parse(time.RFC3339Nano, expiry[b.id])
-		return ta.Before(tb) || ta.Equal(tb) && a.id < b.id
+		return ta.Before(tb) || (ta.Equal(tb) && a.id < b.id)
 	}) {
 		t.Errorf("not sorted by expiry, then ID: %v", first)
 	}

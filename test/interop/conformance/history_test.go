@@ -69,7 +69,7 @@ func TestTheJudgeFindsPlantedBugs(t *testing.T) {
 	}
 	for _, c := range cases {
 		got := judge(c.r, c.s)
-		if c.want == "" && got != "" || !strings.HasPrefix(got, c.want) {
+		if (c.want == "" && got != "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: the verdict is %q, want %q", c.says, got, c.want)
 		}
 	}

@@ -154,14 +154,14 @@ func TestClientsKVVersions(t *testing.T) {
 		is := func(want string, number int) func(map[string]any, int, error) {
 			return func(data map[string]any, got int, err error) {
 				t.Helper()
-				if err != nil || got != number || want != "" && fmt.Sprint(data) != want {
+				if err != nil || got != number || (want != "" && fmt.Sprint(data) != want) {
 					t.Errorf("got version %d, %v, %v; want version %d, %s", got, data, err, number, want)
 				}
 			}
 		}
 		gone := func(_ map[string]any, number int, err error) {
 			t.Helper()
-			if err == nil || !strings.Contains(err.Error(), "secret not found") && !strings.Contains(err.Error(), "deleted") {
+			if err == nil || (!strings.Contains(err.Error(), "secret not found") && !strings.Contains(err.Error(), "deleted")) {
 				t.Errorf("got version %d, %v; want none", number, err)
 			}
 		}

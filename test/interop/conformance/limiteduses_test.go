@@ -52,7 +52,7 @@ func (r *limitedUse) call(node int) {
 		}
 	case response.status == 200:
 		r.had++
-		r.revived = r.revived || !r.ended.IsZero() && sent.After(r.ended)
+		r.revived = r.revived || (!r.ended.IsZero() && sent.After(r.ended))
 		if token, _ := response.get("auth.client_token").(string); token != "" {
 			r.tokens = append(r.tokens, token)
 		}

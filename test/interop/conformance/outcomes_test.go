@@ -55,7 +55,7 @@ func TestVerdictsOnRations(t *testing.T) {
 		{"somebody else's answer", outcomes{had: 3, ended: now, wrong: "another"}, "another"},
 	} {
 		got := c.a.verdict(3)
-		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
+		if (c.want == "" && got != "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: the verdict is %q, want %q", c.says, got, c.want)
 		}
 	}

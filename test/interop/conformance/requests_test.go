@@ -310,7 +310,7 @@ func checkField(t *testing.T, r *reply, need string) {
 	case nil:
 		kind = "0"
 	}
-	if !there || want != "*" && kind != want {
+	if !there || (want != "*" && kind != want) {
 		t.Errorf("%s: %s is %v (there: %v), want type %s; the answer is %s", r.asked, path, fmt.Sprint(v), there, want, r.body)
 	}
 }

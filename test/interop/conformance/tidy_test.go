@@ -58,7 +58,7 @@ func TestOneTidyAtATime(t *testing.T) {
 		return map[string]any{"path": fmt.Sprintf("%s/%d", path, i%7), "ttl": "1h"}
 	})
 	together := 0
-	for round := 0; round < 8 || together == 0 && round < 200; round++ {
+	for round := 0; round < 8 || (together == 0 && round < 200); round++ {
 		jobs := make([]string, callers)
 		var all sync.WaitGroup
 		begin := make(chan struct{})

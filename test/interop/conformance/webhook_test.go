@@ -53,7 +53,7 @@ func TestWebhookFromEndToEnd(t *testing.T) {
 
 	attempts := s.of("revoke", id)
 	for i, c := range attempts {
-		if c.Attempt != i+1 || c.key != attempts[0].key || i > 0 && c.Fence <= attempts[i-1].Fence {
+		if c.Attempt != i+1 || c.key != attempts[0].key || (i > 0 && c.Fence <= attempts[i-1].Fence) {
 			t.Errorf("revoke call %d: attempt %d, key %s, fencing index %d; want attempts counted, one key, and a rising index",
 				i+1, c.Attempt, c.key, c.Fence)
 		}

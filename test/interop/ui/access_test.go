@@ -79,7 +79,7 @@ func TestAccessibilityTree(t *testing.T) {
 		}
 		for _, w := range want {
 			if !slices.ContainsFunc(lines, func(line string) bool {
-				return line == w || strings.HasSuffix(w, "*") && strings.HasPrefix(line, strings.TrimSuffix(w, "*"))
+				return line == w || (strings.HasSuffix(w, "*") && strings.HasPrefix(line, strings.TrimSuffix(w, "*")))
 			}) {
 				t.Errorf("%s: no %q among\n%s",
 					what, w, strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool {
@@ -189,7 +189,7 @@ func TestKeysAlone(t *testing.T) {
 	var stops []focus
 	for range want + 5 {
 		f := p.focus()
-		if f.Text == "" || len(stops) > 0 && f.Text == "Skip to the content" {
+		if f.Text == "" || (len(stops) > 0 && f.Text == "Skip to the content") {
 			break
 		}
 		stops = append(stops, f)

@@ -115,7 +115,7 @@ func TestRenewAndRevoke(t *testing.T) {
 func ttlOf(t *testing.T, id string) int {
 	t.Helper()
 	status, text, err := cluster.Do(0, "PUT", "/v1/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))
-	if err != nil || status != 200 && status != 400 {
+	if err != nil || (status != 200 && status != 400) {
 		t.Fatalf("%d %s %v", status, text, err)
 	}
 	if status == 400 {

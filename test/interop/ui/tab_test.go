@@ -86,7 +86,7 @@ func (p *tab) watch(event any) {
 		p.sent = append(p.sent, e.Request)
 		p.mu.Unlock()
 		to, err := url.Parse(e.Request.URL)
-		if err != nil || to.Scheme != "data" && to.Scheme != "blob" && "http://"+to.Host != p.at {
+		if err != nil || (to.Scheme != "data" && to.Scheme != "blob" && "http://"+to.Host != p.at) {
 			p.fault("a request to another host: %s", e.Request.URL)
 		}
 		if strings.Contains(e.Request.URL, cluster.Token) {

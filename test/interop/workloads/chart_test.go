@@ -84,7 +84,7 @@ func nodeSettings(t *testing.T, set *appsv1.StatefulSet) (settings map[string]se
 func TestChartTakesEverySettingButItsOwnAndCredentials(t *testing.T) {
 	credential := regexp.MustCompile(`([._]token|secret_key|secret_access_key)$`)
 	for key, s := range nodeSettings(t, find[appsv1.StatefulSet](t, newRelease(t).objects(t))) {
-		own := s.Source == "environment" && key != "log_format" && key != "seal.key_file" || key == "storage.path" ||
+		own := (s.Source == "environment" && key != "log_format" && key != "seal.key_file") || key == "storage.path" ||
 			key == "listener.tls_client_ca_file" // the kubelet has no certificate for its probes
 		want := !own && (!credential.MatchString(key) || key == "require_join_token")
 		r := newRelease(t, "extraVolumeMounts: [{name: a, mountPath: /x}]")

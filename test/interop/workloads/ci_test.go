@@ -132,7 +132,7 @@ func runGitHub(t *testing.T, w *world, issuer *jwttest.Issuer, migration string)
 	j.env = append(j.env, "GITHUB_ENV="+variables, "ACTIONS_ID_TOKEN_REQUEST_TOKEN=of-the-job", "ACTIONS_ID_TOKEN_REQUEST_URL="+proofs.URL)
 	var failed error
 	for _, step := range workflow.Jobs["migrate"].Steps {
-		if step.Run == "" || failed != nil && step.If != "always()" {
+		if step.Run == "" || (failed != nil && step.If != "always()") {
 			continue
 		}
 		err := j.step(step.Run)

@@ -74,7 +74,7 @@ func TestRollOutScriptWithPodsThatAreNotReady(t *testing.T) {
 			if (err == nil) != (c.says == "") || !strings.Contains(out, c.says) {
 				t.Errorf("got %v after\n%s\nwant %q", err, out, c.says)
 			}
-			if api.waited > c.within || c.successor == loading && api.waited < startupLimit(t) {
+			if api.waited > c.within || (c.successor == loading && api.waited < startupLimit(t)) {
 				t.Errorf("the script ends after %v, want it within %v, but not before a startup probe", api.waited, c.within)
 			}
 		})
@@ -142,7 +142,7 @@ func (a *podAPI) wait(t *testing.T, text string) {
 
 func (a *podAPI) allowsEviction(n int) bool {
 	pending := strings.Contains(a.pods[n], `"Pending"`)
-	return pending || a.pods[(n+1)%3] == isReady && a.pods[(n+2)%3] == isReady
+	return pending || (a.pods[(n+1)%3] == isReady && a.pods[(n+2)%3] == isReady)
 }
 
 func (a *podAPI) replace(verb string, n int) {

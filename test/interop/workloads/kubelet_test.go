@@ -114,7 +114,7 @@ func (p *pod) watch(ctx context.Context) {
 	started, failures := false, int32(0)
 	first := time.Now().Add(time.Duration(node.ReadinessProbe.InitialDelaySeconds) * time.Second)
 	for {
-		started = started || p.passes(node.StartupProbe) && p.passes(node.LivenessProbe)
+		started = started || (p.passes(node.StartupProbe) && p.passes(node.LivenessProbe))
 		if started && time.Now().After(first) && p.passes(node.ReadinessProbe) {
 			failures = 0
 			p.ready.Store(true)

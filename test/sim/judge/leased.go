@@ -14,7 +14,7 @@ func (j *judge) promised(c *Credential) Time {
 	last := c.lastTerm()
 	end := last.Sent + last.TTL
 	for _, term := range c.Terms {
-		doubtful := term.Outcome == Unknown || term.Outcome == OK && term.Settled > term.Got
+		doubtful := term.Outcome == Unknown || (term.Outcome == OK && term.Settled > term.Got)
 		if doubtful && term.Settled >= last.Sent { // an attempt may arrive after the last renewal, and shorten it
 			end = min(end, max(term.Sent, last.Sent)+term.TTL)
 		}

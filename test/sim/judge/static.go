@@ -278,7 +278,7 @@ func (r staticRole) pendingLeak(s Showing, t Time) bool {
 			return false
 		}
 		older := slices.ContainsFunc(r.shown, func(first Showing) bool { return first.Hash == s.Hash && first.Sent <= e.Settled+promptly })
-		return e.Outcome == Unknown && older || slices.ContainsFunc(r.restored(e.Sent, t), func(x Restore) bool {
+		return (e.Outcome == Unknown && older) || slices.ContainsFunc(r.restored(e.Sent, t), func(x Restore) bool {
 			return x.Snapshot.Got >= e.Sent && (x.Snapshot.Sent <= e.Settled || e.Outcome == Unknown)
 		})
 	})

@@ -46,7 +46,7 @@ func (r staticRole) originals() (list []Showing) {
 
 // outlives reports whether an old password still logs in, or its account has sessions while it is not the one that is shown.
 func (r staticRole) outlives(old, current Showing, node string, t Time) bool {
-	return r.works(node, old.User, old.Hash, t) || old.User != current.User && r.state(node, old.User, t).Sessions > 0
+	return r.works(node, old.User, old.Hash, t) || (old.User != current.User && r.state(node, old.User, t).Sessions > 0)
 }
 
 func (r staticRole) explainSurvival(old, successor Showing, node string, t, overlap Time) {

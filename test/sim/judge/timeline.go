@@ -105,7 +105,7 @@ func (j *judge) did(a Action, m *Mount, role string, from, until Time) bool {
 }
 
 func (e Event) concerns(a Action, m *Mount, role string) bool {
-	return e.Action == a && (e.Mount == "" || m != nil && e.Mount == m.Name) && (e.Role == "" || e.Role == role)
+	return e.Action == a && (e.Mount == "" || (m != nil && e.Mount == m.Name)) && (e.Role == "" || e.Role == role)
 }
 
 // restored returns the restores that may have taken effect between from and until.

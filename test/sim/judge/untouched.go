@@ -29,7 +29,7 @@ func (j *judge) checkUntouched(m *Mount) {
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}
 			on := j.onSince(key, t)
 			if !j.excused(f,
-				begunBefore.when(t < on+time.Second || j.mayBeDelayed(m, on) && j.since(c.By.At) < on+attemptLimit),
+				begunBefore.when(t < on+time.Second || (j.mayBeDelayed(m, on) && j.since(c.By.At) < on+attemptLimit)),
 				rotatedOnRequest.when(m.IsOwn(c.Name) && j.did(RotateRoot, m, "", t, t)),
 			) {
 				j.report(f, "was changed at %s by %q during %q", c.Node, c.By.What, key)

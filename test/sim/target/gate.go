@@ -144,7 +144,7 @@ func (g *Gate) match(c Call) activeFault {
 	defer g.mu.Unlock()
 	g.calls = append(g.calls, c)
 	for _, f := range g.faults {
-		if len(f.Hosts) > 0 && !slices.Contains(f.Hosts, c.Host) || f.WritesOnly && !c.Writes || f.Only != nil && !f.Only(c) {
+		if (len(f.Hosts) > 0 && !slices.Contains(f.Hosts, c.Host)) || (f.WritesOnly && !c.Writes) || (f.Only != nil && !f.Only(c)) {
 			continue
 		}
 		f.seen++

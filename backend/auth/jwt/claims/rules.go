@@ -39,7 +39,7 @@ func match(want, has any, globs bool) bool {
 	switch want := want.(type) {
 	case string:
 		text, ok := has.(string)
-		return ok && (text == want || globs && glob.Glob(want, text))
+		return ok && (text == want || (globs && glob.Glob(want, text)))
 	case bool:
 		return has == want
 	case json.Number:
@@ -63,7 +63,7 @@ func sameNumber(a, b json.Number) bool {
 }
 
 func decimal(n json.Number) (*big.Rat, bool) {
-	if f, err := n.Float64(); err != nil || len(n) > maxNumber || f > 1e30 || f < -1e30 || f != 0 && f < 1e-30 && f > -1e-30 {
+	if f, err := n.Float64(); err != nil || len(n) > maxNumber || f > 1e30 || f < -1e30 || (f != 0 && f < 1e-30 && f > -1e-30) {
 		return nil, false
 	}
 	return new(big.Rat).SetString(n.String())

@@ -270,7 +270,7 @@ func (c *call) authorize(a action) *apiError {
 	if c.action == "AssumeRole" && strings.Contains(c.caller.arn, ":assumed-role/") {
 		return nil
 	}
-	if c.caller.user == Operator && c.caller.session == nil || c.action == "GetCallerIdentity" {
+	if (c.caller.user == Operator && c.caller.session == nil) || c.action == "GetCallerIdentity" {
 		return nil
 	}
 	return errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: %s:%s", c.caller.arn, a.service, c.action)

@@ -209,7 +209,7 @@ func (c *call) find() (*user, *apiError) {
 		name = c.caller.user
 	}
 	u := c.view.users[strings.ToLower(name)]
-	switch unknown := u == nil || u.name != Operator && c.now.Sub(u.created) < c.lags.Users; {
+	switch unknown := u == nil || (u.name != Operator && c.now.Sub(u.created) < c.lags.Users); {
 	case unknown && c.userPath != "":
 		return nil, c.denied("user " + name)
 	case unknown:

@@ -22,7 +22,7 @@ var sessionName = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
 func assumeRole(c *call) (*element, *apiError) {
 	arn, name := c.form.Get("RoleArn"), c.form.Get("RoleSessionName")
 	role, ok := c.view.roles[arn]
-	if !ok || role.ExternalID != "" && c.form.Get("ExternalId") != role.ExternalID {
+	if !ok || (role.ExternalID != "" && c.form.Get("ExternalId") != role.ExternalID) {
 		return nil, errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: sts:AssumeRole on resource: %s",
 			c.caller.arn, arn)
 	}

@@ -28,7 +28,7 @@ const NoSuchDatabase = "names a database that does not exist"
 // NeedsOperator reports whether statements failed with an error that only an operator can fix.
 func NeedsOperator(d Dialect, err error) bool {
 	class := d.Classify(err)
-	return errors.As(err, new(*OperatorError)) || class.Code != "" && !class.Temporary
+	return errors.As(err, new(*OperatorError)) || (class.Code != "" && !class.Temporary)
 }
 
 // Cause describes an error without the server's message (T24, malicious targets).

@@ -48,7 +48,7 @@ func (g grants) allow(privilege string, scopes ...string) bool {
 // forDefiners returns the grants, without their grantee, that are missing to see the definers of all objects.
 func (g grants) forDefiners(mariadb bool) (missing []string) {
 	global := slices.DeleteFunc([]string{"SHOW VIEW", "TRIGGER", "EVENT"}, func(privilege string) bool {
-		return g.allow(privilege) || privilege == "SHOW VIEW" && g.allow("SELECT")
+		return g.allow(privilege) || (privilege == "SHOW VIEW" && g.allow("SELECT"))
 	})
 	if !mariadb && !g.allow("SHOW_ROUTINE") && !g.allow("SELECT") {
 		global = append(global, "SHOW_ROUTINE")

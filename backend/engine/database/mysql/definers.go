@@ -84,7 +84,7 @@ func (s *definerScan) attribute(p, own process, name string) (isUser, known bool
 	case named: // or a visitor of a program that the scan lacks: with a host that a client can have, the two look the same
 		return true, true
 	}
-	return false, s.seesAll || p.user == own.user && p.host == own.host
+	return false, s.seesAll || (p.user == own.user && p.host == own.host)
 }
 
 // scanInHurry returns the definers for attributing the sessions of a user. An error of the server must not keep them from being

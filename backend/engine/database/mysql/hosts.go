@@ -58,7 +58,7 @@ func (u *userAccounts) changedHosts(ctx context.Context, c *sql.Conn, password s
 	now := u.readHashes(ctx, c)
 	for _, host := range u.hosts {
 		// A hash without salt stays the same when an earlier attempt has set the password.
-		if now[host] == nativeHash(password) || u.hashes != nil && now != nil && now[host] != u.hashes[host] {
+		if now[host] == nativeHash(password) || (u.hashes != nil && now != nil && now[host] != u.hashes[host]) {
 			changed = append(changed, host)
 		}
 	}

@@ -149,7 +149,7 @@ func lockErrors(f fixture) {
 		server := f.open(f.rewriting(`.*(GET|RELEASE)_LOCK.*`, signal), f.srv.URL(f.srv.Addr))
 		l := f.login(fmt.Sprint("refused", i), createUser)
 		_, err := server.Create(f.call(), l)
-		if c.unsupported && err != nil || !c.unsupported && !errors.As(err, new(*dialect.Unsent)) {
+		if (c.unsupported && err != nil) || (!c.unsupported && !errors.As(err, new(*dialect.Unsent))) {
 			f.Errorf("error %d (%s): got %v, want a creation without the lock: %v", c.number, c.text, err, c.unsupported)
 		}
 		f.wantUser(l.Name, c.unsupported)

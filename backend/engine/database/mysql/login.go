@@ -63,7 +63,7 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 // undo runs the role's rollback statements after the server refused the creation.
 func (s *server) undo(ctx context.Context, c *sql.Conn, l *dialect.Login, cause error) error {
 	var unfit *dialect.OperatorError
-	if len(sqldb.Rollback(l)) == 0 || ctx.Err() != nil || classify(cause).Code == "" && !errors.As(cause, &unfit) {
+	if len(sqldb.Rollback(l)) == 0 || ctx.Err() != nil || (classify(cause).Code == "" && !errors.As(cause, &unfit)) {
 		return cause
 	}
 	steps, err := sqldb.Rollback(l).Render(l.Values())

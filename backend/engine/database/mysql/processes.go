@@ -54,7 +54,7 @@ func (p process) event() bool { return p.command == "Connect" && p.running }
 // showsDefiner reports whether the host is one that no client can have: a pattern, a network, the empty one of a role, or a remote
 // one without a port.
 func (p process) showsDefiner() bool {
-	return p.host == "" || strings.ContainsAny(p.host, "%/") || p.noPort && p.host != "localhost" && len(p.host) < uncutHost
+	return p.host == "" || strings.ContainsAny(p.host, "%/") || (p.noPort && p.host != "localhost" && len(p.host) < uncutHost)
 }
 
 // showProcesses is the only form of the list that every server has, and that no other user can break: MySQL fails to read

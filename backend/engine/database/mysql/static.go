@@ -73,7 +73,7 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 		case err != nil && (known || len(change.Steps) == 0): // the default statement changes one account, or none
 			change.Effect = dialect.NoEffect
 		}
-		if len(change.Steps) == 0 && err == nil || len(changed) == 0 {
+		if (len(change.Steps) == 0 && err == nil) || len(changed) == 0 {
 			changed = user.defaultHosts()
 		}
 		if err != nil && !change.Effect.Changed() {

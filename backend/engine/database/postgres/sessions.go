@@ -39,7 +39,7 @@ func entering(transactions, sessions *pgconn.Result) map[string]bool {
 	out := map[string]bool{}
 	for _, row := range transactions.Rows {
 		pid, looked := string(row[0]), string(row[1]) == "t"
-		if user, found := users[pid]; !found || looked && !user {
+		if user, found := users[pid]; !found || (looked && !user) {
 			out[pid] = looked
 		}
 	}
@@ -118,7 +118,7 @@ func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r rev
 		wait := value(results) != "0"
 		for pid, looked := range now {
 			_, early := first[pid]
-			wait = wait || early && (looked || time.Since(begun) < entryTimeout)
+			wait = wait || (early && (looked || time.Since(begun) < entryTimeout))
 		}
 		if !wait {
 			return nil

@@ -45,7 +45,7 @@ func (w *sweep) run(ctx context.Context) error {
 		wait := false
 		for pid, admitted := range awaited {
 			_, early := first[pid]
-			wait = wait || early && (admitted || time.Since(begun) < sweepEntryTimeout)
+			wait = wait || (early && (admitted || time.Since(begun) < sweepEntryTimeout))
 		}
 		if !wait || time.Since(begun) > sqldb.SweepWait {
 			return nil

@@ -40,7 +40,7 @@ func (r *privilegeWarnings) listen(conn *pgconn.PgConn) (stop func()) {
 // onNotice is called for every notice of the server.
 func onNotice(conn *pgconn.PgConn, n *pgconn.Notice) {
 	r, ok := conn.CustomData()[warningsKey].(*privilegeWarnings)
-	if !ok || n.Code != privilegeNotGranted && n.Code != privilegeNotRevoked {
+	if !ok || (n.Code != privilegeNotGranted && n.Code != privilegeNotRevoked) {
 		return
 	}
 	at, _ := conn.CustomData()[statementKey].(int)

@@ -12,7 +12,7 @@ import (
 // wantCheck checks that the check has a warning with a text, or none for "".
 func (m *mount) wantCheck(want string) {
 	m.t.Helper()
-	if got := m.write("check/main", nil); !strings.Contains(got, want) || want == "" && got != "" {
+	if got := m.write("check/main", nil); !strings.Contains(got, want) || (want == "" && got != "") {
 		m.t.Errorf("the check says %q, want %q", got, want)
 	}
 }

@@ -43,7 +43,7 @@ func (d *Deployment) known() ([]member, time.Time, error) {
 func (d *Deployment) nodes(ctx context.Context, age time.Duration) (members []member, doubt error) {
 	oldest := time.Now().Add(-age)
 	members, found, doubt := d.known()
-	if d.config.Topology == Listed || found.After(oldest) && doubt == nil {
+	if d.config.Topology == Listed || (found.After(oldest) && doubt == nil) {
 		return members, nil
 	}
 	select {
@@ -196,7 +196,7 @@ func askCluster(ctx context.Context, n *node) (announcement, error) {
 func (d *Deployment) adopt(former []member, announced announcement) (members []member) {
 	nodes := map[string]*node{}
 	for _, m := range former {
-		if _, stays := announced.nodes[m.addr]; stays || announced.unusable != nil && len(former) <= MaxNodes {
+		if _, stays := announced.nodes[m.addr]; stays || (announced.unusable != nil && len(former) <= MaxNodes) {
 			nodes[m.addr] = m.node
 		} else {
 			m.close()
@@ -227,7 +227,7 @@ func (c *Config) checkAnnounced(ip netip.Addr) error {
 		return refusal("it is announced as a node, but is " + why)
 	}
 	inside := slices.ContainsFunc(c.Networks, func(network netip.Prefix) bool { return network.Contains(ip) })
-	if inside || len(c.Networks) == 0 && c.ProvesNodes() {
+	if inside || (len(c.Networks) == 0 && c.ProvesNodes()) {
 		return nil
 	}
 	return refusal("it is announced as a node, but is not in allowed_networks")

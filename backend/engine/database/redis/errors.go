@@ -77,7 +77,7 @@ func deniesCommand(err error) bool {
 		return false
 	}
 	code, reason, _ := strings.Cut(err.Error(), " ")
-	return code == "NOAUTH" || code == "DENIED" || isUnknown(err) || isForbidden(err) && strings.Contains(reason, "to run")
+	return code == "NOAUTH" || code == "DENIED" || isUnknown(err) || (isForbidden(err) && strings.Contains(reason, "to run"))
 }
 
 // transportError describes a failure below the commands.

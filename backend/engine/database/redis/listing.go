@@ -166,7 +166,7 @@ func (l *listing) settled(n listed, u *dialect.User, goal *dialect.Goal) bool {
 
 // settles reports whether u need not be written again after w.
 func (w write) settles(u *dialect.User, listed bool, listedAt time.Time) bool {
-	there := listed || w.confirmed && w.at.After(listedAt)
+	there := listed || (w.confirmed && w.at.After(listedAt))
 	if w.hash == u.Hash {
 		contested := (u.Replaced || w.replaces) && w.at.Sub(w.since) <= lateTime // so that one write follows that time
 		return there && w.confirmed && (!contested || w.at.After(listedAt))

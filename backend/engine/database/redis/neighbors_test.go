@@ -114,7 +114,7 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 				written[u.Name] = true
 				return true
 			}))
-			if got != want || again > 0 && got+again > 1024 {
+			if got != want || (again > 0 && got+again > 1024) {
 				t.Errorf("round %d wrote %d users and %d again, want %d and at most 1,024 in all", round+1, got, again, want)
 			}
 		}

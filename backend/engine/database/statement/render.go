@@ -53,7 +53,7 @@ func apart(before, text string, after []piece) string {
 	if before != "" && touches(before[len(before)-1]) {
 		text = " " + text
 	}
-	if len(after) > 0 && (after[0].placeholder != "" || after[0].text != "" && touches(after[0].text[0])) {
+	if len(after) > 0 && (after[0].placeholder != "" || (after[0].text != "" && touches(after[0].text[0]))) {
 		text += " "
 	}
 	return text
@@ -88,7 +88,7 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 		}
 		return s.QuoteText(value), nil
 	}
-	if !plain.MatchString(value) && !verifier.MatchString(value) || strings.Contains(value, "--") {
+	if (!plain.MatchString(value) && !verifier.MatchString(value)) || strings.Contains(value, "--") {
 		return "", fmt.Errorf("{{%s}} is in %s, where its value cannot be escaped: move it out", p.placeholder, p.quoting)
 	}
 	return value, nil

@@ -145,7 +145,7 @@ func (s *scanner) afterWord(at int) bool {
 		return false
 	}
 	c := s.text[at-1]
-	return c == '_' || c == '$' || c >= 0x80 || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
+	return c == '_' || c == '$' || c >= 0x80 || ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z')
 }
 
 // inside reads the next part of the text within quotes or a comment.
@@ -191,7 +191,7 @@ func (s *scanner) quoted(rest string, quote byte) {
 }
 
 func (s *scanner) backslash() bool {
-	return s.quoting == escaped || s.syntax == MySQL && s.quoting != backtick
+	return s.quoting == escaped || (s.syntax == MySQL && s.quoting != backtick)
 }
 
 func (s *scanner) comment(rest string) {
@@ -228,7 +228,7 @@ func (s *scanner) end() {
 func trim(pieces []piece) []piece {
 	says := false
 	for _, p := range pieces {
-		says = says || !p.comment() && (p.placeholder != "" || strings.TrimSpace(p.text) != "")
+		says = says || (!p.comment() && (p.placeholder != "" || strings.TrimSpace(p.text) != ""))
 	}
 	if !says {
 		return nil

@@ -100,7 +100,7 @@ func namespaceListCommand(conn *kit.Connection, out *kit.Output) *cobra.Command 
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		list, err := c.Namespaces(cmd.Context(), client.Page{})
 		switch {
-		case kit.IsAbsent(err) || err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0:
+		case kit.IsAbsent(err) || (err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0):
 			if out.Format() == kit.FormatJSON {
 				fmt.Fprintln(out.Stdout, "{}")
 			}

@@ -50,7 +50,7 @@ func (a Args) Validate(_ *cobra.Command, args []string) error { return a.Check(a
 // First checks the arguments and returns the first without surrounding spaces, or "" if there is none. A required argument that is
 // blank, such as a shell variable that is not set, counts as missing.
 func (a Args) First(args []string) (string, error) {
-	if len(args) == 0 || a.Min > 0 && strings.TrimSpace(args[0]) == "" {
+	if len(args) == 0 || (a.Min > 0 && strings.TrimSpace(args[0]) == "") {
 		return "", a.Check(nil)
 	}
 	return strings.TrimSpace(args[0]), a.Check(args)

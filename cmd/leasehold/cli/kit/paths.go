@@ -30,7 +30,7 @@ func WritePath(ctx context.Context, c *client.Client, out *Output, path string, 
 // ListPath prints the keys below a path.
 func ListPath(ctx context.Context, c *client.Client, out *Output, path string, page client.Page) error {
 	list, err := c.List(ctx, path, page)
-	if IsAbsent(err) || err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0 {
+	if IsAbsent(err) || (err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0) {
 		return out.NotFound(path)
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ returns the latest version, unless -version selects another.`,
 func readKey(ctx context.Context, c *client.Client, out *kit.Output, at kvKey, query url.Values) error {
 	path := at.path("data")
 	secret, err := readLeft(ctx, c, path, query)
-	if kit.IsAbsent(err) || err == nil && len(secret.Raw()) == 0 {
+	if kit.IsAbsent(err) || (err == nil && len(secret.Raw()) == 0) {
 		notFound := out.NotFound(path)
 		if key, doubled := strings.CutPrefix(at.key, "data/"); doubled && at.versioned {
 			fmt.Fprintf(out.Stderr, "\nTry: leasehold kv get %s/%s: the kv commands add data/ themselves.\n", kit.CleanPath(at.mount), key)
@@ -75,7 +75,7 @@ func readKey(ctx context.Context, c *client.Client, out *kit.Output, at kvKey, q
 	if err != nil {
 		return kit.Failed(err, "reading %s", path)
 	}
-	if secret.WrapInfo != nil || out.Field == "" && out.Format() != kit.FormatTable || out.Field != "" && !at.versioned {
+	if secret.WrapInfo != nil || (out.Field == "" && out.Format() != kit.FormatTable) || (out.Field != "" && !at.versioned) {
 		return out.Secret(secret.Raw())
 	}
 	data := secret.Data

@@ -91,7 +91,7 @@ latest version and writes it back, unless -method selects a method.`,
 		path := at.path("data")
 		if method != "rw" {
 			secret, err := c.Patch(cmd.Context(), path, kvBody(data, cas))
-			if code := client.CodeOf(err); method == "patch" || code != client.Denied && code != client.Unsupported {
+			if code := client.CodeOf(err); method == "patch" || (code != client.Denied && code != client.Unsupported) {
 				return printWritten(out, path, secret, err)
 			}
 		}

@@ -85,7 +85,7 @@ that.`,
 		case walk.recursive && walk.page.After != "":
 			return kit.Usagef("Cannot use -after with -recursive: -after names a key within one level.")
 		}
-		walk.detailed = walk.detailed || out.Field != "" && out.Field != "id"
+		walk.detailed = walk.detailed || (out.Field != "" && out.Field != "id")
 		return listLeases(cmd.Context(), c.WithWrapTTL(0), out, prefix, walk)
 	})
 	cmd.Flags().StringVar(&out.Field, "field", "", "print only this field of each lease, one per line")

@@ -40,7 +40,7 @@ func (auth *Authenticator) LogIn(ctx, limited context.Context, c *client.Client,
 		return nil, err
 	}
 	given["mount"] = kit.CleanPath(cmp.Or(given["mount"], name))
-	if name == "oidc" || method.secret != "" && given[method.secret] == "" {
+	if name == "oidc" || (method.secret != "" && given[method.secret] == "") {
 		limited = ctx // a person at a browser or a prompt has no time limit
 	}
 	secret, err := method.login(auth, limited, c, given)

@@ -157,7 +157,7 @@ func (auth *Authenticator) loginInBrowser(
 
 // directToBrowser opens the browser. If that fails, a person at a terminal can paste the redirect address.
 func (auth *Authenticator) directToBrowser(ctx context.Context, l *browserLogin, skip bool) {
-	if !skip && openBrowser(ctx, l.URL) == nil || ctx.Err() != nil || !auth.in.CanAsk() {
+	if (!skip && openBrowser(ctx, l.URL) == nil) || ctx.Err() != nil || !auth.in.CanAsk() {
 		return
 	}
 	fmt.Fprintf(auth.out.Stderr, "If that browser is on another machine, it will end by saying that it cannot reach\n%s. "+

@@ -14,7 +14,7 @@ const keepingStream = "keeping a copy of the snapshot"
 
 func isStream(name string) bool {
 	info, err := os.Stat(name)
-	return name == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	return name == "-" || (err == nil && !info.Mode().IsRegular() && !info.IsDir())
 }
 
 // scratchFile creates a temporary file. A container may have nothing writable but the node's data directory.

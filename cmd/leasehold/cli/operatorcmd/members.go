@@ -120,7 +120,7 @@ func electionOutlook(nodes []client.HANode) string {
 // helpsElect reports whether a voter may vote and can store its vote. Earlier releases do not say.
 func helpsElect(h *client.NodeHealth) bool {
 	cannotStore := func(p client.Problem) bool { return p.Kind == "disk_full" || p.Kind == "not_storing" }
-	return h == nil || h.Votes && !slices.ContainsFunc(h.Problems, cannotStore)
+	return h == nil || (h.Votes && !slices.ContainsFunc(h.Problems, cannotStore))
 }
 
 // logTimeOffset returns log time minus the closest clock of a member, because a single wrong clock says nothing about

@@ -44,7 +44,7 @@ func (p *prepare) openKey(ctx context.Context, node Node, name string) (*seal.St
 		return p.keyOfBackup(ctx, name, unwrap)
 	}
 	key, err := p.keyOfDisk(disk, unwrap)
-	if err == nil || node.Bucket.Bucket == "" && node.SnapshotDir == "" {
+	if err == nil || (node.Bucket.Bucket == "" && node.SnapshotDir == "") {
 		return key, err
 	}
 	fmt.Fprintf(p.out.Stderr, "Trying the newest backup, since the node's disk does not give the key: %s\n", charset.Escape(err.Error()))

@@ -93,7 +93,7 @@ func (r *raftRecovery) findLeader(ctx context.Context, members []string) string 
 		return ""
 	}
 	found, err := c.Leader(ctx)
-	if err != nil || found.Hold != nil && len(members) > 2 { // the other remaining nodes may be enough to have elected one
+	if err != nil || (found.Hold != nil && len(members) > 2) { // the other remaining nodes may be enough to have elected one
 		return ""
 	}
 	return found.LeaderAddress

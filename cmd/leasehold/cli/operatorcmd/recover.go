@@ -199,7 +199,7 @@ var errNoCluster = errors.New("the nodes have not formed a cluster: start all of
 func whileUnavailable(ctx context.Context, call func() error) error {
 	for begin := time.Now(); ; {
 		err := call()
-		if client.CodeOf(err) != client.Unavailable && !errors.Is(err, errNoCluster) || time.Since(begin) > initLimit {
+		if (client.CodeOf(err) != client.Unavailable && !errors.Is(err, errNoCluster)) || time.Since(begin) > initLimit {
 			return err
 		}
 		if sleep.For(ctx, initPause) != nil {

@@ -140,8 +140,8 @@ func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, s
 func restoreFailure(out *kit.Output, err error, drill, incomplete bool) error {
 	refused, responded := errors.AsType[*client.Error](err)
 	definite := responded && (refused.StatusCode < http.StatusInternalServerError ||
-		refused.StatusCode == http.StatusServiceUnavailable && len(refused.Errors) > 0) // not the 503 of a proxy
-	if incomplete || definite || client.CodeOf(err) == client.Unavailable && !responded {
+		(refused.StatusCode == http.StatusServiceUnavailable && len(refused.Errors) > 0)) // not the 503 of a proxy
+	if incomplete || definite || (client.CodeOf(err) == client.Unavailable && !responded) {
 		f := &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
 		if drill && responded && refused.StatusCode == http.StatusNotFound {
 			f.Try = "upgrade every node of this cluster: earlier releases have no drills."

@@ -168,7 +168,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 	fmt.Fprintln(out.Stdout)
 	rows, several := [][]string{{"Member", "Keys", "Needs The Old Key"}}, false
 	for _, m := range s.Members {
-		several = several || len(m.Keys) > 1 && !m.Wrapped
+		several = several || (len(m.Keys) > 1 && !m.Wrapped)
 		needs := "no"
 		switch {
 		case !m.Answered:

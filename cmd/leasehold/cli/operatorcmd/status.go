@@ -45,7 +45,7 @@ sealed, or there is no leader; 1: it could not be asked.`,
 		} else if err := out.Value(found); err != nil {
 			return err
 		}
-		if found.Sealed || !found.Initialized || found.HAEnabled && found.LeaderAddress == "" && !found.IsSelf {
+		if found.Sealed || !found.Initialized || (found.HAEnabled && found.LeaderAddress == "" && !found.IsSelf) {
 			return kit.ExitCode(kit.ExitServer)
 		}
 		return nil

@@ -34,7 +34,7 @@ response has the lease's ID and duration. KEY=VALUE arguments become query param
 			return err
 		}
 		secret, err := c.Read(cmd.Context(), path, query)
-		if kit.IsAbsent(err) || err == nil && len(secret.Raw()) == 0 {
+		if kit.IsAbsent(err) || (err == nil && len(secret.Raw()) == 0) {
 			return out.NotFound(path)
 		}
 		if err != nil {

@@ -30,7 +30,7 @@ func (h *holder) retry(ctx context.Context, end time.Time, call func() error) er
 	for {
 		next := time.After(retryPause)
 		err := call()
-		if ctx.Err() != nil || err != errTokenEnded && !(temporary(err) && time.Now().Before(end)) {
+		if ctx.Err() != nil || (err != errTokenEnded && !(temporary(err) && time.Now().Before(end))) {
 			return err
 		}
 		if err != errTokenEnded && !errors.Is(err, client.ErrLockHeld) {

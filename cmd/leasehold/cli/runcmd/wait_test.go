@@ -85,7 +85,7 @@ func (q *queue) respond(path, token string) (int, string) {
 			return http.StatusBadRequest, `{"errors":["invalid role or secret ID"]}`
 		}
 		token = fmt.Sprint("login-", q.logins)
-	} else if time.Now().After(q.tokens[token]) || path == "/v1/locks/a" && q.denied {
+	} else if time.Now().After(q.tokens[token]) || (path == "/v1/locks/a" && q.denied) {
 		return http.StatusForbidden, `{"errors":["permission denied"]}`
 	}
 	switch {

@@ -106,7 +106,7 @@ func (t processTree) members(otherMarks ...uint64) (members []process) {
 	}
 	marks := append([]uint64{t.mark()}, otherMarks...)
 	take(func(p process) bool {
-		return (p.group == t.group || p.pid == t.group) && !reused || slices.Contains(marks, p.mark())
+		return ((p.group == t.group || p.pid == t.group) && !reused) || slices.Contains(marks, p.mark())
 	})
 	for i := 0; i < len(members); i++ {
 		take(func(p process) bool { return p.parent == members[i].pid })

@@ -58,7 +58,7 @@ func (r *realBroker) sessions(user string, expected int) int {
 		var registered []any
 		r.srv.Must(r.t, http.MethodGet, "connections/username/"+user, nil, &registered)
 		r.conns[user] = slices.DeleteFunc(r.conns[user], connection.IsClosed)
-		if open := len(r.conns[user]); open == expected && len(registered) == open || time.Now().After(deadline) {
+		if open := len(r.conns[user]); (open == expected && len(registered) == open) || time.Now().After(deadline) {
 			return open
 		}
 	}

@@ -114,7 +114,7 @@ func hasSubcommands(name string) bool {
 }
 
 func (c command) takes(args []string) bool {
-	return len(args) == c.arity || c.arity < 0 && len(args) >= -c.arity
+	return len(args) == c.arity || (c.arity < 0 && len(args) >= -c.arity)
 }
 
 func wrongArity(name string) failure {

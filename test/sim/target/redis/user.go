@@ -82,7 +82,7 @@ func (u *user) changePassword(operator byte, operand string) error {
 func (u user) open() bool { return u.on && u.nopass }
 
 func (u user) accepts(password string) bool {
-	return u.open() || u.on && slices.Contains(u.hashes, target.Hash(password))
+	return u.open() || (u.on && slices.Contains(u.hashes, target.Hash(password)))
 }
 
 func (u user) flags() []string {

@@ -160,7 +160,7 @@ func (s *mysqlServer) SetPassword(ctx context.Context, change *dialect.PasswordC
 		default:
 			change.Effect = dialect.UnknownEffect
 		}
-		if change.Retain || err != nil && !change.Effect.Changed() {
+		if change.Retain || (err != nil && !change.Effect.Changed()) {
 			return err
 		}
 		return cmp.Or(err, discard(ctx, c, change.Username))

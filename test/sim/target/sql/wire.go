@@ -86,7 +86,7 @@ func (f failure) class(flavour Flavour) dialect.ErrorClass {
 		Code:          string(f),
 		Login:         f == errDenied || f == errHost || (f == errDisabled && flavour == Postgres),
 		WrongPassword: f == errDenied || (f == errHost && flavour == MySQL),
-		Permanent:     f == errSyntax || (f == errExists || f == errNoAccount) && flavour == Postgres,
+		Permanent:     f == errSyntax || ((f == errExists || f == errNoAccount) && flavour == Postgres),
 		Temporary:     f == errOverloaded || f == errLockTimeout,
 		Locked:        f == errLockTimeout,
 	}
