@@ -1,16 +1,8 @@
 package client_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -21,30 +13,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // selfSigned makes a self-signed certificate for this machine.
-func selfSigned(t *testing.T, name string) (cert, key []byte) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	encoded, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
+func selfSigned(name string) (cert, key []byte) {
+	signed := certtest.SelfSigned(name, "127.0.0.1")
+	return []byte(signed.PEM()), []byte(signed.KeyPEM())
 }
 
 // renewing is a server that requires client certificates and responds with the name in them. Its own certificate can
@@ -75,7 +50,7 @@ func renewing(t *testing.T) (server *httptest.Server, present func(cert, key []b
 func TestNewCertificatesAreTakenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, present := renewing(t)
-		authority, authorityKey := selfSigned(t, "server")
+		authority, authorityKey := selfSigned("server")
 		present(authority, authorityKey)
 
 		dir := t.TempDir()
@@ -91,7 +66,7 @@ func TestNewCertificatesAreTakenUp(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		cert, key := selfSigned(t, "one")
+		cert, key := selfSigned("one")
 		write("authorities/ca.crt", authority)
 		write("cert", cert)
 		write("key", key)
@@ -115,7 +90,7 @@ func TestNewCertificatesAreTakenUp(t *testing.T) {
 			t.Fatalf("got %v, %v, want an answer to the first certificate", name, err)
 		}
 
-		cert, key = selfSigned(t, "two")
+		cert, key = selfSigned("two")
 		write("cert", cert) // its key is not written yet
 		for begin := time.Now(); time.Since(begin) < 1200*time.Millisecond; time.Sleep(100 * time.Millisecond) {
 			if name, err := connect(); err != nil || name != "one" {
@@ -125,7 +100,7 @@ func TestNewCertificatesAreTakenUp(t *testing.T) {
 		write("key", key)
 		aSecondLater("a new certificate of the client", func(name any, err error) bool { return err == nil && name == "two" })
 
-		authority, authorityKey = selfSigned(t, "server")
+		authority, authorityKey = selfSigned("server")
 		present(authority, authorityKey)
 		server.CloseClientConnections()
 		aSecondLater("an unknown authority", func(_ any, err error) bool { return err != nil })

@@ -2,16 +2,12 @@ package httpapi_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"log/slog"
-	"math/big"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -23,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/clientcert"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -30,15 +27,12 @@ import (
 func certRig(t *testing.T) (r *rig, der []byte) {
 	r = newRigWith(t, lessortest.Options{Backends: []backend.Backend{clientcert.New(clientcert.Options{})}})
 	want(t, "enable", r.root("POST", "sys/auth/cert", `{"type":"cert"}`), 204)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web"}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	if der, err = x509.CreateCertificate(rand.Reader, template, template, key.Public(), key); err != nil {
-		t.Fatal(err)
-	}
+	der = certtest.Sign(x509.Certificate{
+		Subject:     pkix.Name{CommonName: "web"},
+		NotBefore:   time.Now().Add(-time.Hour),
+		NotAfter:    time.Now().Add(time.Hour),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, nil).Raw
 	body, err := json.Marshal(map[string]any{"certificate": inPEM(der), "token_ttl": 60})
 	if err != nil {
 		t.Fatal(err)

@@ -1,11 +1,8 @@
 package server
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"log/slog"
 	"strings"
 	"testing"
@@ -21,32 +18,23 @@ func TestTheWholeChainIsWatched(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	now := time.Now().Truncate(time.Second)
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	keyDER, _ := x509.MarshalPKCS8PrivateKey(key)
 	for ending, want := range map[string]string{
 		"leaf": "cluster_tls.cert_file is valid", "intermediate": "CN=intermediate", "root": "CN=root", "unused": "",
 	} {
-		issue := func(name string, parent *x509.Certificate) *x509.Certificate {
-			c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-300 * day), NotAfter: now.Add(31 * day),
+		issue := func(name string, parent *certtest.Signed) *certtest.Signed {
+			c := x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-300 * day), NotAfter: now.Add(31 * day),
 				IsCA: name != "leaf", BasicConstraintsValid: true, DNSNames: []string{cert.NodeName("n1", "leasehold")}}
 			if name == ending {
 				c.NotAfter = now.Add(29 * day)
 			}
-			if parent == nil {
-				parent = c
-			}
-			der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), key)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c, _ = x509.ParseCertificate(der)
-			return c
+			return certtest.Sign(c, parent)
 		}
 		p, root := certtest.New(t), issue("root", nil)
 		intermediate := issue("intermediate", root)
-		p.WriteFile("ca.pem", cert.Bundle{issue("unused", nil), root}.PEM())
-		p.WriteFile("n1.pem", cert.Bundle{issue("leaf", intermediate), intermediate}.PEM())
-		p.WriteFile("n1-key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+		leaf := issue("leaf", intermediate)
+		p.WriteFile("ca.pem", []byte(issue("unused", nil).PEM()+root.PEM()))
+		p.WriteFile("n1.pem", []byte(leaf.PEM()+intermediate.PEM()))
+		p.WriteFile("n1-key.pem", []byte(leaf.KeyPEM()))
 		c := config.Default()
 		c.NodeID, c.Listener.TLSCertFile, c.Listener.TLSKeyFile = "n1", p.Path("n1.pem"), p.Path("n1-key.pem")
 		c.ClusterTLS.CertFile, c.ClusterTLS.KeyFile, c.ClusterTLS.CAFile = p.Path("n1.pem"), p.Path("n1-key.pem"), p.Path("ca.pem")

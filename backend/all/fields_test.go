@@ -4,7 +4,6 @@ import (
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"maps"
 	"math/big"
 	"math/rand/v2"
@@ -20,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -52,7 +52,7 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 		{"oidc_discovery_url": issuer, "skip_jwks_validation": true, "oidc_client_id": "id", "oidc_client_secret": "secret"}}
 	jwtRole := []p{{"role_type": "jwt", "user_claim": "sub", "bound_subject": "s"},
 		{"role_type": "oidc", "user_claim": "sub", "allowed_redirect_uris": "https://app.example/", "groups_claim": "groups"}}
-	certificate, key := clientCertificate(t)
+	certificate, key := clientCertificate()
 	return map[string][]p{
 		"jwt config": jwtConfig, "oidc config": jwtConfig, "jwt role/a": jwtRole, "oidc role/a": jwtRole,
 		"kubernetes config": {{"kubernetes_host": issuer}},
@@ -78,19 +78,10 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 	}
 }
 
-func clientCertificate(t *testing.T) (certificate, key string) {
+func clientCertificate() (certificate, key string) {
 	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
-	der, err := x509.CreateCertificate(rand.NewChaCha8([32]byte{}), template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+	signed := certtest.SignKey(x509.Certificate{SerialNumber: big.NewInt(1)}, private, nil)
+	return signed.PEM(), signed.KeyPEM()
 }
 
 // values returns the values to write to a field. It takes some of them.

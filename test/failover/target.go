@@ -1,26 +1,19 @@
 package failover
 
 import (
-	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
 	"maps"
-	"math/big"
 	"net"
 	"net/http"
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/test/failover/history"
 )
 
@@ -54,21 +47,18 @@ type call struct {
 
 // startTarget serves on a free port of host. clock returns the time since the start of the run, and note records events.
 func startTarget(host string, clock func() time.Duration, note func(history.Event)) (*target, error) {
-	cert, ca, err := selfSigned(host)
-	if err != nil {
-		return nil, err
-	}
+	signed := certtest.SelfSigned(host)
 	listen, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
 		return nil, fmt.Errorf("the target: %w", err)
 	}
 	t := &target{
-		url: "https://" + listen.Addr().String(), ca: ca, note: note, clock: clock,
+		url: "https://" + listen.Addr().String(), ca: signed.PEM(), note: note, clock: clock,
 		things: map[string]string{}, fences: map[string]uint64{},
 	}
 	t.server = &http.Server{
 		Handler: t, ReadTimeout: 20 * time.Second, ErrorLog: log.New(io.Discard, "", 0), // broken connections are part of the faults
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{cert}},
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{signed.TLS()}},
 	}
 	go t.server.ServeTLS(listen, "", "") // returns when close is called
 	return t, nil
@@ -161,26 +151,4 @@ func (t *target) held() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.things)
-}
-
-// selfSigned creates a certificate for an address. It returns the certificate and its PEM, which is also its CA.
-func selfSigned(host string) (tls.Certificate, string, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, "", err
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "target"}, IPAddresses: []net.IP{net.ParseIP(host)},
-		NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: time.Now().Add(48 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		return tls.Certificate{}, "", err
-	}
-	var text bytes.Buffer
-	if err := pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
-		return tls.Certificate{}, "", err
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, text.String(), nil
 }

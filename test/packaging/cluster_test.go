@@ -4,14 +4,7 @@ package packaging
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"os/exec"
@@ -23,6 +16,7 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/test/failover/faults"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -250,28 +244,8 @@ func (c *cluster) leader() int {
 // joint.
 func publicCertificate(t *testing.T, cert, key, joint string) {
 	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "leasehold.example.com"},
-		DNSNames: []string{"leasehold.example.com"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	public := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	secret := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
-	write(t, cert, public)
-	write(t, key, secret)
-	write(t, joint, public+secret)
+	signed := certtest.SelfSigned("leasehold.example.com", "127.0.0.1")
+	write(t, cert, signed.PEM())
+	write(t, key, signed.KeyPEM())
+	write(t, joint, signed.PEM()+signed.KeyPEM())
 }

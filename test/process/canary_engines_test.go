@@ -57,7 +57,7 @@ func (c *cluster) plantDatabase(t *testing.T, secrets canaries) {
 		`CREATE FUNCTION repeat_login(text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'the login wants %', $1; END $$`,
 		`CREATE FUNCTION repeat_account(text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
 			RAISE EXCEPTION 'the account has % %', (SELECT password FROM rotated), $1; END $$`)
-	cert, key := keyPair(t)
+	cert, key := keyPair()
 	secrets["database key's text"] = strings.Split(key, "\n")[1]
 	c.must(204, 1, "POST", "sys/mounts/db", `{"type":"database","config":{"revoke_attempts":1}}`)
 	c.connect(t, "one", map[string]any{"connection_url": srv.URL(srv.Addr), "username": "one", "password": inField,

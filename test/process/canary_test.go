@@ -6,19 +6,13 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -26,29 +20,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // keyPair creates a self-signed certificate and its key, both in PEM.
-func keyPair(t *testing.T) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "leasehold"}, NotAfter: time.Now().Add(time.Hour),
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+func keyPair() (cert, key string) {
+	signed := certtest.SelfSigned("leasehold")
+	return signed.PEM(), signed.KeyPEM()
 }
 
 // visible is not a secret. If the scan finds it, the scan works.
@@ -131,7 +110,7 @@ func (c *cluster) plantData(secrets canaries) {
 func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 	t.Helper()
 	password, internal := secrets.plant("password of a service"), secrets.plant("what a service gets back")
-	cert, key := keyPair(t)
+	cert, key := keyPair()
 	block, _ := pem.Decode([]byte(key))
 	secrets["client key"] = string(block.Bytes)
 	secrets["client key's text"] = strings.Split(key, "\n")[1]

@@ -101,6 +101,8 @@ var allowedImports = map[string][]string{
 		"internal/lease", "backend", "internal/seal", "internal/dial", "internal/simnet", "internal/testseed",
 	},
 
+	"backend/engine/database/dbtest": {"backend", "internal/lease", "internal/dial", "internal/cert/certtest"},
+
 	// The contract of the database engine and its dialects do not import the engine.
 	"backend/engine/database/dialect":  {"backend/field", "internal/dial"},
 	"backend/engine/database/mysql":    sqlDialectImports,

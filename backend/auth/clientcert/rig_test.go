@@ -2,8 +2,6 @@ package clientcert_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -17,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/clientcert"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 type params = map[string]any
@@ -25,20 +24,13 @@ type params = map[string]any
 var now = time.Date(2026, 9, 1, 12, 0, 0, 0, time.UTC)
 
 // issuer is a certificate with its key.
-type issuer struct {
-	*x509.Certificate
-	key *ecdsa.PrivateKey
-}
+type issuer struct{ *certtest.Signed }
 
 var serials int64
 
 // issue returns a certificate from a template, signed by an issuer; nil: self-signed.
 func issue(t testing.TB, by *issuer, template x509.Certificate) *issuer {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
 	if template.SerialNumber == nil {
 		serials++
 		template.SerialNumber = big.NewInt(serials)
@@ -46,18 +38,11 @@ func issue(t testing.TB, by *issuer, template x509.Certificate) *issuer {
 	if template.NotAfter.IsZero() {
 		template.NotBefore, template.NotAfter = now.Add(-time.Hour), now.Add(time.Hour)
 	}
-	made := &issuer{key: key}
+
 	if by == nil {
-		by = &issuer{&template, key}
+		return &issuer{certtest.Sign(template, nil)}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, &template, by.Certificate, key.Public(), by.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if made.Certificate, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	return made
+	return &issuer{certtest.Sign(template, by.Signed)}
 }
 
 func authority(t testing.TB, by *issuer, name string) *issuer {
@@ -92,7 +77,7 @@ func (i *issuer) crl(t testing.TB, revoked ...*issuer) string {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
 			x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now})
 	}
-	der, err := x509.CreateRevocationList(rand.Reader, list, i.Certificate, i.key)
+	der, err := x509.CreateRevocationList(rand.Reader, list, i.Certificate, i.Key)
 	if err != nil {
 		t.Fatal(err)
 	}

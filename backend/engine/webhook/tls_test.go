@@ -1,17 +1,12 @@
 package webhook_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -21,66 +16,26 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // authority is a certificate authority for the tests.
 type authority struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	t *testing.T
+	*certtest.Signed
 }
 
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	a := &authority{t: t, key: newKey(t)}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	a.cert = a.sign(template, template, a.key, a.key)
-	return a
-}
-
-func newKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
-func (a *authority) sign(template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) *x509.Certificate {
-	a.t.Helper()
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), by)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return cert
-}
+func newAuthority(t *testing.T) *authority { return &authority{t, certtest.SelfSigned("authority")} }
 
 // pair returns a certificate for a name and its key, both in PEM. It is valid for servers and clients.
 func (a *authority) pair(name string) (cert, key string) {
-	a.t.Helper()
-	private := newKey(a.t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotAfter: time.Now().Add(time.Hour),
+	signed := certtest.Sign(x509.Certificate{
+		Subject:     pkix.Name{CommonName: name},
+		DNSNames:    []string{name},
+		NotAfter:    time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return a.pem(a.sign(template, a.cert, private, a.key)),
-		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
-}
-
-func (*authority) pem(cert *x509.Certificate) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
+	}, a.Signed)
+	return signed.PEM(), signed.KeyPEM()
 }
 
 // mutual starts a service with a certificate for a name, which accepts only clients with a certificate of the authority.
@@ -92,7 +47,7 @@ func (a *authority) mutual(name string, h http.Handler) *httptest.Server {
 		a.t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
+	pool.AddCert(a.Certificate)
 	srv := httptest.NewUnstartedServer(h)
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert}
@@ -110,7 +65,7 @@ func TestMutualTLS(t *testing.T) {
 		caller.Store(r.TLS.PeerCertificates[0].Subject.CommonName + " for " + r.TLS.ServerName)
 	}))
 	m := newMount(t, webhook.Options{})
-	m.write("config", map[string]any{"allowed_hosts": "127.0.0.1", "ca_cert": ours.pem(ours.cert)})
+	m.write("config", map[string]any{"allowed_hosts": "127.0.0.1", "ca_cert": ours.PEM()})
 	m.write("roles/ci", roleAt(srv.URL))
 	internal := m.prepare("ci", nil).Internal
 	goodCert, goodKey := ours.pair("leasehold")
@@ -124,9 +79,9 @@ func TestMutualTLS(t *testing.T) {
 		{map[string]any{"tls_server_name": "hooks.internal"}, "certificate required"},
 		{map[string]any{"client_cert": foreignCert, "client_key": foreignKey}, "unknown certificate authority"},
 		{map[string]any{"client_cert": goodCert, "client_key": goodKey}, ""},
-		{map[string]any{"ca_cert": theirs.pem(theirs.cert)}, "signed by unknown authority"},
+		{map[string]any{"ca_cert": theirs.PEM()}, "signed by unknown authority"},
 		{map[string]any{"ca_cert": ""}, "signed by unknown authority"},
-		{map[string]any{"ca_cert": ours.pem(ours.cert)}, ""},
+		{map[string]any{"ca_cert": ours.PEM()}, ""},
 		{map[string]any{"client_cert": "", "client_key": ""}, "certificate required"},
 	} {
 		m.write("config", step.config)

@@ -2,14 +2,10 @@ package cli_test
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"log"
-	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,22 +16,18 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // selfSigned makes a certificate for 127.0.0.1 that expires at end.
-func selfSigned(t *testing.T, end time.Time) tls.Certificate {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: end.Add(-time.Hour), NotAfter: end,
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+func selfSigned(end time.Time) tls.Certificate {
+	return certtest.Sign(x509.Certificate{
+		NotBefore:             end.Add(-time.Hour),
+		NotAfter:              end,
+		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1)},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}, nil).TLS()
 }
 
 // Each TLS error names the certificate, what is wrong with it, and what to try.
@@ -58,7 +50,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("HOME", t.TempDir())
 			t.Setenv("VAULT_TOKEN", "hvs.test")
-			pair := selfSigned(t, time.Now().Add(test.end))
+			pair := selfSigned(time.Now().Add(test.end))
 			server := httptest.NewUnstartedServer(http.NotFoundHandler())
 			server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: test.clientAuth, MinVersion: tls.VersionTLS13}
 			server.Config.ErrorLog = log.New(&bytes.Buffer{}, "", 0)

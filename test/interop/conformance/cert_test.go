@@ -3,16 +3,15 @@
 package conformance
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
 	"math/big"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // certHeader is the header in which a proxy that terminates TLS passes on the client certificate. The nodes here use plain HTTP.
@@ -55,17 +54,12 @@ func TestCertInANamespace(t *testing.T) {
 // list.
 func machineCert(t *testing.T) (text, header, crl string) {
 	t.Helper()
-	key := must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web-1"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, SubjectKeyId: []byte{1}}
-	der := must[[]byte](t)(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	signed := certtest.SelfSigned("web-1")
 	list := must[[]byte](t)(x509.CreateRevocationList(rand.Reader,
-		&x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now()}, template, key))
-	block := func(kind string, der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	}
-	return block("CERTIFICATE", der), ":" + base64.StdEncoding.EncodeToString(der) + ":", block("X509 CRL", list)
+		&x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now()}, signed.Certificate, signed.Key))
+
+	header = ":" + base64.StdEncoding.EncodeToString(signed.Raw) + ":"
+	return signed.PEM(), header, string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: list}))
 }
 
 // TestEveryPathOfCert calls every path of a cert method with both clients, and logs in through a proxy at each node.

@@ -3,12 +3,8 @@
 package workloads
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net/http"
 	"os"
@@ -17,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -59,22 +56,16 @@ func (o *operator) trustAPICA(t *testing.T) {
 func (o *operator) issueAPICertificate(t *testing.T, names ...string) {
 	ca, err := tls.LoadX509KeyPair(o.home+"/api-ca.pem", o.home+"/api-ca-key.pem")
 	must(t, err)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
 
-	cert := &x509.Certificate{
+	signed := certtest.Sign(x509.Certificate{
 		DNSNames:    names,
 		NotBefore:   time.Now(),
 		NotAfter:    time.Now().AddDate(0, 0, 90),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	certDER, err := x509.CreateCertificate(rand.Reader, cert, ca.Leaf, key.Public(), ca.PrivateKey)
-	must(t, err)
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	must(t, err)
+	}, certtest.FromTLS(ca))
 
-	must(t, os.WriteFile(o.home+"/api.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o600))
-	must(t, os.WriteFile(o.home+"/api-key.pem", pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}), 0o600))
+	must(t, os.WriteFile(o.home+"/api.pem", []byte(signed.PEM()), 0o600))
+	must(t, os.WriteFile(o.home+"/api-key.pem", []byte(signed.KeyPEM()), 0o600))
 }
 
 // putAPICertificate puts a new certificate into the secret, with the names that the test's clients use.

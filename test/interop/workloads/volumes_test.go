@@ -3,12 +3,8 @@
 package workloads
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io/fs"
 	"maps"
@@ -21,6 +17,8 @@ import (
 
 	certv1 "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 )
 
 // volume returns the directory of a pod's volume, which belongs to root and the pod's group. Only that of a claim outlasts the pod.
@@ -94,7 +92,7 @@ func (c *cluster) issueCertificates(t *testing.T) {
 		if len(ca.Certificate) > 1 {
 			t.Fatal("cert-manager signs nothing if its secret has several roots")
 		}
-		cert := &x509.Certificate{DNSNames: request.Spec.DNSNames, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 0, 90)}
+		cert := x509.Certificate{DNSNames: request.Spec.DNSNames, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 0, 90)}
 		for _, ip := range request.Spec.IPAddresses {
 			cert.IPAddresses = append(cert.IPAddresses, net.ParseIP(ip))
 		}
@@ -108,15 +106,7 @@ func (c *cluster) issueCertificates(t *testing.T) {
 				cert.ExtKeyUsage = append(cert.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 			}
 		}
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		must(t, err)
-		certDER, err := x509.CreateCertificate(rand.Reader, cert, ca.Leaf, key.Public(), ca.PrivateKey)
-		must(t, err)
-		keyDER, err := x509.MarshalECPrivateKey(key)
-		must(t, err)
-		c.putSecret(t, request.Spec.SecretName, map[string][]byte{
-			"tls.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}),
-			"tls.key": pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}),
-		})
+		signed := certtest.Sign(cert, certtest.FromTLS(ca))
+		c.putSecret(t, request.Spec.SecretName, map[string][]byte{"tls.crt": []byte(signed.PEM()), "tls.key": []byte(signed.KeyPEM())})
 	}
 }
