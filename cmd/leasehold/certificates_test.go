@@ -18,6 +18,8 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
+const day = 24 * time.Hour
+
 // pki is a certificate authority for servers and their clients.
 type pki struct {
 	t *testing.T

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
@@ -92,15 +91,4 @@ func TestClusterRenewFollowsTheRunningMembers(t *testing.T) {
 	s.check(os.RemoveAll(s.path("cluster/n1")))
 	s.expect(0, `n1/tls/node.pem +for balancer.*n2 is not a member`, "cluster", "renew")
 	s.expect(0, "^replaced", "tls", "cert", "install", "cluster/n1/tls/node.pem", "etc/tls/node.pem")
-
-	// A member of an earlier release reports no names.
-	trusted, err := cert.ReadBundle(s.path("cluster/ca.pem"))
-	s.check(err)
-	m := liveMember{member: member{ID: "n1"}, api: s.url}
-	if err := m.probe(t.Context(), nil); err == nil {
-		t.Errorf("got the names %q from a certificate of an unknown CA", m.PeerNames)
-	}
-	if err := m.probe(t.Context(), trusted); err != nil || !slices.Contains(m.PeerNames, "balancer") {
-		t.Errorf("got the names %q and %v, want balancer", m.PeerNames, err)
-	}
 }

@@ -24,27 +24,33 @@ type stoppable interface {
 	Close(context.Context) error
 }
 
-// stopNode drains and closes a node. sound ends with the node's fatal error, which skips the rest of the drain and is returned.
-func stopNode(sound context.Context, n stoppable, drainTime time.Duration, log *slog.Logger) error {
+// stopNode drains and closes a node. healthy ends with the node's fatal error, which skips the rest of the drain and is returned.
+func stopNode(healthy context.Context, n stoppable, drainTime time.Duration, log *slog.Logger) error {
 	deadline := time.Now().Add(drainTime + stopGrace)
-	if sound.Err() == nil {
-		draining, cancel := context.WithDeadline(sound, deadline)
+
+	if healthy.Err() == nil {
+		draining, cancel := context.WithDeadline(healthy, deadline)
 		drain(draining, n)
 		cancel()
 	}
-	fatal := context.Cause(sound)
+
+	fatal := context.Cause(healthy)
 	if fatal != nil {
 		log.Error("stopping", "reason", fatal)
 	}
+
+	// Closing waits for the disk, and this node would stay the leader meanwhile. So with a stalled disk the process exits at once.
 	if errors.Is(fatal, disk.ErrStalled) {
-		return fatal // exit at once: an orderly stop waits for the disk, and this node would stay the leader meanwhile
+		return fatal
 	}
+
 	closing, cancel := context.WithTimeout(context.Background(), min(stopGrace, time.Until(deadline)))
 	defer cancel()
 	if err := n.Close(closing); err != nil {
 		log.Error("stopped with an error", "err", err)
 		return err
 	}
+
 	log.Info("stopped")
 	return fatal
 }
@@ -53,10 +59,13 @@ func stopNode(sound context.Context, n stoppable, drainTime time.Duration, log *
 func drain(ctx context.Context, n stoppable) {
 	ctx, skip := context.WithCancel(ctx)
 	defer skip()
+
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	begin := time.Now()
-	go func() { // it outlives the drain, so that a second signal that comes a moment too late does not kill the node
+
+	// This goroutine outlives the drain, so that a second signal that comes a moment too late does not kill the node.
+	go func() {
 		for range signals {
 			if time.Since(begin) > signalEcho {
 				break
@@ -65,5 +74,6 @@ func drain(ctx context.Context, n stoppable) {
 		skip()
 		time.AfterFunc(signalInterval, func() { signal.Stop(signals) })
 	}()
+
 	n.Drain(ctx)
 }

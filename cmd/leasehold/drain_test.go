@@ -65,9 +65,9 @@ func (n *failsWhileDraining) Close(context.Context) error {
 func TestAFatalErrorEndsTheDrainAndIsReported(t *testing.T) {
 	defer signal.Reset(os.Interrupt, syscall.SIGTERM)
 	for fatal, closes := range map[error]bool{errors.New("the state differs"): true, disk.ErrStalled: false} {
-		sound, fail := context.WithCancelCause(t.Context())
+		healthy, fail := context.WithCancelCause(t.Context())
 		n := &failsWhileDraining{fail: func() { fail(fatal) }}
-		if err := stopNode(sound, n, time.Hour, slog.New(slog.DiscardHandler)); err != fatal || n.closed != closes {
+		if err := stopNode(healthy, n, time.Hour, slog.New(slog.DiscardHandler)); err != fatal || n.closed != closes {
 			t.Errorf("got %v and closed: %t, want %v and %t", err, n.closed, fatal, closes)
 		}
 	}

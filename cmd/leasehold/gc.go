@@ -29,38 +29,67 @@ const (
 	maxReturned = 128 << 20
 )
 
-// tuneCollector adjusts the garbage collector's headroom from when opened is closed until ctx ends: a restore allocates little
-// garbage, whatever its rate. Before that, it delays the collector up to a size of the heap. GOGC in the environment turns both off.
+// These are the runtime's metrics that this package reads, all in bytes.
+const (
+	heapLive      = "/gc/heap/live:bytes"   // as of the last collection
+	heapAllocated = "/gc/heap/allocs:bytes" // since the start of the process
+	heapObjects   = "/memory/classes/heap/objects:bytes"
+	heapFree      = "/memory/classes/heap/free:bytes"
+)
+
+func readMemory(metric string) uint64 {
+	sample := []metrics.Sample{{Name: metric}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// tuneCollector adjusts the garbage collector until ctx ends, unless GOGC is set in the environment. It first delays the collector
+// until the heap has delayUpTo bytes, and follows the load once opened is closed.
 func tuneCollector(ctx context.Context, opened <-chan struct{}, delayUpTo uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+
+	// Loading a snapshot allocates fast but leaves little garbage, so its rate must not count as load.
 	delayCollector(ctx, opened, delayUpTo)
 	select {
 	case <-ctx.Done():
 		return
 	case <-opened:
 	}
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"}}
-	metrics.Read(sample)
-	allocated, load, last := sample[1].Value.Uint64(), allocation{rate: busyHeadroom}, 0
+
+	followLoad(ctx)
+}
+
+// followLoad keeps the collector's headroom in step with the rate of allocation, and returns memory to the system after a burst.
+func followLoad(ctx context.Context) {
+	allocatedBefore := readMemory(heapAllocated)
+	load := allocation{rate: busyHeadroom}
+	appliedPercent := 0
+
 	ticker := time.NewTicker(tuneInterval)
 	defer ticker.Stop()
-	for {
-		if sleep.UntilTick(ctx, ticker) != nil {
-			return
-		}
-		metrics.Read(sample)
-		now := sample[1].Value.Uint64()
-		if load.observe(float64(now-allocated) / tuneInterval.Seconds()) {
-			runtime.GC() // the runtime then returns memory gradually, but keeps a tenth more than is live
-		} else if load.shouldRelease(sample[2].Value.Uint64()) {
+	for sleep.UntilTick(ctx, ticker) == nil {
+		live := readMemory(heapLive)
+		allocated := readMemory(heapAllocated)
+		rate := float64(allocated-allocatedBefore) / tuneInterval.Seconds()
+		allocatedBefore = allocated
+
+		// After a collection the runtime returns memory gradually, but keeps a tenth more than is live. That rest is returned at once,
+		// as soon as it is small enough.
+		becameIdle := load.observe(rate)
+		if becameIdle {
+			runtime.GC()
+		} else if load.shouldRelease(readMemory(heapFree)) {
 			debug.FreeOSMemory()
 		}
-		allocated = now
-		if percent := gcPercent(sample[0].Value.Uint64(), load.rate); percent > last || percent < last*9/10 {
-			debug.SetGCPercent(percent) // stops the process for a moment, so small changes wait
-			last = percent
+
+		// Setting the percentage stops the process for a moment, so it is not lowered by less than a tenth.
+		percent := gcPercent(live, load.rate)
+		muchLower := percent < appliedPercent*9/10
+		if percent > appliedPercent || muchLower {
+			debug.SetGCPercent(percent)
+			appliedPercent = percent
 		}
 	}
 }
@@ -73,16 +102,23 @@ type allocation struct {
 }
 
 // observe takes the rate of the last tuneInterval, and reports whether the node has just become idle after a burst.
-func (a *allocation) observe(rate float64) (idle bool) {
-	a.rate = max(rate, a.rate*0.98) // soon after a burst, the next one is expected
+func (a *allocation) observe(rate float64) (becameIdle bool) {
+	// The estimate rises at once and falls slowly, because soon after a burst the next one is expected.
+	const decay = 0.98
+	a.rate = max(rate, a.rate*decay)
+
 	a.quiet += tuneInterval
 	if rate > idleRate {
-		a.quiet, a.pending = 0, false
+		a.quiet = 0
+		a.pending = false
 	}
-	if idle = a.quiet >= idleAfter && a.rate > idleRate; idle {
-		a.rate, a.pending = rate, true
+
+	becameIdle = a.quiet >= idleAfter && a.rate > idleRate
+	if becameIdle {
+		a.rate = rate
+		a.pending = true
 	}
-	return idle
+	return becameIdle
 }
 
 // shouldRelease reports whether the node should now return its free bytes to the system. That happens once after each burst.
@@ -100,8 +136,15 @@ func gcPercent(live uint64, rate float64) int {
 	if live == 0 {
 		return largest
 	}
+
+	// A collection scans the live bytes, and one is due whenever the headroom is used up. So this headroom makes collecting take
+	// collectorShare of a processor.
 	size := float64(live)
 	headroom := rate * size / collectorSpeed / collectorShare
-	headroom = max(minHeadroom, min(headroom, max(busyHeadroom, size*headroomShare/100)))
-	return int(min(max(headroom*100/size, 1), largest)) // with 0, collections would run back to back
+
+	maxHeadroom := max(busyHeadroom, size*headroomShare/100)
+	headroom = max(minHeadroom, min(headroom, maxHeadroom))
+
+	// With a percentage of 0, collections would run back to back.
+	return int(min(max(headroom*100/size, 1), largest))
 }

@@ -4,46 +4,55 @@ import (
 	"context"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 )
 
 const (
 	// While a snapshot is loaded, nearly all that is allocated stays, and collections would scan it again and again for nothing. So
-	// they wait until the heap has startFactor times its size, which the collector would allow the loaded state anyway.
+	// they wait until the heap has startFactor times the snapshot's size, which the collector would allow the loaded state anyway.
 	startFactor = 2
-	// startShare is the most that this may be of the memory limit, in percent. Until it collects, a node does not know what it uses.
-	startShare    = 25
+
+	// startPercent is the largest share of the memory limit that the heap may take in this way. Until a node collects, it does not know
+	// how much memory it really uses.
+	startPercent = 25
+
+	// startInterval is the time between two readings of the heap's size while the collector is off.
 	startInterval = 10 * time.Millisecond
 )
 
 // startHeap returns the size of the heap up to which a starting node collects no garbage. limit is 0 if it is unknown.
 func startHeap(snapshot, limit uint64) uint64 {
-	return min(startFactor*snapshot, limit/100*startShare)
+	return min(startFactor*snapshot, limit/100*startPercent)
 }
 
-// delayCollector turns the garbage collector off until the heap has a size, or until shortly after opened is closed. Meanwhile the
-// heap gets huge pages.
+// delayCollector turns the garbage collector off until the heap has a size, or until shortly after opened is closed.
 func delayCollector(ctx context.Context, opened <-chan struct{}, size uint64) {
 	if size == 0 {
 		return
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	defer useHugePages(size)()
-	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	var joined <-chan time.Time
-	for metrics.Read(heap); heap[0].Value.Uint64() < size; metrics.Read(heap) {
+
+	percent := debug.SetGCPercent(-1)
+	defer debug.SetGCPercent(percent)
+
+	// Once the node has opened, it gets one more interval without collections, in which it joins its cluster.
+	var joinEnds <-chan time.Time
+	joined := false
+	for !joined && readMemory(heapObjects) < size {
 		select {
 		case <-ctx.Done():
 			return
 		case <-opened:
-			opened, joined = nil, time.After(tuneInterval)
-		case <-joined:
-			size = 0
+			opened = nil
+			joinEnds = time.After(tuneInterval)
+		case <-joinEnds:
+			joined = true
 		case <-time.After(startInterval):
 		}
 	}
-	if opened == nil {
-		runtime.GC() // in the background: a collector that finds itself late would make raft and the requests wait
+
+	// A collector that finds itself late makes the goroutines that allocate help it, so raft and the requests would wait. If the node
+	// already runs, the first collection is therefore done here, in the background.
+	if joinEnds != nil {
+		runtime.GC()
 	}
 }

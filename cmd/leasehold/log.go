@@ -49,8 +49,10 @@ func openServerOutput(c config.Config, stdout, stderr io.Writer) (*serverOutput,
 	}
 	o.stdout = logBuffer{to: kit.Unwrapped(stdout).(io.Writer), dropped: dropped, resumed: resumed}
 	o.stderr = logBuffer{to: stderr, dropped: dropped, resumed: resumed}
-	// By default, a broken pipe ends the process. Child processes would inherit signal.Ignore.
+
+	// By default, a broken pipe ends the process. The signal is caught and dropped, since child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
 	if stderr != os.Stderr {
 		return o, nil
 	}
@@ -64,13 +66,18 @@ func (o *serverOutput) captureStderr(log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("capture standard error: %w", err)
 	}
-	originalStderr, *os.Stderr = *os.Stderr, *w
+
+	originalStderr = *os.Stderr
+	*os.Stderr = *w
 	o.stderr.to = &originalStderr
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer r.Close()
-		for lines := bufio.NewReader(r); ; {
+
+		lines := bufio.NewReader(r)
+		for {
 			line, _, err := lines.ReadLine()
 			if err != nil {
 				return
@@ -78,6 +85,7 @@ func (o *serverOutput) captureStderr(log *slog.Logger) error {
 			log.Warn("message from a library", "text", string(line))
 		}
 	}()
+
 	o.endCapture = func() {
 		w.Close()
 		<-done

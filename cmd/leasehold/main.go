@@ -1,5 +1,16 @@
 // Leasehold is a replicated lease store that supports Vault's lease API. The binary is both server and client:
 // "leasehold server" runs a node, the other subcommands are the CLI.
+//
+// This package has what belongs to a node's process. A start goes through its files in this order:
+//
+//	server.go, sources.go   the command, and the settings from its file, variables and flags
+//	log*.go                 the log, which is buffered so that a slow reader stops nothing
+//	serve.go                opens a server.Node on this machine, and runs it until a signal or a fatal error
+//	memory.go, gc*.go       the memory limit, and the garbage collector's settings
+//	notify.go, reload.go    the messages to systemd; SIGHUP
+//	drain.go                the orderly stop
+//
+// The other commands are in the packages cli, clustercmd and bench.
 package main
 
 import (
@@ -18,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/clustercmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/config"
@@ -31,15 +43,17 @@ func main() { os.Exit(run(os.Args[1:])) }
 // it both to the process and to its group.
 const signalInterval = time.Second
 
-// run executes one command line with a context that the first SIGINT or SIGTERM cancels. A second signal ends the
-// process at once, unless it is a server: see drain. The handler stays when run returns, or a repeat
-// of the first signal could replace the exit code.
+// run executes one command line and returns its exit code. The first SIGINT or SIGTERM cancels the command's context. A second one ends
+// the process at once, unless it is a server, which handles it in drain.
 func run(args []string) int {
 	if clone := os.Getenv(composeKeysVariable); clone != "" {
 		return createComposeKeys(clone)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stop) })
+
+	// The handler is not removed when run returns, or a repeat of the first signal could replace the exit code.
+	ctx, stopHandling := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stopHandling) })
+
 	return cli.Run(ctx, args, cliOptions())
 }
 
@@ -63,8 +77,12 @@ func cliOptions() cli.Options {
 
 func readNode(file string) (operatorcmd.Node, error) {
 	c, err := config.LoadOffsite(file, os.Environ())
-	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload, SnapshotDir: c.Storage.SnapshotDir,
-		DataDir: c.DataDir()}, err
+	return operatorcmd.Node{
+		Keys:        server.KeySettings(c),
+		Bucket:      c.Storage.Upload,
+		SnapshotDir: c.Storage.SnapshotDir,
+		DataDir:     c.DataDir(),
+	}, err
 }
 
 // checkPolicy parses a policy as the server does, and returns its warnings.
@@ -77,17 +95,25 @@ func checkPolicy(text string) ([]string, error) {
 }
 
 func importAPI() importer.API {
-	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Lists: httpapi.Lists, CheckBody: httpapi.CheckBody,
-		Paths: httpapi.Paths(), SudoLists: httpapi.SudoLists(),
-		CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
+	return importer.API{
+		Engines:    all.Specs(),
+		Plugins:    all.Plugins(),
+		Paths:      httpapi.Paths(),
+		Route:      httpapi.WriteFields,
+		Lists:      httpapi.Lists,
+		SudoLists:  httpapi.SudoLists(),
+		CheckBody:  httpapi.CheckBody,
+		CheckWrite: httpapi.CheckWrite,
+		DryRun:     dryrun.Check,
+	}
 }
 
 // commands are the subcommands that need more packages of this module than the client.
 func commands() []*cobra.Command {
-	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), tlsCommand()}
+	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), clustercmd.TLS()}
 }
 
 // connectedCommands are those of them that also call a cluster.
 func connectedCommands(conn *kit.Connection) []*cobra.Command {
-	return []*cobra.Command{clusterCommand(conn), bench.Command(system, conn)}
+	return []*cobra.Command{clustercmd.Cluster(conn, machineDialer), bench.Command(system, conn)}
 }

@@ -54,6 +54,7 @@ func (m *memoryMeter) run(ctx context.Context) {
 	defer limits.Stop()
 	recount := time.NewTimer(time.Second)
 	defer recount.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -66,7 +67,10 @@ func (m *memoryMeter) run(ctx context.Context) {
 			if now.Low() {
 				runtime.GC()
 			}
-			recount.Reset(max(time.Second, time.Duration(float64(now.Used)/collectorSpeed/recountShare*float64(time.Second))))
+
+			collectionSeconds := float64(now.Used) / collectorSpeed
+			pause := time.Duration(collectionSeconds / recountShare * float64(time.Second))
+			recount.Reset(max(time.Second, pause))
 		}
 	}
 }
@@ -77,10 +81,16 @@ var goMemLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) }
 // followLimit reads the limit, and passes a new one to the garbage collector.
 func (m *memoryMeter) followLimit() {
 	limit, source := lowestLimit(m.setting, memlimit.FromCgroup, memlimit.FromSystem)
-	if limit == 0 || m.limit.Swap(limit) == limit {
+	if limit == 0 {
 		return
 	}
-	debug.SetMemoryLimit(min(goMemLimit(), int64(max(limit, collectorFloor)/100*collectorPercent-programBytes)))
+	previous := m.limit.Swap(limit)
+	if previous == limit {
+		return
+	}
+
+	collectorLimit := int64(max(limit, collectorFloor)/100*collectorPercent - programBytes)
+	debug.SetMemoryLimit(min(goMemLimit(), collectorLimit))
 	logMemoryLimit(m.log, limit, source)
 }
 
@@ -95,12 +105,23 @@ func logMemoryLimit(log *slog.Logger, limit uint64, source string) {
 
 // lowestLimit returns the lowest of the limits that exist, and where it comes from; 0 if there is none.
 func lowestLimit(setting uint64, cgroup, machine memlimit.Provider) (limit uint64, source string) {
-	for _, from := range []struct {
+	providers := []struct {
 		name string
 		read memlimit.Provider
-	}{{"memory_limit", memlimit.Limit(setting)}, {"cgroup", cgroup}, {"machine", machine}} {
-		if bytes, err := from.read(); err == nil && bytes > 0 && (limit == 0 || bytes < limit) {
-			limit, source = bytes, from.name
+	}{
+		{"memory_limit", memlimit.Limit(setting)},
+		{"cgroup", cgroup},
+		{"machine", machine},
+	}
+
+	for _, provider := range providers {
+		bytes, err := provider.read()
+		if err != nil || bytes == 0 {
+			continue
+		}
+		if limit == 0 || bytes < limit {
+			limit = bytes
+			source = provider.name
 		}
 	}
 	return limit, source
@@ -109,14 +130,27 @@ func lowestLimit(setting uint64, cgroup, machine memlimit.Provider) (limit uint6
 // read returns the memory that the process needs, as of the last collection. Resident memory is no substitute: it includes garbage and
 // mapped files, which both grow to the limit without harm.
 func (m *memoryMeter) read() cluster.Memory {
+	// One reading takes all values, since they are subtracted from each other.
 	sample := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: heapLive},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: heapObjects},
+		{Name: heapFree},
 		{Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(sample)
-	value := func(i int) uint64 { return sample[i].Value.Uint64() }
-	live, gaps, limit := value(0), value(1), m.limit.Load()
-	overhead := value(2) - gaps - value(3) - value(4) - value(5) // stacks, and the runtime's own tables
-	return cluster.Memory{Used: programBytes + overhead + live + gaps - min(gaps, limit/100*gapPercent), Limit: limit}
+	live := sample[0].Value.Uint64()
+	gaps := sample[1].Value.Uint64()
+	total := sample[2].Value.Uint64()
+	objects := sample[3].Value.Uint64()
+	free := sample[4].Value.Uint64()
+	released := sample[5].Value.Uint64()
+
+	// What is not in the heap are the stacks and the runtime's own tables.
+	overhead := total - gaps - objects - free - released
+
+	limit := m.limit.Load()
+	reusableGaps := min(gaps, limit/100*gapPercent)
+	return cluster.Memory{Used: programBytes + overhead + live + gaps - reusableGaps, Limit: limit}
 }

@@ -43,8 +43,10 @@ func (m *serviceManager) send(lines string) {
 // start reports this node as started, with its status.
 func (m *serviceManager) start(status string) {
 	m.mu.Lock()
-	m.ready, m.status = true, status
+	m.ready = true
+	m.status = status
 	m.mu.Unlock()
+
 	m.send(daemon.SdNotifyReady + "\nSTATUS=" + status)
 }
 
@@ -64,10 +66,13 @@ func (m *serviceManager) reload(read func()) {
 	m.mu.Lock()
 	ready := m.ready
 	m.mu.Unlock()
-	if !ready { // a READY=1 after the reload would report this node as started
+
+	// The READY=1 that ends a reload would report a node as started that is not.
+	if !ready {
 		read()
 		return
 	}
+
 	m.send(strings.TrimSpace(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec()))
 	read()
 	m.send(daemon.SdNotifyReady)
@@ -97,31 +102,40 @@ func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
 	if err != nil {
 		m.log.Warn("the service manager's watchdog cannot be notified", "err", err)
 	}
+
+	// Three keep-alives fit into the watchdog's timeout, so that one late message does not get the node restarted.
+	const keepAlivesPerTimeout = 3
 	interval := statusInterval
 	if watchdog > 0 {
-		interval = min(interval, watchdog/3)
+		interval = min(interval, watchdog/keepAlivesPerTimeout)
 	}
+
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	readyTimer := time.NewTimer(readyTimeout)
 	defer readyTimer.Stop()
-	started, waited := false, false
 	delays := backoff.New(10*time.Millisecond, interval)
+
+	started := false
+	timedOut := false
 	for {
 		status, ready := n.Status()
 		switch {
 		case started:
 			m.setStatus(status)
-		case ready, waited && !n.Sealed():
+		case ready, timedOut && !n.Sealed():
 			m.start(status)
 			started = true
-		case waited:
+		case timedOut:
 			m.setStatus(status)
 		}
+
 		if started && watchdog > 0 {
 			m.send(daemon.SdNotifyWatchdog)
 		}
-		var soon <-chan time.Time // until the node is ready, it is checked more often
+
+		// "systemctl start" waits until the node is reported as started, so until then it is checked more often.
+		var soon <-chan time.Time
 		if !started {
 			soon = time.After(delays.Next())
 		}
@@ -131,7 +145,7 @@ func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
 		case <-tick.C:
 		case <-soon:
 		case <-readyTimer.C:
-			waited = true
+			timedOut = true
 		}
 	}
 }

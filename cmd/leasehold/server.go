@@ -24,45 +24,61 @@ With -dev it runs a single node in memory and prints its root token: for trying 
 Without -dev it needs Linux.`,
 		Example: "  leasehold server -dev\n  leasehold server -config=/etc/leasehold/leasehold.hcl",
 		Args:    kit.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if system != "linux" && !from.dev {
-				return errNodeNeedsLinux
-			}
-			l, err := from.load(cmd)
-			if err != nil {
-				notifyFailure(err)
-				return errorForJournal(cmd.ErrOrStderr(), err)
-			}
-			running := l.Config
-			reread := func() (config.Config, error) {
-				again, err := from.load(cmd)
-				if err != nil {
-					return config.Config{}, err
-				}
-				if c := again.Config; c.NodeID != running.NodeID || c.ClusterName != running.ClusterName {
-					return config.Config{}, fmt.Errorf("they are those of node %s of cluster %s, but this is node %s of cluster %s",
-						c.NodeID, c.ClusterName, running.NodeID, running.ClusterName)
-				}
-				return again.Config, nil
-			}
-			out, err := openServerOutput(running, cmd.OutOrStdout(), cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			defer out.close()
-			log, level := out.log, out.level
-			for _, name := range l.Unknown {
-				log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
-			}
-
-			reload := reloader{file: from.file, reread: reread, running: running, level: level, manager: &serviceManager{log: log}}
-			err = serve(cmd.Context(), running, log, reload, out)
-			notifyFailure(err)
-			return out.report(err)
-		},
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runServer(cmd, &from) },
 	}
 	from.register(cmd)
 	return cmd
+}
+
+// runServer reads the settings, opens the log, and runs a node until it stops.
+func runServer(cmd *cobra.Command, from *sources) error {
+	if system != "linux" && !from.dev {
+		return errNodeNeedsLinux
+	}
+
+	loaded, err := from.load(cmd)
+	if err != nil {
+		notifyFailure(err)
+		return errorForJournal(cmd.ErrOrStderr(), err)
+	}
+	running := loaded.Config
+
+	out, err := openServerOutput(running, cmd.OutOrStdout(), cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	defer out.close()
+	for _, name := range loaded.Unknown {
+		out.log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
+	}
+
+	reload := reloader{
+		file:    from.file,
+		reread:  func() (config.Config, error) { return rereadSettings(cmd, from, running) },
+		running: running,
+		level:   out.level,
+		manager: &serviceManager{log: out.log},
+	}
+	err = serve(cmd.Context(), running, out.log, reload, out)
+
+	notifyFailure(err)
+	return out.report(err)
+}
+
+// rereadSettings reads the settings of a running node again. It refuses those of another node or cluster, because a reload would apply
+// their seal settings to this one.
+func rereadSettings(cmd *cobra.Command, from *sources, running config.Config) (config.Config, error) {
+	loaded, err := from.load(cmd)
+	if err != nil {
+		return config.Config{}, err
+	}
+
+	c := loaded.Config
+	if c.NodeID != running.NodeID || c.ClusterName != running.ClusterName {
+		return config.Config{}, fmt.Errorf("they are those of node %s of cluster %s, but this is node %s of cluster %s",
+			c.NodeID, c.ClusterName, running.NodeID, running.ClusterName)
+	}
+	return c, nil
 }
 
 func validateCommand() *cobra.Command {
@@ -87,30 +103,36 @@ it checks the variables alone, as a container has them.`,
 }
 
 func validate(cmd *cobra.Command, args []string) error {
-	file, checked := "", "The environment"
+	file := ""
+	checked := "The environment"
 	if len(args) > 0 {
-		file, checked = args[0], args[0]
+		file = args[0]
+		checked = file
 	}
-	l, err := config.Load(config.Default(), file, os.Environ(), nil)
+
+	loaded, err := config.Load(config.Default(), file, os.Environ(), nil)
 	if err != nil && file == "" {
 		return fmt.Errorf("%w\n\nOnly the LEASEHOLD_ variables were checked. Try: leasehold validate FILE", err)
 	}
 	if err != nil {
 		return err
 	}
-	for _, name := range l.Unknown {
+
+	for _, name := range loaded.Unknown {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+config.UnknownVariable(name))
 	}
-	for _, w := range l.Config.Warnings() {
+	for _, w := range loaded.Config.Warnings() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s %s\n", w.Key, w.Text)
 	}
-	if err := l.Report(server.CheckFiles(l.Config)); err != nil {
+
+	if err := loaded.Report(server.CheckFiles(loaded.Config)); err != nil {
 		return err
 	}
-	lacking, _ := l.Config.Seal.CheckFiles()
-	for _, f := range lacking {
+	unusable, _ := loaded.Config.Seal.CheckFiles()
+	for _, f := range unusable {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: seal.%s cannot be used: %v\n", f.Setting, f.Err)
 	}
+
 	fmt.Fprintf(cmd.OutOrStdout(), "Success! %s is a valid configuration.\n", checked)
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"errors"
@@ -25,8 +25,8 @@ const (
 	maxDays       = 36500
 )
 
-// tlsCommand is "leasehold tls", which makes certificates without another tool.
-func tlsCommand() *cobra.Command {
+// TLS returns "leasehold tls", which makes certificates without another tool.
+func TLS() *cobra.Command {
 	group := func(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
 		cmd := &cobra.Command{Use: use, Short: short, Long: long, Example: example, RunE: kit.Group}
 		cmd.AddCommand(commands...)

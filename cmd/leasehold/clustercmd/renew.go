@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // reloadWait is how long a member may take to read a CA that was just added.
@@ -25,6 +26,7 @@ type renewal struct {
 	signer
 	cmd     *cobra.Command
 	conn    *kit.Connection
+	dialer  dial.Dialer
 	members []liveMember
 }
 
@@ -35,8 +37,8 @@ type renewedCert struct {
 	certPEM, keyPEM []byte
 }
 
-func clusterRenewCommand(conn *kit.Connection) *cobra.Command {
-	r := renewal{conn: conn}
+func clusterRenewCommand(conn *kit.Connection, dialer dial.Dialer) *cobra.Command {
+	r := renewal{conn: conn, dialer: dialer}
 	r.cmd = &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of the current members",
@@ -115,7 +117,7 @@ func (r *renewal) findMembers() (err error) {
 	for i := range r.members {
 		m := &r.members[i]
 		if r.conn.HasAddress() {
-			faults = append(faults, m.probe(ctx, r.known(r.members)))
+			faults = append(faults, m.probe(ctx, r.dialer, r.known(r.members)))
 		}
 		faults = append(faults, m.checkTrust(ca, r.stored))
 	}

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
@@ -27,6 +28,7 @@ type newNode struct {
 	from, out string
 	cmd       *cobra.Command
 	conn      *kit.Connection
+	dialer    dial.Dialer
 
 	api     *client.Client    // nil if the cluster is unreachable
 	members []liveMember      // from the directory if it is
@@ -37,8 +39,8 @@ type newNode struct {
 	sources       []nodeFolder // whose settings are copied; at least one
 }
 
-func clusterAddCommand(conn *kit.Connection) *cobra.Command {
-	n := newNode{conn: conn}
+func clusterAddCommand(conn *kit.Connection, dialer dial.Dialer) *cobra.Command {
+	n := newNode{conn: conn, dialer: dialer}
 	n.cmd = &cobra.Command{
 		Use:   "add NODE=HOST",
 		Short: "Create the folder of a node that joins an existing cluster",

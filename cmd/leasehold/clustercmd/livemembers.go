@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"context"
@@ -94,11 +94,11 @@ func (m liveMember) trusts(ca *x509.Certificate) bool {
 
 // probe fills in the names and the issuer of a member that has not reported them, if its API serves its own certificate. The names
 // will be signed, so only a certificate of a known CA counts. It may have expired.
-func (m *liveMember) probe(ctx context.Context, known cert.Bundle) error {
+func (m *liveMember) probe(ctx context.Context, dialer dial.Dialer, known cert.Bundle) error {
 	if len(m.PeerNames) > 0 {
 		return nil
 	}
-	chain := servedChain(ctx, m.api)
+	chain := servedChain(ctx, dialer, m.api)
 	if len(chain) == 0 || cert.ClusterOf(chain[0].DNSNames, m.ID) == "" {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (m *liveMember) probe(ctx context.Context, known cert.Bundle) error {
 }
 
 // servedChain returns the unverified certificates of the server at a URL; none if it cannot be reached.
-func servedChain(ctx context.Context, address string) cert.Bundle {
+func servedChain(ctx context.Context, dialer dial.Dialer, address string) cert.Bundle {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" {
 		return nil
@@ -127,7 +127,7 @@ func servedChain(ctx context.Context, address string) cert.Bundle {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	raw, err := machineDialer.Dial(ctx, "tcp", u.Host, dial.Options{})
+	raw, err := dialer.Dial(ctx, "tcp", u.Host, dial.Options{})
 	if err != nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"crypto/x509"
@@ -44,7 +44,7 @@ func (n *newNode) survey() (err error) {
 func (n *newNode) complete(m *liveMember) error {
 	own := slices.DeleteFunc(slices.Clone(n.folders), func(f nodeFolder) bool { return f.ID != m.ID })
 	if n.api != nil {
-		if err := m.probe(n.cmd.Context(), n.known(n.members)); err != nil {
+		if err := m.probe(n.cmd.Context(), n.dialer, n.known(n.members)); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(own, func(f nodeFolder) bool { return f.Host == m.Host }) { // the others are of its former machines

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"bytes"
@@ -19,19 +19,21 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
-// clusterCommand is "leasehold cluster". It makes the files that nodes need before their first start.
-func clusterCommand(conn *kit.Connection) *cobra.Command {
+// Cluster returns "leasehold cluster", which makes the files that nodes need before their first start. conn reaches the cluster's API,
+// and dialer reaches single members to read their certificates.
+func Cluster(conn *kit.Connection, dialer dial.Dialer) *cobra.Command {
 	group := &cobra.Command{
 		Use: "cluster", Short: "Create the files of a cluster's nodes", RunE: kit.Group,
 		Long: `Creates the files that nodes need before their first start, and renews their certificates.
 To manage a running cluster, use "leasehold operator".`,
 		Example: "  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com",
 	}
-	group.AddCommand(clusterCreateCommand(), clusterAddCommand(conn), clusterRenewCommand(conn))
+	group.AddCommand(clusterCreateCommand(), clusterAddCommand(conn, dialer), clusterRenewCommand(conn, dialer))
 	return group
 }
 
