@@ -2,14 +2,10 @@ package disk
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/health"
@@ -17,20 +13,20 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
+// Readings are written often, but synced seldom. After a power cut the last synced reading may be all that is left. It gives the same
+// estimate as the lost ones, as long as the wall clock and log time have run at the same pace since.
 const (
+	// clockInterval is how often a reading is written.
 	clockInterval = 250 * time.Millisecond
-	// clockTolerance is the maximum error of the reading that is left after a power cut, which may lose those that were not synced.
+	// clockTolerance is how wrong an estimate from the last synced reading may become before another reading is synced.
 	clockTolerance = time.Second
-	// clockSyncAge is the maximum age of that reading. A cold start does not trust one that is much older than the log.
+	// clockSyncAge is how old the last synced reading may become. A cold start does not trust readings that are much older than the log.
 	clockSyncAge = time.Minute
-	// writeLimit is how long a node waits until a reading is written, including the last one when it stops.
-	writeLimit = time.Second
-	// writeSteps divides that wait, so that a pause of the process uses up only one step.
-	writeSteps = 4
 )
 
-// ClockReading records what a node's wall clock showed at a log time. After all nodes were down, the next reading of the same
-// clock shows how much time has passed, even if the clock is wrong.
+// ClockReading records what a node's wall clock showed at a log time. After all nodes were down, the difference between Wall and what
+// the same clock shows then is the time that has passed, even if the clock is off by a constant amount. cluster/coldstart.go explains
+// how the leader uses the readings of all members.
 type ClockReading struct{ LogTime, Wall lease.Time }
 
 // At returns the log time, according to this reading, at which the clock shows wall.
@@ -46,135 +42,101 @@ func (r ClockReading) encode() []byte {
 // one.
 func decodeReading(text []byte) *ClockReading {
 	var r ClockReading
-	var sum uint32
-	if _, err := fmt.Sscanf(string(text), "%d %d %x", (*int64)(&r.LogTime), (*int64)(&r.Wall), &sum); err != nil {
+	var checksum uint32
+	if _, err := fmt.Sscanf(string(text), "%d %d %x", (*int64)(&r.LogTime), (*int64)(&r.Wall), &checksum); err != nil {
 		return nil
 	}
-	if string(r.encode()) != string(text) || r.LogTime <= 0 {
+
+	// Encoding the reading again checks both the format and the checksum.
+	intact := string(r.encode()) == string(text)
+	if !intact || r.LogTime <= 0 {
 		return nil
 	}
 	return &r
 }
 
-// File stores a few bytes beside the log.
-type File interface {
-	// Load returns what was saved last, or nothing.
-	Load() ([]byte, error)
-	// Save replaces the content. Without sync, the previous content may be back after a power cut.
-	Save(reading []byte, sync bool) error
-}
-
-// overwrittenFile is a File on disk.
-type overwrittenFile string
-
 func newClockFile(dir string) File { return overwrittenFile(filepath.Join(dir, "clock")) }
-
-// Load implements File.
-func (f overwrittenFile) Load() ([]byte, error) {
-	text, err := os.ReadFile(string(f))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return text, err
-}
-
-// Save implements File. It overwrites the old reading in place, since replacing a file by renaming would need a sync.
-func (f overwrittenFile) Save(reading []byte, sync bool) (err error) {
-	file, err := os.OpenFile(string(f), os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if _, err := file.WriteAt(reading, 0); err != nil || !sync {
-		return err
-	}
-	return file.Sync()
-}
-
-// memoryFile is a File that is lost with the process.
-type memoryFile struct {
-	mu   sync.Mutex // guards reading
-	text []byte
-}
-
-// Load implements File.
-func (m *memoryFile) Load() ([]byte, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.text, nil
-}
-
-// Save implements File.
-func (m *memoryFile) Save(reading []byte, _ bool) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.text = reading
-	return nil
-}
 
 // LoadClock returns the last reading of the clock from before the node was started, nil if there is none.
 func (s *Stores) LoadClock(log *slog.Logger) (*ClockReading, error) {
 	if s.Clock == nil {
 		return nil, nil
 	}
+
 	text, err := s.Clock.Load()
 	if err != nil {
 		return nil, fmt.Errorf("read the stored clock reading: %w", err)
 	}
-	before := decodeReading(text)
-	if before == nil && len(text) > 0 {
+
+	reading := decodeReading(text)
+	if reading == nil && len(text) > 0 {
 		log.Warn("the stored clock reading is unreadable and is ignored")
 	}
-	return before, nil
+	return reading, nil
 }
 
-// clockWriter writes readings, one at a time.
-type clockWriter struct {
-	store  File
-	synced *ClockReading // the last synced reading; nil: none yet
-	write  boundedWrite
-}
-
-// syncDue reports whether the last synced reading is too old, or no longer right, for example because the clock was set.
-func (c *clockWriter) syncDue(now ClockReading) bool {
-	return c.synced == nil ||
-		now.LogTime.Sub(c.synced.LogTime) > clockSyncAge ||
-		now.LogTime.Sub(c.synced.At(now.Wall)).Abs() > clockTolerance
-}
-
-func (c *clockWriter) save(now ClockReading) error {
-	sync := c.write.writing == nil && c.syncDue(now)
-	if sync {
-		c.synced = &now
-	}
-	err := c.write.do(func() error { return c.store.Save(now.encode(), sync) })
-	if err != nil && c.write.writing == nil {
-		c.synced = nil
-	}
-	return err
-}
-
-// KeepClock saves readings of this node's clock, when they are available, until ctx ends.
+// KeepClock regularly saves a reading of this node's clock until ctx ends, and a last one then. While read reports that log time is
+// not known, the reading from before the start stays on the disk: it is still needed if the node restarts before the cold start is over.
 func (s *Stores) KeepClock(ctx context.Context, log *slog.Logger, read func() (now ClockReading, known bool)) {
 	if s.Clock == nil {
 		return
 	}
 	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
-	notes, failing := clockWriter{store: s.Clock}, false
-	for running := true; running; {
-		if sleep.UntilTick(ctx, tick) != nil {
-			running = false // save a last reading, then end
-		}
+
+	writer := clockWriter{store: s.Clock}
+	failing := false
+	stopping := false
+	for !stopping {
+		stopping = sleep.UntilTick(ctx, tick) != nil
+
 		now, known := read()
 		if !known {
 			continue
 		}
-		err := notes.save(now)
+		err := writer.save(now)
+
+		// Log only the first of a series of failures.
 		if err != nil && !failing {
 			log.Warn("the clock reading cannot be stored", "err", err)
 		}
 		s.problems.Report(health.DiskErrors, "clock reading", err)
 		failing = err != nil
 	}
+}
+
+// clockWriter writes readings, one at a time, and decides which of them are synced.
+type clockWriter struct {
+	store  File
+	synced *ClockReading // the last synced reading; nil if the next one must be synced
+	write  boundedWrite
+}
+
+// save writes a reading. If an earlier write still hangs, it only waits for that one.
+func (c *clockWriter) save(now ClockReading) error {
+	sync := !c.write.pending() && c.syncDue(now)
+	if sync {
+		c.synced = &now
+	}
+
+	err := c.write.do(func() error { return c.store.Save(now.encode(), sync) })
+
+	// After a failed write it is not known what the disk holds. A write that merely hangs may still succeed.
+	if err != nil && !c.write.pending() {
+		c.synced = nil
+	}
+	return err
+}
+
+// syncDue reports whether the last synced reading would mislead a cold start, if a power cut brought it back now.
+func (c *clockWriter) syncDue(now ClockReading) bool {
+	if c.synced == nil {
+		return true
+	}
+	age := now.LogTime.Sub(c.synced.LogTime)
+
+	// The estimate becomes wrong when the wall clock is set, and when log time jumps or is slewed.
+	estimateError := now.LogTime.Sub(c.synced.At(now.Wall)).Abs()
+
+	return age > clockSyncAge || estimateError > clockTolerance
 }

@@ -369,7 +369,7 @@ func (s *Stores) KeepJournal(ctx context.Context, log *slog.Logger, allowed func
 	}
 	for {
 		err := write.do(step)
-		if write.writing != nil { // a slow disk is no fault
+		if write.pending() { // a slow disk is no fault
 			err = nil
 		}
 		if err != nil && !failing {

@@ -116,7 +116,7 @@ func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 		snapshots.close()
 		var write boundedWrite
 		err := write.do(journaled.close)
-		if write.writing != nil {
+		if write.pending() {
 			return err // the database would wait for the disk, too
 		}
 		return errors.Join(err, bolt.Close())
