@@ -1,5 +1,14 @@
 package cluster
 
+// A cold start that is in doubt adds too little time (coldstart.go), and slewing takes a hundred days to make up for one. An operator
+// who knows that the wall clocks are right can close the gap at once:
+//
+//  1. report shows log time, and how far the voters' clocks are ahead of it.
+//  2. confirm takes the log time that the operator saw, and a duration to add to it.
+//
+// The jump expires every lease that ends within it, and cannot be undone. So it needs both the operator and the clocks: log time goes
+// no further than the operator asked, and no further than the clocks of a majority of the voters show.
+
 import (
 	"cmp"
 	"context"
@@ -10,9 +19,10 @@ import (
 )
 
 const (
-	clockStateLimit = time.Second // for the members' responses
-	// confirmLife is how far log time may have advanced since an operator read it.
-	confirmLife = 5 * time.Minute
+	// clockStateLimit is how long the members have to respond.
+	clockStateLimit = time.Second
+	// maxConfirmAge is how far log time may have advanced since an operator read it.
+	maxConfirmAge = 5 * time.Minute
 )
 
 // MemberClock is a member's wall clock.
@@ -27,8 +37,8 @@ type ClockState struct {
 	LogTime lease.Time
 	Members []MemberClock // by ID
 	Agreed  bool          // a majority of all voters' clocks agrees
-	// Unconfirmed is how far log time may move forward if an operator confirms it: the least by which the clocks of a majority of
-	// all voters are ahead. It is 0 while log time is close to them.
+	// Unconfirmed is how far log time may move forward if an operator confirms it: the clocks of a majority of all voters are at least
+	// this far ahead. It is 0 while log time is close to them.
 	Unconfirmed time.Duration
 }
 
@@ -37,17 +47,20 @@ func (s *clockSync) report(ctx context.Context) (ClockState, error) {
 	if !s.ready() {
 		return ClockState{}, errNotLeader
 	}
+
 	round := s.askAll(ctx, clockStateLimit)
-	state := ClockState{LogTime: s.clock.Now(), Members: round.members, Agreed: round.agree}
+	state := ClockState{LogTime: s.clock.Now(), Members: round.members, Agreed: round.wallsAgree}
 	slices.SortFunc(state.Members, func(a, b MemberClock) int { return cmp.Compare(a.ID, b.ID) })
-	if round.agree {
-		state.Unconfirmed = worthConfirming(round.shown())
+
+	if round.wallsAgree {
+		state.Unconfirmed = worthConfirming(round.majorityAhead())
 	}
 	return state, nil
 }
 
-// shown returns the least by which the clocks of a majority of all voters are ahead of log time. The clocks must agree.
-func (c clockRound) shown() time.Duration {
+// majorityAhead returns the largest duration by which the clocks of a majority of all voters are ahead of log time. It may only be
+// called if the clocks agree, which implies that a majority has responded.
+func (c clockRound) majorityAhead() time.Duration {
 	var ahead []time.Duration
 	for _, m := range c.members {
 		if m.Voter && m.Answered {
@@ -55,10 +68,12 @@ func (c clockRound) shown() time.Duration {
 		}
 	}
 	slices.Sort(ahead)
-	return ahead[len(ahead)-(c.voters/2+1)]
+
+	majority := c.voters/2 + 1
+	return ahead[len(ahead)-majority]
 }
 
-// worthConfirming returns 0 for a difference that slewing corrects within hours.
+// worthConfirming returns ahead, or 0 if it is so small that slewing corrects it within hours.
 func worthConfirming(ahead time.Duration) time.Duration {
 	if ahead <= warnOffset {
 		return 0
@@ -66,41 +81,52 @@ func worthConfirming(ahead time.Duration) time.Duration {
 	return ahead
 }
 
-// confirm moves log time forward by a duration, counted from a log time that an operator has read. It never goes back, and goes
-// no further than the clocks of a majority of the voters show. Since the request contains a point in log time, repeating it has
-// no further effect, and one that is delayed by more than five minutes is refused. It works on the leader only. The error is
-// Uncertain if the entry with the new time may have been committed.
+// confirm moves log time forward to from + by, where from is a log time that an operator has read. Since the request names a point in
+// log time, repeating it has no further effect. It works on the leader only. The error is Uncertain if the entry with the new time may
+// have been committed.
 func (s *clockSync) confirm(ctx context.Context, from lease.Time, by time.Duration) error {
 	state, err := s.report(ctx)
 	if err != nil {
 		return err
 	}
-	since := state.LogTime.Sub(from)
+
+	// Log time has kept running since the operator read it, and has covered a part of the requested duration by itself.
+	elapsed := state.LogTime.Sub(from)
+	remaining := by - elapsed
+
 	switch {
 	case by <= 0:
 		return lease.Errorf(lease.Invalid, "log time can only move forward: give a duration above 0, got %s", by)
-	case since < -confirmLife:
+	case elapsed < -maxConfirmAge:
 		return lease.Errorf(lease.Conflict, "the request is not for this cluster: "+
 			"it was made when log time was %s, but log time is now %s", from, state.LogTime)
-	case since >= by:
-		return nil // it was already executed
-	case since > confirmLife:
+	case elapsed >= by:
+		// The request was already executed. This comes before the check of its age, because the jump itself makes it look old.
+		return nil
+	case elapsed > maxConfirmAge:
 		return lease.Errorf(lease.Conflict, "the request is older than 5 minutes: check the clocks again, and send a new one")
 	case !state.Agreed:
 		return lease.Errorf(lease.Conflict, "no majority of the voters' clocks agree: synchronize them first")
 	case state.Unconfirmed == 0:
 		return lease.Errorf(lease.Conflict, "log time is not behind the clocks of a majority of the voters: there is nothing to confirm")
-	case by-since > state.Unconfirmed+s.skew:
+	case remaining > state.Unconfirmed+s.skew:
 		return lease.Errorf(lease.Conflict, "log time cannot advance by %s: a majority of the voters' clocks is only %s ahead of it",
 			by.Round(time.Second), state.Unconfirmed.Round(time.Second))
 	}
-	by = min(by-since, state.Unconfirmed)
-	if err := s.announceJump(ctx, state.LogTime.Add(by)); err != nil {
+
+	// A request that overshoots the clocks by no more than the skew is accepted, but cut down to what they show.
+	jump := min(remaining, state.Unconfirmed)
+	target := state.LogTime.Add(jump)
+
+	// Locks must outlast the jump, so the state learns of it in an entry that still has the old time.
+	if err := s.announceJump(ctx, target); err != nil {
 		return err
 	}
-	s.log.Warn("log time advances: an operator confirmed that this time has passed", "by", by, "from", state.LogTime)
-	s.clock.advanceTo(state.LogTime.Add(by))
-	// Every entry carries log time. This one changes nothing else.
+
+	s.log.Warn("log time advances: an operator confirmed that this time has passed", "by", jump, "from", state.LogTime)
+	s.clock.advanceTo(target)
+
+	// The jump takes effect with the next entry, whatever it contains. Write one, since a quiet cluster might not for minutes.
 	if err := s.writeEntry(ctx); err != nil {
 		return &lease.Error{
 			Code: lease.Uncertain, Message: "it is not known whether log time has advanced: check the clocks again", Err: err,
@@ -109,13 +135,14 @@ func (s *clockSync) confirm(ctx context.Context, from lease.Time, by time.Durati
 	return nil
 }
 
-// advanceTo gives all further entries at least the log time to. The clock itself follows when the first of them is applied, since
-// until then another leader may take over that does not know of the change.
-func (c *logClock) advanceTo(to lease.Time) {
+// advanceTo gives all further entries of this leadership at least the log time target. The clock itself follows only when the first
+// of them is applied, since until then another leader may take over that does not know of the jump.
+func (c *logClock) advanceTo(target lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.leads {
-		c.confirmed = max(c.confirmed, to)
+		c.confirmed = max(c.confirmed, target)
 	}
 }
 
@@ -124,8 +151,9 @@ func (c *logClock) advanceTo(to lease.Time) {
 func (c *logClock) unconfirmed() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.leads {
 		return 0
 	}
-	return worthConfirming(c.behind)
+	return worthConfirming(c.wallAhead)
 }

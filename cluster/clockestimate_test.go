@@ -42,13 +42,13 @@ func TestS2_TheLeastOfTheVotersClocksCounts(t *testing.T) {
 		{"one node, set back", 1, []time.Duration{-h}, 0, 9 * h},
 	}
 	for _, tt := range tests {
-		round := clockRound{voters: tt.voters, ahead: 9 * h}
+		round := clockRound{voters: tt.voters, wallAhead: 9 * h}
 		for _, ahead := range tt.ahead {
 			if ahead != none {
-				round.estimates = append(round.estimates, clockEstimate{read: at(-s), ahead: ahead, wall: ahead})
+				round.estimates = append(round.estimates, clockEstimate{readAt: at(-s), ahead: ahead, wallAhead: ahead})
 			}
 		}
-		got := round.judge(at(0), 2*s)
+		got := round.estimateDowntime(at(0), 2*s)
 		if got.passed != tt.passed || got.doubt != tt.doubt || (got.doubt > 0) != (got.reason != "") {
 			t.Errorf("%s: got %v passed and %v in doubt (%q), want %v and %v",
 				tt.name, got.passed, got.doubt, got.reason, tt.passed, tt.doubt)
@@ -61,31 +61,32 @@ func TestS2_TheLeastOfTheVotersClocksCounts(t *testing.T) {
 func TestS2_ReadingsOlderThanTheLogDoNotCount(t *testing.T) {
 	t.Parallel()
 	// The disk of one voter is new, so it has no reading, but its clock is the only right one.
-	leapt := clockEstimate{read: at(-time.Second), ahead: time.Hour, wall: time.Hour}
+	leapt := clockEstimate{readAt: at(-time.Second), ahead: time.Hour, wallAhead: time.Hour}
 	round := clockRound{voters: 3, estimates: []clockEstimate{leapt, leapt}, withoutReading: []time.Duration{time.Second}}
-	if got := round.judge(at(0), 2*time.Second); got.passed != time.Second || got.doubt != time.Hour-time.Second {
+	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != time.Second || got.doubt != time.Hour-time.Second {
 		t.Errorf("with a third clock that shows no hour more: got %+v, want a second, and the rest in doubt", got)
 	}
 	// That clock counts together with another one, if the third clock was set back.
-	round = clockRound{voters: 3, estimates: []clockEstimate{{read: at(-time.Second), ahead: 9 * time.Second, wall: 9 * time.Second},
-		{read: at(-time.Second), ahead: -time.Hour, wall: -time.Hour}}, withoutReading: []time.Duration{9 * time.Second}}
-	if got := round.judge(at(0), 2*time.Second); got.passed != 9*time.Second || got.doubt != 0 {
+	right := clockEstimate{readAt: at(-time.Second), ahead: 9 * time.Second, wallAhead: 9 * time.Second}
+	setBack := clockEstimate{readAt: at(-time.Second), ahead: -time.Hour, wallAhead: -time.Hour}
+	round = clockRound{voters: 3, estimates: []clockEstimate{right, setBack}, withoutReading: []time.Duration{9 * time.Second}}
+	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != 9*time.Second || got.doubt != 0 {
 		t.Errorf("with a new disk and a clock that was set back: got %+v, want 9 seconds", got)
 	}
 	// A member without a vote has its own reading. The error of a voter's clock, which was half an hour ahead, does not affect
 	// it.
-	round = clockRound{voters: 2, estimates: []clockEstimate{leapt, {read: at(-time.Second), ahead: time.Hour, wall: 90 * time.Minute}},
-		nonVoterEstimates: []time.Duration{time.Second}}
-	if got := round.judge(at(0), 2*time.Second); got.passed != time.Second {
+	fast := clockEstimate{readAt: at(-time.Second), ahead: time.Hour, wallAhead: 90 * time.Minute}
+	round = clockRound{voters: 2, estimates: []clockEstimate{leapt, fast}, nonVoterEstimates: []time.Duration{time.Second}}
+	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != time.Second {
 		t.Errorf("with a member without a vote whose clock shows a second: got %+v", got)
 	}
-	old := clockEstimate{read: at(-readingAge - 1), ahead: time.Hour}
+	old := clockEstimate{readAt: at(-maxReadingAge - 1), ahead: time.Hour}
 	round = clockRound{voters: 3, estimates: []clockEstimate{old, old, old}}
-	if got := round.judge(at(0), time.Second); got.passed != 0 {
+	if got := round.estimateDowntime(at(0), time.Second); got.passed != 0 {
 		t.Errorf("by old readings: got %v, want 0", got.passed)
 	}
-	round.estimates[0].read = at(0) // the others were down for longer
-	if got := round.judge(at(0), time.Second); got.passed != time.Hour {
+	round.estimates[0].readAt = at(0) // the others were down for longer
+	if got := round.estimateDowntime(at(0), time.Second); got.passed != time.Hour {
 		t.Errorf("by a fresh reading and two old ones: got %v, want %v", got.passed, time.Hour)
 	}
 }
@@ -93,12 +94,12 @@ func TestS2_ReadingsOlderThanTheLogDoNotCount(t *testing.T) {
 // TestS2_OneReadingThatIsAheadDoesNotCount: a node that ran through an outage which the others could not confirm is ahead of them.
 func TestS2_OneReadingThatIsAheadDoesNotCount(t *testing.T) {
 	t.Parallel()
-	round := clockRound{voters: 3, estimates: []clockEstimate{{read: at(time.Hour)}}}
+	round := clockRound{voters: 3, estimates: []clockEstimate{{readAt: at(time.Hour)}}}
 	if got := round.lastReading(); got != 0 {
 		t.Errorf("of one voter: got %v, want none", got)
 	}
 	for _, read := range []time.Duration{time.Second, 0} {
-		round.estimates = append(round.estimates, clockEstimate{read: at(read)})
+		round.estimates = append(round.estimates, clockEstimate{readAt: at(read)})
 		if got := round.lastReading(); got != at(time.Second) {
 			t.Errorf("of %d voters: got %v, want %v", len(round.estimates), got, at(time.Second))
 		}

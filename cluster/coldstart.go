@@ -1,5 +1,72 @@
 package cluster
 
+// A cold start decides how log time continues after all nodes were down.
+//
+// # The problem
+//
+// Leases expire by log time, which nodes carry forward on their monotonic clocks (logclock.go). A monotonic clock does not survive a
+// restart. A restarted node is "cold": its log time runs on from that of its last entry, as if the node had not been down at all.
+// Normally a leader corrects it. After all nodes were down, only their wall clocks can say how long the outage lasted, and any wall
+// clock may be wrong.
+//
+// # What goes wrong
+//
+//   - If too much time is added, leases expire early and their credentials are destroyed while they are in use. That cannot be undone,
+//     since log time never goes back (S2, S10).
+//   - If too little is added, leases outlive their TTLs by the missing time (S11). That can be repaired: the leader slews log time
+//     towards the wall clocks by 1 % (clocksync.go), and an operator can add the missing time at once (clockconfirm.go).
+//
+// So in doubt the cold start adds too little, and logs a warning.
+//
+// # The rule
+//
+// Log time is not set to what the wall clocks show. It advances by the time that has passed on them, so a clock that is wrong by the
+// same amount before and after the outage does no harm. For that, every node keeps a "reading" on its disk: a log time, and what its
+// wall clock showed at that moment (disk/clockreading.go). After the restart, each reading gives one estimate of log time:
+//
+//	estimate = log time of the reading + (wall clock now - wall clock of the reading)
+//
+// The first leader collects the estimates of all members (clockround.go) before it writes its first command, and takes the SMALLEST
+// plausible one. It does not take the median: one slow clock is enough to hold log time back, while fast clocks move it only as far
+// as every other clock that counts confirms.
+//
+// An estimate is implausible, and ignored, if it lies before a log time that the cluster is known to have reached: that clock was set
+// back. Known are the leader's own log time, and the log time that the readings of a majority of the voters have reached, which in a
+// quiet cluster is well past the last entry. The step from the first to the second is the "proven advance". It is no downtime and
+// depends on no wall clock, so it is added even if no estimate is trusted.
+//
+// # The cases
+//
+// The first case that applies decides. Cases 1 to 3 are in coldStart, the others in estimateDowntime.
+//
+//	   situation                                                   log time
+//	1  The leader is not cold.                                     continues from its own
+//	2  Another voter is not cold.                                  continues from that voter's
+//	3  The log has no time yet: the cluster is new.                starts at the median of the voters' wall clocks
+//	4  No voter has a reading from the time of the last entries.   gains only the proven advance
+//	5  Plausible estimates, or readings, are short of a majority.  gains only the proven advance
+//	6  The smallest estimate is over 14 days ahead, and not        gains only the proven advance
+//	   every voter confirms it.
+//	7  No majority is close to the smallest estimate.              advances to the smallest estimate
+//	8  A majority is close to the smallest estimate.               advances to the smallest estimate
+//
+// In cases 4 to 7 the time that may have passed but was not added is logged as "in doubt". A cluster with a single member has only
+// one clock to go by, and believes it even beyond 14 days.
+//
+// For example, three voters were down for an hour, and their clocks say that this much has passed:
+//
+//	1h   1h    30d            1h is added: the fast clock is not the smallest
+//	1h   1h    -1d            1h is added: the clock that was set back is ignored, and a majority is left
+//	1h   1h    5s             5s are added, and the rest is in doubt: the two others might be the wrong ones
+//	1h   -1d   no response    nothing is added: one plausible estimate is no majority
+//
+// # Waiting for members
+//
+// A majority elects the leader, so other members may still be booting, and one of them may have the only right clock. The leader
+// keeps asking for up to ten seconds, and serves no requests meanwhile. It does not wait if all members have responded, or if a
+// majority agrees on a downtime of at most a minute. Then it decides with the responses that it has. The decision is final: a member
+// that returns later takes over the leader's log time.
+
 import (
 	"context"
 	"slices"
@@ -10,165 +77,218 @@ import (
 )
 
 const (
+	// coldClockLimit is the timeout of one round of requests for the members' clocks.
 	coldClockLimit = 300 * time.Millisecond
-	coldClockWait  = 10 * time.Second // for voters that do not answer yet
+	// coldClockWait is how long the leader repeats these rounds for members that do not respond yet.
+	coldClockWait = 10 * time.Second
 	// shortDowntime is the longest downtime for which the responses of a majority are enough. For a longer one, the leader waits for
-	// the other voters.
+	// the other members.
 	shortDowntime = time.Minute
 	// longDowntime is the longest downtime that log time accepts without the agreement of all voters. It covers a weekend or a holiday
 	// without power, after which machines seldom start together.
 	longDowntime = 14 * 24 * time.Hour
-	// downDriftShare is how far hardware clocks may drift apart during such a downtime, and still agree: 1 part in 1,000.
-	downDriftShare = 1000
-	// readingAge is how much older than the last log entries the newest reading may be. After a power cut, readings that were not
-	// written yet are missing. An earlier build, which takes no readings, leaves old ones behind, and the clock may have been set
-	// since.
-	readingAge = 2 * time.Minute
+	// downtimeDriftDivisor says how far hardware clocks may drift apart during a longer downtime, and still agree: 1 part in 1,000.
+	downtimeDriftDivisor = 1000
+	// maxReadingAge is how much older than the last log entry the newest reading may be. Some slack is needed because a power cut loses
+	// the readings that were not synced. A reading that is older still was left behind while an earlier build ran, which takes no
+	// readings, and the clock may have been set since.
+	maxReadingAge = 2 * time.Minute
 )
 
-// clockEstimate is log time as computed from a voter's clock and the reading from before its start.
-type clockEstimate struct {
-	read  lease.Time    // log time of the reading
-	ahead time.Duration // ahead of the caller's log time
-	wall  time.Duration // voter's wall clock, ahead of the caller's log time
-}
-
-// downtime is how much time passed while no node was running, according to the voters' clocks.
-type downtime struct {
-	passed time.Duration // log time may advance by this
-	doubt  time.Duration // additional time that may have passed
-	reason string        // for the doubt
-	agreed bool          // a majority agrees
-}
-
-// judge determines how much time has passed since logged, the newest log time. A lease that ended too early cannot be restored,
-// so the clock with the smallest difference counts. A clock is certainly wrong only if it shows less time than must have passed;
-// it is ignored as long as a majority of clocks is left. A member without a vote, or without a reading because its disk is new,
-// can at least show whether its clock agrees with the others now. That relies on their readings, so a majority must have one.
-func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
-	var ahead []time.Duration
-	count := func(by time.Duration) {
-		if by >= c.ran-skew {
-			ahead = append(ahead, max(by, c.ran))
-		}
-	}
-	fresh := false
-	for _, r := range c.estimates {
-		fresh = fresh || logged.Sub(r.read) <= readingAge
-		count(r.ahead)
-	}
-	withReading := len(ahead)
-	for _, by := range c.nonVoterEstimates {
-		count(by)
-	}
-	for _, wall := range c.withoutReading {
-		if len(c.estimates) > 0 {
-			count(wall + c.offset())
-		}
-	}
-	switch {
-	case !fresh:
-		return downtime{passed: c.ran, doubt: max(c.ahead-c.ran, 0), reason: "no node recorded its clock before it stopped"}
-	case len(ahead) <= c.voters/2, len(c.estimates)+len(c.nonVoterEstimates) <= c.voters/2:
-		most := slices.Max(append(ahead, c.ahead, c.ran))
-		return downtime{passed: c.ran, doubt: most - c.ran, reason: "too few voters have a usable clock reading"}
-	}
-	slices.Sort(ahead)
-	least, most, median := ahead[0], ahead[len(ahead)-1], ahead[c.voters/2] // as if the missing clocks showed more
-	switch {
-	case least > longDowntime && (withReading < c.voters || most-least > skew+least/downDriftShare):
-		return downtime{passed: c.ran, doubt: median - c.ran, reason: "more than 14 days, and not all voters agree on it"}
-	case median-least > skew:
-		return downtime{passed: least, doubt: median - least, reason: "the voters' clocks do not agree"}
-	}
-	return downtime{passed: least, agreed: true}
-}
-
-// lastReading returns the log time that the readings of a majority of the voters have reached, zero if too few have one.
-func (c clockRound) lastReading() lease.Time {
-	var read []lease.Time
-	for _, r := range c.estimates {
-		read = append(read, r.read)
-	}
-	if len(read) <= c.voters/2 {
-		return 0
-	}
-	slices.Sort(read)
-	return read[len(read)-1-c.voters/2]
-}
-
-// offset returns by how much log time was ahead of the wall clocks before the start, using the reading with the smallest
-// difference. With it, log time can be estimated from a clock without a reading of its own, provided that this clock agreed with
-// the others then.
-func (c clockRound) offset() (least time.Duration) {
-	for i, r := range c.estimates {
-		if by := r.ahead - r.wall; i == 0 || by < least {
-			least = by
-		}
-	}
-	return least
-}
-
-// coldStart returns the log time from which a leadership starts after all nodes were down, zero if they were not. It asks the
-// voters. If one of them has heard from a leader since its start, it knows log time, and only this node was down. Otherwise log
-// time advances by the time that passed on the voters' clocks. It is not set to what the clocks show, because a clock may have
-// been wrong before, or be wrong now, and leases that end because of a jump of log time cannot be restored.
+// coldStart returns the log time from which a new leadership starts if all nodes were down, and zero if the clock already has the
+// right time. The numbers of the cases are those at the top of this file.
 //
-// It fails if ctx ends. The node must stay cold then: the next leader would take over whatever it had concluded from too few responses.
+// It fails if ctx ends. The node must stay cold then: otherwise the next leader would find it in case 2, and take over a log time
+// that was concluded from too few responses.
 func (s *clockSync) coldStart(ctx context.Context) (lease.Time, error) {
+	// Case 1: this node has heard from a leader, or has led, since it started. This is every ordinary failover.
 	if !s.clock.cold() {
 		return 0, nil
 	}
-	s.clock.mu.Lock()
-	logged := s.clock.logged
-	s.clock.mu.Unlock()
-	round := s.askAll(ctx, coldClockLimit)
-	for end := s.now().Add(coldClockWait); s.mayLearn(round, logged) && ctx.Err() == nil && s.now().Before(end); {
-		sleep.For(ctx, askedPause)
-		if next := s.askAll(ctx, coldClockLimit); next.known || next.heard >= round.heard { // a voter may miss one round
-			round = next
-		}
-	}
-	if err := ctx.Err(); err != nil {
+
+	logged := s.clock.lastLogged()
+	round, err := s.collectClocks(ctx, logged)
+	if err != nil {
 		return 0, err
 	}
-	if round.known {
+
+	// Case 2: another voter has carried log time forward on its monotonic clock, so no wall clock is needed.
+	if round.logTimeKnown {
 		s.clock.setIfCold(s.clock.Now().Add(round.logAhead))
 		return 0, nil
 	}
-	if logged == 0 { // a new cluster: log time starts with the clocks
-		if !round.agree {
+
+	// Case 3: a new cluster has no leases that could end early, so it starts even if the clocks disagree.
+	if logged == 0 {
+		if !round.wallsAgree {
 			s.log.Warn("a new cluster: the voters' clocks do not agree", "max_clock_skew", s.skew)
 		}
-		return s.clock.Now().Add(round.ahead), nil
+		return s.clock.Now().Add(round.wallAhead), nil
 	}
-	down := round.judge(logged, s.skew)
+
+	// Cases 4 to 8: all voters that responded were down.
+	down := round.estimateDowntime(logged, s.skew)
 	s.logDowntime(down, round.voters)
 	return s.clock.Now().Add(down.passed), nil
 }
 
-// mayLearn reports whether more responses could improve the result of a cold start.
-func (s *clockSync) mayLearn(round clockRound, logged lease.Time) bool {
-	if round.known || round.all {
+// collectClocks asks the members for their clocks until the responses are enough for a cold start, or coldClockWait has passed.
+// logged is the log time of the last entry.
+func (s *clockSync) collectClocks(ctx context.Context, logged lease.Time) (clockRound, error) {
+	round := s.askAll(ctx, coldClockLimit)
+
+	deadline := s.now().Add(coldClockWait)
+	for s.needsMoreResponses(round, logged) && ctx.Err() == nil && s.now().Before(deadline) {
+		sleep.For(ctx, askedPause)
+
+		// A member may miss a round after it has responded to an earlier one. Keep the round that says more.
+		next := s.askAll(ctx, coldClockLimit)
+		if next.logTimeKnown || next.responses >= round.responses {
+			round = next
+		}
+	}
+	return round, ctx.Err()
+}
+
+// needsMoreResponses reports whether it is worth delaying a cold start for the members that have not responded.
+func (s *clockSync) needsMoreResponses(round clockRound, logged lease.Time) bool {
+	if round.logTimeKnown || round.allResponded {
 		return false
 	}
 	if logged == 0 {
-		return !round.agree
+		return !round.wallsAgree
 	}
-	down := round.judge(logged, s.skew)
-	return !down.agreed || down.passed-round.ran > shortDowntime
+
+	// Even a majority that agrees may be wrong together. If it adds little time, it can do little harm.
+	down := round.estimateDowntime(logged, s.skew)
+	isLong := down.passed-round.provenAdvance > shortDowntime
+	return !down.agreed || isLong
+}
+
+// downtime is how much time passed while no node was running, according to the members' clocks. It is counted from the leader's own
+// log time, so it includes the proven advance.
+type downtime struct {
+	passed time.Duration // is added to log time
+	doubt  time.Duration // may have passed too, but is not added; it is only logged
+	reason string        // why there is doubt
+	agreed bool          // a majority agrees on passed
+}
+
+// estimateDowntime decides how far log time advances in cases 4 to 8. logged is the log time of the last entry, and skew is how far
+// two clocks may differ and still agree.
+func (c clockRound) estimateDowntime(logged lease.Time, skew time.Duration) downtime {
+	proven := c.provenAdvance
+
+	// Case 4. One recent reading is enough: the voters with older ones were just down for longer, and their estimates count too.
+	isRecent := func(e clockEstimate) bool { return logged.Sub(e.readAt) <= maxReadingAge }
+	if !slices.ContainsFunc(c.estimates, isRecent) {
+		return downtime{passed: proven, doubt: max(c.wallAhead-proven, 0), reason: "no node recorded its clock before it stopped"}
+	}
+
+	// Case 5. A member without a reading borrows from the readings of others, so it cannot make up for a lack of them. For both
+	// counts, a majority is more than half the number of all voters, whether they responded or not.
+	plausible, fromVoterReadings := c.plausibleEstimates(skew)
+	majority := c.voters/2 + 1
+	readings := len(c.estimates) + len(c.nonVoterEstimates)
+	if len(plausible) < majority || readings < majority {
+		largest := slices.Max(append(plausible, c.wallAhead, proven))
+		return downtime{passed: proven, doubt: largest - proven, reason: "too few voters have a usable clock reading"}
+	}
+
+	// The median is taken over the number of all voters, as if the missing clocks showed more than the others. So a majority lies
+	// between the smallest estimate and the median.
+	slices.Sort(plausible)
+	smallest := plausible[0]
+	median := plausible[majority-1]
+	largest := plausible[len(plausible)-1]
+
+	// Case 6. So long a jump would end most leases. It needs a plausible estimate from every voter's own reading, and all estimates
+	// must agree, apart from the drift of hardware clocks.
+	allowedSpread := skew + smallest/downtimeDriftDivisor
+	unanimous := fromVoterReadings >= c.voters && largest-smallest <= allowedSpread
+	if smallest > longDowntime && !unanimous {
+		return downtime{passed: proven, doubt: median - proven, reason: "more than 14 days, and not all voters agree on it"}
+	}
+
+	// Case 7. The smallest estimate is probably too small, but no clock says that less time has passed.
+	if median-smallest > skew {
+		return downtime{passed: smallest, doubt: median - smallest, reason: "the voters' clocks do not agree"}
+	}
+
+	// Case 8.
+	return downtime{passed: smallest, agreed: true}
+}
+
+// plausibleEstimates returns how far each member's estimate is ahead of this node's log time, without the clocks that were set back.
+// It also returns how many of these estimates come from a voter's own reading.
+func (c clockRound) plausibleEstimates(skew time.Duration) (plausible []time.Duration, fromVoterReadings int) {
+	// A clock is certainly wrong only if it shows less time than must have passed. One that falls short by no more than skew still
+	// counts, as a clock on which no time has passed since the cluster stopped.
+	add := func(ahead time.Duration) {
+		if ahead >= c.provenAdvance-skew {
+			plausible = append(plausible, max(ahead, c.provenAdvance))
+		}
+	}
+
+	for _, estimate := range c.estimates {
+		add(estimate.ahead)
+	}
+	fromVoterReadings = len(plausible)
+
+	// The clock of a member without a vote is as good as any other, and may be the only right one.
+	for _, ahead := range c.nonVoterEstimates {
+		add(ahead)
+	}
+
+	// A member with a new disk has no reading, but can at least show whether its clock agrees with the others now. Its estimate
+	// assumes that its clock agreed with theirs before the outage.
+	if len(c.estimates) > 0 {
+		offset := c.offsetBeforeOutage()
+		for _, wallAhead := range c.withoutReading {
+			add(wallAhead + offset)
+		}
+	}
+	return plausible, fromVoterReadings
+}
+
+// offsetBeforeOutage returns how far log time was ahead of the voters' wall clocks when they took their readings. Of their different
+// offsets it returns the lowest, which leads to the smallest estimate.
+func (c clockRound) offsetBeforeOutage() time.Duration {
+	var lowest time.Duration
+	for i, estimate := range c.estimates {
+		offset := estimate.ahead - estimate.wallAhead
+		if i == 0 || offset < lowest {
+			lowest = offset
+		}
+	}
+	return lowest
+}
+
+// lastReading returns the log time that the readings of a majority of the voters have reached, zero if too few have one. The newest
+// reading alone proves nothing: its node may have run on, cut off, through an earlier outage that the others did not count.
+func (c clockRound) lastReading() lease.Time {
+	majority := c.voters/2 + 1
+	if len(c.estimates) < majority {
+		return 0
+	}
+
+	var times []lease.Time
+	for _, estimate := range c.estimates {
+		times = append(times, estimate.readAt)
+	}
+	slices.Sort(times)
+	return times[len(times)-majority]
 }
 
 // logDowntime logs the result of a cold start.
 func (s *clockSync) logDowntime(down downtime, voters int) {
-	if down.doubt > s.skew {
+	switch {
+	case down.doubt > s.skew:
 		s.log.Warn("cold start: more time may have passed than was added to log time, so leases may end late",
 			"passed", down.passed, "in_doubt", down.doubt, "reason", down.reason, "if_the_clocks_are_right", confirmCommand)
-		return
-	}
-	if voters == 1 && down.passed > longDowntime {
+	case voters == 1 && down.passed > longDowntime:
 		s.log.Warn("cold start: log time advanced by more than 14 days, according to the clock of the only voter", "passed", down.passed)
-		return
+	default:
+		s.log.Info("cold start: log time advanced by the time that has passed", "passed", down.passed)
 	}
-	s.log.Info("cold start: log time advanced by the time that has passed", "passed", down.passed)
 }

@@ -78,7 +78,7 @@ func CompareStates(states map[string][2]string) map[string]bool {
 func (n *Node) ForgetLogTime() {
 	n.clock.mu.Lock()
 	defer n.clock.mu.Unlock()
-	n.clock.now, n.clock.sure, n.clock.warm = n.clock.logged, n.clock.logged, false
+	n.clock.now, n.clock.lowerBound, n.clock.warm = n.clock.logged, n.clock.logged, false
 }
 
 // Stand makes this node start an election at once.

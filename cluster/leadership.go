@@ -21,7 +21,6 @@ const (
 	barrierLimit  = 30 * time.Second // replaying a long log takes a while
 	takeoverLimit = 10 * time.Second // for the first entries of a leadership
 	restartPause  = 5 * time.Second  // before the node leads again after a failure
-	clockInterval = time.Second
 )
 
 // Duty is work that runs on the leader. It must run until ctx ends, and then return soon, since the node cannot lead again

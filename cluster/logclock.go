@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -10,54 +9,65 @@ import (
 )
 
 const (
-	// slewShare limits how far log time may be moved towards the voters' wall clocks: 1 part in 100 of the time that has passed.
-	slewShare = 100
-	// slewLife is how long a measurement of the wall clocks is used.
-	slewLife = 5 * time.Second
-	// driftShare limits how much slower a leader's log time may be than a follower's monotonic time: 1 part in 50. Half of that
-	// is for slewShare, the rest for differences between the machines' monotonic clocks.
-	driftShare = slewShare / 2
-	// maxJump is how far an entry's log time may be ahead of the leader's clock.
+	// slewDivisor limits how fast log time is moved towards the voters' wall clocks: by 1 part in 100 of the time that passes.
+	slewDivisor = 100
+	// maxSlewAge is how long a measurement of the wall clocks is used for slewing.
+	maxSlewAge = 5 * time.Second
+	// driftDivisor limits how much slower a leader's log time may run than a follower's monotonic clock: by 1 part in 50. Half of that
+	// is for slewing, the rest for differences between the machines' monotonic clocks.
+	driftDivisor = slewDivisor / 2
+	// maxJump is how far an entry's log time may be ahead of the leader's clock without ending the leadership.
 	maxJump = 10 * time.Second
-	// maxAhead is how far a follower may be ahead of the leader, and wait for it to catch up.
+	// maxAhead is how far a follower may be ahead of the leader and just wait for it to catch up. Beyond that, it sets its clock back.
 	maxAhead = time.Second
 )
 
 // errClockJump ends a leadership whose clock no longer fits the log.
 var errClockJump = errors.New("log time jumped ahead of the leader's clock")
 
-// logClock computes log time on this node from a known log time and the monotonic time that has passed since. Wall clocks affect
-// it in only two cases:
+// logClock computes log time on this node from a known log time and the monotonic time that has passed since. It is in one of three
+// states:
 //
-//   - On a cold start, when no clock message from a leader has arrived since the process started, the monotonic clock does not
-//     show how long the node was down. Log time then advances by the time that passed on the voters' wall clocks (coldstart.go).
-//   - While a majority's wall clocks agree, the leader slews log time towards them, by at most one part in 100 of the time that
-//     has passed, so that log time does not drift away from UTC during long leaderships.
+//   - Cold, from the start of the process. It knows only the log time of its entries, and not how long the node was down, so it may be
+//     behind by any amount. It becomes warm when it gets log time from another node or begins to lead, and is never cold again.
+//   - Following. It gets log time from the leader's regular clock messages, from responses to reads, and from the entries that it
+//     applies. All of these arrive late, so a follower, which may become the leader, is rather behind than ahead: leases may last
+//     longer by that, but never end early (S2, S11).
+//   - Leading. Its time is log time by definition, and is stamped on every entry.
 //
-// A follower gets log time from the leader's regular clock messages and from the entries that it applies. Both arrive late, so a
-// follower, which may become the leader, is rather behind than ahead: leases may last longer by that, but never end early (S2,
-// S11). A message can be very late, since what was sent over a broken link arrives when the link works again. Reads use such a
-// message, but a new leader does not start from it. It starts at least from the best message so far plus the monotonic time
-// since, less the possible drift of the clocks.
+// Wall clocks affect log time in only three ways, all of them on the leader:
 //
-// Log time never goes back (S10). Only a node's guess can: when a cold node first hears from a leader, and in setFromResponse.
+//   - After all nodes were down, log time advances by the time that passed on the members' wall clocks (coldstart.go).
+//   - While a majority's wall clocks agree, log time is slewed towards them: it runs up to 1 % faster or slower, so that it does not
+//     drift away from UTC during long leaderships (clocksync.go).
+//   - An operator may confirm that the wall clocks are right, and log time jumps forward to them (clockconfirm.go).
+//
+// Log time never goes back (S10). Only a node's guess of it can: when a cold node first hears from a leader, and in setFromResponse.
 type logClock struct {
 	mono func() time.Time
 
-	mu     sync.Mutex // guards the fields below
-	now    lease.Time // log time at `at`
-	at     time.Time
-	sure   lease.Time // lower bound of log time at `at`, however late the last message came
-	logged lease.Time // the highest log time applied
-	shown  lease.Time // the highest value returned: later values may be equal, but not lower
-	warm   bool       // a clock message from a leader has arrived, or this node leads
-	leads  bool
-	slew   time.Duration // correction that is still to be made, while leading
-	slewed time.Time     // when slew was measured
-	behind time.Duration // how far the agreed wall clocks were ahead when they were last asked
-	jumped bool
+	mu sync.Mutex // guards the fields below
 
-	confirmed lease.Time // minimum log time of all further entries: see clockconfirm.go
+	// now is the log time at the monotonic time at. On a follower, each message from the leader replaces it, even with a lower value.
+	now lease.Time
+	at  time.Time
+	// lowerBound is what log time must at least have been at the time at: the best message so far plus the monotonic time since, less
+	// the possible drift of the clocks. It is needed because a message can be very late: what was sent over a broken link arrives when
+	// the link works again. Reads use such a message, but a new leader must not start from it.
+	lowerBound lease.Time
+	logged     lease.Time // the highest log time of an applied entry
+	shown      lease.Time // the highest value returned: later values may be equal, but not lower
+
+	warm  bool // the clock is not cold
+	leads bool
+
+	// The remaining fields matter only while the node leads.
+
+	wallAhead  time.Duration // how far the voters' wall clocks were ahead when they were last asked; 0 if they did not agree
+	measuredAt time.Time     // when that was
+	slew       time.Duration // the part of wallAhead that is not corrected yet
+	jumped     bool          // an entry was unexpectedly far ahead of the clock, so the leadership must end
+	confirmed  lease.Time    // the minimum log time of all further entries: see advanceTo
 }
 
 func newLogClock(mono func() time.Time) *logClock {
@@ -72,93 +82,120 @@ func (c *logClock) Now() lease.Time {
 	return c.show()
 }
 
-// show advances the clock to the present and returns a value that never decreases.
+// show advances the clock to the present and returns a value that never decreases. The caller holds mu.
 func (c *logClock) show() lease.Time {
-	c.shown = max(c.advance(), c.shown)
+	now := c.advance()
+	c.shown = max(now, c.shown)
 	return c.shown
 }
 
-// advance advances the clock to the present.
+// advance adds the monotonic time that has passed since the last call, and returns the new log time. The caller holds mu.
 func (c *logClock) advance() lease.Time {
-	t := c.mono()
-	passed := t.Sub(c.at)
+	mono := c.mono()
+	passed := mono.Sub(c.at)
 	if passed <= 0 {
 		return c.now
 	}
-	step := passed
+	c.at = mono
+
+	// A leader runs a little faster or slower until it has reached the wall clocks, or its measurement of them is too old.
+	var correction time.Duration
 	if c.leads && c.slew != 0 {
-		if t.Sub(c.slewed) > slewLife {
+		if mono.Sub(c.measuredAt) > maxSlewAge {
 			c.slew = 0
 		}
-		move := min(max(c.slew, -passed/slewShare), passed/slewShare)
-		c.slew -= move
-		step += move
+		limit := passed / slewDivisor
+		correction = min(max(c.slew, -limit), limit)
+		c.slew -= correction
 	}
-	c.at = t
+
+	// A node that knows no log time at all stays at zero. Counting up from 1970 would not give log time.
 	if c.now == 0 && !c.warm {
-		return 0 // nothing is known yet, and the time since 1970 is not log time
+		return 0
 	}
-	c.now = c.now.Add(step)
-	c.sure = max(c.sure.Add(passed-passed/driftShare), c.logged)
+
+	c.now = c.now.Add(passed + correction)
+
+	possibleDrift := passed / driftDivisor
+	c.lowerBound = max(c.lowerBound.Add(passed-possibleDrift), c.logged)
 	return c.now
 }
 
-// applied records the log time of an entry or a snapshot, which is only a lower bound of the present log time. The entries in
-// this node's log may be of any age, and so may those from a leader that was down for as long as the others. So this does not end
-// a cold start.
+// applied records the log time of an entry or a snapshot, which is only a lower bound of the present log time. A cold clock stays
+// cold: the entries in this node's log may be of any age, and so may those from a leader that was down for as long as the others.
 func (c *logClock) applied(t lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.advance()
+
+	// A leader stamps its own entries, so one that is far ahead comes from a restore or from an operator's confirmation. Only the
+	// confirmed jump lets the leadership go on. Either way, the wall clocks were measured against the time before the jump.
 	if c.leads && t.Sub(now) > maxJump {
-		c.jumped = c.jumped || t > c.confirmed
-		c.slew, c.behind = 0, 0 // they were measured before the jump
+		if t > c.confirmed {
+			c.jumped = true
+		}
+		c.slew = 0
+		c.wallAhead = 0
 	}
+
 	c.logged = max(c.logged, t)
 	c.now = max(now, t)
-	c.sure = max(c.sure, t)
+	c.lowerBound = max(c.lowerBound, t)
 }
 
-// setFromLeader records the log time that a leader has sent. It replaces this node's estimate, even if that was higher, but is
-// never lower than the log time of applied entries.
+// setFromLeader records the log time that a leader has sent in a clock message, which may have been under way for any length of time.
 func (c *logClock) setFromLeader(t lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.set(t, false)
 }
 
-// setFromResponse is setFromLeader for the response to a request, which is no older than that request. So it can show that this
-// node is ahead, as after it ran on, cut off, while the others had a cold start that did not count their downtime. Followers ask
-// as soon as they know of a new leader: see refreshAge.
+// setFromResponse records the log time in the leader's response to a request that was sent at the monotonic time asked.
+//
+// Unlike a clock message, a response is no older than its request, so it can prove that this node is ahead of the leader. That happens
+// if the node ran on, cut off, while the others had a cold start that did not count their downtime. As a leader, it would then end
+// their leases early. So followers ask as soon as they know of a new leader: see refreshAge.
 func (c *logClock) setFromResponse(t lease.Time, asked time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	trip := c.at.Sub(asked)
-	c.set(t, max(c.sure, c.shown) > t.Add(trip+trip/driftShare+maxAhead))
+
+	// Since it responded, the leader's clock cannot have advanced by more than the round trip and the drift during it.
+	roundTrip := c.at.Sub(asked)
+	tolerated := t.Add(roundTrip + roundTrip/driftDivisor + maxAhead)
+	isAhead := max(c.lowerBound, c.shown) > tolerated
+
+	c.set(t, isAhead)
 }
 
-// setIfCold records the log time that a cold start has computed from Now. If a late response has set the clock in the meantime,
-// that computation is wrong, and is not needed.
+// setIfCold records the log time that a cold start has learned from another voter, as an offset from Now. If a late response has set
+// the clock in the meantime, that offset is wrong, and is not needed.
 func (c *logClock) setIfCold(t lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.warm {
 		c.set(t, false)
 	}
 }
 
-// set takes over another node's log time. ahead says that this node's lower bounds are wrong too.
-func (c *logClock) set(t lease.Time, ahead bool) {
+// set takes over another node's log time, even if this node's own was higher, but never goes below the applied entries. isAhead says
+// that this node is known to be ahead of the leader. A leader ignores the call. The caller holds mu.
+func (c *logClock) set(t lease.Time, isAhead bool) {
 	if c.leads {
 		return
 	}
 	c.advance()
-	if ahead || !c.warm { // a cold node may have waited for the others, and the cold start may not have counted that time
-		c.sure, c.shown = 0, 0
+
+	// Drop what would keep the clock from going back. A cold node may be ahead too: its clock ran while it waited for the others to
+	// start, and the cold start may not have counted that time.
+	if isAhead || !c.warm {
+		c.lowerBound = 0
+		c.shown = 0
 	}
+
 	c.now = max(t, c.logged)
-	c.sure = max(c.sure, c.now)
+	c.lowerBound = max(c.lowerBound, c.now)
 	c.warm = true
 }
 
@@ -169,70 +206,80 @@ func (c *logClock) cold() bool {
 	return !c.warm
 }
 
+// lastLogged returns the highest log time of an applied entry, zero in a new cluster.
+func (c *logClock) lastLogged() lease.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.logged
+}
+
 // known returns the log time from which a new leader may start. It is only useful on a node that is not cold.
 func (c *logClock) known() lease.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return max(c.advance(), c.logged, c.sure)
+
+	now := c.advance()
+	return max(now, c.logged, c.lowerBound)
 }
 
-// lead starts a leadership. from is the log time that a cold start has determined; it is ignored otherwise.
+// lead starts a leadership. from is the log time that a cold start has determined; a clock that is not cold ignores it.
 func (c *logClock) lead(from lease.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.advance()
 	if !c.warm {
 		now = max(now, from)
 	}
-	c.now = max(now, c.logged, c.sure)
-	c.warm, c.leads, c.slew, c.behind, c.jumped, c.confirmed = true, true, 0, 0, false, 0
+	c.now = max(now, c.logged, c.lowerBound)
+	c.warm = true
+	c.leads = true
+
+	// Nothing carries over from an earlier leadership of this node.
+	c.slew = 0
+	c.wallAhead = 0
+	c.jumped = false
+	c.confirmed = 0
 }
 
 // follow ends a leadership.
 func (c *logClock) follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sure = max(c.sure, c.advance()) // while it led, this node's log time was the right one
-	c.leads, c.slew = false, 0
+
+	// While this node led, its log time was the right one, so the bound needs no allowance for drift up to here.
+	now := c.advance()
+	c.lowerBound = max(c.lowerBound, now)
+
+	c.leads = false
+	c.slew = 0
 }
 
-// stamp returns the log time for a new entry. It may only be used in the log.
+// stamp returns the log time for a new entry. It may only be used in the log, since it includes a confirmed jump that is not
+// committed yet.
 func (c *logClock) stamp() (lease.Time, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.jumped {
 		return 0, errClockJump
 	}
 	return max(c.show(), c.confirmed), nil
 }
 
-// slewTowards sets how far the voters' wall clocks are ahead of log time. ok is false if no majority of them agrees: then log
-// time follows the monotonic clock alone.
-func (c *logClock) slewTowards(ahead time.Duration, ok bool) {
+// slewTowards records how far the voters' wall clocks are ahead of log time. If no majority of them has agreed, log time follows the
+// monotonic clock alone.
+func (c *logClock) slewTowards(wallAhead time.Duration, agreed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advance()
-	c.slew, c.behind, c.slewed = 0, 0, c.at
-	if ok {
-		c.slew, c.behind = ahead, ahead
-	}
-}
 
-// agreement returns the median of the voters' offsets. The result is true if a majority of all voters lies within skew of each
-// other and includes the median. Without an agreement, the median is still the best value for a clock that has no other.
-func agreement(offsets []time.Duration, voters int, skew time.Duration) (time.Duration, bool) {
-	if len(offsets) == 0 {
-		return 0, false
+	// The time up to now is still slewed by the previous measurement.
+	c.advance()
+
+	if !agreed {
+		wallAhead = 0
 	}
-	need := voters/2 + 1
-	sorted := slices.Sorted(slices.Values(offsets))
-	// The lower median: with two clocks, this is the one by which leases end later.
-	median := sorted[(len(sorted)-1)/2]
-	for i := 0; i+need <= len(sorted); i++ {
-		low, high := sorted[i], sorted[i+need-1]
-		if high-low <= skew && low <= median && median <= high {
-			return median, true
-		}
-	}
-	return median, false
+	c.wallAhead = wallAhead
+	c.slew = wallAhead
+	c.measuredAt = c.at
 }

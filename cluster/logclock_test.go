@@ -104,7 +104,7 @@ func TestS11_ANewLeaderDoesNotStartFromALateWord(t *testing.T) {
 	c.setFromLeader(at(100 * time.Millisecond))
 	h.pass(time.Second)
 	c.lead(0)
-	wantNow(t, c, at(11*time.Second-11*time.Second/driftShare))
+	wantNow(t, c, at(11*time.Second-11*time.Second/driftDivisor))
 }
 
 // TestS11_ADeposedLeaderKeepsItsTime: a leader that becomes a follower and leads again continues from its own log time.
@@ -145,7 +145,7 @@ func TestSlewIsOnePartInAHundred(t *testing.T) {
 		{"backward", -time.Hour, true, time.Second, 990 * time.Millisecond},
 		{"a small difference is made up and no more", 5 * time.Millisecond, true, time.Second, 1005 * time.Millisecond},
 		{"the clocks do not agree", time.Hour, false, time.Second, time.Second},
-		{"an old measurement is not followed", time.Hour, true, slewLife + time.Second, slewLife + time.Second},
+		{"an old measurement is not followed", time.Hour, true, maxSlewAge + time.Second, maxSlewAge + time.Second},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

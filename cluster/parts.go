@@ -107,7 +107,7 @@ func (n *Node) makeMembership(fresh bool, pilot *atomic.Pointer[autopilotView]) 
 func (n *Node) makeLeading(clockBefore *disk.ClockReading) {
 	cfg := n.cfg
 	n.clocks = &clockSync{
-		peers: n.peers, clock: n.clock, before: clockBefore, now: cfg.Now, wall: cfg.Wall, skew: cfg.MaxClockSkew, ready: n.Ready,
+		peers: n.peers, clock: n.clock, reading: clockBefore, now: cfg.Now, wall: cfg.Wall, skew: cfg.MaxClockSkew, ready: n.Ready,
 		writeEntry:   func(ctx context.Context) error { return n.membership.writeRecord(ctx, n.ownRecord()) },
 		announceJump: n.announceJump, log: n.log, problems: cfg.Problems,
 	}
