@@ -7,13 +7,16 @@ import (
 )
 
 const (
+	// maxCommitDelay is the longest that an entry waits for more commands.
 	maxCommitDelay = 6 * time.Millisecond
-	commitSiblings = 24 // callers that must be active at the same time before an entry waits for them
-	returningShare = 90 // percent of them for which it waits
+	// commitSiblings is how many callers must be active at the same time before an entry waits for them.
+	commitSiblings = 24
+	// returningPercent is the share of those callers for which the entry waits.
+	returningPercent = 90
 )
 
-// commitDelay lets an entry wait for more commands while many callers write. Callers that were just answered usually write again at
-// once. If the next entry left without them, they would form two groups that take turns, at twice the number of syncs.
+// commitDelay lets an entry wait for more commands while many callers write. Callers that have just got their results usually write
+// again at once. If the next entry left without them, they would form two groups that take turns, at twice the number of syncs.
 type commitDelay struct {
 	expected atomic.Int64  // number of commands for which the next entry waits; 0: it does not
 	arrived  chan struct{} // receives a token when so many are queued
@@ -21,17 +24,23 @@ type commitDelay struct {
 
 func newCommitDelay() *commitDelay { return &commitDelay{arrived: make(chan struct{}, 1)} }
 
-// answering takes the number of callers that wait, in an entry that is about to be answered or in the queue.
-func (d *commitDelay) answering(callers int) {
+// expect sets how many commands the next entry waits for. callers is the number of active callers: those that are about to get their
+// results, and those in the queue.
+func (d *commitDelay) expect(callers int) {
 	if callers < commitSiblings {
-		callers = 0
+		d.expected.Store(0)
+		return
 	}
-	d.expected.Store(int64(min(callers*returningShare/100, secondEntryAt)))
+
+	// Never wait for more commands than are worth an entry of their own.
+	returning := callers * returningPercent / 100
+	d.expected.Store(int64(min(returning, secondEntryAt)))
 }
 
-// queued takes the number of commands in the queue after it has grown.
+// queued wakes wait if the queue, which has just grown to the given number of commands, is long enough.
 func (d *commitDelay) queued(commands int64) {
-	if expected := d.expected.Load(); expected > 0 && commands >= expected {
+	expected := d.expected.Load()
+	if expected > 0 && commands >= expected {
 		signal(d.arrived)
 	}
 }
@@ -42,13 +51,18 @@ func (d *commitDelay) wait(ctx context.Context, commands *atomic.Int64) {
 	if expected == 0 {
 		return
 	}
+
+	// The expectation holds for one entry only.
 	defer d.expected.Store(0)
-	limit := time.NewTimer(maxCommitDelay)
-	defer limit.Stop()
+
+	timeout := time.NewTimer(maxCommitDelay)
+	defer timeout.Stop()
+
+	// A token may be left over from an earlier entry, so the count decides.
 	for commands.Load() < expected {
 		select {
 		case <-d.arrived:
-		case <-limit.C:
+		case <-timeout.C:
 			return
 		case <-ctx.Done():
 			return

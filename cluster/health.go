@@ -84,7 +84,7 @@ func (n *Node) checkStoring() error {
 }
 
 func (n *Node) checkApplying() error {
-	if waited := n.adapter.outstanding(); waited >= n.cfg.StallLimit {
+	if waited := n.adapter.busyFor(); waited >= n.cfg.StallLimit {
 		return fmt.Errorf("one entry or snapshot has taken %v so far", waited.Round(time.Second))
 	}
 	return n.adapter.stopped()

@@ -301,15 +301,6 @@ func (n *Node) awaitIdle(limit time.Duration) {
 	}
 }
 
-// Propose waits until cmd was committed and applied, and returns its result. The error is a *lease.Error: the state's own if it
-// refused the command, or Unavailable (nothing happened), Uncertain (it may have happened) or TooLarge.
-func (n *Node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	if err := n.refusesWrites(); err != nil {
-		return fsm.Result{}, err
-	}
-	return n.proposer.propose(ctx, cmd)
-}
-
 // Now returns log time. It is exact on the leader. On a follower it is computed from the last message and this node's monotonic
 // time since.
 func (n *Node) Now() lease.Time { return n.clock.Now() }

@@ -130,7 +130,7 @@ func (n *Node) makeLeading(clockBefore *disk.ClockReading) {
 	n.leading = &leading{
 		peers: n.peers, state: cfg.State, clock: n.clock, clocks: n.clocks, proposer: n.proposer, transfer: n.transfer,
 		restore: n.restore, membership: n.membership, age: n.age, leaderships: leaderships, origin: n.origin, levels: levels,
-		record: n.ownRecord(), own: own, duties: newDutyList(cfg.Duties), term: &n.term, changed: make(chan struct{}, 1),
+		record: n.ownRecord(), ownDuties: own, duties: newDutyList(cfg.Duties), term: &n.term, changed: make(chan struct{}, 1),
 		log: n.log, problems: cfg.Problems,
 	}
 }

@@ -18,25 +18,15 @@ const maxGroupCommands = 512
 func (n *Node) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
 	if err := n.refusesWrites(); err != nil {
 		results := make([]fsm.Result, len(cmds))
-		setErr(results, err)
+		for i := range results {
+			results[i].Err = asRefusal(err)
+		}
 		return results
 	}
+
 	ctx, span := telemetry.Begin(ctx, "propose all")
 	defer span.End(false)
 	return n.proposer.proposeAll(ctx, cmds)
-}
-
-// refusesWrites returns why this node cannot propose anything now, nil if it can.
-func (n *Node) refusesWrites() error {
-	switch {
-	case n.term.Load() != nil && n.stores.Full():
-		return errDiskFull
-	case n.term.Load() != nil:
-		return nil
-	case n.IsLeader():
-		return errNotReady
-	}
-	return errNotLeader
 }
 
 // group is a part of the commands of one caller that is proposed together.
@@ -45,25 +35,39 @@ type group struct {
 	results []*fsm.Result // where the results of its commands belong
 }
 
-// proposeAll has at most maxOutstanding groups in the queue at a time, so that other callers get their turn between them.
+func newGroup(capacity int) group {
+	return group{
+		prop:    &proposal{framed: make([][]byte, 0, capacity), done: make(chan proposalResult, 1)},
+		results: make([]*fsm.Result, 0, capacity),
+	}
+}
+
+// fits reports whether the group has room for another encoded command.
+func (g *group) fits(framed []byte) bool {
+	return len(g.results) < maxGroupCommands && g.prop.size+len(framed) <= maxBatchBytes
+}
+
+func (g *group) add(framed []byte, result *fsm.Result) {
+	g.prop.framed = append(g.prop.framed, framed)
+	g.prop.size += len(framed)
+	g.results = append(g.results, result)
+}
+
+// proposeAll proposes the commands in groups, and returns a result for each command.
 func (p *proposer) proposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
 	results := make([]fsm.Result, len(cmds))
 	groups := p.groups(ctx, cmds, results)
-	for i := range groups {
+
+	// At most maxOutstanding groups are under way at a time, so that other callers get their turn between them.
+	for i, g := range groups {
 		if i >= maxOutstanding {
 			p.collect(ctx, groups[i-maxOutstanding])
 		}
-		err := ctx.Err()
-		if err != nil {
-			err = notQueued(err)
-		} else {
-			err = p.enqueue(groups[i].prop)
-		}
-		if err != nil {
-			groups[i].prop.done <- outcome{err: err}
-		}
+		p.enqueueGroup(ctx, g)
 	}
-	for _, g := range groups[max(len(groups)-maxOutstanding, 0):] {
+
+	firstUncollected := max(len(groups)-maxOutstanding, 0)
+	for _, g := range groups[firstUncollected:] {
 		p.collect(ctx, g)
 	}
 	return results
@@ -73,93 +77,56 @@ func (p *proposer) proposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Res
 // reason in its result.
 func (p *proposer) groups(ctx context.Context, cmds []fsm.Command, results []fsm.Result) []group {
 	var groups []group
-	var level uint32 // that the cluster is known to have
+	var knownLevel uint32 // the cluster has at least this feature level
 	for i, cmd := range cmds {
-		if needs := fsm.LevelOf(cmd); needs > level {
-			if err := p.awaitLevel(ctx, needs); err != nil {
+		if needed := fsm.LevelOf(cmd); needed > knownLevel {
+			if err := p.awaitLevel(ctx, needed); err != nil {
 				results[i].Err = asRefusal(err)
 				continue
 			}
-			level = needs
+			knownLevel = needed
 		}
+
 		framed, err := encode(cmd)
 		if err != nil {
 			results[i].Err = asRefusal(err)
 			continue
 		}
-		last := len(groups) - 1
-		if last < 0 || len(groups[last].results) == maxGroupCommands || groups[last].prop.size+len(framed) > maxBatchBytes {
-			capacity := min(len(cmds)-i, maxGroupCommands)
-			groups = append(groups, group{
-				prop:    &proposal{framed: make([][]byte, 0, capacity), done: make(chan outcome, 1)},
-				results: make([]*fsm.Result, 0, capacity),
-			})
-			last++
+
+		if len(groups) == 0 || !groups[len(groups)-1].fits(framed) {
+			remaining := len(cmds) - i
+			groups = append(groups, newGroup(min(remaining, maxGroupCommands)))
 		}
-		g := &groups[last]
-		g.prop.framed, g.prop.size = append(g.prop.framed, framed), g.prop.size+len(framed)
-		g.results = append(g.results, &results[i])
+		groups[len(groups)-1].add(framed, &results[i])
 	}
 	return groups
 }
 
-// collect waits for the outcome of a group.
+// enqueueGroup queues a group. If that fails, the error becomes the result of its proposal, where collect finds it.
+func (p *proposer) enqueueGroup(ctx context.Context, g group) {
+	if err := ctx.Err(); err != nil {
+		g.prop.done <- proposalResult{err: notQueued(err)}
+		return
+	}
+	if err := p.enqueue(g.prop); err != nil {
+		g.prop.done <- proposalResult{err: err}
+	}
+}
+
+// collect waits for a group, and stores the results of its commands.
 func (p *proposer) collect(ctx context.Context, g group) {
-	o := p.await(ctx, g.prop)
-	for i, to := range g.results {
-		if o.err != nil {
-			to.Err = asRefusal(o.err)
+	got := p.await(ctx, g.prop)
+	for i, result := range g.results {
+		if got.err != nil {
+			result.Err = asRefusal(got.err)
 		} else {
-			*to = o.results[i]
+			*result = got.results[i]
 		}
 	}
 }
 
 // asRefusal returns err in the form for a Result.
 func asRefusal(err error) *lease.Error {
-	refused, _ := errors.AsType[*lease.Error](lease.AsError(err))
-	return refused
-}
-
-func setErr(results []fsm.Result, err error) {
-	for i := range results {
-		results[i].Err = asRefusal(err)
-	}
-}
-
-func commandsIn(batch []*proposal) (count int) {
-	for _, prop := range batch {
-		count += len(prop.framed)
-	}
-	return count
-}
-
-func encode(cmd fsm.Command) ([]byte, error) {
-	framed, err := fsm.EncodeCommand(cmd)
-	if err != nil {
-		return nil, &lease.Error{Code: lease.Internal, Message: "the command cannot be encoded", Err: err}
-	}
-	if len(framed) > maxBatchBytes {
-		return nil, lease.Errorf(lease.TooLarge, "the request makes a log entry of %d bytes, at most %d are allowed",
-			len(framed), maxBatchBytes)
-	}
-	return framed, nil
-}
-
-// await waits for the outcome of a queued proposal. If ctx ends first, the proposal is withdrawn or its outcome is unknown.
-func (p *proposer) await(ctx context.Context, prop *proposal) outcome {
-	select {
-	case o := <-prop.done:
-		return o
-	case <-ctx.Done():
-	}
-	if prop.stage.CompareAndSwap(waiting, withdrawn) {
-		return outcome{err: notQueued(ctx.Err())}
-	}
-	select {
-	case o := <-prop.done: // both were ready, and the actual outcome is better than an unknown one
-		return o
-	default:
-		return outcome{err: proposalError(ctx.Err())}
-	}
+	refusal, _ := errors.AsType[*lease.Error](lease.AsError(err))
+	return refusal
 }

@@ -14,7 +14,7 @@ import (
 func TestS6_AFollowerThatStaysBehindServesNoRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &readIndex{peers: &peers{raft: new(raft.Raft)}, ctx: t.Context(), state: fsm.New()}
-		r.localReads.run = func(context.Context) (readPoint, error) { return readPoint{index: 7}, nil }
+		r.followerReads.run = func(context.Context) (readPoint, error) { return readPoint{index: 7}, nil }
 		defer r.wait()
 
 		if _, err := r.ReadIndex(t.Context()); !errors.Is(err, errLagging) {

@@ -27,7 +27,14 @@ type readPoint struct {
 	now   lease.Time
 }
 
-// readIndex makes reads linearizable on every node.
+// readIndex makes reads linearizable on every node, without writing to the log. A read gets a readPoint, and waits until this node has
+// applied the log up to it. The point comes from the leader, which must first prove that it still leads:
+//
+//   - On the leader, a round asks the other voters for their terms (confirmRound).
+//   - On a follower, a round asks the leader (askLeaderRound), which then runs a round of its own. With three voters it need not: the
+//     follower sends its term along, and the two of them are a majority (confirmedByCaller).
+//
+// Reads that arrive at about the same time share a round (readrounds.go).
 type readIndex struct {
 	*peers
 	ctx       context.Context // of the node
@@ -36,21 +43,21 @@ type readIndex struct {
 	admission *admission
 	term      *atomic.Pointer[leadership]
 
-	leaderReads rounds
-	localReads  rounds
+	leaderReads   rounds // of confirmRound
+	followerReads rounds // of askLeaderRound
 }
 
 func newReadIndex(n *Node) *readIndex {
 	r := &readIndex{peers: n.peers, ctx: n.ctx, state: n.cfg.State, clock: n.clock, admission: n.admission, term: &n.term}
 	r.leaderReads.run = n.age.recording(r.confirmRound)
-	r.localReads.run = n.age.recording(r.askLeaderRound)
+	r.followerReads.run = n.age.recording(r.askLeaderRound)
 	return r
 }
 
 // wait returns when no read is running.
 func (r *readIndex) wait() {
 	r.leaderReads.wait()
-	r.localReads.wait()
+	r.followerReads.wait()
 }
 
 // ReadIndex returns when this node's state contains every write that was acknowledged before the call by any node. It returns the
@@ -58,15 +65,18 @@ func (r *readIndex) wait() {
 //
 // It relies on a round of requests that is sent after the call has begun, and in which a majority of the voters confirms that
 // none of them is in a later term than the leader. A leader that was paused or cut off cannot get this confirmation, since
-// answers to earlier requests do not count (S6).
+// responses to earlier requests do not count (S6).
 func (r *readIndex) ReadIndex(ctx context.Context) (lease.Time, error) {
 	point, err := r.point(ctx)
 	if err != nil {
 		return 0, err
 	}
+
+	// Usually the state is there already, and the read needs no timer.
 	if r.state.Applied() >= point.index {
 		return point.now, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, applyLimit)
 	defer cancel()
 	if err := r.state.WaitApplied(ctx, point.index); err != nil {
@@ -77,7 +87,7 @@ func (r *readIndex) ReadIndex(ctx context.Context) (lease.Time, error) {
 
 // point returns the read point of the next round.
 func (r *readIndex) point(ctx context.Context) (readPoint, error) {
-	reads := &r.localReads
+	reads := &r.followerReads
 	if r.IsLeader() {
 		reads = &r.leaderReads
 	}
@@ -89,15 +99,20 @@ func (r *readIndex) point(ctx context.Context) (readPoint, error) {
 	case r.ctx.Err() != nil:
 		return readPoint{}, errClosed
 	}
+
+	// Whatever else went wrong in the round, it means for the caller that no leader has confirmed the read.
 	return readPoint{}, &lease.Error{Code: lease.Unavailable, Message: errNotLeader.Message, Err: err}
 }
 
-// confirmRound asks the voters whether this node still leads, and reads the commit index after they have confirmed it.
+// confirmRound is the leader's round. It asks the voters whether this node still leads, and reads the commit index after they have
+// confirmed it.
 func (r *readIndex) confirmRound(ctx context.Context) (readPoint, error) {
+	// Until a new leader is ready, its commit index may lack entries that earlier leaders have acknowledged.
 	lead := r.term.Load()
 	if lead == nil {
 		return readPoint{}, errNotReady
 	}
+
 	if err := r.confirm(ctx, lead.term); err != nil {
 		return readPoint{}, err
 	}
@@ -107,8 +122,10 @@ func (r *readIndex) confirmRound(ctx context.Context) (readPoint, error) {
 // confirmedPoint returns the read point of a leadership that a majority has just confirmed.
 func (r *readIndex) confirmedPoint(lead *leadership) (readPoint, error) {
 	point := readPoint{index: r.raft.CommitIndex(), now: r.clock.Now()}
-	// The index is only valid if this node has led without interruption since the confirmation.
-	if r.term.Load() != lead || r.raft.State() != raft.Leader || r.raft.CurrentTerm() != lead.term {
+
+	// The index is only valid if this node has led without interruption since the confirmation. So this is checked after reading it.
+	stillLeads := r.term.Load() == lead && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == lead.term
+	if !stillLeads {
 		return readPoint{}, errNotLeader
 	}
 	return point, nil
@@ -116,10 +133,11 @@ func (r *readIndex) confirmedPoint(lead *leadership) (readPoint, error) {
 
 // confirm returns nil if a majority of the voters is in no later term than the given one.
 func (r *readIndex) confirm(ctx context.Context, term uint64) error {
-	need, asked := 1, 0
 	servers := r.servers()
+
+	// The channel has room for all responses, so that those which arrive after the majority block nobody.
 	responses := make(chan bool, len(servers))
-	voters, agreed := 0, 0
+	var voters, agreed, pending int
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
 			continue
@@ -129,49 +147,56 @@ func (r *readIndex) confirm(ctx context.Context, term uint64) error {
 			agreed++
 			continue
 		}
-		asked++
+
+		pending++
 		go func() {
 			body, err := r.calls.Call(ctx, addrOf(s), peer.VerbTerm, nil)
 			responses <- err == nil && len(body) == 8 && binary.BigEndian.Uint64(body) <= term
 		}()
 	}
-	need = voters/2 + 1
-	for ; agreed < need && asked > 0; asked-- {
+
+	majority := voters/2 + 1
+	for agreed < majority {
+		if pending == 0 {
+			return errNoLeader
+		}
 		select {
-		case yes := <-responses:
-			if yes {
+		case agrees := <-responses:
+			pending--
+			if agrees {
 				agreed++
 			}
 		case <-ctx.Done():
 			return errNoLeader
 		}
 	}
-	if agreed < need {
-		return errNoLeader
-	}
 	return nil
 }
 
-// serveTerm answers VerbTerm. Raft raises its term before it votes. So if the response is not above the caller's term, this node
+// serveTerm responds to VerbTerm. Raft raises its term before it votes. So if the response is not above the caller's term, this node
 // has not voted for a later leader.
 func (r *readIndex) serveTerm(context.Context, []byte) ([]byte, error) {
-	if !r.admission.votes() { // the node may have voted in a later term before its disk was emptied
+	// A node whose disk was emptied may have voted in a later term than it remembers.
+	if !r.admission.votes() {
 		return nil, lease.Errorf(lease.Unavailable, "%s", errEmptied.Error())
 	}
 	return binary.BigEndian.AppendUint64(nil, r.raft.CurrentTerm()), nil
 }
 
-// askLeaderRound is a follower's round: one request to the leader. It contains this node's response to VerbTerm, if it has one, and its
-// address. Leaders of earlier releases ignore that.
+// askLeaderRound is a follower's round: one request to the leader.
 func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	leader := r.leaderAddr()
 	if leader.Addr == "" || leader.Addr == r.peerAddr {
 		return readPoint{}, errNoLeader
 	}
+
+	// Send what this node would respond to VerbTerm, if anything, and its address. That may save the leader a round of its own: see
+	// confirmedByCaller. Leaders of earlier releases ignore it.
 	var request []byte
 	if term, err := r.serveTerm(ctx, nil); err == nil {
 		request = append(term, r.peerAddr...)
 	}
+
 	asked := r.clock.mono()
 	body, err := r.calls.Call(ctx, leader, peer.VerbReadIndex, request)
 	if err != nil {
@@ -180,6 +205,7 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	if len(body) != 16 {
 		return readPoint{}, errShortCall
 	}
+
 	point := readPoint{
 		index: binary.BigEndian.Uint64(body),
 		now:   lease.Time(binary.BigEndian.Uint64(body[8:])),
@@ -188,25 +214,29 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	return point, nil
 }
 
-// serveReadIndex answers VerbReadIndex on the leader. Other nodes do not forward the request.
+// serveReadIndex responds to VerbReadIndex on the leader. Other nodes do not forward the request.
 func (r *readIndex) serveReadIndex(ctx context.Context, request []byte) ([]byte, error) {
 	if !r.IsLeader() {
 		return nil, errNotLeader
 	}
+
 	point, err := r.pointFor(ctx, request)
 	if err != nil {
 		return nil, err
 	}
+
 	body := binary.BigEndian.AppendUint64(nil, point.index)
 	return binary.BigEndian.AppendUint64(body, uint64(point.now)), nil
 }
 
-// pointFor returns a read point for the node that has sent a request.
+// pointFor returns a read point for the follower that has sent a request.
 func (r *readIndex) pointFor(ctx context.Context, request []byte) (readPoint, error) {
 	caller, _ := peer.Caller(ctx)
-	if lead := r.term.Load(); lead != nil && confirmedByCaller(r.servers(), r.self, lead.term, caller, request) {
+	lead := r.term.Load()
+	if lead != nil && confirmedByCaller(r.servers(), r.self, lead.term, caller, request) {
 		return r.confirmedPoint(lead)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, handlerHold)
 	defer cancel()
 	return r.leaderReads.join(ctx)
@@ -215,16 +245,25 @@ func (r *readIndex) pointFor(ctx context.Context, request []byte) (readPoint, er
 // confirmedByCaller reports whether the leader and the caller are a majority of the voters, and the caller is in no later term. The
 // caller has read its term after its reads began, so for these reads a round of requests would prove nothing more.
 func confirmedByCaller(servers []raft.Server, leader string, term uint64, caller string, request []byte) bool {
-	if len(request) < 8 || binary.BigEndian.Uint64(request) > term {
+	if len(request) < 8 {
 		return false
 	}
-	voters, agreed := 0, 0
+	callerTerm := binary.BigEndian.Uint64(request)
+	callerAddr := request[8:]
+	if callerTerm > term {
+		return false
+	}
+
+	var voters, agreed int
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if string(s.ID) == leader || (string(s.ID) == caller && string(s.Address) == string(request[8:])) {
+
+		// A copy of a voter that runs at another address does not count.
+		isCaller := string(s.ID) == caller && string(s.Address) == string(callerAddr)
+		if string(s.ID) == leader || isCaller {
 			agreed++
 		}
 	}

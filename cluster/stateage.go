@@ -112,7 +112,7 @@ func (r *readIndex) refreshAge(ctx context.Context) {
 	defer timer.Stop()
 	retries := backoff.New(ageFirstRetry, ageRetry)
 	for {
-		changed, round := r.leaderChanges.next(), r.localReads.run
+		changed, round := r.leaderChanges.next(), r.followerReads.run
 		if r.IsLeader() {
 			round = r.leaderReads.run
 		}
