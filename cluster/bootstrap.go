@@ -18,19 +18,20 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Bootstrapping a cluster. Two clusters can never be merged. So a node creates one only if it sees exactly the expected nodes,
-// all of them expect the same number and have no state, and each of them confirms on its peer port that it sees the same nodes.
-
-// bootstrap creates a new cluster.
+// bootstrap creates a new cluster. If the configuration names its servers, or expects a single node, that happens at the start
+// (atStart). Otherwise the nodes find each other by gossip, and each of them tries until the cluster exists (try).
+//
+// Two clusters can never be merged. So a node that relies on gossip creates one only if it sees exactly the expected number of nodes,
+// all of them expect the same number and have no state, and each of them confirms on its peer port that it sees the same nodes (serve).
 type bootstrap struct {
 	*peers
 	fresh     bool             // this node had no raft state when it was opened
-	named     []members.Member // set in the configuration; none: expect nodes, found by gossip
-	expect    int
-	dir       string // the data directory
+	named     []members.Member // the servers according to the configuration; if there are none, gossip must find them
+	expect    int              // the number of servers of the new cluster; 0: this node only joins
+	dir       string           // the data directory
 	stores    *disk.Stores
 	admission *admission
-	gossip    func() *gossip.Discovery // nil: this node does not gossip
+	gossip    func() *gossip.Discovery // returns nil if this node does not gossip
 	log       *slog.Logger
 	waitsFor  string // the last logged reason for waiting; used by one goroutine
 }
@@ -40,17 +41,15 @@ func (b *bootstrap) hasState() bool { return !b.fresh || b.raft.LastIndex() > 0 
 
 // atStart creates a new cluster at once if the configuration names its servers, or expects a single node.
 func (b *bootstrap) atStart() error {
-	if !b.fresh {
+	switch {
+	case !b.fresh:
 		return b.checkNotAlone()
+	case len(b.named) > 0:
+		return b.create(b.named)
+	case b.expect == 1:
+		return b.create([]members.Member{{ID: b.self, Address: b.peerAddr, Voter: true}})
 	}
-	servers := b.named
-	if len(servers) == 0 && b.expect == 1 {
-		servers = []members.Member{{ID: b.self, Address: b.peerAddr, Voter: true}}
-	}
-	if len(servers) == 0 {
-		return nil
-	}
-	return b.create(servers)
+	return nil
 }
 
 // checkNotAlone returns an error if a node that should create a cluster with others already has data of a cluster that it created
@@ -59,6 +58,7 @@ func (b *bootstrap) checkNotAlone() error {
 	if b.expect < 2 {
 		return nil
 	}
+
 	future := b.raft.GetConfiguration()
 	if err := future.Error(); err != nil {
 		return fmt.Errorf("read the membership: %w", err)
@@ -66,33 +66,40 @@ func (b *bootstrap) checkNotAlone() error {
 	if len(future.Configuration().Servers) != 1 {
 		return nil
 	}
-	if same, err := b.neverChanged(); err != nil || !same {
+
+	// A cluster that has shrunk to one member is no mistake.
+	unchanged, err := b.neverChanged()
+	if err != nil {
 		return err
 	}
-	if b.admission.now().Recovery != "" {
+	if !unchanged || b.wasRecovered() {
 		return nil
 	}
-	if done, _ := filepath.Glob(filepath.Join(b.dir, peersFile+".*.done")); len(done) > 0 { // by an earlier release
-		return nil
-	}
+
 	return fmt.Errorf("bootstrap_expect is %d, but the data in %s belongs to a cluster that this node formed alone: "+
 		"use an empty directory for a new cluster, or bootstrap_expect = 1 to keep this one and let others join it", b.expect, b.dir)
 }
 
-// neverChanged reports whether the membership has never changed. Then it has the index 1, which is also its index after a
-// recovery with peers.json.
+// neverChanged reports whether the membership is still the first one, which has the index 1. A recovery with peers.json gives its
+// membership that index too, and so looks the same.
 func (b *bootstrap) neverChanged() (bool, error) {
-	list, err := b.stores.Snapshots.List()
+	const firstMembershipIndex = 1
+
+	snapshots, err := b.stores.Snapshots.List()
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	first := uint64(2)
-	if len(list) > 0 {
-		if list[0].ConfigurationIndex != 1 {
+
+	// The newest snapshot speaks for all entries that it contains.
+	first := uint64(firstMembershipIndex + 1)
+	if len(snapshots) > 0 {
+		newest := snapshots[0]
+		if newest.ConfigurationIndex != firstMembershipIndex {
 			return false, nil
 		}
-		first = max(first, list[0].Index+1)
+		first = max(first, newest.Index+1)
 	}
+
 	last, err := b.stores.Log.LastIndex()
 	if err != nil {
 		return false, fmt.Errorf("read last index of the log: %w", err)
@@ -109,6 +116,18 @@ func (b *bootstrap) neverChanged() (bool, error) {
 	return true, nil
 }
 
+// wasRecovered reports whether this node's data has gone through a recovery from a lost majority.
+func (b *bootstrap) wasRecovered() bool {
+	if b.admission.now().Recovery != "" {
+		return true
+	}
+
+	// A recovery by an earlier release has left only the renamed peers.json behind.
+	done, _ := filepath.Glob(filepath.Join(b.dir, peersFile+".*.done"))
+	return len(done) > 0
+}
+
+// create founds a cluster in which all the given servers are voters.
 func (b *bootstrap) create(servers []members.Member) error {
 	var configuration raft.Configuration
 	for _, s := range servers {
@@ -117,14 +136,20 @@ func (b *bootstrap) create(servers []members.Member) error {
 		})
 	}
 	b.log.Info("founding a cluster", "servers", servers)
+
+	// A node with an empty disk may not vote, unless it is a founder: then it cannot have forgotten anything.
 	if err := b.admission.become(disk.StatusBootstrap, 0); err != nil {
 		return err
 	}
-	if len(servers) == 1 { // no other node has to agree, and other nodes must know the cluster's ID at once
+
+	// A single founder chooses the cluster's ID now. No other node has to agree, and nodes that join must know the ID at once.
+	if len(servers) == 1 {
 		if err := b.admission.setOrigin(disk.Origin{Cluster: uuid.NewString()}); err != nil {
 			return err
 		}
 	}
+
+	// Raft refuses if it has state by now, which means that another founder was faster and has already reached this node.
 	err := b.raft.BootstrapCluster(configuration).Error()
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found a cluster: %w", err)
@@ -132,57 +157,71 @@ func (b *bootstrap) create(servers []members.Member) error {
 	return nil
 }
 
+// usesGossip reports whether this node is to find the other servers of a new cluster by gossip.
+func (b *bootstrap) usesGossip() bool { return b.gossip() != nil && b.expect >= 1 }
+
 // waiting returns why this node has no cluster yet, with the number of bootstrap servers that were found. It returns "" if the
 // node has a cluster, or does not bootstrap one.
 func (b *bootstrap) waiting() string {
-	if b.hasState() || b.gossip() == nil || b.expect < 1 {
+	if b.hasState() || !b.usesGossip() {
 		return ""
 	}
+
 	_, _, why := bootstrapServers(b.gossip().Nodes(), b.expect)
 	return why
 }
 
 // try creates a cluster if all bootstrap servers agree. The servers are sorted by ID, so that all of them propose the same list.
 func (b *bootstrap) try(ctx context.Context) error {
-	if b.gossip() == nil || b.expect < 1 {
+	if !b.usesGossip() {
 		return nil
 	}
+
 	servers, ok, why := bootstrapServers(b.gossip().Nodes(), b.expect)
 	if !ok {
-		if why != b.waitsFor { // log each reason once
+		// try is called again and again, so log a reason only when it is new.
+		if why != b.waitsFor {
 			b.waitsFor = why
 			b.log.Info("no cluster formed yet", "reason", why)
 		}
 		return nil
 	}
+
+	// Gossip is only a hint. Each of the other servers must confirm the list on its peer port.
 	ctx, cancel := context.WithTimeout(ctx, peer.DialLimit)
 	defer cancel()
 	for _, s := range servers {
 		if s.ID == b.self {
 			continue
 		}
-		if _, err := b.calls.Call(ctx, peer.Addr{ID: s.ID, Addr: s.Address}, peer.VerbBootstrap, []byte(listOf(servers))); err != nil {
+		to := peer.Addr{ID: s.ID, Addr: s.Address}
+		if _, err := b.calls.Call(ctx, to, peer.VerbBootstrap, []byte(formatServers(servers))); err != nil {
 			return fmt.Errorf("ask node %s to form a cluster: %w", s.ID, err)
 		}
 	}
+
 	return b.create(servers)
 }
 
-// serve answers VerbBootstrap: it returns nil if this node sees the same servers, or has just created the same cluster.
+// serve responds to VerbBootstrap: it returns nil if this node sees the same servers, or has just created the same cluster.
 func (b *bootstrap) serve(ctx context.Context, body []byte) ([]byte, error) {
-	if caller, known := peer.Caller(ctx); known && !strings.Contains("\n"+string(body), fmt.Sprintf("\n%q ", caller)) {
+	proposed := string(body)
+	if caller, known := peer.Caller(ctx); known && !listsServer(proposed, caller) {
 		return nil, lease.Errorf(lease.Invalid, "node %s is not one of the bootstrap servers that it names", caller)
 	}
+
+	// All founders try at the same time, so this node may have created the very cluster that the caller proposes.
 	if b.hasState() {
 		var own []members.Member
 		for _, s := range b.servers() {
 			own = append(own, members.Member{ID: string(s.ID), Address: string(s.Address)})
 		}
-		if listOf(own) == string(body) {
+		if formatServers(own) == proposed {
 			return nil, nil
 		}
 		return nil, lease.Errorf(lease.Conflict, "node %s belongs to a cluster", b.self)
 	}
+
 	if b.gossip() == nil {
 		return nil, lease.Errorf(lease.Conflict, "node %s does not gossip", b.self)
 	}
@@ -190,9 +229,10 @@ func (b *bootstrap) serve(ctx context.Context, body []byte) ([]byte, error) {
 	if !ok {
 		return nil, lease.Errorf(lease.Conflict, "not yet: %s", why)
 	}
-	if listOf(servers) != string(body) {
+	if formatServers(servers) != proposed {
 		return nil, lease.Errorf(lease.Conflict, "node %s sees other bootstrap servers", b.self)
 	}
+
 	// The calling node may create the cluster at once, and needs this node's vote.
 	return nil, b.admission.become(disk.StatusBootstrap, 0)
 }
@@ -205,23 +245,31 @@ func bootstrapServers(seen []gossip.Node, expect int) (servers []members.Member,
 		case m.HasState:
 			return nil, false, fmt.Sprintf("node %s belongs to a cluster", m.ID)
 		case m.Expect == 0:
-			continue // this node only joins
+			// That node is no founder: it joins when the cluster exists.
+			continue
 		case m.Expect != expect:
 			return nil, false, fmt.Sprintf("node %s expects %d nodes, this one %d", m.ID, m.Expect, expect)
 		}
 		servers = append(servers, members.Member{ID: m.ID, Address: m.PeerAddr, Voter: true})
 	}
+
+	// Too many are refused too: different subsets of them could form different clusters.
 	if len(servers) != expect {
 		return nil, false, fmt.Sprintf("%d of %d nodes were found", len(servers), expect)
 	}
 	return servers, true, ""
 }
 
-// listOf formats a list of servers, so that nodes can compare it.
-func listOf(servers []members.Member) string {
+// formatServers returns the body of VerbBootstrap, which nodes compare as text: a line with the ID and the address of each server.
+func formatServers(servers []members.Member) string {
 	var b strings.Builder
 	for _, s := range servers {
 		fmt.Fprintf(&b, "%q %q\n", s.ID, s.Address)
 	}
 	return b.String()
+}
+
+// listsServer reports whether a result of formatServers has a line for the given ID.
+func listsServer(list, id string) bool {
+	return strings.Contains("\n"+list, fmt.Sprintf("\n%q ", id))
 }

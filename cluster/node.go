@@ -2,15 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/gossip"
@@ -22,19 +19,16 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-const (
-	drainLimit = 2 * time.Second  // for entries that raft has not answered when the node closes
-	drainPause = time.Millisecond // between looks at them
-)
-
 // Node is one member of the cluster. Its methods are safe for concurrent use.
 type Node struct {
 	cfg Config
 	log *slog.Logger
 	*peers
 
+	// What raft needs, or what must exist before it starts.
 	port      *peer.Port
 	origin    *dataOrigin
+	split     *split
 	stores    *disk.Stores
 	admission *admission
 	adapter   *adapter
@@ -44,21 +38,30 @@ type Node struct {
 	history   *history
 	disks     *diskReports
 	transport transport.Transport
-	term      atomic.Pointer[leadership] // nil unless this node is ready to lead; written by leading
 
-	proposer   *proposer
-	reads      *readIndex
-	clocks     *clockSync
-	transfer   *transfer
-	elections  *elections
-	silence    *silenceWatch
+	// Writes, reads and leadership. From here on, the parts are created by makeParts.
+	proposer  *proposer
+	reads     *readIndex
+	clocks    *clockSync
+	restore   *restore
+	leading   *leading
+	term      atomic.Pointer[leadership] // nil unless this node is ready to lead; written by leading
+	transfer  *transfer
+	elections *elections
+	silence   *silenceWatch
+
+	// The condition of this node and the other members.
 	status     *memberStatus
+	survey     *survey
 	hashes     *stateHashes
 	stateCheck *stateCheck
 	diskCheck  *diskCheck
 	yield      *diskYield
 	audit      *auditWatch
 	guard      *memoryGuard
+	compaction *compaction
+
+	// Membership.
 	bootstrap  *bootstrap
 	joining    *joining
 	membership *membership
@@ -66,12 +69,8 @@ type Node struct {
 	tokens     *joinTokens
 	keyrings   *gossip.Rotation
 	autopilot  *autopilotDuty
-	survey     *survey
-	split      *split
-	compaction *compaction
-	restore    *restore
-	leading    *leading
-	gossip     atomic.Pointer[gossip.Discovery] // nil without GossipBind; raft may dial before it is set
+
+	gossip atomic.Pointer[gossip.Discovery] // nil without GossipBind; raft may dial before it is set
 
 	ctx       context.Context // for everything except raft; ended by Close
 	cancel    context.CancelFunc
@@ -88,75 +87,216 @@ func Open(cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, fmt.Errorf("cluster configuration: %w", err)
 	}
-	n := &Node{cfg: cfg, log: cfg.Log.With("component", "cluster"), clock: newLogClock(cfg.Now), admission: newAdmission()}
-	n.peers = &peers{self: cfg.NodeID, stopped: make(chan struct{})}
-	n.awake = awake.NewClock(cfg.Now, cfg.StallLimit/watchdogChecks)
-	n.age = &stateAge{now: cfg.Now, applied: cfg.State.Applied}
-	n.ctx, n.cancel = context.WithCancel(awake.NewContext(context.Background(), n.awake))
+
+	n := newNode(cfg)
 	if err := n.open(); err != nil {
 		n.Close()
 		return nil, err
 	}
+
 	n.watchProblems()
 	if cfg.Metrics != nil {
 		n.register(cfg.Metrics)
 	}
+
+	// Calls from other nodes may use any part, so they are served only now.
 	n.port.Serve(n.handlers())
-	n.start(n.leading.monitor)
-	n.start((&crashWatch{elections: n.elections, port: n.port}).run)
-	n.start(n.silence.run)
-	n.start(n.watchDisk)
-	n.start(n.yield.run)
-	n.start(n.audit.run)
-	n.start(n.reads.refreshAge)
-	n.start(n.watchMemory)
-	n.start(n.diskCheck.ask)
-	n.start((&firstElection{elections: n.elections, admission: n.admission, status: n.status, founding: n.bootstrap.fresh}).run)
-	n.start(func(ctx context.Context) { n.stores.KeepClock(ctx, n.log, n.readClock) })
-	n.start(func(ctx context.Context) { n.stores.KeepProgress(ctx, n.log, n.disks.progress) })
-	n.start(func(ctx context.Context) {
-		n.stores.KeepJournal(ctx, n.log, func() bool { return featureLevelOf(n.cfg.State) >= feature.Journals })
-	})
-	n.start(n.stateCheck.hash)
-	n.start((&leaderWatch{peers: n.peers, hasState: n.bootstrap.hasState, log: n.log}).run)
-	n.start(n.joining.run)
-	n.start(n.joining.catchUp)
-	n.start(n.origin.learn)
-	n.start(n.watchRequests)
-	n.start(n.survey.run)
-	n.start(n.compaction.run)
-	n.start(func(ctx context.Context) {
-		n.stores.KeepBallast(ctx, n.cfg.Now, func() bool { return n.handOver(ctx) })
-	})
-	if cfg.Metrics != nil {
-		n.start(func(ctx context.Context) { n.stores.ReportMetrics(ctx, storeMetricsInterval) })
-	}
+	n.startLoops()
 	return n, nil
 }
 
+// newNode returns a node with the parts that need neither the disk nor the network.
+func newNode(cfg Config) *Node {
+	n := &Node{
+		cfg:       cfg,
+		log:       cfg.Log.With("component", "cluster"),
+		peers:     &peers{self: cfg.NodeID, stopped: make(chan struct{})},
+		clock:     newLogClock(cfg.Now),
+		admission: newAdmission(),
+		awake:     awake.NewClock(cfg.Now, cfg.StallLimit/watchdogChecks),
+		age:       &stateAge{now: cfg.Now, applied: cfg.State.Applied},
+	}
+	n.ctx, n.cancel = context.WithCancel(awake.NewContext(context.Background(), n.awake))
+	return n
+}
+
 // open opens the disk and the port, starts raft on them, and creates the parts that use raft.
-func (n *Node) open() (err error) {
+func (n *Node) open() error {
 	if err := n.openStores(); err != nil {
 		return err
 	}
 	if err := n.openPeerPort(); err != nil {
 		return err
 	}
-	var found startupState
-	if found.clock, err = n.stores.LoadClock(n.log); err != nil {
+
+	reading, err := n.stores.LoadClock(n.log)
+	if err != nil {
 		return err
 	}
-	if found.cleared, err = n.stores.Cleared(); err != nil {
+	cleared, err := n.stores.Cleared()
+	if err != nil {
 		return err
 	}
-	if found.fresh, err = n.openRaft(); err != nil {
+
+	// Nothing may fail between these two steps: Close expects all parts whenever it finds raft.
+	fresh, err := n.openRaft()
+	if err != nil {
 		return err
 	}
-	n.makeParts(found)
+	n.makeParts(startupState{fresh: fresh, reading: reading, cleared: cleared})
+
+	// Gossip starts last, because its first message says whether the node has bootstrapped a cluster.
 	if err := n.bootstrap.atStart(); err != nil {
 		return err
 	}
 	return n.openGossip()
+}
+
+// openStores opens the data directory, and creates the adapter through which raft will apply what is stored there.
+func (n *Node) openStores() error {
+	var err error
+	n.stores, err = disk.Prepare(disk.Config{
+		Dir:      n.cfg.DataDir,
+		Stores:   n.cfg.Stores,
+		WrapLog:  n.cfg.WrapLogStore,
+		Now:      n.awake.Now,
+		Log:      n.cfg.Log,
+		Problems: n.cfg.Problems,
+	})
+	if err != nil {
+		return err
+	}
+
+	n.adapter = &adapter{
+		state:      n.cfg.State,
+		clock:      n.clock,
+		awake:      n.awake.Now,
+		fatal:      n.fatal,
+		closing:    n.ctx.Done(),
+		applied:    n.cfg.Applied,
+		memory:     n.cfg.Memory,
+		understood: n.cfg.FeatureLevel,
+		writes:     snapshotWrites{now: n.cfg.Now},
+	}
+	n.peers.index = &n.adapter.membership
+	return nil
+}
+
+// openPeerPort listens on the port between the nodes, and creates the client for calls to them.
+func (n *Node) openPeerPort() error {
+	// Each connection begins with an introduction, which says where the data of both nodes comes from. These two parts evaluate it.
+	n.origin = &dataOrigin{
+		nodeID:    n.cfg.NodeID,
+		dir:       n.cfg.DataDir,
+		state:     n.cfg.State,
+		admission: n.admission,
+		servers:   n.servers,
+		fatal:     n.fatal,
+		log:       n.log,
+	}
+	n.split = &split{own: n.origin.Identity, now: n.cfg.Now, lastMet: make(map[string]time.Time)}
+
+	var err error
+	n.port, err = peer.Listen(n.ctx, peer.Config{
+		NodeID:      n.cfg.NodeID,
+		ClusterName: n.cfg.ClusterName,
+		Bind:        n.cfg.PeerBind,
+		Advertise:   n.cfg.PeerAdvertise,
+		Network:     n.cfg.Network,
+		Credentials: n.cfg.Credentials,
+		Keys:        n.cfg.PeerKeys,
+		IsMember:    n.isMember,
+		MovedTo:     n.gossipedAddr,
+		GossipIP:    func(id string) string { return n.discovery().IPOf(id) },
+		Data:        n.origin,
+		Introduced:  n.split.introduced,
+		Now:         n.cfg.Now,
+		Wall:        n.cfg.Wall,
+		Log:         n.log,
+	})
+	if err != nil {
+		return err
+	}
+
+	n.peerAddr = n.port.Addr()
+	n.calls = peer.NewClient(n.port.Dial, n.cfg.Now)
+	return nil
+}
+
+// openGossip starts discovery if it is configured.
+func (n *Node) openGossip() error {
+	if n.cfg.GossipBind == "" {
+		return nil
+	}
+
+	discovery, err := gossip.Open(gossip.Config{
+		NodeID:      n.cfg.NodeID,
+		ClusterName: n.cfg.ClusterName,
+		Bind:        n.cfg.GossipBind,
+		Advertise:   n.cfg.GossipAdvertise,
+		PeerAddr:    n.peerAddr,
+		Keys:        n.cfg.GossipKeys,
+		SaveKeys:    n.cfg.SaveGossipKeys,
+		Self:        n.gossiped,
+		Known:       n.cfg.RetryJoin,
+		Dialer:      n.cfg.Dialer,
+		Network:     n.cfg.GossipNetwork,
+		Log:         n.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+
+	n.gossip.Store(discovery)
+	n.start(func(ctx context.Context) { discovery.KeepJoined(ctx, n.cfg.RetryJoin, n.log) })
+	return nil
+}
+
+// startLoops starts the background work that every node does. What only the leader does is a Duty: see makeLeading.
+func (n *Node) startLoops() {
+	// Serve as the leader when elected, and replace a leader that has crashed or is silent.
+	crashes := &crashWatch{elections: n.elections, port: n.port}
+	n.start(n.leading.monitor)
+	n.start(crashes.run)
+	n.start(n.silence.run)
+
+	// Watch whether this node can do its work: its disk, its audit log, the age of its state, and its memory.
+	n.start(n.watchDisk)
+	n.start(n.yield.run)
+	n.start(n.audit.run)
+	n.start(n.reads.refreshAge)
+	n.start(n.watchMemory)
+
+	// Once after the start, find out whether this node may vote, and whether there is a leader to wait for.
+	first := &firstElection{elections: n.elections, admission: n.admission, status: n.status, founding: n.bootstrap.fresh}
+	n.start(n.diskCheck.ask)
+	n.start(first.run)
+
+	// Keep the files up to date that the next start needs.
+	mayUseJournal := func() bool { return featureLevelOf(n.cfg.State) >= feature.Journals }
+	n.start(func(ctx context.Context) { n.stores.KeepClock(ctx, n.log, n.readClock) })
+	n.start(func(ctx context.Context) { n.stores.KeepProgress(ctx, n.log, n.disks.progress) })
+	n.start(func(ctx context.Context) { n.stores.KeepJournal(ctx, n.log, mayUseJournal) })
+
+	// Become a member, and stay in touch with the others.
+	leaders := &leaderWatch{peers: n.peers, hasState: n.bootstrap.hasState, log: n.log}
+	n.start(n.stateCheck.hash)
+	n.start(leaders.run)
+	n.start(n.joining.run)
+	n.start(n.joining.catchUp)
+	n.start(n.origin.learn)
+	n.start(n.watchRequests)
+	n.start(n.survey.run)
+
+	// Keep the log short, and some disk space in reserve.
+	n.start(n.compaction.run)
+	n.start(func(ctx context.Context) {
+		n.stores.KeepBallast(ctx, n.cfg.Now, func() bool { return n.handOver(ctx) })
+	})
+
+	if n.cfg.Metrics != nil {
+		n.start(func(ctx context.Context) { n.stores.ReportMetrics(ctx, storeMetricsInterval) })
+	}
 }
 
 // start runs work until the node closes.
@@ -164,141 +304,12 @@ func (n *Node) start(work func(context.Context)) {
 	n.wg.Go(func() { work(n.ctx) })
 }
 
-func (n *Node) openStores() error {
-	var err error
-	n.stores, err = disk.Prepare(disk.Config{Dir: n.cfg.DataDir, Stores: n.cfg.Stores, WrapLog: n.cfg.WrapLogStore, Now: n.awake.Now,
-		Log: n.cfg.Log, Problems: n.cfg.Problems})
-	if err != nil {
-		return err
-	}
-	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel,
-		memory: n.cfg.Memory, awake: n.awake.Now, applied: n.cfg.Applied, writes: snapshotWrites{now: n.cfg.Now}}
-	n.peers.index = &n.adapter.membership
-	return nil
-}
-
-func (n *Node) openPeerPort() (err error) {
-	n.origin = &dataOrigin{nodeID: n.cfg.NodeID, dir: n.cfg.DataDir, state: n.cfg.State, admission: n.admission, log: n.log,
-		servers: n.servers, fatal: n.fatal}
-	n.split = &split{own: n.origin.Identity, now: n.cfg.Now, lastMet: make(map[string]time.Time)}
-	n.port, err = peer.Listen(n.ctx, peer.Config{
-		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.PeerBind, Advertise: n.cfg.PeerAdvertise, Network: n.cfg.Network,
-		Credentials: n.cfg.Credentials, Keys: n.cfg.PeerKeys, IsMember: n.isMember, MovedTo: n.gossipedAddr, Data: n.origin,
-		Introduced: n.split.introduced, Now: n.cfg.Now, Wall: n.cfg.Wall, Log: n.log,
-		GossipIP: func(id string) string { return n.discovery().IPOf(id) },
-	})
-	if err != nil {
-		return err
-	}
-	n.peerAddr = n.port.Addr()
-	n.calls = peer.NewClient(n.port.Dial, n.cfg.Now)
-	return nil
-}
-
-// fatal reports, once, why the node must not continue.
-func (n *Node) fatal(err error) {
-	n.failed.Store(true)
-	n.fatalOnce.Do(func() {
-		n.log.Error("the node cannot continue", "err", err)
-		if n.cfg.Fatal != nil {
-			go n.cfg.Fatal(err)
-		}
-	})
-}
-
-// Close transfers leadership if possible, stops everything that Open started, and waits for it. The node stays a member of the
-// cluster.
-func (n *Node) Close() error {
-	n.closeOnce.Do(func() { n.closeErr = n.close(func() {}) })
-	return n.closeErr
-}
-
-// close calls beforeShutdown as the last step for which raft runs.
-func (n *Node) close(beforeShutdown func()) error {
-	if n.raft != nil && n.raft.State() == raft.Leader && n.transfer.possible() && !n.diskHangs() {
-		if err := n.transfer.run(n.ctx); err != nil {
-			n.log.Warn("leadership was not handed over", "err", err)
-		}
-	}
-	n.cancel()
-	if n.discovery() != nil {
-		n.discovery().Close()
-	}
-	err := n.stopRaft(beforeShutdown)
-	if n.port != nil {
-		n.port.Close()
-	}
-	if n.calls != nil {
-		n.calls.Close()
-	}
-	if n.reads != nil {
-		n.reads.wait()
-	}
-	if n.stores == nil || errors.Is(err, errNotStopped) { // raft still uses them
-		return err
-	}
-	return errors.Join(err, n.stores.Close())
-}
-
-var errNotStopped = errors.New("raft did not stop: its disk does not finish a write")
-
-// readClock returns what this node's wall clock shows now, and whether log time is known.
+// readClock returns the reading that a later cold start needs: log time and this node's wall clock. A cold node has none to give.
 func (n *Node) readClock() (now disk.ClockReading, known bool) {
 	if n.clock.cold() {
 		return disk.ClockReading{}, false
 	}
 	return disk.ClockReading{LogTime: n.clock.known(), Wall: lease.At(n.cfg.Wall())}, true
-}
-
-// handOver transfers leadership, and reports whether this node led.
-func (n *Node) handOver(ctx context.Context) (led bool) {
-	if n.raft.State() != raft.Leader {
-		return false
-	}
-	if err := n.transfer.run(ctx); err != nil {
-		n.log.Warn("leadership was not handed over", "err", err)
-	}
-	return true
-}
-
-// stopRaft stops raft and everything that works with it.
-func (n *Node) stopRaft(beforeShutdown func()) error {
-	if n.raft == nil {
-		if n.transport.NetworkTransport != nil { // nil if the node was not allowed to use its data
-			return n.transport.Close()
-		}
-		return nil
-	}
-	n.awaitDrained()
-	n.adapter.writes.abandonAfter(n.cfg.StopLimit / 2) // the other half is for the disk
-	beforeShutdown()
-	stopped := make(chan error, 1)
-	future := n.raft.Shutdown()
-	close(n.stopped)
-	n.transport.Close()
-	n.port.Close() // otherwise raft would wait for the rest of a snapshot
-	go func() { stopped <- future.Error() }()
-	var err error
-	select {
-	case err = <-stopped:
-	case <-time.After(n.cfg.StopLimit):
-		err = errNotStopped
-	}
-	n.wg.Wait()
-	n.proposer.close()
-	return err
-}
-
-// awaitDrained waits a short time until raft has answered all proposals, since it leaves some futures unanswered when it is shut
-// down.
-func (n *Node) awaitDrained() { n.awaitIdle(min(drainLimit, n.cfg.StopLimit)) }
-
-// awaitIdle waits until raft has answered all proposals, or limit has passed.
-func (n *Node) awaitIdle(limit time.Duration) {
-	deadline := n.cfg.Now().Add(limit)
-	for n.proposer.outstanding() > 0 && n.cfg.Now().Before(deadline) {
-		time.Sleep(drainPause)
-	}
 }
 
 // Now returns log time. It is exact on the leader. On a follower it is computed from the last message and this node's monotonic
@@ -320,24 +331,6 @@ func (n *Node) PeerAddr() string { return n.peerAddr }
 // PeerListener accepts the connections on which other nodes forward HTTP requests. These requests come from a node of the
 // cluster, whatever their headers say.
 func (n *Node) PeerListener() net.Listener { return n.port.HTTP() }
-
-// openGossip starts discovery if it is configured.
-func (n *Node) openGossip() error {
-	if n.cfg.GossipBind == "" {
-		return nil
-	}
-	discovery, err := gossip.Open(gossip.Config{
-		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise,
-		PeerAddr: n.peerAddr, Keys: n.cfg.GossipKeys, SaveKeys: n.cfg.SaveGossipKeys, Self: n.gossiped, Log: n.cfg.Log,
-		Dialer: n.cfg.Dialer, Network: n.cfg.GossipNetwork, Known: n.cfg.RetryJoin,
-	})
-	if err != nil {
-		return err
-	}
-	n.gossip.Store(discovery)
-	n.start(func(ctx context.Context) { discovery.KeepJoined(ctx, n.cfg.RetryJoin, n.log) })
-	return nil
-}
 
 // gossiped returns what this node tells others by gossip.
 func (n *Node) gossiped() gossip.Node {

@@ -17,37 +17,53 @@ import (
 func (n *Node) openRaft() (fresh bool, err error) {
 	logger := hclogger.New(n.cfg.Log, "raft")
 	n.transport = transport.New(transport.Config{
-		NodeID: n.cfg.NodeID, Port: n.port, Admit: n.filterRPCs, Verify: n.verifySent, Log: logger.Named("net"),
-		TakeoverLimit: n.cfg.HeartbeatTimeout, // no other node can be elected before this time
+		NodeID: n.cfg.NodeID,
+		Port:   n.port,
+		Admit:  n.filterRPCs,
+		Verify: n.verifySent,
+		Log:    logger.Named("net"),
+		// No other node can be elected before this time.
+		TakeoverLimit: n.cfg.HeartbeatTimeout,
 	})
 	rc := n.cfg.raftConfig(logger)
+
+	// A recovery that an operator has asked for rewrites the membership on the disk, so it comes before anything reads that.
 	recovered, err := n.recoverPeers(rc)
 	if err != nil {
 		return false, err
 	}
+
 	if err := n.stores.CheckOwner(n.cfg.NodeID, n.cfg.DataDir); err != nil {
 		return false, err
 	}
-	state, err := raft.HasExistingState(n.stores.Log, n.stores.Stable, n.stores.Snapshots)
+
+	hasState, err := raft.HasExistingState(n.stores.Log, n.stores.Stable, n.stores.Snapshots)
 	if err != nil {
 		return false, fmt.Errorf("look for raft state: %w", err)
 	}
-	fresh = !state
+	fresh = !hasState
+
+	// A node whose disk has lost data must not vote or acknowledge entries, so the guards against that are in place before raft runs.
 	if err := n.admission.open(n.stores.Identity, n.cfg.NodeID, fresh, recovered); err != nil {
 		return false, err
 	}
 	if err := n.openHistory(recovered); err != nil {
 		return false, err
 	}
+
+	// Data that an earlier release wrote has no record of its cluster, but can be recognized by the IDs in its log.
 	if n.admission.now().Cluster == "" {
-		if n.origin.logged, err = clusterInLog(n.stores.Log); err != nil {
+		n.origin.logged, err = clusterInLog(n.stores.Log)
+		if err != nil {
 			return false, err
 		}
 	}
+
 	if err := n.startRaft(rc); err != nil {
 		return false, fmt.Errorf("start raft: %w", err)
 	}
 	n.history.raft.Store(n.raft)
+
 	n.log.Debug("raft is up", "peer_addr", n.peerAddr, "fresh", fresh,
 		"heartbeat", rc.HeartbeatTimeout, "election", rc.ElectionTimeout, "leader_lease", rc.LeaderLeaseTimeout,
 		"commit", rc.CommitTimeout, "snapshot_interval", rc.SnapshotInterval,
@@ -56,10 +72,12 @@ func (n *Node) openRaft() (fresh bool, err error) {
 }
 
 // startRaft starts raft, with the checks of what it stores and receives.
-func (n *Node) startRaft(rc *raft.Config) (err error) {
+func (n *Node) startRaft(rc *raft.Config) error {
 	if err := n.checkLostFiles(); err != nil {
 		return err
 	}
+
+	var err error
 	n.raft, err = n.stores.NewRaft(rc, disk.Parts{
 		State:     n.adapter,
 		Log:       historyLog{n.stores.Log, n.history},
@@ -69,7 +87,8 @@ func (n *Node) startRaft(rc *raft.Config) (err error) {
 		Stop:      n.adapter.stop,
 	})
 	if err != nil {
-		return cmp.Or(n.adapter.stopped(), err) // a snapshot of a later feature level is not damaged
+		// The adapter's reason comes first. A snapshot of a later feature level cannot be loaded either, but is not damaged.
+		return cmp.Or(n.adapter.stopped(), err)
 	}
 	return nil
 }
@@ -77,14 +96,21 @@ func (n *Node) startRaft(rc *raft.Config) (err error) {
 // checkLostFiles makes the node count as set back if a file is missing that had its votes, or entries that it acknowledged.
 func (n *Node) checkLostFiles() error {
 	path, err := n.stores.LostFile()
-	if err != nil || path == "" {
+	if err != nil {
 		return err
 	}
+	if path == "" {
+		return nil
+	}
+
+	// If it is already decided whether the node may vote, as after a recovery, the missing file does not change that.
 	if !n.admission.isJudged() {
 		n.log.Error("a file that may have contained acknowledged writes is missing: "+
 			"this node does not vote until the other members have readmitted it. "+
 			"If there are none, read \"Damaged data\" in docs/operate/lost-majority.md", "path", path)
 	}
+
+	// Record the consequence before forgetting the loss, so that a crash in between does not hide it.
 	if err := n.admission.judge(false); err != nil {
 		return err
 	}
@@ -96,23 +122,20 @@ func (n *Node) filterRPCs(from <-chan raft.RPC, done <-chan struct{}) <-chan raf
 	to := make(chan raft.RPC)
 	go func() {
 		for {
+			var rpc raft.RPC
 			select {
-			case rpc := <-from:
-				if n.admission.refuse(rpc) {
-					continue
-				}
-				if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(req.Entries) > 0 {
-					if err := n.inspectEntries(req.Entries); err != nil {
-						refuseRPC(rpc, err)
-						continue
-					}
-				}
-				n.prepareRequest(rpc.Command)
-				select {
-				case to <- rpc:
-				case <-done:
-					return
-				}
+			case rpc = <-from:
+			case <-done:
+				return
+			}
+
+			if refused := n.refuseIfUnsafe(rpc); refused {
+				continue
+			}
+			n.prepareRequest(rpc.Command)
+
+			select {
+			case to <- rpc:
 			case <-done:
 				return
 			}
@@ -121,9 +144,28 @@ func (n *Node) filterRPCs(from <-chan raft.RPC, done <-chan struct{}) <-chan raf
 	return to
 }
 
+// refuseIfUnsafe responds with an error to a message that raft must not see, and reports whether it did. That is so while this node
+// may not vote or take entries, and for entries that would damage its log.
+func (n *Node) refuseIfUnsafe(rpc raft.RPC) bool {
+	if n.admission.refuse(rpc) {
+		return true
+	}
+
+	req, isAppend := rpc.Command.(*raft.AppendEntriesRequest)
+	if !isAppend || len(req.Entries) == 0 {
+		return false
+	}
+	if err := n.inspectEntries(req.Entries); err != nil {
+		refuseRPC(rpc, err)
+		return true
+	}
+	return false
+}
+
 // inspectEntries returns an error if a leader sends damaged entries, or those of another history.
 func (n *Node) inspectEntries(entries []*raft.Log) error {
-	if err := n.verifyReceived(entries); err != nil { // first, since a damaged entry looks like one of another history
+	// Checksums come first, since a damaged entry looks like one of another history.
+	if err := n.verifyReceived(entries); err != nil {
 		return err
 	}
 	return n.history.repeated(entries)
@@ -141,7 +183,12 @@ func (n *Node) prepareRequest(request any) {
 func (n *Node) verifyReceived(entries []*raft.Log) error {
 	for _, e := range entries {
 		err := disk.VerifyEntry(e)
-		if err == nil || (errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < feature.Checksums) {
+		if err == nil {
+			continue
+		}
+
+		// Below this feature level, the leader may be of a release that writes no checksums.
+		if errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < feature.Checksums {
 			continue
 		}
 		return fmt.Errorf("node %s has received a damaged entry: %w", n.cfg.NodeID, err)
@@ -149,7 +196,8 @@ func (n *Node) verifyReceived(entries []*raft.Log) error {
 	return nil
 }
 
-// verifySent stops the node if it is about to send a damaged entry. Each one was verified when it was read from the disk.
+// verifySent stops the node if it is about to send a damaged entry. Each entry was verified when it was read from the disk, so
+// the damage has happened in memory.
 func (n *Node) verifySent(e *raft.Log) error {
 	err := disk.VerifyEntry(e)
 	if err != nil && n.adapter.stopped() == nil {
