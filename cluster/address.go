@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
 	"github.com/hashicorp/raft"
 
@@ -17,20 +18,19 @@ import (
 func (m *membership) reach(ctx context.Context, to peer.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.DialLimit)
 	defer cancel()
-	calls := peer.NewClient(m.port.DialAt, m.now) // a new client, which has no connections and dials only this address
+
+	// A new client has no connections, and this one dials only the given address.
+	calls := peer.NewClient(m.port.DialAt, m.now)
 	defer calls.Close()
-	var report memberReport
-	body, err := calls.Call(ctx, to, peer.VerbMember, nil)
-	if err == nil {
-		err = json.Unmarshal(body, &report)
-	}
+
+	report, err := askMember(ctx, calls, to, nil)
 	switch {
+	case errors.Is(err, errOtherNode):
+		return lease.Errorf(lease.Invalid, "at %s, the cluster_addr of node %s, node %s responds: correct it", to.Addr, to.ID, report.ID)
 	case err != nil:
 		return &lease.Error{Code: lease.Invalid, Err: err,
 			Message: "node " + to.ID + " cannot be reached at " + to.Addr + ", its cluster_addr: " +
 				"correct the address, or allow the connection"}
-	case report.ID != to.ID:
-		return lease.Errorf(lease.Invalid, "at %s, the cluster_addr of node %s, node %s responds: correct it", to.Addr, to.ID, report.ID)
 	}
 	return nil
 }

@@ -143,9 +143,8 @@ func (m *membership) refuseDuplicate(ctx context.Context, member raft.Server, re
 	if req.ID != m.self {
 		ctx, cancel := context.WithTimeout(ctx, memberLimit)
 		defer cancel()
-		var report memberReport
-		body, err := m.calls.Call(ctx, addrOf(member), peer.VerbMember, nil)
-		if err != nil || json.Unmarshal(body, &report) != nil || report.ID != req.ID {
+		report, err := askMember(ctx, m.calls, addrOf(member), nil)
+		if err != nil {
 			return nil // the member does not run there any more
 		}
 		runsAt = report.PeerAddr // the same process may be reachable at its old and at its new address

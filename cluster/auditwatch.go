@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"slices"
 	"sync"
@@ -106,8 +105,7 @@ func (w *auditWatch) askToTakeOver(ctx context.Context, voter raft.Server) (opin
 	if healthy, ok := w.transfer.askHealth(ctx, voter); !ok || !healthy.agrees {
 		return opinion{}, false
 	}
-	request, _ := json.Marshal(memberRequest{TestAudit: true}) // a flag always encodes
-	report, err := w.status.ask(ctx, voter, request)
+	report, err := w.status.ask(ctx, voter, &memberRequest{TestAudit: true})
 	if err != nil || report.auditDown() {
 		return opinion{}, false
 	}

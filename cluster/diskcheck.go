@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"sync"
 	"time"
@@ -92,12 +91,7 @@ func (d *diskCheck) askUntilResponse(ctx context.Context, whom func() raft.Serve
 // askOne asks a node about this node's disk, and reports whether the response counts. A leader's response also has its leaderships,
 // which show whether the cluster has lost what this node had applied.
 func (d *diskCheck) askOne(ctx context.Context, s raft.Server) bool {
-	request, err := json.Marshal(memberRequest{Leaderships: true})
-	if err != nil {
-		d.fatal(err)
-		return false
-	}
-	report, err := d.status.ask(ctx, s, request)
+	report, err := d.status.ask(ctx, s, &memberRequest{Leaderships: true})
 	if err != nil {
 		return lease.CodeOf(err) == lease.Unsupported // an earlier release, which does not know this request
 	}
@@ -131,17 +125,14 @@ func (d *diskCheck) run(ctx context.Context) error {
 		servers := d.servers()
 		d.seen.add(map[string]disk.Report{d.self: d.report()})
 		d.seen.keep(servers)
-		body, err := json.Marshal(memberRequest{Seen: d.seen.all(), Last: d.status.lastOf(servers)})
-		if err != nil {
-			return err
-		}
+		request := &memberRequest{Seen: d.seen.all(), Last: d.status.lastOf(servers)}
 		var asked sync.WaitGroup
 		for _, s := range servers {
 			if string(s.ID) == d.self {
 				continue
 			}
 			asked.Go(func() {
-				if report, err := d.status.ask(ctx, s, body); err == nil {
+				if report, err := d.status.ask(ctx, s, request); err == nil {
 					d.seen.add(map[string]disk.Report{report.ID: report.Disk})
 				}
 			})

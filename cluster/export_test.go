@@ -114,7 +114,7 @@ func (n *Node) Votes() bool { return n.admission.votes() }
 // AskLeaderships asks a member for the leaderships in its state, as a starting node does.
 func (n *Node) AskLeaderships(ctx context.Context, id string) ([]fsm.Leadership, error) {
 	s, _ := n.server(id)
-	report, err := n.status.ask(ctx, s, []byte(`{"leaderships":true}`))
+	report, err := n.status.ask(ctx, s, &memberRequest{Leaderships: true})
 	return report.Leaderships, err
 }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leasehold/leasehold/cluster/peer"
 )
 
 // How long a node is without a leader before it logs which members do not answer, and how often it repeats that.
@@ -89,7 +87,7 @@ func (w *leaderWatch) logNoLeader(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, memberLimit)
 		responses := string(s.ID) == w.self
 		if !responses {
-			_, err := w.calls.Call(ctx, addrOf(s), peer.VerbMember, nil)
+			_, err := callMember(ctx, w.calls, addrOf(s), nil)
 			responses = err == nil
 		}
 		cancel()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/health"
@@ -47,62 +46,6 @@ type Member struct {
 	Memory                      Memory
 	Health                      Health       // if it answered
 	Setup                       health.Setup // likewise; empty for an earlier release
-}
-
-// memberReport is a member's response to VerbMember. Durations are in nanoseconds.
-type memberReport struct {
-	ID        string        `json:"id"`
-	PeerAddr  string        `json:"peer_addr"`
-	Version   string        `json:"version"`
-	Term      uint64        `json:"term"`
-	Applied   uint64        `json:"applied"`
-	LastIndex uint64        `json:"last_index"`
-	Contact   time.Duration `json:"contact"` // time since it heard from the leader; negative: never
-	Wall      int64         `json:"wall"`    // nanoseconds since the epoch
-	SealKeys  []string      `json:"seal_keys,omitempty"`
-	Cleared   uint64        `json:"cleared,omitempty"`
-	Memory    Memory        `json:"memory,omitzero"`
-	Health    *Health       `json:"health,omitempty"` // nil from earlier releases
-	Audit     *auditReport  `json:"audit,omitempty"`  // likewise
-
-	// The rest of its record, for the leader of a new cluster. Earlier releases do not send it.
-	APIAddr      string `json:"api_addr,omitempty"`
-	FeatureLevel uint32 `json:"feature_level,omitempty"`
-
-	HoldsLevel bool     `json:"holds_level,omitempty"` // see Config.HoldFeatureLevel
-	OtherSide  []string `json:"other_side,omitempty"`  // see split.met
-
-	TargetCalls []byte       `json:"target_calls,omitempty"` // if asked
-	Setup       health.Setup `json:"setup,omitzero"`         // if asked
-
-	Disk disk.Report            `json:"disk"`
-	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks
-
-	State *stateReport `json:"state,omitempty"` // result of the last comparison
-
-	Leaderships []fsm.Leadership `json:"leaderships,omitempty"` // in its state at Applied; only the leader sends them, if asked
-}
-
-// hasLeader reports whether the member has heard from a leader, or has given its vote, within a heartbeat timeout.
-func (r memberReport) hasLeader(heartbeat time.Duration) bool {
-	return r.Contact >= 0 && r.Contact < heartbeat
-}
-
-// memberRequest is an optional body of VerbMember.
-type memberRequest struct {
-	Seen map[string]disk.Report `json:"seen,omitempty"`
-	// Last is what the members said when they last answered the leader.
-	Last map[string]lastReport `json:"last,omitempty"`
-	// State is the majority's state. It is sent to a member whose state differs.
-	State *stateReport `json:"state,omitempty"`
-	// Leaderships asks the leader for those in its state.
-	Leaderships bool `json:"leaderships,omitempty"`
-	// CallsAfter asks for the calls to targets that ended after this time.
-	CallsAfter *lease.Time `json:"calls_after,omitempty"`
-	// Setup asks for what the members compare.
-	Setup bool `json:"setup,omitempty"`
-	// TestAudit asks whether the member would take over from a leader whose audit devices fail.
-	TestAudit bool `json:"test_audit,omitempty"`
 }
 
 // memberStatus reports this node's status, and asks the other members for theirs.
@@ -198,44 +141,45 @@ func (s *memberStatus) view(ctx context.Context) []Member {
 	return members
 }
 
-// askOne asks one member.
+// askOne returns the status of one member. If it does not respond, the status is what it last reported.
 func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 	record := recordOf(s.state, string(server.ID))
 	m := Member{
 		ID: string(server.ID), PeerAddr: string(server.Address), APIAddr: record.APIAddr, Version: record.Version, Role: RoleNonVoter,
 	}
 	m.StateDiffers = s.hashes.found()[m.ID]
-	self := m.ID == s.self
 	switch {
 	case m.ID == s.LeaderID():
 		m.Role = RoleLeader
 	case server.Suffrage == raft.Voter:
 		m.Role = RoleVoter
 	}
-	before, wall := s.now(), s.wall()
-	var (
-		body   []byte
-		err    error
-		report memberReport
-	)
-	request, _ := json.Marshal(memberRequest{Setup: true}) // a flag always encodes
-	if self {
-		body, err = s.serve(ctx, request)
-	} else {
-		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, request)
-	}
-	if err != nil || json.Unmarshal(body, &report) != nil || report.ID != m.ID {
+
+	asked := s.now()
+	askedWall := s.wall()
+	report, err := s.fetch(ctx, server, &memberRequest{Setup: true})
+	if err != nil {
 		s.recall(&m)
 		return m
 	}
-	s.last.add(report, s.now())
-	m.RoundTrip = s.now().Sub(before)
-	m.Answered, m.Version, m.Term, m.Applied, m.LastIndex = true, report.Version, report.Term, report.Applied, report.LastIndex
-	m.SealKeys, m.Cleared, m.Memory = report.SealKeys, report.Cleared, report.Memory
-	m.Health, m.Setup = s.judge(server, report), report.Setup
-	m.LastContact, m.EverHeard = max(report.Contact, 0), report.Contact >= 0
-	if !self {
-		m.ClockSkew = time.Unix(0, report.Wall).Sub(wall.Add(m.RoundTrip / 2))
+	m.RoundTrip = s.now().Sub(asked)
+
+	m.Answered = true
+	m.Version = report.Version
+	m.Term = report.Term
+	m.Applied = report.Applied
+	m.LastIndex = report.LastIndex
+	m.SealKeys = report.SealKeys
+	m.Cleared = report.Cleared
+	m.Memory = report.Memory
+	m.Health = s.judge(server, report)
+	m.Setup = report.Setup
+	m.LastContact = max(report.Contact, 0)
+	m.EverHeard = report.Contact >= 0
+
+	// Assume that the member read its clock halfway through the round trip.
+	if m.ID != s.self {
+		m.ClockSkew = time.Unix(0, report.Wall).Sub(askedWall.Add(m.RoundTrip / 2))
 	}
 	m.LogTimeOffset = s.clock.Now().Sub(lease.At(s.wall())) - m.ClockSkew
 	return m
@@ -290,26 +234,35 @@ func recordOf(state *fsm.State, id string) (node fsm.Node) {
 	return node
 }
 
-// ask asks a member, which may be this node, for its status.
-func (s *memberStatus) ask(ctx context.Context, server raft.Server, request []byte) (report memberReport, err error) {
+// ask asks a member, which may be this node, for its report, and waits for memberLimit at most. request may be nil.
+func (s *memberStatus) ask(ctx context.Context, server raft.Server, request *memberRequest) (memberReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, memberLimit)
 	defer cancel()
-	var body []byte
+	return s.fetch(ctx, server, request)
+}
+
+// fetch is ask without a timeout of its own. It remembers the report for when the member no longer responds.
+func (s *memberStatus) fetch(ctx context.Context, server raft.Server, request *memberRequest) (report memberReport, err error) {
 	if string(server.ID) == s.self {
-		body, err = s.serve(ctx, request)
+		report, err = s.askSelf(ctx, request)
 	} else {
-		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, request)
+		report, err = askMember(ctx, s.calls, addrOf(server), request)
 	}
-	if err == nil {
-		err = json.Unmarshal(body, &report)
+	if err != nil {
+		return report, err
 	}
-	if err == nil && report.ID != string(server.ID) {
-		err = errors.New("another node responds there")
+
+	s.last.add(report, s.now())
+	return report, nil
+}
+
+// askSelf returns the report that this node would send to another.
+func (s *memberStatus) askSelf(ctx context.Context, request *memberRequest) (memberReport, error) {
+	body, err := s.serve(ctx, request.encode())
+	if err != nil {
+		return memberReport{}, err
 	}
-	if err == nil {
-		s.last.add(report, s.now())
-	}
-	return report, err
+	return decodeReport(body, s.self)
 }
 
 // askEach asks members at the same time, and returns the reports of those that answer.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -167,9 +166,7 @@ func (n *Node) askBeforeRecovery(ctx context.Context, servers []raft.Server) []*
 			continue
 		}
 		asked.Go(func() {
-			var report memberReport
-			body, err := calls.Call(ctx, addrOf(s), peer.VerbMember, nil)
-			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == string(s.ID) {
+			if report, err := askMember(ctx, calls, addrOf(s), nil); err == nil {
 				reports[i] = &report
 			}
 		})

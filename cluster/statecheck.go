@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -207,11 +206,7 @@ func (c *stateCheck) judge(ctx context.Context, servers []raft.Server, states ma
 			continue
 		}
 		c.log.Error("a member's state differs from that of the others: it is taken out of service", "id", s.ID, "index", report.Index)
-		request, err := json.Marshal(memberRequest{State: right})
-		if err == nil {
-			_, err = c.status.ask(ctx, s, request)
-		}
-		if err != nil {
+		if _, err := c.status.ask(ctx, s, &memberRequest{State: right}); err != nil {
 			c.log.Warn("the member was not informed", "id", s.ID, "err", err)
 		}
 	}

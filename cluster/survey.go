@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -96,11 +95,9 @@ func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport
 	reports := make([]memberReport, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
-		request, _ := json.Marshal(memberRequest{CallsAfter: new(s.callsUntil[to.ID]), Setup: true}) // it always encodes
+		request := &memberRequest{CallsAfter: new(s.callsUntil[to.ID]), Setup: true}
 		wg.Go(func() {
-			var report memberReport
-			body, err := s.calls.Call(ctx, to, peer.VerbMember, request)
-			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == to.ID {
+			if report, err := askMember(ctx, s.calls, to, request); err == nil {
 				reports[i] = report
 			}
 		})
