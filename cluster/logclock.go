@@ -37,7 +37,7 @@ var errClockJump = errors.New("log time jumped ahead of the leader's clock")
 //
 // Wall clocks affect log time in only three ways, all of them on the leader:
 //
-//   - After all nodes were down, log time advances by the time that passed on the members' wall clocks (coldstart.go).
+//   - Log time starts from them in a new cluster, and advances by what has passed on them after all nodes were down (coldstart.go).
 //   - While a majority's wall clocks agree, log time is slewed towards them: it runs up to 1 % faster or slower, so that it does not
 //     drift away from UTC during long leaderships (clocksync.go).
 //   - An operator may confirm that the wall clocks are right, and log time jumps forward to them (clockconfirm.go).
