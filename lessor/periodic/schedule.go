@@ -131,7 +131,8 @@ func (s *schedule) trackRotators(ctx context.Context, m *lease.Mount, changed bo
 		case t == nil && r.Applies(m):
 			ctx, stop := context.WithCancel(ctx)
 			t = &timers{
-				Loop: s.Loop, rotator: r, mount: m, stop: stop, changed: make(chan struct{}, 1), done: make(chan outcome, MaxPerServer),
+				Loop: s.Loop, rotator: r, mount: m, stop: stop, changed: make(chan struct{}, 1),
+				done: make(chan finishedRun, MaxPerServer),
 			}
 			s.timers[k] = t
 			s.runs.Go(func() { t.run(ctx) })

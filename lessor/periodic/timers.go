@@ -52,7 +52,7 @@ type timers struct {
 	stale    bool // the store may have changed since
 	working  bool // runs were allowed at the last look
 	runs     sync.WaitGroup
-	done     chan outcome
+	done     chan finishedRun
 }
 
 type account struct {
@@ -65,7 +65,8 @@ type account struct {
 	err       error // of the last run or reading
 }
 
-type outcome struct {
+// finishedRun is the result of one run for an account, which the goroutine of that run sends on timers.done.
+type finishedRun struct {
 	*account
 	err error
 }
@@ -84,8 +85,8 @@ func (t *timers) run(ctx context.Context) {
 		case <-time.After(t.step(ctx)):
 		case <-t.changed:
 			t.stale = true
-		case o := <-t.done:
-			t.finish(o)
+		case run := <-t.done:
+			t.finish(run)
 			for len(t.done) > 0 {
 				t.finish(<-t.done)
 			}
@@ -226,34 +227,34 @@ func (t *timers) start(ctx context.Context, a *account, now lease.Time) {
 		watch := awake.Start(ctx)
 		err := t.guard("rotation", attempt.Mount, func() error { return t.rotator.Run(limited, attempt) })
 		select {
-		case t.done <- outcome{a, excusePause(watch, err)}:
+		case t.done <- finishedRun{a, excusePause(watch, err)}:
 		case <-ctx.Done():
 		}
 	})
 }
 
 // finish records the end of a run. Only the first of a series of failures is logged.
-func (t *timers) finish(o outcome) {
-	a := o.account
-	if errors.Is(o.err, errPaused) {
+func (t *timers) finish(run finishedRun) {
+	a := run.account
+	if errors.Is(run.err, errPaused) {
 		a.running, a.notBefore = false, t.replica.Now().Add(firstRetryPause)
 		t.read(a)
 		return
 	}
-	if o.err == nil && a.failures > 0 {
+	if run.err == nil && a.failures > 0 {
 		t.log.Info("a rotation succeeded again", "mount", t.mount.Path, "path", a.path)
-	} else if o.err != nil && a.failures == 0 {
-		t.log.Warn("a rotation failed", "mount", t.mount.Path, "path", a.path, "err", causeOf(o.err))
+	} else if run.err != nil && a.failures == 0 {
+		t.log.Warn("a rotation failed", "mount", t.mount.Path, "path", a.path, "err", causeOf(run.err))
 	}
-	a.running, a.err = false, o.err
-	if o.err == nil {
+	a.running, a.err = false, run.err
+	if run.err == nil {
 		a.failures, a.notBefore = 0, a.began.Add(minPause)
 	} else {
 		a.failures++
 		a.notBefore = t.replica.Now().Add(t.retryPause(a))
 	}
 	t.read(a)
-	if o.err != nil && a.due.Date > a.began { // what has failed was other work, and must not delay that date
+	if run.err != nil && a.due.Date > a.began { // what has failed was other work, and must not delay that date
 		a.notBefore = min(a.notBefore, max(a.due.Date, t.replica.Now().Add(firstRetryPause)))
 	}
 }
