@@ -13,31 +13,40 @@ import (
 
 // Progress tells an operation how far its call had come before a failover. The zero value is that of a call with only one attempt.
 type Progress struct {
-	fsm.Progress        // what earlier attempts have committed; it does not change during an attempt
-	Continuable  bool   // another attempt follows if this node stops leading. Invariant: if false, all other fields are zero
-	Bearer       string // the secret for a token that the call creates; the same in all attempts
-	ArrivalSeq   uint64 // the first sequence number after the call arrived; 0 unless it has an Idempotency-Key and a failover delayed it
+	// Progress is what earlier attempts have committed. It does not change during an attempt.
+	fsm.Progress
+
+	// Continuable means that another attempt follows if this node stops leading. Invariant: if it is false, all other fields are zero.
+	Continuable bool
+	// Bearer is the secret for a token that the call creates. It is the same in all attempts.
+	Bearer string
+	// ArrivalSeq is the first sequence number after the call arrived. It is 0 unless the call has an Idempotency-Key and a failover has
+	// delayed it.
+	ArrivalSeq uint64
 }
 
-// Attempt is one leader's work on a call that the next leader can continue. Commands that are proposed with its context, also by an
-// engine's store, are labelled as steps of that call and take effect only in its term. Like a deadline, the label must reach every
-// command, through code that knows nothing of it. No operation can read it: they decide by Progress (decision 0024).
+// Attempt is one leader's work on a call that the next leader can continue. Each command that is proposed with the attempt's context,
+// also by an engine's store, is labelled as a step of that call, and takes effect only in the attempt's term.
+//
+// The label travels in the context because, like a deadline, it must reach every command through code that knows nothing of it.
+// Operations cannot read the label: they decide by their Progress argument (decision 0024).
 type Attempt struct {
 	Call, Term uint64 // as in fsm.Step
 
-	own         Context
+	ctx         Context     // of the call itself; see Begin
 	effective   atomic.Bool // never reset
 	interrupted atomic.Bool // never reset
 }
 
-// Context is the context of an attempt, or of one of its items.
+// Context is the context of an attempt, or of one item if the call is a batch.
 type Context struct {
 	context.Context
-	attempt *Attempt // never nil once it is in use
+	attempt *Attempt // never nil once the context is in use
 	item    uint32   // 0 for the call itself
 
-	first     fsm.InCall // most have a single step, which then needs no allocation
-	firstUsed atomic.Bool
+	// Most calls have a single step. It is stored here, so that labelling it needs no allocation.
+	firstStep     fsm.InCall
+	firstStepUsed atomic.Bool
 }
 
 type attemptKey struct{}
@@ -50,6 +59,7 @@ func (c *Context) Value(key any) any {
 	return c.Context.Value(key)
 }
 
+// attemptOf returns the innermost Context of ctx, or nil if ctx belongs to no attempt.
 func attemptOf(ctx context.Context) *Context {
 	c, _ := ctx.Value(attemptKey{}).(*Context)
 	return c
@@ -57,12 +67,14 @@ func attemptOf(ctx context.Context) *Context {
 
 // Begin returns the context of the attempt. It must be called once.
 func (a *Attempt) Begin(parent context.Context) context.Context {
-	return a.Item(&a.own, parent, 0)
+	return a.Item(&a.ctx, parent, 0)
 }
 
-// Item makes an unused Context that of an item of a batch, counted from 1, and returns it.
+// Item sets up c, which must be unused, as the context of an item of a batch, and returns it. Items are counted from 1.
 func (a *Attempt) Item(c *Context, parent context.Context, item uint32) context.Context {
-	c.Context, c.attempt, c.item = parent, a, item
+	c.Context = parent
+	c.attempt = a
+	c.item = item
 	return c
 }
 
@@ -72,11 +84,13 @@ func (a *Attempt) Effective() bool { return a.effective.Load() }
 // Interrupted reports whether a step has failed because this node stopped leading.
 func (a *Attempt) Interrupted() bool { return a.interrupted.Load() }
 
-// note records the outcome of a command. c may be nil.
-func (c *Context) note(err error) {
+// noteResult records in the attempt how the proposal of a command has ended. c may be nil.
+func (c *Context) noteResult(err error) {
 	if c == nil {
 		return
 	}
+
+	// An uncertain command counts as both: it may take effect, and this node could not see it through.
 	uncertain := err != nil && lease.CodeOf(err) == lease.Uncertain
 	if err == nil || uncertain {
 		c.attempt.effective.Store(true)
@@ -86,22 +100,28 @@ func (c *Context) note(err error) {
 	}
 }
 
-// AsStep returns a command as a step of the Attempt of ctx, if there is one. Propose does that by itself, ProposeAll does not.
+// AsStep labels a command as a step of the Attempt of ctx, if there is one. Propose does that by itself; callers of ProposeAll must do
+// it for each command.
 func AsStep(ctx context.Context, cmd fsm.Command) fsm.Command { return attemptOf(ctx).step(cmd) }
 
+// step labels cmd with the call, the term and the item. If c is nil, it returns cmd unchanged.
 func (c *Context) step(cmd fsm.Command) fsm.Command {
 	if c == nil {
 		return cmd
 	}
-	step := &c.first
-	if c.firstUsed.Swap(true) {
+
+	step := &c.firstStep
+	alreadyUsed := c.firstStepUsed.Swap(true)
+	if alreadyUsed {
 		step = new(fsm.InCall)
 	}
+
 	*step = fsm.InCall{Command: cmd, Step: fsm.Step{Call: c.attempt.Call, Term: c.attempt.Term, Item: c.item}}
 	return step
 }
 
-// ProposeLast is Propose for the last step of a call. If an earlier attempt has taken that step, it returns that result.
+// ProposeLast is Propose for the last step of a call. If an earlier attempt has committed that step, it proposes nothing and returns
+// the earlier result.
 func (r *Replica) ProposeLast(ctx context.Context, earlier Progress, cmd fsm.Command) (fsm.Result, error) {
 	if earlier.Done != nil {
 		return *earlier.Done, nil
@@ -112,28 +132,35 @@ func (r *Replica) ProposeLast(ctx context.Context, earlier Progress, cmd fsm.Com
 // NewCallID returns an ID that no other call of any node has. The IDs of a process count up from a random number.
 func (r *Replica) NewCallID() (uint64, error) {
 	if r.lastCall.Load() == 0 {
-		var first [8]byte
-		if _, err := io.ReadFull(r.Rand, first[:]); err != nil {
-			return 0, noRandomness(err)
+		var random [8]byte
+		if _, err := io.ReadFull(r.Rand, random[:]); err != nil {
+			return 0, randomnessError(err)
 		}
-		r.lastCall.CompareAndSwap(0, binary.LittleEndian.Uint64(first[:])>>1)
+
+		// The top bit stays clear, so that the counter cannot wrap around to 0, which is no valid ID. If several calls get here at
+		// once, the start of the first one counts.
+		start := binary.LittleEndian.Uint64(random[:]) >> 1
+		r.lastCall.CompareAndSwap(0, start)
 	}
 	return r.lastCall.Add(1), nil
 }
 
 // WhileLeading returns a context for a call to a target. It ends with this node's leadership, and its cause is then lease.ErrNotLeader
-// (S24). A Proposer that cannot tell when that is always leads.
+// (guarantee S24). A Proposer that cannot report its leadership is taken to lead for ever.
 func (r *Replica) WhileLeading(ctx context.Context) (context.Context, context.CancelFunc) {
-	p, ok := r.Proposer.(interface{ Leadership() context.Context })
+	reporter, ok := r.Proposer.(leadershipReporter)
 	if !ok {
 		return ctx, func() {}
 	}
+
+	// AfterFunc cancels in another goroutine. If this node does not lead now, the caller must see that before it calls the target.
 	ctx, cancel := context.WithCancelCause(ctx)
-	leadership := p.Leadership()
+	leadership := reporter.Leadership()
 	if leadership == nil || leadership.Err() != nil {
 		cancel(lease.ErrNotLeader)
 		return ctx, func() {}
 	}
+
 	stop := context.AfterFunc(leadership, func() { cancel(lease.ErrNotLeader) })
 	return ctx, func() {
 		stop()

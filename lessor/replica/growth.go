@@ -11,15 +11,16 @@ import (
 type Memory interface {
 	// AdmitGrowth returns an error if the state must not grow by so many bytes.
 	AdmitGrowth(bytes int) error
-	// AdmitFromReserve is the same for writes that must go on while others are refused. It fails only if a node is about to run out.
+	// AdmitFromReserve is AdmitGrowth for writes that must go on while others are refused. It fails only if a node is about to run out
+	// of memory.
 	AdmitFromReserve(bytes int) error
 }
 
 const (
 	// recordBytes is a generous guess at the memory of a lease or token and its indexes, without what its command contains.
 	recordBytes = 768
-	// smallChange is by how many bytes a stored value may grow and still count as changed and not as new. Counting a use is
-	// such a change.
+	// smallChange is by how many bytes a stored value may grow and still count as an update, which may use the reserve, and not as
+	// new data. An example is a value that counts its uses.
 	smallChange = 256
 )
 
@@ -37,7 +38,7 @@ func ForRemoval(ctx context.Context) context.Context {
 	return context.WithValue(ctx, removalKey{}, true)
 }
 
-// CheckMemory returns the error that a new lease would get now for want of memory.
+// CheckMemory returns the error that a new lease would get now because memory is low.
 func (r *Replica) CheckMemory() error {
 	if r.Memory == nil {
 		return nil
@@ -45,80 +46,115 @@ func (r *Replica) CheckMemory() error {
 	return r.Memory.AdmitGrowth(0)
 }
 
-// admit returns an error if there is no memory for what cmd adds to the state. Every write of a request passes here.
-// witness is that of the request, nil if there is none: a request that has written something is not left half done.
+// admit returns an error if there is no memory for what cmd adds to the state. Every write of a request passes here. witness is that of
+// the request, and may be nil.
 func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) error {
 	if r.Memory == nil || needsNoMemory(cmd) || ctx.Value(removalKey{}) != nil {
 		return nil
 	}
+
 	bytes := recordBytes + fsm.SizeOf(cmd)
-	err := r.Memory.AdmitGrowth(bytes)
-	if err == nil {
+	refusal := r.Memory.AdmitGrowth(bytes)
+	if refusal == nil {
 		return nil
 	}
-	switch growth, replaces := r.growthOf(cmd); {
-	case replaces && growth < 0:
+
+	// Memory is low, but a command that makes a value smaller can only help.
+	growth, replaces := r.growthOf(cmd)
+	if replaces && growth < 0 {
 		return nil
-	case replaces && growth <= smallChange, ctx.Value(reserveKey{}) != nil, witness != nil && witness.Proposed(), r.mayUseReserve(cmd):
+	}
+
+	// Some commands may use the reserve. Among them are those of a request that has written something already, so that the request
+	// is not left half done.
+	smallUpdate := replaces && growth <= smallChange
+	reserveGranted := ctx.Value(reserveKey{}) != nil
+	if smallUpdate || reserveGranted || witness.Proposed() || r.mayUseReserve(cmd) {
 		return r.Memory.AdmitFromReserve(bytes)
 	}
-	return err
+	return refusal
 }
 
 // needsNoMemory lists the commands that are never refused. A new command counts as growth until it is added here.
 func needsNoMemory(cmd fsm.Command) bool {
-	switch m := cmd.(type) {
+	switch cmd := cmd.(type) {
 	case *command.Renew, *command.RenewToken, *command.UseToken, *command.Tick, *command.Init, *command.ExtendLeases:
-	case *command.Activate, *command.Complete, *command.Resume, *command.Abandon: // finish an issue that was admitted
+		return true
+
+	// These finish an issuance whose intent was admitted.
+	case *command.Activate, *command.Complete, *command.Resume, *command.Abandon:
+		return true
+
+	// These end leases, or control how they are ended.
 	case *command.Revoke, *command.RevokeToken, *command.RevokeFound, *command.OpenJob, *command.OpenTidy, *command.PaceJob,
-		*command.RetryRevocations, *command.ReleaseHold, *command.LeapFences, *command.FreezeMount, *command.ThawMount:
-	case *command.DeleteEntry, *command.DeletePolicy, *command.DeleteQuota, *command.DeleteAudit, *command.DisableMount,
-		*command.MoveMount, *command.CloseNamespace, *command.DeleteNamespace, *command.KeepHistory:
+		*command.RetryRevocations, *command.ReleaseHold, *command.LeapFences, *command.FreezeMount, *command.ThawMount,
+		*command.Leave, *command.BreakLock:
+		return true
+
+	// These remove other data, or limit it.
+	case *command.DeleteEntry, *command.DeletePolicy, *command.DeletePasswordPolicy, *command.DeleteQuota, *command.DeleteAudit,
+		*command.DisableMount, *command.MoveMount, *command.CloseNamespace, *command.DeleteNamespace, *command.KeepHistory:
+		return true
+
+	// These belong to comparisons with targets and to changes of the seal key.
 	case *command.ResumeReconcile, *command.TargetClean, *command.UseSealKey, *command.Reseal, *command.FinishSealKey:
-	case *command.Leave, *command.BreakLock, *command.DeletePasswordPolicy:
-	case *command.NoteRotation: // the journal has a limit of its own
+		return true
+
+	// The journal has a limit of its own.
+	case *command.NoteRotation:
+		return true
+
+	// A swap without a value deletes the entry.
 	case *command.SwapEntry:
-		return len(m.Value) == 0
-	default:
-		return false
+		return len(cmd.Value) == 0
 	}
-	return true
+	return false
 }
 
 // growthOf returns by how many bytes a command enlarges the value or policy that it replaces, and whether it replaces one.
 func (r *Replica) growthOf(cmd fsm.Command) (growth int, replaces bool) {
 	r.Read(func(v *fsm.View) {
-		entry := func(mountID, key string, value []byte) {
+		compareEntry := func(mountID, key string, value []byte) {
 			old, exists := v.Entry(mountID, key)
-			growth, replaces = len(value)-len(old), exists
+			growth = len(value) - len(old)
+			replaces = exists
 		}
-		switch m := cmd.(type) {
+
+		switch cmd := cmd.(type) {
 		case *command.PutEntry:
-			entry(m.MountId, m.Key, m.Value)
+			compareEntry(cmd.MountId, cmd.Key, cmd.Value)
 		case *command.SwapEntry:
-			entry(m.MountId, m.Key, m.Value)
+			compareEntry(cmd.MountId, cmd.Key, cmd.Value)
 		case *command.PutPolicy:
-			if old := v.Policy(m.Namespace, m.Name); old != nil {
-				growth, replaces = len(m.Text)-len(old.Text), true
+			if old := v.Policy(cmd.Namespace, cmd.Name); old != nil {
+				growth = len(cmd.Text) - len(old.Text)
+				replaces = true
 			}
 		case *command.PutPasswordPolicy:
-			if old := v.PasswordPolicy(m.Namespace, m.Name); old != nil {
-				growth, replaces = len(m.Text)-len(old.Text), true
+			if old := v.PasswordPolicy(cmd.Namespace, cmd.Name); old != nil {
+				growth = len(cmd.Text) - len(old.Text)
+				replaces = true
 			}
 		}
 	})
 	return growth, replaces
 }
 
-// mayUseReserve reports whether a command is a means against growth, or repeats a request whose lease exists.
-func (r *Replica) mayUseReserve(cmd fsm.Command) (may bool) {
-	switch m := cmd.(type) {
+// mayUseReserve reports whether a command may use the reserve because of what it does.
+func (r *Replica) mayUseReserve(cmd fsm.Command) bool {
+	switch withGrant := cmd.(type) {
+	// Operators need these to stop the growth.
 	case *command.PutQuota, *command.SetQuotaConfig, *command.TuneMount:
-		may = true
+		return true
+
+	// A request that comes again already has its lease, or its place in a queue.
 	case interface{ GetGrant() *command.Grant }:
+		var knownKey bool
+		r.Read(func(v *fsm.View) { knownKey = v.RemembersKey(withGrant.GetGrant().GetIdempotency()) })
+
 		acquire, _ := cmd.(*command.Acquire)
-		returns := acquire.GetReplaces() != ""
-		r.Read(func(v *fsm.View) { may = v.RemembersKey(m.GetGrant().GetIdempotency()) || returns })
+		returningWaiter := acquire.GetReplaces() != ""
+		return knownKey || returningWaiter
 	}
-	return may
+	return false
 }

@@ -12,30 +12,36 @@ import (
 
 const base62 = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
+// unbiasedBytes is the number of byte values that map evenly onto base62. Using the higher values would make the first characters more
+// likely than the others.
+const unbiasedBytes = 256 / len(base62) * len(base62)
+
 // RandomText returns n uniformly distributed base62 characters.
 func (r *Replica) RandomText(n int) (string, error) {
-	const fair = 256 / len(base62) * len(base62) // higher bytes would make the first characters more likely
-	var b strings.Builder
-	b.Grow(n)
+	var text strings.Builder
+	text.Grow(n)
+
+	// Some bytes are skipped, so a few more are read than needed. One read is then nearly always enough.
 	buf := make([]byte, n+n/8+1)
-	for b.Len() < n {
+	for text.Len() < n {
 		if _, err := io.ReadFull(r.Rand, buf); err != nil {
-			return "", noRandomness(err)
+			return "", randomnessError(err)
 		}
-		for _, c := range buf {
-			if int(c) < fair && b.Len() < n {
-				b.WriteByte(base62[int(c)%len(base62)])
+
+		for _, b := range buf {
+			if int(b) < unbiasedBytes && text.Len() < n {
+				text.WriteByte(base62[int(b)%len(base62)])
 			}
 		}
 	}
-	return b.String(), nil
+	return text.String(), nil
 }
 
 // RandomHex returns n random bytes as 2n hex digits.
 func (r *Replica) RandomHex(n int) (string, error) {
 	buf := make([]byte, n)
 	if _, err := io.ReadFull(r.Rand, buf); err != nil {
-		return "", noRandomness(err)
+		return "", randomnessError(err)
 	}
 	return hex.EncodeToString(buf), nil
 }
@@ -44,11 +50,11 @@ func (r *Replica) RandomHex(n int) (string, error) {
 func (r *Replica) RandomUUID() (string, error) {
 	id, err := uuid.NewRandomFromReader(r.Rand)
 	if err != nil {
-		return "", noRandomness(err)
+		return "", randomnessError(err)
 	}
 	return id.String(), nil
 }
 
-func noRandomness(err error) error {
+func randomnessError(err error) error {
 	return &lease.Error{Code: lease.Internal, Message: "the random number generator failed", Err: err}
 }

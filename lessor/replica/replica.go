@@ -22,6 +22,24 @@ type Proposer interface {
 	Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error)
 }
 
+// A Proposer may also implement the following interfaces. Replica uses them if it does.
+type (
+	// batchProposer puts many commands into few log entries.
+	batchProposer interface {
+		ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result
+	}
+
+	// leadershipReporter returns a context that ends with this node's leadership. It may return nil if the node does not lead.
+	leadershipReporter interface {
+		Leadership() context.Context
+	}
+
+	// levelAwaiter waits for a feature level that the cluster is about to reach.
+	levelAwaiter interface {
+		AwaitLevel(ctx context.Context, needs uint32) error
+	}
+)
+
 // Clock returns this node's log time.
 type Clock func() lease.Time
 
@@ -45,11 +63,13 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 	if err := r.admit(ctx, cmd, witness); err != nil {
 		return fsm.Result{}, err
 	}
-	tellWitness(ctx)
-	in := attemptOf(ctx)
-	res, err := r.Proposer.Propose(ctx, in.step(cmd))
-	witness.note(err)
-	in.note(err)
+
+	witness.noteProposal()
+	attempt := attemptOf(ctx)
+	res, err := r.Proposer.Propose(ctx, attempt.step(cmd))
+
+	witness.noteResult(err)
+	attempt.noteResult(err)
 	if err != nil {
 		return res, lease.AsError(err)
 	}
@@ -59,55 +79,77 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 // ProposeAll appends commands to the log in their order and returns their results, each with its own Err, as from Propose. A
 // Proposer that can put them into few entries does so.
 func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
-	admitted := make([]fsm.Command, 0, len(cmds))
-	var refused []fsm.Result // by position; nil if all are admitted
-	for i, cmd := range cmds {
-		err := r.admit(ctx, fsm.Unwrap(cmd), nil) // each belongs to a request of its own
-		if err == nil {
-			admitted = append(admitted, cmd)
-			continue
-		}
-		if refused == nil {
-			refused = make([]fsm.Result, len(cmds))
-		}
-		refused[i].Err, _ = errors.AsType[*lease.Error](lease.AsError(err))
-	}
-	results := r.proposeAll(ctx, admitted)
-	witness, in := witnessOf(ctx), attemptOf(ctx)
+	admitted, refused := r.admitAll(ctx, cmds)
+	results := r.proposeAdmitted(ctx, admitted)
+
+	witness := witnessOf(ctx)
+	attempt := attemptOf(ctx)
 	for i := range results {
-		witness.note(results[i].Failure())
-		in.note(results[i].Failure())
+		err := results[i].Failure()
+		witness.noteResult(err)
+		attempt.noteResult(err)
 	}
 	if refused == nil {
 		return results
 	}
+
+	// The results of the admitted commands fill the gaps between the refusals, so that each result is at its command's position.
+	next := 0
 	for i := range refused {
 		if refused[i].Err == nil {
-			refused[i], results = results[0], results[1:]
+			refused[i] = results[next]
+			next++
 		}
 	}
 	return refused
 }
 
-func (r *Replica) proposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
+// admitAll returns the commands for which there is memory. refused is nil if that is all of them. Otherwise it has one element for each
+// of cmds, with an Err for those that were refused.
+func (r *Replica) admitAll(ctx context.Context, cmds []fsm.Command) (admitted []fsm.Command, refused []fsm.Result) {
+	admitted = make([]fsm.Command, 0, len(cmds))
+	for i, cmd := range cmds {
+		// Each command belongs to a request of its own, so what the witness of ctx has seen does not count for it.
+		err := r.admit(ctx, fsm.Unwrap(cmd), nil)
+		if err == nil {
+			admitted = append(admitted, cmd)
+			continue
+		}
+
+		if refused == nil {
+			refused = make([]fsm.Result, len(cmds))
+		}
+		refused[i].Err = resultError(err)
+	}
+	return admitted, refused
+}
+
+// proposeAdmitted proposes the commands together if the Proposer can do that, and otherwise one after the other.
+func (r *Replica) proposeAdmitted(ctx context.Context, cmds []fsm.Command) []fsm.Result {
 	if len(cmds) == 0 {
 		return nil
 	}
-	tellWitness(ctx)
-	if p, ok := r.Proposer.(interface {
-		ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result
-	}); ok {
-		return p.ProposeAll(ctx, cmds)
+
+	witnessOf(ctx).noteProposal()
+	if batcher, ok := r.Proposer.(batchProposer); ok {
+		return batcher.ProposeAll(ctx, cmds)
 	}
+
 	results := make([]fsm.Result, len(cmds))
 	for i, cmd := range cmds {
 		res, err := r.Proposer.Propose(ctx, cmd)
 		if err != nil {
-			res.Err, _ = errors.AsType[*lease.Error](lease.AsError(err))
+			res.Err = resultError(err)
 		}
 		results[i] = res
 	}
 	return results
+}
+
+// resultError converts an error to the type of fsm.Result.Err.
+func resultError(err error) *lease.Error {
+	converted, _ := errors.AsType[*lease.Error](lease.AsError(err))
+	return converted
 }
 
 // Measure starts to measure the duration of a request in log time. Calling end records it.
@@ -122,8 +164,8 @@ func (r *Replica) FeatureLevel() (level uint32) {
 	return level
 }
 
-// ClientAddress returns the address of a client for a command that creates a lease. It is empty if it is unknown, or as long as
-// some member would not understand it.
+// ClientAddress returns the address of a client for a command that creates a lease. The result is empty if the address is
+// unknown, or as long as some member would not understand the field.
 func (r *Replica) ClientAddress(a netip.Addr) []byte {
 	if !a.IsValid() || r.FeatureLevel() < feature.Requesters {
 		return nil
@@ -131,7 +173,7 @@ func (r *Replica) ClientAddress(a netip.Addr) []byte {
 	return a.Unmap().AsSlice()
 }
 
-// TokenWarnings returns a warning if a token above l cannot live as long as l.
+// TokenWarnings returns a warning if the token that owns l, or an ancestor of that token, cannot live as long as l.
 func (r *Replica) TokenWarnings(l *lease.Lease, now lease.Time) []string {
 	var end lease.Time
 	r.Read(func(v *fsm.View) { end = v.TokenEnd(l) })
@@ -146,23 +188,24 @@ func (r *Replica) CheckLevel(cmd fsm.Command) error {
 	return nil
 }
 
-// AwaitLevel returns an error if some member does not support a feature level. A Proposer that can tell that the level is
-// about to be raised, as in a new cluster, waits for that.
+// AwaitLevel returns an error if some member does not support a feature level. If the Proposer can tell that the level is
+// about to be raised, as in a new cluster, AwaitLevel waits for that.
 func (r *Replica) AwaitLevel(ctx context.Context, needs uint32) error {
 	if needs <= r.FeatureLevel() {
 		return nil
 	}
-	if p, ok := r.Proposer.(interface {
-		AwaitLevel(ctx context.Context, needs uint32) error
-	}); ok {
-		return p.AwaitLevel(ctx, needs)
+	if awaiter, ok := r.Proposer.(levelAwaiter); ok {
+		return awaiter.AwaitLevel(ctx, needs)
 	}
 	return fsm.FeatureLevelTooLow(needs)
 }
 
 // Restored returns the ID of the restore that the state descends from, and whether the hold after it is still active.
 func (r *Replica) Restored() (lineage string, held bool) {
-	r.Read(func(v *fsm.View) { lineage, held = v.Lineage(), v.RestoreHold() != nil })
+	r.Read(func(v *fsm.View) {
+		lineage = v.Lineage()
+		held = v.RestoreHold() != nil
+	})
 	return lineage, held
 }
 

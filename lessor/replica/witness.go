@@ -31,9 +31,19 @@ func (w *Witness) Proposed() bool { return w != nil && w.proposed.Load() }
 // Changed reports whether a command has taken effect, or may still do so. w may be nil.
 func (w *Witness) Changed() bool { return w != nil && w.changed.Load() }
 
-// note records the outcome of a command. w may be nil.
-func (w *Witness) note(err error) {
-	if w != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain) {
+// noteProposal records that a command is about to be proposed. w may be nil.
+func (w *Witness) noteProposal() {
+	if w != nil {
+		w.proposed.Store(true)
+	}
+}
+
+// noteResult records how the proposal of a command has ended. w may be nil.
+func (w *Witness) noteResult(err error) {
+	if w == nil {
+		return
+	}
+	if err == nil || lease.CodeOf(err) == lease.Uncertain {
 		w.changed.Store(true)
 	}
 }
@@ -42,10 +52,4 @@ func (w *Witness) note(err error) {
 func witnessOf(ctx context.Context) *Witness {
 	w, _ := ctx.Value(witnessKey{}).(*Witness)
 	return w
-}
-
-func tellWitness(ctx context.Context) {
-	if w := witnessOf(ctx); w != nil {
-		w.proposed.Store(true)
-	}
 }
