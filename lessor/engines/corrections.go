@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// backendFor is Backend, except that a mount that is being moved or disabled still serves its connections. With a wrong password
-// it could otherwise never destroy its credentials.
+// backendFor is Backend, except that a mount that is being moved or disabled still serves corrections. Such a mount has to destroy its
+// credentials first, and with a wrong password for its target it never could.
 func (r *Router) backendFor(mount *lease.Mount, op backend.Operation, path string) (*backend.Spec, error) {
 	if mount.Tainted != 0 {
 		if b := r.backends.Of(mount); b != nil && r.isCorrection(b, op, path) {
@@ -17,8 +17,12 @@ func (r *Router) backendFor(mount *lease.Mount, op backend.Operation, path strin
 	return r.Backend(mount, path)
 }
 
-// isCorrection reports whether a call is served, and its writes are stored, even while its mount is being emptied.
+// isCorrection reports whether a call reads or changes how the engine connects to its target. Such a call is served, and its writes are
+// stored, even while its mount is being emptied. That needs the support of all members.
 func (r *Router) isCorrection(b *backend.Spec, op backend.Operation, path string) bool {
 	route, _, err := b.Find(op, path)
-	return err == nil && route.Connection && r.replica.FeatureLevel() >= feature.Corrections
+	if err != nil || !route.Connection {
+		return false
+	}
+	return r.replica.FeatureLevel() >= feature.Corrections
 }

@@ -22,30 +22,39 @@ func storedKey(b *backend.Spec, path string) string {
 	return route.Stores + name
 }
 
-func resourceExists(ctx context.Context, b *backend.Spec, req *backend.Request) (exists bool, err error) {
+// resourceExists reports whether the resource that a write names exists. It asks the engine if that has a check of its own, and
+// otherwise looks for the route's key in the store.
+func resourceExists(ctx context.Context, b *backend.Spec, req *backend.Request) (bool, error) {
 	if b.Exists != nil {
 		return b.Exists(ctx, req)
 	}
-	if key := storedKey(b, req.Path); key != "" {
-		_, exists, err = req.Store.Get(key)
+
+	key := storedKey(b, req.Path)
+	if key == "" {
+		return false, nil
 	}
+	_, exists, err := req.Store.Get(key)
 	return exists, err
 }
 
-// createOnly returns the store for a write that was allowed because its resource did not exist. Another call may create it at any time.
+// createOnly returns the store for a write that was allowed only because its resource did not exist. Another call may create the
+// resource at any time, and the store then keeps this write from replacing it.
 func createOnly(ctx context.Context, b *backend.Spec, req backend.Request) (backend.Store, error) {
-	lookup := &keyRecorder{Store: req.Store}
-	req.Store = lookup
-	switch exists, err := resourceExists(ctx, b, &req); {
-	case err != nil:
+	// The check for existence is repeated, to learn from it under which key the resource is stored.
+	recorder := &keyRecorder{Store: req.Store}
+	req.Store = recorder
+	exists, err := resourceExists(ctx, b, &req)
+	if err != nil {
 		return nil, err
-	case exists:
+	}
+	if exists {
 		return nil, errNeedsUpdate
 	}
-	return &creatingStore{Store: lookup.Store, key: lookup.key}, nil
+
+	return &creatingStore{Store: recorder.Store, key: recorder.key}, nil
 }
 
-// keyRecorder finds the key of a resource: the last one that was read to see whether it exists.
+// keyRecorder is a store that remembers the last key that was read. After a check for existence, that is the key of the resource.
 type keyRecorder struct {
 	backend.Store
 	key string
@@ -72,6 +81,8 @@ func (s *creatingStore) Put(ctx context.Context, key string, value []byte) error
 	if key != s.key || s.created.Load() {
 		return s.Store.Put(ctx, key, value)
 	}
+
+	// A swap from the empty version succeeds only if the key has no value.
 	err := s.CompareAndSwap(ctx, key, "", value, 0)
 	if errors.Is(err, lease.ErrChanged) {
 		return errNeedsUpdate
@@ -80,9 +91,11 @@ func (s *creatingStore) Put(ctx context.Context, key string, value []byte) error
 }
 
 func (s *creatingStore) CompareAndSwap(ctx context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
-	if key == s.key && seen != "" && !s.created.Load() {
+	replacesResource := key == s.key && seen != ""
+	if replacesResource && !s.created.Load() {
 		return errNeedsUpdate
 	}
+
 	err := s.Store.CompareAndSwap(ctx, key, seen, value, ttl)
 	if key == s.key && err == nil {
 		s.created.Store(true)

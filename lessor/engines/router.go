@@ -36,8 +36,16 @@ func NewRouter(
 	r *replica.Replica, b *barrier.Barrier, backends backend.Registry, devMode bool, snapshot func(context.Context) error,
 	rotations *RotationLog, wall func() time.Time,
 ) *Router {
-	return &Router{replica: r, barrier: b, backends: backends, devMode: devMode, snapshot: snapshot, rotations: rotations, wall: wall,
-		changed: func(string) {}}
+	return &Router{
+		replica:   r,
+		barrier:   b,
+		backends:  backends,
+		devMode:   devMode,
+		snapshot:  snapshot,
+		rotations: rotations,
+		wall:      wall,
+		changed:   func(string) {},
+	}
 }
 
 // Request is a request for a path of a mount.
@@ -98,7 +106,7 @@ func (r *Router) Waits(mount *lease.Mount, op backend.Operation, path string) bo
 	return route != nil && route.Waits
 }
 
-// IsOnce reports whether an operation on a path within mount has a route with Once.
+// IsOnce reports whether an operation on a path within mount cannot be done a second time: see backend.Route.Once.
 func (r *Router) IsOnce(mount *lease.Mount, op backend.Operation, path string) bool {
 	route := r.find(mount, op, path)
 	return route != nil && route.Once
@@ -106,12 +114,16 @@ func (r *Router) IsOnce(mount *lease.Mount, op backend.Operation, path string) b
 
 // find returns the route of an operation on a path within mount, or nil.
 func (r *Router) find(mount *lease.Mount, op backend.Operation, path string) *backend.Route {
-	if b := r.backends.Of(mount); b != nil {
-		if route, _, err := b.Find(op, path); err == nil {
-			return route
-		}
+	b := r.backends.Of(mount)
+	if b == nil {
+		return nil
 	}
-	return nil
+
+	route, _, err := b.Find(op, path)
+	if err != nil {
+		return nil
+	}
+	return route
 }
 
 // Routes returns all routes of mount, which must not be changed; none for a type without a backend.
@@ -137,29 +149,43 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	if err != nil {
 		return nil, err
 	}
-	if route, _, err := b.Find(req.Operation, req.Path); err == nil && route.ChangesAccount && r.sharesAccounts() {
+
+	// After a restore from another cluster, a change of the engine's own account would lock that cluster out of the target.
+	route, _, err := b.Find(req.Operation, req.Path)
+	changesAccount := err == nil && route.ChangesAccount
+	if changesAccount && r.sharesAccounts() {
 		return nil, errSharedAccount
 	}
-	call := r.BackendRequest(req)
+
+	backendReq := r.BackendRequest(req)
 	if req.CreateOnly {
-		if call.Store, err = createOnly(ctx, b, *call); err != nil {
+		backendReq.Store, err = createOnly(ctx, b, *backendReq)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	ctx, span := telemetry.BeginBackend(ctx, "handle", req.Mount.Type)
-	if req.Operation == backend.Delete {
+	switch req.Operation {
+	case backend.Delete:
+		// A deletion must work when memory is low, even if it has to write something first.
 		ctx = backend.ForRemoval(ctx)
-	}
-	if req.Operation == backend.Write || req.Operation == backend.Patch {
-		r.equipForChange(ctx, call)
+
+	case backend.Write, backend.Patch:
+		r.addWriteCallbacks(ctx, backendReq)
 		if r.isCorrection(b, req.Operation, req.Path) {
 			ctx = barrier.ForConnection(ctx)
 		}
 	}
-	if len(b.Tasks)+len(b.Rotators) > 0 && req.Operation != backend.Read && req.Operation != backend.List {
-		defer r.changed(req.Mount.ID) // also after an error, which may leave a part of the change
+
+	// The request may change what periodic work is due. That holds after an error too, which may leave a part of the change behind.
+	hasPeriodicWork := len(b.Tasks) > 0 || len(b.Rotators) > 0
+	readOnly := req.Operation == backend.Read || req.Operation == backend.List
+	if hasPeriodicWork && !readOnly {
+		defer r.changed(req.Mount.ID)
 	}
-	resp, err := b.Handle(ctx, call)
+
+	resp, err := b.Handle(ctx, backendReq)
 	span.End(err != nil)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
@@ -170,26 +196,40 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 var errSharedAccount = lease.Errorf(lease.Conflict, "the root credentials were not rotated, because the state was restored from "+
 	"another cluster, which may still use them: stop that cluster and release the hold first")
 
-// sharesAccounts reports whether another cluster may use the engines' accounts. A drill has its own refusal.
-func (r *Router) sharesAccounts() (shares bool) {
-	r.replica.Read(func(v *fsm.View) { shares = v.RestoreHold().IsForeign() })
-	return shares && !r.replica.State.IsDrill()
+// sharesAccounts reports whether another cluster may use the engines' accounts. It is false in a drill, where every call to a target
+// is refused with an error of its own.
+func (r *Router) sharesAccounts() bool {
+	var foreign bool
+	r.replica.Read(func(v *fsm.View) { foreign = v.RestoreHold().IsForeign() })
+	return foreign && !r.replica.State.IsDrill()
 }
 
-func (r *Router) equipForChange(ctx context.Context, req *backend.Request) {
-	req.Siblings, req.Snapshot, req.AwaitLevel = r.siblings(req.Mount), r.saveSnapshot, r.replica.AwaitLevel
-	req.Report, req.NoSnapshots = r.reporter(ctx, req.Mount, 0), r.snapshot == nil
+// addWriteCallbacks sets the fields of a backend's request that only writes, patches and periodic work need.
+func (r *Router) addWriteCallbacks(ctx context.Context, req *backend.Request) {
+	req.Siblings = r.siblings(req.Mount)
+	req.Snapshot = r.saveSnapshot
+	req.NoSnapshots = r.snapshot == nil
+	req.AwaitLevel = r.replica.AwaitLevel
+	req.Report = r.reporter(ctx, req.Mount, 0)
+
 	req.Objects = func(yield func(string, []byte) bool) {
 		for le := range r.replica.TargetLeases(req.Mount) {
-			if internal, err := r.barrier.OpenInternal(le); err == nil && !yield(le.ExternalName(), internal) {
+			internal, err := r.barrier.OpenInternal(le)
+			if err != nil {
+				continue
+			}
+			if !yield(le.ExternalName(), internal) {
 				return
 			}
 		}
 	}
-	watch := awake.Start(ctx)
+
+	// The stopwatch tells the call log whether this process was paused during the request.
+	stopwatch := awake.Start(ctx)
 	req.Checked = func(ctx context.Context, connection string, err error) {
-		r.backends.Calls().NoteCheck(ctx, watch, req.Mount.ID, connection, err)
+		r.backends.Calls().NoteCheck(ctx, stopwatch, req.Mount.ID, connection, err)
 	}
+
 	req.Warn = func(path, text string) {
 		r.rotations.log.Warn("a rotation has a warning", "mount", req.Mount.Path, "path", path, "warning", text)
 	}
@@ -197,10 +237,12 @@ func (r *Router) equipForChange(ctx context.Context, req *backend.Request) {
 
 // Backend returns the backend that serves a path of mount. The error is NotFound.
 func (r *Router) Backend(mount *lease.Mount, path string) (*backend.Spec, error) {
+	// A mount is tainted while it is being moved or disabled.
 	if mount.Tainted != 0 {
 		return nil, lease.Errorf(lease.NotFound,
 			"no handler for route %q on namespace %q. route entry or namespace is tainted.", mount.Path+path, mount.Namespace)
 	}
+
 	b := r.backends.Of(mount)
 	if b == nil {
 		return nil, NoRoute(mount.Path + path)
@@ -219,12 +261,29 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 	if now == 0 {
 		now = r.replica.Now()
 	}
-	mountID := req.Mount.ID // a closure over req would move it to the heap
+
+	// The closure below must not refer to req, which would move all of req to the heap.
+	mountID := req.Mount.ID
+
 	return &backend.Request{
-		Mount: req.Mount, Operation: req.Operation, Path: req.Path, Params: req.Params, Store: r.barrier.Store(req.Mount.ID),
-		Token: req.Token, Cluster: r.replica.ShortClusterID(), DevMode: r.devMode, Now: now, ClientAddr: req.ClientAddr,
-		Random: r.replica.Rand, Origin: r.replica, Features: r.replica, Passwords: r, Clock: r.replica.Now,
-		Log: r.rotations.log, Live: func(role string) int { return r.countLeases(mountID, role) },
+		Mount:      req.Mount,
+		Operation:  req.Operation,
+		Path:       req.Path,
+		Params:     req.Params,
+		Token:      req.Token,
+		ClientAddr: req.ClientAddr,
+		Now:        now,
+
+		Store:     r.barrier.Store(mountID),
+		Cluster:   r.replica.ShortClusterID(),
+		DevMode:   r.devMode,
+		Random:    r.replica.Rand,
+		Origin:    r.replica,
+		Features:  r.replica,
+		Passwords: r,
+		Clock:     r.replica.Now,
+		Log:       r.rotations.log,
+		Live:      func(role string) int { return r.countLeases(mountID, role) },
 	}
 }
 
@@ -234,6 +293,7 @@ func (r *Router) LoginRole(ctx context.Context, req Request) string {
 	if err != nil || b.Auth == nil {
 		return ""
 	}
+
 	role, err := b.Auth.Role(ctx, r.BackendRequest(req))
 	if err != nil {
 		return ""
@@ -254,17 +314,24 @@ func (r *Router) countLeases(mountID, role string) int {
 	return n
 }
 
-// Exists reports whether the resource that a write names exists. known is false if either create or update allows the write.
+// Exists reports whether the resource that a write names exists. That decides whether the write needs the capability
+// "create" or "update". If known is false, either one is enough.
 func (r *Router) Exists(ctx context.Context, req Request) (exists, known bool, err error) {
 	b, err := r.backendFor(req.Mount, req.Operation, req.Path)
 	if err != nil {
 		return false, false, err
 	}
-	if b.Exists == nil && storedKey(b, req.Path) == "" {
+
+	hasOwnCheck := b.Exists != nil
+	if !hasOwnCheck && storedKey(b, req.Path) == "" {
 		return false, false, nil
 	}
+
+	// For an engine without a check of its own, a stored value makes the write an update. Without such a value, either capability
+	// allows the write.
 	exists, err = resourceExists(ctx, b, r.BackendRequest(req))
-	return exists, exists || b.Exists != nil, err
+	known = exists || hasOwnCheck
+	return exists, known, err
 }
 
 // RoleLacksTTL reports whether a request has written a role that leaves the lifetime of its leases to the mount.

@@ -46,7 +46,7 @@ func (r *Router) OnChange(changed func(mountID string)) { r.changed = changed }
 // Round returns what an engine needs for work at the target of a mount. allowed returns an error once that work must stop.
 func (r *Router) Round(ctx context.Context, m *lease.Mount, allowed func() error) *backend.Round {
 	req := r.BackendRequest(Request{Mount: m})
-	r.equipForChange(ctx, req)
+	r.addWriteCallbacks(ctx, req)
 	req.Report = r.reporter(ctx, m, 1)
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
 	round.MayDestroy = func() error { return cmp.Or(allowed(), r.checkNotFrozen(m.ID)) }
