@@ -44,14 +44,17 @@ func (b *Barrier) Keyring() (*seal.Keyring, error) {
 	if len(wrapped) == 0 {
 		return nil, lease.ErrNotInitialized
 	}
-	if open := b.ring.Load(); open != nil && bytes.Equal(open.wrapped, wrapped) {
-		return open.ring, nil
+
+	// Every request with a token passes here, so the keyring is decrypted again only when the state has another one.
+	if cached := b.ring.Load(); cached != nil && bytes.Equal(cached.wrapped, wrapped) {
+		return cached.ring, nil
 	}
+
 	ring, err := b.keys.Load().Unwrap(wrapped)
 	if err != nil {
 		return nil, lease.Errorf(lease.Internal, "this node cannot open the cluster's keyring: %v", err)
 	}
-	b.ring.Store(&openedKeyring{wrapped, ring})
+	b.ring.Store(&openedKeyring{wrapped: wrapped, ring: ring})
 	return ring, nil
 }
 

@@ -1,5 +1,8 @@
 // Package tokens creates, renews and revokes tokens: those created by another token, with a role, by a login or with the
 // seal key, and wrapping tokens.
+//
+// The check of a request's token is in package httpapi, which hashes the token with the barrier and finds it in the state. Only a token
+// with a limited number of uses needs this package on every request: see Store.Use and Store.RevokeSpent.
 package tokens
 
 import (
@@ -46,7 +49,7 @@ type Store struct {
 	renew    *telemetry.Sample
 
 	// MayFreeMemory reports whether a token may revoke prefixes or change quotas. Logins for such tokens go on while a node is low on
-	// memory. nil: none does. It must be set before the first request.
+	// memory. If it is nil, no token counts as one. It must be set before the first request.
 	MayFreeMemory func(*lease.Token) bool
 }
 
@@ -56,7 +59,12 @@ func New(
 	metrics *telemetry.Registry,
 ) *Store {
 	return &Store{
-		replica: r, barrier: b, router: router, roles: NewRoles(r, b), quotas: keeper, wall: wall,
+		replica:  r,
+		barrier:  b,
+		router:   router,
+		roles:    NewRoles(r, b),
+		quotas:   keeper,
+		wall:     wall,
 		register: metrics.NewSample("Issues of tokens on this node.", "expire", "register-auth"),
 		renew:    metrics.NewSample("Renewals of tokens on this node.", "expire", "renew-token"),
 	}
@@ -101,37 +109,50 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	if caller == nil {
 		return nil, lease.ErrDenied
 	}
+
+	// Only the hash of a token is stored, so a call that can be continued brings the same secret to each attempt.
 	bearer := cmp.Or(req.ID, req.Earlier.Bearer)
 	if req.Earlier.Done != nil {
 		return s.createdBefore(req.Earlier.Done, bearer)
 	}
+
 	role, err := s.roles.asked(req)
 	if err != nil {
 		return nil, err
 	}
-	expiring, ancestors := false, 1
-	s.replica.Read(func(v *fsm.View) {
-		if le := v.Lease(caller.LeaseID); le != nil {
-			expiring = le.ExpireTime != 0
-		}
-		for t := v.Token(caller.Parent); t != nil && ancestors <= maxAncestors; t = v.Token(t.Parent) {
-			ancestors++
-		}
-	})
-	d, err := decideToken(caller, req, role, expiring)
-	switch {
-	case err != nil:
-		return nil, err
-	case d.token.Parent != "" && ancestors > maxAncestors:
-		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
-	}
-	made, err := s.propose(ctx, caller, d.token, bearer, &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: d.never,
-		Address: s.replica.ClientAddress(req.ClientAddr)})
+	callerExpires, ancestors := s.inspectParent(caller)
+	decided, err := decideToken(caller, req, role, callerExpires)
 	if err != nil {
 		return nil, err
 	}
-	made.Warnings = append(d.warnings, made.Warnings...)
-	return made, nil
+
+	isOrphan := decided.token.Parent == ""
+	if !isOrphan && ancestors > maxAncestors {
+		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
+	}
+
+	cmd := &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: decided.never, Address: s.replica.ClientAddress(req.ClientAddr)}
+	created, err := s.propose(ctx, caller, decided.token, bearer, cmd)
+	if err != nil {
+		return nil, err
+	}
+	created.Warnings = append(decided.warnings, created.Warnings...)
+	return created, nil
+}
+
+// inspectParent reports whether a token expires, and how many ancestors a child of it would have. It stops counting above maxAncestors.
+func (s *Store) inspectParent(parent *lease.Token) (expires bool, ancestors int) {
+	s.replica.Read(func(v *fsm.View) {
+		if le := v.Lease(parent.LeaseID); le != nil {
+			expires = le.ExpireTime != 0
+		}
+
+		ancestors = 1
+		for t := v.Token(parent.Parent); t != nil && ancestors <= maxAncestors; t = v.Token(t.Parent) {
+			ancestors++
+		}
+	})
+	return expires, ancestors
 }
 
 // NewBearer returns the secret for a new token.
@@ -147,15 +168,19 @@ func newBearer(r *replica.Replica) (string, error) {
 func assignIDs(r *replica.Replica, ring *seal.Keyring, t *lease.Token, bearer string) (string, error) {
 	if bearer == "" {
 		var err error
-		if bearer, err = newBearer(r); err != nil {
+		bearer, err = newBearer(r)
+		if err != nil {
 			return "", err
 		}
 	}
+
 	accessor, err := r.RandomText(accessorLen)
 	if err != nil {
 		return "", err
 	}
-	t.Hash, t.Accessor = ring.HashToken(bearer), accessor
+
+	t.Hash = ring.HashToken(bearer)
+	t.Accessor = accessor
 	t.LeaseID = lease.NewID(t.Path, hashMark+t.Hash, t.Namespace)
 	return bearer, nil
 }
@@ -165,7 +190,8 @@ func (s *Store) missingPolicies(t *lease.Token) []string {
 	var warnings []string
 	s.replica.Read(func(v *fsm.View) {
 		for _, name := range t.Policies {
-			if name != policy.RootName && name != policy.DefaultName && name != policy.WrappingName && v.Policy(t.Namespace, name) == nil {
+			builtIn := name == policy.RootName || name == policy.DefaultName || name == policy.WrappingName
+			if !builtIn && v.Policy(t.Namespace, name) == nil {
 				warnings = append(warnings, fmt.Sprintf("Policy %q does not exist", name))
 			}
 		}
@@ -187,6 +213,7 @@ func (s *Store) Revoke(ctx context.Context, earlier replica.Progress, hash strin
 func (s *Store) RevokeSpent(ctx context.Context, hash string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+
 	_, err := s.revoke(ctx, hash, lease.CauseTokenSpent, false)
 	return err
 }
@@ -195,6 +222,7 @@ func (s *Store) revoke(ctx context.Context, hash string, cause lease.Cause, orph
 	return jobOf(s.replica.Propose(ctx, &command.RevokeToken{Hash: hash, Cause: string(cause), OrphanChildren: orphanChildren}))
 }
 
+// jobOf returns the ID of the job that a revocation has opened, or 0 if it needed none.
 func jobOf(res fsm.Result, err error) (uint64, error) {
 	if err != nil || res.Job == nil {
 		return 0, err
@@ -208,6 +236,8 @@ func (s *Store) Use(ctx context.Context, t *lease.Token) (*lease.Token, error) {
 	if t.NumUses == 0 {
 		return t, nil
 	}
+
+	// The use is counted in the log, so that concurrent requests cannot take the same one.
 	res, err := s.replica.Propose(ctx, &command.UseToken{Hash: t.Hash})
 	if err != nil {
 		return nil, err
