@@ -52,7 +52,7 @@ type Config struct {
 	Snapshot func(context.Context) error
 	// Audit writes events to the audit log without waiting. It may be nil.
 	Audit func(...audit.Event)
-	// Calls records the last call to each target. Nil: a new log.
+	// Calls records the last call to each target. If it is nil, the Core gets a new log.
 	Calls *backend.CallLog
 }
 
@@ -81,8 +81,77 @@ type Core struct {
 	clusterName string
 }
 
-// New returns a Core.
+// New returns a Core. It creates the parts in the order in which they depend on each other.
 func New(c Config) *Core {
+	c.setDefaults()
+	backends := c.Backends.WithDrill(c.State.IsDrill).WithCalls(c.Calls)
+
+	// These parts are shared by those that carry out requests.
+	r := &replica.Replica{State: c.State, Proposer: c.Proposer, Now: c.Now, Rand: c.Rand, Memory: c.Memory}
+	b := barrier.New(r, c.SealKey)
+	locks := keylock.New(maxLockCallers)
+	rotations := engines.NewRotationLog(r, c.Audit, c.Log, c.Metrics)
+	router := engines.NewRouter(r, b, backends, c.DevMode, c.Snapshot, rotations, c.Wall)
+	quotaKeeper := quotas.New(r, c.Log, c.Metrics)
+	tokenStore := tokens.New(r, b, router, quotaKeeper, c.Wall, c.Metrics)
+
+	reconciler := reconcile.New(reconcile.Config{
+		Replica:        r,
+		Barrier:        b,
+		Router:         router,
+		Backends:       backends,
+		Locks:          locks,
+		Wall:           c.Wall,
+		Log:            c.Log,
+		IntentDeadline: c.IntentDeadline,
+	})
+
+	// The loop runs the router's jobs, and the router tells the loop of changes. So the router gets its callback afterwards.
+	jobs := append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob(), reconciler.DifferencesJob())
+	loop := periodic.New(r, c.Log, jobs, router.Rotators())
+	loop.Register(c.Metrics)
+	router.OnChange(loop.Changed)
+
+	leases := lessor.New(lessor.Config{
+		Replica:        r,
+		Barrier:        b,
+		Router:         router,
+		Backends:       backends,
+		Locks:          locks,
+		Quotas:         quotaKeeper,
+		Wall:           c.Wall,
+		Log:            c.Log,
+		Metrics:        c.Metrics,
+		IntentDeadline: c.IntentDeadline,
+	})
+
+	return &Core{
+		Lessor:        leases,
+		Router:        router,
+		Tokens:        tokenStore,
+		Roles:         tokens.NewRoles(r, b),
+		Wrapping:      tokens.NewWrapping(r, b, tokenStore, c.Log),
+		Mounts:        mounts.NewTable(r, backends, locks, loop.Changed),
+		Namespaces:    mounts.NewNamespaces(r, locks),
+		Policies:      mounts.NewPolicies(r),
+		AuditDevices:  mounts.NewAuditDevices(r, b),
+		Quotas:        quotas.NewRules(r),
+		QuotaKeeper:   quotaKeeper,
+		Reconciler:    reconciler,
+		Periodic:      loop,
+		Barrier:       b,
+		Resealer:      barrier.NewResealer(r, b, c.Log),
+		SealKeyChange: barrier.NewSealKeyChange(r, b, c.Log),
+		Calls:         c.Calls,
+
+		replica:     r,
+		clusterID:   c.ClusterID,
+		clusterName: c.ClusterName,
+	}
+}
+
+// setDefaults fills in the optional fields that are not set.
+func (c *Config) setDefaults() {
 	if c.Rand == nil {
 		c.Rand = rand.Reader
 	}
@@ -98,47 +167,20 @@ func New(c Config) *Core {
 	if c.Calls == nil {
 		c.Calls = NewCallLog(c.State, c.Now)
 	}
-	c.Backends = c.Backends.WithDrill(c.State.IsDrill).WithCalls(c.Calls)
-	r := &replica.Replica{State: c.State, Proposer: c.Proposer, Now: c.Now, Rand: c.Rand, Memory: c.Memory}
-	b := barrier.New(r, c.SealKey)
-	locks := keylock.New(maxLockCallers)
-	router := engines.NewRouter(r, b, c.Backends, c.DevMode, c.Snapshot, engines.NewRotationLog(r, c.Audit, c.Log, c.Metrics), c.Wall)
-	keeper := quotas.New(r, c.Log, c.Metrics)
-	store := tokens.New(r, b, router, keeper, c.Wall, c.Metrics)
-	reconciler := reconcile.New(reconcile.Config{
-		Replica: r, Barrier: b, Backends: c.Backends, Locks: locks, Wall: c.Wall, Log: c.Log, IntentDeadline: c.IntentDeadline,
-		Router: router,
-	})
-	jobs := append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob(), reconciler.DifferencesJob())
-	loop := periodic.New(r, c.Log, jobs, router.Rotators())
-	loop.Register(c.Metrics)
-	router.OnChange(loop.Changed)
-	return &Core{
-		Lessor: lessor.New(lessor.Config{
-			Replica: r, Barrier: b, Router: router, Backends: c.Backends, Locks: locks, Quotas: keeper, Wall: c.Wall, Log: c.Log,
-			Metrics: c.Metrics, IntentDeadline: c.IntentDeadline,
-		}),
-		Router: router,
-		Tokens: store, Roles: tokens.NewRoles(r, b), Wrapping: tokens.NewWrapping(r, b, store, c.Log),
-		Mounts: mounts.NewTable(r, c.Backends, locks, loop.Changed), Namespaces: mounts.NewNamespaces(r, locks),
-		Policies:     mounts.NewPolicies(r),
-		AuditDevices: mounts.NewAuditDevices(r, b), Quotas: quotas.NewRules(r), QuotaKeeper: keeper,
-		Reconciler: reconciler, Periodic: loop, Calls: c.Calls,
-		Barrier: b, Resealer: barrier.NewResealer(r, b, c.Log), SealKeyChange: barrier.NewSealKeyChange(r, b, c.Log),
-		replica: r, clusterID: c.ClusterID, clusterName: c.ClusterName,
-	}
 }
 
 // NewCallLog returns a log for the calls to the targets of a state's mounts.
 func NewCallLog(state *fsm.State, now replica.Clock) *backend.CallLog {
-	return backend.NewCallLog(now, func(id, connection string) (exists bool) {
+	endpointExists := func(mountID, connection string) (exists bool) {
 		state.Read(func(v *fsm.View) {
-			if exists = v.Mount(id) != nil; exists && connection != "" {
-				_, exists = v.Entry(id, connection)
+			exists = v.Mount(mountID) != nil
+			if exists && connection != "" {
+				_, exists = v.Entry(mountID, connection)
 			}
 		})
 		return exists
-	})
+	}
+	return backend.NewCallLog(now, endpointExists)
 }
 
 // NewCallID returns the ID for a call that is continued after a failover.

@@ -25,6 +25,7 @@ func (c *Core) Init(ctx context.Context, rootToken, clusterName string) (string,
 			return "", err
 		}
 	}
+
 	cmd, bearer, err := c.initCommand(rootToken, clusterName)
 	if err != nil {
 		return "", err
@@ -33,8 +34,8 @@ func (c *Core) Init(ctx context.Context, rootToken, clusterName string) (string,
 		return "", err
 	}
 
-	// Only now is it certain that the cluster is new. If this fails, it works with policy.Default, which grants less, and the root
-	// token must not be lost over that.
+	// Only now is it certain that the cluster is new, and so may get the default policy of new clusters. An error is ignored, because
+	// the caller must get the root token. The cluster then works with policy.Default, which grants less.
 	_, _ = c.replica.Propose(ctx, mounts.NewDefaultPolicy(""))
 	return bearer, nil
 }
@@ -48,41 +49,53 @@ func (c *Core) EnsureInit(ctx context.Context, rootToken, clusterName string) er
 	return err
 }
 
-func (c *Core) initialized() bool {
-	var yes bool
-	c.replica.Read(func(v *fsm.View) { yes = v.Cluster().Initialized })
-	return yes
+func (c *Core) initialized() (initialized bool) {
+	c.replica.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
+	return initialized
 }
 
-func (c *Core) initCommand(bearer, clusterName string) (*command.Init, string, error) {
-	clusterID, err := c.newClusterID()
+// initCommand draws everything random that a new cluster needs. It returns the command, and the bearer secret of the root token in it:
+// rootToken, or a random secret if that is empty.
+func (c *Core) initCommand(rootToken, clusterName string) (*command.Init, string, error) {
+	clusterID, err := c.chooseClusterID()
 	if err != nil {
 		return nil, "", err
 	}
 	clusterName = cmp.Or(clusterName, c.clusterName, "leasehold-cluster-"+replica.ShortID(clusterID))
-	ring, wrapped, err := c.Barrier.NewKeyring()
+
+	// The keyring is not in the state yet, so the root token is hashed with it directly.
+	ring, wrappedRing, err := c.Barrier.NewKeyring()
 	if err != nil {
 		return nil, "", err
 	}
-	root, bearer, err := tokens.NewRoot(c.replica, ring, bearer)
+	root, bearer, err := tokens.NewRoot(c.replica, ring, rootToken)
 	if err != nil {
 		return nil, "", err
 	}
-	mount, err := mounts.NewTokenMount(c.replica)
+
+	tokenMount, err := mounts.NewTokenMount(c.replica)
 	if err != nil {
 		return nil, "", err
 	}
-	return &command.Init{
-		ClusterId: clusterID, ClusterName: clusterName, Keyring: wrapped, Root: fsm.TokenRecord(root), TokenMount: mount,
-	}, bearer, nil
+
+	cmd := &command.Init{
+		ClusterId:   clusterID,
+		ClusterName: clusterName,
+		Keyring:     wrappedRing,
+		Root:        fsm.TokenRecord(root),
+		TokenMount:  tokenMount,
+	}
+	return cmd, bearer, nil
 }
 
-// newClusterID returns the ID in the members' data, or a new one if there is none.
-func (c *Core) newClusterID() (id string, err error) {
+// chooseClusterID returns the ID that the members have in their data already, or a new one if they have none.
+func (c *Core) chooseClusterID() (string, error) {
+	var id string
 	c.replica.Read(func(v *fsm.View) { id = v.Identity().Cluster })
 	if id == "" && c.clusterID != nil {
 		id = c.clusterID()
 	}
+
 	if id != "" {
 		return id, nil
 	}
