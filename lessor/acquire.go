@@ -37,7 +37,7 @@ func (i *issue) takeLock(ctx context.Context) (*Issued, error) {
 	if err != nil {
 		return nil, err
 	}
-	i.l.metrics.lockWait.Observe(got.waited.Seconds())
+	i.lessor.metrics.lockWait.Observe(got.waited.Seconds())
 	left := got.lease.Remaining(got.from)
 	out := i.issued(got.lease, map[string]any{
 		"fencing_token": got.slot.FencingToken, "slot": got.slot.Number, "limit": i.plan.Exclusive.Limit,
@@ -50,24 +50,24 @@ func (i *issue) takeLock(ctx context.Context) (*Issued, error) {
 // acquire gets a lease with a slot, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
 // state machine then says why, or puts the request back into the queue.
 func (i *issue) acquire(ctx context.Context) (*acquired, error) {
-	if i.r.Earlier.LeaseID != "" && !i.plan.Target { // an earlier attempt may have been granted the lock
-		if got, _ := i.grantOf(i.r.Earlier.LeaseID); got != nil {
+	if i.req.Earlier.LeaseID != "" && !i.plan.Target { // an earlier attempt may have been granted the lock
+		if got, _ := i.grantOf(i.req.Earlier.LeaseID); got != nil {
 			return got, nil
 		}
 	}
-	first, wait := i.r.Earlier.Asked, i.waitLeft(i.r.Earlier.Asked)
+	first, wait := i.req.Earlier.Asked, i.waitLeft(i.req.Earlier.Asked)
 	for again := false; ; again = true {
 		cmd, err := i.acquireCommand(wait, again)
 		if err != nil {
 			return nil, err
 		}
-		cmd.Followed = wait > 0 && i.r.Earlier.Continuable
+		cmd.Followed = wait > 0 && i.req.Earlier.Continuable
 		if !again {
-			cmd.Replaces = i.r.Earlier.LeaseID
+			cmd.Replaces = i.req.Earlier.LeaseID
 		}
 		request := i.quotaRequest()
 		request.Keyed = request.Keyed || cmd.Replaces != ""
-		res, warnings, err := i.l.quotas.Propose(ctx, cmd, request)
+		res, warnings, err := i.lessor.quotas.Propose(ctx, cmd, request)
 		var got *acquired
 		switch {
 		case err != nil:
@@ -86,8 +86,8 @@ func (i *issue) acquire(ctx context.Context) (*acquired, error) {
 		if err != nil {
 			return nil, err
 		}
-		if res.Waiting && i.r.Reauthorize != nil {
-			if err := i.r.Reauthorize(); err != nil {
+		if res.Waiting && i.req.Reauthorize != nil {
+			if err := i.req.Reauthorize(); err != nil {
 				i.leave(ctx)
 				return nil, err
 			}
@@ -108,17 +108,17 @@ func (i *issue) waitLeft(first lease.Time) time.Duration {
 	if first == 0 {
 		return i.plan.Exclusive.Wait
 	}
-	return max(i.plan.Exclusive.Wait-i.l.replica.Now().Sub(first), 0)
+	return max(i.plan.Exclusive.Wait-i.lessor.replica.Now().Sub(first), 0)
 }
 
 // planAgain plans a request that has waited. It gets another ID, since the last one may have had a lease.
 func (i *issue) planAgain(ctx context.Context) error {
 	var mount *lease.Mount
-	i.l.replica.Read(func(v *fsm.View) { mount = v.Mount(i.r.Mount.ID) })
-	if mount == nil || mount.Path != i.r.Mount.Path {
-		return engines.NoRoute(i.r.Mount.Path + i.r.Path)
+	i.lessor.replica.Read(func(v *fsm.View) { mount = v.Mount(i.req.Mount.ID) })
+	if mount == nil || mount.Path != i.req.Mount.Path {
+		return engines.NoRoute(i.req.Mount.Path + i.req.Path)
 	}
-	next, err := i.l.planIssue(ctx, i.r)
+	next, err := i.lessor.planIssue(ctx, i.req)
 	if err != nil {
 		return err
 	}
@@ -132,8 +132,8 @@ func (i *issue) planAgain(ctx context.Context) error {
 func (i *issue) acquireCommand(wait time.Duration, again bool) (cmd *command.Acquire, err error) {
 	cmd = &command.Acquire{Grant: i.grant, Limit: uint32(i.plan.Exclusive.Limit), Wait: int64(wait), Again: again}
 	if i.plan.Target {
-		cmd.ExternalName, cmd.Deadline = i.externalName(""), int64(i.l.intentDeadline)
-		cmd.Internal, err = i.l.sealInternal(i.id, i.plan.Internal)
+		cmd.ExternalName, cmd.Deadline = i.externalName(""), int64(i.lessor.intentDeadline)
+		cmd.Internal, err = i.lessor.sealInternal(i.id, i.plan.Internal)
 	}
 	return cmd, err
 }
@@ -143,7 +143,7 @@ func (i *issue) awaitGrant(ctx context.Context, wait time.Duration) (got *acquir
 	ctx, cancel := context.WithTimeout(ctx, wait+waitGrace)
 	defer cancel()
 	for waits := true; waits && err == nil; {
-		changed, stop := i.l.replica.State.WatchLease(i.id)
+		changed, stop := i.lessor.replica.State.WatchLease(i.id)
 		if got, waits = i.grantOf(i.id); waits {
 			select {
 			case <-changed:
@@ -158,8 +158,8 @@ func (i *issue) awaitGrant(ctx context.Context, wait time.Duration) (got *acquir
 
 // grantOf returns the valid lease that a waiter was granted, or nil, and whether it is still in the queue.
 func (i *issue) grantOf(id string) (got *acquired, waits bool) {
-	now := i.l.replica.Now()
-	i.l.replica.Read(func(v *fsm.View) {
+	now := i.lessor.replica.Now()
+	i.lessor.replica.Read(func(v *fsm.View) {
 		if waits = v.Waits(id); waits {
 			return
 		}
@@ -181,8 +181,8 @@ func (i *issue) grantOf(id string) (got *acquired, waits bool) {
 func (i *issue) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitGrace)
 	defer cancel()
-	if _, err := i.l.replica.Propose(ctx, &command.Leave{Id: i.grant.Id, Idempotency: i.grant.Idempotency}); err != nil {
-		i.l.log.Debug("a waiter that has left stays in the queue", "path", i.grant.Path, "err", err)
+	if _, err := i.lessor.replica.Propose(ctx, &command.Leave{Id: i.grant.Id, Idempotency: i.grant.Idempotency}); err != nil {
+		i.lessor.log.Debug("a waiter that has left stays in the queue", "path", i.grant.Path, "err", err)
 	}
 }
 

@@ -62,14 +62,14 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 func (b *Batch) Renew(
 	ctx context.Context, ns, id string, increment time.Duration, then func(*lease.Lease, []string, error),
 ) (bool, error) {
-	found, err := b.l.renewable(ns, id)
+	found, err := b.l.findRenewable(ns, id)
 	if err != nil {
 		return true, err
 	}
 	if found.lease.Kind == lease.Target {
 		return false, nil
 	}
-	b.add(ctx, renewal(ns, id, increment), b.l.metrics.renew, func(res fsm.Result) {
+	b.add(ctx, renewCommand(ns, id, increment), b.l.metrics.renew, func(res fsm.Result) {
 		if res.Err != nil {
 			then(nil, nil, res.Err)
 			return
@@ -85,7 +85,7 @@ func (b *Batch) Revoke(ctx context.Context, caller, ns, id string, then func(job
 		then(0, nil)
 		return
 	}
-	b.add(ctx, b.l.revocationOf(caller, ns, id), b.l.metrics.revoke, func(res fsm.Result) {
+	b.add(ctx, b.l.revokeCommand(caller, ns, id), b.l.metrics.revoke, func(res fsm.Result) {
 		if res.Err != nil || res.Count == 0 {
 			then(0, res.Failure())
 			return

@@ -1,4 +1,4 @@
-package lessor // decide is private, and some of its cases need a race to be reached from outside
+package lessor // the decisions are private, and some of their cases need a race to be reached from outside
 
 import (
 	"errors"
@@ -11,33 +11,46 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// fact changes the observation that each case starts from: a repeat with a key has locked an active lease that nobody else works on.
-type fact func(*observation)
+// scenario is what a request has observed, and whether it holds the lease's lock yet.
+type scenario struct {
+	lockedObservation
+	locked bool
+}
 
-func unlocked(o *observation)     { o.locked = false }
-func noLease(o *observation)      { o.lease = nil }
-func noTarget(o *observation)     { o.lease.Kind = lease.Plain }
-func intent(o *observation)       { o.status = lease.Pending }
-func revoked(o *observation)      { o.status = lease.Revoking }
-func renewed(o *observation)      { o.lease.Generation = 1 }
-func askedEarlier(o *observation) { o.earlier.LeaseID = "db/1" }
-func gotEarlier(o *observation)   { o.earlier.LeaseID, o.earlier.Granted = "db/1", true }
-func doneEarlier(o *observation)  { o.earlier.Done = new(fsm.Result) }
-func noKey(o *observation)        { o.keyed = false }
-func numbered(o *observation)     { o.numbered = true }
-func superseded(o *observation)   { o.numbered, o.superseded = true, true }
-func restored(o *observation)     { o.restored = true }
-func creating(o *observation)     { o.creating = true }
-func targetFenced(o *observation) { o.targetFenced = true }
-func noItem(o *observation)       { o.hasItem = false }
-func olderLevel(o *observation)   { o.level = feature.FinishedCalls - 1 }
+func (s scenario) decide() (action, error) {
+	if s.locked {
+		return decideTakeover(s.lockedObservation)
+	}
+	return decideOnArrival(s.observation)
+}
+
+// fact changes the scenario that each case starts from: a repeat with a key has locked an active lease that nobody else works on.
+type fact func(*scenario)
+
+func unlocked(o *scenario)     { o.locked = false }
+func noLease(o *scenario)      { o.lease = nil }
+func noTarget(o *scenario)     { o.lease.Kind = lease.Plain }
+func intent(o *scenario)       { o.status = lease.Pending }
+func revoked(o *scenario)      { o.status = lease.Revoking }
+func renewed(o *scenario)      { o.lease.Generation = 1 }
+func askedEarlier(o *scenario) { o.earlier.LeaseID = "db/1" }
+func gotEarlier(o *scenario)   { o.earlier.LeaseID, o.earlier.Granted = "db/1", true }
+func doneEarlier(o *scenario)  { o.earlier.Done = new(fsm.Result) }
+func noKey(o *scenario)        { o.keyed = false }
+func numbered(o *scenario)     { o.numbered = true }
+func superseded(o *scenario)   { o.numbered, o.superseded = true, true }
+func restored(o *scenario)     { o.restored = true }
+func creating(o *scenario)     { o.creating = true }
+func targetFenced(o *scenario) { o.targetFenced = true }
+func noItem(o *scenario)       { o.hasItem = false }
+func olderLevel(o *scenario)   { o.level = feature.FinishedCalls - 1 }
 
 func timeLeft(d time.Duration) fact {
-	return func(o *observation) { o.lease.ExpireTime = o.now.Add(d) }
+	return func(o *scenario) { o.lease.ExpireTime = o.now.Add(d) }
 }
-func leaseFence(f lease.Fence) fact { return func(o *observation) { o.lease.Fence = f } }
-func ownFence(f lease.Fence) fact   { return func(o *observation) { o.earlier.Fence = f } }
-func arrivedAt(seq uint64) fact     { return func(o *observation) { o.earlier.ArrivalSeq = seq } }
+func leaseFence(f lease.Fence) fact { return func(o *scenario) { o.lease.Fence = f } }
+func ownFence(f lease.Fence) fact   { return func(o *scenario) { o.earlier.Fence = f } }
+func arrivedAt(seq uint64) fact     { return func(o *scenario) { o.earlier.ArrivalSeq = seq } }
 
 func TestDecide(t *testing.T) {
 	whyEnded := errors.New("the state's reason")
@@ -88,15 +101,15 @@ func TestDecide(t *testing.T) {
 		{"a continued call is told of no key", []fact{gotEarlier, noItem}, refuse, errSecretLost},
 	} {
 		now := lease.Time(1)
-		o := observation{
-			lease:  &lease.Lease{ID: "db/1", Source: &lease.Source{Kind: lease.Target}, Seq: 10, Fence: 10, ExpireTime: now.Add(time.Hour)},
-			status: lease.Active, now: now, locked: true, level: feature.Current, createTimeout: 30 * time.Second,
-			keyed: true, hasItem: true, whyEnded: whyEnded,
-		}
+		le := &lease.Lease{ID: "db/1", Source: &lease.Source{Kind: lease.Target}, Seq: 10, Fence: 10, ExpireTime: now.Add(time.Hour)}
+		o := scenario{locked: true, lockedObservation: lockedObservation{
+			observation: observation{lease: le, status: lease.Active, now: now},
+			level:       feature.Current, createTimeout: 30 * time.Second, keyed: true, hasItem: true, whyEnded: whyEnded,
+		}}
 		for _, set := range c.facts {
 			set(&o)
 		}
-		got, err := decide(o)
+		got, err := o.decide()
 		if got != c.want || (err == nil) != (c.err == nil) || (err != nil && !strings.Contains(err.Error(), c.err.Error())) {
 			t.Errorf("%s: got action %d, %v; want %d, %v", c.name, got, err, c.want, c.err)
 		}

@@ -1,4 +1,5 @@
-// Package lessor carries out requests for leases. Each operation has a file: issue, renew, revoke, lookup, list, tidy.
+// Package lessor carries out requests for leases. Each operation has a file: issue, renew, revoke, lookup, list, tidy. An issuance
+// with a target goes on in create.go, and in rollback.go if it fails.
 //
 // A Lessor makes few decisions. It determines everything that is not deterministic (random IDs, sealed blobs, a backend's
 // response), puts it into a command, proposes that and returns the result. The rules are in the state machine, where the
@@ -12,7 +13,7 @@
 // can complete it. A target's own expiry is extended before a renewal is proposed and shortened only after it, so that it
 // is never earlier than the lease's.
 //
-// The request that may create a lease's credential is its creator. One that comes again can take that role over: see decide.
+// The request that may create a lease's credential is its creator. One that comes again can take that role over: see decide.go.
 //
 // Errors are *lease.Error. Unavailable guarantees that nothing happened; Uncertain means that it may have.
 //

@@ -1,9 +1,7 @@
 package lessor
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -29,236 +27,253 @@ type Issued struct {
 
 // Issue creates a lease. If the backend has an external target, it returns after the credential was created and the lease
 // is active. If either step fails, the credential is destroyed like that of a revoked lease.
-func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) {
-	measured := l.replica.Measure(l.metrics.register)
-	seen := l.observe(r.Earlier, r.Earlier.LeaseID, nil)
-	next, err := decide(seen)
+func (l *Lessor) Issue(ctx context.Context, req engines.Request) (*Issued, error) {
+	recordDuration := l.replica.Measure(l.metrics.register)
+
+	// After a failover, an earlier attempt of this call may have done some or all of the work.
+	seen := l.observeOnArrival(req.Earlier)
+	next, err := decideOnArrival(seen)
 	if err != nil {
 		return nil, err
 	}
-	if next == respondAgain && r.Earlier.Done.Lease.MountID != r.Mount.ID {
-		return nil, errEndedMeanwhile
+	if next == respondAgain {
+		return l.issuedBefore(ctx, req)
 	}
-	i, err := l.planIssue(ctx, r)
-	mayWait := err == nil && i.plan.Exclusive != nil && next == askForLease
-	if !mayWait && next != respondAgain { // a wait has a metric of its own
-		defer measured()
-	}
-	switch {
-	case err != nil:
+
+	i, err := l.planIssue(ctx, req)
+	if err != nil {
+		recordDuration()
 		return nil, err
-	case next == respondAgain:
-		return i.issuedAtOnce(*r.Earlier.Done, l.quotas.Warnings(*r.Earlier.Done)), nil
-	case i.plan.Target && mayWait:
-		return i.reserveInTurn(ctx)
-	case i.plan.Target && next == lockLease:
-		return i.continueOwn(ctx, seen.lease)
-	case i.plan.Target:
-		return i.reserve(ctx)
-	case mayWait:
+	}
+
+	// A request for a lock, or for a role with max_holders, may wait for a free slot. Such waits have a metric of their own.
+	if i.plan.Exclusive != nil && next == askForLease {
+		if i.plan.Target {
+			return i.reserveInTurn(ctx)
+		}
 		return i.takeLock(ctx)
 	}
-	res, warnings, err := l.quotas.Propose(ctx, &command.Issue{Grant: i.grant}, i.quotaRequest())
+
+	defer recordDuration()
+	switch {
+	case !i.plan.Target:
+		return i.issueAtOnce(ctx)
+	case next == lockLease:
+		return i.continueOwn(ctx, seen.lease)
+	default:
+		return i.reserve(ctx)
+	}
+}
+
+// issuedBefore returns the response to a request whose lease an earlier attempt has committed.
+func (l *Lessor) issuedBefore(ctx context.Context, req engines.Request) (*Issued, error) {
+	done := req.Earlier.Done
+
+	// If the path leads to another mount by now, the lease has ended with its own mount.
+	if done.Lease.MountID != req.Mount.ID {
+		return nil, errEndedMeanwhile
+	}
+
+	// The data of the response is not in the log, so the backend has to plan it again.
+	i, err := l.planIssue(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return i.issuedAtOnce(res, warnings), nil
+	return i.issuedAtOnce(*done, l.quotas.Warnings(*done)), nil
 }
 
 // issue is one attempt at a request for a lease that the backend has accepted.
 type issue struct {
-	l      *Lessor
-	r      engines.Request
-	req    *backend.Request // r as the backend sees it
-	plan   *backend.Plan    // replaced only by planAgain, with all other fields
-	grant  *command.Grant   // plan as the log sees it
-	target backend.Target   // never nil if the plan has a target
-	id     string           // of the planned lease, or of the one that repeat took over. Invariant: locked during calls to the target
-	fence  lease.Fence      // that the log gave this creator; 0 until it is one. Complete and Abandon count only with the latest
-	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
-	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
+	lessor     *Lessor
+	req        engines.Request
+	backendReq *backend.Request // req as the backend sees it
+	plan       *backend.Plan    // only planAgain replaces it, together with all other fields
+	grant      *command.Grant   // plan as the log sees it
+	target     backend.Target   // never nil if the plan has a target
+
+	// id is the ID of the planned lease, or of the existing lease that repeat has taken over. Invariant: the lock of this ID is held
+	// during calls to the target.
+	id string
+
+	// fence is the fencing index that the log gave this attempt when it became the lease's creator, and 0 before that. The log accepts
+	// Complete and Abandon only with the index of the latest creator.
+	fence lease.Fence
+
+	// nothingCreated is set if the target was not reached, so that the rollback does not try to destroy anything. That might never
+	// succeed: the mount's settings may be wrong, and they cannot be corrected while a lease needs them.
 	nothingCreated bool
 }
 
-// planIssue asks the backend for its plan. It puts nothing into the log.
-func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*issue, error) {
-	b, err := l.router.Backend(r.Mount, r.Path)
+// planIssue asks the backend for its plan, and draws the lease's ID. It puts nothing into the log.
+func (l *Lessor) planIssue(ctx context.Context, req engines.Request) (*issue, error) {
+	engine, err := l.router.Backend(req.Mount, req.Path)
 	if err != nil {
 		return nil, err
 	}
-	i := &issue{l: l, r: r, req: l.router.BackendRequest(r)}
-	if i.plan, err = b.Prepare(ctx, i.req); err != nil {
+
+	backendReq := l.router.BackendRequest(req)
+	plan, err := engine.Prepare(ctx, backendReq)
+	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
-	if i.target, _ = l.backends.Target(r.Mount.Type); i.plan.Target && i.target == nil {
-		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
+
+	target, _ := l.backends.Target(req.Mount.Type)
+	if plan.Target && target == nil {
+		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", req.Mount.Type)
 	}
+
 	random, err := l.replica.RandomText(lease.RandomLen)
 	if err != nil {
 		return nil, err
 	}
-	i.grant, err = l.grant(r, i.plan, random)
-	i.id = i.grant.GetId()
-	return i, err
+	grant, err := l.newGrant(req, plan, random)
+	if err != nil {
+		return nil, err
+	}
+
+	return &issue{lessor: l, req: req, backendReq: backendReq, plan: plan, grant: grant, target: target, id: grant.Id}, nil
 }
 
-// externalName returns a name for the credential at the target, with the lease's random part. A tag follows the cluster's mark.
+// newGrant converts a plan to the form that is put into a command. random becomes the random part of the lease's ID.
+func (l *Lessor) newGrant(req engines.Request, plan *backend.Plan, random string) (*command.Grant, error) {
+	path := req.Mount.Path + plan.Path
+	id := lease.NewID(path, random, req.Mount.Namespace)
+	err := lease.CheckPath(id)
+	if err != nil {
+		return nil, lease.Errorf(lease.Invalid, "this path cannot be used in a lease ID: %v", err)
+	}
+
+	grant := &command.Grant{
+		Id:         id,
+		Namespace:  req.Mount.Namespace,
+		MountId:    req.Mount.ID,
+		Path:       path,
+		Role:       plan.Role,
+		Owner:      req.Token.Hash,
+		Ttl:        int64(plan.TTL),
+		DefaultTtl: int64(plan.DefaultTTL),
+		MaxTtl:     int64(plan.MaxTTL),
+		Renewable:  plan.Renewable,
+		Labels:     plan.Labels,
+		Address:    l.replica.ClientAddress(req.ClientAddr),
+	}
+	if plan.Connection != "" && l.replica.FeatureLevel() >= feature.Connections {
+		grant.Connection = plan.Connection
+	}
+
+	if len(plan.Keep) > 0 {
+		grant.Data, err = l.barrier.Seal(seal.LeasePath(id, seal.LeaseData), plan.Keep)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	if req.IdempotencyKey != "" {
+		grant.Idempotency, err = l.idempotency(req, plan)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return grant, nil
+}
+
+// issueAtOnce issues a lease without a target. Nothing is created outside the state, so one command is enough.
+func (i *issue) issueAtOnce(ctx context.Context) (*Issued, error) {
+	res, quotaWarnings, err := i.lessor.quotas.Propose(ctx, &command.Issue{Grant: i.grant}, i.quotaRequest())
+	if err != nil {
+		return nil, err
+	}
+	return i.issuedAtOnce(res, quotaWarnings), nil
+}
+
+// reserve issues a lease with a target: it proposes an intent, and then has the credential created.
+func (i *issue) reserve(ctx context.Context) (*Issued, error) {
+	// The lease is locked before it exists, so that a repeated request that finds it waits for this one.
+	unlock, err := i.lessor.locks.Lock(ctx, i.req.Mount.ID, i.id)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+
+	internal, err := i.lessor.sealInternal(i.id, i.plan.Internal)
+	if err != nil {
+		return nil, err
+	}
+
+	cmd := &command.Reserve{
+		Grant:        i.grant,
+		ExternalName: i.externalName(""),
+		Internal:     internal,
+		Deadline:     int64(i.lessor.intentDeadline),
+	}
+	res, quotaWarnings, err := i.lessor.quotas.Propose(ctx, cmd, i.quotaRequest())
+	if err != nil {
+		// The intent may be in the log although this request will not carry it out.
+		if lease.CodeOf(err) == lease.Uncertain {
+			i.revokeUnlessKeyed(ctx)
+		}
+		return nil, err
+	}
+
+	// If the state knows the Idempotency-Key, it has returned that key's lease in place of a new intent.
+	if res.Repeated {
+		return i.repeat(ctx, res.Lease)
+	}
+	return i.create(ctx, res.Lease, quotaWarnings)
+}
+
+// externalName returns a name for the credential at the target. It contains the cluster's mark, then tag, which may be empty, and the
+// random part of the lease's ID.
 func (i *issue) externalName(tag string) string {
-	mark, random := backend.Mark(i.req.Cluster)+tag, lease.RandomPart(i.id)
+	mark := backend.Mark(i.backendReq.Cluster) + tag
+	random := lease.RandomPart(i.id)
+
 	if i.plan.ExternalName == nil {
 		return backend.DefaultName(mark, random)
 	}
 	return i.plan.ExternalName(mark, random)
 }
 
-// issuedAtOnce returns the response to a request without a target, once its command is applied. The warnings are those of the quotas.
-func (i *issue) issuedAtOnce(res fsm.Result, warnings []string) *Issued {
-	now := res.Lease.IssueTime
-	if res.Repeated {
-		now = res.Now
-	}
-	return i.issued(res.Lease, i.plan.ResponseData, now, res.Cap.Warnings(), warnings)
-}
-
-// grant converts a plan to the form that is put into a command.
-func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (g *command.Grant, err error) {
-	path := r.Mount.Path + plan.Path
-	id := lease.NewID(path, random, r.Mount.Namespace)
-	if err := lease.CheckPath(id); err != nil {
-		return nil, lease.Errorf(lease.Invalid, "this path cannot be used in a lease ID: %v", err)
-	}
-	g = &command.Grant{
-		Id: id, Namespace: r.Mount.Namespace, MountId: r.Mount.ID, Path: path, Role: plan.Role, Owner: r.Token.Hash,
-		Ttl: int64(plan.TTL), DefaultTtl: int64(plan.DefaultTTL), MaxTtl: int64(plan.MaxTTL),
-		Renewable: plan.Renewable, Labels: plan.Labels, Address: l.replica.ClientAddress(r.ClientAddr),
-	}
-	if plan.Connection != "" && l.replica.FeatureLevel() >= feature.Connections {
-		g.Connection = plan.Connection
-	}
-	if len(plan.Keep) > 0 {
-		if g.Data, err = l.barrier.Seal(seal.LeasePath(id, seal.LeaseData), plan.Keep); err != nil {
-			return nil, err
-		}
-	}
-	if r.IdempotencyKey != "" {
-		g.Idempotency, err = l.idempotency(r, plan)
-	}
-	return g, err
-}
-
 // quotaRequest describes the planned lease for the quotas.
 func (i *issue) quotaRequest() quotas.LeaseRequest {
-	g := i.grant
-	source := &lease.Source{Namespace: g.Namespace, MountID: g.MountId, Role: g.Role}
-	planned := (&lease.Lease{ID: g.Id, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: g.Path})
-	return quotas.LeaseRequest{Lease: planned, Owner: i.r.Token, Caller: i.r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
+	grant := i.grant
+	source := &lease.Source{Namespace: grant.Namespace, MountID: grant.MountId, Role: grant.Role}
+	planned := &lease.Lease{ID: grant.Id, Source: source, Request: new(lease.Request)}
+
+	return quotas.LeaseRequest{
+		Lease:  planned.With(lease.Details{Path: grant.Path}),
+		Owner:  i.req.Token,
+		Caller: i.req.Token,
+		Exempt: &grant.QuotaExempt,
+		Keyed:  grant.Idempotency != nil,
+	}
 }
 
-// issued returns the response at now, for the first request or for a repeated one with the same idempotency key.
-func (i *issue) issued(le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
-	all := slices.Concat(i.plan.Warnings, slices.Concat(warnings...), i.l.replica.TokenWarnings(le, now))
-	return &Issued{Lease: le, Mount: i.r.Mount, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now, Warnings: all}
+// issuedAtOnce returns the response to a request without a target, once its command is applied.
+func (i *issue) issuedAtOnce(res fsm.Result, quotaWarnings []string) *Issued {
+	// A repeat gets a lease that is older, and must be told only the time that is left.
+	from := res.Lease.IssueTime
+	if res.Repeated {
+		from = res.Now
+	}
+	return i.issued(res.Lease, i.plan.ResponseData, from, res.Cap.Warnings(), quotaWarnings)
 }
 
-// reserve proposes an intent and carries it out. It locks the lease first, so that a repeated request waits for this one.
-func (i *issue) reserve(ctx context.Context) (*Issued, error) {
-	unlock, err := i.l.locks.Lock(ctx, i.r.Mount.ID, i.id)
-	if err != nil {
-		return nil, err
+// issued returns the response for a lease, with the TTL that it has left at from. It serves first requests and repeated ones alike.
+func (i *issue) issued(le *lease.Lease, data map[string]any, from lease.Time, warnings ...[]string) *Issued {
+	allWarnings := slices.Concat(i.plan.Warnings, slices.Concat(warnings...), i.lessor.replica.TokenWarnings(le, from))
+
+	return &Issued{
+		Lease:    le,
+		Mount:    i.req.Mount,
+		Data:     data,
+		Duration: le.Remaining(from).Round(time.Second),
+		From:     from,
+		Warnings: allWarnings,
 	}
-	defer unlock()
-	blob, err := i.l.sealInternal(i.id, i.plan.Internal)
-	if err != nil {
-		return nil, err
-	}
-	res, warnings, err := i.l.quotas.Propose(ctx, &command.Reserve{
-		Grant: i.grant, ExternalName: i.externalName(""), Internal: blob, Deadline: int64(i.l.intentDeadline),
-	}, i.quotaRequest())
-	switch {
-	case err != nil:
-		if lease.CodeOf(err) == lease.Uncertain {
-			i.revokeUnlessKeyed(ctx)
-		}
-		return nil, err
-	case res.Repeated:
-		return i.repeat(ctx, res.Lease)
-	}
-	return i.create(ctx, res.Lease, warnings)
 }
 
-// create carries out a committed intent. If a step fails, it rolls back everything that may have been created.
-func (i *issue) create(ctx context.Context, intent *lease.Lease, warnings []string) (*Issued, error) {
-	i.fence = intent.Fence
-	asked := i.l.replica.Now()
-	if intent.Remaining(asked) < i.l.createTimeout { // this node was suspended: a credential created now might outlive the intent
-		return nil, i.rollBack(ctx, lease.Errorf(lease.Unavailable, "the node was delayed for too long and created nothing: try again"))
-	}
-	var lim lease.Limits
-	i.l.replica.Read(func(v *fsm.View) { lim = limits(v.Mount(intent.MountID), intent.MaxTTL) })
-	ttl, cut, err := lease.Grant(asked, asked, intent.TTL, lim)
-	if err != nil {
-		return nil, i.rollBack(ctx, err)
-	}
-	made, err := i.callCreate(ctx, intent, ttl, false)
-	if errors.Is(err, lease.ErrNotLeader) {
-		return nil, i.activationFailed(ctx, err)
-	}
-	if err != nil {
-		i.nothingCreated = backend.IsNothingCreated(err) && i.l.replica.FeatureLevel() >= feature.NothingCreated
-		return nil, i.rollBack(ctx, lease.UpstreamError(err))
-	}
-	activate, err := i.activation(made, ttl, asked)
-	if err != nil {
-		return nil, i.rollBack(ctx, err)
-	}
-	res, err := i.l.replica.Propose(ctx, activate)
-	if err != nil {
-		return nil, i.activationFailed(ctx, err)
-	}
-	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has responded
-		return nil, i.endedDuringIssue()
-	}
-	return i.issued(res.Lease, made.Data, res.Lease.IssueTime, made.Warnings, cut.Warnings(), warnings), nil
-}
-
-// activation returns the command that turns the intent into an active lease, with a TTL that the target allows.
-func (i *issue) activation(made *backend.Created, ttl time.Duration, asked lease.Time) (fsm.Command, error) {
-	left := remainingTTL(ttl, made.TTL, asked, i.l.replica.Now())
-	if left <= 0 {
-		return nil, lease.Errorf(lease.Upstream, "the target took so long that nothing is left of the TTL of %s", lease.FormatTTL(ttl))
-	}
-	internal, err := i.l.sealInternal(i.id, made.Internal)
-	if err != nil {
-		return nil, err
-	}
-	if !i.l.supportsIssueFencing() {
-		return &command.Activate{Id: i.id, Internal: internal, Ttl: int64(left)}, nil
-	}
-	return &command.Complete{Id: i.id, Fence: uint64(i.fence), Internal: internal, Ttl: int64(left)}, nil
-}
-
-// callCreate passes the lease's stored data and not that of the plan: a repeat was planned with the role as it is now, which may
-// grant other rights or name another target. living is that of backend.Intent.
-func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Duration, living bool) (*backend.Created, error) {
-	internal, err := i.l.barrier.OpenInternal(le)
-	if err != nil {
-		return nil, backend.NothingCreated(&lease.Error{Code: lease.Internal, Message: "the lease's data cannot be decrypted", Err: err})
-	}
-	var made *backend.Created
-	err = i.l.callTarget(ctx, "create", i.r.Mount, i.l.createTimeout, func(ctx context.Context) (err error) {
-		made, err = i.target.Create(ctx, &backend.Intent{
-			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
-			TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req,
-			Living: living, Repeated: le.Fence != le.FirstFence(),
-		})
-		return err
-	})
-	if err != nil {
-		return made, err
-	}
-	return cmp.Or(made, new(backend.Created)), nil
-}
-
+// sealInternal encrypts the data that a backend stores with a lease for its own use. It returns nil if there is none.
 func (l *Lessor) sealInternal(leaseID string, plaintext []byte) ([]byte, error) {
 	if len(plaintext) == 0 {
 		return nil, nil

@@ -61,25 +61,40 @@ type Lessor struct {
 // New returns a Lessor.
 func New(c Config) *Lessor {
 	return &Lessor{
-		replica: c.Replica, barrier: c.Barrier, router: c.Router, backends: c.Backends, locks: c.Locks, quotas: c.Quotas,
-		wall: c.Wall, log: c.Log, metrics: newMetrics(c.Metrics, c.Replica, c.Backends), intentDeadline: c.IntentDeadline,
-		createTimeout: min(targetTimeout, c.IntentDeadline/2),
-		labelCounts:   make(chan struct{}, maxLabelCounts),
+		replica:        c.Replica,
+		barrier:        c.Barrier,
+		router:         c.Router,
+		backends:       c.Backends,
+		locks:          c.Locks,
+		quotas:         c.Quotas,
+		wall:           c.Wall,
+		log:            c.Log,
+		metrics:        newMetrics(c.Metrics, c.Replica, c.Backends),
+		intentDeadline: c.IntentDeadline,
+		createTimeout:  min(targetTimeout, c.IntentDeadline/2),
+		labelCounts:    make(chan struct{}, maxLabelCounts),
 	}
 }
 
-// callTarget makes a call to the target of a mount. If this node stops leading, that ends the call with lease.ErrNotLeader (S24).
-func (l *Lessor) callTarget(ctx context.Context, name string, m *lease.Mount, limit time.Duration, call func(context.Context) error) error {
+// callTarget makes a call to the target of a mount, and traces it as operation. If this node stops leading, the call ends with
+// lease.ErrNotLeader (guarantee S24).
+func (l *Lessor) callTarget(
+	ctx context.Context, operation string, mount *lease.Mount, timeout time.Duration, call func(context.Context) error,
+) error {
 	leading, stop := l.replica.WhileLeading(ctx)
 	defer stop()
 	if context.Cause(leading) == lease.ErrNotLeader {
 		return lease.ErrNotLeader
 	}
-	ctx, cancel := context.WithTimeout(leading, limit)
+
+	ctx, cancel := context.WithTimeout(leading, timeout)
 	defer cancel()
-	ctx, span := telemetry.BeginBackend(ctx, name, m.Type)
+
+	ctx, span := telemetry.BeginBackend(ctx, operation, mount.Type)
 	err := call(ctx)
 	span.End(err != nil)
+
+	// The backend only saw its context end. The caller needs to know that the reason was the loss of leadership.
 	if err != nil && context.Cause(leading) == lease.ErrNotLeader {
 		return lease.ErrNotLeader
 	}

@@ -26,29 +26,41 @@ func (l *Lessor) Lookup(ns, id string, now lease.Time) (*LookupResult, error) {
 	if hasParentSegment(id) {
 		return nil, lease.Errorf(lease.Invalid, "failed to read lease entry %s: relative paths not supported", id)
 	}
-	var f *LookupResult
+
+	var found *LookupResult
 	l.replica.Read(func(v *fsm.View) {
 		le := v.Lease(id)
 		if le == nil || le.Namespace != ns || le.Status == lease.Pending {
 			return
 		}
-		f = &LookupResult{Lease: le, EffectiveStatus: v.EffectiveStatus(le, now), TTL: le.Remaining(now), Mount: v.Mount(le.MountID),
-			From: v.Requester(le)}
-		if end := v.TokenEnd(le); f.EffectiveStatus == lease.Active && end < le.ExpireTime {
-			f.TokenEnd = end
+
+		found = &LookupResult{
+			Lease:           le,
+			EffectiveStatus: v.EffectiveStatus(le, now),
+			TTL:             le.Remaining(now),
+			Mount:           v.Mount(le.MountID),
+			From:            v.Requester(le),
 		}
-		if n := v.Namespace(ns); n != nil {
-			f.NamespacePath = n.Path
+		if end := v.TokenEnd(le); found.EffectiveStatus == lease.Active && end < le.ExpireTime {
+			found.TokenEnd = end
+		}
+		if namespace := v.Namespace(ns); namespace != nil {
+			found.NamespacePath = namespace.Path
 		}
 	})
-	if f == nil {
+	if found == nil {
 		return nil, lease.ErrInvalidLease
 	}
-	if f.EffectiveStatus != lease.Active {
-		f.TTL = min(f.TTL, 0)
+
+	// A lease that was revoked early has no time left, although its expiry is still ahead.
+	active := found.EffectiveStatus == lease.Active
+	if !active {
+		found.TTL = min(found.TTL, 0)
 	}
-	f.Renewable = f.EffectiveStatus == lease.Active && f.Lease.Renewable && f.Lease.ExpireTime != 0
-	return f, nil
+
+	expires := found.Lease.ExpireTime != 0
+	found.Renewable = active && expires && found.Lease.Renewable
+	return found, nil
 }
 
 // hasParentSegment reports whether a segment of p is "..".

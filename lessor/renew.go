@@ -20,221 +20,305 @@ func (l *Lessor) Renew(
 	ctx context.Context, earlier replica.Progress, ns, id string, increment time.Duration,
 ) (*lease.Lease, []string, error) {
 	defer l.replica.Measure(l.metrics.renew)()
+
 	if earlier.Done != nil {
 		return l.renewedBefore(ctx, earlier, increment)
 	}
-	found, err := l.renewable(ns, id)
+
+	found, err := l.findRenewable(ns, id)
 	if err != nil {
 		return nil, nil, err
 	}
+
+	// Without a target, a renewal is a single command, and the state machine applies the limits.
 	if found.lease.Kind != lease.Target {
-		res, err := l.replica.Propose(ctx, renewal(ns, id, increment))
+		res, err := l.replica.Propose(ctx, renewCommand(ns, id, increment))
 		if err != nil {
 			return nil, nil, err
 		}
 		return res.Lease, found.warnings(res.Lease, res.Cap), nil
 	}
+
 	target, ok := l.backends.Target(found.mount.Type)
 	if !ok {
 		return nil, nil, renewFailure(fmt.Errorf("this node has no backend of type %q", found.mount.Type))
 	}
+
 	unlock, err := l.lockRenewal(ctx, found.lease)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer unlock()
-	return l.renewTarget(ctx, earlier, target, ns, id, increment)
+
+	return l.renewWithTarget(ctx, earlier, target, ns, id, increment)
 }
 
-// lockRenewal lets one renewal of a lease at a time call the target. They are counted apart from calls that create credentials.
-func (l *Lessor) lockRenewal(ctx context.Context, le *lease.Lease) (unlock func(), err error) {
-	return l.locks.Lock(ctx, "renew\x00"+le.MountID, le.ID)
-}
-
-func renewal(ns, id string, increment time.Duration) fsm.Command {
-	return &command.Renew{Id: id, Namespace: ns, Increment: int64(max(increment, 0))}
-}
-
-// toRenew is a lease before its renewal.
-type toRenew struct {
+// renewableLease is a lease before its renewal, with what was read from the state at the same moment.
+type renewableLease struct {
 	lease    *lease.Lease
 	mount    *lease.Mount
 	tokenEnd lease.Time // see fsm.View.TokenEnd
 	level    uint32     // the cluster's feature level
-	seq      uint64     // the newest sequence number, below that of any command that ends the lease
+	seq      uint64     // the newest sequence number; any command that ends the lease has a higher one
 }
 
 // warnings returns the warnings for the lease after its renewal.
-func (r toRenew) warnings(renewed *lease.Lease, cut *lease.Cap) []string {
-	return append(cut.Warnings(), renewed.TokenWarnings(renewed.LastRenewal, r.tokenEnd)...)
+func (r renewableLease) warnings(renewed *lease.Lease, capped *lease.Cap) []string {
+	return append(capped.Warnings(), renewed.TokenWarnings(renewed.LastRenewal, r.tokenEnd)...)
 }
 
 // extensionFence returns the fencing index for extending the lease at its target.
-func (r toRenew) extensionFence() lease.Fence {
-	if r.level < feature.FinishedCalls { // an older leader would go back to this index
+func (r renewableLease) extensionFence() lease.Fence {
+	// An older member that became the leader would go back to the lease's own index, so the target must not see a higher one.
+	if r.level < feature.FinishedCalls {
 		return r.lease.Fence
 	}
 	return r.lease.Fence.ForExtension(r.seq)
 }
 
-// renewable returns the lease if it appears renewable; the state machine makes the final decision. The order of the checks
-// is Vault's.
-func (l *Lessor) renewable(ns, id string) (toRenew, error) {
+// findRenewable returns the lease if it appears renewable. The state machine makes the final decision.
+func (l *Lessor) findRenewable(ns, id string) (renewableLease, error) {
 	now := l.replica.Now()
-	var le *lease.Lease
-	var found toRenew
+	var found renewableLease
 	var status lease.Status
 	l.replica.Read(func(v *fsm.View) {
-		if le = v.Lease(id); le != nil {
-			status, found = v.EffectiveStatus(le, now), toRenew{le, v.Mount(le.MountID), v.TokenEnd(le), v.FeatureLevel(), v.Seq()}
+		le := v.Lease(id)
+		if le == nil {
+			return
 		}
+		status = v.EffectiveStatus(le, now)
+		found = renewableLease{lease: le, mount: v.Mount(le.MountID), tokenEnd: v.TokenEnd(le), level: v.FeatureLevel(), seq: v.Seq()}
 	})
+
+	// The checks are in Vault's order, so that a lease that fails several gets the same error as there.
+	le := found.lease
 	switch {
 	case le == nil || le.Namespace != ns || le.Status == lease.Pending || found.mount == nil:
-		return toRenew{}, lease.ErrLeaseNotFound
+		return renewableLease{}, lease.ErrLeaseNotFound
 	case status == lease.Irrevocable:
-		return toRenew{}, lease.ErrIrrevocable
+		return renewableLease{}, lease.ErrIrrevocable
 	case status != lease.Active:
-		return toRenew{}, lease.ErrLeaseExpired
+		return renewableLease{}, lease.ErrLeaseExpired
 	case le.ExpireTime == 0 || !le.Renewable:
-		return toRenew{}, lease.ErrNotRenewable
+		return renewableLease{}, lease.ErrNotRenewable
 	case le.Kind == lease.OfToken:
-		return toRenew{}, lease.ErrRenewToken
+		return renewableLease{}, lease.ErrRenewToken
 	}
 	return found, nil
 }
 
-// renewTarget renews a lease whose target may enforce its own expiry. The caller holds the lease's lock.
-func (l *Lessor) renewTarget(
-	ctx context.Context, earlier replica.Progress, t backend.Target, ns, id string, increment time.Duration,
+// lockRenewal lets one renewal of a lease at a time call the target. The prefix gives the renewals of a mount their own limit on
+// callers, apart from the calls that create credentials.
+func (l *Lessor) lockRenewal(ctx context.Context, le *lease.Lease) (unlock func(), err error) {
+	return l.locks.Lock(ctx, "renew\x00"+le.MountID, le.ID)
+}
+
+// renewWithTarget renews a lease whose target may enforce its own expiry. The caller holds the lease's lock.
+//
+// The target's expiry must never be earlier than the lease's end, wherever the renewal is interrupted. That fixes the order of the steps:
+//
+//	extending:   call the target  ->  commit           ->  respond
+//	shortening:  commit           ->  call the target  ->  respond
+func (l *Lessor) renewWithTarget(
+	ctx context.Context, earlier replica.Progress, target backend.Target, ns, id string, increment time.Duration,
 ) (*lease.Lease, []string, error) {
-	found, err := l.renewable(ns, id) // again, because waiting for the lock may have taken long
+	// The lease is read again, because the wait for its lock may have been long.
+	found, err := l.findRenewable(ns, id)
 	if err != nil {
 		return nil, nil, err
 	}
-	le, mount := found.lease, found.mount
-	lim, role, err := l.currentLimits(found)
+
+	limits, changedLimits, err := l.currentLimits(found)
 	if err != nil {
 		return nil, nil, renewFailure(err)
 	}
 	now := l.replica.Now()
-	ttl, cut, err := lease.Grant(now, le.IssueTime, increment, lim)
+	ttl, capped, err := lease.Grant(now, found.lease.IssueTime, increment, limits)
 	if err != nil {
 		return nil, nil, lease.AsError(err)
 	}
-	renew := &command.Renew{Id: id, Namespace: ns, Increment: int64(ttl), Limits: role}
-	if ttl < le.Remaining(now) {
-		// The log comes first. If the target then fails, its expiry is later than the lease's end, which is what matters.
-		res, err := l.replica.Propose(ctx, renew)
-		if err != nil {
-			return nil, nil, err
-		}
-		if le, err = l.lowerAtTarget(ctx, earlier, t, mount, res.Lease, renew); err != nil {
-			return nil, nil, err
-		}
-		return le, found.warnings(le, cut), nil
+
+	cmd := &command.Renew{Id: id, Namespace: ns, Increment: int64(ttl), Limits: changedLimits}
+	var renewed *lease.Lease
+	if ttl < found.lease.Remaining(now) {
+		renewed, err = l.shorten(ctx, earlier, target, found.mount, cmd)
+	} else {
+		renewed, err = l.extend(ctx, target, found, cmd, now)
 	}
-	allowed, err := l.callRenew(ctx, t, le, mount, ttl, uint64(le.Generation)+1, found.extensionFence())
-	if err != nil {
-		switch _, ended := l.renewable(ns, id); {
-		case err == lease.ErrNotLeader:
-			return nil, nil, err
-		case ended != nil: // the lease was revoked meanwhile, so the target refused
-			return nil, nil, ended
-		case errors.Is(err, backend.ErrRefused):
-			l.endRenewals(ctx, le)
-			return nil, nil, lease.ErrNotRenewable
-		}
-		return nil, nil, renewFailure(err)
-	}
-	left := remainingTTL(ttl, allowed, now, l.replica.Now())
-	if left <= 0 {
-		return nil, nil, renewFailure(errors.New("the target took longer than the lease would have lasted"))
-	}
-	renew.Increment = int64(left)
-	res, err := l.replica.Propose(ctx, renew)
 	if err != nil {
 		return nil, nil, err
 	}
-	return res.Lease, found.warnings(res.Lease, cut), nil
+	return renewed, found.warnings(renewed, capped), nil
+}
+
+// extend has the target extend the credential by the increment of cmd, which counts from now, and then commits cmd.
+func (l *Lessor) extend(
+	ctx context.Context, target backend.Target, found renewableLease, cmd *command.Renew, now lease.Time,
+) (*lease.Lease, error) {
+	le := found.lease
+	ttl := time.Duration(cmd.Increment)
+
+	targetLimit, err := l.callRenew(ctx, target, le, found.mount, ttl, uint64(le.Generation)+1, found.extensionFence())
+	if err != nil {
+		return nil, l.extensionFailed(ctx, le, err)
+	}
+
+	// The lease gets less if the target was slow, or has granted less.
+	left := remainingTTL(ttl, targetLimit, now, l.replica.Now())
+	if left <= 0 {
+		return nil, renewFailure(errors.New("the target took longer than the lease would have lasted"))
+	}
+	cmd.Increment = int64(left)
+
+	res, err := l.replica.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return res.Lease, nil
+}
+
+// extensionFailed returns the error for the caller after the target has not extended le. A refusal is also recorded in the log.
+func (l *Lessor) extensionFailed(ctx context.Context, le *lease.Lease, callErr error) error {
+	_, stateErr := l.findRenewable(le.Namespace, le.ID)
+
+	switch {
+	case callErr == lease.ErrNotLeader:
+		return callErr
+
+	// The lease was revoked during the call, which explains the target's error.
+	case stateErr != nil:
+		return stateErr
+
+	case errors.Is(callErr, backend.ErrRefused):
+		l.endRenewals(ctx, le)
+		return lease.ErrNotRenewable
+	}
+	return renewFailure(callErr)
+}
+
+// shorten commits cmd, and then tells the target. If the target fails, its expiry stays later than the lease's end, which is safe.
+func (l *Lessor) shorten(
+	ctx context.Context, earlier replica.Progress, target backend.Target, mount *lease.Mount, cmd *command.Renew,
+) (*lease.Lease, error) {
+	res, err := l.replica.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return l.shortenAtTarget(ctx, earlier, target, mount, res.Lease, cmd)
+}
+
+// shortenAtTarget tells the target that le was shortened, and returns the lease as it is afterwards. If the target allows still less
+// time, cmd is proposed with that time.
+func (l *Lessor) shortenAtTarget(
+	ctx context.Context, earlier replica.Progress, target backend.Target, mount *lease.Mount, le *lease.Lease, cmd *command.Renew,
+) (*lease.Lease, error) {
+	calledAt := l.replica.Now()
+	ttl := le.Remaining(calledAt)
+	targetLimit, err := l.callRenew(ctx, target, le, mount, ttl, uint64(le.Generation), le.Fence.ForShortening())
+
+	switch {
+	case errors.Is(err, backend.ErrRefused):
+		return l.endRenewals(ctx, le), nil
+
+	// The next leader continues the call, and tells the target in finishShortening.
+	case err == lease.ErrNotLeader && earlier.Continuable:
+		return nil, err
+
+	// The renewal itself is committed, so it succeeds without the target.
+	case err != nil:
+		l.log.Warn("a target's limit could not be lowered", "mount", mount.Path, "err", lease.ErrorText(err))
+		return le, nil
+	}
+
+	if targetLimit <= 0 {
+		return le, nil
+	}
+	left := remainingTTL(ttl, targetLimit, calledAt, l.replica.Now())
+	if left <= 0 {
+		return le, nil
+	}
+
+	// The target has a shorter limit of its own, which the lease must not outlast.
+	cmd.Increment = int64(left)
+	res, err := l.replica.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return res.Lease, nil
 }
 
 // renewedBefore returns the result of a renewal that an earlier attempt has committed.
 func (l *Lessor) renewedBefore(ctx context.Context, earlier replica.Progress, increment time.Duration) (*lease.Lease, []string, error) {
-	le, cut := earlier.Done.Lease, earlier.Done.Cap
-	if ttl := le.Remaining(le.LastRenewal).Round(time.Second); cut == nil && ttl < increment-targetTimeout {
-		cut = &lease.Cap{Wanted: increment, Limit: ttl} // at a target, the leader applies the limits before the log does
+	le := earlier.Done.Lease
+
+	// For a lease with a target, the former leader applied the limits before it proposed the command, so the result does not say that
+	// the TTL was capped. It must have been if more is missing than a slow target can account for.
+	capped := earlier.Done.Cap
+	granted := le.Remaining(le.LastRenewal).Round(time.Second)
+	if capped == nil && granted < increment-targetTimeout {
+		capped = &lease.Cap{Wanted: increment, Limit: granted}
 	}
+
+	// A shortening reaches the target after its commit, so the former leader may not have got that far.
 	if earlier.Done.Shortened && le.Kind == lease.Target {
 		var err error
-		if le, err = l.finishShortening(ctx, earlier, le); err != nil {
+		le, err = l.finishShortening(ctx, earlier, le)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
-	return le, append(cut.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...), nil
+
+	return le, append(capped.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...), nil
 }
 
-// finishShortening tells the target of a lease that was shortened, unless the lease has ended or was renewed since.
+// finishShortening tells the target of a lease that an earlier attempt has shortened, unless the lease has ended or was renewed since.
 func (l *Lessor) finishShortening(ctx context.Context, earlier replica.Progress, shortened *lease.Lease) (*lease.Lease, error) {
 	unlock, err := l.lockRenewal(ctx, shortened)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	found, ended := l.renewable(shortened.Namespace, shortened.ID)
-	if ended != nil || found.lease.Generation != shortened.Generation {
+
+	found, err := l.findRenewable(shortened.Namespace, shortened.ID)
+	if err != nil || found.lease.Generation != shortened.Generation {
 		return shortened, nil
 	}
 	target, ok := l.backends.Target(found.mount.Type)
 	if !ok {
 		return shortened, nil
 	}
-	return l.lowerAtTarget(ctx, earlier, target, found.mount, found.lease, &command.Renew{Id: shortened.ID, Namespace: shortened.Namespace})
-}
 
-// lowerAtTarget tells the target of a lease that renew has shortened. If the target allows still less, the lease is shortened again.
-func (l *Lessor) lowerAtTarget(
-	ctx context.Context, earlier replica.Progress, t backend.Target, mount *lease.Mount, le *lease.Lease, renew *command.Renew,
-) (*lease.Lease, error) {
-	asked := l.replica.Now()
-	allowed, err := l.callRenew(ctx, t, le, mount, le.Remaining(asked), uint64(le.Generation), le.Fence.ForShortening())
-	switch {
-	case errors.Is(err, backend.ErrRefused):
-		le = l.endRenewals(ctx, le)
-	case err == lease.ErrNotLeader && earlier.Continuable:
-		return nil, err
-	case err != nil:
-		l.log.Warn("a target's limit could not be lowered", "mount", mount.Path, "err", lease.ErrorText(err))
-	case allowed > 0:
-		if left := remainingTTL(le.Remaining(asked), allowed, asked, l.replica.Now()); left > 0 {
-			renew.Increment = int64(left)
-			res, err := l.replica.Propose(ctx, renew)
-			if err != nil {
-				return nil, err
-			}
-			le = res.Lease
-		}
-	}
-	return le, nil
+	cmd := &command.Renew{Id: shortened.ID, Namespace: shortened.Namespace}
+	return l.shortenAtTarget(ctx, earlier, target, found.mount, found.lease, cmd)
 }
 
 // callRenew asks the target to set the expiry of le's credential to ttl from now. generation is that of the lease once it is renewed.
+// It returns the target's own shorter limit, zero for none.
 func (l *Lessor) callRenew(
-	ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration, generation uint64, fence lease.Fence,
-) (granted time.Duration, err error) {
+	ctx context.Context, target backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration,
+	generation uint64, fence lease.Fence,
+) (targetLimit time.Duration, err error) {
 	internal, err := l.barrier.OpenInternal(le)
 	if err != nil {
 		return 0, err
 	}
+
 	err = l.callTarget(ctx, "renew", mount, targetTimeout, func(ctx context.Context) (err error) {
-		granted, err = t.Renew(ctx, &backend.Renewal{
-			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: mount,
-			Generation: generation, Fence: fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
-			Internal: internal, Store: l.barrier.Store(le.MountID),
+		targetLimit, err = target.Renew(ctx, &backend.Renewal{
+			LeaseID:      le.ID,
+			ExternalName: le.ExternalName(),
+			Role:         le.Role,
+			Mount:        mount,
+			Generation:   generation,
+			Fence:        fence,
+			TTL:          ttl,
+			ExpireTime:   l.targetExpiry(ttl),
+			Internal:     internal,
+			Store:        l.barrier.Store(le.MountID),
 		})
 		return err
 	})
-	return granted, err
+	return targetLimit, err
 }
 
 // endRenewals records that the target refused the renewal: the lease stays valid until its end but is no longer renewable.
@@ -248,6 +332,12 @@ func (l *Lessor) endRenewals(ctx context.Context, le *lease.Lease) *lease.Lease 
 	return res.Lease
 }
 
+// renewCommand returns the command that renews a lease without a target.
+func renewCommand(ns, id string, increment time.Duration) fsm.Command {
+	return &command.Renew{Id: id, Namespace: ns, Increment: int64(max(increment, 0))}
+}
+
+// renewFailure returns the error for a renewal that the backend has failed, in Vault's words.
 func renewFailure(err error) error {
 	return &lease.Error{Code: lease.Invalid, ErrorCode: lease.CodeRenewalFailed, Err: err,
 		Message: "failed to renew entry: resp: (*logical.Response)(nil) err: " + lease.ErrorText(err)}

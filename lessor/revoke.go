@@ -17,68 +17,98 @@ type Revoked struct {
 	Leases int    // number of leases that it covers, including those that had ended before but are not gone
 }
 
-// Revoke is RevokeLease without a caller and the number of leases.
+// Revoke is a short form of RevokeLease, for a call that has no earlier attempts and no caller's token.
 func (l *Lessor) Revoke(ctx context.Context, ns, id string, sync bool) (jobID uint64, err error) {
-	r, err := l.RevokeLease(ctx, replica.Progress{}, "", ns, id, sync)
-	return r.Job, err
+	revoked, err := l.RevokeLease(ctx, replica.Progress{}, "", ns, id, sync)
+	return revoked.Job, err
 }
 
-// RevokeLease revokes one lease; an unknown one is not an error. It returns when the lease is unusable. If it is a token's, the
-// job revokes what depends on the token. With sync it returns when the lease is gone, or with Vault's error text if an
-// attempt to destroy the credential fails; even then the revocation is retried. caller is the hash of the asking token: if it
-// took a lock, this is the release.
-func (l *Lessor) RevokeLease(ctx context.Context, earlier replica.Progress, caller, ns, id string, sync bool) (r Revoked, err error) {
+// RevokeLease revokes one lease, and returns when the lease is unusable. An unknown lease is not an error. For the lease of a token,
+// the job in the result revokes what depends on that token.
+//
+// With sync it returns only when the lease is gone, or with Vault's error text when an attempt to destroy the credential fails. Even
+// then the revocation is retried.
+//
+// caller is the hash of the requesting token. If that token took the lock that the lease holds, the revocation counts as its release.
+func (l *Lessor) RevokeLease(ctx context.Context, earlier replica.Progress, caller, ns, id string, sync bool) (Revoked, error) {
 	defer l.replica.Measure(l.metrics.revoke)()
+
+	// No lease can have a malformed ID, so this is an unknown lease.
 	if lease.CheckPath(id) != nil {
-		return r, nil // a lease ID cannot look like this
+		return Revoked{}, nil
 	}
-	failures := 0
-	l.replica.Read(func(v *fsm.View) {
-		if le := v.Lease(id); le != nil && le.Ending != nil && le.Namespace == ns {
-			failures, r.Leases = le.Ending.Attempts, 1
-			if done := earlier.Done; done != nil && le.Ending.Since >= done.Now { // all its failures are news to this call
-				failures = 0
-			}
-		}
-	})
-	res, err := l.replica.ProposeLast(ctx, earlier, l.revocationOf(caller, ns, id))
-	switch {
-	case err != nil:
+
+	alreadyEnding, oldFailures := l.endingBefore(earlier, ns, id)
+	res, err := l.replica.ProposeLast(ctx, earlier, l.revokeCommand(caller, ns, id))
+	if err != nil {
 		return Revoked{}, err
-	case res.Count == 0:
-		return r, nil
 	}
-	r = Revoked{Job: l.jobOf(res, id), Leases: 1}
+
+	// The command may have found nothing to revoke. A lease that had ended before and is not gone yet still counts.
+	if res.Count == 0 {
+		if alreadyEnding {
+			return Revoked{Leases: 1}, nil
+		}
+		return Revoked{}, nil
+	}
+
+	revoked := Revoked{Job: l.jobOf(res, id), Leases: 1}
 	switch {
 	case !sync:
-		return r, nil
-	case r.Job != 0:
-		return r, revocation.WaitForJob(ctx, l.replica, r.Job)
+		return revoked, nil
+	case revoked.Job != 0:
+		return revoked, revocation.WaitForJob(ctx, l.replica, revoked.Job)
+	default:
+		return revoked, revocation.WaitForLease(ctx, l.replica, id, oldFailures)
 	}
-	return r, revocation.WaitForLease(ctx, l.replica, id, failures)
 }
 
-func (l *Lessor) revocationOf(caller, ns, id string) fsm.Command {
-	cmd := &command.Revoke{Ids: []string{id}, Namespace: ns, Cause: string(lease.CauseRevoked)}
+// endingBefore reports whether a lease has ended already and is not gone yet, and how often its destruction had failed before this
+// call. A call with sync reports only later failures.
+func (l *Lessor) endingBefore(earlier replica.Progress, ns, id string) (ending bool, failures int) {
 	l.replica.Read(func(v *fsm.View) {
-		if v.LockSlot(id) != nil { // then all members know the field
+		le := v.Lease(id)
+		if le == nil || le.Ending == nil || le.Namespace != ns {
+			return
+		}
+		ending = true
+
+		// If an earlier attempt of this call has ended the lease, none of the failures is older than the call.
+		endedByThisCall := earlier.Done != nil && le.Ending.Since >= earlier.Done.Now
+		if !endedByThisCall {
+			failures = le.Ending.Attempts
+		}
+	})
+	return ending, failures
+}
+
+// revokeCommand returns the command that revokes one lease.
+func (l *Lessor) revokeCommand(caller, ns, id string) fsm.Command {
+	cmd := &command.Revoke{Ids: []string{id}, Namespace: ns, Cause: string(lease.CauseRevoked)}
+
+	// The caller matters only for a lock. Older members do not know the field, but a lock exists only if all members do.
+	l.replica.Read(func(v *fsm.View) {
+		if v.LockSlot(id) != nil {
 			cmd.Caller = caller
 		}
 	})
 	return cmd
 }
 
-// jobOf returns the job that a revocation has opened, or the job already in progress for a revoked token.
+// jobOf returns the job that a revocation has opened, or the job already in progress for a revoked token. It returns 0 for neither.
 func (l *Lessor) jobOf(res fsm.Result, id string) uint64 {
 	if res.Job != nil {
 		return res.Job.ID
 	}
+
 	var job uint64
 	l.replica.Read(func(v *fsm.View) {
-		if le := v.Lease(id); le != nil && le.Kind == lease.OfToken {
-			if t := v.Token(le.Owner); t != nil {
-				job = t.RevokedBy
-			}
+		le := v.Lease(id)
+		if le == nil || le.Kind != lease.OfToken {
+			return
+		}
+		if token := v.Token(le.Owner); token != nil {
+			job = token.RevokedBy
 		}
 	})
 	return job
@@ -91,36 +121,51 @@ type FoundOptions struct {
 	Earlier replica.Progress
 }
 
-// RevokeFound revokes all leases that meet criteria with one log entry, as RevokePrefix does for a prefix. display describes the
-// criteria to users.
-func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display string, o FoundOptions) (jobID uint64, err error) {
-	if k == (Criteria{}) {
+// RevokeFound revokes all leases that a search finds with one log entry, as RevokePrefix does for a prefix. display describes the
+// search to users.
+func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, display string, o FoundOptions) (jobID uint64, err error) {
+	if search == (Criteria{}) {
 		return 0, lease.Errorf(lease.Invalid,
 			"no criteria are given, and a search without any finds everything: name a prefix, a mount, a role, "+
 				"an accessor, a display_name, an auth method, an address or a label")
 	}
+
 	var criteria lease.Criteria
-	var accessor string
-	l.replica.Read(func(v *fsm.View) { criteria, accessor, err = l.resolve(v, ns, k) })
-	switch {
-	case o.Earlier.Done != nil: // what the criteria name may have ended with it
-	case err != nil:
-		return 0, err
-	case accessor != "":
-		return 0, lease.Errorf(lease.Invalid, "accessor: no token has the accessor %q: its leases ended with it", lease.Printable(accessor))
+	var unknownAccessor string
+	l.replica.Read(func(v *fsm.View) { criteria, unknownAccessor, err = l.resolve(v, ns, search) })
+
+	// If an earlier attempt has committed the revocation, what the criteria name may have ended through it. That is no error.
+	if o.Earlier.Done == nil {
+		if err != nil {
+			return 0, err
+		}
+		if unknownAccessor != "" {
+			return 0, lease.Errorf(lease.Invalid,
+				"accessor: no token has the accessor %q: its leases ended with it", lease.Printable(unknownAccessor))
+		}
 	}
+
 	defer l.replica.Measure(l.metrics.revokePrefix)()
+
 	cause := lease.CauseSearch
-	if criteria == (lease.Criteria{Prefix: criteria.Prefix}) {
+	onlyPrefix := criteria == lease.Criteria{Prefix: criteria.Prefix}
+	if onlyPrefix {
 		cause = lease.CausePrefix
 	}
-	cmd := &command.RevokeFound{Namespace: ns, Criteria: fsm.CriteriaRecord(&criteria), Cause: string(cause), Display: display,
-		AtMost: uint64(max(o.AtMost, 0))}
+
+	cmd := &command.RevokeFound{
+		Namespace: ns,
+		Criteria:  fsm.CriteriaRecord(&criteria),
+		Cause:     string(cause),
+		Display:   display,
+		AtMost:    uint64(max(o.AtMost, 0)),
+	}
 	if err := l.replica.CheckLevel(cmd); err != nil {
 		return 0, err
 	}
-	r, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
-	return r.Job, err
+
+	revoked, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
+	return revoked.Job, err
 }
 
 // PrefixOptions control how a prefix is revoked.
@@ -142,22 +187,30 @@ func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOp
 	if err := lease.CheckPath(prefix); err != nil {
 		return Revoked{}, lease.Errorf(lease.Invalid, "invalid prefix: %v", err)
 	}
-	cause, sample := lease.CausePrefix, l.metrics.revokePrefix
+
+	cause := lease.CausePrefix
+	metric := l.metrics.revokePrefix
 	if o.Force {
-		cause, sample = lease.CauseForce, l.metrics.revokeForce
+		cause = lease.CauseForce
+		metric = l.metrics.revokeForce
 	}
-	defer l.replica.Measure(sample)()
-	return l.openJob(ctx, o.Earlier, &command.OpenJob{
+	defer l.replica.Measure(metric)()
+
+	cmd := &command.OpenJob{
 		Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Namespace: ns, Value: prefix, Display: prefix},
-		Cause:    string(cause), Force: o.Force,
-	}, o.Sync || o.Force)
+		Cause:    string(cause),
+		Force:    o.Force,
+	}
+	return l.openJob(ctx, o.Earlier, cmd, o.Sync || o.Force)
 }
 
+// openJob proposes a command that opens a revocation job. With wait, it returns when the job is done or has failed.
 func (l *Lessor) openJob(ctx context.Context, earlier replica.Progress, cmd fsm.Command, wait bool) (Revoked, error) {
 	res, err := l.replica.ProposeLast(ctx, earlier, cmd)
 	if err != nil {
 		return Revoked{}, err
 	}
+
 	if wait {
 		err = revocation.WaitForJob(ctx, l.replica, res.Job.ID)
 	}

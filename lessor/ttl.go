@@ -9,66 +9,91 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-const targetSlack = backend.ExpirySlack
+// A target's own expiry must never be earlier than the end of the lease. But the target is told its expiry first, and the lease's TTL
+// only starts when the result is committed. So the target's expiry gets some slack, which covers the call and the commit.
+const (
+	// targetSlack is added to the expiry that a target is given.
+	targetSlack = backend.ExpirySlack
+	// commitSlack is the part of targetSlack that is reserved for the commit.
+	commitSlack = 3 * time.Second
+	// callSlack is the part that is left for the call. If the target takes longer, the excess is subtracted from the lease's TTL.
+	callSlack = targetSlack - commitSlack
+)
 
-// commitSlack is the part of targetSlack reserved for the commit. If the target takes longer than the rest, the excess is
-// subtracted from the lease, so that the target's expiry is never earlier.
-const commitSlack = 3 * time.Second
-
-// targetExpiry returns the wall time at which a target should end a credential that lasts for ttl from now. It counts from the later
-// of two clocks: this node's may be wrong, and log time may be behind after an outage of all nodes.
+// targetExpiry returns the wall time at which a target should end a credential that lasts for ttl from now.
 func (l *Lessor) targetExpiry(ttl time.Duration) time.Time {
-	return max(lease.At(l.wall()), l.replica.Now()).Std().Add(ttl).Add(targetSlack)
+	// The later of two clocks counts: this node's wall clock may be wrong, and log time may be behind after an outage of all nodes.
+	now := max(lease.At(l.wall()), l.replica.Now())
+	return now.Std().Add(ttl).Add(targetSlack)
 }
 
-// remainingTTL returns the TTL that a lease may still get once its target has responded. ttl counts from asked, when the
-// target was called; limit is the target's own shorter limit, zero for none. The result is zero or less if no time is left.
-func remainingTTL(ttl, limit time.Duration, asked, now lease.Time) time.Duration {
-	took := now.Sub(asked)
-	if free := targetSlack - commitSlack; took > free {
-		ttl -= took - free
+// remainingTTL returns the TTL that a lease may still get once its target has responded. The target was given ttl at calledAt.
+// targetLimit is the target's own shorter limit, zero for none. The result is zero or less if no time is left.
+func remainingTTL(ttl, targetLimit time.Duration, calledAt, now lease.Time) time.Duration {
+	took := now.Sub(calledAt)
+	if took > callSlack {
+		ttl -= took - callSlack
 	}
-	if limit > 0 {
-		ttl = min(ttl, limit-took)
+
+	// The target's own limit has no slack, so all of the call's duration counts against it.
+	if targetLimit > 0 {
+		ttl = min(ttl, targetLimit-took)
 	}
 	return ttl
 }
 
-// limits returns the limits on the TTL of a lease whose role has the limit maxTTL. The state machine applies the same ones to
-// the command; here they are needed to tell a target which TTL to expect.
-func limits(m *lease.Mount, maxTTL time.Duration) lease.Limits {
+// ttlLimits returns the limits on the TTL of a lease whose role has the limit roleMaxTTL. mount may be nil. The state machine applies
+// the same limits to the command; here they are needed to tell a target which TTL to expect.
+func ttlLimits(mount *lease.Mount, roleMaxTTL time.Duration) lease.Limits {
 	var conf lease.MountConfig
-	if m != nil {
-		conf = m.Config
+	if mount != nil {
+		conf = mount.Config
 	}
 	conf = conf.WithDefaults()
-	return lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, maxTTL)}
+
+	return lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, roleMaxTTL)}
 }
 
-// currentLimits returns the limits of a renewal by the lease's role as it is now, and what the command must bring of them.
-func (l *Lessor) currentLimits(r toRenew) (lease.Limits, *command.RoleLimits, error) {
-	le := r.lease
-	ttl, maxTTL := le.TTL, le.MaxTTL
+// currentLimits returns the limits of a renewal, by the lease's role as it is now. The state machine cannot read roles, so if it needs
+// to learn a new maximum TTL, that is returned too, for the command.
+func (l *Lessor) currentLimits(found renewableLease) (lease.Limits, *command.RoleLimits, error) {
+	le := found.lease
+	role, err := l.roleLimits(found)
+	if err != nil {
+		return lease.Limits{}, nil, err
+	}
+
+	// A lease keeps the TTL of its issue, unless the role's default has changed since.
+	defaultTTL := le.TTL
+	if role != nil && (defaultTTL == 0 || role.DefaultSince > le.IssueTime) {
+		defaultTTL = role.DefaultTTL
+	}
+
+	// The lease of a deleted role keeps its maximum, and the target decides whether it is renewed.
+	maxTTL := le.MaxTTL
 	var changed *command.RoleLimits
-	if engine := l.backends.OfType(r.mount.Type); engine.Limits != nil {
-		role, err := engine.Limits(l.barrier.Store(le.MountID), le.Role)
-		if err != nil {
-			return lease.Limits{}, nil, err
-		}
-		if role != nil && (ttl == 0 || role.DefaultSince > le.IssueTime) {
-			ttl = role.DefaultTTL
-		}
-		switch {
-		case role == nil || role.MaxTTL == maxTTL: // the target decides about the leases of a deleted role
-		case r.level < feature.RoleLimits: // a lower limit needs nothing but a smaller increment
+	if role != nil && role.MaxTTL != maxTTL {
+		if found.level >= feature.RoleLimits {
+			maxTTL = role.MaxTTL
+			changed = &command.RoleLimits{MaxTtl: int64(role.MaxTTL)}
+		} else {
+			// Older members cannot be told a new maximum. A lower one works all the same, since it only makes the increment smaller.
 			maxTTL = lease.MinLimit(maxTTL, role.MaxTTL)
-		default:
-			maxTTL, changed = role.MaxTTL, &command.RoleLimits{MaxTtl: int64(role.MaxTTL)}
 		}
 	}
-	lim := limits(r.mount, maxTTL)
-	if ttl > 0 {
-		lim.Default = ttl
+
+	limits := ttlLimits(found.mount, maxTTL)
+	if defaultTTL > 0 {
+		limits.Default = defaultTTL
 	}
-	return lim, changed, nil
+	return limits, changed, nil
+}
+
+// roleLimits returns the present limits of a lease's role. It returns nil if the role was deleted, or if the engine reports no limits.
+func (l *Lessor) roleLimits(found renewableLease) (*backend.RoleLimits, error) {
+	engine := l.backends.OfType(found.mount.Type)
+	if engine.Limits == nil {
+		return nil, nil
+	}
+	return engine.Limits(l.barrier.Store(found.lease.MountID), found.lease.Role)
 }
