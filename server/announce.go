@@ -5,41 +5,27 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 )
 
 // Announce prints what this node runs: as a startup block, or as one log line if the log is in JSON. A -dev server
 // is announced when it is ready.
 func (n *Node) Announce(ctx context.Context, w io.Writer) error {
-	if n.config.Dev {
-		if err := n.enableDevMount(ctx); err != nil {
-			if ctx.Err() != nil {
-				return nil
-			}
-			return err
-		}
-	}
-	facts := n.facts()
-	if n.config.LogFormat == "json" {
-		args := []any{"version", n.machine.Version}
-		for _, f := range facts {
-			args = append(args, f[0], f[1])
-		}
-		n.log.Info("serving", args...)
-	} else {
-		var block strings.Builder
-		fmt.Fprintf(&block, "Leasehold v%s, node %s of cluster %s\n\n", n.machine.Version, n.config.NodeID, n.config.ClusterName)
-		for _, f := range facts {
-			fmt.Fprintf(&block, "  %-8s%s\n", f[0], f[1])
-		}
-		if _, err := fmt.Fprintln(w, block.String()); err != nil {
-			return err
-		}
-	}
 	if !n.config.Dev {
-		return nil
+		return n.printFacts(w)
 	}
+
+	if err := n.enableDevMount(ctx); err != nil {
+		// A server that is stopped before it is ready has not failed.
+		if ctx.Err() != nil {
+			return nil
+		}
+		return err
+	}
+	if err := n.printFacts(w); err != nil {
+		return err
+	}
+
 	_, err := fmt.Fprintf(w, `In another terminal:
 
   export VAULT_ADDR=%s%s
@@ -50,41 +36,68 @@ func (n *Node) Announce(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// facts returns the lines of the startup block, each as a label and a value.
-func (n *Node) facts() [][2]string {
-	c := n.config
-	or := func(text, otherwise string) string {
-		if text == "" {
-			return otherwise
+// startupFact is one line of the startup block.
+type startupFact struct{ label, value string }
+
+// printFacts writes the startup block to w, or its facts to the log if that is in JSON.
+func (n *Node) printFacts(w io.Writer) error {
+	facts := n.facts()
+
+	if n.config.LogFormat == "json" {
+		args := []any{"version", n.machine.Version}
+		for _, f := range facts {
+			args = append(args, f.label, f.value)
 		}
-		return text
+		n.log.Info("serving", args...)
+		return nil
 	}
-	facts := [][2]string{
-		{"api", fmt.Sprintf("%s (listening on %s)", c.APIAddr, n.listener.Addr())},
-		{"peers", fmt.Sprintf("%s (listening on %s)", n.cluster.PeerAddr(), c.Listener.ClusterAddress)},
-		{"gossip", or(c.Gossip.Address, "off")},
-		{"data", or(c.Storage.Path, "in memory: all data is lost when this node stops")},
-		{"join", n.joinFact()},
-		{"seal", n.sealFact()},
-		{"tls", n.certs.fact()},
+
+	var block strings.Builder
+	fmt.Fprintf(&block, "Leasehold v%s, node %s of cluster %s\n\n", n.machine.Version, n.config.NodeID, n.config.ClusterName)
+	for _, f := range facts {
+		fmt.Fprintf(&block, "  %-8s%s\n", f.label, f.value)
 	}
-	if c.Dev {
-		facts = append(facts[:1:1], facts[3], facts[6])
-	}
+	_, err := fmt.Fprintln(w, block.String())
+	return err
+}
+
+// facts returns the lines of the startup block.
+func (n *Node) facts() []startupFact {
+	c := n.config
+
+	facts := []startupFact{{"api", fmt.Sprintf("%s (listening on %s)", c.APIAddr, n.listener.Addr())}}
 	if c.UI {
-		facts = slices.Insert(facts, 1, [2]string{"web UI", strings.TrimSuffix(c.APIAddr, "/") + "/ui/"})
+		facts = append(facts, startupFact{"web UI", strings.TrimSuffix(c.APIAddr, "/") + "/ui/"})
 	}
-	return facts
+
+	data := startupFact{"data", cmp.Or(c.Storage.Path, "in memory: all data is lost when this node stops")}
+	tls := startupFact{"tls", n.certs.fact()}
+
+	// A -dev server is alone and keeps nothing, so the lines about other nodes and the seal key are left out.
+	if c.Dev {
+		return append(facts, data, tls)
+	}
+
+	return append(facts,
+		startupFact{"peers", fmt.Sprintf("%s (listening on %s)", n.cluster.PeerAddr(), c.Listener.ClusterAddress)},
+		startupFact{"gossip", cmp.Or(c.Gossip.Address, "off")},
+		data,
+		startupFact{"join", n.joinFact()},
+		startupFact{"seal", n.sealFact()},
+		tls,
+	)
 }
 
 // joinFact describes how this node joins its cluster.
 func (n *Node) joinFact() string {
 	others := strings.Join(n.config.Gossip.RetryJoin, ", ")
-	switch expect := n.config.BootstrapExpect; {
-	case n.cluster.HasState() && expect != 1:
-		return "already a member"
+	expect := n.config.BootstrapExpect
+
+	switch {
 	case expect == 1:
 		return "a cluster of one"
+	case n.cluster.HasState():
+		return "already a member"
 	case expect == 0:
 		return "the cluster of " + others
 	default:
@@ -94,8 +107,8 @@ func (n *Node) joinFact() string {
 
 // reachable returns an address at which clients reach a server that listens on addr.
 func reachable(addr string) string {
-	for _, all := range []string{"0.0.0.0:", "[::]:"} {
-		if port, ok := strings.CutPrefix(addr, all); ok {
+	for _, wildcard := range []string{"0.0.0.0:", "[::]:"} {
+		if port, ok := strings.CutPrefix(addr, wildcard); ok {
 			return "127.0.0.1:" + port
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// nodeAudit is the audit log for the cluster, which is opened earlier.
+// nodeAudit gives the cluster access to the audit log. The cluster is opened first, so each method checks that the node is open.
 type nodeAudit struct{ node *Node }
 
 // AllFailing implements cluster.AuditLog.

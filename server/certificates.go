@@ -35,18 +35,25 @@ type certificateFiles struct {
 // apiFiles returns the files of the API's certificate. Its CA verifies client certificates.
 func apiFiles(c *config.Config) certificateFiles {
 	l := c.Listener
-	return certificateFiles{"listener.tls_cert_file", "listener.tls_key_file",
-		cert.Files{Cert: l.TLSCertFile, Key: l.TLSKeyFile, CA: l.TLSClientCAFile}, nil,
-		func(current, next *x509.Certificate) error { return checkAPISuccessor(c, current, next) }}
+	return certificateFiles{
+		setting:        "listener.tls_cert_file",
+		keySetting:     "listener.tls_key_file",
+		Files:          cert.Files{Cert: l.TLSCertFile, Key: l.TLSKeyFile, CA: l.TLSClientCAFile},
+		checkSuccessor: func(current, next *x509.Certificate) error { return checkAPISuccessor(c, current, next) },
+	}
 }
 
 // checkAPISuccessor returns an error if next cannot replace current as the certificate of this node's API.
 func checkAPISuccessor(c *config.Config, current, next *x509.Certificate) error {
-	if node, err := cert.NodeOf(next.DNSNames, c.ClusterName); err == nil && node != c.NodeID {
-		if was, _ := cert.NodeOf(current.DNSNames, c.ClusterName); was != node {
-			return &cert.NameError{Cluster: c.ClusterName, Want: c.NodeID, Got: []string{node}}
+	// The certificate of another node is refused, unless the current certificate is that node's too.
+	nextNode, err := cert.NodeOf(next.DNSNames, c.ClusterName)
+	if err == nil && nextNode != c.NodeID {
+		currentNode, _ := cert.NodeOf(current.DNSNames, c.ClusterName)
+		if currentNode != nextNode {
+			return &cert.NameError{Cluster: c.ClusterName, Want: c.NodeID, Got: []string{nextNode}}
 		}
 	}
+
 	return cert.CheckSuccessor(current, next, apiHost(c))
 }
 
@@ -62,8 +69,12 @@ func apiHost(c *config.Config) string {
 // peerFiles returns the files of the certificate for connections to other nodes.
 func peerFiles(c *config.Config) certificateFiles {
 	p := c.ClusterTLS
-	return certificateFiles{"cluster_tls.cert_file", "cluster_tls.key_file",
-		cert.Files{Cert: p.CertFile, Key: p.KeyFile, CA: p.CAFile}, cert.OfNode(c.NodeID, c.ClusterName, time.Now), nil}
+	return certificateFiles{
+		setting:    "cluster_tls.cert_file",
+		keySetting: "cluster_tls.key_file",
+		Files:      cert.Files{Cert: p.CertFile, Key: p.KeyFile, CA: p.CAFile},
+		check:      cert.OfNode(c.NodeID, c.ClusterName, time.Now),
+	}
 }
 
 // open reads the files; it returns nil if the settings name none.
@@ -77,29 +88,42 @@ func (f certificateFiles) open() (*cert.Store, error) {
 // openCertificates reads the certificates that the settings name.
 func openCertificates(c config.Config, log *slog.Logger) (all certificates, err error) {
 	all.minVersion = c.MinTLSVersion()
-	for _, one := range []struct {
-		files certificateFiles
-		store **cert.Store
-	}{{apiFiles(&c), &all.api}, {peerFiles(&c), &all.peers}} {
-		f := one.files
-		if *one.store, err = f.open(); err != nil {
-			return all, fmt.Errorf("%s: %w", f.setting, err)
-		}
-		if *one.store == nil {
-			continue
-		}
-		if info, err := os.Stat(f.Key); err == nil && textfile.Exposed(info) {
-			log.Warn("the key can be read by others on this machine: allow only its owner (chmod 600)",
-				"setting", f.keySetting, "path", f.Key)
-		}
-		all.watched = append(all.watched, &watchedCert{Store: *one.store, certificateFiles: f})
+
+	all.api, err = all.openAndWatch(apiFiles(&c), log)
+	if err != nil {
+		return all, err
 	}
-	// This is no error, since a proxy with a certificate of its own may be at that address.
-	if host := apiHost(&c); all.api != nil && host != "" && all.api.Certificate().Leaf.VerifyHostname(host) != nil {
+	all.peers, err = all.openAndWatch(peerFiles(&c), log)
+	if err != nil {
+		return all, err
+	}
+
+	// A certificate without the host of api_addr is no error, since a proxy with a certificate of its own may be at that address.
+	host := apiHost(&c)
+	if all.api != nil && host != "" && all.api.Certificate().Leaf.VerifyHostname(host) != nil {
 		log.Warn("the API's certificate is not valid for the host of api_addr, so clients that are sent there will refuse it: "+
 			"add the name, or correct api_addr", "host", host, "path", c.Listener.TLSCertFile)
 	}
 	return all, nil
+}
+
+// openAndWatch reads one certificate, and adds it to those whose files are watched. It returns nil if the settings name none.
+func (all *certificates) openAndWatch(files certificateFiles, log *slog.Logger) (*cert.Store, error) {
+	store, err := files.open()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", files.setting, err)
+	}
+	if store == nil {
+		return nil, nil
+	}
+
+	if info, err := os.Stat(files.Key); err == nil && textfile.Exposed(info) {
+		log.Warn("the key can be read by others on this machine: allow only its owner (chmod 600)",
+			"setting", files.keySetting, "path", files.Key)
+	}
+
+	all.watched = append(all.watched, &watchedCert{Store: store, certificateFiles: files})
+	return store, nil
 }
 
 // apiConfig returns the TLS configuration of the API, nil for none. Each handshake uses the current certificate and
@@ -110,6 +134,7 @@ func (all certificates) apiConfig(requested func() bool, log *slog.Logger) *tls.
 	if store == nil {
 		return nil
 	}
+
 	conf := &tls.Config{
 		MinVersion:     all.minVersion,
 		CipherSuites:   tls12CipherSuites,
@@ -119,9 +144,13 @@ func (all certificates) apiConfig(requested func() bool, log *slog.Logger) *tls.
 	if store.Authorities() == nil {
 		return logOldClients(withClientCerts(conf, requested), log)
 	}
-	// A resumed session would stay valid after the authority that signed the client's certificate is removed.
-	conf.SessionTicketsDisabled = true
+
+	// With a CA for clients, every client needs a certificate. Sessions are not resumed, because a resumed session would stay valid
+	// after the authority that signed the client's certificate is removed.
 	conf.ClientAuth = tls.RequireAndVerifyClientCert
+	conf.SessionTicketsDisabled = true
+
+	// The CA file may be reloaded, so each handshake gets a configuration of its own.
 	outer := conf.Clone()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		current := conf.Clone()
@@ -150,21 +179,23 @@ func (all certificates) register(reg prometheus.Registerer) {
 
 // fact is the line about TLS in the startup block.
 func (all certificates) fact() string {
+	if all.api == nil && all.peers == nil {
+		return "off: everything is sent in plain text"
+	}
+
 	describe := func(s *cert.Store, mode string) string {
 		if s == nil {
 			return "off: plain text on loopback"
 		}
 		return fmt.Sprintf("%s, until %s", mode, all.endOf(s).UTC().Format(time.DateTime))
 	}
+
 	api := "1.3"
 	if all.minVersion == tls.VersionTLS12 {
 		api = "1.2 or 1.3"
 	}
 	if all.api != nil && all.api.Authorities() != nil {
 		api += " with clients' certificates"
-	}
-	if all.api == nil && all.peers == nil {
-		return "off: everything is sent in plain text"
 	}
 	return "api " + describe(all.api, api) + "; peers " + describe(all.peers, "1.3, both sides")
 }

@@ -15,61 +15,106 @@ import (
 	"github.com/leasehold/leasehold/internal/seal"
 )
 
-// clusterConfig translates the settings for the cluster.
+// clusterConfig translates the settings for the cluster, and reads the gossip keys.
 func clusterConfig(c config.Config) (cluster.Config, error) {
 	conf := cluster.Config{
-		NodeID: c.NodeID, ClusterName: c.ClusterName, PeerBind: c.Listener.ClusterAddress, PeerAdvertise: c.ClusterAddr,
-		GossipBind: c.Gossip.Address, GossipAdvertise: c.Gossip.AdvertiseAddr, RetryJoin: c.Gossip.RetryJoin,
-		BootstrapExpect: c.BootstrapExpect, APIAddr: c.APIAddr, FeatureLevel: feature.Current,
-		HeartbeatTimeout: c.Storage.HeartbeatTimeout, ElectionTimeout: c.Storage.ElectionTimeout, FixedTimeouts: c.Storage.FixedTimeouts,
-		LeaderLeaseTimeout: c.Storage.LeaderLeaseTimeout, CommitTimeout: c.Storage.CommitTimeout,
-		SnapshotInterval: c.Storage.SnapshotInterval, SnapshotThreshold: uint64(c.Storage.SnapshotThreshold),
-		TrailingLogs: uint64(c.Storage.TrailingLogs), MaxClockSkew: c.MaxClockSkew,
-		RequireJoinToken: c.JoinTokenRequired(), JoinToken: joinToken(c), HoldFeatureLevel: c.HoldFeatureLevel,
-		DataDir: c.DataDir(),
+		NodeID:      c.NodeID,
+		ClusterName: c.ClusterName,
+		DataDir:     c.DataDir(),
+
+		APIAddr:         c.APIAddr,
+		PeerBind:        c.Listener.ClusterAddress,
+		PeerAdvertise:   c.ClusterAddr,
+		GossipBind:      c.Gossip.Address,
+		GossipAdvertise: c.Gossip.AdvertiseAddr,
+
+		RetryJoin:        c.Gossip.RetryJoin,
+		BootstrapExpect:  c.BootstrapExpect,
+		RequireJoinToken: c.JoinTokenRequired(),
+		JoinToken:        joinToken(c),
+		FeatureLevel:     feature.Current,
+		HoldFeatureLevel: c.HoldFeatureLevel,
+
+		HeartbeatTimeout:   c.Storage.HeartbeatTimeout,
+		ElectionTimeout:    c.Storage.ElectionTimeout,
+		FixedTimeouts:      c.Storage.FixedTimeouts,
+		LeaderLeaseTimeout: c.Storage.LeaderLeaseTimeout,
+		CommitTimeout:      c.Storage.CommitTimeout,
+		MaxClockSkew:       c.MaxClockSkew,
+
+		SnapshotInterval:  c.Storage.SnapshotInterval,
+		SnapshotThreshold: uint64(c.Storage.SnapshotThreshold),
+		TrailingLogs:      uint64(c.Storage.TrailingLogs),
 	}
-	if c.Gossip.KeyFile != "" {
-		var err error
-		if conf.GossipKeys, err = LoadGossipKeys(c.Gossip.KeyFile); err != nil {
-			return conf, err
-		}
-		conf.SaveGossipKeys = func(keys [][]byte) error { return saveGossipKeys(c.Gossip.KeyFile, keys) }
+	if c.Gossip.KeyFile == "" {
+		return conf, nil
 	}
+
+	gossipKeys, err := LoadGossipKeys(c.Gossip.KeyFile)
+	if err != nil {
+		return conf, err
+	}
+	conf.GossipKeys = gossipKeys
+	conf.SaveGossipKeys = func(keys [][]byte) error { return saveGossipKeys(c.Gossip.KeyFile, keys) }
 	return conf, nil
 }
 
-// connect gives the cluster what it needs from the node's other components.
-func (n *Node) connect(conf *cluster.Config, keys seal.StaticKeys) {
+// connectCluster gives the cluster what it needs from the process and from the node's other components. The cluster may call these
+// functions as soon as it runs, which is before Open has created the remaining components.
+func (n *Node) connectCluster(conf *cluster.Config, keys seal.StaticKeys) {
+	conf.State = n.state
+	conf.Log = n.log
+	conf.Metrics = n.metrics
+	conf.TargetCalls = n.calls
+
+	// These come from the process.
+	conf.Version = n.machine.Version
+	conf.Fatal = n.machine.Fail
+	conf.Now = time.Now
+	conf.Wall = n.machine.Wall
+	conf.Dialer = n.machine.Dialer
+	conf.Memory = n.machine.Memory
+
+	// These decide which nodes belong to the cluster. Credentials is an interface, in which a nil store would not count as nil.
 	if n.certs.peers != nil {
 		conf.Credentials = n.certs.peers
 	}
-	conf.State, conf.Log, conf.Version, conf.Fatal = n.state, n.log, n.machine.Version, n.machine.Fail
-	conf.Now, conf.Wall, conf.Dialer, conf.TargetCalls = time.Now, n.machine.Wall, n.machine.Dialer, n.calls
-	conf.HashJoinToken, conf.Metrics, conf.SealKeys = n.hashJoinToken, n.metrics, n.sealKeyIDs
-	conf.Sealed, conf.Audit = n.Sealed, nodeAudit{n}
-	conf.PeerKeys, conf.Memory, conf.ProbeAudit = n.peerKeys(keys), n.machine.Memory, n.probeAudit
-	conf.ServeSealKeys, conf.ServeInspection, conf.Setup = n.keys.Serve, n.serveInspection, n.setup
-	conf.Problems, conf.CertificateEnds, conf.LastBackup = &n.problems, n.certs.firstEnd, n.lastBackup
+	conf.PeerKeys = n.peerKeys(keys)
+	conf.HashJoinToken = n.hashJoinToken
+
+	// These serve the requests of other members.
+	conf.ServeSealKeys = n.keys.Serve
+	conf.ServeInspection = n.serveInspection
+	conf.ProbeAudit = n.probeAudit
+
+	// These tell the cluster about the condition of this node.
+	conf.SealKeys = n.sealKeyIDs
+	conf.Sealed = n.Sealed
+	conf.Audit = nodeAudit{n}
+	conf.Setup = n.setup
+	conf.Problems = &n.problems
+	conf.CertificateEnds = n.certs.firstEnd
+	conf.LastBackup = n.lastBackup
+
 	if n.machine.AdjustCluster != nil {
 		n.machine.AdjustCluster(conf)
 	}
 }
 
-// openError adds the setting that prevents the cluster from opening, and how to fix it.
-func openError(c config.Config, err error) error {
-	path := (*fs.PathError)(nil)
-	switch {
-	case errors.Is(err, disk.ErrInUse):
+// explainOpenError adds to an error of cluster.Open which setting has caused it, and how to fix it.
+func explainOpenError(c config.Config, err error) error {
+	if errors.Is(err, disk.ErrInUse) {
 		return fmt.Errorf("storage.path: another process uses %s: each node needs a directory of its own", c.Storage.Path)
-	case errors.As(err, &path):
+	}
+	if _, isFileError := errors.AsType[*fs.PathError](err); isFileError {
 		return fmt.Errorf("storage.path: %w", err)
 	}
-	return inUse(err)
+	return explainAddressInUse(err)
 }
 
-// inUse adds advice to an "address already in use" error. It compares the message, because the gossip library
-// does not wrap the original error.
-func inUse(err error) error {
+// explainAddressInUse adds advice to an "address already in use" error, and returns other errors unchanged.
+func explainAddressInUse(err error) error {
+	// The message is compared too, because the gossip library does not wrap the original error.
 	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
 		return fmt.Errorf("%w: another process is listening there; stop it, or choose another address", err)
 	}

@@ -26,33 +26,48 @@ func CheckFiles(c config.Config) (faults []config.Fault) {
 		}
 		faults = append(faults, config.Fault{Key: key, Text: "cannot be used: " + text})
 	}
+
 	for _, f := range []certificateFiles{apiFiles(&c), peerFiles(&c)} {
 		_, err := f.open()
 		check(f.setting, err)
 	}
+
+	checkSealFiles(c, check)
+
+	if c.Gossip.KeyFile != "" {
+		_, err := LoadGossipKeys(c.Gossip.KeyFile)
+		check("gossip.key_file", err)
+	}
+
+	_, err := rootToken(c)
+	check("bootstrap_root_token_file", err)
+
+	check("storage.path", usableDir(c.Storage.Path))
+	return faults
+}
+
+// checkSealFiles is the part of CheckFiles for the seal key. It passes each result to check, with the setting that it concerns.
+func checkSealFiles(c config.Config, check func(key string, err error)) {
 	var wrapped []seal.WrappedKey
 	if c.Seal.Unattended() {
 		var err error
 		wrapped, err = keystore.ReadFile(KeySettings(c).WrappedFile)
 		check("storage.path", err)
 	}
+
+	// A node that has wrapped keys does not depend on its key file.
 	_, _, keyFileErr := seal.LoadKeyFile(c.Seal.KeyFile)
 	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
 		check("seal.key_file", keyFileErr)
 	}
-	if lacking, mayUnwrap := c.Seal.CheckFiles(); !mayUnwrap && keyFileErr != nil { // the key file or any one source is enough for a start
-		for _, f := range lacking {
+
+	// The key file or any one source is enough for a start, so the faults of sources count only if nothing works.
+	sourceFaults, mayUnwrap := c.Seal.CheckFiles()
+	if !mayUnwrap && keyFileErr != nil {
+		for _, f := range sourceFaults {
 			check("seal."+f.Setting, f.Err)
 		}
 	}
-	if c.Gossip.KeyFile != "" {
-		_, err := LoadGossipKeys(c.Gossip.KeyFile)
-		check("gossip.key_file", err)
-	}
-	_, err := rootToken(c)
-	check("bootstrap_root_token_file", err)
-	check("storage.path", usableDir(c.Storage.Path))
-	return faults
 }
 
 // usableDir returns why a directory cannot hold data. A missing directory is fine, because the start creates it.

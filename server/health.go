@@ -10,20 +10,25 @@ import (
 func (n *Node) watchProblems() {
 	n.problems.Watch(health.AuditFails, n.audit.Failing)
 	n.problems.Watch(health.AuditAltered, n.audit.Altered)
+
 	n.problems.Watch(health.OldSealKey, n.core.Resealer.Stuck)
 	n.problems.WatchAll(health.DatabaseDiffers, n.core.Reconciler.Differences)
 	n.problems.Watch(health.OrphansRemain, n.core.Reconciler.Undestroyed)
 	n.problems.Watch(health.TargetWorkFails, n.core.Periodic.Failing)
 	n.problems.Watch(health.RotationOverdue, n.core.Periodic.Overdue)
+
 	if n.schedule != nil {
 		n.problems.Watch(health.BackupFails, n.schedule.Failing)
 	}
 	if n.uploader != nil {
 		n.problems.Watch(health.UploadFails, n.uploader.Failing)
 	}
+
 	n.problems.Watch(health.NoSealKey, n.checkKey)
 	n.problems.Watch(health.SealSourceFails, n.keys.SourceFailure)
 	n.problems.Watch(health.RestartWouldFail, n.keys.RestartFailure)
+
+	// A watched certificate reports failed reloads by itself, so it is given the list of problems too.
 	for _, w := range n.certs.watched {
 		w.problems = &n.problems
 		n.problems.Watch(health.CertificateEnds, w.checkEnd)

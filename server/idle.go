@@ -12,5 +12,7 @@ const idleInterval = 10 * time.Second
 func (n *Node) awaitChange(ctx context.Context, applied uint64) {
 	ctx, cancel := context.WithTimeout(ctx, idleInterval)
 	defer cancel()
-	_ = n.state.WaitApplied(ctx, applied+1) // the caller looks at the state either way
+
+	// The caller looks at the state after a timeout too, so the error does not matter.
+	_ = n.state.WaitApplied(ctx, applied+1)
 }

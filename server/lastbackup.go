@@ -66,6 +66,7 @@ func (n *Node) watchBackups(ctx context.Context) {
 	if n.schedule != nil {
 		go n.schedule.Survey(ctx)
 	}
+
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "leasehold_last_backup_timestamp_seconds",
 		Help: "Log time of this cluster's newest snapshot that this node has verified in the store of uploads or, " +
@@ -73,9 +74,11 @@ func (n *Node) watchBackups(ctx context.Context) {
 	}, func() float64 { return float64(max(n.lastBackup().Unix(), 0)) }))
 }
 
+// followOrigin keeps backupStatus.origin up to date until ctx ends.
 func (n *Node) followOrigin(ctx context.Context) {
 	tick := time.NewTicker(originInterval)
 	defer tick.Stop()
+
 	for {
 		n.backups.origin.Store(new(n.origin()))
 		if sleep.UntilTick(ctx, tick) != nil {

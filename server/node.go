@@ -1,5 +1,8 @@
 // Package server puts a node together from its components. The command "leasehold server" and the simulation both run it; they
 // differ only in the Machine that they pass.
+//
+// The life of a node is Open (node.go), Announce (announce.go), and then Drain and Close (stop.go). What the node does only while it
+// leads is listed in duties.go. Most other files connect one component to the node, or watch it in the background.
 package server
 
 import (
@@ -36,8 +39,8 @@ import (
 
 // Sampling rates of the mutex and block profiles, low enough to cost nothing measurable.
 const (
-	mutexFraction = 100              // one in this number of contentions
-	blockRate     = time.Millisecond // of waiting per sample
+	mutexFraction = 100              // one in this many contentions is sampled
+	blockRate     = time.Millisecond // one sample is taken for this much time spent waiting
 )
 
 // Machine is what a node gets from the process that runs it.
@@ -55,11 +58,11 @@ type Machine struct {
 	Backends []backend.Backend
 	// Fail is called when the node cannot continue. It must end the process.
 	Fail func(error)
-	// SetStatus, if set, is told what the node waits for while it is being opened. Afterwards, Node.Status knows.
+	// SetStatus, if set, is told what the node waits for during Open. After Open, Node.Status returns the status.
 	SetStatus func(status string)
 	// SealKeys, if set, returns the seal keys in place of seal.key_file.
 	SealKeys func() seal.StaticKeys
-	// ConfigFile is the file that the settings were read from; "": none.
+	// ConfigFile is the file that the settings were read from, or "" if there is none.
 	ConfigFile string
 	// Reread, if set, reads the node's settings again. Only those of the seal key take effect.
 	Reread func() (config.Config, error)
@@ -69,31 +72,38 @@ type Machine struct {
 
 // Node is a running server.
 type Node struct {
-	config    config.Config
-	machine   Machine
-	log       *slog.Logger
-	metrics   *telemetry.Registry
-	rootToken string
-	state     *fsm.State
-	cluster   *cluster.Node
-	core      *core.Core
-	barrier   atomic.Pointer[barrier.Barrier] // belongs to core; for the cluster, which is opened earlier
-	api       *httpapi.Server
-	listener  net.Listener
-	backends  backend.Registry
-	calls     *backend.CallLog
-	audit     *audit.Log
-	certs     certificates
-	problems  health.Problems
-	backups   backupStatus
-	tracer    *telemetry.Tracer  // nil: tracing is off
-	schedule  *snapshot.Schedule // nil: none
-	uploader  *upload.Uploader   // nil: none
-	keys      *keystore.Store
-	keyInUse  atomic.Value // its fingerprint at the last noteKey
+	config   config.Config
+	machine  Machine
+	log      *slog.Logger
+	metrics  *telemetry.Registry
+	lifetime context.Context // ends the background work
 
-	lifetime    context.Context    // of the background work
-	opened      atomic.Bool        // all fields are set; other members call before that
+	// These fields are set before the node's data is opened.
+	state     *fsm.State
+	keys      *keystore.Store
+	tracer    *telemetry.Tracer // nil if tracing is off
+	rootToken string            // with which the cluster initializes itself; "" if an operator does that
+	certs     certificates
+	schedule  *snapshot.Schedule // nil if no snapshots are scheduled
+	uploader  *upload.Uploader   // nil if snapshots are not uploaded
+	listener  net.Listener
+
+	// These fields are set while the cluster is opened, or after that.
+	calls    *backend.CallLog
+	cluster  *cluster.Node
+	audit    *audit.Log
+	backends backend.Registry
+	core     *core.Core
+	api      *httpapi.Server
+
+	// The cluster runs, and other members call this node, before Open has set all fields. Code that such calls reach learns from
+	// opened whether it may use the fields above. barrier is core.Barrier for that code, and nil until the core exists.
+	opened  atomic.Bool
+	barrier atomic.Pointer[barrier.Barrier]
+
+	problems    health.Problems
+	backups     backupStatus
+	keyInUse    atomic.Value       // the fingerprint of the cluster's seal key, as noteKey last saw it
 	drained     atomic.Bool        // Drain was called
 	inspections singleflight.Group // by topic
 }
@@ -102,34 +112,40 @@ type Node struct {
 // serves until Close.
 func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 	n := &Node{config: c, machine: m, log: m.Log, metrics: m.Metrics, state: fsm.New(), lifetime: ctx}
+
+	// The start waits here for as long as the seal key has to come from a source, and none gives it.
 	n.keys = n.newKeyStore()
 	keys, err := n.keys.Start(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := n.prepare(ctx); err != nil {
 		return nil, err
 	}
-	// The API's address is taken first, so that a second server on this machine fails before it changes any data.
-	if n.listener, err = m.Listen(c.Listener.Address); err != nil {
-		return nil, fmt.Errorf("listener.address: %w", inUse(err))
-	}
-	if c.APIAddr == "" { // the system has chosen the port
-		n.config.APIAddr = c.Scheme() + n.listener.Addr().String()
+
+	// The API's address is taken before the state is opened, so that a second server on this machine fails before it changes any data.
+	if err := n.listen(); err != nil {
+		return nil, err
 	}
 	if err := n.openState(keys); err != nil {
 		n.listener.Close()
 		return nil, err
 	}
+
+	// Nothing below can fail, so the background work may begin.
 	go n.watchKey(ctx)
 	go n.keys.Run(ctx)
 	go n.announceDrill(ctx)
 	n.watchBackups(ctx)
 	n.registerDuties()
+
 	n.api = n.newAPI()
-	n.profile()
+	n.enableProfiling()
 	n.watchProblems()
 	go n.watchSpace(ctx)
+
+	// Requests are served last, when every field is set.
 	n.opened.Store(true)
 	n.api.Open(n.listener, n.cluster.PeerListener())
 	return n, nil
@@ -137,62 +153,152 @@ func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 
 // prepare opens the tracer and the files that the settings name, apart from the node's data.
 func (n *Node) prepare(ctx context.Context) (err error) {
-	if n.tracer, err = n.openTracer(ctx); err != nil {
+	n.tracer, err = n.openTracer(ctx)
+	if err != nil {
 		return err
 	}
-	if n.rootToken, err = rootToken(n.config); err != nil {
+
+	n.rootToken, err = rootToken(n.config)
+	if err != nil {
 		return err
 	}
-	if n.certs, err = openCertificates(n.config, n.log); err != nil {
+
+	n.certs, err = openCertificates(n.config, n.log)
+	if err != nil {
 		return err
 	}
 	n.certs.register(n.metrics)
+
 	n.schedule, err = n.openSchedule(n.log)
+	if err != nil {
+		return err
+	}
 	n.uploader = n.newUploader()
-	return err
+	return nil
+}
+
+// listen opens the listener of the API. Nothing is served on it yet.
+func (n *Node) listen() error {
+	listener, err := n.machine.Listen(n.config.Listener.Address)
+	if err != nil {
+		return fmt.Errorf("listener.address: %w", explainAddressInUse(err))
+	}
+	n.listener = listener
+
+	// If the system has chosen the port, the address for clients is known only now.
+	if n.config.APIAddr == "" {
+		n.config.APIAddr = n.config.Scheme() + listener.Addr().String()
+	}
+	return nil
 }
 
 // openState opens the cluster, and the components that carry out requests on its state.
 func (n *Node) openState(keys seal.StaticKeys) error {
-	c := n.config
-	conf, err := clusterConfig(c)
+	conf, err := clusterConfig(n.config)
 	if err != nil {
 		return err
 	}
+
+	// The cluster copies the call log between members, and the call log needs the cluster's clock. So the clock is a closure, which
+	// looks at n.cluster only when it is called.
 	n.calls = core.NewCallLog(n.state, func() lease.Time { return n.cluster.Now() })
-	n.connect(&conf, keys)
-	if n.cluster, err = cluster.Open(conf); err != nil {
-		return openError(c, err)
+	n.connectCluster(&conf, keys)
+	n.cluster, err = cluster.Open(conf)
+	if err != nil {
+		return explainOpenError(n.config, err)
 	}
-	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.machine.Dialer, Now: time.Now, Awake: n.cluster.Awake(),
-		Log: n.log.With("component", "audit"), IsDrill: n.state.IsDrill, DrillDir: c.DataDir(), OwnFiles: n.ownFiles})
+
+	n.audit = n.newAuditLog()
 	n.backends = backend.NewRegistry(n.machine.Backends...).WithCalls(n.calls)
-	n.core = core.New(core.Config{
-		State: n.state, Proposer: n.cluster, Memory: n.cluster, Now: n.cluster.Now, Wall: n.machine.Wall, Backends: n.backends,
-		SealKey: keys[0], Log: n.log.With("component", "lessor"), DevMode: c.Dev, ClusterName: c.ClusterName,
-		IntentDeadline: c.IntentDeadline, Metrics: n.metrics, ClusterID: n.cluster.ClusterID, Snapshot: n.extraSnapshot(),
-		Audit: n.audit.Record, Calls: n.calls,
-	})
+	n.core = n.newCore(keys[0])
 	n.barrier.Store(n.core.Barrier)
+
+	// The core has only the first seal key so far. The key store now gives it all of them.
 	if err := n.keys.Attach(keyedNode{n}); err != nil {
 		return errors.Join(err, n.cluster.Close(), n.audit.Close())
 	}
 	return nil
 }
 
+func (n *Node) newAuditLog() *audit.Log {
+	return audit.New(audit.Config{
+		Node:     n.config.NodeID,
+		Dir:      auditDir(n.config),
+		Dialer:   n.machine.Dialer,
+		Now:      time.Now,
+		Awake:    n.cluster.Awake(),
+		Log:      n.log.With("component", "audit"),
+		IsDrill:  n.state.IsDrill,
+		DrillDir: n.config.DataDir(),
+		OwnFiles: n.ownFiles,
+	})
+}
+
+func (n *Node) newCore(sealKey *seal.StaticKey) *core.Core {
+	return core.New(core.Config{
+		State:     n.state,
+		Proposer:  n.cluster,
+		Memory:    n.cluster,
+		Now:       n.cluster.Now,
+		ClusterID: n.cluster.ClusterID,
+
+		Wall:     n.machine.Wall,
+		Backends: n.backends,
+		Calls:    n.calls,
+		SealKey:  sealKey,
+		Snapshot: n.extraSnapshot(),
+		Audit:    n.audit.Record,
+		Log:      n.log.With("component", "lessor"),
+		Metrics:  n.metrics,
+
+		DevMode:        n.config.Dev,
+		ClusterName:    n.config.ClusterName,
+		IntentDeadline: n.config.IntentDeadline,
+	})
+}
+
 func (n *Node) newAPI() *httpapi.Server {
-	c, m := n.config, n.machine
+	const mebibyte = 1 << 20
+	c := n.config
+
 	return httpapi.New(httpapi.Config{
-		Node: n.cluster, Operator: operator{n.cluster}, SealKeys: sealKeys{n.keys, n}, State: n.state, Core: n.core,
-		Dialer: m.Dialer, Now: time.Now,
-		Log: n.log.With("component", "http"), Version: m.Version, Audit: n.audit, ForwardHold: c.ForwardHold,
-		TLS:         n.certs.apiConfig(requestsClientCerts(n.state, n.backends), n.log),
-		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, MemoryLimit: m.Memory().Limit, Metrics: n.metrics,
-		PreviousDir: previousDir(c), ForwardedFor: c.ForwardedFor(),
-		ProxyCertificate: c.ProxyCertificate(), Health: n.publicHealth, Problems: &n.problems, SnapshotSent: n.noteSnapshotSent,
-		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory, Awake: n.cluster.Awake(),
-		OpenMetrics: c.Listener.Telemetry.UnauthenticatedMetricsAccess, UI: c.UI, Pprof: c.EnablePprof, Tracer: n.tracer,
-		VaultStatusCodes: c.VaultStatusCodes, Inspector: n,
+		// The components that handlers use.
+		Node:      n.cluster,
+		Operator:  operator{n.cluster},
+		SealKeys:  sealKeys{n.keys, n},
+		State:     n.state,
+		Core:      n.core,
+		Audit:     n.audit,
+		Inspector: n,
+
+		// What comes from the process.
+		Dialer:      n.machine.Dialer,
+		Now:         time.Now,
+		Version:     n.machine.Version,
+		MemoryLimit: n.machine.Memory().Limit,
+
+		// How the node observes and reports its condition.
+		Log:          n.log.With("component", "http"),
+		Metrics:      n.metrics,
+		Tracer:       n.tracer,
+		Health:       n.publicHealth,
+		Problems:     &n.problems,
+		SnapshotSent: n.noteSnapshotSent,
+		CheckMemory:  n.cluster.CheckMemory,
+		Awake:        n.cluster.Awake(),
+
+		// The settings.
+		TLS:               n.certs.apiConfig(requestsClientCerts(n.state, n.backends), n.log),
+		ForwardHold:       c.ForwardHold,
+		MaxSnapshot:       int64(c.Storage.SnapshotMaxSize) * mebibyte,
+		PreviousDir:       previousDir(c),
+		ForwardedFor:      c.ForwardedFor(),
+		ProxyCertificate:  c.ProxyCertificate(),
+		InitializesItself: n.rootToken != "",
+		OpenMetrics:       c.Listener.Telemetry.UnauthenticatedMetricsAccess,
+		UI:                c.UI,
+		Pprof:             c.EnablePprof,
+		VaultStatusCodes:  c.VaultStatusCodes,
 	})
 }
 
@@ -205,8 +311,8 @@ func (n *Node) Core() *core.Core { return n.core }
 // Handler returns the handler of the node's API.
 func (n *Node) Handler() http.Handler { return n.api.Handler() }
 
-// profile turns on the sampling of locks and waits if profiles are served.
-func (n *Node) profile() {
+// enableProfiling turns on the sampling of locks and waits if profiles are served.
+func (n *Node) enableProfiling() {
 	if n.config.EnablePprof {
 		runtime.SetMutexProfileFraction(mutexFraction)
 		runtime.SetBlockProfileRate(int(blockRate))

@@ -15,18 +15,26 @@ const drillInterval = 500 * time.Millisecond
 
 // announceDrill logs that the cluster is a drill: after the restore, and after each start.
 func (n *Node) announceDrill(ctx context.Context) {
-	for applied := n.state.Applied(); !n.state.IsDrill(); applied = n.state.Applied() {
+	for {
+		// The index is read first, so that a restore right after the check still ends the wait below.
+		applied := n.state.Applied()
+		if n.state.IsDrill() {
+			break
+		}
+
 		if sleep.For(ctx, drillInterval) != nil {
 			return
 		}
 		n.awaitChange(ctx, applied)
 	}
+
 	n.log.Warn("this cluster is a drill: it never calls a target and saves no scheduled snapshots")
 }
 
-// runSchedule is the duty that saves scheduled snapshots. A drill may have been given production's settings, and must neither add
-// to its backups nor prune them. Duties restart after a restore.
+// runSchedule is the duty that saves scheduled snapshots.
 func (n *Node) runSchedule(ctx context.Context) error {
+	// A drill may have been given production's settings, and must neither add to production's backups nor prune them. One check is
+	// enough, because a drill begins with a restore, and duties restart after that.
 	if n.state.IsDrill() {
 		<-ctx.Done()
 		return ctx.Err()

@@ -20,12 +20,21 @@ import (
 )
 
 const (
-	keyInterval      = 500 * time.Millisecond // between checks whether this node can open the keyring
-	firstKeyInterval = 20 * time.Millisecond  // the same before it has one, if its own key may not be the cluster's
-	obtainAttempts   = 10                     // of a follower with sources, before it stops
-	obtainPause      = 10 * time.Second       // the longest between two of them
-	verifyTimeout    = 5 * time.Second        // for the leader to confirm that the keyring is the newest
-	verifyPause      = 50 * time.Millisecond  // between two requests for that
+	// keyInterval is the time between two checks whether this node can open the cluster's keyring.
+	keyInterval = 500 * time.Millisecond
+	// firstKeyInterval replaces keyInterval at a node with sources until its state has a keyring, because the key with which such a
+	// node starts may not be the cluster's.
+	firstKeyInterval = 20 * time.Millisecond
+
+	// obtainAttempts is how often a follower with sources tries again to obtain a missing key before it stops.
+	obtainAttempts = 10
+	// maxObtainPause is the longest pause between two of those attempts.
+	maxObtainPause = 10 * time.Second
+
+	// verifyTimeout limits the wait for the leader to confirm that this node's keyring is the newest.
+	verifyTimeout = 5 * time.Second
+	// verifyPause is the time between two requests for that confirmation.
+	verifyPause = 50 * time.Millisecond
 )
 
 // wrappedKeysName is the file in storage.path that has the wrapped seal keys.
@@ -40,10 +49,21 @@ func KeySettings(c config.Config) keystore.Settings {
 	return settings
 }
 
+// newKeyStore returns the store of the node's seal keys, which has not read any yet.
 func (n *Node) newKeyStore() *keystore.Store {
-	c, m := n.config, n.machine
+	c := n.config
+	m := n.machine
+
+	// Nodes without certificates recognize each other by the seal key. So a node may make up a key only if it has a certificate, or
+	// is the only one.
+	mayCreateKey := c.ClusterTLS.CertFile != "" || c.BootstrapExpect == 1
+
 	cfg := keystore.Config{
-		Settings: KeySettings(c), MayCreate: c.ClusterTLS.CertFile != "" || c.BootstrapExpect == 1, Dialer: m.Dialer, Log: n.log,
+		Settings:  KeySettings(c),
+		MayCreate: mayCreateKey,
+		Dialer:    m.Dialer,
+		Log:       n.log,
+		// Rewrapped must not block, so it asks for the snapshot without waiting for it.
 		Rewrapped: func() { n.saveSnapshot(context.Background(), 0) },
 	}
 	if m.SetStatus != nil {
@@ -54,15 +74,20 @@ func (n *Node) newKeyStore() *keystore.Store {
 	case m.SealKeys != nil:
 		cfg.Settings.KeyFile = "in memory"
 		cfg.ReadKeyFile = func(string) (seal.StaticKeys, []string, error) { return m.SealKeys(), nil, nil }
-	case c.Dev && c.Seal.KeyFile == "": // no data outlives the process
+
+	// A random key is enough for a -dev server, since none of its data outlives the process.
+	case c.Dev && c.Seal.KeyFile == "":
 		key, err := seal.NewStaticKey(rand.Reader)
 		cfg.Settings.KeyFile = "in memory"
 		cfg.ReadKeyFile = func(string) (seal.StaticKeys, []string, error) { return seal.StaticKeys{key}, nil, err }
+
 	case m.Reread != nil:
 		cfg.Reread = func() (keystore.Settings, error) {
-			again, err := m.Reread()
-			again.Storage.Path = c.Storage.Path // a change needs a restart
-			return KeySettings(again), err
+			next, err := m.Reread()
+
+			// The file of wrapped keys stays where it is, because a change of storage.path needs a restart.
+			next.Storage.Path = c.Storage.Path
+			return KeySettings(next), err
 		}
 	}
 	return keystore.New(cfg)
@@ -73,7 +98,8 @@ func (n *Node) ReloadKeys(ctx context.Context) {
 	err := n.keys.Reload(ctx)
 	n.problems.Report(health.ReloadFailed, "seal keys", err)
 	if err != nil {
-		n.log.Error("the seal keys were not reloaded: the previous ones stay in use", "keys", strings.Join(n.sealKeyIDs(), ", "), "err", err)
+		n.log.Error("the seal keys were not reloaded: the previous ones stay in use",
+			"keys", strings.Join(n.sealKeyIDs(), ", "), "err", err)
 	}
 }
 
@@ -85,44 +111,71 @@ func (n *Node) sealKeyIDs() []string {
 	return nil
 }
 
-// watchKey stops the node when the cluster's keyring needs a seal key that the node does not have and cannot obtain. A node that is
-// catching up may apply an older keyring on the way, so only the newest counts.
+// watchKey keeps checking that the node can open the cluster's keyring. If the keyring needs a seal key that the node does not have and
+// cannot obtain, it stops the node.
 func (n *Node) watchKey(ctx context.Context) {
-	for attempts, logged := 0, ""; ; {
-		pause, applied := keyInterval, n.state.Applied()
-		if inUse := n.noteKey(); inUse != logged && n.logHash(inUse) {
-			logged = inUse
+	attempts := 0
+	loggedKey := ""
+
+	for {
+		applied := n.state.Applied()
+
+		inUse := n.noteKey()
+		if inUse != loggedKey {
+			if known := n.logHash(inUse); known {
+				loggedKey = inUse
+			}
 		}
-		switch current, err := n.missingKey() != nil && n.isCurrent(ctx), n.obtainKey(ctx); {
+
+		// A node that is catching up may apply an older keyring on the way, so a missing key counts only for the newest keyring.
+		lacksNewestKey := n.missingKey() != nil && n.isCurrent(ctx)
+		err := n.obtainKey(ctx)
+
+		pause := keyInterval
+		switch {
 		case err == nil && n.keys.HasSources() && n.core.Barrier.SealKeyID() == "":
+			// The state has no keyring yet.
 			pause = firstKeyInterval
+
 		case err == nil:
 			attempts = 0
-		case !current, ctx.Err() != nil:
+
+		case !lacksNewestKey || ctx.Err() != nil:
+			// The failure proves nothing: the node may be behind, or it is stopping.
+
 		case n.keys.HasSources() && attempts < obtainAttempts && !n.cluster.IsLeader():
-			pause = backoff.Delay(keyInterval, obtainPause, attempts)
+			pause = backoff.Delay(keyInterval, maxObtainPause, attempts)
 			attempts++
 			n.log.Error("this node cannot serve until it has the seal key", "err", err, "retry_in", pause)
+
 		default:
 			n.machine.Fail(err)
 			return
 		}
+
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
+
+		// While all is well, only a new log entry can bring another keyring, so an idle node sleeps longer.
 		if pause == keyInterval && n.missingKey() == nil {
 			n.awaitChange(ctx, applied)
 		}
 	}
 }
 
-// logHash logs the hash of a key if the node has it. A cluster that initializes itself has no "operator init" to show it.
-func (n *Node) logHash(fingerprint string) bool {
+// logHash logs the hash of a seal key, and reports whether the node has that key. Operators need the hash, and a cluster that initializes
+// itself has no "operator init" to show it.
+func (n *Node) logHash(fingerprint string) (known bool) {
 	key := n.core.Barrier.SealKeys().Find(fingerprint)
-	if key != nil && !n.config.Dev {
+	if key == nil {
+		return false
+	}
+
+	if !n.config.Dev {
 		n.log.Info("keep the hash of the seal key: a recovery from backups needs it", "hash", key.Hash())
 	}
-	return key != nil
+	return true
 }
 
 // noteKey records and returns the fingerprint of the key in use. Health checks must not wait for the state, so they use this record.
@@ -135,6 +188,7 @@ func (n *Node) noteKey() string {
 // Sealed reports whether the node lacks the seal key that the cluster uses. It does not block.
 func (n *Node) Sealed() bool { return n.checkKey() != nil }
 
+// checkKey returns an error if the node lacks the key that noteKey has last recorded.
 func (n *Node) checkKey() error {
 	inUse, _ := n.keyInUse.Load().(string)
 	if inUse == "" || slices.Contains(n.sealKeyIDs(), inUse) {
@@ -143,15 +197,17 @@ func (n *Node) checkKey() error {
 	return fmt.Errorf("no key file or source gives it the key %s: its log says why; undo any change of its seal settings", inUse)
 }
 
+// obtainKey gets the key that the keyring needs, if the node lacks it. Only a node with sources can do that.
 func (n *Node) obtainKey(ctx context.Context) error {
-	switch err := n.missingKey(); {
-	case err == nil:
+	err := n.missingKey()
+	if err == nil {
 		return nil
-	case n.keys.HasSources():
-		return n.keys.Obtain(ctx)
-	default:
+	}
+
+	if !n.keys.HasSources() {
 		return fmt.Errorf("seal.key_file: %w", err)
 	}
+	return n.keys.Obtain(ctx)
 }
 
 // missingKey returns an error if the node cannot open its keyring, and nil if it can or has none.
@@ -167,6 +223,7 @@ func (n *Node) missingKey() error {
 func (n *Node) isCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
+
 	_, err := n.cluster.ReadIndex(ctx)
 	return err == nil
 }

@@ -25,7 +25,8 @@ func (n keyedNode) KeyInUse() string { return n.core.Barrier.SealKeyID() }
 
 // FinishedKey implements keystore.Node.
 func (n keyedNode) FinishedKey(ctx context.Context) (string, error) {
-	// The first check of the keys runs before this node has found the leader, and the next one much later.
+	// It is worth waiting for the leader here: the first check of the keys runs before this node has found the leader, and the next
+	// check comes much later.
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	for !n.isCurrent(ctx) {
@@ -71,7 +72,8 @@ func (k sealKeys) Storage(ctx context.Context) map[string]client.SealKeyMember {
 
 // Wrap implements httpapi.SealKeys.
 func (k sealKeys) Wrap(ctx context.Context) (warnings []string, err error) {
-	if warnings, err = k.WrapEverywhere(ctx); err == nil {
+	warnings, err = k.WrapEverywhere(ctx)
+	if err == nil {
 		k.node.saveSnapshot(ctx, snapshotWait)
 	}
 	return warnings, err
@@ -83,12 +85,16 @@ func (k sealKeys) Finished(ctx context.Context) error {
 	return k.ForgetReplaced(ctx)
 }
 
-// saveSnapshot saves a snapshot with the present key and its present copies, which earlier ones lack. A follower does so when it leads.
+// saveSnapshot saves a scheduled snapshot now, because earlier snapshots lack the present seal key or its present wrapped copies. It
+// returns after wait at the latest. A follower saves the snapshot once it leads.
 func (n *Node) saveSnapshot(ctx context.Context, wait time.Duration) {
 	if n.schedule == nil || n.state.IsDrill() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_ = n.schedule.SaveNow(ctx) // the schedule reports a failure, and repeats the attempt
+
+	// The schedule itself reports a failure, and tries again.
+	_ = n.schedule.SaveNow(ctx)
 }

@@ -11,7 +11,10 @@ func (n *Node) Status() (status string, ready bool) {
 	initialized := false
 	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
 	leader := n.cluster.LeaderID()
+
+	// Sealed uses the recorded key, which may be out of date.
 	n.noteKey()
+
 	switch {
 	case n.Sealed():
 		return "lacks the seal key that the cluster uses", false

@@ -11,40 +11,55 @@ import (
 // and clients move to other nodes. It stops waiting when ctx ends.
 func (n *Node) Drain(ctx context.Context) {
 	n.handOver(ctx)
+
+	// From here on the health check fails, which tells balancers to send no more requests.
 	n.api.Drain()
 	n.drained.Store(true)
 	if n.config.Dev || n.config.DrainTime == 0 {
 		return
 	}
+
 	n.log.Info("draining: a second signal skips this", "drain_time", n.config.DrainTime)
 	sleep.For(ctx, n.config.DrainTime)
-	n.handOver(ctx) // it may have been elected again
+
+	// The node may have been elected again during the wait.
+	n.handOver(ctx)
 }
 
-// handOver makes another node the leader, if this one leads. The end of ctx only cuts the wait for running calls short.
+// handOver makes another node the leader, if this one leads. It first waits for a moment at which that fails no running call. The end of
+// ctx cuts this wait short, but not the transfer itself.
 func (n *Node) handOver(ctx context.Context) {
 	n.cluster.DeclineLeadership()
-	if n.cluster.CanStepDown() {
-		// Closing the cluster tries once more, and logs it if no node takes over.
-		_ = n.api.HandOver(ctx, func() error { return n.cluster.StepDown(context.WithoutCancel(ctx)) })
+	if !n.cluster.CanStepDown() {
+		return
 	}
+
+	// An error is ignored, because closing the cluster tries once more, and logs it if no node takes over.
+	transfer := func() error { return n.cluster.StepDown(context.WithoutCancel(ctx)) }
+	_ = n.api.HandOver(ctx, transfer)
 }
 
-// Close refuses new connections, finishes the current requests until ctx ends, and closes the stores. A node that still leads, as
-// after a fatal error, first transfers leadership at once.
+// Close refuses new connections, finishes the current requests until ctx ends, and closes the stores.
 func (n *Node) Close(ctx context.Context) error {
+	// A node that still leads, as after a fatal error, transfers leadership at once. The error is ignored as in handOver.
 	if n.cluster.CanStepDown() {
-		_ = n.cluster.StepDown(ctx) // as in handOver
+		_ = n.cluster.StepDown(ctx)
 	}
-	if err := n.api.Close(ctx); err != nil { // a slow client is no failure of this node
+
+	// A slow client is no failure of this node, so this error is only logged.
+	if err := n.api.Close(ctx); err != nil {
 		n.log.Warn("requests that still ran were cut off", "err", err)
 	}
-	err := errors.Join(n.closeCluster(ctx), n.backends.Close())
+
+	// The cluster is closed first, because the leader's duties use the other components. Each is closed even if an earlier one fails.
+	clusterErr := n.closeCluster(ctx)
+	backendsErr := n.backends.Close()
 	n.closeTracer(ctx)
-	return errors.Join(err, n.audit.Close())
+	auditErr := n.audit.Close()
+	return errors.Join(clusterErr, backendsErr, auditErr)
 }
 
-// closeCluster leaves a snapshot for the next start only if the stop is an orderly one.
+// closeCluster closes the cluster. Only an orderly stop, which begins with Drain, leaves a snapshot to make the next start faster.
 func (n *Node) closeCluster(ctx context.Context) error {
 	if n.drained.Load() {
 		return n.cluster.CloseWithSnapshot(ctx)

@@ -15,6 +15,7 @@ import (
 // maxTokenFile limits a file that holds a token, in bytes.
 const maxTokenFile = 64 << 10
 
+// rootToken returns the root token with which the cluster initializes itself, or "" if an operator has to initialize it.
 func rootToken(c config.Config) (string, error) {
 	switch {
 	case c.Dev && c.DevRootTokenID != "":
@@ -42,6 +43,7 @@ func joinToken(c config.Config) func() (string, error) {
 		if c.JoinTokenFile == "" {
 			return c.JoinToken, nil
 		}
+
 		text, err := textfile.Read(c.JoinTokenFile, maxTokenFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", nil

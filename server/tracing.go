@@ -14,16 +14,22 @@ const traceCloseTimeout = 2 * time.Second
 // openTracer connects to a trace collector if the settings or OpenTelemetry's standard variables name one; otherwise
 // it returns nil.
 func (n *Node) openTracer(ctx context.Context) (*telemetry.Tracer, error) {
-	c, log := n.config, n.log.With("component", "tracing")
-	export := telemetry.ReadExportSettings(c.Telemetry.OTLPEndpoint, os.Getenv)
+	log := n.log.With("component", "tracing")
+
+	export := telemetry.ReadExportSettings(n.config.Telemetry.OTLPEndpoint, os.Getenv)
 	for _, warning := range export.Warnings {
 		log.Warn(warning)
 	}
 	if !export.On {
 		return nil, nil
 	}
+
 	return telemetry.OpenTracer(ctx, telemetry.TracerConfig{
-		Export: export, Node: c.NodeID, Version: n.machine.Version, Log: log, Dialer: n.machine.Dialer,
+		Export:  export,
+		Node:    n.config.NodeID,
+		Version: n.machine.Version,
+		Log:     log,
+		Dialer:  n.machine.Dialer,
 	})
 }
 
