@@ -11,26 +11,40 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// leaseData is stored encrypted with a lease: what is needed to create and drop its login. It contains no password.
+// A request for creds/<role> takes two calls of the engine. Prepare, in this file, checks the request and plans the lease without
+// contacting the server. The lessor commits that plan as an intent, so that a login can never exist without a record. Then Create
+// (target.go) makes the login at the server.
+
+// leaseData is stored encrypted with a lease. It has what is needed to create and drop the login, even after the role has been deleted.
+// It contains no password.
 type leaseData struct {
-	Connection string      `json:"connection"`
-	Plugin     string      `json:"plugin"`
-	Creation   []string    `json:"creation,omitempty"` // only until the login is created, unless it can be repaired
-	Rollback   []string    `json:"rollback,omitempty"` // only until the login is created
-	Revocation []string    `json:"revocation,omitempty"`
-	Owner      string      `json:"owner,omitempty"`
-	Repair     *repairable `json:"repair,omitempty"`          // of a user at dialect.Nodes
-	Policy     string      `json:"password_policy,omitempty"` // the role's
+	Connection string `json:"connection"`
+	Plugin     string `json:"plugin"`
+
+	// These are the role's statements and its owner at the time of the issue. Creation and Rollback are removed once the login exists,
+	// unless it has a Repair.
+	Creation   []string `json:"creation,omitempty"`
+	Rollback   []string `json:"rollback,omitempty"`
+	Revocation []string `json:"revocation,omitempty"`
+	Owner      string   `json:"owner,omitempty"`
+
+	// Repair is set for a user at Redis nodes, which is created again at a node that loses it.
+	Repair *repairable `json:"repair,omitempty"`
+	// Policy is the role's password policy.
+	Policy string `json:"password_policy,omitempty"`
+
 	// These help a dialect.SessionTracker to find sessions. A revocation works without them.
 	Mark  string                `json:"mark,omitempty"` // the cluster's
 	Older dialect.OlderSessions `json:"older_sessions,omitzero"`
 }
 
-func (k *leaseData) encode() ([]byte, error) { return stored.FormatLease(k) }
+func (data *leaseData) encode() ([]byte, error) { return stored.FormatLease(data) }
 
-func decodeLeaseData(data []byte) (*leaseData, error) { return stored.ParseLease[leaseData](data) }
+func decodeLeaseData(encoded []byte) (*leaseData, error) {
+	return stored.ParseLease[leaseData](encoded)
+}
 
-// Prepare reads a request for creds/<name>.
+// Prepare checks a request for creds/<name>, and returns the plan of its lease.
 func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan, error) {
 	name := strings.TrimPrefix(req.Path, "creds/")
 	r, err := roles.Get(req.Store, name)
@@ -40,49 +54,84 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if r == nil {
 		return nil, errUnknownRole(req, name, "roles", "static-creds")
 	}
+
 	c, d, err := b.dialects.usable(req.Store, r.Connection)
 	if err != nil {
 		return nil, err
 	}
-	if !c.allows(name) {
-		return nil, errNotAllowed(name)
-	}
-	if err := r.parse(d); errors.Is(err, dialect.ErrNoCreation) {
-		return nil, lease.Errorf(lease.Internal, "%s", err)
-	} else if err != nil {
-		return nil, lease.Errorf(lease.Invalid, "role %q: %s", name, err)
-	}
-	if err := r.checkIssue(name, c); err != nil {
+	if err := r.checkUsable(req, name, c, d); err != nil {
 		return nil, err
 	}
-	if r.PasswordPolicy != "" || c.PasswordPolicy != "" {
-		if err := c.checkPolicy(req, r.PasswordPolicy, r.passwordScripts(d)...); err != nil {
-			return nil, err
-		}
-	}
-	in := credsFields.Read(req.Params)
-	n := &namer{
-		template: c.NameTemplate, plain: c.PlainNames, max: d.Traits().MaxLoginName,
-		role: name, now: req.Now.Std(), random: req.Random,
+
+	// The lessor calls this to choose the login's name, which it stores in the intent.
+	loginNamer := &namer{
+		template: c.NameTemplate,
+		plain:    c.PlainNames,
+		max:      d.Traits().MaxLoginName,
+		role:     name,
+		now:      req.Now.Std(),
+		random:   req.Random,
 	}
 	if req.Token != nil {
-		n.display = req.Token.DisplayName
+		loginNamer.display = req.Token.DisplayName
 	}
+
+	in := credsFields.Read(req.Params)
 	plan := &backend.Plan{
-		Path: req.Path, Role: name, TTL: in.Duration("ttl"), DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL,
-		Renewable: true, Target: true, ExternalName: n.name, Exclusive: backend.InTurn(in, r.MaxHolders),
-		Connection: connections.Prefix + r.Connection,
+		Path:         req.Path,
+		Role:         name,
+		TTL:          in.Duration("ttl"),
+		DefaultTTL:   r.DefaultTTL,
+		MaxTTL:       r.MaxTTL,
+		Renewable:    true,
+		Target:       true,
+		ExternalName: loginNamer.name,
+		Exclusive:    backend.InTurn(in, r.MaxHolders),
+		Connection:   connections.Prefix + r.Connection,
 	}
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	k := leaseData{Connection: r.Connection, Plugin: c.Plugin, Creation: r.Creation, Rollback: r.Rollback, Revocation: r.Revocation,
-		Owner: r.Owner, Policy: r.PasswordPolicy}
-	if plan.Internal, err = k.encode(); err != nil {
+
+	data := leaseData{
+		Connection: r.Connection,
+		Plugin:     c.Plugin,
+		Creation:   r.Creation,
+		Rollback:   r.Rollback,
+		Revocation: r.Revocation,
+		Owner:      r.Owner,
+		Policy:     r.PasswordPolicy,
+	}
+	plan.Internal, err = data.encode()
+	if err != nil {
 		return nil, err
 	}
 	plan.Warnings = in.Warnings()
 	return plan, nil
+}
+
+// checkUsable returns an error if a role cannot issue a login through its connection. This is checked for each request, because the
+// connection and the password policies can change after the role was written.
+func (r *role) checkUsable(req *backend.Request, name string, c *connection, d dialect.Dialect) error {
+	if !c.allows(name) {
+		return errNotAllowed(name)
+	}
+
+	err := r.parse(d)
+	if errors.Is(err, dialect.ErrNoCreation) {
+		return lease.Errorf(lease.Internal, "%s", err)
+	}
+	if err != nil {
+		return lease.Errorf(lease.Invalid, "role %q: %s", name, err)
+	}
+	if err := r.checkIssue(name, c); err != nil {
+		return err
+	}
+
+	if r.PasswordPolicy == "" && c.PasswordPolicy == "" {
+		return nil
+	}
+	return c.checkPolicy(req, r.PasswordPolicy, r.passwordScripts(d)...)
 }
 
 // allows reports whether a role may use the connection. A role must be listed, by name or by a pattern.
@@ -101,16 +150,20 @@ func matches(glob, text string) bool {
 	if len(parts) == 1 {
 		return glob == text
 	}
-	text, ok := strings.CutPrefix(text, parts[0])
+
+	// The first part must begin the text, and the last one must end it.
+	rest, ok := strings.CutPrefix(text, parts[0])
 	if !ok {
 		return false
 	}
+
+	// Each part in between is taken at its first occurrence, which leaves the most text for the later ones.
 	for _, part := range parts[1 : len(parts)-1] {
-		i := strings.Index(text, part)
+		i := strings.Index(rest, part)
 		if i < 0 {
 			return false
 		}
-		text = text[i+len(part):]
+		rest = rest[i+len(part):]
 	}
-	return strings.HasSuffix(text, parts[len(parts)-1])
+	return strings.HasSuffix(rest, parts[len(parts)-1])
 }

@@ -79,7 +79,7 @@ func byConnection(batch []*backend.Destruction) (groups [][]dueLogin) {
 func (p *pool) lockOut(ctx context.Context, logins []dueLogin) (int, error) {
 	var names []string
 	for _, l := range logins {
-		if l.data.fits(p) == nil {
+		if l.data.checkPlugin(p) == nil {
 			names = append(names, l.ExternalName)
 		}
 	}

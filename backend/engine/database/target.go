@@ -12,84 +12,102 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Create creates the login. If an earlier attempt for the same intent has created it, it gets a new password.
+// Create creates the login of an intent that Prepare has planned. If an earlier attempt for the same intent has created it, it gets a new
+// password.
 func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Created, error) {
-	k, err := decodeLeaseData(in.Internal)
+	data, err := decodeLeaseData(in.Internal)
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ofHolders, err := b.pools.recheckHolders(ctx, in.Request, in.Role)
+
+	// With max_holders, the sessions of former holders must be ended before the next one gets access.
+	holderWarnings, err := b.pools.recheckHolders(ctx, in.Request, in.Role)
 	if err != nil {
 		return nil, backend.NothingCreated(err)
 	}
+
+	// The function runs again if the connection's password is rotated meanwhile. sent covers all its runs.
 	var login map[string]any
 	var warnings []string
 	sent := false
-	err = b.pools.use(ctx, in.Request.Store, poolKey{in.Request.Mount.ID, k.Connection}, func(p *pool) error {
+	err = b.pools.use(ctx, in.Request.Store, poolKey{in.Request.Mount.ID, data.Connection}, func(p *pool) (err error) {
 		var password string
-		password, warnings, err = p.makeLogin(ctx, in, k)
+		password, warnings, err = p.makeLogin(ctx, in, data)
 		login = p.conn.describeLogin(in.ExternalName, password)
-		sent = sent || !errors.As(err, new(*dialect.Unsent))
+		if !errors.As(err, new(*dialect.Unsent)) {
+			sent = true
+		}
 		return err
 	})
+
+	// After an error, the login may exist and has to be dropped, unless it is certain that nothing has reached the server.
 	if err != nil && !sent {
 		return nil, backend.NothingCreated(missingIsInvalid(err))
 	}
 	if err != nil {
 		return nil, missingIsInvalid(err)
 	}
-	if k.Repair == nil {
-		k.Creation, k.Rollback = nil, nil
+
+	// Each lease keeps its data in memory, and only a repair at Redis nodes would need these statements again.
+	if data.Repair == nil {
+		data.Creation = nil
+		data.Rollback = nil
 	}
-	internal, err := k.encode()
+	internal, err := data.encode()
 	if err != nil {
 		return nil, err
 	}
-	return &backend.Created{
-		Data:     login,
-		Internal: internal,
-		Warnings: append(warnings, ofHolders...),
-	}, nil
+	return &backend.Created{Data: login, Internal: internal, Warnings: append(warnings, holderWarnings...)}, nil
 }
 
-// makeLogin creates the login of an intent and returns its password.
-func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) (password string, warnings []string, err error) {
-	if err := k.fits(p); err != nil {
+// makeLogin creates the login of an intent and returns its password. It adds to data what later calls need to know about the login.
+func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, data *leaseData) (password string, warnings []string, err error) {
+	if err := data.checkPlugin(p); err != nil {
 		return "", nil, lease.Errorf(lease.Invalid, "%s", err)
 	}
-	l := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living, Older: k.Older}
-	if in.Living && p.nodes == nil { // the lease no longer has its statements
-		err = p.requireLogin(ctx, in, k)
+
+	// If the lease is already active, its login only gets a new password. At an SQL server, the lease no longer has the statements to
+	// create the login, so that must still exist.
+	login := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living, Older: data.Older}
+	if in.Living && p.nodes == nil {
+		err = p.requireLogin(ctx, in, data)
 	} else {
-		l.Script, l.Rollback, err = k.creationScripts(p.dialect)
+		login.Script, login.Rollback, err = data.creationScripts(p.dialect)
 	}
 	if err != nil {
 		return "", nil, err
 	}
-	if password, l.Secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.Script, l.Rollback); err != nil {
+
+	password, login.Secret, err = p.conn.drawPassword(in.Request, data.Policy, nil, login.Script, login.Rollback)
+	if err != nil {
 		return "", nil, &dialect.Unsent{Err: err}
 	}
-	backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
-	if warnings, err = p.Create(ctx, l); err != nil {
-		failure := p.conn.failure("make the login", err, password, l.Secret)
+
+	backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
+	warnings, err = p.Create(ctx, login)
+	if err != nil {
+		failure := p.conn.failure("make the login", err, password, login.Secret)
 		failure.Hint = cmp.Or(failure.Hint, p.conn.hintOfCreation(in.Request.Mount.Path, in.Role, err))
 		return "", nil, failure
 	}
+
+	// The password is never stored, but its hash is enough to create the user again at a Redis node that loses it.
 	if p.nodes != nil {
-		k.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living || in.Repeated}
+		data.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living || in.Repeated}
 	}
 	if _, ok := p.Server.(dialect.SessionTracker); ok {
-		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.Older
+		data.Mark = backend.Mark(in.Request.Cluster)
+		data.Older = login.Older
 	}
 	return password, warnings, nil
 }
 
 // requireLogin returns an error unless the login of an active lease exists. A renewal without statements finds that out.
-func (p *pool) requireLogin(ctx context.Context, in *backend.Intent, k *leaseData) error {
-	backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
+func (p *pool) requireLogin(ctx context.Context, in *backend.Intent, data *leaseData) error {
+	backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
 	err := p.Renew(ctx, &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime})
 	switch {
 	case errors.Is(err, dialect.ErrAbsent):
@@ -100,11 +118,14 @@ func (p *pool) requireLogin(ctx context.Context, in *backend.Intent, k *leaseDat
 	return nil
 }
 
-func (k *leaseData) creationScripts(d dialect.Dialect) (creation, rollback dialect.Script, err error) {
-	if creation, err = d.Parse(dialect.ForCreation, k.Creation); err != nil {
+func (data *leaseData) creationScripts(d dialect.Dialect) (creation, rollback dialect.Script, err error) {
+	creation, err = d.Parse(dialect.ForCreation, data.Creation)
+	if err != nil {
 		return nil, nil, lease.Errorf(lease.Invalid, "creation_statements: %s", err)
 	}
-	if rollback, err = d.Parse(dialect.ForRollback, k.Rollback); err != nil {
+
+	rollback, err = d.Parse(dialect.ForRollback, data.Rollback)
+	if err != nil {
 		return nil, nil, lease.Errorf(lease.Invalid, "rollback_statements: %s", err)
 	}
 	return creation, rollback, nil
@@ -112,123 +133,167 @@ func (k *leaseData) creationScripts(d dialect.Dialect) (creation, rollback diale
 
 // Renew moves the login's expiry, if the server has one. It fails if the role was deleted or the login does not exist.
 func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration, error) {
-	k, err := decodeLeaseData(r.Internal)
+	data, err := decodeLeaseData(r.Internal)
 	if err != nil {
 		return 0, err
 	}
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	current, err := roles.Get(r.Store, r.Role)
+
+	currentRole, err := roles.Get(r.Store, r.Role)
 	if err != nil {
 		return 0, err
 	}
-	if current == nil {
+	if currentRole == nil {
 		return 0, fmt.Errorf("error during renew: could not find role with name %q", r.Role)
 	}
-	return 0, b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, k.Connection}, func(p *pool) error {
-		if err := k.fits(p); err != nil {
-			return err
-		}
-		l := &dialect.Login{Name: r.ExternalName, Until: r.ExpireTime}
-		if current.Connection == k.Connection {
-			if l.Script, err = p.dialect.Parse(dialect.ForRenewal, current.Renewal); err != nil {
-				return fmt.Errorf("renew_statements: %w", err)
-			}
-		}
-		if !p.dialect.Traits().LocalRenewal {
-			backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
-		}
-		err := p.Renew(ctx, l)
-		switch {
-		case errors.Is(err, dialect.ErrAbsent):
-			return &lease.Error{Code: lease.Invalid, Err: backend.ErrRefused,
-				Message: "the login no longer exists in the database: request a new one"}
-		case err != nil:
-			return p.conn.failure("renew the login", err)
-		}
-		return nil
+
+	return 0, b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, data.Connection}, func(p *pool) error {
+		return p.renewLogin(ctx, r, data, currentRole)
 	})
 }
 
-// Destroy drops the login. It uses the role's current statements, so that an operator can fix them for existing leases. If the
-// role was deleted or has another connection now, it uses the statements at the time of the issue.
+func (p *pool) renewLogin(ctx context.Context, r *backend.Renewal, data *leaseData, currentRole *role) (err error) {
+	if err := data.checkPlugin(p); err != nil {
+		return err
+	}
+
+	// If the role has another connection by now, its statements are meant for another server, and are not used.
+	login := &dialect.Login{Name: r.ExternalName, Until: r.ExpireTime}
+	if currentRole.Connection == data.Connection {
+		login.Script, err = p.dialect.Parse(dialect.ForRenewal, currentRole.Renewal)
+		if err != nil {
+			return fmt.Errorf("renew_statements: %w", err)
+		}
+	}
+
+	// A renewal that does not reach the server must not count as a sign that the server works.
+	if !p.dialect.Traits().LocalRenewal {
+		backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
+	}
+
+	err = p.Renew(ctx, login)
+	switch {
+	case errors.Is(err, dialect.ErrAbsent):
+		return &lease.Error{Code: lease.Invalid, Err: backend.ErrRefused,
+			Message: "the login no longer exists in the database: request a new one"}
+	case err != nil:
+		return p.conn.failure("renew the login", err)
+	}
+	return nil
+}
+
+// Destroy drops the login. It succeeds if the login is already gone.
 func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
-	k, err := decodeLeaseData(d.Internal)
+	data, err := decodeLeaseData(d.Internal)
 	if err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	current, err := roles.Get(d.Store, d.Role)
+
+	// The role's current statements are preferred, so that an operator can fix them for existing leases. If the role was deleted or has
+	// another connection now, those from the time of the issue are used.
+	currentRole, err := roles.Get(d.Store, d.Role)
 	if err != nil {
 		return err
 	}
-	if current != nil && current.Connection == k.Connection {
-		k.Revocation, k.Owner = current.Revocation, current.Owner
+	if currentRole != nil && currentRole.Connection == data.Connection {
+		data.Revocation = currentRole.Revocation
+		data.Owner = currentRole.Owner
 	}
-	err = b.pools.use(ctx, d.Store, poolKey{d.Mount.ID, k.Connection}, func(p *pool) error {
-		if err := k.fits(p); err != nil {
-			return backend.Permanent(err)
-		}
-		l := &dialect.Login{
-			Name: d.ExternalName, Until: d.ExpireTime, Owner: k.Owner, Orphan: d.LeaseID == "", Mark: k.Mark, Older: k.Older,
-		}
-		if l.Script, err = p.dialect.Parse(dialect.ForRevocation, k.Revocation); err != nil {
-			l.Faulty = &dialect.OperatorError{Err: err} // the login is disabled all the same
-		}
-		backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
-		err := p.Drop(ctx, l)
-		if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
-			d.Warning = lease.Warning{Text: left.Text, Minor: left.Minor}
-			return rememberHolder(ctx, d, formerHolder{k.Connection, l.Name, left.Error(), l.Older, left.AtDrop})
-		} else if err != nil {
-			return p.conn.destroyError(err)
-		}
-		p.lockOutHungAt.Store(nil) // see lockOutPause
-		if l.Warning != "" {
-			d.Warning = lease.Warning{Text: l.Warning, Minor: true}
-		}
-		return nil
-	})
+
+	err = b.pools.use(ctx, d.Store, poolKey{d.Mount.ID, data.Connection}, func(p *pool) error { return p.dropLogin(ctx, d, data) })
 	var missing *missingConnection
 	if errors.As(err, &missing) {
-		return fmt.Errorf("%w: write config/%s again, with an account that may drop logins", err, k.Connection)
+		return fmt.Errorf("%w: write config/%s again, with an account that may drop logins", err, data.Connection)
 	}
 	return err
 }
 
-// fits returns an error if the connection now leads to another kind of server.
-func (k *leaseData) fits(p *pool) error {
-	if p.conn.dialects.byPlugin[k.Plugin] == p.dialect {
+func (p *pool) dropLogin(ctx context.Context, d *backend.Destruction, data *leaseData) (err error) {
+	if err := data.checkPlugin(p); err != nil {
+		return backend.Permanent(err)
+	}
+
+	login := &dialect.Login{
+		Name:   d.ExternalName,
+		Until:  d.ExpireTime,
+		Owner:  data.Owner,
+		Orphan: d.LeaseID == "",
+		Mark:   data.Mark,
+		Older:  data.Older,
+	}
+
+	// Faulty statements must not leave the login usable, so the dialect is called all the same, and disables it.
+	login.Script, err = p.dialect.Parse(dialect.ForRevocation, data.Revocation)
+	if err != nil {
+		login.Faulty = &dialect.OperatorError{Err: err}
+	}
+
+	backend.NoteContactAt(ctx, connections.Prefix+data.Connection)
+	err = p.Drop(ctx, login)
+
+	// The login is dropped, but a session is left that may be its own. That is a success with a warning.
+	if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
+		d.Warning = lease.Warning{Text: left.Text, Minor: left.Minor}
+		return rememberHolder(ctx, d, formerHolder{
+			Connection: data.Connection,
+			Login:      login.Name,
+			Warning:    left.Error(),
+			Older:      login.Older,
+			AtDrop:     left.AtDrop,
+		})
+	}
+	if err != nil {
+		return p.conn.destroyError(err)
+	}
+
+	// The server responds, so batches that disable logins need no longer avoid it (see lockOutPause).
+	p.lockOutHungAt.Store(nil)
+
+	if login.Warning != "" {
+		d.Warning = lease.Warning{Text: login.Warning, Minor: true}
+	}
+	return nil
+}
+
+// checkPlugin returns an error if the connection now leads to another kind of server than when the lease was issued.
+func (data *leaseData) checkPlugin(p *pool) error {
+	if p.conn.dialects.byPlugin[data.Plugin] == p.dialect {
 		return nil
 	}
 	return fmt.Errorf("the login was created with %s, but connection %q now uses %s: restore its earlier settings",
-		k.Plugin, k.Connection, p.conn.Plugin)
+		data.Plugin, data.Connection, p.conn.Plugin)
 }
 
 // inventoryPage is the number of names per query.
 const inventoryPage = 500
 
-// Inventory lists the logins whose names contain the mark, at the servers of all connections. If two connections lead to the same
-// server, each login is reported once.
+// Inventory lists the logins whose names contain the mark, at the servers of all connections.
 func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
 	names, err := connections.Names(r.Store)
 	if err != nil {
 		return err
 	}
+
+	// Two connections may lead to the same server, and each login is reported only once.
 	seen := map[string]bool{}
+	reportOnce := func(item backend.Item) error {
+		if seen[item.ExternalName] {
+			return nil
+		}
+		seen[item.ExternalName] = true
+		return fn(item)
+	}
+
+	// Both spellings of the mark are searched, because plain_usernames may have been changed since a login was issued.
+	marks := []string{r.Mark, dialect.PlainName(r.Mark)}
 	for _, name := range names {
-		for _, mark := range []string{r.Mark, dialect.PlainName(r.Mark)} { // plain_usernames may have been changed since an issue
-			err := b.inventory(ctx, r, name, mark, func(item backend.Item) error {
-				if seen[item.ExternalName] {
-					return nil
-				}
-				seen[item.ExternalName] = true
-				return fn(item)
-			})
-			if err != nil {
+		for _, mark := range marks {
+			if err := b.listLogins(ctx, r, name, mark, reportOnce); err != nil {
 				return err
 			}
 		}
@@ -236,8 +301,11 @@ func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn
 	return nil
 }
 
-func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, name, mark string, fn func(backend.Item) error) error {
-	backend.NoteContactAt(ctx, connections.Prefix+name) // first, or an error would count against the connection before it
+// listLogins calls fn for each login at the server of one connection whose name contains mark.
+func (b *Backend) listLogins(ctx context.Context, r *backend.InventoryRequest, name, mark string, fn func(backend.Item) error) error {
+	// This comes first, or an error in opening the pool would count against the previous connection.
+	backend.NoteContactAt(ctx, connections.Prefix+name)
+
 	key := poolKey{r.Mount.ID, name}
 	p, err := b.pools.get(r.Store, key)
 	if err != nil {
@@ -245,19 +313,27 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 	}
 	defer b.pools.put(key, p)
 	defer b.closeUnkept(key)
-	internal, err := (&leaseData{Connection: name, Plugin: p.conn.Plugin, Mark: r.Mark}).encode()
+
+	// If a login turns out to have no lease, this is what Destroy gets to drop it.
+	orphanData := leaseData{Connection: name, Plugin: p.conn.Plugin, Mark: r.Mark}
+	internal, err := orphanData.encode()
 	if err != nil {
 		return err
 	}
-	for after := ""; ; {
+
+	after := ""
+	for {
 		page, err := p.Names(ctx, mark, after, inventoryPage)
 		if err != nil {
 			failure := p.conn.failure(fmt.Sprintf("list the logins of connection %q", name), err)
-			if p.dialect.Classify(err).WrongPassword { // as after the restore of an old backup
+
+			// After the restore of an old backup, for example, the connection has an outdated password.
+			if p.dialect.Classify(err).WrongPassword {
 				failure.Message += ": write its password to " + connections.Prefix + name
 			}
 			return failure
 		}
+
 		for _, login := range page {
 			if err := fn(backend.Item{ExternalName: login, Internal: internal}); err != nil {
 				return err
