@@ -13,117 +13,177 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// This file is about the password of a connection's own account. After rotate-root (rotate.go), only Leasehold knows that password, so
+// nobody could write it again if it were lost. A connection therefore stores more than one:
+//
+//	Password     the confirmed password, which is tried first
+//	Candidates   passwords that the server may have instead, newest first: that of an unfinished rotation, and earlier confirmed ones
+//	SetAside     rotated passwords of an account to which the connection no longer leads, in case it is pointed there again
+//
+// A rotation moves passwords between the first two (addCandidate, promote). A write of the connection can threaten them too: a tool may
+// send the original password again, long after a rotation has replaced it. settlePasswords decides what is kept then.
+
 // addCandidate adds password as the first candidate, and removes the oldest beyond MaxCandidates.
 func (c *connection) addCandidate(password string) {
 	c.Candidates = append([]string{password}, c.Candidates...)
 	c.Candidates = c.Candidates[:min(MaxCandidates, len(c.Candidates))]
 }
 
-// promote makes password the confirmed one, and the former a candidate.
+// promote makes password the confirmed one. The one that was confirmed before becomes a candidate.
 func (c *connection) promote(password string) {
 	if c.Password == password {
 		return
 	}
+
 	c.Candidates = slices.DeleteFunc(c.Candidates, func(other string) bool { return other == password })
 	c.addCandidate(c.Password)
 	c.Password = password
 }
 
-// login returns the account and the server to which c leads, as far as its settings tell.
-func (c *connection) login() string {
+// accountAtServer names the account and the server to which c leads, as far as its settings tell.
+func (c *connection) accountAtServer() string {
 	if c.dialect() == nil {
 		return ""
 	}
 	return c.user() + " at " + c.address()
 }
 
-// rotated has passwords that only Leasehold knows, and whose they are.
-type rotated struct {
-	Login     string   `json:"login"`
+// rotatedPasswords are passwords that rotations have generated, so that only Leasehold knows them.
+type rotatedPasswords struct {
+	// Account is whose they are, in the form of connection.accountAtServer.
+	Account string `json:"login"`
+	// Passwords has at least one, in the order in which to try them.
 	Passwords []string `json:"passwords"`
 }
 
-// generated matches the passwords of newPassword.
-var generated = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9]{%d}-[A-Za-z0-9]{%d}$`, passwordLen/2, passwordLen/2-1))
+// builtInForm matches the passwords of newPassword.
+var builtInForm = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9]{%d}-[A-Za-z0-9]{%d}$`, passwordLen/2, passwordLen/2-1))
 
-// isRotated reports whether a rotation has made a password.
+// isRotated reports whether a rotation has generated a password. One from a password policy can have any form, so it is recognized by
+// its digest.
 func (c *connection) isRotated(password string) bool {
-	return generated.MatchString(password) || slices.Contains(c.Drawn, digest(password))
+	return builtInForm.MatchString(password) || slices.Contains(c.Drawn, digest(password))
 }
 
-// noteDrawn records that a rotation has made a password, and forgets those that c no longer has.
-func (c *connection) noteDrawn(password string) {
+// noteDrawn records that a rotation has generated a password, which c must already have. It builds the list of digests anew, which drops
+// those of passwords that c no longer has.
+func (c *connection) noteDrawn(generated string) {
 	held := c.passwords()
 	if c.SetAside != nil {
 		held = append(held, c.SetAside.Passwords...)
 	}
-	var drawn []string
-	for _, one := range held {
-		if !generated.MatchString(one) && (one == password || c.isRotated(one)) {
-			drawn = append(drawn, digest(one))
+
+	var digests []string
+	for _, password := range held {
+		// Such a password is recognized without a digest.
+		if builtInForm.MatchString(password) {
+			continue
+		}
+		if password == generated || c.isRotated(password) {
+			digests = append(digests, digest(password))
 		}
 	}
-	c.Drawn = drawn
+	c.Drawn = digests
 }
 
 func digest(password string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(password))) }
 
-// rotated returns the passwords that rotations have made, nil if there are none. A rotation always leaves a candidate.
-func (c *connection) rotated() *rotated {
-	passwords := slices.DeleteFunc(c.passwords(), func(password string) bool { return !c.isRotated(password) })
-	if len(c.Candidates) == 0 || len(passwords) == 0 {
+// irreplaceablePasswords returns the passwords that must not be lost when an operator writes another one: the rotated ones of the present
+// account, or else those that are already set aside. It returns nil if there are none.
+func (c *connection) irreplaceablePasswords() *rotatedPasswords {
+	rotated := slices.DeleteFunc(c.passwords(), func(password string) bool { return !c.isRotated(password) })
+
+	// A rotation always leaves a candidate. Without one, the password came from an operator, whatever it looks like.
+	if len(c.Candidates) == 0 || len(rotated) == 0 {
 		return c.SetAside
 	}
-	return &rotated{c.login(), passwords}
+	return &rotatedPasswords{Account: c.accountAtServer(), Passwords: rotated}
 }
 
-// settlePasswords verifies the settings that a write has changed from before, unless it asks not to, and decides which passwords are
-// kept. Nobody could write a rotated password again, so it is kept until another has worked.
+// settlePasswords decides which passwords are kept by a write that has changed a connection from before to c. It also verifies the new
+// settings with ping, unless the write has verify_connection=false. Nobody could write a rotated password again, so it is kept until
+// another one has worked:
+//
+//	the write                            verified                              not verified
+//	has a password, same account         the password replaces the rotated     the rotated ones stay, and the password
+//	                                     ones                                  becomes a candidate
+//	has a password, another account      the same                              the rotated ones are set aside
+//	has none, and leads back to the      those passwords are used again        the same
+//	account of passwords set aside
+//	has none otherwise                   what was set aside is dropped         nothing changes
+//
+// If the verification fails, the write is refused, and nothing is stored.
 func (c *connection) settlePasswords(in *field.Reader, before *connection, ping func() error) (advice []string, err error) {
-	verifying := in.Bool("verify_connection", true)
+	verify := in.Bool("verify_connection", true)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	written := in.Has("password") || c.Password != before.Password
-	if written {
-		c.Candidates, c.SetAside = nil, before.rotated()
+
+	// A password can also arrive within connection_url.
+	hasPassword := in.Has("password") || c.Password != before.Password
+	if hasPassword {
+		c.Candidates = nil
+		c.SetAside = before.irreplaceablePasswords()
+
+		// A Redis node that is new, or has not saved its users, has the written password even after rotations, so that is remembered.
 		setOption(c, writtenKey, "")
-	}
-	if written && c.distributed() {
-		setOption(c, writtenKey, c.Password)
-	}
-	kept := c.SetAside != nil && c.SetAside.Login == c.login()
-	if kept && !(written && verifying) {
-		sent := c.Password
-		c.Password, c.Candidates, c.SetAside = c.SetAside.Passwords[0], slices.Clone(c.SetAside.Passwords[1:]), nil
-		if sent != c.writtenPassword() || len(c.Candidates) < MaxCandidates { // nodes get it anyway, and may need each candidate
-			c.addCandidate(sent)
+		if c.distributed() {
+			setOption(c, writtenKey, c.Password)
 		}
 	}
+
+	// Passwords that are set aside for this very account are put back, unless the written password is about to be verified. That one
+	// must then work by itself.
+	hasRotatedForAccount := c.SetAside != nil && c.SetAside.Account == c.accountAtServer()
+	verifiesPassword := hasPassword && verify
+	if hasRotatedForAccount && !verifiesPassword {
+		c.restoreSetAside()
+	}
+
 	switch {
-	case verifying:
+	case verify:
 		c.SetAside = nil
-		return nil, c.verifyError(ping(), written && kept)
-	case kept:
+		return nil, c.verifyError(ping(), hasPassword && hasRotatedForAccount)
+
+	case hasRotatedForAccount:
 		return []string{"the password that rotate-root generated is kept, and the one that you wrote is used if the server refuses it. " +
 			"To replace it, write a working password without verify_connection=false"}, nil
-	case written && c.SetAside != nil:
+
+	case hasPassword && c.SetAside != nil:
 		return []string{fmt.Sprintf("the password that rotate-root generated is kept for %s, "+
 			"and is used again if the connection points there. "+
-			"To use it at another address, write that address without a password", field.CleanText(c.SetAside.Login))}, nil
+			"To use it at another address, write that address without a password", field.CleanText(c.SetAside.Account))}, nil
 	}
 	return nil, nil
+}
+
+// restoreSetAside makes the passwords that were set aside the connection's own again. The one that it had becomes a candidate.
+func (c *connection) restoreSetAside() {
+	displaced := c.Password
+	c.Password = c.SetAside.Passwords[0]
+	c.Candidates = slices.Clone(c.SetAside.Passwords[1:])
+	c.SetAside = nil
+
+	// At Redis nodes, the written password is tried in any case (see knownPasswords). It must not push a candidate out of a full list,
+	// since some node may have only that one.
+	triedAnyway := displaced == c.writtenPassword()
+	if !triedAnyway || len(c.Candidates) < MaxCandidates {
+		c.addCandidate(displaced)
+	}
 }
 
 // ping tests the settings with a new connection, and returns the driver's error.
 func (c *connection) ping(ctx context.Context, dialer dial.Dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	srv, err := c.dialect().Open(dialer, c.settings())
-	if err == nil {
-		err = srv.Ping(ctx)
-		srv.Close()
+
+	server, err := c.dialect().Open(dialer, c.settings())
+	if err != nil {
+		return err
 	}
+
+	err = server.Ping(ctx)
+	server.Close()
 	return err
 }
 
@@ -132,14 +192,19 @@ func (c *connection) verifyError(err error, replacesRotated bool) error {
 	if err == nil {
 		return nil
 	}
+
+	class := c.dialect().Classify(err)
 	text := backend.Scrub(fromTokens.Replace(err.Error()), c.secrets())
-	if replacesRotated && c.dialect().Classify(err).Login {
+	if replacesRotated && class.Login {
 		text += "; rotate-root has changed the account's password: leave the password out to keep that one"
 	}
-	if remedy := c.dialect().Classify(err).Remedy; remedy != "" {
-		text += "; " + remedy
+	if class.Remedy != "" {
+		text += "; " + class.Remedy
 	}
+
 	return &lease.Error{
-		Code: lease.Invalid, Message: "error creating database object: error verifying connection: " + text, Hint: c.hintOfConnecting(err),
+		Code:    lease.Invalid,
+		Message: "error creating database object: error verifying connection: " + text,
+		Hint:    c.hintOfConnecting(err),
 	}
 }

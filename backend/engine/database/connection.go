@@ -50,16 +50,16 @@ type connection struct {
 	Replicas     []string          `json:"replicas,omitempty"` // as host:port
 	AllowedRoles []string          `json:"allowed_roles,omitempty"`
 	Schedule     rotation.Schedule `json:"schedule,omitzero"` // of rotate-root
-	// Candidates are passwords that may be valid instead of Password (see rotate.go).
+	// Candidates are passwords that may be valid instead of Password (see candidates.go).
 	Candidates []string `json:"candidates,omitempty"`
 	// SetAside has rotated passwords of an account to which the connection no longer leads, until its new settings have worked.
-	SetAside       *rotated `json:"set_aside,omitempty"`
-	Rotation       []string `json:"rotation,omitempty"` // root_rotation_statements
-	NameTemplate   string   `json:"name_template,omitempty"`
-	PlainNames     bool     `json:"plain_names,omitempty"`    // names of logins have only a-z, 0-9 and _
-	Authentication string   `json:"authentication,omitempty"` // "": the password is sent as it is
-	MaxOpen        int      `json:"max_open,omitempty"`       // 0: DefaultMaxOpen
-	MaxIdle        int      `json:"max_idle,omitempty"`       // 0: as many as MaxOpen allows
+	SetAside       *rotatedPasswords `json:"set_aside,omitempty"`
+	Rotation       []string          `json:"rotation,omitempty"` // root_rotation_statements
+	NameTemplate   string            `json:"name_template,omitempty"`
+	PlainNames     bool              `json:"plain_names,omitempty"`    // names of logins have only a-z, 0-9 and _
+	Authentication string            `json:"authentication,omitempty"` // "": the password is sent as it is
+	MaxOpen        int               `json:"max_open,omitempty"`       // 0: DefaultMaxOpen
+	MaxIdle        int               `json:"max_idle,omitempty"`       // 0: as many as MaxOpen allows
 	// SentIdle is max_idle_connections as it was sent, nil if it was not. Below 0, no idle connections are kept.
 	SentIdle    *int          `json:"sent_idle,omitempty"`
 	IdleTime    time.Duration `json:"idle_time,omitempty"`    // 0: DefaultIdleAfter

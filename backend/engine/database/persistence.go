@@ -44,13 +44,13 @@ func (r *rootRotation) checkSavedPasswords() error {
 	if r.own.conn.persistence().Always {
 		return nil
 	}
-	for _, h := range r.holders() {
-		after := *h.conn
+	for _, ac := range r.ownAndSharers() {
+		after := *ac.conn
 		after.Candidates = slices.Clone(after.Candidates)
 		after.promote(r.old)
 		after.addCandidate(r.new)
 		forgotten := func(password string) bool { return !slices.Contains(after.knownPasswords(), password) }
-		if p := h.conn.persistence(); p.Also != "" && slices.ContainsFunc(h.conn.passwords(), forgotten) {
+		if p := ac.conn.persistence(); p.Also != "" && slices.ContainsFunc(ac.conn.passwords(), forgotten) {
 			return lease.Errorf(lease.Invalid, "another rotation would forget a password that %s may have made a node save, "+
 				"and lock Leasehold out after that node's restart: %s in connection %q", p.Also, p.Remedy, r.own.name)
 		}

@@ -38,7 +38,7 @@ const (
 type rootRotation struct {
 	dialer     dial.Dialer
 	dialect    dialect.Dialect
-	own        *holder
+	own        *affectedConnection
 	statements dialect.Script
 	old, new   string // passwords
 	secret     string // replaces {{password}}
@@ -46,8 +46,10 @@ type rootRotation struct {
 
 	session dialect.Session
 	account dialect.Identity
-	sharers []*holder // use the same account
-	others  []*holder // hold the same password for an account of the same name, at what seems to be another server
+
+	// These are the other connections with the old password (see sharers.go).
+	sharers    []*affectedConnection // use the same account
+	lookalikes []*affectedConnection // use an account of the same name, at what seems to be another server
 }
 
 func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
@@ -128,7 +130,7 @@ func (b *Backend) newRotation(req *backend.Request, name string) (*rootRotation,
 		return nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
 	}
 	r := &rootRotation{dialer: b.dialer, dialect: d, now: req.CurrentTime,
-		own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
+		own: &affectedConnection{mount: req.Mount, store: req.Store, name: name, conn: c}}
 	if r.statements, err = d.Parse(dialect.ForRootRotation, c.Rotation); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "root_rotation_statements: %s", err)
 	}
@@ -156,8 +158,8 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if err := r.propose(ctx, ps); err != nil {
 		return nil, false, err
 	}
-	for _, h := range r.holders() {
-		defer ps.onWrite(poolKey{h.mount.ID, h.name})
+	for _, ac := range r.ownAndSharers() {
+		defer ps.onWrite(poolKey{ac.mount.ID, ac.name})
 	}
 	ctx = context.WithoutCancel(ctx) // a caller who leaves must not prevent the test and the rollback
 	changed, ofChange, failure := r.change(ctx)
@@ -193,14 +195,16 @@ func (r *rootRotation) identify(ctx context.Context) (err error) {
 
 func (r *rootRotation) loggedInAsItself() bool { return logsInAs(r.account, r.own.conn.user()) }
 
-// holders returns the connections that need the new password.
-func (r *rootRotation) holders() []*holder { return append([]*holder{r.own}, r.sharers...) }
+// ownAndSharers returns the connections that need the new password.
+func (r *rootRotation) ownAndSharers() []*affectedConnection {
+	return append([]*affectedConnection{r.own}, r.sharers...)
+}
 
 // propose stores the new password as a candidate. The current one becomes the confirmed one, because repeated failed rotations
 // could otherwise remove it from the candidates.
 func (r *rootRotation) propose(ctx context.Context, ps *pools) error {
-	for _, h := range r.holders() {
-		err := h.update(ctx, func(c *connection) {
+	for _, ac := range r.ownAndSharers() {
+		err := ac.update(ctx, func(c *connection) {
 			c.promote(r.old)
 			c.addCandidate(r.new)
 			c.noteDrawn(r.new)
@@ -209,12 +213,12 @@ func (r *rootRotation) propose(ctx context.Context, ps *pools) error {
 			r.withdraw(ctx)
 		}
 		switch code := lease.CodeOf(err); {
-		case errors.Is(err, errReplaced), h != r.own && (code == lease.NotFound || code == lease.Conflict):
-			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", h)
+		case errors.Is(err, errReplaced), ac != r.own && (code == lease.NotFound || code == lease.Conflict):
+			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", ac)
 		case err != nil:
 			return err
 		}
-		ps.drop(poolKey{h.mount.ID, h.name})
+		ps.drop(poolKey{ac.mount.ID, ac.name})
 	}
 	return nil
 }
@@ -234,13 +238,13 @@ func (r *rootRotation) change(ctx context.Context) (changed bool, advice []strin
 	if err != nil {
 		return changed, nil, r.failure("rotate the root password", err)
 	}
-	for _, h := range r.holders() {
-		err := h.conn.testPassword(ctx, r.dialer, r.new)
+	for _, ac := range r.ownAndSharers() {
+		err := ac.conn.testPassword(ctx, r.dialer, r.new)
 		switch {
-		case err != nil && h == r.own:
+		case err != nil && ac == r.own:
 			return true, nil, r.failure("connect with the new root password", err)
-		case h.worked && r.dialect.Classify(err).Login:
-			return true, nil, r.failure("connect "+h.String()+" with the new root password", err)
+		case ac.worked && r.dialect.Classify(err).Login:
+			return true, nil, r.failure("connect "+ac.String()+" with the new root password", err)
 		}
 	}
 	return true, advice, nil
@@ -286,8 +290,8 @@ func (r *rootRotation) restore(ctx context.Context) error {
 
 // withdraw removes a candidate that is not in force. One that stays does no harm.
 func (r *rootRotation) withdraw(ctx context.Context) {
-	for _, h := range r.holders() {
-		_ = h.update(ctx, func(c *connection) {
+	for _, ac := range r.ownAndSharers() {
+		_ = ac.update(ctx, func(c *connection) {
 			c.Candidates = slices.DeleteFunc(c.Candidates, func(password string) bool { return password == r.new })
 		})
 	}

@@ -14,123 +14,176 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Several connections may use one account, for example for two databases of a server. They get its new password only if they are in
-// the namespace of the rotation and hold the password that it replaces, so nobody gains an account by writing a connection.
+// Several connections may use one account, for example for two databases of a server. A rotate-root through one of them would lock the
+// others out, so they get the new password too. They get it only if they are in the namespace of the rotation and have the password that
+// it replaces, so nobody gains an account by writing a connection. Such connections are of two kinds:
+//
+//   - Sharers use the same account at the same server. They go through each step of the rotation with its own connection.
+//   - Lookalikes have the same name and password at what seems to be another server. They are left alone, unless it turns out
+//     afterwards that their server has followed the change, as the nodes of a Galera cluster do.
 
-// holder is a stored connection that holds the password of a rotation.
-type holder struct {
+// affectedConnection is a stored connection that has the password which a rotate-root replaces, and so may need the new one.
+type affectedConnection struct {
 	mount  *lease.Mount
 	store  backend.Store
 	name   string
 	conn   *connection // as it was before the rotation
-	worked bool        // it could log in before the rotation
+	worked bool        // it could log in with that password before the rotation
 }
 
-func (h *holder) String() string { return h.mount.Path + connections.Prefix + h.name }
+func (ac *affectedConnection) String() string { return ac.mount.Path + connections.Prefix + ac.name }
 
 var errReplaced = errors.New("the connection was deleted or has another account")
 
-// update changes the stored connection, provided that it still leads to the same account.
-func (h *holder) update(ctx context.Context, change func(*connection)) error {
-	return h.conn.dialects.updateConnection(ctx, h.store, h.name, func(c *connection, exists bool) error {
-		if !exists || c.login() != h.conn.login() {
+// update changes the passwords or the schedule of the stored connection, provided that it still leads to the same account.
+func (ac *affectedConnection) update(ctx context.Context, change func(*connection)) error {
+	return ac.conn.dialects.updateConnection(ctx, ac.store, ac.name, func(c *connection, exists bool) error {
+		if !exists || c.accountAtServer() != ac.conn.accountAtServer() {
 			return errReplaced
 		}
-		before, schedule := c.passwords(), c.Schedule
+
+		passwordsBefore := c.passwords()
+		scheduleBefore := c.Schedule
 		change(c)
-		if slices.Equal(c.passwords(), before) && c.Schedule == schedule {
+
+		if slices.Equal(c.passwords(), passwordsBefore) && c.Schedule == scheduleBefore {
 			return stored.ErrKeep
 		}
 		return nil
 	})
 }
 
-// findSharers sorts the connections that hold the password into those that use the same account and the others. Their servers are
-// asked, because one server has many addresses, and one password is used at many servers.
+// findSharers sorts the other connections that have the old password into r.sharers and r.lookalikes.
 func (r *rootRotation) findSharers(ctx context.Context, req *backend.Request) (advice []string, err error) {
-	found, err := r.otherHolders(req)
+	found, err := r.connectionsWithOldPassword(req)
 	if err != nil {
 		return nil, err
 	}
-	accounts, refused := make([]dialect.Identity, len(found)), make([]bool, len(found))
-	eachHolder(found, func(i int, h *holder) {
-		ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
-		defer cancel()
-		s, err := r.dialect.LogIn(ctx, r.dialer, h.conn.settings(), r.old)
-		if err == nil {
-			defer s.Close()
-			accounts[i], err = s.Identify(ctx)
-		}
-		h.worked, refused[i] = err == nil, r.dialect.Classify(err).Login
+
+	// The settings do not tell which is which: one server has many addresses, and one password is used at many servers. So each server
+	// is asked who it is.
+	accounts := make([]dialect.Identity, len(found))
+	refused := make([]bool, len(found))
+	eachConcurrently(found, func(i int, ac *affectedConnection) {
+		var err error
+		accounts[i], err = r.identifyThrough(ctx, ac.conn)
+		ac.worked = err == nil
+		refused[i] = r.dialect.Classify(err).Login
 	})
-	for i, h := range found {
+
+	for i, ac := range found {
 		switch {
-		case refused[i] && h.conn.Password != r.old: // it is a former password there
-		case h.worked && sameAccount(accounts[i], r.account), !h.worked && h.conn.login() == r.own.conn.login():
-			r.sharers = append(r.sharers, h)
-		case h.worked:
-			r.others = append(r.others, h)
+		// The connection has the old password only as one of its earlier ones, and its server has moved on from that.
+		case refused[i] && ac.conn.Password != r.old:
+
+		case ac.worked && sameAccount(accounts[i], r.account):
+			r.sharers = append(r.sharers, ac)
+
+		case ac.worked:
+			r.lookalikes = append(r.lookalikes, ac)
+
+		// The server could not be asked, so only the settings are left to go by.
+		case ac.conn.accountAtServer() == r.own.conn.accountAtServer():
+			r.sharers = append(r.sharers, ac)
+
 		default:
 			advice = append(advice, fmt.Sprintf("%s has the same account name and password at another address, where it cannot log in, "+
-				"and does not get the new password: if that is the same server, set a password there and write it to both", h))
+				"and does not get the new password: if that is the same server, set a password there and write it to both", ac))
 		}
 	}
 	return advice, nil
 }
 
-// otherHolders returns the other connections of the namespace that hold the password for an account of the same name.
-func (r *rootRotation) otherHolders(req *backend.Request) ([]*holder, error) {
-	var found []*holder
+// identifyThrough logs in with the settings of c and the old password, and asks the server which account that is.
+func (r *rootRotation) identifyThrough(ctx context.Context, c *connection) (dialect.Identity, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+
+	session, err := r.dialect.LogIn(ctx, r.dialer, c.settings(), r.old)
+	if err != nil {
+		return dialect.Identity{}, err
+	}
+	defer session.Close()
+	return session.Identify(ctx)
+}
+
+// connectionsWithOldPassword returns the other connections of the namespace that have the old password for an account of the same name.
+func (r *rootRotation) connectionsWithOldPassword(req *backend.Request) ([]*affectedConnection, error) {
+	var found []*affectedConnection
 	for mount, store := range req.MountsOfType() {
 		names, err := connections.Names(store)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, name := range names {
 			c, _, err := r.own.conn.dialects.loadConnection(store, name)
-			switch {
-			case errors.As(err, new(*missingConnection)), mount.ID == req.Mount.ID && name == r.own.name:
-			case err != nil:
+			isOwn := mount.ID == req.Mount.ID && name == r.own.name
+			if isOwn || errors.As(err, new(*missingConnection)) {
+				continue
+			}
+			if err != nil {
 				return nil, err
-			case c.dialect() != r.dialect || !slices.Contains(c.knownPasswords(), r.old):
-			case logsInAs(r.account, c.user()) || c.user() == r.own.conn.user():
-				found = append(found, &holder{mount: mount, store: store, name: name, conn: c})
+			}
+
+			if r.mayShareAccount(c) {
+				found = append(found, &affectedConnection{mount: mount, store: store, name: name, conn: c})
 			}
 		}
 	}
 	return found, nil
 }
 
-// confirmSharers confirms the new password for the sharers, and for the others whose servers have followed the change, as the nodes
-// of a Galera cluster do.
-func (r *rootRotation) confirmSharers(ctx context.Context) (advice []string) {
-	for _, h := range r.sharers {
-		_ = h.update(ctx, r.confirm) // it works with its candidate too
+// mayShareAccount reports whether c has the kind of server, the password and the name of the rotation's account.
+func (r *rootRotation) mayShareAccount(c *connection) bool {
+	if c.dialect() != r.dialect || !slices.Contains(c.knownPasswords(), r.old) {
+		return false
 	}
-	failed := make([]error, len(r.others))
-	eachHolder(r.others, func(i int, h *holder) {
-		refused := r.dialect.Classify(h.conn.testPassword(ctx, r.dialer, r.old)).Login
-		if refused && h.conn.testPassword(ctx, r.dialer, r.new) == nil {
-			failed[i] = h.update(ctx, r.confirm)
+	return logsInAs(r.account, c.user()) || c.user() == r.own.conn.user()
+}
+
+// confirmSharers makes the new password the confirmed one of the sharers, and of the lookalikes whose servers have followed the change.
+func (r *rootRotation) confirmSharers(ctx context.Context) (advice []string) {
+	// A sharer already has the new password as a candidate, so it works even if this write fails.
+	for _, ac := range r.sharers {
+		_ = ac.update(ctx, r.confirm)
+	}
+
+	// A lookalike has no such candidate, so the operator must learn of a write that fails.
+	updateErrs := make([]error, len(r.lookalikes))
+	eachConcurrently(r.lookalikes, func(i int, ac *affectedConnection) {
+		if r.hasFollowed(ctx, ac.conn) {
+			updateErrs[i] = ac.update(ctx, r.confirm)
 		}
 	})
-	for i, h := range r.others {
-		if failed[i] != nil {
+	for i, ac := range r.lookalikes {
+		if updateErrs[i] != nil {
 			advice = append(advice, fmt.Sprintf("%s needs the new password too, but could not be changed: set a password at the "+
-				"server and write it to both", h))
+				"server and write it to both", ac))
 		}
 	}
 	return advice
 }
 
-// eachHolder calls fn for a few holders at a time, and waits for all calls.
-func eachHolder(list []*holder, fn func(int, *holder)) {
+// hasFollowed reports whether the server of c now refuses the old password and accepts the new one. A server that still accepts the old
+// one is never sent the new one.
+func (r *rootRotation) hasFollowed(ctx context.Context, c *connection) bool {
+	oldErr := c.testPassword(ctx, r.dialer, r.old)
+	if !r.dialect.Classify(oldErr).Login {
+		return false
+	}
+	return c.testPassword(ctx, r.dialer, r.new) == nil
+}
+
+// eachConcurrently calls fn for a few connections at a time, and waits for all calls.
+func eachConcurrently(list []*affectedConnection, fn func(int, *affectedConnection)) {
 	const atOnce = 8
+
 	var group errgroup.Group
 	group.SetLimit(atOnce)
-	for i, h := range list {
+	for i, ac := range list {
 		group.Go(func() error {
-			fn(i, h)
+			fn(i, ac)
 			return nil
 		})
 	}

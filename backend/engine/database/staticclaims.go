@@ -52,7 +52,7 @@ func (r *staticRole) uses(mount *lease.Mount, name string, via *connection) (lis
 // forConnection returns an error if a connection would use the account of a static role, or take its static roles to accounts
 // that are in use.
 func (cl *claim) forConnection(ctx context.Context, name string, before, c *connection) error {
-	if before.login() == c.login() && before.dialect() == c.dialect() {
+	if before.accountAtServer() == c.accountAtServer() && before.dialect() == c.dialect() {
 		return nil
 	}
 	wanted := []accountUse{connectionUse(cl.req.Mount, name, c)}
