@@ -68,8 +68,8 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		warnings, advice, ofSchedule []string
 		isNew                        bool
 	)
-	claim := &claim{engine: b, req: req}
-	defer claim.release()
+	guard := &accountGuard{engine: b, req: req}
+	defer guard.release()
 	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, exists bool) (err error) {
 		before := *c
 		isNew = !exists
@@ -117,7 +117,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 			return err
 		}
 		advice = slices.Concat(advice, granted, ofPolicy, c.staticMoveAdvice(req.Store, name, was))
-		return claim.forConnection(ctx, name, &before, c)
+		return guard.checkConnection(ctx, name, &before, c)
 	})
 	if err != nil {
 		return nil, err

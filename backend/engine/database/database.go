@@ -3,7 +3,7 @@
 //
 // A mount has connections (config/<name>: the server and the account that manages its logins) and roles (roles/<name>: the
 // connection, and the statements that create and drop a login). A lease at creds/<role> is a login whose name is never used
-// again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticplan.go.
+// again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticrole.go.
 //
 // This package makes all decisions about leases, passwords and restores. What differs between the kinds of databases is behind the
 // contract of package dialect; dialects.go lists the packages that implement it.
@@ -58,7 +58,7 @@ type Backend struct {
 	pools     *pools
 	rotations *backend.KeyedLock
 	statics   *backend.KeyedLock // by static role
-	claims    *backend.KeyedLock // by the name of an account
+	usernames *backend.KeyedLock // by namespace and the name of an account (see accountGuard)
 	watches   *watches
 	turns     *backend.KeyedLock // of looks, by host and port
 }
@@ -69,9 +69,11 @@ func New(opts Options) *Backend {
 		opts.IdleAfter = DefaultIdleAfter
 	}
 	b := &Backend{dialer: opts.Dialer, dialects: newRegistry(opts.Dialects), rotations: backend.NewKeyedLock(maxRotations)}
-	b.watches, b.turns = newWatches(), backend.NewKeyedLock(maxTurnWaiters)
+	b.watches = newWatches()
+	b.turns = backend.NewKeyedLock(maxTurnWaiters)
 	b.pools = newPools(opts.Dialer, b.dialects, opts.IdleAfter, b.watches.noteWrite)
-	b.statics, b.claims = backend.NewKeyedLock(maxStaticCalls), backend.NewKeyedLock(maxStaticCalls)
+	b.statics = backend.NewKeyedLock(maxStaticCalls)
+	b.usernames = backend.NewKeyedLock(maxStaticCalls)
 	b.RouteTable = backend.NewRouteTable(append(b.routes(), b.staticRoutes()...))
 	return b
 }

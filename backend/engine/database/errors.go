@@ -125,7 +125,7 @@ func (s *staticRun) failure(doing string, err error) *lease.Error {
 		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): " +
 			"the account must be allowed to log in from Leasehold")}
 	}
-	return s.pool.conn.failure(doing, err, append(s.role.secrets(), s.drawn...)...)
+	return s.pool.conn.failure(doing, err, append(s.role.secrets(), s.sentSecrets...)...)
 }
 
 // loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,

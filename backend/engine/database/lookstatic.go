@@ -13,19 +13,32 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// An SQL server can lose confirmed changes when it restarts, or when a replica takes its place. A "run" is one server from its start to
+// its end, and a "look" (look.go) asks a connection's server which run it is. After a new run, a static role may have lost two things:
+//
+//   - Its last rotation. A login with the current password shows that, and sets staticRole.Refused.
+//   - The end of its last overlap, so that the former password works again. No login can show that, because the former password is
+//     forgotten by then. So the run that confirmed the end is recorded for a while, and another run puts the end in doubt.
+//
+// Both are only reported (differences.go). A look changes nothing at the server.
+
 // tryPausedEvery is how often a look tries the passwords of paused roles, which somebody else may change at any time.
 const tryPausedEvery = time.Minute
 
 // overlapEnds has a value for each static role whose overlap has ended recently, or may be back.
 var overlapEnds = stored.Collection[overlapEnd]{Prefix: "looks/overlaps/", Noun: "end of the overlap of static role"}
 
-// overlapEnd is an end of an overlap that the server may lose. The former password is forgotten by then, so no login can show that.
+// overlapEnd records the end of an overlap for as long as the server may lose it.
 type overlapEnd struct {
-	Connection string     `json:"connection"`
-	Rotated    lease.Time `json:"rotated"` // of the role: its next rotation replaces the former password in any case
-	Time       lease.Time `json:"time"`
-	Run        string     `json:"run"`                // of the server that has confirmed it; "" if that is not known
-	InDoubt    bool       `json:"in_doubt,omitempty"` // another run has followed too soon
+	Connection string `json:"connection"`
+	// Rotated is the role's at the time. The record is void after the next rotation, which replaces the former password in any case.
+	Rotated lease.Time `json:"rotated"`
+	// Time is when the server confirmed the end.
+	Time lease.Time `json:"time"`
+	// Run is the ID of the run that confirmed it, or empty if that is not known.
+	Run string `json:"run"`
+	// InDoubt means that another run has followed so soon that the end may be lost.
+	InDoubt bool `json:"in_doubt,omitempty"`
 }
 
 // noteOverlapEnd records that the server has confirmed the end of the role's overlap. A failure is ignored, because the record only
@@ -37,9 +50,10 @@ func (s *staticRun) noteOverlapEnd(ctx context.Context) {
 	}
 	end := &overlapEnd{Connection: s.role.Connection, Rotated: s.role.Rotated, Time: s.req.CurrentTime()}
 
-	// The run that the last look has seen may be long gone, if the connection was not watched.
-	end.Run, _ = server.RunID(ctx)
-	end.Run = end.Run[:min(len(end.Run), dialect.MaxText)]
+	// The server is asked, because the run that the last look has seen may be long gone if the connection was not watched.
+	runID, _ := server.RunID(ctx)
+	end.Run = runID[:min(len(runID), dialect.MaxText)]
+
 	_ = overlapEnds.Put(ctx, s.req.Store, s.name, end)
 	s.pool.noteWrite()
 }
@@ -50,6 +64,8 @@ func (s *staticRun) serverChangedSince(ctx context.Context, since lease.Time) (b
 	if !ok {
 		return false, nil
 	}
+
+	// Without a run that a look has recorded, there is nothing to compare with.
 	record, err := loadServerRecord(s.req.Store, s.role.Connection)
 	if err != nil || len(record.Runs) == 0 {
 		return false, err
@@ -58,14 +74,16 @@ func (s *staticRun) serverChangedSince(ctx context.Context, since lease.Time) (b
 	// The server is asked, because no look may have seen the change yet.
 	id, err := server.RunID(ctx)
 	switch {
-	case dialect.NeedsOperator(s.pool.dialect, err): // it does not identify itself
+	// A server that refuses to identify itself is taken to be the same.
+	case dialect.NeedsOperator(s.pool.dialect, err):
 		return false, nil
+
 	case err != nil:
 		return false, s.failure("identify the server", err)
 	}
 
-	startedAtALook := record.Started != never && record.Started >= since
-	return startedAtALook || record.isNew(id), nil
+	lookSawNewRun := record.Started != never && record.Started >= since
+	return lookSawNewRun || record.isNew(id), nil
 }
 
 // staticRoleNames returns the names of a connection's static roles.
@@ -79,9 +97,11 @@ func staticRoleNames(store backend.Store, connection string) (names []string, er
 
 // doubtStaticRoles notes what a server that has just started may have lost of the connection's static roles.
 func (l *look) doubtStaticRoles(ctx context.Context, record *serverRecord) (err error) {
-	if record.Untried, err = staticRoleNames(l.Store, l.name); err != nil {
+	record.Untried, err = staticRoleNames(l.Store, l.name)
+	if err != nil {
 		return err
 	}
+
 	return l.eachOverlapEnd(func(name string, _ *overlapEnd) error {
 		return overlapEnds.Update(ctx, l.Store, name, func(end *overlapEnd, exists bool) error {
 			if !exists || end.InDoubt || end.Run == l.runID {
@@ -100,12 +120,16 @@ func (l *look) forgetOverlapEnds(ctx context.Context) error {
 		if r == nil {
 			return err
 		}
-		kept := !end.InDoubt && l.began.Sub(end.Time) >= recentWrite
-		if !kept && r.Rotated == end.Rotated {
+
+		keptByServer := !end.InDoubt && l.began.Sub(end.Time) >= recentWrite
+		rotatedSince := r.Rotated != end.Rotated
+		if !keptByServer && !rotatedSince {
 			return nil
 		}
+
 		return overlapEnds.Remove(ctx, l.Store, name, func(current *overlapEnd) error {
-			if *current != *end { // the next overlap has just ended
+			// The next overlap may have ended meanwhile, and its record must stay.
+			if *current != *end {
 				return stored.ErrKeep
 			}
 			return nil
@@ -113,16 +137,19 @@ func (l *look) forgetOverlapEnds(ctx context.Context) error {
 	})
 }
 
+// eachOverlapEnd calls fn for the records of the look's connection. It goes on after an error, and returns the first one.
 func (l *look) eachOverlapEnd(fn func(role string, end *overlapEnd) error) error {
 	if l.Allowed() != nil {
 		return nil
 	}
+
 	names, err := overlapEnds.Names(l.Store)
 	for _, name := range names {
 		end, readErr := overlapEnds.Get(l.Store, name)
 		err = cmp.Or(err, readErr)
 		if end != nil && end.Connection == l.name {
-			err = cmp.Or(err, fn(name, end))
+			fnErr := fn(name, end)
+			err = cmp.Or(err, fnErr)
 		}
 	}
 	return err
@@ -142,10 +169,12 @@ func (l *look) checkStaticRoles(ctx context.Context, p *pool, record *serverReco
 	defer cancel()
 	tried := map[string]bool{}
 	for _, name := range names {
+		// In a freeze, passwords are tried only if an operator has asked for the look.
 		stopped := l.Allowed() != nil || (!l.requested && l.MayDestroy() != nil)
 		if stopped || ctx.Err() != nil {
 			break
 		}
+
 		failure := l.engine.statics.Do(ctx, l.Mount.ID, name, func() (err error) {
 			tried[name], err = l.tryPassword(ctx, p, name)
 			return err
@@ -197,7 +226,8 @@ func (l *look) tryPassword(ctx context.Context, p *pool, name string) (done bool
 	loginErr := p.Accepts(ctx, r.Current)
 	class := p.dialect.Classify(loginErr)
 	if loginErr != nil && !class.WrongPassword {
-		if class.Code == "" || class.Temporary { // a server that is full has not looked at the password
+		// A server that is down or full has not looked at the password, so it must be tried again.
+		if class.Code == "" || class.Temporary {
 			return false, p.conn.failure("try the password", loginErr, r.secrets()...)
 		}
 		return true, nil
@@ -210,6 +240,7 @@ func (l *look) tryPassword(ctx context.Context, p *pool, name string) (done bool
 	if refused {
 		l.LogWarning(staticRoles.Prefix+name, "the database refuses the password of "+r.Current.Username)
 	}
+
 	s := &staticRun{req: l.Request, name: name, role: r}
 	err = s.update(ctx, func(r *staticRole) { r.Refused = refused })
 	return err == nil, err
@@ -217,11 +248,15 @@ func (l *look) tryPassword(ctx context.Context, p *pool, name string) (done bool
 
 // shouldTry reports whether a login with the role's password would tell anything, and is worth the risk of locking its account.
 func (l *look) shouldTry(r *staticRole) bool {
-	switch {
-	case !r.knowsPassword(), r.Unchecked:
-		return false
-	case r.unfinished(), r.isRestored(l.Lineage()), r.Moved && !r.Schedule.Paused: // the role's own work is about to try it
+	if !r.knowsPassword() || r.Unchecked {
 		return false
 	}
+
+	// The role's own work is about to try or replace the password.
+	if r.mustFinishRotation() || r.isRestored(l.Lineage()) || r.awaitsCheckAfterMove() {
+		return false
+	}
+
+	// Each further refusal could lock the account, so a refused password is tried again only by a look that tries all.
 	return l.tryAll || !r.Refused
 }

@@ -29,14 +29,16 @@ func (b *Backend) staticRoutes() []backend.Route {
 	}
 }
 
-// locked returns a Handler that holds the lock of a static role. A caller who leaves does not interrupt a rotation.
+// locked returns a Handler that holds the lock of a static role.
 func (b *Backend) locked(serve backend.Handler) backend.Handler {
 	return func(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-		done, err := b.statics.Lock(ctx, req.Mount.ID, name)
+		unlock, err := b.statics.Lock(ctx, req.Mount.ID, name)
 		if err != nil {
 			return nil, err
 		}
-		defer done()
+		defer unlock()
+
+		// A caller who leaves must not interrupt a rotation half way.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateTimeout)
 		defer cancel()
 		return serve(ctx, req, name)
@@ -51,9 +53,12 @@ func readStaticRole(_ context.Context, req *backend.Request, name string) (*back
 	return &backend.Response{Data: r.data()}, nil
 }
 
+// deleteStaticRole changes nothing at the server, so it warns of the work that is left undone there.
 func deleteStaticRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	var advice []string
+	// A role that cannot be read can still be deleted.
 	r, _ := staticRoles.Get(req.Store, name)
+
+	var advice []string
 	if r != nil && r.Former != nil {
 		advice = []string{fmt.Sprintf("the overlap had not ended, so the old password of %q keeps working: change it", r.Former.Username)}
 	}
@@ -61,6 +66,7 @@ func deleteStaticRole(ctx context.Context, req *backend.Request, name string) (*
 		advice = append(advice, fmt.Sprintf("a rotation was not complete, so %q may have a password that nobody knows: set one",
 			r.Pending.Username))
 	}
+
 	if err := req.Store.Delete(ctx, staticRoles.Prefix+name); err != nil {
 		return nil, err
 	}
@@ -78,18 +84,21 @@ func checkRoleName[T any](others stored.Collection[T], store backend.Store, name
 
 // requestedRun returns the run for a request.
 func requestedRun(req *backend.Request, name string, r *staticRole) *staticRun {
-	return &staticRun{req: req, name: name, role: r, allowed: func() error {
-		if origin, ok := req.Origin.(interface{ Restored() (string, bool) }); ok {
-			if _, held := origin.Restored(); held {
-				return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases "+
-					"the hold (leasehold operator raft snapshot release)")
-			}
+	return &staticRun{req: req, name: name, role: r, allowed: func() error { return checkMayRotate(req) }}
+}
+
+// checkMayRotate is for a request what Round.Allowed is for the leader's loop: it fails in the hold after a restore, and in a freeze.
+func checkMayRotate(req *backend.Request) error {
+	if origin, ok := req.Origin.(interface{ Restored() (string, bool) }); ok {
+		if _, held := origin.Restored(); held {
+			return lease.Errorf(lease.Conflict, "after a restore or recovery, no password is rotated until an operator releases "+
+				"the hold (leasehold operator raft snapshot release)")
 		}
-		if req.Mount.IsFrozen(req.Now) {
-			return lease.Errorf(lease.Conflict, "%s is frozen, and no password is rotated until it is thawed", req.Mount.Path)
-		}
-		return nil
-	}}
+	}
+	if req.Mount.IsFrozen(req.Now) {
+		return lease.Errorf(lease.Conflict, "%s is frozen, and no password is rotated until it is thawed", req.Mount.Path)
+	}
+	return nil
 }
 
 // rotateRole serves rotate-role/<name>.
@@ -99,6 +108,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
+
 	r, err := staticRoles.Get(req.Store, name)
 	if err != nil {
 		return nil, err
@@ -106,17 +116,25 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "no static role found for role name")
 	}
+
 	s := requestedRun(req, name, r)
 	if err := s.allowed(); err != nil {
 		return nil, err
 	}
+
+	// Another rotation would end the former password early, which the operator has to ask for.
 	if r.inOverlap(req.Now) && !skipOverlap {
 		return nil, errInOverlap(r.Former)
 	}
-	if r.hasOverlap() && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
+
+	// Clients do not learn of this rotation before their ttl has run out.
+	beginsOverlap := r.hasOverlap() && !skipOverlap
+	if beginsOverlap && r.longestTTL(req.Now) >= r.Overlap {
 		s.advise("clients that wait for their ttl to run out will read again only after the overlap: make them read now")
 	}
-	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {
+
+	err = b.withServer(ctx, s, func(ctx context.Context) error { return s.rotateOnRequest(ctx, skipOverlap) })
+	if err != nil {
 		return nil, err
 	}
 	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
@@ -127,11 +145,17 @@ func errInOverlap(f *former) error {
 		"skip_overlap=true", f.Until.Std().Format(time.RFC3339))
 }
 
-func (s *staticRun) onRequest(ctx context.Context, skipOverlap bool) error {
-	before, o := s.role.Rotated, s.observe()
-	o.requestedAt, o.skipOverlap = s.req.Now, skipOverlap
+// rotateOnRequest takes the role through the phase requested.
+func (s *staticRun) rotateOnRequest(ctx context.Context, skipOverlap bool) error {
+	rotatedBefore := s.role.Rotated
+
+	o := s.observe()
+	o.requestedAt = s.req.Now
+	o.skipOverlap = skipOverlap
 	err := s.follow(ctx, requested, o)
-	if err != nil && s.role.Rotated != before {
+
+	// If the password has changed all the same, only the end of the old one has failed. The operator must not take that for no rotation.
+	if err != nil && s.role.Rotated != rotatedBefore {
 		return &lease.Error{Code: lease.Upstream, Err: err,
 			Message: "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)}
 	}

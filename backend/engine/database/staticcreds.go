@@ -11,8 +11,11 @@ import (
 )
 
 const (
-	// switchWait is how long a reader waits for a rotation that may have replaced the current password.
-	switchWait = 2 * time.Second
+	// switchWait is how long a reader waits for a rotation that may have replaced the current password. Meanwhile it reads the role
+	// again, with pauses that grow from minSwitchPause to maxSwitchPause.
+	switchWait     = 2 * time.Second
+	minSwitchPause = time.Millisecond
+	maxSwitchPause = 50 * time.Millisecond
 	// maxUnplannedTTL is the longest ttl of a role for which no rotation is planned.
 	maxUnplannedTTL = 5 * time.Minute
 	// restoredTTL is the longest ttl of a password from before a restore, which may be replaced at any moment.
@@ -21,7 +24,7 @@ const (
 	refusedWarning = "the server refuses this password: write the right one while the role is paused, or rotate the role"
 )
 
-// readStaticCreds serves static-creds/<name>. It makes no lease.
+// readStaticCreds serves static-creds/<name>. It makes no lease, and does not call the server.
 func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
 	r, err := awaitSwitch(ctx, req, name)
 	if err != nil {
@@ -30,89 +33,128 @@ func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, nam
 	if r == nil {
 		return nil, errUnknownRole(req, name, "static-roles", "creds")
 	}
+
 	c, _, err := b.dialects.usable(req.Store, r.Connection)
 	switch {
 	case err != nil:
 		return nil, err
 	case !c.allows(name):
 		return nil, errNotAllowed(name)
-	case !r.everShown() && !r.unfinished():
+	case !r.everShown() && !r.mustFinishRotation():
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: it is paused, so resume or rotate it", name)
 	case !r.everShown():
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: its first rotation is not complete", name)
 	}
-	ttl := r.ttl(req.CurrentTime())
-	if r.isRestored(req.Lineage()) {
-		ttl = min(ttl, restoredTTL)
-	} else if f := r.Former; f != nil && f.Restored && r.formerSharesAccount() {
-		// The current password may be the account's second one. If the server refuses to reuse it, it is replaced when the overlap ends.
-		ttl = min(ttl, max(f.Until.Sub(req.CurrentTime()), restoredTTL))
-	}
+
 	data := c.describeLogin(r.Current.Username, r.Current.Password)
 	data["last_vault_rotation"] = r.Rotated.Std().Format(time.RFC3339Nano)
-	data["ttl"] = int64(ttl / time.Second)
+	data["ttl"] = int64(r.responseTTL(req) / time.Second)
+
+	// Of the schedule, only the fields that tell when the role rotates belong in this response.
 	data = r.Schedule.Show(data)
 	delete(data, pausedField)
 	delete(data, "imported_from")
-	if r.Schedule.Period == 0 { // consul-template obeys ttl only if there is a period
-		data["rotation_period"] = int64(max(r.Schedule.After(r.Rotated).Sub(r.Rotated), r.unplannedTTL()) / time.Second)
+
+	// consul-template obeys ttl only if there is a period, so a role without one reports a substitute.
+	if r.Schedule.Period == 0 {
+		untilNextDate := r.Schedule.After(r.Rotated).Sub(r.Rotated)
+		data["rotation_period"] = int64(max(untilNextDate, r.unplannedTTL()) / time.Second)
 	}
 	return &backend.Response{Data: data, Warnings: r.warnings(req)}, nil
 }
 
-// awaitSwitch returns a role, after a short wait if the server may just have lost its current password.
+// awaitSwitch returns a role. While a rotation without an overlap is under way, the server may already have replaced the current
+// password, so it waits briefly for the new one. If that does not come, the response gets a warning.
 func awaitSwitch(ctx context.Context, req *backend.Request, name string) (*staticRole, error) {
 	ctx, cancel := context.WithTimeout(ctx, switchWait)
 	defer cancel()
-	pauses := backoff.New(time.Millisecond, 50*time.Millisecond)
+
+	pauses := backoff.New(minSwitchPause, maxSwitchPause)
 	for {
 		r, err := staticRoles.Get(req.Store, name)
-		if r == nil || r.Pending == nil || r.Pending.Beside || req.Now.Sub(r.Pending.Since) > rotateTimeout {
+		if r == nil || !r.pendingReplacesCurrent() {
 			return r, err
 		}
+
+		// A rotation that has outlasted its first attempt is unlikely to end within this wait.
+		if req.Now.Sub(r.Pending.Since) > rotateTimeout {
+			return r, err
+		}
+
 		if sleep.For(ctx, pauses.Next()) != nil {
 			return r, nil
 		}
 	}
 }
 
-// ttl returns when a client has to read again. It is 0 for as long as a rotation is due.
-func (r *staticRole) ttl(now lease.Time) time.Duration {
-	switch at := r.nextRotation(now); {
-	case r.unfinished(), r.Moved && !r.Schedule.Paused:
-		return 0
-	case at == never:
-		return r.unplannedTTL()
-	default:
-		return max(at.Sub(now), 0)
-	}
+// pendingReplacesCurrent reports whether a rotation is under way that ends the current password as soon as it reaches the server.
+func (r *staticRole) pendingReplacesCurrent() bool {
+	return r.Pending != nil && !r.Pending.KeepsCurrent
 }
 
-// longestTTL returns how long a client that has already read the password may keep it. A pause does not reach such a client.
+// responseTTL is ttl, shortened if a restore may cause the password to be replaced before its date.
+func (r *staticRole) responseTTL(req *backend.Request) time.Duration {
+	ttl := r.ttl(req.CurrentTime())
+	if r.isRestored(req.Lineage()) {
+		return min(ttl, restoredTTL)
+	}
+
+	// The restored password may be the account's second one. If the server refuses to make it the primary one again, it is replaced when
+	// the overlap ends, so clients must read then.
+	if r.Former != nil && r.Former.Restored && r.formerSharesAccount() {
+		untilOverlapEnds := r.Former.Until.Sub(req.CurrentTime())
+		return min(ttl, max(untilOverlapEnds, restoredTTL))
+	}
+	return ttl
+}
+
+// ttl returns how soon a client has to read again. It is 0 for as long as a rotation is due, or may follow at any moment because the
+// password is about to be tried at another connection.
+func (r *staticRole) ttl(now lease.Time) time.Duration {
+	if r.mustFinishRotation() || r.awaitsCheckAfterMove() {
+		return 0
+	}
+
+	next := r.nextRotation(now)
+	if next == never {
+		return r.unplannedTTL()
+	}
+	return max(next.Sub(now), 0)
+}
+
+// unplannedTTL is the ttl while no rotation is planned. An operator may request one at any time, and a client that reads twice in each
+// overlap has the new password before the old one ends.
+func (r *staticRole) unplannedTTL() time.Duration {
+	if r.hasOverlap() {
+		return min(r.Overlap/2, maxUnplannedTTL)
+	}
+	return maxUnplannedTTL
+}
+
+// longestTTL returns how long a client that has already read the password may keep it. If the role is paused, such a client may have
+// read before the pause, and still be waiting for the schedule's date.
 func (r *staticRole) longestTTL(now lease.Time) time.Duration {
 	unpaused := *r
 	unpaused.Schedule.Paused = false
 	return max(r.ttl(now), unpaused.ttl(now))
 }
 
-// lockOutAdvice warns if a role's new settings let an overlap end before clients that have read it earlier read again.
+// lockOutAdvice warns if a role's new settings let the next overlap end before the clients that have read it earlier read again.
 func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
-	var untilRotation time.Duration // on request, it can begin at any time
+	if !before.everShown() || !r.hasOverlap() {
+		return ""
+	}
+
+	// A role without a schedule rotates on request, which can be right now.
+	var untilRotation time.Duration
 	if r.Schedule.IsSet() {
 		untilRotation = r.longestTTL(now)
 	}
-	if !before.everShown() || !r.hasOverlap() || before.longestTTL(now) < untilRotation+r.Overlap {
+
+	if before.longestTTL(now) < untilRotation+r.Overlap {
 		return ""
 	}
 	return "clients that wait for their ttl to run out may read again only after the next overlap: make them read now"
-}
-
-// unplannedTTL is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.
-func (r *staticRole) unplannedTTL() time.Duration {
-	if r.hasOverlap() {
-		return min(r.Overlap/2, maxUnplannedTTL)
-	}
-	return maxUnplannedTTL
 }
 
 // warnings returns why the current password may not work.
@@ -128,7 +170,7 @@ func (r *staticRole) warnings(req *backend.Request) []string {
 			"and replaced if it fails"}
 	case r.Moved:
 		return []string{"this password is from the role's former connection, and has not worked at this one yet"}
-	case r.Pending != nil && !r.Pending.Beside:
+	case r.pendingReplacesCurrent():
 		return []string{"a rotation is not complete, and this password may no longer work: read again"}
 	case r.Refused && r.Schedule.Paused:
 		return []string{refusedWarning}

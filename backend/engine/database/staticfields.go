@@ -56,22 +56,30 @@ var (
 		field.Field{Name: "skip_overlap", Kind: field.Bool, Help: "Whether all old passwords stop working at once, as after a leak."})
 )
 
+// scheduleFields returns the fields of a schedule, with paused as a second name for Vault's pausedField.
 func scheduleFields() []field.Field {
 	fields := slices.Clone(rotation.Fields)
-	paused := &fields[slices.IndexFunc(fields, func(f field.Field) bool { return f.Name == pausedField })]
-	paused.Aliases, paused.AliasesShown = []string{"paused"}, true
+	i := slices.IndexFunc(fields, func(f field.Field) bool { return f.Name == pausedField })
+	fields[i].Aliases = []string{"paused"}
+	fields[i].AliasesShown = true
 	return fields
 }
 
+// data returns what a read of the role shows.
 func (r *staticRole) data() map[string]any {
 	data := r.Schedule.Show(map[string]any{
-		"db_name": r.Connection, "username": r.Usernames[0], "rotation_statements": notNil(r.Statements),
-		"credential_type": "password", "last_vault_rotation": r.Rotated.Std().Format(time.RFC3339Nano),
+		"db_name":             r.Connection,
+		"username":            r.Usernames[0],
+		"rotation_statements": notNil(r.Statements),
+		"credential_type":     "password",
+		"last_vault_rotation": r.Rotated.Std().Format(time.RFC3339Nano),
 	})
 	if !r.Schedule.IsSet() {
 		data["rotation_period"] = 0
 	}
 	data[pausedField] = r.Schedule.Paused
+
+	// The remaining fields appear only in a role that uses them.
 	if r.Schedule.Paused {
 		data["paused"] = true
 	}
@@ -90,17 +98,27 @@ func (r *staticRole) data() map[string]any {
 	return data
 }
 
-// resolvePause lets paused decide if a write has both names for the pause, as a role does that was read, edited and written back.
+// resolvePause lets paused decide if a write has both names for the pause and they disagree. That happens when a role is read, edited
+// and written back.
 func resolvePause(params map[string]any) (resolved map[string]any, advice string) {
-	other, both := params[pausedField]
-	paused, err1 := field.ParseBool(params["paused"])
-	disabled, err2 := field.ParseBool(other)
-	if !both || params["paused"] == nil || err1 != nil || err2 != nil || paused == disabled {
+	rawDisabled, hasDisabled := params[pausedField]
+	if !hasDisabled || params["paused"] == nil {
 		return params, ""
 	}
+
+	// Values that are not booleans are left for the reader of the fields to refuse.
+	paused, pausedErr := field.ParseBool(params["paused"])
+	disabled, disabledErr := field.ParseBool(rawDisabled)
+	if pausedErr != nil || disabledErr != nil || paused == disabled {
+		return params, ""
+	}
+
 	resolved = maps.Clone(params)
 	resolved[pausedField] = paused
-	if paused { // a read never has paused=false, so that is surely meant
+
+	// A read never returns paused=false, so that is surely meant. But paused=true may be left over from the read, while the operator has
+	// edited the other field.
+	if paused {
 		advice = "paused and " + pausedField + " differ, and paused is now true: send only one of them"
 	}
 	return resolved, advice
@@ -113,43 +131,63 @@ func (r *staticRole) read(in *field.Reader, now lease.Time) error {
 		in.Failf("database name is a required field")
 	}
 	r.readUsernames(in)
-	r.Schedule.Read(in, r.Rotated.Add(-r.Ahead), now)
-	if !r.isStored() && !r.Schedule.IsSet() && (in.Raw("rotation_period") == nil || in.Raw("rotation_period") == "") {
-		in.Failf("rotation_period is required to create static accounts: send it, or rotation_schedule, " +
-			"or rotation_period=0 to rotate only on request")
+
+	// A new role may be without a schedule only if the request says so, with rotation_period=0.
+	r.Schedule.Read(in, r.lastChange(), now)
+	if !r.isStored() && !r.Schedule.IsSet() {
+		if period := in.Raw("rotation_period"); period == nil || period == "" {
+			in.Failf("rotation_period is required to create static accounts: send it, or rotation_schedule, " +
+				"or rotation_period=0 to rotate only on request")
+		}
 	}
+
 	field.Update(in, "overlap", &r.Overlap)
 	field.Update(in, "rotation_statements", &r.Statements)
 	if kind := in.String("credential_type"); kind != "" && kind != "password" {
 		in.Failf("credential_type: %q is not supported: leave it out, or send password", field.CleanText(kind))
 	}
 	r.Policy = policyInConfig(in, r.Policy)
+
 	r.checkOverlap(in, now)
 	return in.Err()
 }
 
-// readUsernames accepts username beside usernames if it is the first of them, which is how a role reads back.
+// readUsernames reads the accounts of a new role, and checks that those of a stored one stay the same.
 func (r *staticRole) readUsernames(in *field.Reader) {
-	one, names := in.String("username"), in.Strings("usernames")
+	single := in.String("username")
+	pair := in.Strings("usernames")
+	hasSingle := single != ""
+	hasPair := len(pair) > 0
+
 	switch {
-	case len(names) > 0 && (len(names) != 2 || names[0] == names[1]):
+	case hasPair && (len(pair) != 2 || pair[0] == pair[1]):
 		in.Failf("usernames: send two different accounts, or one in username")
-	case len(names) > 0 && one != "" && one != names[0]:
+
+	// A read returns the first of two accounts as username, so that much is accepted beside usernames.
+	case hasPair && hasSingle && single != pair[0]:
 		in.Failf("username: with usernames, leave it out")
-	case r.isStored() && ((one != "" && one != r.Usernames[0]) || (len(names) > 0 && !slices.Equal(names, r.Usernames))):
-		in.Failf("cannot update static account username")
+
 	case r.isStored():
-	case len(names) > 0:
-		r.Usernames = names
-	case one != "":
-		r.Usernames = []string{one}
+		changesSingle := hasSingle && single != r.Usernames[0]
+		changesPair := hasPair && !slices.Equal(pair, r.Usernames)
+		if changesSingle || changesPair {
+			in.Failf("cannot update static account username")
+		}
+
+	case hasPair:
+		r.Usernames = pair
+
+	case hasSingle:
+		r.Usernames = []string{single}
+
 	default:
 		in.Failf("username is a required field to create a static account")
 	}
 }
 
 func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
-	switch shortest := r.Schedule.ShortestInterval(now); {
+	shortest := r.Schedule.ShortestInterval(now)
+	switch {
 	case !r.hasOverlap() && r.twoAccounts():
 		in.Failf("overlap is required with usernames: send how long the former account works after a rotation, such as 10m")
 	case r.hasOverlap() && r.Overlap < MinOverlap:
@@ -159,9 +197,9 @@ func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
 	}
 }
 
-// checkFor returns an error for settings that cannot work with a connection. With a cluster's ID, it also refuses names with its mark.
+// checkFor returns an error for settings that cannot work with a connection. It does not call the server. If cluster is not empty, it
+// also refuses accounts whose names have the mark of that cluster's leased logins.
 func (r *staticRole) checkFor(c *connection, cluster string) error {
-	traits := c.dialect().Traits()
 	statements, err := c.dialect().Parse(dialect.ForStatic, r.Statements)
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "%s: %s", dialect.ForStatic.Field(), err)
@@ -169,28 +207,40 @@ func (r *staticRole) checkFor(c *connection, cluster string) error {
 	if r.twoAccounts() && !statements.Empty() && !statements.UsesName() {
 		return lease.Errorf(lease.Invalid, "rotation_statements: {{name}} is missing: with usernames, they must work for either account")
 	}
-	if r.twoPasswords() && traits.Passwords == dialect.OnePassword {
+
+	if r.twoPasswords() && c.dialect().Traits().Passwords == dialect.OnePassword {
 		return errOnePassword
 	}
 	if r.twoPasswords() && !dialect.Blank(r.Statements) {
 		return lease.Errorf(lease.Invalid, "rotation_statements: an overlap with one account needs the default ones: leave them out")
 	}
-	mark, maxName := backend.Mark(cluster), min(cmp.Or(traits.MaxAccountName, MaxName), MaxName)
+
 	for _, name := range r.Usernames {
-		switch err := dialect.CheckText("username", name); {
-		case err != nil:
-			return lease.Errorf(lease.Invalid, "username: %s", err)
-		case name == "" || len(name) > maxName || field.CleanText(name) != name:
-			return lease.Errorf(lease.Invalid, "username: %q is empty, too long, or has control characters", field.CleanText(name))
-		case cluster != "" && (strings.Contains(name, mark) || strings.Contains(name, dialect.PlainName(mark))):
-			return lease.Errorf(lease.Invalid, "username: %q has the mark of this cluster's leased logins, which are dropped "+
-				"when they have no lease: use another account", name)
-		}
-		if err := c.checkAccount(name); err != nil {
+		if err := checkStaticUsername(c, cluster, name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func checkStaticUsername(c *connection, cluster, name string) error {
+	if err := dialect.CheckText("username", name); err != nil {
+		return lease.Errorf(lease.Invalid, "username: %s", err)
+	}
+
+	serverLimit := cmp.Or(c.dialect().Traits().MaxAccountName, MaxName)
+	if name == "" || len(name) > min(serverLimit, MaxName) || field.CleanText(name) != name {
+		return lease.Errorf(lease.Invalid, "username: %q is empty, too long, or has control characters", field.CleanText(name))
+	}
+
+	mark := backend.Mark(cluster)
+	hasMark := strings.Contains(name, mark) || strings.Contains(name, dialect.PlainName(mark))
+	if cluster != "" && hasMark {
+		return lease.Errorf(lease.Invalid, "username: %q has the mark of this cluster's leased logins, which are dropped "+
+			"when they have no lease: use another account", name)
+	}
+
+	return c.checkAccount(name)
 }
 
 var errOnePassword = lease.Errorf(lease.Invalid, "overlap: an account of this server has only one password: send two accounts in usernames")

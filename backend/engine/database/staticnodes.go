@@ -14,11 +14,17 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// dialect.Nodes have no lock for an account, and a node that restarts or is new has the passwords of its own file. So a task tries the
-// current passwords at all nodes every second, and sets them again where they are refused.
-// A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
-// During an overlap in which clients may hold passwords that are not stored, a node that accepts the current one loses none.
-// In a freeze, the task only adds the passwords that clients may hold. The others go after the thaw.
+// Redis nodes (dialect.Nodes) have no lock for an account, and a node that restarts or is new has the passwords of its own file. So the
+// task checkStaticUsers runs every second, and sets the passwords of an enforced role again for either of two reasons:
+//
+//   - A node refuses the current password.
+//   - As a precaution, because a node may have restarted. A file that was saved during an overlap has the old password beside the
+//     current one, and no login with the current one reveals that.
+//
+// A repair normally also removes all other passwords. There are two exceptions:
+//
+//   - During an overlap in which clients may hold passwords that are not stored, a node that accepts the current password loses none.
+//   - In a freeze, the task only adds the passwords that clients may hold. The others are removed after the thaw.
 
 const (
 	// repairPause is the pause of the task after a password could not be set again, for example because its user is off.
@@ -29,7 +35,6 @@ const (
 
 // passwordsOf returns the passwords that one of the role's accounts must have.
 func (r *staticRole) passwordsOf(username string, now lease.Time) dialect.Passwords {
-	p := dialect.Passwords{Username: username, Only: true}
 	valid := []dialect.Credential{r.Current}
 	if r.Pending != nil {
 		valid = append(valid, r.Pending.Credential)
@@ -37,85 +42,116 @@ func (r *staticRole) passwordsOf(username string, now lease.Time) dialect.Passwo
 	if r.inOverlap(now) {
 		valid = append(valid, r.Former.Credential)
 	}
+
+	want := dialect.Passwords{Username: username, Only: true}
 	for _, c := range valid {
 		switch {
-		case c.Password == unknownPassword: // it may be of either account, and must stay until the overlap ends
-			p.Only = false
+		// An unknown password may be of either account, and must stay until the overlap ends. So no password may be removed.
+		case c.Password == unknownPassword:
+			want.Only = false
+
 		case c.Username == username:
-			p.List = append(p.List, c.Password)
+			want.List = append(want.List, c.Password)
 		}
 	}
-	return p
+	return want
 }
 
-// exclusiveUsers returns the role's accounts, unless they may have valid passwords that are not stored.
-func (r *staticRole) exclusiveUsers(now lease.Time) []string {
-	if r.inOverlap(now) && !r.Former.Only {
+// fullyKnownUsers returns the role's accounts if all their valid passwords are stored, so that any other may be removed. Otherwise it
+// returns nil.
+func (r *staticRole) fullyKnownUsers(now lease.Time) []string {
+	if r.inOverlap(now) && !r.Former.NoOthers {
 		return nil
 	}
 	return r.Usernames
 }
 
-// checkStaticUsers is the task. It also goes on for roles that are not enforced, since a rotation can change that.
+// checkStaticUsers is the task. It returns when to run next, or never if the mount has no static role at Redis nodes.
 func (b *Backend) checkStaticUsers(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
-	names, _ := b.distributedConnections(round.Store) // compareNodes reports the error
+	// The task compareNodes reports this error.
+	names, _ := b.distributedConnections(round.Store)
 	if len(names) == 0 {
-		return 0, nil
+		return never, nil
 	}
-	roles, err := staticRolesByConnection(round.Store)
-	if !slices.ContainsFunc(names, func(name string) bool { return len(roles[name]) > 0 }) {
-		return 0, err
+
+	// Roles that are not enforced keep the task running too, since a rotation can make them enforced.
+	roles, readErr := staticRolesByConnection(round.Store)
+	hasRoles := func(name string) bool { return len(roles[name]) > 0 }
+	if !slices.ContainsFunc(names, hasRoles) {
+		return never, readErr
 	}
-	var pause atomic.Bool
-	err = errors.Join(err, b.atEach(ctx, round, names, func(name string, p *pool) error {
-		unrepaired, err := b.checkStaticUsersAt(ctx, round, p, roles[name])
-		pause.CompareAndSwap(false, unrepaired != nil)
-		return errors.Join(err, unrepaired)
-	}))
-	if pause.Load() {
-		return round.Now.Add(repairPause), err
+
+	var repairFailed atomic.Bool
+	checkErr := b.atEach(ctx, round, names, func(name string, p *pool) error {
+		repairErr, nodeErr := b.checkStaticUsersAt(ctx, round, p, roles[name])
+		if repairErr != nil {
+			repairFailed.Store(true)
+		}
+		return errors.Join(nodeErr, repairErr)
+	})
+
+	pause := roundEvery
+	if repairFailed.Load() {
+		pause = repairPause
 	}
-	return round.Now.Add(roundEvery), err
+	return round.Now.Add(pause), errors.Join(readErr, checkErr)
 }
 
-func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, p *pool, all []namedRole) (unrepaired, err error) {
+// checkStaticUsersAt is the task at one connection. repairErr is about the first role that could not be repaired, and nodeErr says why
+// some node could not be asked.
+func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, p *pool, all []namedRole) (repairErr, nodeErr error) {
+	// The pool has no nodes if the connection has just been replaced by one to another kind of server.
 	roles := slices.DeleteFunc(slices.Clone(all), func(r namedRole) bool { return !r.enforced(round.Lineage()) })
-	if len(roles) == 0 || p.nodes == nil { // the connection may just have been replaced
+	if len(roles) == 0 || p.nodes == nil {
 		return nil, nil
 	}
+
+	// The nodes are asked about all roles at once.
 	var logins []dialect.Credential
-	var exclusive []string
+	var fullyKnown []string
 	for _, r := range roles {
-		logins, exclusive = append(logins, r.Current), append(exclusive, r.exclusiveUsers(round.Now)...)
+		logins = append(logins, r.Current)
+		fullyKnown = append(fullyKnown, r.fullyKnownUsers(round.Now)...)
 	}
-	refusals, err := p.nodes.Refusals(ctx, logins)
-	unsettled, precautions := p.nodes.Unsettled(ctx, exclusive), 0
+	refusals, nodeErr := p.nodes.Refusals(ctx, logins)
+	unsettled := p.nodes.Unsettled(ctx, fullyKnown)
+
+	precautions := 0
 	for i, r := range roles {
+		// A role whose password works is repaired only as a precaution. That just removes passwords, so it waits in a freeze.
 		if refusals[i] == nil {
-			doubtful := slices.ContainsFunc(r.exclusiveUsers(round.Now), func(name string) bool { return unsettled[name] })
-			if precautions == maxPrecautions || !doubtful || round.MayDestroy() != nil {
+			mayHaveOthers := slices.ContainsFunc(r.fullyKnownUsers(round.Now), func(name string) bool { return unsettled[name] })
+			if precautions == maxPrecautions || !mayHaveOthers || round.MayDestroy() != nil {
 				continue
 			}
 			precautions++
 		}
+
 		err := b.statics.Do(ctx, round.Mount.ID, r.name, func() error { return p.repairRole(ctx, round, r.name, r.Current) })
-		if err != nil && unrepaired == nil {
-			unrepaired = fmt.Errorf("static role %q: %w", r.name, err)
+		if err != nil && repairErr == nil {
+			repairErr = fmt.Errorf("static role %q: %w", r.name, err)
 		}
 	}
-	if err != nil {
-		err = fmt.Errorf("connection %q: %w", roles[0].Connection, err)
+
+	if nodeErr != nil {
+		nodeErr = fmt.Errorf("connection %q: %w", roles[0].Connection, nodeErr)
 	}
-	return unrepaired, err
+	return repairErr, nodeErr
 }
 
 // repairRole gives the accounts of a role their passwords again, if the one that was tried is still the current one.
 // Its caller holds the role's lock.
 func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string, tried dialect.Credential) error {
-	repair, allowed, frozen := p.repairUser, round.MayDestroy, round.MayDestroy() != nil
+	frozen := round.MayDestroy() != nil
+	repair := p.repairUser
+	allowed := round.MayDestroy
 	if frozen {
-		repair, allowed = p.addShownPasswords, round.Allowed
+		repair = p.addShownPasswords
+		allowed = round.Allowed
 	}
+
+	// A repair writes nothing to the log, so a barrier takes the place of the commit: it fails on a deposed leader. It also makes sure
+	// that the role is up to date when it is read.
 	leads := func() error { return cmp.Or(round.Barrier(ctx), allowed()) }
 	if err := leads(); err != nil {
 		return err
@@ -124,33 +160,51 @@ func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string
 	if r == nil || r.Current != tried || !r.enforced(round.Lineage()) {
 		return err
 	}
-	now := round.CurrentTime()
+
 	// The current account comes last: until then, its password shows which nodes need the repair.
+	now := round.CurrentTime()
 	for _, username := range slices.Compact([]string{r.idleUsername(), r.Current.Username}) {
-		err = cmp.Or(err, repair(ctx, r, username, now, leads))
+		userErr := repair(ctx, r, username, now, leads)
+		err = cmp.Or(err, userErr)
 	}
-	if refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried}); refusals[0] != nil {
+
+	refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried})
+	if refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
 	}
-	if err != nil && !frozen && len(p.nodes.Unsettled(ctx, r.exclusiveUsers(now))) > 0 { // not only a node that is down
+
+	// The password works at all nodes that respond. An error then counts only if one of those may still have passwords to remove.
+	// Otherwise it comes from a node that is down.
+	if err == nil || frozen {
+		return nil
+	}
+	if unsettled := p.nodes.Unsettled(ctx, r.fullyKnownUsers(now)); len(unsettled) > 0 {
 		return err
 	}
 	return nil
 }
 
+// repairUser gives one account of a role the passwords that it must have, and removes the others where that is safe.
 func (p *pool) repairUser(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
 	want := r.passwordsOf(username, now)
-	if r.exclusiveUsers(now) == nil {
-		return p.nodes.SetPasswordsByLogin(ctx, r.Current, dialect.Passwords{Username: username, List: want.List}, want, leads)
+
+	// Clients may hold passwords that are not stored, so at a node that accepts the current one, passwords are only added.
+	if r.fullyKnownUsers(now) == nil {
+		onlyAdd := dialect.Passwords{Username: username, List: want.List}
+		return p.nodes.SetPasswordsByLogin(ctx, r.Current, onlyAdd, want, leads)
 	}
+
 	err := p.nodes.SetPasswords(ctx, want, leads)
-	if len(want.List) == 0 { // a former account, which may have been open
-		err = cmp.Or(err, p.EndSessions(ctx, username))
+
+	// An account without any valid password is a former one. A node's file may have opened it again, so somebody may have logged in.
+	if len(want.List) == 0 {
+		sessionsErr := p.EndSessions(ctx, username)
+		err = cmp.Or(err, sessionsErr)
 	}
 	return err
 }
 
-// addShownPasswords is repairUser for a freeze: it takes nothing away, and does not advance a rotation.
+// addShownPasswords is repairUser for a freeze. It removes nothing, and leaves the pending password out, which would advance a rotation.
 func (p *pool) addShownPasswords(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
 	shown := *r
 	shown.Pending = nil

@@ -9,117 +9,184 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// An overlap is ended in one of three ways, which the connection's strategy chooses:
+//
+//	discardSecondPassword   one account at an SQL server
+//	closeFormerAccount      two accounts at an SQL server
+//	endOverlapAtNodes       one or two accounts at Redis nodes
+
+// beginRestoredOverlap begins an overlap for a password that clients may have got after the snapshot, and that the restore has lost.
 func (r *staticRole) beginRestoredOverlap(now lease.Time) {
+	// An overlap from the snapshot is never shortened. The role's setting may have been longer when it began.
 	until := now.Add(r.Overlap)
 	if r.Former != nil {
-		until = max(until, r.Former.Until) // the role's overlap may have been longer when this one began
+		until = max(until, r.Former.Until)
 	}
+
+	// A pending password from the snapshot is never sent. If the server has it, this overlap covers it.
 	r.Pending = nil
-	r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: until, Restored: true}
+	r.Former = &former{
+		Credential: dialect.Credential{Username: r.idleUsername(), Password: unknownPassword},
+		Until:      until,
+		Restored:   true,
+	}
 }
 
-// endOverlap makes the former password invalid with one of the functions below, and then forgets it.
+// endOverlap makes the former password invalid, and only then forgets it. After an error, Former stays, and so the call is retried.
 func (s *staticRun) endOverlap(ctx context.Context, invalidate func(*staticRun, context.Context) error) error {
 	if err := invalidate(s, ctx); err != nil {
 		return err
 	}
+
 	s.noteOverlapEnd(ctx)
 	s.role.Former = nil
 	return s.save(ctx)
 }
 
-// discardSecondPassword does not make a refused current password the primary one: somebody may have replaced it.
+// discardSecondPassword ends the overlap of an account with a primary and a second password. The server can only discard the second
+// one. That is normally the former password, but after a restore or a failover it can be the current one.
 func (s *staticRun) discardSecondPassword(ctx context.Context) error {
 	r := s.role
-	current := s.try(ctx, r.Current)
-	mayBeSecond := !r.knowsFormerPassword() && !current.refused // as after a restore
+	current := s.tryLogin(ctx, r.Current)
+	works := current.err == nil
+
+	// If the former password is unknown, as after a restore, it may be the later of the two, and so the primary one.
+	mayBeSecond := !r.knowsFormerPassword() && !current.refused
+
+	// A paused role would not replace a password that it loses here, so it waits until the login tells whether there is one to lose.
 	if current.inconclusive() && mayBeSecond && r.Schedule.Paused {
 		return current.err
 	}
-	works := current.err == nil
-	change := s.change(ctx, r.Current)
-	if works || mayBeSecond { // a connection limit must not prolong the overlap
+
+	// The current password is made the primary one before the discard. That is also done after an inconclusive login if it may be
+	// needed, because a limit of connections must not prolong the overlap. It is never done for a refused password, which somebody may
+	// have replaced on purpose.
+	change := s.changeTo(ctx, r.Current)
+	if works || mayBeSecond {
 		change.Current = r.Current.Password
 	}
-	change.KeepCurrent = works && r.Former.Restored && r.Schedule.Paused // a paused role would not replace a password that it loses
+
+	// The server's rules against reuse may reject that. A paused role then keeps both passwords, rather than lose the one it shows.
+	change.KeepCurrent = works && r.Former.Restored && r.Schedule.Paused
 	if err := s.pool.DiscardOldPassword(ctx, change); err != nil {
 		return s.failure("discard the old password", err)
 	}
-	if !works && s.try(ctx, r.Former.Credential).ok { // it is the primary one, so a failover has lost the rotation
-		if set := s.setPassword(ctx, "set the password again", s.change(ctx, r.Current)); !set.ok {
-			return set.err
+
+	// If the former password has survived the discard, it is the primary one, so a failover has lost the rotation.
+	if !works {
+		formerLogin := s.tryLogin(ctx, r.Former.Credential)
+		if formerLogin.ok {
+			return s.redoLostRotation(ctx)
 		}
-		r.Refused = false
-	} else if mayBeSecond { // the server may have refused to make the current password the primary one
+	}
+
+	// The server may have refused to make the current password the primary one, and discarded it. A check finds that out.
+	if mayBeSecond {
 		r.CheckAt = cmp.Or(r.CheckAt, s.req.CurrentTime())
 	}
 	return nil
 }
 
-// closingChange gives the former account a password that nobody is told.
-func (s *staticRun) closingChange(ctx context.Context) (*dialect.PasswordChange, error) {
-	password, err := s.draw()
-	if err != nil { // a policy that is gone must not keep the account open
-		password, err = newPassword(s.req.Random)
+// redoLostRotation sets the current password in place of the former one.
+func (s *staticRun) redoLostRotation(ctx context.Context) error {
+	set := s.setPassword(ctx, "set the password again", s.changeTo(ctx, s.role.Current))
+	if !set.ok {
+		return set.err
 	}
-	s.drawn = append(s.drawn, password) // closeAtNodes sends it without setPassword
-	return s.change(ctx, dialect.Credential{Username: s.role.Former.Username, Password: password}), err
+
+	s.role.Refused = false
+	return nil
 }
 
-// closeFormerAccount ends the sessions also after statements that have failed, if they may have changed the password.
-func (s *staticRun) closeFormerAccount(ctx context.Context) (failure error) {
+// closingChange returns the change that closes the former account: it gets a password that is neither stored nor shown.
+func (s *staticRun) closingChange(ctx context.Context) (*dialect.PasswordChange, error) {
+	// A password policy that has been deleted must not keep the account open.
+	password, err := s.drawPassword()
+	if err != nil {
+		password, err = newPassword(s.req.Random)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	// setPassword would note the secret too, but closeFormerAtNodes sends the change without it.
+	s.sentSecrets = append(s.sentSecrets, password)
+	return s.changeTo(ctx, dialect.Credential{Username: s.role.Former.Username, Password: password}), nil
+}
+
+// closeFormerAccount replaces the password of the former account, and ends its sessions. It also ends them after statements that have
+// failed, if those may have changed the password.
+func (s *staticRun) closeFormerAccount(ctx context.Context) error {
 	change, err := s.closingChange(ctx)
 	if err != nil {
 		return err
 	}
-	path, account := staticRoles.Prefix+s.name, "the former account "+change.Username
-	switch set := s.setPassword(ctx, "replace the password of the former account", change); {
+	path := staticRoles.Prefix + s.name
+
+	// setErr makes the whole call be retried, but only after the sessions have been ended.
+	var setErr error
+	set := s.setPassword(ctx, "replace the password of the former account", change)
+	switch {
 	case set.ok:
+
+	// An account that has been dropped is closed well enough.
 	case set.absent:
 		return nil
+
 	case change.Effect == dialect.NoEffect:
 		return set.err
-	case change.Effect == dialect.PasswordChanged && set.final: // a retry would get no further
-		text := account + " has lost its password, but there was an error: " + set.err.Message
+
+	// The old password is gone, and a retry would get no further in the statements.
+	case change.Effect == dialect.PasswordChanged && set.final:
+		text := "the former account " + change.Username + " has lost its password, but there was an error: " + set.err.Message
 		s.req.LogWarning(path, text)
 		s.advise(text)
+
 	default:
-		failure = set.err
+		setErr = set.err
 	}
+
+	// An overlap usually ends in the leader's loop, where no caller would see the advice.
 	for _, text := range change.Advice {
 		s.req.LogWarning(path, text)
 	}
-	err = s.pool.EndSessions(ctx, change.Username)
-	if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
-		text := account + " is disabled, but " + left.Error()
-		s.req.LogWarning(path, text)
-		if left.Minor {
-			s.advise(text)
-		} else {
-			s.warnings = append(s.warnings, text)
-		}
-	} else if err != nil && failure == nil {
+
+	err = s.endFormerSessions(ctx, change.Username)
+	if err != nil && setErr == nil {
 		return s.failure("end the sessions of the former account", err)
 	}
-	return failure
+	return setErr
 }
 
-// closeAtNodes works at each node that responds: one that is down must not keep the former password valid at the others.
-func (s *staticRun) closeAtNodes(ctx context.Context) error {
+// endFormerSessions ends the sessions of a closed account. A session whose user the server does not tell causes only a warning.
+func (s *staticRun) endFormerSessions(ctx context.Context, username string) error {
+	err := s.pool.EndSessions(ctx, username)
+	left, ok := errors.AsType[*dialect.Unattributed](err)
+	if !ok {
+		return err
+	}
+
+	text := "the former account " + username + " is disabled, but " + left.Error()
+	s.req.LogWarning(staticRoles.Prefix+s.name, text)
+	if left.Minor {
+		s.advise(text)
+	} else {
+		s.warnings = append(s.warnings, text)
+	}
+	return nil
+}
+
+// endOverlapAtNodes works at each node that responds: one that is down must not keep the former password valid at the others.
+func (s *staticRun) endOverlapAtNodes(ctx context.Context) error {
 	r := s.role
 	if !r.formerSharesAccount() {
-		change, err := s.closingChange(ctx)
-		if err != nil {
+		if err := s.closeFormerAtNodes(ctx); err != nil {
 			return err
 		}
-		if err = s.pool.DiscardOldPassword(ctx, change); !errors.As(err, new(*uncommitted)) {
-			err = cmp.Or(err, s.pool.EndSessions(ctx, change.Username))
-		}
-		if err != nil {
-			return s.failure("replace the password of the former account and end its sessions", err)
-		}
 	}
-	if r.formerSharesAccount() || !r.knowsFormerPassword() { // after a restore, the current user may have further passwords
+
+	// After a restore, the current one of two accounts may also have passwords that are not stored.
+	if r.formerSharesAccount() || !r.knowsFormerPassword() {
 		if err := s.discardAtNodes(ctx); err != nil {
 			return s.failure("discard the old password", err)
 		}
@@ -127,17 +194,40 @@ func (s *staticRun) closeAtNodes(ctx context.Context) error {
 	return nil
 }
 
-// discardAtNodes leaves the current account with one password. While the role is not enforced, a node that refuses that one does not
-// get it back, since somebody may have replaced it: it only loses the former one.
-func (s *staticRun) discardAtNodes(ctx context.Context) error {
-	r, commit := s.role, s.commit(ctx, s.role.Pending)
-	if r.enforced(s.req.Lineage()) {
-		return s.pool.DiscardOldPassword(ctx, s.change(ctx, r.Current))
+// closeFormerAtNodes leaves the former account with only a password that nobody is told, and ends its sessions.
+func (s *staticRun) closeFormerAtNodes(ctx context.Context) error {
+	change, err := s.closingChange(ctx)
+	if err != nil {
+		return err
 	}
+
+	// The sessions are ended even if some node has failed. They are not if the commit has failed, since this node may no longer lead.
+	err = s.pool.DiscardOldPassword(ctx, change)
+	if !errors.As(err, new(*uncommitted)) {
+		sessionsErr := s.pool.EndSessions(ctx, change.Username)
+		err = cmp.Or(err, sessionsErr)
+	}
+	if err != nil {
+		return s.failure("replace the password of the former account and end its sessions", err)
+	}
+	return nil
+}
+
+// discardAtNodes leaves the current account with only the current password.
+func (s *staticRun) discardAtNodes(ctx context.Context) error {
+	r := s.role
+	if r.enforced(s.req.Lineage()) {
+		return s.pool.DiscardOldPassword(ctx, s.changeTo(ctx, r.Current))
+	}
+
+	commit := s.commitFunc(ctx, r.Pending)
 	if err := commit(); err != nil {
 		return err
 	}
-	return s.pool.nodes.SetPasswordsByLogin(ctx, r.Current,
-		dialect.Passwords{Username: r.Current.Username, List: []string{r.Current.Password}, Only: true},
-		dialect.Passwords{Username: r.Current.Username, Without: r.Former.Password}, commit)
+
+	// The role is not enforced, so a node that refuses the current password does not get it back: somebody may have replaced it on
+	// purpose. Such a node only loses the former password.
+	ifAccepted := dialect.Passwords{Username: r.Current.Username, List: []string{r.Current.Password}, Only: true}
+	ifRefused := dialect.Passwords{Username: r.Current.Username, Without: r.Former.Password}
+	return s.pool.nodes.SetPasswordsByLogin(ctx, r.Current, ifAccepted, ifRefused, commit)
 }

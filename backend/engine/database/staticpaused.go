@@ -12,60 +12,83 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// Somebody else may own the password of a paused role, so Leasehold does not repair it. It only reports when the server refuses it.
+
 // checkPausedRoles is a task that changes nothing at a server. It fails while the password of a paused role is refused, which raises a
-// problem. It tries the passwords only at dialect.Nodes: at an SQL server, the looks do.
+// problem in the leader's health. It tries the passwords itself only at Redis nodes. At an SQL server, lookstatic.go does that.
 func (b *Backend) checkPausedRoles(ctx context.Context, round *backend.Round) (next lease.Time, err error) {
 	if !round.HasLevel(feature.StaticChecks) {
-		return 0, nil
+		return never, nil
 	}
+
 	roles, rolesErr := staticRolesByConnection(round.Store)
-	names, err := connections.Names(round.Store)
+	names, namesErr := connections.Names(round.Store)
+
+	// A role that was refused stays in the check after its pause has ended, until its password works.
 	for name := range roles {
 		roles[name] = slices.DeleteFunc(roles[name], func(r namedRole) bool { return !r.Schedule.Paused && !r.Refused })
 	}
-	if names = slices.DeleteFunc(names, func(name string) bool { return len(roles[name]) == 0 }); len(names) > 0 {
+	names = slices.DeleteFunc(names, func(name string) bool { return len(roles[name]) == 0 })
+	if len(names) > 0 {
 		next = round.Now.Add(roundEvery)
 	}
-	return next, errors.Join(rolesErr, err, b.atEach(ctx, round, names, func(name string, p *pool) error {
+
+	checkErr := b.atEach(ctx, round, names, func(name string, p *pool) error {
 		return b.checkPausedRolesAt(ctx, round, p, roles[name])
-	}))
+	})
+	return next, errors.Join(rolesErr, namesErr, checkErr)
 }
 
+// checkPausedRolesAt is the task at one connection.
 func (b *Backend) checkPausedRolesAt(ctx context.Context, round *backend.Round, p *pool, roles []namedRole) error {
-	// Work that is merely due, such as the end of an overlap, does not count: a freeze holds it up.
-	roles = slices.DeleteFunc(roles, func(r namedRole) bool { return !r.knowsPassword() || r.isRestored(round.Lineage()) || r.unfinished() })
+	// A role is left out if it has no password to try, or if its own work is about to confirm or replace that. Work that is merely due,
+	// such as the end of an overlap, does not count: a freeze can hold it up.
+	roles = slices.DeleteFunc(roles, func(r namedRole) bool {
+		return !r.knowsPassword() || r.isRestored(round.Lineage()) || r.mustFinishRotation()
+	})
+
 	if p.nodes != nil && len(roles) > 0 {
 		if err := b.tryAtNodes(ctx, round, p.nodes, roles); err != nil {
 			return err
 		}
 	}
 
-	// At an SQL server, the refusal of a role that is not paused is one of the KnownDifferences.
-	i := slices.IndexFunc(roles, func(r namedRole) bool { return r.Refused && (r.Schedule.Paused || p.nodes != nil) })
-	if i >= 0 {
-		return fmt.Errorf("static role %q: %s", roles[i].name, refusedWarning)
+	for _, r := range roles {
+		// At an SQL server, KnownDifferences reports the refusal of a role that is not paused.
+		reportedElsewhere := p.nodes == nil && !r.Schedule.Paused
+		if r.Refused && !reportedElsewhere {
+			return fmt.Errorf("static role %q: %s", r.name, refusedWarning)
+		}
 	}
 	return nil
 }
 
-// tryAtNodes records for each role whether a node refuses its password.
+// tryAtNodes records for each role whether a node refuses its password, both in the store and in roles.
 func (b *Backend) tryAtNodes(ctx context.Context, round *backend.Round, nodes dialect.Nodes, roles []namedRole) error {
-	var list []dialect.Credential
+	var logins []dialect.Credential
 	for _, r := range roles {
-		list = append(list, r.Current)
+		logins = append(logins, r.Current)
 	}
-	refusals, unasked := nodes.Refusals(ctx, list)
+	refusals, nodeErr := nodes.Refusals(ctx, logins)
 
 	for i, refusal := range refusals {
 		refused := refusal != nil
-		if refused == roles[i].Refused || (!refused && unasked != nil) { // a node that is down may still refuse it
+		if refused == roles[i].Refused {
 			continue
 		}
+
+		// A refusal is not cleared while a node is down, since that one may still refuse the password.
+		if !refused && nodeErr != nil {
+			continue
+		}
+
 		s := &staticRun{req: round.Request, name: roles[i].name, role: roles[i].staticRole}
 		err := b.statics.Do(ctx, round.Mount.ID, s.name, func() error {
 			return s.update(ctx, func(r *staticRole) { r.Refused = refused })
 		})
-		if err != nil && !errors.Is(err, errRoleChanged) { // a change outdates the login
+
+		// If the role has changed since it was read, the result of the login is outdated, and is dropped.
+		if err != nil && !errors.Is(err, errRoleChanged) {
 			return err
 		}
 	}

@@ -1,72 +1,58 @@
 package database
 
 import (
-	"time"
-
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// phase is what a static role needs next. It is derived from what is stored, so wherever work stops, any leader can go on.
-// The usual cycle is idle, rotating, then checkDue and overlapOver, each at its time and with idle in between.
-type phase int
+// All decisions about a static role are made by plan, a pure function of the role, its phase and an observation. staticRun.follow calls
+// it in a loop. The observation begins without any results. When plan needs one, it returns the action that gets it, such as
+// tryCurrent. follow makes that call, adds the result to the observation, and asks plan again, until plan returns a last step.
+//
+// So each switch in these files is evaluated from the top several times, with more results each time. The first case that fits counts,
+// and a case can rely on all cases above it being false.
 
-const (
-	idle        phase = iota // nothing is due; an overlap may be running
-	restored                 // the role is from a snapshot, and the server may have later passwords
-	rotating                 // a new password is due, or is pending
-	overlapOver              // the former password must stop working
-	checkDue                 // the current password must be tried, after a rotation or a change of the connection
-	requested                // not stored: an operator waits for a rotation, whatever else is due
-	sending                  // not stored: a rotation has chosen its password, and the server is about to get it
-)
-
-func (r *staticRole) phase(now lease.Time, lineage string) phase {
-	switch {
-	case r.isRestored(lineage):
-		return restored
-	case r.unfinished(), r.Former == nil && r.Schedule.IsDue(now):
-		return rotating
-	case r.Former != nil && !r.inOverlap(now):
-		return overlapOver
-	case r.checkIsDue(now) && !r.Schedule.Paused:
-		return checkDue
-	}
-	return idle
-}
-
-// observation is all that plan knows beside the role. The results begin untried, and plan asks for those that it needs.
+// observation is all that plan knows apart from the role. It is never stored.
 type observation struct {
-	name, lineage string // of the role; of the cluster's state
-	now           lease.Time
-	server        *strategy // nil only in the phase idle
+	name    string // of the role
+	lineage string // of the cluster's state
+	now     lease.Time
+	server  *strategy // nil only in the phase idle
 
-	current, pending, former result // of logins with these passwords
+	// These are the results of logins with the role's three passwords.
+	current, pending, former result
 
-	change   result         // of setting the pending password
-	effect   dialect.Effect // of that change, if it failed
-	repeated bool           // an earlier attempt may have set a pending password too
-	reset    result         // of setting the current password again
+	// change is the result of setting the pending password, and effect is what that did to the account if it failed.
+	change result
+	effect dialect.Effect
+	// repeated means that there was a pending password before this attempt, so an earlier attempt may have reached the server too.
+	repeated bool
+	// reset is the result of setting the current password again.
+	reset result
 
-	askedForRun bool // the server was asked whether it has changed since the rotation
-	changed     bool // it has
+	// serverChanged means that the server has restarted or failed over since the rotation. It is valid if askedIfChanged is set.
+	askedIfChanged bool
+	serverChanged  bool
 
+	// These are for the phase requested.
 	requestedAt lease.Time // when the operator asked; never after now
 	skipOverlap bool       // the operator wants all older passwords to end at once
 	preparation action     // checkRestored or cutOverlap, whichever ran last for the request
-	cutErr      error      // of cutOverlap
+	cutErr      error      // the error of cutOverlap
 
-	next             *pending // what is to be sent; never nil in the phase sending
-	statementsRetain bool     // the role's own statements keep the old password
+	// These are for the phase sending.
+	next             *pending // the password to send; never nil in that phase
+	statementsRetain bool     // the role's own statements keep the old password, as with RETAIN CURRENT PASSWORD
 }
 
-// result is the outcome of a call to the server. A login without a known password is tried, but has neither ok nor err.
+// result is what came of a call to the server. The zero value means that the call has not been made. A login with an unknown password
+// counts as tried, but has neither ok nor err.
 type result struct {
 	tried, ok bool
 	err       *lease.Error // nil if ok
 	refused   bool         // err is a refused login
 	absent    bool         // err says that the account does not exist
-	final     bool         // err is a response that the server would give again
+	final     bool         // err is a response that the server would give again, as opposed to a timeout or an overload
 }
 
 // inconclusive reports whether a login says nothing about its password, as at a server that is down or at its limit of connections.
@@ -74,273 +60,146 @@ func (r result) inconclusive() bool { return r.err != nil && !r.refused }
 
 // step is a decision of plan, which staticRun.follow carries out.
 type step struct {
-	do       action
-	username string // for rotate and replaceRefused
-	keep     string // for addPassword: the one to retain; if unknownPassword, the primary one
-	err      error  // for the caller, with stop, dropPending and confirmPending
-	advice   string // for the caller, with any action
+	do action
+	// username is the account that gets the new password, for rotate and replaceRefused.
+	username string
+	// keep is the password that the account retains, for addPassword. With unknownPassword, it retains its primary one.
+	keep string
+	// err is returned to the caller by stop, dropPending and confirmPending.
+	err error
+	// advice is a warning for the caller, with any action.
+	advice string
 }
 
 type action int
 
 const (
 	// These add a result to the observation, and plan is asked again.
-	tryCurrent action = iota
-	tryPending
-	tryFormer
-	askForRun
-	resetCurrent  // set the current password again, to undo a change
-	repairCurrent // set it again because the server has lost it
-	checkRestored // go through the phase restored; the last step if that fails or rotates
-	cutOverlap    // end the overlap now
+	tryCurrent         action = iota // Log in with the current password.
+	tryPending                       // Log in with the pending password.
+	tryFormer                        // Log in with the former password.
+	askIfServerChanged               // Find out whether the server has restarted or failed over since the rotation.
+	resetCurrent                     // Set the current password again, to undo a change.
+	repairCurrent                    // Set the current password again, because the server has lost it.
+	checkRestored                    // Go through the phase restored. If that fails or rotates, it is the last step.
+	cutOverlap                       // End the overlap now, by going through the phase overlapOver.
 
-	// These are the last step.
-	stop
-	rotate          // choose the next password, and go on with the phase sending
-	replaceRefused  // rotate, and forget the overlap: its end would set the refused password, or close the account that clients use
-	replacePassword // commit the next password as pending and set it; the phase rotating then decides about the outcome
-	addPassword     // the same, and the account retains an older one
-	showPending     // make the pending password the current one, and check it later
-	showUnchecked   // the same without the check, since the account cannot log in from here
-	dropPending
-	confirmPending  // record that the server has reported the change
-	confirmCurrent  // record that the current password is in force
-	reportRefusal   // record that it is refused, and leave the rest to an operator
-	beginOverlap    // for a password that a restore may have lost
-	closeAccount    // end the overlap of two accounts
-	discardPassword // end that of one account with two passwords
+	// Each of these is the last step of a phase.
+	stop             // Store nothing. After an error, the next attempt starts from what is stored.
+	rotate           // Choose the next password, and go on with the phase sending.
+	replaceRefused   // Like rotate, but forget Former, because the server refuses Current.
+	replacePassword  // Store the next password as Pending and set it. The phase rotating then judges the result.
+	addPassword      // Like replacePassword, but the account retains an older password.
+	promotePending   // Make Pending the current password, and check it later.
+	promoteUnchecked // Like promotePending, but without the check, since the account cannot log in from here.
+	dropPending      // Give Pending up. The next attempt generates another password.
+	confirmPending   // Record that the server has reported the change, and keep Pending.
+	confirmCurrent   // Record that Current is in force.
+	reportRefusal    // Record that Current is refused, and leave the rest to an operator.
+	beginOverlap     // Like confirmCurrent, and begin an overlap for a password that a restore may have lost.
+	closeAccount     // End the overlap of two accounts.
+	discardPassword  // End the overlap of one account with two passwords.
 )
 
-// plan decides the next step. It changes nothing and calls nothing outside. In each switch below, the first row that fits counts.
+func (a action) isLast() bool { return a >= stop }
+
+// plan decides the next step. It changes nothing and calls nothing outside.
 func (r *staticRole) plan(p phase, o observation) step {
-	switch {
-	case p == restored:
+	switch p {
+	case restored:
 		return r.planRestored(o)
-	case p == rotating:
+
+	case rotating:
 		return r.planRotation(o)
-	case p == requested && r.isRestored(o.lineage):
-		return r.planRestoredRequest(o)
-	case p == requested:
+
+	case requested:
+		if r.isRestored(o.lineage) {
+			return r.planRestoredRequest(o)
+		}
 		return r.planRequest(o)
-	case p == sending:
+
+	case sending:
 		return r.planSending(o)
-	case p == overlapOver && r.formerSharesAccount():
-		return step{do: discardPassword}
-	case p == overlapOver:
+
+	case overlapOver:
+		if r.formerSharesAccount() {
+			return step{do: discardPassword}
+		}
 		return step{do: closeAccount}
-	case p == checkDue:
+
+	case checkDue:
 		return r.planCheck(o)
 	}
 	return step{do: stop}
 }
 
-// planRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
+// planRequest decides about rotate-role. Its handler has already refused a request during an overlap, unless that is to be skipped.
 func (r *staticRole) planRequest(o observation) step {
 	switch {
+	// The role was restored when the request came, and its check has just begun an overlap, which the handler could not see.
 	case o.preparation == checkRestored && r.inOverlap(o.requestedAt):
 		return step{do: stop, err: errInOverlap(r.Former)}
+
+	// The rotation will overwrite Former, so that password must stop working first.
 	case o.preparation != cutOverlap && r.Former != nil:
 		return step{do: cutOverlap}
+
 	case o.cutErr == nil:
 		return step{do: rotate, username: r.idleUsername()}
+
+	// The overlap could not be ended, but after a leak nothing may hold up the rotation.
 	case o.skipOverlap:
-		return step{do: rotate, username: r.idleUsername(),
-			advice: "sessions that used the password before the previous one may still be open: " + messageOf(o.cutErr)}
+		advice := "sessions that used the password before the previous one may still be open: " + messageOf(o.cutErr)
+		return step{do: rotate, username: r.idleUsername(), advice: advice}
 	}
 	return step{do: stop, err: o.cutErr}
 }
 
-// planPending keeps the pending password if it can. One from before a restore may have been shown and replaced since, one that does
-// not fit the statements as they are now could never be sent, and after a leak none that is stored can be trusted.
-func (r *staticRole) planPending(o observation, username string, pendingFits bool) (next pending, needsPassword bool) {
-	if pendingFits && !o.skipOverlap && r.Pending.Lineage == o.lineage {
-		return *r.Pending, false
-	}
-	next = pending{Credential: dialect.Credential{Username: username}, Since: o.now, Lineage: o.lineage}
-	next.SkipOverlap = o.skipOverlap || r.skipsOverlap()
-	next.Beside = username != r.Current.Username || (r.twoPasswords() && !next.SkipOverlap) || o.server.addsPasswords
-	return next, true
-}
-
-// planSending takes care that an account with room for two passwords retains the one that clients hold.
-func (r *staticRole) planSending(o observation) step {
-	switch second := o.next.Beside && o.next.Username == r.Current.Username; {
-	case !second && (!o.statementsRetain || o.next.SkipOverlap):
-		return step{do: replacePassword}
-	case !second, o.server.addsPasswords:
-		return step{do: addPassword}
-	case r.knowsPassword() && !o.current.tried:
-		return step{do: tryCurrent}
-	case r.knowsPassword() && !o.current.refused:
-		return step{do: addPassword, keep: r.Current.Password}
-	case r.Pending == nil, o.next.Password != r.Pending.Password, o.pending.refused && !o.next.Confirmed: // the server does not have it
-		return step{do: addPassword}
-	case !o.pending.tried: // adding it twice would push out the password that clients hold
-		return step{do: tryPending}
-	case o.pending.ok:
-		return step{do: showPending}
-	}
-	return step{do: stop, err: o.pending.err}
-}
-
-func (r *staticRole) planRotation(o observation) step {
-	switch {
-	case !o.change.tried:
-		return step{do: rotate, username: r.idleUsername()}
-	case !o.change.ok && !o.change.final: // the outcome is unknown, so the next attempt sends the same password
-		return step{do: stop, err: o.change.err}
-	case !o.change.ok && o.effect == dialect.NoEffect && !o.repeated:
-		return step{do: dropPending, err: o.change.err}
-	case !o.pending.tried:
-		return step{do: tryPending}
-	case !o.change.ok:
-		return r.planRefusedChange(o)
-	case !o.pending.ok:
-		return r.planFailedLogin(o)
-	}
-	return step{do: showPending}
-}
-
-// planRefusedChange is for a password that may be in force all the same: from an earlier attempt, or from statements that were not
-// rolled back. A refused login does not disprove that, since the account may not be allowed to log in from here.
-func (r *staticRole) planRefusedChange(o observation) step {
-	err := o.change.err
-	switch {
-	case o.pending.ok:
-		return step{do: showPending, advice: "the new password is active, but there was an error: " + err.Message}
-	case !o.pending.final && !o.pending.refused:
-		return step{do: stop, err: err}
-	case r.Pending.Username != r.Current.Username:
-		return step{do: dropPending, err: err}
-	case !o.current.tried:
-		return step{do: tryCurrent}
-	case o.current.ok && o.effect.Changed() && !o.reset.tried: // at another host of the user; the same statements get as far again
-		return step{do: resetCurrent}
-	case o.current.ok && (o.reset.err == nil || o.reset.final):
-		return step{do: dropPending, err: err}
-	case o.current.ok, r.pendingHasOverlap(): // clients have a password that works
-		return step{do: stop, err: err}
-	case o.effect == dialect.PasswordChanged, o.effect == dialect.PartlyChanged && o.current.refused:
-		return step{do: showUnchecked, advice: "the new password is set, but could not be verified, and there was an error: " + err.Message}
-	}
-	return step{do: stop, err: err}
-}
-
-// planFailedLogin is for a password that does not log in, although the server has reported the change.
-func (r *staticRole) planFailedLogin(o observation) step {
-	err := *o.pending.err
-	if o.current.ok {
-		err.Message += "; the old one still works: check rotation_statements, and that a pooler asks the server for passwords"
-	}
-	unverified := "the new password is set, but could not be verified: " + err.Message
-	switch {
-	case o.pending.refused && r.Pending.Username != r.Current.Username, o.reset.ok:
-		return step{do: dropPending, err: &err}
-	case o.pending.refused && r.pendingHasOverlap() && !r.Pending.Confirmed:
-		return step{do: confirmPending, err: &err}
-	case r.pendingHasOverlap(), o.current.inconclusive(), o.reset.err != nil: // clients may have a password that works
-		return step{do: stop, err: &err}
-	case o.pending.refused && !o.current.tried:
-		return step{do: tryCurrent}
-	case o.current.ok: // the change had no effect on logins, but behind a pooler it had one on the server
-		return step{do: resetCurrent}
-	case o.pending.final: // the old password is gone, and the account may just not be allowed to log in from here
-		return step{do: showUnchecked, advice: unverified}
-	}
-	return step{do: showPending, advice: unverified} // a server that has just failed is the likeliest to lose it
-}
-
-// planCheck prefers setting a lost password again to replacing it: clients would not learn of another one before their ttl ends.
+// planCheck tries the current password a while after its rotation, or after the role was given another connection. If the server has
+// lost the password, setting it again is better than replacing it: clients would not learn of another one before their ttl ends.
 func (r *staticRole) planCheck(o observation) step {
+	enforced := r.enforced(o.lineage)
+
+	// The repair has failed for a reason that may pass, or because the server refuses the connection's own account.
+	repairNeedsRetry := o.reset.err != nil && (!o.reset.final || o.reset.refused)
+
 	switch {
-	case r.enforced(o.lineage) && o.server.polled:
+	// At Redis nodes, checkStaticUsers tries and repairs the password every second anyway.
+	case enforced && o.server.polled:
 		return step{do: confirmCurrent}
-	case o.reset.err != nil && (!o.reset.final || o.reset.refused):
+
+	case repairNeedsRetry:
 		return step{do: stop, err: o.reset.err}
+
 	case !o.current.tried:
 		return step{do: tryCurrent}
+
+	// The password works, or there is none to try.
 	case o.current.err == nil:
 		return step{do: confirmCurrent}
-	case o.current.inconclusive(), o.reset.ok && !r.twoAccounts(): // another password would do no better
-		return step{do: stop, err: o.current.err}
-	case r.enforced(o.lineage) && !o.askedForRun:
-		return step{do: askForRun}
-	case o.changed: // a replay may be about to begin, or an administrator has replaced the password
-		return step{do: reportRefusal}
-	case r.enforced(o.lineage) && !o.reset.tried:
-		return step{do: repairCurrent}
-	}
-	return step{do: replaceRefused, username: r.idleUsername()}
-}
 
-// planRestored gives an overlap to a password that clients may have got after the snapshot, whether or not the stored one works.
-func (r *staticRole) planRestored(o observation) step {
-	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
-	switch {
-	case !o.current.tried:
-		return step{do: tryCurrent}
 	case o.current.inconclusive():
 		return step{do: stop, err: o.current.err}
-	case !r.knowsPassword() && r.Pending != nil && r.Pending.Lineage == o.lineage: // it has begun since the restore
-		return step{do: rotate, username: r.Pending.Username}
-	case inFirstRotation && firstEnd > o.now:
-		return step{do: stop, err: lease.Errorf(lease.Upstream, "clients may use either account of the restored static role %q, "+
-			"which has no stored password: its rotation waits until %s", o.name, firstEnd.Std().Format(time.RFC3339))}
-	case o.current.refused && r.Schedule.Paused && !r.unfinished() && r.Former == nil:
-		return step{do: stop, err: lease.Errorf(lease.Upstream,
-			"the server refuses the password of the paused static role %q: write one, or rotate it", o.name)}
-	case o.current.refused, inFirstRotation: // a lost rotation has closed this account, and clients use the other one
-		return step{do: replaceRefused, username: r.Current.Username}
-	case r.mayHaveLostOverlap(o.now) && r.overlapSkipped() && !o.former.tried: // if that password works, it must end now
-		return step{do: tryFormer}
-	case r.mayHaveLostOverlap(o.now) && !o.former.ok:
-		return step{do: beginOverlap}
-	case r.unfinished():
-		return step{do: rotate, username: r.idleUsername()}
-	}
-	return step{do: confirmCurrent}
-}
 
-// planRestoredRequest spares a password that clients may have got since the snapshot, and takes the account that planRestored would.
-func (r *staticRole) planRestoredRequest(o observation) step {
-	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
-	switch owesOverlap := !o.skipOverlap && (r.mayHaveLostOverlap(o.now) || (inFirstRotation && firstEnd > o.requestedAt)); {
-	case owesOverlap && !inFirstRotation && r.overlapSkipped() && !o.former.tried:
-		return step{do: tryFormer}
-	case owesOverlap && !o.former.ok:
-		return step{do: checkRestored}
-	case r.twoAccounts() && !o.current.tried:
-		return step{do: tryCurrent}
-	case o.current.refused, inFirstRotation && firstEnd <= o.now:
-		return step{do: rotate, username: r.Current.Username}
-	case o.current.inconclusive() && !o.skipOverlap:
+	// From here on, the server refuses the password. If it does so right after it was set again, it refuses the account itself. With no
+	// other account to switch to, another password would do no better.
+	case o.reset.ok && !r.twoAccounts():
 		return step{do: stop, err: o.current.err}
-	}
-	return step{do: rotate, username: r.idleUsername()}
-}
 
-// firstOverlapEnd applies to a restored role of two accounts that knows no password, and whose first rotation has begun or is due.
-// No login shows whether that took place, so clients may use the first account until the rotation would have closed it.
-func (r *staticRole) firstOverlapEnd(o observation) (end lease.Time, applies bool) {
-	begunOrDue := r.Pending != nil || (r.everShown() && r.Schedule.IsDue(o.now))
-	switch {
-	case !r.twoAccounts(), r.knowsPassword(), r.Schedule.Paused, r.skipsOverlap(), !begunOrDue:
-		return never, false
-	case o.server.addsPasswords: // a new password takes none away, so there is no need to wait
-		return o.now, true
-	case r.Pending != nil:
-		return r.Pending.Since.Add(r.Overlap), true
-	}
-	return r.Schedule.Next.Add(r.Overlap), true
-}
+	case enforced && !o.askedIfChanged:
+		return step{do: askIfServerChanged}
 
-// mayHaveLostOverlap reports whether clients may hold a password from after the snapshot beside the stored one.
-func (r *staticRole) mayHaveLostOverlap(now lease.Time) bool {
-	switch {
-	case !r.hasOverlap(), !r.everShown(), !r.knowsPassword(), r.skipsOverlap():
-		return false
-	case r.Former != nil: // even if no rotation has followed: the restore of an older snapshot may have shown the former password again
-		return true
+	// A server that has restarted or failed over is not written to unasked. It may be in a recovery and about to replay its log, or an
+	// administrator may have replaced the password on purpose.
+	case o.serverChanged:
+		return step{do: reportRefusal}
+
+	// It is the same server, so a late call of a deposed leader may have replaced the password.
+	case enforced && !o.reset.tried:
+		return step{do: repairCurrent}
 	}
-	return !r.Schedule.Paused && (!r.TakenOver || r.Pending != nil || r.Schedule.IsDue(now))
+
+	// The password must not be set here (it is from another connection, for example), the server rejects its reuse, or the repair did not
+	// help and the other account can take over.
+	return step{do: replaceRefused, username: r.idleUsername()}
 }

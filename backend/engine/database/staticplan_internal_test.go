@@ -34,10 +34,10 @@ func aTakeover(r *staticRole)  { r.TakenOver = true }
 func noPassword(r *staticRole) { r.Current.Password = unknownPassword }
 func noRotation(r *staticRole) { r.Rotated = never }
 func aRetry(r *staticRole)     { r.Pending = secondPassword }
-func itBeside(r *staticRole)   { r.Pending.Beside = true }
+func itBeside(r *staticRole)   { r.Pending.KeepsCurrent = true }
 
 func aPending(r *staticRole) {
-	r.Pending = &pending{Credential: dialect.Credential{Username: r.idleUsername()}, Beside: r.twoAccounts(), Lineage: r.Lineage}
+	r.Pending = &pending{Credential: dialect.Credential{Username: r.idleUsername()}, KeepsCurrent: r.twoAccounts(), Lineage: r.Lineage}
 }
 
 func overlapLeft(d time.Duration) func(*staticRole) {
@@ -79,9 +79,9 @@ var (
 
 	onlyPassword    = &pending{Credential: dialect.Credential{Username: "a", Password: "new"}}
 	afterLeak       = &pending{Credential: onlyPassword.Credential, SkipOverlap: true}
-	secondPassword  = &pending{Credential: onlyPassword.Credential, Beside: true}
-	confirmedSecond = &pending{Credential: onlyPassword.Credential, Beside: true, Confirmed: true}
-	forOtherAccount = &pending{Credential: dialect.Credential{Username: "b", Password: "new"}, Beside: true}
+	secondPassword  = &pending{Credential: onlyPassword.Credential, KeepsCurrent: true}
+	confirmedSecond = &pending{Credential: onlyPassword.Credential, KeepsCurrent: true, Confirmed: true}
+	forOtherAccount = &pending{Credential: dialect.Credential{Username: "b", Password: "new"}, KeepsCurrent: true}
 )
 
 // planCase has the responses that a server would give, and the last step. plan must ask for exactly those responses.
@@ -96,24 +96,26 @@ type planCase struct {
 var planCases = map[phase][]planCase{
 	rotating: {
 		{"it begins with the idle account", roleWith{aPair}, observation{}, rotate, "b"},
-		{"all goes well", roleWith{aPending}, observation{change: callOK, pending: callOK}, showPending, ""},
+		{"all goes well", roleWith{aPending}, observation{change: callOK, pending: callOK}, promotePending, ""},
 		{"the response is lost", roleWith{aPending}, observation{change: callLost}, stop, ""},
 		{"the change is denied", roleWith{aPending}, observation{change: callDenied}, dropPending, ""},
-		{"only its repetition is", roleWith{aPending}, observation{change: callDenied, repeated: true, pending: callOK}, showPending, ""},
+		{"only its repetition is", roleWith{aPending},
+			observation{change: callDenied, repeated: true, pending: callOK}, promotePending, ""},
 		{"neither password works then", roleWith{aPending},
 			observation{change: callDenied, repeated: true, pending: callRefused, current: callRefused}, stop, ""},
 		{"but the hashes have changed", roleWith{aPending},
 			observation{change: callDenied, effect: dialect.PasswordChanged, pending: callRefused, current: callRefused},
-			showUnchecked, ""},
+			promoteUnchecked, ""},
 		{"only another host has changed", roleWith{aPending},
 			observation{change: callDenied, effect: dialect.PartlyChanged, pending: callRefused, current: callOK, reset: callDenied},
 			dropPending, ""},
 		{"the idle account cannot log in", roleWith{aPair, aPending}, observation{change: callOK, pending: callRefused}, dropPending, ""},
 		{"a second password cannot", roleWith{aPending, itBeside}, observation{change: callOK, pending: callRefused}, confirmPending, ""},
-		{"no password can", roleWith{aPending}, observation{change: callOK, pending: callRefused, current: callRefused}, showUnchecked, ""},
+		{"no password can", roleWith{aPending},
+			observation{change: callOK, pending: callRefused, current: callRefused}, promoteUnchecked, ""},
 		{"a pooler keeps the old one", roleWith{aPending},
 			observation{change: callOK, pending: callRefused, current: callOK, reset: callOK}, dropPending, ""},
-		{"the server fails after the change", roleWith{aPending}, observation{change: callOK, pending: callLost}, showPending, ""},
+		{"the server fails after the change", roleWith{aPending}, observation{change: callOK, pending: callLost}, promotePending, ""},
 		{"an overlap needs a login", roleWith{aPair, aPending}, observation{change: callOK, pending: callLost}, stop, ""},
 	},
 	requested: {
@@ -144,7 +146,7 @@ var planCases = map[phase][]planCase{
 		{"the current password works", roleWith{aRetry}, observation{next: secondPassword, current: callOK}, addPassword, ""},
 		{"it is refused", nil, observation{next: secondPassword, current: callRefused}, addPassword, ""},
 		{"an earlier attempt has arrived", roleWith{noPassword, aRetry},
-			observation{next: secondPassword, pending: callOK}, showPending, ""},
+			observation{next: secondPassword, pending: callOK}, promotePending, ""},
 		{"it has not", roleWith{noPassword, aRetry}, observation{next: secondPassword, pending: callRefused}, addPassword, ""},
 		{"it may have", roleWith{noPassword, aRetry}, observation{next: secondPassword, pending: callLost}, stop, ""},
 		{"the server said so", roleWith{noPassword, aRetry}, observation{next: confirmedSecond, pending: callRefused}, stop, ""},
@@ -157,10 +159,11 @@ var planCases = map[phase][]planCase{
 		{"the password works", nil, observation{current: callOK}, confirmCurrent, ""},
 		{"nodes have their own check", nil, observation{server: &strategy{polled: true}}, confirmCurrent, ""},
 		{"the server is down", nil, observation{current: callLost}, stop, ""},
-		{"the only account stays refused", nil, observation{askedForRun: true, current: callRefused, reset: callOK}, stop, ""},
-		{"the server has changed", nil, observation{askedForRun: true, changed: true, current: callRefused}, reportRefusal, ""},
-		{"one of two does", roleWith{aPair}, observation{askedForRun: true, current: callRefused, reset: callOK}, replaceRefused, "b"},
-		{"the password may not be reused", nil, observation{askedForRun: true, current: callRefused, reset: callDenied}, replaceRefused, "a"},
+		{"the only account stays refused", nil, observation{askedIfChanged: true, current: callRefused, reset: callOK}, stop, ""},
+		{"the server has changed", nil, observation{askedIfChanged: true, serverChanged: true, current: callRefused}, reportRefusal, ""},
+		{"one of two does", roleWith{aPair}, observation{askedIfChanged: true, current: callRefused, reset: callOK}, replaceRefused, "b"},
+		{"the password may not be reused", nil,
+			observation{askedIfChanged: true, current: callRefused, reset: callDenied}, replaceRefused, "a"},
 		{"another server never gets it", roleWith{aMove}, observation{current: callRefused}, replaceRefused, "a"},
 	},
 	restored: {
@@ -218,7 +221,7 @@ func TestAPendingPasswordIsKeptIfItCanBe(t *testing.T) {
 func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 	o := server
 	o.current, o.pending, o.former, o.reset = result{}, result{}, result{}, result{}
-	o.askedForRun, o.changed = false, false
+	o.askedIfChanged, o.serverChanged = false, false
 	for {
 		next, before := r.plan(p, o), o
 		switch next.do {
@@ -228,8 +231,8 @@ func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 			o.pending = server.pending
 		case tryFormer:
 			o.former = server.former
-		case askForRun:
-			o.askedForRun, o.changed = server.askedForRun, server.changed
+		case askIfServerChanged:
+			o.askedIfChanged, o.serverChanged = server.askedIfChanged, server.serverChanged
 		case resetCurrent, repairCurrent:
 			o.reset = server.reset
 		}

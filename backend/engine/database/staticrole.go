@@ -1,8 +1,104 @@
 package database
 
+// Static roles
+//
+// A static role rotates the password of an account that already exists at a server. Clients read the password from static-creds/<name>,
+// without a lease, and read again when the ttl in the response has run out. The server and the Raft log cannot be changed in one
+// transaction, and the leader can die between any two steps. The code is built so that no password is lost all the same.
+//
+// # What is stored
+//
+// A role is one stored value (staticRole), so each step of a rotation is one entry in the log. It has up to three credentials:
+//
+//	Pending   a new password that the server may or may not have yet
+//	Current   the password that is "shown", which means that static-creds returns it
+//	Former    the password before Current, which keeps working during the "overlap", so that clients have time to switch
+//
+// A rotation moves a password down this list. Without an overlap, the old password ends with the rotation.
+//
+// # Phases
+//
+// No phase is stored. The five without brackets are derived from the stored role and the time (staticRole.phase), so any leader can go
+// on where another has stopped. The two in brackets exist only within one call.
+//
+//	+------+  the date has come, and there is no Former   +-------------+   a password is chosen     +-----------+
+//	|      | -------------------------------------------> |  rotating   | -------------------------> |           |
+//	|      | <------------------------------------------- |             | <------------------------- |           |
+//	|      |  Pending became Current, or was dropped      +-------------+   Pending stored and sent  |           |
+//	|      |                                                                                         |           |
+//	|      |  an operator writes rotate-role              +-------------+   any Former is ended      |           |
+//	|      | -------------------------------------------> | (requested) | -------------------------> |           |
+//	|      |                                              +-------------+                            | (sending) |
+//	|      |  CheckAt has come                            +-------------+   Current is refused,      |           |
+//	| idle | -------------------------------------------> |  checkDue   | -------------------------> |           |
+//	|      | <------------------------------------------- |             |   and is not repaired      |           |
+//	|      |  Current works, or its refusal is reported   +-------------+                            |           |
+//	|      |                                                                                         |           |
+//	|      |  a snapshot is restored (from any phase)     +-------------+   Current is refused, or   |           |
+//	|      | -------------------------------------------> |  restored   | -------------------------> |           |
+//	|      | <------------------------------------------- |             |   a rotation must go on    +-----------+
+//	|      |  Current works; an overlap may begin         +-------------+
+//	|      |
+//	|      |  Former.Until has come                       +-------------+
+//	|      | -------------------------------------------> | overlapOver |
+//	|      | <------------------------------------------- |             |
+//	+------+  Former no longer works, and is forgotten    +-------------+
+//
+// A role is idle while its overlap runs. The usual cycle is rotating, sending, rotating again to judge the result, and then checkDue
+// (a minute later) and overlapOver, each at its time. After an error the phase is derived anew, and the leader's loop retries with
+// growing pauses. That loop does not run while the mount is frozen, or during the hold after a restore.
+//
+// # What is stored before each call to the server
+//
+//  1. Before the server gets a new password, it is stored as Pending. Otherwise a crash could leave the account with a password that
+//     nobody knows. If the response is lost, the next attempt sends the same password again, which does no harm.
+//  2. Before a login, nothing is stored, since it changes nothing. A login with Pending tests the change. Then one write makes Pending
+//     the Current password, sets Former and CheckAt, and moves the schedule, so the ttl never runs ahead of the password.
+//  3. Before any other change (ending an overlap, setting Current again), the role is stored once more, even if it is the same.
+//     Former is forgotten only after the server has confirmed its end, so a crash makes the next leader repeat the call.
+//
+// The writes of 1 and 3 are also the fence against a deposed leader. The dialect makes them (dialect.PasswordChange.Commit) while it
+// holds a lock for the account at the server. A deposed leader cannot write to the log, so it sends nothing, and the next leader needs
+// the same lock, so its change cannot be overtaken. Some clusters have no such lock, which is why the password is tried again in the
+// phase checkDue. Redis has none either: its dialect has a guard of its own, and a task repairs its nodes (staticnodes.go).
+//
+// # One account or two
+//
+//	role                       a rotation                             the end of the overlap
+//	one account, no overlap    replaces the only password: clients    (there is none)
+//	                           fail to log in until they read again
+//	one account with overlap   adds a second password to the          discards the old password; sessions stay open
+//	(MySQL 8, Redis)           account
+//	two accounts, which        sets the password of the idle          gives the former account a password that nobody
+//	always have an overlap     account, and shows that account        is told, and ends its sessions
+//
+// This also decides what to do if the new password cannot be tested. With an overlap, clients still have a password that works, so the
+// rotation waits or starts over. Without one, the old password is probably gone, so the new one is shown with a warning.
+//
+// At Redis nodes a new password is always added first (see strategy). Without an overlap, the old one is a Former that ends at once.
+//
+// # Files
+//
+//	staticrole.go           the stored role
+//	staticphase.go          its phase, and when it is due
+//	staticplan.go           plan, the pure function that chooses each step, and its rules for requested and checkDue
+//	staticplanrotation.go   its rules for rotating and sending
+//	staticplanrestore.go    its rules for restored
+//	staticrun.go            the loop that carries the steps out, and the writes to the store
+//	staticrotation.go       the steps that set a password
+//	staticoverlap.go        the steps that end an overlap
+//	staticapi.go            the routes, and rotate-role
+//	staticwrite.go          creating and changing a role, and taking an account over
+//	staticfields.go         the fields of a role, and their validation
+//	staticaccounts.go       the rule that the account of a role is used by no other role and by no connection
+//	staticcreds.go          static-creds: the ttl and the warnings
+//	staticnodes.go          the task that sets passwords again at Redis nodes that have lost them
+//	staticpaused.go         the task that reports a refused password of a paused role
+//	lookstatic.go           finding out what an SQL server has lost in a restart or a failover
+//
+// The password of a connection's own account (rotate-root) is a separate matter: see rotate.go, candidates.go and sharers.go.
+
 import (
-	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -13,80 +109,142 @@ import (
 )
 
 const (
-	never           lease.Time = 0  // the time of what has not happened, or is not planned
-	unknownPassword            = "" // stands for one that clients may hold, and that is not stored
+	// never is the time of something that has not happened, or is not planned.
+	never lease.Time = 0
+	// unknownPassword stands for a password that clients may hold, but that Leasehold has not stored.
+	unknownPassword = ""
 )
 
 // staticRoles have the same path in a mount as in its store.
 var staticRoles = stored.Collection[staticRole]{Prefix: "static-roles/", Noun: "static role"}
 
-// staticRole keeps one or two existing accounts, and replaces their passwords. Its settings and the state of its rotation are one
-// value, so each step of a rotation is one entry of the log (see staticplan.go).
+// staticRole has the settings of a static role, and the state of its rotation.
 type staticRole struct {
-	Connection string            `json:"connection"` // does not change while there is a Pending or a Former
-	Usernames  []string          `json:"usernames"`  // one or two, which never change; two need an Overlap
-	Statements []string          `json:"statements,omitempty"`
-	Policy     string            `json:"policy,omitempty"` // for passwords; "": the connection's
-	Schedule   rotation.Schedule `json:"schedule,omitzero"`
-	Overlap    time.Duration     `json:"overlap,omitempty"` // none, or at least MinOverlap and less than the time between rotations
+	// Connection is the name of the connection that changes the passwords. It cannot change while there is a Pending or a Former.
+	Connection string `json:"connection"`
+	// Usernames are the role's one or two accounts, which never change. Current, Pending and Former each belong to one of them.
+	Usernames []string `json:"usernames"`
+	// Statements replace the dialect's default statement for setting a password.
+	Statements []string `json:"statements,omitempty"`
+	// Policy names the password policy. If it is empty, that of the connection applies.
+	Policy string `json:"policy,omitempty"`
+	// Schedule has the date of the next rotation, and whether the role is paused.
+	Schedule rotation.Schedule `json:"schedule,omitzero"`
+	// Overlap is how long the old password works after a rotation: 0, or at least MinOverlap and less than the time between two
+	// rotations. A role with two accounts always has one.
+	Overlap time.Duration `json:"overlap,omitempty"`
 
-	// Current is what static-creds shows. Its account is one of Usernames. Its password is unknown only before the first rotation.
-	Current   dialect.Credential `json:"current"`
-	Rotated   lease.Time         `json:"rotated,omitempty"`    // since when it is shown, each time in a later second; at first never
-	Ahead     time.Duration      `json:"ahead,omitempty"`      // Rotated minus the real time of the change; never negative
-	TakenOver bool               `json:"taken_over,omitempty"` // Current is from an operator; only a rotation clears it
-	Moved     bool               `json:"moved,omitempty"`      // Current has not worked at this connection yet; implies a CheckAt
-	Refused   bool               `json:"refused,omitempty"`    // Current was refused in a pause or at a look, and has not worked since
-	Unchecked bool               `json:"unchecked,omitempty"`  // Current has never logged in from here, so a refusal says nothing
-	Pending   *pending           `json:"pending,omitempty"`    // nil unless a rotation has begun; for one of Usernames
-	Former    *former            `json:"former,omitempty"`     // nil unless an older password may work; for one of Usernames
+	// Current is what static-creds shows. Its password can be unknownPassword only before the first rotation.
+	Current dialect.Credential `json:"current"`
+	// Rotated is since when Current is shown, or never if nothing has been shown yet. Each change moves it to a later whole second.
+	Rotated lease.Time `json:"rotated,omitempty"`
+	// Postdated is how far Rotated had to be put after the real time of the change for that. It is never negative.
+	Postdated time.Duration `json:"ahead,omitempty"`
+	// TakenOver means that Current came from an operator, and not from a rotation. Only a rotation clears it.
+	TakenOver bool `json:"taken_over,omitempty"`
+	// Moved means that the role was given another connection, where Current has not worked yet. CheckAt is set along with it.
+	Moved bool `json:"moved,omitempty"`
+	// Refused means that the server has refused Current, and that this is left to an operator: the role is paused, or the refusal was
+	// found after a restart or a failover, or by lease reconcile. It is cleared when Current works again or is replaced.
+	Refused bool `json:"refused,omitempty"`
+	// Unchecked means that no login from Leasehold has ever worked with Current. The account may be limited to other hosts, so a
+	// refusal says nothing about the password.
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Pending is nil unless a rotation has begun.
+	Pending *pending `json:"pending,omitempty"`
+	// Former is nil unless an older password may still work.
+	Former *former `json:"former,omitempty"`
 
-	Lineage  string     `json:"lineage"`            // of the state in which Current was last known to be in force
-	CheckAt  lease.Time `json:"check_at,omitempty"` // when to try Current again, or never
-	Revision string     `json:"revision"`           // changes with each save; "" while the role is not stored
+	// Lineage is the cluster's lineage at the time when Current was last known to be in force. Each restore gives the cluster a new
+	// lineage, so a role with another one comes from a snapshot.
+	Lineage string `json:"lineage"`
+	// CheckAt is when to try Current again, or never.
+	CheckAt lease.Time `json:"check_at,omitempty"`
+	// Revision changes with each save, so that a writer notices another one. It is empty while the role is not stored.
+	Revision string `json:"revision"`
 }
 
-// pending is a new password that the server may have. It is committed before it is sent, and kept while the outcome is unknown.
+// pending is a new password that the server may have. It is stored before it is sent, and kept while the result is unknown.
 type pending struct {
 	dialect.Credential
-	Since       lease.Time `json:"since"`                  // when it was drawn; retries do not move it
-	Lineage     string     `json:"lineage"`                // of the state in which it was drawn; it is sent in no other
-	Beside      bool       `json:"beside,omitempty"`       // Current stays valid beside it; always so for another account
-	SkipOverlap bool       `json:"skip_overlap,omitempty"` // older passwords end at once; retries keep it set
-	Confirmed   bool       `json:"confirmed,omitempty"`    // the server has reported the change, but refuses the login
+	// Since is when the password was generated. Retries do not move it.
+	Since lease.Time `json:"since"`
+	// Lineage is the cluster's lineage at that time. The password is never sent in another one, that is, after a restore.
+	Lineage string `json:"lineage"`
+	// KeepsCurrent means that Current stays valid when the server gets this password. That is always so if it is for the other account.
+	KeepsCurrent bool `json:"beside,omitempty"`
+	// SkipOverlap means that older passwords are to end at once, as after a leak. It stays set through all retries.
+	SkipOverlap bool `json:"skip_overlap,omitempty"`
+	// Confirmed means that the server has reported the change as done, although it refuses a login with this password.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
-// former is what static-creds showed before the last rotation, until the server has confirmed that it no longer works. Its password
-// is unknown if clients may hold one that is not stored. No scheduled rotation begins while there is one.
+// former is what static-creds showed before the last rotation. It is kept until the server has confirmed that it no longer works, and
+// no scheduled rotation begins before that. Its password is unknownPassword if clients may hold one that is not stored.
 type former struct {
 	dialect.Credential
-	Until    lease.Time `json:"until"`              // the end of the overlap; not after Rotated if that was skipped
-	Restored bool       `json:"restored,omitempty"` // Current is from a snapshot, and the overlap is for a later password
-	Only     bool       `json:"only,omitempty"`     // clients hold no other old password; implies that this one is known
+	// Until is the end of the overlap. If the overlap was skipped, it is not after the role's Rotated.
+	Until lease.Time `json:"until"`
+	// Restored means that Current is from a snapshot, and that this overlap is for a later password, which the restore has lost.
+	Restored bool `json:"restored,omitempty"`
+	// NoOthers means that this password is known, and that clients hold no other old one.
+	NoOthers bool `json:"only,omitempty"`
 }
 
-func (r *staticRole) isStored() bool                 { return r.Revision != "" }
-func (r *staticRole) everShown() bool                { return r.Rotated != never }
-func (r *staticRole) knowsPassword() bool            { return r.Current.Password != unknownPassword }
-func (r *staticRole) knowsFormerPassword() bool      { return r.Former.Password != unknownPassword }
+func (r *staticRole) isStored() bool      { return r.Revision != "" }
+func (r *staticRole) everShown() bool     { return r.Rotated != never }
+func (r *staticRole) knowsPassword() bool { return r.Current.Password != unknownPassword }
+func (r *staticRole) hasOverlap() bool    { return r.Overlap > 0 }
+func (r *staticRole) twoAccounts() bool   { return len(r.Usernames) > 1 }
+
+// twoPasswords reports whether the role's only account has two passwords during an overlap.
+func (r *staticRole) twoPasswords() bool { return r.hasOverlap() && !r.twoAccounts() }
+
+// isRestored reports whether the role is from a snapshot, and Current has not been confirmed or replaced since the restore.
 func (r *staticRole) isRestored(lineage string) bool { return r.Lineage != lineage }
-func (r *staticRole) hasOverlap() bool               { return r.Overlap > 0 }
-func (r *staticRole) twoAccounts() bool              { return len(r.Usernames) > 1 }
-func (r *staticRole) twoPasswords() bool             { return r.hasOverlap() && !r.twoAccounts() }
-func (r *staticRole) pendingHasOverlap() bool        { return r.Pending.Beside || r.twoAccounts() }
-func (r *staticRole) formerSharesAccount() bool      { return r.Former.Username == r.Current.Username }
-func (r *staticRole) skipsOverlap() bool             { return r.Pending != nil && r.Pending.SkipOverlap }
-func (r *staticRole) overlapSkipped() bool           { return r.Former != nil && r.Former.Until <= r.Rotated }
-func (r *staticRole) inOverlap(now lease.Time) bool  { return r.Former != nil && now < r.Former.Until }
+
+// pendingHasOverlap reports whether clients keep a working password when the server gets the pending one, which must exist. With two
+// accounts that also holds if the pending password replaces Current: that happens after a restore, when clients use the other account.
+func (r *staticRole) pendingHasOverlap() bool { return r.Pending.KeepsCurrent || r.twoAccounts() }
+
+// pendingIsForOtherAccount reports whether the pending password, which must exist, is for the account that is not shown.
+func (r *staticRole) pendingIsForOtherAccount() bool { return r.Pending.Username != r.Current.Username }
+
+// skipsOverlap reports whether a rotation is under way that is to end all older passwords at once.
+func (r *staticRole) skipsOverlap() bool { return r.Pending != nil && r.Pending.SkipOverlap }
+
+// overlapSkipped reports whether the last rotation was to end the former password at once, and the server has yet to confirm that.
+func (r *staticRole) overlapSkipped() bool { return r.Former != nil && r.Former.Until <= r.Rotated }
+
+// inOverlap reports whether clients are still entitled to use the former password.
+func (r *staticRole) inOverlap(now lease.Time) bool { return r.Former != nil && now < r.Former.Until }
+
+// knowsFormerPassword may be called only if there is a Former.
+func (r *staticRole) knowsFormerPassword() bool { return r.Former.Password != unknownPassword }
+
+// formerSharesAccount may be called only if there is a Former.
+func (r *staticRole) formerSharesAccount() bool { return r.Former.Username == r.Current.Username }
+
+// inTransition reports whether a rotation or its overlap is not complete.
+func (r *staticRole) inTransition() bool { return r.Pending != nil || r.Former != nil }
+
 func (r *staticRole) checkIsDue(now lease.Time) bool { return r.CheckAt != never && r.CheckAt <= now }
 
-// enforced reports whether the server is brought in line with the role: not while somebody else may be setting the password, and not
-// with a password from another server or from before a restore, which may have been replaced for good reason.
+// awaitsCheckAfterMove reports whether Current is about to be tried at the role's new connection, and replaced if it is refused there.
+func (r *staticRole) awaitsCheckAfterMove() bool { return r.Moved && !r.Schedule.Paused }
+
+// enforced reports whether Leasehold sets Current again at a server that has lost it.
 func (r *staticRole) enforced(lineage string) bool {
-	return !r.TakenOver && !r.Moved && !r.Schedule.Paused && r.knowsPassword() && !r.isRestored(lineage)
+	// Somebody else may be setting the password of such a role.
+	ownedByOthers := r.TakenOver || r.Schedule.Paused
+
+	// A password from another server or from before a restore may have been replaced for a good reason.
+	mayBeOutdated := r.Moved || r.isRestored(lineage)
+
+	return r.knowsPassword() && !ownedByOthers && !mayBeOutdated
 }
 
-// idleUsername returns the account that gets the next password.
+// idleUsername returns the account that normally gets the next password: the one that is not shown, or the only one.
 func (r *staticRole) idleUsername() string { return r.otherUsername(r.Current.Username) }
 
 // otherUsername returns the other one of two accounts, or the only one.
@@ -97,55 +255,26 @@ func (r *staticRole) otherUsername(username string) string {
 	return r.Usernames[0]
 }
 
-// show makes a password the current one. The Secrets Operator compares whole seconds, so two changes never share one.
-func (r *staticRole) show(c dialect.Credential, req *backend.Request) {
+// makeCurrent makes a credential the one that static-creds shows.
+func (r *staticRole) makeCurrent(c dialect.Credential, req *backend.Request) {
+	r.Current = c
+	r.Pending = nil
+	r.Lineage = req.Lineage()
+
+	// The Vault Secrets Operator detects a rotation by comparing its time in whole seconds, so two changes must never share a second.
 	nextSecond := lease.At(r.Rotated.Std().Truncate(time.Second).Add(time.Second))
 	now := req.CurrentTime()
-	r.Current, r.Rotated, r.Ahead = c, max(now, nextSecond), max(nextSecond.Sub(now), 0)
-	r.Pending, r.Lineage, r.CheckAt, r.Moved, r.Refused = nil, req.Lineage(), never, false, false
+	r.Rotated = max(now, nextSecond)
+	r.Postdated = max(nextSecond.Sub(now), 0)
+
+	// These doubts were about the previous password.
+	r.CheckAt = never
+	r.Moved = false
+	r.Refused = false
 }
 
-// unfinished reports whether a rotation has begun and must go on. A pause holds it up only while the current password is safe.
-// The first one goes on even after a refusal, since there is no password to show until then.
-func (r *staticRole) unfinished() bool {
-	if r.Pending == nil {
-		return !r.everShown() && !r.Schedule.Paused
-	}
-	return !(r.Schedule.Paused && r.Pending.Beside)
-}
-
-// nextRotation returns when a scheduled rotation may begin, or never. It waits for the end of an overlap.
-func (r *staticRole) nextRotation(now lease.Time) lease.Time {
-	at := r.Schedule.Begins(now)
-	if at != never && r.Former != nil {
-		return max(at, r.Former.Until)
-	}
-	return at
-}
-
-// due returns when the role leaves the phase idle. An old password that outlives its overlap is overdue like a rotation.
-func (r *staticRole) due(req *backend.Request) backend.Due {
-	due := r.Schedule.Due(req.Now)
-	due.Server, due.Settings = r.Connection, fmt.Sprint(r.Connection, r.Schedule.Paused, r.Policy, r.Statements)
-	if r.Former != nil {
-		due.At, due.Date = r.Former.Until, r.Former.Until
-	}
-	if !r.Schedule.Paused {
-		due.At = earlier(due.At, r.CheckAt)
-	}
-	if r.unfinished() && r.Pending == nil {
-		due.At = earlier(due.At, req.Now)
-	} else if r.unfinished() {
-		due.At, due.Date = earlier(due.At, r.Pending.Since), earlier(due.Date, r.Pending.Since)
-	}
-	if r.isRestored(req.Lineage()) {
-		due.At = earlier(due.At, earlier(r.Rotated, req.Now))
-	}
-	return due
-}
-
-// earlier returns the earlier of two times, either of which may be never.
-func earlier(a, b lease.Time) lease.Time { return cmp.Or(min(a, b), a, b) }
+// lastChange returns the real time at which Current was set.
+func (r *staticRole) lastChange() lease.Time { return r.Rotated.Add(-r.Postdated) }
 
 // secrets returns the passwords that no error may contain.
 func (r *staticRole) secrets() []string {
@@ -164,16 +293,19 @@ type namedRole struct {
 	*staticRole
 }
 
-// staticRolesByConnection returns the static roles of a mount; after an error, those that were read before it.
+// staticRolesByConnection returns the static roles of a mount. With an error, it returns those that were read before it.
 func staticRolesByConnection(store backend.Store) (map[string][]namedRole, error) {
-	names, err := staticRoles.Names(store)
+	names, listErr := staticRoles.Names(store)
+
 	found := map[string][]namedRole{}
 	for _, name := range names {
-		if r, err := staticRoles.Get(store, name); err != nil {
+		r, err := staticRoles.Get(store, name)
+		if err != nil {
 			return found, err
-		} else if r != nil {
+		}
+		if r != nil {
 			found[r.Connection] = append(found[r.Connection], namedRole{name, r})
 		}
 	}
-	return found, err
+	return found, listErr
 }

@@ -10,137 +10,220 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// checkAfter is when a new password is tried once more: on a cluster without locks, a late call of a deposed leader may have
-// replaced it. If the server has changed meanwhile, a refusal is only reported.
+// checkAfter is how long after a rotation the new password is tried once more. On a cluster without locks, a late call of a deposed
+// leader may have replaced it by then.
 const checkAfter = time.Minute
 
-// rotate gives an account a new password or goes on with the pending one, and reports the outcome.
+// rotate makes one attempt at a rotation: it gives an account a new password, or goes on with the pending one.
 func (s *staticRun) rotate(ctx context.Context, username string, skipOverlap bool) error {
-	err := s.setPending(ctx, username, skipOverlap)
+	err := s.chooseAndSend(ctx, username, skipOverlap)
+
+	// Each attempt becomes an event and an audit record, also one that has failed.
 	s.reported = true
-	s.req.ReportRotation(ctx, backend.Rotation{Path: staticRoles.Prefix + s.name, Role: s.name, Account: username, Err: err,
-		Connection: connections.Prefix + s.role.Connection, Warnings: s.advice})
-	if err == nil && s.role.Former != nil && !s.role.inOverlap(s.req.CurrentTime()) {
+	s.req.ReportRotation(ctx, backend.Rotation{
+		Path:       staticRoles.Prefix + s.name,
+		Role:       s.name,
+		Account:    username,
+		Err:        err,
+		Connection: connections.Prefix + s.role.Connection,
+		Warnings:   s.advice,
+	})
+	if err != nil {
+		return err
+	}
+
+	// If the old password still works but is owed no overlap, it ends now, and not in a later run of the leader's loop.
+	if s.role.Former != nil && !s.role.inOverlap(s.req.CurrentTime()) {
 		return s.follow(ctx, overlapOver, s.observe())
 	}
-	return err
+	return nil
 }
 
-func (s *staticRun) setPending(ctx context.Context, username string, skipOverlap bool) (err error) {
+// chooseAndSend chooses the next password, and goes through the phase sending with it.
+func (s *staticRun) chooseAndSend(ctx context.Context, username string, skipOverlap bool) error {
 	if !s.pool.conn.allows(s.name) {
 		return errNotAllowed(s.name)
 	}
-	r, o := s.role, s.observe()
+
+	r := s.role
+	o := s.observe()
 	o.skipOverlap = skipOverlap
+
+	// The statements may have been changed since the pending password was generated, so that they could never send it.
 	pendingFits := r.Pending != nil && s.pool.conn.checkPassword(r.Pending.Password, s.statements()) == nil
 	next, needsPassword := r.planPending(o, username, pendingFits)
 	if needsPassword {
-		if next.Password, err = s.draw(); err != nil {
+		password, err := s.drawPassword()
+		if err != nil {
 			return err
 		}
+		next.Password = password
 	}
-	retainer, ok := s.pool.dialect.(dialect.Retainer)
-	o.next, o.statementsRetain = &next, ok && retainer.Retains(r.Statements)
+	o.next = &next
+
+	if retainer, ok := s.pool.dialect.(dialect.Retainer); ok {
+		o.statementsRetain = retainer.Retains(r.Statements)
+	}
 	return s.follow(ctx, sending, o)
 }
 
+// send stores next as the pending password, sets it at the server, and lets the phase rotating judge the result.
 func (s *staticRun) send(ctx context.Context, next *pending, how step) error {
-	o := s.observe() // without earlier logins, which the change outdates
+	// The observation starts afresh, because the change outdates the results of earlier logins.
+	o := s.observe()
 	o.repeated = s.role.Pending != nil
-	change := &dialect.PasswordChange{Credential: next.Credential, Commit: s.commit(ctx, next)}
-	change.Retain, change.Current = how.do == addPassword, how.keep
+
+	change := &dialect.PasswordChange{
+		Credential: next.Credential,
+		Retain:     how.do == addPassword,
+		Current:    how.keep,
+		Commit:     s.commitFunc(ctx, next),
+	}
 	o.change = s.setPassword(ctx, "set the new password", change)
-	if !o.change.ok && s.role.Pending != next { // it was not committed, so nothing was sent
+	o.effect = change.Effect
+
+	// Only Commit puts this very pointer into the role. Without that, nothing was sent, and there is no result to judge.
+	committed := s.role.Pending == next
+	if !o.change.ok && !committed {
 		return o.change.err
 	}
-	o.effect = change.Effect
 	return s.follow(ctx, rotating, o)
 }
 
+// statements returns the role's parsed statements. It ignores faulty ones, which setPassword reports.
 func (s *staticRun) statements() dialect.Script {
-	statements, _ := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements) // setPassword reports faulty ones
+	statements, _ := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements)
 	return statements
 }
 
-func (s *staticRun) draw() (string, error) {
+// drawPassword generates a password that follows the role's policy and fits its statements.
+func (s *staticRun) drawPassword() (string, error) {
 	password, _, err := s.pool.conn.drawPassword(s.req, s.role.Policy, s.role.secrets(), s.statements())
 	return password, err
 }
 
-// change returns a change to a password that leaves the pending one as it is.
-func (s *staticRun) change(ctx context.Context, to dialect.Credential) *dialect.PasswordChange {
-	return &dialect.PasswordChange{Credential: to, Commit: s.commit(ctx, s.role.Pending)}
+// changeTo returns a change at the server that is not a rotation. Its Commit stores the role, and leaves Pending as it is.
+func (s *staticRun) changeTo(ctx context.Context, to dialect.Credential) *dialect.PasswordChange {
+	return &dialect.PasswordChange{Credential: to, Commit: s.commitFunc(ctx, s.role.Pending)}
 }
 
-// setPassword renders the role's statements for a change, and sends them.
+// setPassword makes a change at the server with the role's statements.
 func (s *staticRun) setPassword(ctx context.Context, doing string, change *dialect.PasswordChange) result {
-	to := change.Credential
-	statements, err := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements)
-	if err == nil {
-		err = s.pool.conn.checkPassword(to.Password, statements)
-	}
-	if err == nil {
-		change.Secret, err = s.pool.conn.secretFor(s.req.Random, to.Password)
-	}
-	if err == nil {
-		change.Steps, err = statements.Render(map[string]string{"name": to.Username, "username": to.Username, "password": change.Secret})
-	}
-	s.drawn = append(s.drawn, to.Password, change.Secret)
+	err := s.renderStatements(change)
+	s.sentSecrets = append(s.sentSecrets, change.Password, change.Secret)
 	if err != nil {
 		return s.resultOf(dialect.ForStatic.Field(), &dialect.OperatorError{Err: err}, s.failure)
 	}
+
 	err = s.pool.SetPassword(ctx, change)
 	s.advise(change.Advice...)
 	return s.resultOf(doing, err, s.failure)
 }
 
-// showPending makes the pending password the current one. If the one before it still works, that becomes the former one.
-func (s *staticRun) showPending(ctx context.Context, checkAt lease.Time) error {
-	p, now := s.role.Pending, s.req.CurrentTime()
+// renderStatements fills in the Secret and the Steps of a change.
+func (s *staticRun) renderStatements(change *dialect.PasswordChange) error {
+	statements, err := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements)
+	if err != nil {
+		return err
+	}
+	if err := s.pool.conn.checkPassword(change.Password, statements); err != nil {
+		return err
+	}
+
+	change.Secret, err = s.pool.conn.secretFor(s.req.Random, change.Password)
+	if err != nil {
+		return err
+	}
+
+	values := map[string]string{"name": change.Username, "username": change.Username, "password": change.Secret}
+	change.Steps, err = statements.Render(values)
+	return err
+}
+
+// promotePending completes a rotation in one write: the pending password becomes the current one, the overlap begins, and the schedule
+// moves on. checkAt is when to try the password again, or never if it cannot be tried from here.
+func (s *staticRun) promotePending(ctx context.Context, checkAt lease.Time) error {
+	now := s.req.CurrentTime()
+
+	// Older members of the cluster do not know Unchecked and Former.NoOthers.
 	hasLevel := s.req.HasLevel(feature.StaticChecks)
+
 	return s.update(ctx, func(r *staticRole) {
-		if r.pendingHasOverlap() {
-			r.Former = &former{Credential: dialect.Credential{Username: r.otherUsername(p.Username)}, Until: now}
-			if !p.SkipOverlap {
-				r.Former.Until = now.Add(r.Overlap)
-			}
-			doubted := r.isRestored(p.Lineage) || r.checkIsDue(now)
-			if r.Former.Username == r.Current.Username && !doubted {
-				r.Former.Password = r.Current.Password
-				r.Former.Only = hasLevel && r.everShown() && r.enforced(p.Lineage) && s.role.Former == nil
-			}
-		} else if f := r.Former; f != nil { // its overlap goes on, but the current password is no longer the restored one
-			r.Former = &former{Credential: f.Credential, Until: f.Until}
-		}
-		r.show(p.Credential, s.req)
+		r.Former = r.formerAfterRotation(now, hasLevel)
+		r.makeCurrent(r.Pending.Credential, s.req)
 		r.Schedule.Rotated(now)
-		r.TakenOver, r.CheckAt = false, checkAt
+		r.TakenOver = false
+		r.CheckAt = checkAt
 		r.Unchecked = hasLevel && checkAt == never
 	})
 }
 
-// resetCurrent sets the current password again. If the former one shares its account, that becomes its second.
+// formerAfterRotation returns what Former must be once the pending password has become the current one. It changes nothing.
+func (r *staticRole) formerAfterRotation(now lease.Time, mayStoreNoOthers bool) *former {
+	p := r.Pending
+
+	// The new password has replaced the current one, so no overlap begins. An earlier one goes on, but is no longer marked as Restored,
+	// since the current password is no longer the one from the snapshot.
+	if !r.pendingHasOverlap() {
+		if r.Former == nil {
+			return nil
+		}
+		return &former{Credential: r.Former.Credential, Until: r.Former.Until}
+	}
+
+	f := &former{
+		Credential: dialect.Credential{Username: r.otherUsername(p.Username), Password: unknownPassword},
+		Until:      now,
+	}
+	if !p.SkipOverlap {
+		f.Until = now.Add(r.Overlap)
+	}
+
+	// The overlap is normally for the password that was shown until now. If that is from a snapshot or has not passed its check, clients
+	// may hold another one, so the former password stays unknown.
+	currentInDoubt := r.isRestored(p.Lineage) || r.checkIsDue(now)
+	if f.Username == r.Current.Username && !currentInDoubt {
+		f.Password = r.Current.Password
+
+		// Clients can hold no other password if Leasehold alone has been setting it, and the previous overlap has ended.
+		f.NoOthers = mayStoreNoOthers && r.everShown() && r.enforced(p.Lineage) && r.Former == nil
+	}
+	return f
+}
+
+// resetCurrent sets the current password again.
 func (s *staticRun) resetCurrent(ctx context.Context) result {
 	const doing = "set the password again"
-	r := s.role
 	if !s.pool.conn.allows(s.name) {
 		return s.resultOf(doing, &uncommitted{errNotAllowed(s.name)}, s.failure)
 	}
-	change := s.change(ctx, r.Current)
+
+	// During the overlap of one account, the former password must end up as its second one, so it is made the primary one first.
+	// Otherwise a server that has lost nothing would retain the current password, and push the former one out.
+	r := s.role
+	change := s.changeTo(ctx, r.Current)
 	if r.Former != nil && r.formerSharesAccount() {
-		// The server may not have lost anything, and would then retain the same password.
-		change.Retain, change.Current = true, r.Former.Password
+		change.Retain = true
+		change.Current = r.Former.Password
 	}
 	return s.setPassword(ctx, doing, change)
 }
 
-// repairCurrent logs in only if no other account could take over, so that the error has the remedy. Otherwise plan asks for the login.
+// repairCurrent sets the current password at a server that has lost it. login is a new result for that password, or is untried, in which
+// case plan asks for one.
 func (s *staticRun) repairCurrent(ctx context.Context) (reset, login result) {
+	// Whatever has lost the password may have lost the end of the last overlap too. A Former that is already due has the other account
+	// closed again.
 	r := s.role
-	if r.twoAccounts() && r.Former == nil { // what has lost the password may have lost the end of its overlap too
+	if r.twoAccounts() && r.Former == nil {
 		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
 	}
-	if reset = s.resetCurrent(ctx); reset.ok && !r.twoAccounts() {
+
+	reset = s.resetCurrent(ctx)
+
+	// If no other account can take over, a refusal now is the error that the operator sees. Unlike tryCurrent, this login gives that error
+	// a remedy.
+	if reset.ok && !r.twoAccounts() {
 		login = s.logIn(ctx, "log in with the password", r.Current)
 	}
 	return reset, login

@@ -14,65 +14,97 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxStaticCalls limits the calls for static roles that run or wait.
-const maxStaticCalls = 4096
+const (
+	// maxStaticCalls limits the calls for static roles that run or wait.
+	maxStaticCalls = 4096
+	// revisionSaltLen is the number of random characters that go into a role's next revision.
+	revisionSaltLen = 16
+)
 
-// staticRun carries out the steps of plan for one role, for the leader's loop or a request. Its caller holds the role's lock.
+// staticRun carries out the steps of plan for one role, on behalf of the leader's loop or of a request. Its caller holds the role's
+// lock (Backend.statics), which keeps out other work on this node, but not a deposed leader.
 type staticRun struct {
-	req      *backend.Request
-	name     string
-	role     *staticRole  // may have changes that the next save stores
-	pool     *pool        // valid only inside withServer
-	allowed  func() error // fails if the server must not be changed now
-	drawn    []string     // what was sent as a password, which no error may contain
-	advice   []string     // for the response; each text once
-	warnings []string     // unlike advice, they change the status of the response
-	reported bool         // a rotation was attempted, and is the connection's last call
+	req  *backend.Request
+	name string
+	// role may have changes that are not stored yet. The next update stores them. The pointer never changes, only what it points to.
+	role *staticRole
+	// pool is valid only inside withServer.
+	pool *pool
+	// allowed fails if the server must not be changed now, as in a freeze.
+	allowed func() error
+
+	// sentSecrets are the texts that were sent as a password, which no error may contain.
+	sentSecrets []string
+	// advice and warnings are for the response. Only warnings change its status.
+	advice   []string
+	warnings []string
+	// reported means that a rotation was attempted, and has been recorded as the connection's last call.
+	reported bool
 }
 
-// strategy is how static roles treat a kind of server: one that stores its accounts, or nodes that may each fail or forget them.
+// strategy is how static roles treat a kind of server: an SQL server, which stores its accounts, or Redis nodes, each of which may fail
+// or forget them.
 type strategy struct {
-	addsPasswords bool // a new password never takes one away: otherwise a node that fails would leave none that works at all
-	polled        bool // passwords are tried in every round, and checkStaticUsers sets the enforced ones again
+	// addsPasswords means that a new password never takes one away, even without an overlap. If it did, a change that reaches only some
+	// nodes would leave no password that works at all of them. The old password is discarded afterwards, in the phase overlapOver.
+	addsPasswords bool
+	// polled means that passwords are tried every second, and that checkStaticUsers sets the enforced ones again.
+	polled bool
 
-	closeAccount, discardPassword func(*staticRun, context.Context) error // the actions of these names
+	// These carry out the actions of the same names.
+	closeAccount, discardPassword func(*staticRun, context.Context) error
 }
 
 func (c *connection) strategy() *strategy {
 	if c.distributed() {
-		return &strategy{addsPasswords: true, polled: true,
-			closeAccount: (*staticRun).closeAtNodes, discardPassword: (*staticRun).closeAtNodes}
+		return &strategy{
+			addsPasswords:   true,
+			polled:          true,
+			closeAccount:    (*staticRun).endOverlapAtNodes,
+			discardPassword: (*staticRun).endOverlapAtNodes,
+		}
 	}
-	return &strategy{closeAccount: (*staticRun).closeFormerAccount, discardPassword: (*staticRun).discardSecondPassword}
+	return &strategy{
+		closeAccount:    (*staticRun).closeFormerAccount,
+		discardPassword: (*staticRun).discardSecondPassword,
+	}
 }
 
+// staticRotator connects static roles to the leader's loop, which keeps a timer for each and calls Run when Due says so.
 func (b *Backend) staticRotator() backend.Rotator {
 	return backend.Rotator{
-		Timeout: rotateTimeout,
-		Paths:   staticRoles.Paths,
-		Due: func(req *backend.Request, path string) (backend.Due, error) {
-			r, err := staticRoles.Get(req.Store, strings.TrimPrefix(path, staticRoles.Prefix))
-			if r == nil {
-				return backend.Due{}, err
-			}
-			return r.due(req), nil
-		},
+		Timeout:  rotateTimeout,
+		Paths:    staticRoles.Paths,
+		Due:      staticDue,
 		Run:      b.runStatic,
 		Describe: describeStatic,
 	}
 }
 
+func staticDue(req *backend.Request, path string) (backend.Due, error) {
+	r, err := staticRoles.Get(req.Store, strings.TrimPrefix(path, staticRoles.Prefix))
+	if r == nil {
+		return backend.Due{}, err
+	}
+	return r.due(req), nil
+}
+
+// describeStatic returns a role's entry in sys/rotations.
 func describeStatic(req *backend.Request, path string) (*backend.RotatedAccount, error) {
 	name := strings.TrimPrefix(path, staticRoles.Prefix)
 	r, err := staticRoles.Get(req.Store, name)
 	if r == nil {
 		return nil, err
 	}
+
 	account := r.Schedule.Describe(req.Now)
-	account.Role, account.Usernames, account.RotatePath = name, r.Usernames, "rotate-role/"+name
-	account.Next, account.Overlap = r.nextRotation(req.Now), r.Overlap
+	account.Role = name
+	account.Usernames = r.Usernames
+	account.RotatePath = "rotate-role/" + name
+	account.Next = r.nextRotation(req.Now)
+	account.Overlap = r.Overlap
 	if !r.TakenOver {
-		account.Last = r.Rotated.Add(-r.Ahead)
+		account.Last = r.lastChange()
 	}
 	if r.Former != nil {
 		account.OverlapEnds = r.Former.Until
@@ -80,6 +112,7 @@ func describeStatic(req *backend.Request, path string) (*backend.RotatedAccount,
 	return account, nil
 }
 
+// runStatic does what is due for a role. It reads the role under its lock, since a request may have done the work meanwhile.
 func (b *Backend) runStatic(ctx context.Context, round *backend.Round, path string) error {
 	name := strings.TrimPrefix(path, staticRoles.Prefix)
 	return b.statics.Do(ctx, round.Mount.ID, name, func() error {
@@ -87,31 +120,45 @@ func (b *Backend) runStatic(ctx context.Context, round *backend.Round, path stri
 		if r == nil {
 			return err
 		}
+
 		s := &staticRun{req: round.Request, name: name, role: r, allowed: round.Allowed}
 		return b.withServer(ctx, s, s.doWhatIsDue)
 	})
 }
 
-// withServer runs fn with the pool of the role's connection.
+// withServer runs fn with the pool of the role's connection. fn may run more than once (see pools.use).
 func (b *Backend) withServer(ctx context.Context, s *staticRun, fn func(context.Context) error) error {
-	return missingIsInvalid(b.pools.use(ctx, s.req.Store, poolKey{s.req.Mount.ID, s.role.Connection}, func(p *pool) error {
+	err := b.pools.use(ctx, s.req.Store, poolKey{s.req.Mount.ID, s.role.Connection}, func(p *pool) error {
 		s.pool = p
 		return fn(ctx)
-	}))
+	})
+	return missingIsInvalid(err)
 }
 
-// doWhatIsDue also records work other than a rotation as the connection's last call, if it shows whether the server works.
+// doWhatIsDue takes the role through the phase that it is in.
 func (s *staticRun) doWhatIsDue(ctx context.Context) error {
 	o := s.observe()
 	p := s.role.phase(o.now, o.lineage)
 	err := s.follow(ctx, p, o)
-	own, _ := errors.AsType[*lease.Error](err)
-	succeeded := err == nil && p != idle && s.role.knowsPassword()
-	failed := own != nil && own.Code == lease.Upstream && own.Err != nil && !backend.IsRefusal(err)
-	if (succeeded || failed) && !s.reported && !o.server.polled { // each poll is recorded anyway
+
+	// The mount's status shows the last call of each connection. A rotation has recorded itself there, and so does each poll of nodes.
+	if s.reported || o.server.polled {
+		return err
+	}
+
+	// Other work is recorded if it shows whether the server works. A role that is idle, or has no password to try, may have made no call.
+	serverWorks := err == nil && p != idle && s.role.knowsPassword()
+	if serverWorks || isServerFailure(err) {
 		s.req.ReportCheck(ctx, connections.Prefix+s.role.Connection, err)
 	}
 	return err
+}
+
+// isServerFailure reports whether err is from a call that the server has failed, as opposed to one that it has deliberately refused.
+func isServerFailure(err error) bool {
+	e, _ := errors.AsType[*lease.Error](err)
+	fromCall := e != nil && e.Code == lease.Upstream && e.Err != nil
+	return fromCall && !backend.IsRefusal(err)
 }
 
 // observe returns what is known without a call to the server.
@@ -119,94 +166,166 @@ func (s *staticRun) observe() observation {
 	return observation{name: s.name, lineage: s.req.Lineage(), now: s.req.CurrentTime(), server: s.pool.conn.strategy()}
 }
 
-// follow does what plan says, up to its last step for a phase.
+// follow does what plan says, up to its last step for a phase. A step that leads to another phase calls follow again.
 func (s *staticRun) follow(ctx context.Context, p phase, o observation) error {
-	r := s.role
 	for {
 		o.now = s.req.CurrentTime()
-		next := r.plan(p, o)
+		next := s.role.plan(p, o)
 		s.advise(next.advice)
-		switch next.do {
-		case tryCurrent:
-			o.current = s.try(ctx, r.Current)
-		case tryPending:
-			o.pending = s.logIn(ctx, "log in with the new password", r.Pending.Credential)
-		case tryFormer:
-			o.former = s.try(ctx, r.Former.Credential)
-		case askForRun:
-			changed, err := s.serverChangedSince(ctx, r.CheckAt.Add(-checkAfter))
-			if err != nil {
-				return err
-			}
-			o.askedForRun, o.changed = true, changed
-		case resetCurrent:
-			o.reset = s.resetCurrent(ctx)
-		case repairCurrent:
-			o.reset, o.current = s.repairCurrent(ctx)
-		case checkRestored:
-			stored := r.Current
-			if err := s.follow(ctx, restored, s.observe()); err != nil || r.Current != stored {
-				return err
-			}
-			o.preparation = checkRestored
-		case cutOverlap:
-			r.Former.Until = min(r.Former.Until, o.requestedAt) // if this call fails, the leader's loop goes on at once
-			o.preparation, o.cutErr = cutOverlap, s.follow(ctx, overlapOver, s.observe())
-		case stop:
-			return next.err
-		case rotate:
-			return s.rotate(ctx, next.username, o.skipOverlap)
-		case replaceRefused:
-			r.Former = nil
-			return s.rotate(ctx, next.username, o.skipOverlap)
-		case replacePassword, addPassword:
-			return s.send(ctx, o.next, next)
-		case showPending:
-			return s.showPending(ctx, o.now.Add(checkAfter))
-		case showUnchecked:
-			return s.showPending(ctx, never)
-		case dropPending:
-			_ = s.update(ctx, func(r *staticRole) { r.Pending = nil }) // next.err says more
-			return next.err
-		case confirmPending:
-			r.Pending.Confirmed = true
-			_ = s.save(ctx)
-			return next.err
-		case beginOverlap:
-			r.beginRestoredOverlap(o.now)
-			fallthrough
-		case confirmCurrent:
-			r.Lineage, r.CheckAt = o.lineage, never
-			r.Moved, r.Refused, r.Unchecked = false, false, false
-			return s.save(ctx)
-		case reportRefusal:
-			return s.update(ctx, func(r *staticRole) { r.Refused, r.CheckAt = true, never })
-		case closeAccount:
-			return s.endOverlap(ctx, o.server.closeAccount)
-		case discardPassword:
-			return s.endOverlap(ctx, o.server.discardPassword)
+
+		if next.do.isLast() {
+			return s.doLastStep(ctx, next, o)
+		}
+
+		done, err := s.addResult(ctx, next.do, &o)
+		if done {
+			return err
 		}
 	}
 }
 
-func (s *staticRun) try(ctx context.Context, c dialect.Credential) result {
+// addResult carries out an action that is not a last step, and adds its result to o. done means that the phase ends here all the same.
+func (s *staticRun) addResult(ctx context.Context, do action, o *observation) (done bool, err error) {
+	r := s.role
+	switch do {
+	case tryCurrent:
+		o.current = s.tryLogin(ctx, r.Current)
+
+	case tryPending:
+		o.pending = s.logIn(ctx, "log in with the new password", r.Pending.Credential)
+
+	case tryFormer:
+		o.former = s.tryLogin(ctx, r.Former.Credential)
+
+	case askIfServerChanged:
+		rotatedAt := r.CheckAt.Add(-checkAfter)
+		changed, err := s.serverChangedSince(ctx, rotatedAt)
+		if err != nil {
+			return true, err
+		}
+		o.askedIfChanged = true
+		o.serverChanged = changed
+
+	case resetCurrent:
+		o.reset = s.resetCurrent(ctx)
+
+	case repairCurrent:
+		o.reset, o.current = s.repairCurrent(ctx)
+
+	case checkRestored:
+		// If the check replaces the password, the operator has got the rotation that was requested.
+		before := r.Current
+		err := s.follow(ctx, restored, s.observe())
+		if err != nil || r.Current != before {
+			return true, err
+		}
+		o.preparation = checkRestored
+
+	case cutOverlap:
+		// The earlier end is stored before the server is changed. So if that change fails, the leader's loop retries it at once.
+		r.Former.Until = min(r.Former.Until, o.requestedAt)
+		o.cutErr = s.follow(ctx, overlapOver, s.observe())
+		o.preparation = cutOverlap
+	}
+	return false, nil
+}
+
+// doLastStep carries out the step that ends a phase.
+func (s *staticRun) doLastStep(ctx context.Context, last step, o observation) error {
+	r := s.role
+	switch last.do {
+	case rotate:
+		return s.rotate(ctx, last.username, o.skipOverlap)
+
+	case replaceRefused:
+		// Ending the overlap would put the refused password in force, or close the account that clients use.
+		r.Former = nil
+		return s.rotate(ctx, last.username, o.skipOverlap)
+
+	case replacePassword, addPassword:
+		return s.send(ctx, o.next, last)
+
+	case promotePending:
+		return s.promotePending(ctx, o.now.Add(checkAfter))
+
+	case promoteUnchecked:
+		return s.promotePending(ctx, never)
+
+	// In these two cases, the server's error tells the caller more than one of the write would.
+	case dropPending:
+		_ = s.update(ctx, func(r *staticRole) { r.Pending = nil })
+		return last.err
+
+	case confirmPending:
+		r.Pending.Confirmed = true
+		_ = s.save(ctx)
+		return last.err
+
+	case beginOverlap:
+		r.beginRestoredOverlap(o.now)
+		return s.confirmCurrent(ctx, o.lineage)
+
+	case confirmCurrent:
+		return s.confirmCurrent(ctx, o.lineage)
+
+	case reportRefusal:
+		return s.update(ctx, func(r *staticRole) {
+			r.Refused = true
+			r.CheckAt = never
+		})
+
+	case closeAccount:
+		return s.endOverlap(ctx, o.server.closeAccount)
+
+	case discardPassword:
+		return s.endOverlap(ctx, o.server.discardPassword)
+
+	default: // stop
+		return last.err
+	}
+}
+
+// confirmCurrent records that the current password is in force, which ends the phases restored and checkDue.
+func (s *staticRun) confirmCurrent(ctx context.Context, lineage string) error {
+	r := s.role
+	r.Lineage = lineage
+	r.CheckAt = never
+	r.Moved = false
+	r.Refused = false
+	r.Unchecked = false
+	return s.save(ctx)
+}
+
+// tryLogin is logIn for a password that may well be refused.
+func (s *staticRun) tryLogin(ctx context.Context, c dialect.Credential) result {
 	return s.logIn(ctx, "try the password", c)
 }
 
+// logIn opens a new connection with a credential. doing begins the error's message. If it begins with "log in", the password is expected
+// to work, and staticRun.failure adds a remedy to a refusal.
 func (s *staticRun) logIn(ctx context.Context, doing string, c dialect.Credential) result {
 	if c.Password == unknownPassword {
 		return result{tried: true}
 	}
-	return s.resultOf(doing, s.pool.Accepts(ctx, c), s.loginFailure)
+
+	err := s.pool.Accepts(ctx, c)
+	return s.resultOf(doing, err, s.loginFailure)
 }
 
+// resultOf classifies the error of a call for plan. describe turns it into an error for the caller of the API.
 func (s *staticRun) resultOf(doing string, err error, describe func(doing string, err error) *lease.Error) result {
 	if err == nil {
 		return result{tried: true, ok: true}
 	}
+
 	class := s.pool.dialect.Classify(err)
-	final := class.Permanent || dialect.NeedsOperator(s.pool.dialect, err)
-	return result{tried: true, err: describe(doing, err), refused: class.Login, absent: errors.Is(err, dialect.ErrAbsent), final: final}
+	return result{
+		tried:   true,
+		err:     describe(doing, err),
+		refused: class.Login,
+		absent:  errors.Is(err, dialect.ErrAbsent),
+		final:   class.Permanent || dialect.NeedsOperator(s.pool.dialect, err),
+	}
 }
 
 // advise adds the texts that are not empty and have not been given.
@@ -220,33 +339,40 @@ func (s *staticRun) advise(texts ...string) {
 
 var errRoleChanged = lease.Errorf(lease.Conflict, "the static role was changed at the same time: read it, then try again")
 
+// save stores the role as it is now.
 func (s *staticRun) save(ctx context.Context) error { return s.update(ctx, func(*staticRole) {}) }
 
-// update stores the role with a change, unless somebody else has changed it. That also proves that this node still leads.
-// After an error, s.role is as before.
+// update stores the role with a change, unless somebody else has stored it since it was read. It always writes to the log, so success
+// also proves that this node still leads. After an error, s.role is without the change.
 func (s *staticRun) update(ctx context.Context, change func(*staticRole)) error {
 	next := *s.role
 	change(&next)
-	salt, err := naming.RandomText(s.req.Random, 16) // tells a role from a deleted one of the same name
+
+	// A counter would not do as the revision: it could not tell a role from a deleted one of the same name.
+	salt, err := naming.RandomText(s.req.Random, revisionSaltLen)
 	if err != nil {
 		return err
 	}
 	next.Revision = fmt.Sprintf("%.16x", sha256.Sum256([]byte(s.role.Revision+salt)))
-	err = staticRoles.Update(ctx, s.req.Store, s.name, func(out *staticRole, _ bool) error {
-		if out.Revision != s.role.Revision {
+
+	err = staticRoles.Update(ctx, s.req.Store, s.name, func(inStore *staticRole, _ bool) error {
+		if inStore.Revision != s.role.Revision {
 			return errRoleChanged
 		}
-		*out = next
+		*inStore = next
 		return nil
 	})
-	if err == nil {
-		*s.role = next
+	if err != nil {
+		return err
 	}
-	return err
+
+	*s.role = next
+	return nil
 }
 
-// commit returns a PasswordChange.Commit, which stores the role with a pending password, or nil, before the server is changed.
-func (s *staticRun) commit(ctx context.Context, p *pending) func() error {
+// commitFunc returns a dialect.PasswordChange.Commit that stores the role with p, which may be nil, as its pending password. The dialect
+// calls it right before it changes the server, and changes nothing if it fails.
+func (s *staticRun) commitFunc(ctx context.Context, p *pending) func() error {
 	return func() error {
 		if err := s.allowed(); err != nil {
 			return &uncommitted{err}
@@ -258,5 +384,5 @@ func (s *staticRun) commit(ctx context.Context, p *pending) func() error {
 	}
 }
 
-// uncommitted is an error of the cluster, which says nothing about the server.
+// uncommitted marks an error with which Leasehold itself has stopped a change. It says nothing about the server.
 type uncommitted struct{ error }

@@ -14,14 +14,16 @@ import (
 
 // writeStaticRole creates a static role, or changes the fields that were sent if it exists.
 func (b *Backend) writeStaticRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	for try := 1; ; try++ { // the role's lock does not hold off a former leader
-		if resp, err := b.tryStaticRole(ctx, req, name); !errors.Is(err, errRoleChanged) || try == changeTries {
+	// The role's lock is local to this node, so a late write of a former leader can still change the role in between.
+	for try := 1; ; try++ {
+		resp, err := b.tryWriteStaticRole(ctx, req, name)
+		if !errors.Is(err, errRoleChanged) || try == changeTries {
 			return resp, err
 		}
 	}
 }
 
-func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
 	if err := checkRoleName(roles, req.Store, name); err != nil {
 		return nil, err
 	}
@@ -29,8 +31,11 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	params, ofPause := resolvePause(req.Params)
-	before, in := *r, staticRoleFields.Read(params)
+	before := *r
+
+	// The fields are applied to r, which is stored only in the last step.
+	params, pauseAdvice := resolvePause(req.Params)
+	in := staticRoleFields.Read(params)
 	password := in.String("password")
 	if err := r.read(in, req.Now); err != nil {
 		return nil, err
@@ -39,16 +44,18 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	keep := in.Bool("skip_import_rotation", c.SkipImportRotation)
+	skipFirstRotation := in.Bool("skip_import_rotation", c.SkipImportRotation)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
 	if err := req.RequireLevel(ctx, feature.Rotation); err != nil {
 		return nil, err
 	}
-	s, claim := requestedRun(req, name, r), &claim{engine: b, req: req}
-	defer claim.release()
-	if err := s.checkSettings(ctx, c, &before, claim); err != nil {
+
+	s := requestedRun(req, name, r)
+	guard := &accountGuard{engine: b, req: req}
+	defer guard.release()
+	if err := s.checkSettings(ctx, c, &before, guard); err != nil {
 		return nil, err
 	}
 	if err := b.checkAccounts(ctx, s, c, &before); err != nil {
@@ -57,27 +64,26 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err := dialect.CheckText("password", password); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "password: %s", err)
 	}
-	if r.hasOverlap() && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
+
+	overlapIsShort := r.hasOverlap() && r.Overlap < advisedOverlap
+	if overlapIsShort && r.Overlap != before.Overlap {
 		s.advise("an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
-	s.advise(ofPause, r.lockOutAdvice(&before, req.Now))
+	s.advise(pauseAdvice, r.lockOutAdvice(&before, req.Now))
+
+	// Clients of a new role are taken to use its first account so far. With two, the first rotation therefore goes to the second one.
 	if !before.isStored() {
-		r.Current, r.Lineage = dialect.Credential{Username: r.Usernames[0], Password: password}, req.Lineage()
+		r.Current = dialect.Credential{Username: r.Usernames[0], Password: password}
+		r.Lineage = req.Lineage()
 	}
+
 	switch {
-	case !before.isStored() && !keep:
-		err = b.withServer(ctx, s, s.firstRotation)
-	case !before.isStored(), password != unknownPassword && password != r.Current.Password:
+	case before.isStored():
+		err = b.changeStaticRole(ctx, s, &before, password)
+	case skipFirstRotation:
 		err = b.takeOver(ctx, s, &before, password)
-	case password == r.Current.Password && (r.Refused || r.Unchecked):
-		err = b.withServer(ctx, s, func(ctx context.Context) error {
-			if s.try(ctx, r.Current).ok {
-				r.Refused, r.Unchecked = false, false
-			}
-			return s.save(ctx)
-		})
 	default:
-		err = s.save(ctx)
+		err = b.withServer(ctx, s, s.firstRotation)
 	}
 	if err != nil {
 		return nil, err
@@ -85,129 +91,224 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
 }
 
-// checkSettings checks a role against its connection and the other roles.
-func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *staticRole, claim *claim) error {
-	r, moved := s.role, s.role.Connection != before.Connection
-	switch {
-	case moved && !c.allows(s.name):
+// changeStaticRole stores the new settings of a role that exists. password is unknownPassword if none was sent.
+func (b *Backend) changeStaticRole(ctx context.Context, s *staticRun, before *staticRole, password string) error {
+	r := s.role
+	if password != unknownPassword && password != r.Current.Password {
+		return b.takeOver(ctx, s, before, password)
+	}
+
+	// An operator writes the same password again to have it tried, after the cause of a refusal has been fixed at the server.
+	inDoubt := r.Refused || r.Unchecked
+	if password == r.Current.Password && inDoubt {
+		return b.withServer(ctx, s, func(ctx context.Context) error {
+			login := s.tryLogin(ctx, r.Current)
+			if login.ok {
+				r.Refused = false
+				r.Unchecked = false
+			}
+			return s.save(ctx)
+		})
+	}
+
+	return s.save(ctx)
+}
+
+// checkSettings checks a role against its connection and the other roles. If the role exists and gets another connection, it also marks
+// the role as Moved.
+func (s *staticRun) checkSettings(ctx context.Context, c *connection, before *staticRole, guard *accountGuard) error {
+	r := s.role
+
+	// This is also true for a new role, which had no connection.
+	newConnection := r.Connection != before.Connection
+	if newConnection && !c.allows(s.name) {
 		return errNotAllowed(s.name)
-	case (moved || r.hasOverlap() != before.hasOverlap()) && (r.Pending != nil || r.Former != nil):
+	}
+
+	// Pending and Former describe passwords at one server, and how they end depends on whether there is an overlap.
+	togglesOverlap := r.hasOverlap() != before.hasOverlap()
+	if (newConnection || togglesOverlap) && r.inTransition() {
 		return lease.Errorf(lease.Conflict,
 			"a rotation or its overlap is not complete: change db_name or turn overlap on or off afterwards")
 	}
+
 	if err := r.checkFor(c, s.req.Cluster); err != nil {
 		return err
 	}
-	if err := s.checkPolicy(c, before); err != nil || !moved {
+	if err := s.checkPolicy(c, before); err != nil {
 		return err
 	}
+	if !newConnection {
+		return nil
+	}
+
 	advice, err := c.checkNewAccounts(r.Usernames)
 	if err != nil {
 		return err
 	}
 	s.advise(advice...)
+
+	// The new connection may lead to a server with other passwords, so the current one is tried there at once.
 	if before.isStored() {
-		r.CheckAt, r.Moved = s.req.Now, true
+		r.CheckAt = s.req.Now
+		r.Moved = true
 	}
-	return claim.check(ctx, r.uses(s.req.Mount, s.name, c))
+	return guard.check(ctx, r.uses(s.req.Mount, s.name, c))
 }
 
-// checkPolicy only warns if nothing but the password policy itself has changed, so that the role can still be paused.
+// checkPolicy checks that the passwords of the role's policy fit its statements.
 func (s *staticRun) checkPolicy(c *connection, before *staticRole) error {
 	r := s.role
-	statements, _ := c.dialect().Parse(dialect.ForStatic, r.Statements) // checkFor has refused faulty ones
+
+	// checkFor has already refused faulty statements.
+	statements, _ := c.dialect().Parse(dialect.ForStatic, r.Statements)
 	err := c.checkPolicy(s.req, r.Policy, statements)
-	same := r.Connection == before.Connection && r.Policy == before.Policy && slices.Equal(r.Statements, before.Statements)
-	if err != nil && (same || errors.Is(err, backend.ErrNoPasswordPolicy)) {
+	if err == nil {
+		return nil
+	}
+
+	// If this write did not cause the problem, the policy itself has changed. That is only a warning, so that the role can still be
+	// paused. So is a policy that does not exist.
+	sameSettings := r.Connection == before.Connection && r.Policy == before.Policy && slices.Equal(r.Statements, before.Statements)
+	if sameSettings || errors.Is(err, backend.ErrNoPasswordPolicy) {
 		s.advise(messageOf(err))
 		return nil
 	}
 	return err
 }
 
-// checkAccounts asks the server only about what has changed, so that a role can be paused while the server is down. It trusts a
-// connection that was written with verify_connection=false.
+// checkAccounts asks the server whether the role's accounts exist, and whether they can have two passwords if the role needs that. It
+// asks only about what this write changes, so that a role can be paused while the server is down.
 func (b *Backend) checkAccounts(ctx context.Context, s *staticRun, c *connection, before *staticRole) error {
 	r := s.role
-	moved := r.Connection != before.Connection
-	limited := c.dialect().Traits().Passwords != dialect.ManyPasswords
-	needsTwo := r.twoPasswords() && limited && (moved || !before.hasOverlap())
-	if !needsTwo && (!moved || c.Sent.Unverified) {
+	newConnection := r.Connection != before.Connection
+
+	// A connection that was written with verify_connection=false is trusted.
+	mustExist := newConnection && !c.Sent.Unverified
+
+	// Whether an SQL account can have a second password depends on the server's version.
+	mayHaveOnlyOne := c.dialect().Traits().Passwords != dialect.ManyPasswords
+	needsTwo := r.twoPasswords() && mayHaveOnlyOne && (newConnection || !before.hasOverlap())
+
+	if !mustExist && !needsTwo {
 		return nil
 	}
-	return b.withServer(ctx, s, func(ctx context.Context) error {
-		for _, username := range r.Usernames {
-			switch two, err := s.pool.Inspect(ctx, username); {
-			case errors.Is(err, dialect.ErrAbsent):
-				return lease.Errorf(lease.Invalid, "%s", s.failure(fmt.Sprintf("username %q", username), err).Message)
-			case err != nil && !needsTwo: // a role that takes its account over can be written before its connection works
-				s.advise(s.failure("look for the account", err).Message)
-				return nil
-			case err != nil:
-				return s.failure("look for the account", err)
-			case needsTwo && !two:
-				return errOnePassword
-			}
-			if adviser, ok := s.pool.Server.(dialect.AccountAdviser); ok && dialect.Blank(r.Statements) {
-				s.advise(adviser.AccountAdvice(ctx, username))
-			}
-		}
-		return nil
-	})
+	return b.withServer(ctx, s, func(ctx context.Context) error { return s.inspectAccounts(ctx, needsTwo) })
 }
 
-// firstRotation creates a role. If it fails, the role stays only for a password that the server may have.
+func (s *staticRun) inspectAccounts(ctx context.Context, needsTwo bool) error {
+	for _, username := range s.role.Usernames {
+		canHaveTwo, err := s.pool.Inspect(ctx, username)
+		switch {
+		case errors.Is(err, dialect.ErrAbsent):
+			return lease.Errorf(lease.Invalid, "%s", s.failure(fmt.Sprintf("username %q", username), err).Message)
+
+		// A role that takes its account over can be written before its connection works.
+		case err != nil && !needsTwo:
+			s.advise(s.failure("look for the account", err).Message)
+			return nil
+
+		case err != nil:
+			return s.failure("look for the account", err)
+
+		case needsTwo && !canHaveTwo:
+			return errOnePassword
+		}
+
+		if adviser, ok := s.pool.Server.(dialect.AccountAdviser); ok && dialect.Blank(s.role.Statements) {
+			s.advise(adviser.AccountAdvice(ctx, username))
+		}
+	}
+	return nil
+}
+
+// firstRotation creates a role by rotating it: the write of the pending password is the first one that stores the role. After a failure,
+// the role stays only if the server may have that password, which would otherwise be lost.
 func (s *staticRun) firstRotation(ctx context.Context) error {
 	if err := s.allowed(); err != nil {
 		return err
 	}
-	err := s.rotate(ctx, s.role.idleUsername(), false)
-	switch r := s.role; {
+
+	r := s.role
+	err := s.rotate(ctx, r.idleUsername(), false)
+	switch {
 	case err == nil, !r.isStored():
 		return err
+
+	// The new password is in force. Only the end of the old one has failed, which the leader's loop retries.
 	case r.everShown():
 		s.advise("the old password will be invalidated later: " + messageOf(err))
 		return nil
+
 	case r.Pending != nil:
 		return &lease.Error{Code: lease.Upstream, Err: err,
 			Message: messageOf(err) + "; the server may have the new password, so the role is kept and its rotation continues"}
 	}
-	if s.req.Store.Delete(ctx, staticRoles.Prefix+s.name) == nil {
-		s.role.Revision = ""
+
+	// The password was stored and then dropped. withServer may call this function again, which must then find the role not stored.
+	deleteErr := s.req.Store.Delete(ctx, staticRoles.Prefix+s.name)
+	if deleteErr == nil {
+		r.Revision = ""
 	}
 	return err
 }
 
-// takeOver stores a role with a password that somebody else has set.
+// takeOver stores a role with a password that somebody else has set, or with unknownPassword. It changes nothing at the server.
 func (b *Backend) takeOver(ctx context.Context, s *staticRun, before *staticRole, password string) error {
 	r := s.role
+	wasRotated := before.isStored() && !before.TakenOver
 	switch {
-	case before.isStored() && !before.TakenOver && !before.Schedule.Paused:
+	case wasRotated && !before.Schedule.Paused:
 		return lease.Errorf(lease.Invalid, "password: the role has been rotated: leave it out, or pause the role first")
-	case r.Pending != nil || r.Former != nil:
+	case r.inTransition():
 		return lease.Errorf(lease.Conflict, "password: a rotation or its overlap is not complete: write it afterwards")
 	}
-	r.show(dialect.Credential{Username: r.Current.Username, Password: password}, s.req)
-	r.TakenOver, r.Unchecked = true, false
+
+	r.makeCurrent(dialect.Credential{Username: r.Current.Username, Password: password}, s.req)
+	r.TakenOver = true
+	r.Unchecked = false
+
 	if r.knowsPassword() {
-		rotated := before.isStored() && !before.TakenOver // nobody could write that password again
-		err := b.withServer(ctx, s, func(ctx context.Context) error {
-			if err := s.pool.Accepts(ctx, r.Current); err != nil {
-				neverWorked := !before.knowsPassword() || before.Unchecked
-				class := s.pool.dialect.Classify(err)
-				mayBeHostRule := class.Login && (!class.WrongPassword || s.pool.dialect.Traits().HidesHostRules)
-				r.Unchecked = neverWorked && mayBeHostRule && s.req.HasLevel(feature.StaticChecks)
-				rotated = rotated && !s.pool.dialect.Classify(s.pool.Accepts(ctx, before.Current)).Login
-				return s.loginFailure("log in with the password", err)
-			}
-			return nil
-		})
-		if err != nil && rotated { // as when a tool sends the first password again with a pause
-			return lease.Errorf(lease.Invalid, "password: it could not be verified, and the rotated one may still work: leave it out (%s)",
-				messageOf(err))
-		} else if err != nil {
-			s.advise("the password is stored, but could not be verified: " + messageOf(err))
+		if err := b.verifyTakenOver(ctx, s, before, wasRotated); err != nil {
+			return err
 		}
 	}
 	return s.save(ctx)
+}
+
+// verifyTakenOver tries a password that an operator has written. A failure is only a warning, unless the write would replace a rotated
+// password that may still work, since nobody could write that one again. That happens when a tool pauses a role, and sends along the
+// password with which it once created it.
+func (b *Backend) verifyTakenOver(ctx context.Context, s *staticRun, before *staticRole, wasRotated bool) error {
+	r := s.role
+	rotatedMayWork := wasRotated
+
+	err := b.withServer(ctx, s, func(ctx context.Context) error {
+		loginErr := s.pool.Accepts(ctx, r.Current)
+		if loginErr == nil {
+			return nil
+		}
+
+		// An account that has never let Leasehold in may be limited to other hosts. Some servers report that as a wrong password.
+		class := s.pool.dialect.Classify(loginErr)
+		neverWorked := !before.knowsPassword() || before.Unchecked
+		mayBeHostRule := class.Login && (!class.WrongPassword || s.pool.dialect.Traits().HidesHostRules)
+		r.Unchecked = neverWorked && mayBeHostRule && s.req.HasLevel(feature.StaticChecks)
+
+		if rotatedMayWork {
+			rotatedErr := s.pool.Accepts(ctx, before.Current)
+			rotatedMayWork = !s.pool.dialect.Classify(rotatedErr).Login
+		}
+		return s.loginFailure("log in with the password", loginErr)
+	})
+	if err == nil {
+		return nil
+	}
+
+	if rotatedMayWork {
+		return lease.Errorf(lease.Invalid, "password: it could not be verified, and the rotated one may still work: leave it out (%s)",
+			messageOf(err))
+	}
+	s.advise("the password is stored, but could not be verified: " + messageOf(err))
+	return nil
 }

@@ -1,0 +1,227 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The account of a static role must be used by no other static role and by no connection, because a rotation would lock that one out.
+// Each write of a role or a connection that takes up an account is compared with all database mounts of its namespace. Those of other
+// namespaces are left out, because an error would reveal them.
+
+// accountGuard enforces that rule for one write. It keeps the names of the accounts locked from the check until the write is stored, so
+// that two concurrent writes cannot both take the same account. Its user must call release.
+type accountGuard struct {
+	engine  *Backend
+	req     *backend.Request
+	unlocks []func() // one for each locked name
+}
+
+func (g *accountGuard) release() {
+	for _, unlock := range g.unlocks {
+		unlock()
+	}
+	g.unlocks = nil
+}
+
+// accountUse is an account that a static role or a connection uses.
+type accountUse struct {
+	path     string // of the role or connection, with its mount
+	username string
+	static   bool        // path is that of a static role
+	via      *connection // leads to the account's server
+}
+
+func connectionUse(mount *lease.Mount, name string, c *connection) accountUse {
+	return accountUse{path: mount.Path + connections.Prefix + name, username: c.user(), via: c}
+}
+
+func (r *staticRole) uses(mount *lease.Mount, name string, via *connection) (list []accountUse) {
+	for _, username := range r.Usernames {
+		list = append(list, accountUse{path: mount.Path + staticRoles.Prefix + name, username: username, static: true, via: via})
+	}
+	return list
+}
+
+// checkConnection checks a write that changes a connection from before to c. It returns an error if the connection would use the account
+// of a static role, or if its own static roles would stop working or come to use accounts that are taken.
+func (g *accountGuard) checkConnection(ctx context.Context, name string, before, c *connection) error {
+	if before.accountAtServer() == c.accountAtServer() && before.dialect() == c.dialect() {
+		return nil
+	}
+
+	// The static roles of a connection move with it to its new server.
+	wanted := []accountUse{connectionUse(g.req.Mount, name, c)}
+	changesDialect := before.Plugin != "" && before.dialect() != c.dialect()
+	statics, readErr := staticRolesByConnection(g.req.Store)
+	for _, r := range statics[name] {
+		if changesDialect {
+			return lease.Errorf(lease.Conflict, "plugin_name: static role %q needs this connection as it is: delete that first", r.name)
+		}
+		if err := r.checkFor(c, ""); err != nil {
+			return lease.Errorf(lease.Conflict, "static role %q would not work with this connection: %s", r.name, messageOf(err))
+		}
+		wanted = append(wanted, r.uses(g.req.Mount, r.name, c)...)
+	}
+	if readErr != nil {
+		return readErr
+	}
+
+	return g.check(ctx, wanted)
+}
+
+// check locks the wanted accounts, and returns an error if they collide with each other or with what is stored at other paths.
+func (g *accountGuard) check(ctx context.Context, wanted []accountUse) error {
+	if err := g.lock(ctx, wanted); err != nil {
+		return err
+	}
+
+	// all is what will be in use after the write, which replaces what is stored at the wanted paths.
+	all, err := g.engine.dialects.accountUses(g.req)
+	if err != nil {
+		return err
+	}
+	replaced := map[string]bool{}
+	for _, use := range wanted {
+		replaced[use.path] = true
+	}
+	all = slices.DeleteFunc(all, func(use accountUse) bool { return replaced[use.path] })
+	all = append(all, wanted...)
+
+	for _, use := range wanted {
+		for _, other := range all {
+			// Only a static role locks others out, so if the wanted use is a connection, the question is asked the other way round.
+			role := use
+			if !use.static {
+				role, other = other, use
+			}
+			if role.locksOut(ctx, g.engine.dialer, other) {
+				return lease.Errorf(lease.Invalid, "%s and %s would both use the account %q, and a rotation would lock one out: "+
+					"use another account", role.path, other.path, role.username)
+			}
+		}
+	}
+	return nil
+}
+
+// lock locks the names of the wanted accounts, in sorted order so that two writes cannot deadlock.
+func (g *accountGuard) lock(ctx context.Context, wanted []accountUse) error {
+	// A write that is retried still holds the locks of its last attempt.
+	g.release()
+
+	var usernames []string
+	for _, use := range wanted {
+		usernames = append(usernames, use.username)
+	}
+	slices.Sort(usernames)
+
+	for _, username := range slices.Compact(usernames) {
+		unlock, err := g.engine.usernames.Lock(ctx, g.req.Mount.Namespace, username)
+		if err != nil {
+			return err
+		}
+		g.unlocks = append(g.unlocks, unlock)
+	}
+	return nil
+}
+
+// locksOut reports whether use is a static role whose rotation would change the password that other depends on.
+func (use accountUse) locksOut(ctx context.Context, dialer dial.Dialer, other accountUse) bool {
+	if !use.static || use.path == other.path || use.via.dialect() != other.via.dialect() {
+		return false
+	}
+
+	// The name with which a connection logs in comes from its URL, and can differ from its field username. Either one counts.
+	sameName := use.username == other.username || (!other.static && use.username == other.via.Username)
+	if !sameName {
+		return false
+	}
+
+	if use.via.address() == other.via.address() {
+		return true
+	}
+
+	// One server can have many addresses, so the servers are asked who they are.
+	otherServers := other.via.serverIDs(ctx, dialer)
+	ownServers := use.via.serverIDs(ctx, dialer)
+	return slices.ContainsFunc(ownServers, func(id string) bool { return slices.Contains(otherServers, id) })
+}
+
+// serverIDs returns a text that identifies each server of a connection, or nothing if the connection does not work.
+func (c *connection) serverIDs(ctx context.Context, dialer dial.Dialer) []string {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+
+	session, _, err := c.logInWithAny(ctx, dialer)
+	if err != nil {
+		return nil
+	}
+	defer session.Close()
+
+	identity, _ := session.Identify(ctx)
+	return slices.DeleteFunc(identity.Servers, func(id string) bool { return id == "" })
+}
+
+// accountUses returns all uses of accounts in the namespace of a request.
+func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err error) {
+	for mount, store := range req.MountsOfType() {
+		names, err := connections.Names(store)
+		if err != nil {
+			return nil, err
+		}
+		statics, err := staticRolesByConnection(store)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, name := range names {
+			c, _, err := reg.loadConnection(store, name)
+			if errors.As(err, new(*missingConnection)) {
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
+
+			list = append(list, connectionUse(mount, name, c))
+			for _, r := range statics[name] {
+				list = append(list, r.uses(mount, r.name, c)...)
+			}
+		}
+	}
+	return list, nil
+}
+
+// checkNoStaticRoles returns an error if a static role needs a connection.
+func checkNoStaticRoles(store backend.Store, connection string) error {
+	statics, err := staticRolesByConnection(store)
+	if roles := statics[connection]; len(roles) > 0 {
+		return lease.Errorf(lease.Conflict, "connection %q is needed by static role %q: delete its static roles first, or delete it "+
+			"with force=true, which stops their rotation and their static-creds until it is written again", connection, roles[0].name)
+	}
+	return err
+}
+
+// staticMoveAdvice warns if a connection with static roles no longer leads to oldAddress. The roles are not rotated unasked: the server
+// may just have a new name, and clients would keep the old passwords until their ttl ends.
+func (c *connection) staticMoveAdvice(store backend.Store, name, oldAddress string) []string {
+	// Redis nodes need no warning, since checkStaticUsers gives them the passwords anyway.
+	moved := oldAddress != "" && oldAddress != c.address()
+	if !moved || c.strategy().polled {
+		return nil
+	}
+	if checkNoStaticRoles(store, name) == nil {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("the static roles of this connection have the passwords of %s, which stay valid there: unless %s has "+
+		"the same ones, write rotate-role for each", field.CleanText(oldAddress), field.CleanText(c.address()))}
+}
