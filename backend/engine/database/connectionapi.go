@@ -23,13 +23,17 @@ func (b *Backend) readConnection(_ context.Context, req *backend.Request, name s
 	if err != nil {
 		return nil, err
 	}
+
 	details := map[string]any{
 		"connection_url": c.URL, "username": c.Username, "max_open_connections": c.maxOpen(),
 		"max_idle_connections": c.maxIdle(), "max_connection_lifetime": c.MaxLifetime.String(),
 	}
+
+	// A read returns the value that was written, not the one in effect.
 	if c.SentIdle != nil {
-		details["max_idle_connections"] = *c.SentIdle // reads return the value that was written
+		details["max_idle_connections"] = *c.SentIdle
 	}
+
 	if len(c.Replicas) > 0 {
 		details["replicas"] = c.Replicas
 	}
@@ -46,6 +50,7 @@ func (b *Backend) readConnection(_ context.Context, req *backend.Request, name s
 	}
 	c.showOptions(details)
 	maps.Copy(details, c.Sent.Details)
+
 	return &backend.Response{Data: c.Schedule.ShowRoot(map[string]any{
 		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
 		"connection_details": details, "password_policy": c.PasswordPolicy, "verify_connection": !c.Sent.Unverified,
@@ -58,81 +63,6 @@ func notNil(list []string) []string {
 		return []string{}
 	}
 	return list
-}
-
-// writeConnection creates a connection, or changes the fields that were sent if it exists.
-func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	var (
-		in                           *field.Reader
-		written                      *connection
-		warnings, advice, ofSchedule []string
-		isNew                        bool
-	)
-	guard := &accountGuard{engine: b, req: req}
-	defer guard.release()
-	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, exists bool) (err error) {
-		before := *c
-		isNew = !exists
-		in, written = b.dialects.connectionFields.Read(req.Params), c
-		if err := c.read(in); err != nil {
-			return err
-		}
-		if err := c.check(in); err != nil {
-			return err
-		}
-		granted, err := c.admitNodeUses(req, in, name, &before)
-		if err != nil {
-			return err
-		}
-		if err := req.RequireLevel(ctx, c.level()); err != nil {
-			return err
-		}
-		if ofSchedule, err = c.readSchedule(ctx, req, in); err != nil {
-			return err
-		}
-		ofPolicy, err := c.admitOwnPolicy(ctx, req, &before)
-		if err != nil {
-			return err
-		}
-		if err := c.checkPoliciesOfRoles(req, name, &before); err != nil {
-			return err
-		}
-		was := before.address()
-		if c.keepsNodes(&before) {
-			was = c.address()
-		} else {
-			setOption(c, announcedKey, []string(nil))
-		}
-		if warnings, err = checkMove(in, req, name, was, c.address()); err != nil {
-			return err
-		}
-		advice, err = c.settlePasswords(in, &before, func() error {
-			err := c.ping(ctx, b.dialer)
-			if err != nil && c.isStored(req.Store, name) {
-				reportCheck(ctx, req, name, c.dialect(), err)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		advice = slices.Concat(advice, granted, ofPolicy, c.staticMoveAdvice(req.Store, name, was))
-		return guard.checkConnection(ctx, name, &before, c)
-	})
-	if err != nil {
-		return nil, err
-	}
-	b.pools.drop(poolKey{req.Mount.ID, name})
-	if isNew {
-		b.watches.noteCreation(poolKey{req.Mount.ID, name})
-	}
-	if in.Bool("verify_connection", true) {
-		reportCheck(ctx, req, name, written.dialect(), nil)
-		advice = append(advice, written.examine(ctx, b.dialer, req, name)...)
-	}
-	advice = slices.Concat(advice, written.unsafeRoles(req.Store, name), written.adviceOnAllowedRoles(req.Store, name), written.adviceOnClientURL())
-	warnings = append(warnings, written.foreignOptions(in)...)
-	return backend.Advised(append(warnings, in.Warnings()...), append(advice, ofSchedule...)), b.clearDeletedServer(ctx, req.Store, name)
 }
 
 // read applies the fields that were sent; the empty value clears a field.
@@ -160,18 +90,24 @@ func (c *connection) read(in *field.Reader) error {
 		c.Replicas = in.Strings("replicas")
 		checkReplicas(in, c.Replicas)
 	}
+
 	field.Update(in, "max_open_connections", &c.MaxOpen)
 	if in.Has("max_idle_connections") {
 		c.readIdle(in, in.Raw("max_idle_connections") != nil)
 	}
 	field.Update(in, "max_connection_idle_time", &c.IdleTime)
 	field.Update(in, "max_connection_lifetime", &c.MaxLifetime)
-	if in.Has("tls_certificate_key") { // certificate and key in one field, as in Vault's plugin for MySQL
-		c.Certificate, c.Key = in.String("tls_certificate_key"), ""
+
+	// Vault's plugin for MySQL takes the certificate and the key in one field.
+	if in.Has("tls_certificate_key") {
+		c.Certificate = in.String("tls_certificate_key")
+		c.Key = ""
 	}
 	c.splitPEM()
+
 	c.readOptions(in)
 	c.Sent.read(in, c.dialect(), c.dialects.options)
+
 	switch method := in.String("password_authentication"); method {
 	case "":
 	case "password":
@@ -186,7 +122,8 @@ func (c *connection) read(in *field.Reader) error {
 
 func (c *connection) readIdle(in *field.Reader, sent bool) {
 	n := in.Int("max_idle_connections", 0)
-	c.MaxIdle, c.SentIdle = max(n, 0), nil
+	c.MaxIdle = max(n, 0)
+	c.SentIdle = nil
 	if sent {
 		c.SentIdle = &n
 	}
@@ -201,6 +138,7 @@ func (c *connection) check(in *field.Reader) error {
 	if d == nil {
 		return lease.Errorf(lease.Invalid, "plugin_name: %q is not known: send %s", field.CleanText(c.Plugin), suggestedPlugins)
 	}
+
 	for name, text := range map[string]string{"username": c.Username, "password": c.Password, "connection_url": c.URL} {
 		if err := dialect.CheckText(name, text); err != nil {
 			in.Failf("%s: %s", name, err)
@@ -230,6 +168,7 @@ func (c *connection) check(in *field.Reader) error {
 	if err := in.Err(); err != nil {
 		return err
 	}
+
 	if err := c.adoptURL(in); err != nil {
 		return lease.Errorf(lease.Invalid, "connection_url: %s", err)
 	}
@@ -241,8 +180,14 @@ func checkReplicas(in *field.Reader, addrs []string) {
 	if len(addrs) > MaxReplicas {
 		in.Failf("replicas: %d entries, at most %d are allowed", len(addrs), MaxReplicas)
 	}
+
+	isInvalid := func(addr string) bool {
+		_, _, ok := dialect.SplitAddress(addr)
+		return !ok
+	}
+
 	// The entry is not shown: it may be a URL with a password.
-	if i := slices.IndexFunc(addrs, func(addr string) bool { _, _, ok := dialect.SplitAddress(addr); return !ok }); i >= 0 {
+	if i := slices.IndexFunc(addrs, isInvalid); i >= 0 {
 		in.Failf("replicas: entry %d is not an address: write it as host:port; "+
 			"the account and the settings are those of connection_url", i+1)
 	}
@@ -251,9 +196,11 @@ func checkReplicas(in *field.Reader, addrs []string) {
 // splitPEM separates the key from the certificates, because reads return the certificates.
 func (c *connection) splitPEM() {
 	var certificates, keys []byte
-	for rest := []byte(c.Certificate); ; {
+	rest := []byte(c.Certificate)
+	for {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type == "CERTIFICATE" {
@@ -262,7 +209,9 @@ func (c *connection) splitPEM() {
 			keys = append(keys, pem.EncodeToMemory(block)...)
 		}
 	}
+
 	if keys != nil {
-		c.Certificate, c.Key = string(certificates), string(keys)
+		c.Certificate = string(certificates)
+		c.Key = string(keys)
 	}
 }
