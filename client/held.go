@@ -18,7 +18,7 @@ type held struct {
 	c           *Client     // used to revoke it
 	renewer     *Renewer    // nil if no expiry is known
 	token       *held       // the token that it was issued to; nil for a token
-	own         bool        // the Keeper must revoke it
+	own         bool        // the Keeper has created it, and must revoke it
 	gone        atomic.Bool // it is a token that the server refuses
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
@@ -28,12 +28,15 @@ type held struct {
 
 var errTokenRefused = errors.New("it was refused")
 
+// state returns a copy of what the Renewer knows. Without a Renewer, the lease is taken to last forever.
 func (h *held) state() (s leaseState) {
 	if r := h.renewer; r != nil {
 		r.s.update(func(time.Time) { s = r.leaseState })
 	} else {
-		s.sent, s.granted = time.Now(), forever
+		s.sent = time.Now()
+		s.granted = forever
 	}
+
 	if s.err == nil && h.gone.Load() {
 		s.err = errTokenRefused
 	}
@@ -42,10 +45,12 @@ func (h *held) state() (s leaseState) {
 
 // revoked reports whether the lease is gone already, as opposed to one that only cannot be renewed.
 func (s leaseState) revoked() bool {
-	return errors.Is(s.err, errRevoked) || (CodeOf(s.err) == Invalid && !errors.Is(s.err, ErrEnding))
+	// The server refuses to renew an unknown lease as Invalid. With ErrEnding, that code is only from the last failure before the deadline.
+	unknownToServer := CodeOf(s.err) == Invalid && !errors.Is(s.err, ErrEnding)
+	return errors.Is(s.err, errRevoked) || unknownToServer
 }
 
-// end is when it expires, or its token does.
+// end returns when the lease expires, or its token if that is earlier.
 func (h *held) end() time.Time {
 	end := h.state().end()
 	if h.token != nil && h.token.end().Before(end) {
@@ -54,11 +59,14 @@ func (h *held) end() time.Time {
 	return end
 }
 
+// alive reports whether the lease and its token are still valid, as far as the client knows.
 func (h *held) alive() bool {
 	s := h.state()
-	return !h.gone.Load() && !s.revoked() && time.Now().Before(s.end()) && (h.token == nil || h.token.alive())
+	valid := !h.gone.Load() && !s.revoked() && time.Now().Before(s.end())
+	return valid && (h.token == nil || h.token.alive())
 }
 
+// stop ends the renewals, if they were started.
 func (h *held) stop() {
 	if h.renewer != nil && h.renewer.done != nil {
 		h.renewer.Stop()
@@ -67,60 +75,93 @@ func (h *held) stop() {
 
 func (h *held) isToken() bool { return h.secret.LeaseID == "" }
 
-// giveBack revokes it, and retries while the cluster fails, until ctx ends or it has expired. Its renewals must have stopped.
-//
-// What seems to have expired gets one attempt too. The response to a renewal may have been lost, somebody else may renew its token,
-// and an orphan outlives the token that created it.
+// knownGone reports whether the server has shown that the lease is gone, or the token that it was issued to.
+func (h *held) knownGone() bool {
+	if h.gone.Load() || h.state().revoked() {
+		return true
+	}
+	return !h.isToken() && h.token.gone.Load()
+}
+
+// giveBack revokes the lease, and retries while the cluster fails, until ctx ends or the lease has expired. Its renewals must have stopped.
 func (h *held) giveBack(ctx context.Context) error {
-	if !h.own || h.gone.Load() || h.state().revoked() || (!h.isToken() && h.token.gone.Load()) {
+	if !h.own || h.knownGone() {
 		return nil
 	}
+
+	// What seems to have expired still gets one short attempt. The response to a renewal may have been lost, somebody else may renew its
+	// token, and an orphan token outlives the token that created it.
+	revoke := h.revoke
+	timeout := time.Until(h.state().end())
+	if timeout <= 0 {
+		withoutRetries := &held{secret: h.secret, c: h.c.noRetries(), onWarning: h.onWarning}
+		revoke = withoutRetries.revokeOnce
+		timeout = hedgeDelay
+	}
+
+	// A timer cancels the context, because the Client takes an exceeded deadline for a sign of a bad connection, and would replace it.
 	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
-	revoke, left := h.revoke, time.Until(h.state().end())
-	if left <= 0 {
-		revoke, left = (&held{secret: h.secret, c: h.c.noRetries(), onWarning: h.onWarning}).revokeOnce, hedgeDelay
-	}
-	defer time.AfterFunc(left, cancel).Stop() // a deadline would cast doubt on the connection
+	timer := time.AfterFunc(timeout, cancel)
+	defer timer.Stop()
+
 	err := revoke(attempts)
-	if !time.Now().Before(h.state().end()) || (CodeOf(err) == Denied && !h.alive()) {
+
+	// A failure does not matter if the lease has ended anyway, by itself or with its token.
+	expired := !time.Now().Before(h.state().end())
+	if expired || (CodeOf(err) == Denied && !h.alive()) {
 		return nil
 	}
 	return err
 }
 
-// revoke retries until ctx ends.
+// revoke revokes the lease, and retries until the refusal is final or ctx ends.
 func (h *held) revoke(ctx context.Context) error {
 	delays := backoff.New(firstWait, longestWait)
 	for {
 		err := h.revokeHedged(ctx)
-		denied := CodeOf(err) == Denied
-		switch {
-		case err == nil, denied && h.isToken(): // it is gone already
+		if err == nil {
 			return nil
-		case denied && h.token != nil && h.token.own: // it is revoked together with the token
+		}
+
+		// A token that may not revoke itself is gone already. A lease that its token may not revoke ends when the Keeper revokes that token.
+		endsWithToken := h.token != nil && h.token.own
+		if CodeOf(err) == Denied && (h.isToken() || endsWithToken) {
 			return nil
-		case finalRefusal(err), sleep.For(ctx, jitter(delays.Next())) != nil:
-			return fmt.Errorf("give back %s: %w", h.name(), err)
+		}
+
+		if finalRefusal(err) {
+			return h.revocationError(err)
+		}
+		if sleep.For(ctx, jitter(delays.Next())) != nil {
+			return h.revocationError(err)
 		}
 	}
+}
+
+func (h *held) revocationError(err error) error {
+	return fmt.Errorf("give back %s: %w", h.name(), err)
 }
 
 // hedgeDelay is how long a revocation waits for its response before it is sent once more.
 const hedgeDelay = 3 * time.Second
 
 // revokeHedged sends further requests, at growing intervals, while the earlier ones stay open: behind a balancer, the client cannot
-// tell a node that hangs from a slow target. It returns the first final result, or the last failure.
+// tell a node that hangs from a slow target. It returns the first success or final refusal, or else the last failure.
 func (h *held) revokeHedged(ctx context.Context) error {
-	if h.limitedUses || (h.token != nil && h.token.limitedUses) { // each request spends a use
+	spendsUses := h.limitedUses || (h.token != nil && h.token.limitedUses)
+	if spendsUses {
 		return h.revokeOnce(ctx)
 	}
+
+	// On return, the open requests are canceled, told that nobody receives their results, and awaited, in that order.
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
 	returned := make(chan struct{})
 	defer close(returned)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan error)
 	send := func() {
 		select {
@@ -128,20 +169,27 @@ func (h *held) revokeHedged(ctx context.Context) error {
 		case <-returned:
 		}
 	}
+
 	used := h.c.connections.current()
 	attempts.Go(send)
-	for open, delay := 1, hedgeDelay; ; {
+	open := 1
+	delay := hedgeDelay
+
+	for {
 		select {
 		case err := <-results:
 			open--
 			if err == nil || finalRefusal(err) || open == 0 {
 				return err
 			}
+
 		case <-time.After(delay):
-			open, delay = open+1, 2*delay
+			// Only a new connection can lead to another node behind a balancer.
 			h.c.connections.leave(used)
 			used = h.c.connections.current()
 			attempts.Go(send)
+			open++
+			delay *= 2
 		}
 	}
 }
@@ -150,6 +198,7 @@ func (h *held) revokeOnce(ctx context.Context) error {
 	if h.isToken() {
 		return h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(ctx)
 	}
+
 	revoked, err := h.c.revokeOwn(ctx, h.secret.LeaseID)
 	if revoked.Warning != "" && h.onWarning != nil {
 		h.onWarning(revoked.Warning)
@@ -162,7 +211,7 @@ func (h *held) revokeOnce(ctx context.Context) error {
 	return err
 }
 
-// name identifies it in messages, without the token itself.
+// name identifies the lease or token in messages, without the token itself.
 func (h *held) name() string {
 	if h.isToken() {
 		return "the token with the accessor " + h.secret.Auth.Accessor

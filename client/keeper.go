@@ -67,7 +67,7 @@ type Keeper struct {
 	end      context.CancelFunc
 	done     chan struct{}
 	err      error // written before done is closed, read after
-	others   sync.WaitGroup
+	retiring sync.WaitGroup
 	stopping sync.Once
 	stopped  chan struct{}
 	left     error // the error of what could not be revoked; written before stopped is closed
@@ -76,8 +76,8 @@ type Keeper struct {
 	token                *held
 	key                  *leaseKey     // for the attempts to fetch the next credential
 	attempts             int           // recent attempts to replace something
-	last                 time.Time     // the end of the latest
-	pause                time.Duration // before the next
+	lastAttempt          time.Time     // when the latest of them ended
+	pause                time.Duration // the least time until the next
 	loginTook, fetchTook time.Duration
 	spread               float64 // how early the credential is replaced, from 0 to 1
 	warned               bool    // of the token's end
@@ -137,7 +137,9 @@ func (k *Keeper) Secret(ctx context.Context) (*Secret, error) {
 			k.mu.Lock()
 			failure := k.failure
 			k.mu.Unlock()
-			if failure = cmp.Or(failure, h.state().failure); failure != nil {
+
+			failure = cmp.Or(failure, h.state().failure)
+			if failure != nil {
 				return nil, fmt.Errorf("there is no credential now: %w (%w)", failure, ctx.Err())
 			}
 			return nil, fmt.Errorf("there is no credential now: %w", ctx.Err())
@@ -187,12 +189,16 @@ func (k *Keeper) Stop() error {
 		go func() {
 			defer close(k.stopped)
 			<-k.done
-			begin, tokens := time.Now(), []*held{k.token}
+
+			begin := time.Now()
+			tokens := []*held{k.token}
 			if k.credential != nil && k.credential.token != k.token {
 				tokens = append(tokens, k.credential.token)
 			}
+
+			// The tokens go last, since revoking this credential and the older ones may need them.
 			err := k.giveBack(begin, k.credential)
-			k.others.Wait() // older credentials may need the same token
+			k.retiring.Wait()
 			k.left = errors.Join(err, k.giveBack(begin, tokens...))
 		}()
 	})

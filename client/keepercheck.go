@@ -15,59 +15,89 @@ var errRevoked = errors.New("the lease was revoked")
 
 // keeperOptions are what a Keeper adds to a Renewer. The scheduler's mutex guards the last three fields.
 type keeperOptions struct {
-	onChange   func() // called after each change of the leaseState; nil without a Keeper
-	fetchTook  time.Duration
+	onChange   func()        // called after each change of the leaseState; nil without a Keeper
+	fetchTook  time.Duration // how long the last login and fetch took together
 	token      *Renewer      // of the token that the lease belongs to; may be nil
 	checkEvery time.Duration // not positive: only on request
 	allowed    bool          // a check has succeeded
-	requested  time.Time     // of the latest check that the caller has asked for
+	requested  time.Time     // when the latest check that the caller has asked for is or was due
 }
 
 // requestCheck schedules a check, unless one that the caller has asked for is still to come.
 func (r *Renewer) requestCheck(now time.Time) {
-	if r.err == nil && r.ctx.Err() == nil && !r.keeper.requested.After(now) {
-		r.keeper.requested = now.Add(max(r.keeper.requested.Add(checkPause).Sub(now), 0))
-		if r.check.position == 0 || r.check.due.After(r.keeper.requested) {
-			r.check.schedule(r.keeper.requested)
-		}
+	ended := r.err != nil || r.ctx.Err() != nil
+	if ended || r.keeper.requested.After(now) {
+		return
+	}
+
+	wait := max(r.keeper.requested.Add(checkPause).Sub(now), 0)
+	r.keeper.requested = now.Add(wait)
+
+	// A regular check that comes sooner serves the request too.
+	if !r.check.queued() || r.check.due.After(r.keeper.requested) {
+		r.check.schedule(r.keeper.requested)
 	}
 }
 
-// planCheck schedules the next regular check. Those with the same interval are due together.
+// planCheck schedules the next regular check.
 func (r *Renewer) planCheck(now time.Time) {
-	if every := r.keeper.checkEvery; every > 0 && r.check.position == 0 {
-		r.check.schedule(now.Add(every - now.Sub(r.s.origin)%every))
+	every := r.keeper.checkEvery
+	if every <= 0 || r.check.queued() {
+		return
 	}
+
+	// Intervals count from the scheduler's origin, so that checks with the same interval are due together and share a batch.
+	intoInterval := now.Sub(r.s.origin) % every
+	r.check.schedule(now.Add(every - intoInterval))
 }
 
-// checked takes the outcome of a check.
-func (r *Renewer) checked(now time.Time, f *flight, o outcome) {
-	found, err := r.readLookup(o)
-	if CodeOf(err) == Denied && finalRefusal(err) { // the token is gone or may not look up the lease; renewals show which
-		r.keeper.checkEvery = 0
-		if r.keeper.allowed {
-			r.denied = err
+// handleCheck acts on the result of a check: a look-up that shows whether the lease was revoked or shortened.
+func (r *Renewer) handleCheck(now time.Time, f *flight, result itemResult) {
+	found, err := r.readLookup(result)
+	if CodeOf(err) == Denied && finalRefusal(err) {
+		r.handleDeniedCheck(now, err)
+	}
+	if err == nil {
+		r.keeper.allowed = true
+	}
+	r.planCheck(now)
+
+	// A token that could look itself up and now cannot is taken for revoked if no renewal can tell more about it.
+	unrenewableTokenDenied := r.denied != nil && r.leaseID == "" && !r.renewable
+
+	switch {
+	case err == errRevoked, unrenewableTokenDenied:
+		r.finish(errRevoked)
+
+	case finalRefusal(err):
+		r.verifyByRenewal(now, err)
+
+	case found != nil:
+		// If the cluster responds to a look-up while several renewals have no response, it is not down: the renewal itself hangs.
+		shortened := r.acceptIfShortened(grantOf(found, f.sent, now))
+		if !shortened && len(r.renewal.open) > 1 {
+			r.stuck = true
 			r.notify()
 		}
-		if r.keeper.token != nil {
-			r.keeper.token.doubt(now, err)
-		}
-	}
-	r.keeper.allowed = r.keeper.allowed || err == nil
-	r.planCheck(now)
-	switch {
-	case err == errRevoked, r.denied != nil && r.leaseID == "" && !r.renewable: // no renewal can tell more about such a token
-		r.finish(errRevoked)
-	case finalRefusal(err):
-		r.doubt(now, err)
-	case found != nil && !r.believeEarlier(grantOf(found, f.sent, now)) && len(r.renewal.open) > 1:
-		r.stuck = true
-		r.notify()
 	}
 }
 
-// doubt takes a reason to assume that the lease is gone. A renewal shows whether it is, if there can be one.
-func (r *Renewer) doubt(now time.Time, err error) {
+// handleDeniedCheck ends the regular checks. Either the token is gone, or it may not look up the lease. Renewing the token shows which.
+func (r *Renewer) handleDeniedCheck(now time.Time, err error) {
+	r.keeper.checkEvery = 0
+
+	if r.keeper.allowed {
+		r.denied = err
+		r.notify()
+	}
+	if r.keeper.token != nil {
+		r.keeper.token.verifyByRenewal(now, err)
+	}
+}
+
+// verifyByRenewal acts on a refusal which suggests that the lease is gone. A renewal shows whether it is. If there can be none, the
+// refusal is believed, unless it may be for lack of permission.
+func (r *Renewer) verifyByRenewal(now time.Time, err error) {
 	switch {
 	case r.err != nil:
 	case r.renewable:
@@ -77,33 +107,45 @@ func (r *Renewer) doubt(now time.Time, err error) {
 	}
 }
 
-// believeEarlier reports whether a look-up shows that somebody has shortened the lease. One that was sent before the last renewal was
-// answered may only show the time before that.
-func (r *Renewer) believeEarlier(g grant) bool {
-	if g.sent.Before(r.answered) || !g.endsBefore(r.grant) {
+// acceptIfShortened adopts the result of a look-up if it shows that somebody has shortened the lease, and reports whether it does.
+func (r *Renewer) acceptIfShortened(g grant) bool {
+	// A look-up that was sent before the last renewal returned may show the lease as it was before that renewal.
+	mayBeStale := g.sent.Before(r.responded)
+	if mayBeStale || !g.endsBefore(r.grant) {
 		return false
 	}
+
+	// Planning anew would cancel the attempts that are under way.
 	r.expiry = newExpiry(g)
-	if r.renewal.began.IsZero() {
+	if !r.renewal.underWay() {
 		r.planRenewal(g.sent)
 	}
+
 	r.notify()
 	return true
 }
 
 // readLookup returns what a look-up says about the expiry, in the form of a renewal's response; nil if it says nothing.
-func (r *Renewer) readLookup(o outcome) (*Secret, error) {
-	var found struct{ Data LeaseLookup } // a token has these fields too
-	if o.err != nil || json.Unmarshal(o.secret.Raw(), &found) != nil {
-		return nil, o.err
+func (r *Renewer) readLookup(result itemResult) (*Secret, error) {
+	if result.err != nil {
+		return nil, result.err
 	}
+
+	// The look-up of a token has the same fields as that of a lease.
+	var found struct{ Data LeaseLookup }
+	if err := json.Unmarshal(result.secret.Raw(), &found); err != nil {
+		return nil, nil
+	}
+
 	l := &found.Data
-	if l.TTL < 0 || (l.Status != "" && l.Status != StatusActive) {
+	inactive := l.Status != "" && l.Status != StatusActive
+	if l.TTL < 0 || inactive {
 		return nil, errRevoked
 	}
 	if l.ExpireTime == nil {
 		return nil, nil
 	}
+
 	secret := &Secret{LeaseID: r.leaseID, Renewable: l.Renewable, LeaseDuration: l.TTL}
 	if l.TokenExpireTime != nil {
 		secret.TokenTTL = &l.TokenTTL

@@ -11,11 +11,16 @@ import (
 // errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
 var errSameToken = errors.New("the token is about to end, and Login has no new one yet")
 
-// tokenState is the state of the token as the Keeper plans with it. The program needs no more notice than for its credential.
+// tokenState is the state of the token as the Keeper plans with it.
 func (k *Keeper) tokenState() leaseState {
 	s := k.token.state()
+
+	// The grace and the notice follow from the TTL. The program needs no more of them for a long-lived token than for its credential.
 	s.ttl = min(s.ttl, k.credential.state().ttl)
-	s.stuck = s.stuck && k.config.Login != nil // without one, renewals are the only hope
+
+	// Without a Login, nothing can replace a token that is stuck, so its renewals get all the time that is left.
+	s.stuck = s.stuck && k.config.Login != nil
+
 	if s.final() {
 		s.overlap = k.config.Overlap
 	}
@@ -39,7 +44,12 @@ func (k *Keeper) tokenStillServes() bool {
 // cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.
 func (k *Keeper) cutShortByToken(h *held) bool {
 	s := h.state()
-	return h.token == k.credential.token && s.byToken && s.ttl < max(k.credential.state().ttl/2, 2*k.config.Overlap)
+	if h.token != k.credential.token || !s.byToken {
+		return false
+	}
+
+	shortestUseful := max(k.credential.state().ttl/2, 2*k.config.Overlap)
+	return s.ttl < shortestUseful
 }
 
 // checkToken finds out whether a request was refused because the token is gone, and the credential with it.
@@ -59,12 +69,15 @@ func (k *Keeper) checkToken(ctx context.Context) {
 // warnOfTokenEnd reports once that a token which is not replaced is about to end. It returns the time until that is due.
 func (k *Keeper) warnOfTokenEnd() time.Duration {
 	s := k.token.state()
-	if k.warned || !s.final() || s.err != nil || (k.config.Login != nil && !k.config.NoReplace) {
+	willBeReplaced := k.config.Login != nil && !k.config.NoReplace
+	if k.warned || !s.final() || s.err != nil || willBeReplaced {
 		return forever
 	}
+
 	if wait := time.Until(s.end()) - s.grace(0); wait > 0 {
 		return wait
 	}
+
 	k.warned = true
 	k.report(fmt.Errorf("the token can no longer be renewed, and the credential ends with it: %w", ErrEnding))
 	return forever
@@ -72,10 +85,12 @@ func (k *Keeper) warnOfTokenEnd() time.Duration {
 
 // login gets a token. The previous one is revoked together with the credential that was issued to it.
 func (k *Keeper) login(ctx context.Context) error {
+	c := k.c.WithToken("")
+	begin := time.Now()
+	c.spareAfter = k.spareAfter()
+
 	var secret *Secret
 	var err error
-	c, begin := k.c.WithToken(""), time.Now()
-	c.spareAfter = k.spareAfter()
 	k.callbacks.call(func() { secret, err = k.config.Login(ctx, c) })
 	if err == nil && (secret == nil || secret.Auth == nil || secret.Auth.ClientToken == "") {
 		err = errors.New("the response contains no token")
@@ -83,18 +98,26 @@ func (k *Keeper) login(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("get a token: %w", err)
 	}
-	if k.credential != nil && secret.Auth.ClientToken == k.token.c.token && k.token.state().err == nil {
+
+	sameToken := k.credential != nil && secret.Auth.ClientToken == k.token.c.token
+	if sameToken && k.token.state().err == nil {
 		return errSameToken
 	}
+
+	// A bare token, without an accessor or a TTL, is managed elsewhere and must not be revoked.
 	token := &held{secret: secret, c: k.c.WithToken(secret.Auth.ClientToken)}
 	token.own = secret.Auth.Accessor != "" || secret.Auth.LeaseDuration > 0
 	if err := k.keepToken(ctx, token); err != nil {
 		return err
 	}
+
+	// A token from an earlier attempt that never got a credential would otherwise be left behind.
 	if k.credential != nil && k.credential.token != k.token {
 		k.retire(0, k.token)
 	}
-	k.token, k.loginTook = token, time.Since(begin)
+	k.token = token
+	k.loginTook = time.Since(begin)
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.c = token.c
@@ -108,11 +131,14 @@ const failoverRetries = 5
 func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 	secret := token.secret
 	token.limitedUses = secret.Auth.NumUses > 0
+
 	if !token.own {
+		// Once the Keeper has a credential, a failed look-up could cost it that credential, so the look-up must outlast a failover.
 		patient := *token.c
-		if k.credential != nil { // a failure would cost it
+		if k.credential != nil {
 			patient.retries = max(patient.retries, failoverRetries)
 		}
+
 		found, err := patient.lookUpSoon(ctx)
 		if CodeOf(err) == Denied {
 			k.report(fmt.Errorf("the token is not renewed, because it is not allowed to look itself up: %w", err))
@@ -121,14 +147,17 @@ func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 		if err != nil {
 			return fmt.Errorf("look up the token: %w", err)
 		}
+
 		token.limitedUses = found.Data.NumUses > 0
 		secret = lookedUp(secret.Auth.ClientToken, &found.Data)
 	}
+
 	var err error
 	token.renewer, err = k.newRenewer(token.c, secret, 0)
 	if err != nil {
 		return err
 	}
+
 	token.renewer.start(k.life)
 	return nil
 }
@@ -139,7 +168,11 @@ func onlyToken(token string) *Secret { return &Secret{Auth: &Auth{ClientToken: t
 // lookedUp is the Secret of a token as a look-up describes it.
 func lookedUp(token string, found *TokenLookup) *Secret {
 	secret := onlyToken(token)
-	secret.Auth.LeaseDuration, secret.Auth.Renewable, secret.Auth.NumUses = found.TTL, found.Renewable, found.NumUses
+	secret.Auth.LeaseDuration = found.TTL
+	secret.Auth.Renewable = found.Renewable
+	secret.Auth.NumUses = found.NumUses
+
+	// In its last second a token shows a TTL of 0, which would mean that it never expires.
 	if found.ExpireTime != nil {
 		secret.Auth.LeaseDuration = max(found.TTL, 1)
 	}

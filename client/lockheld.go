@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -13,11 +12,31 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
+// This file keeps a lock. Once its lease ends, somebody else may get the lock, so the program must have been told to stop before that,
+// whatever the network does. This is the time line of a term (lockterm.go) with a TTL of 30 s:
+//
+//	0 s               9.1 s                             26.1  29.1 30 s
+//	|-----------------x---------------------------------|-----|-|
+//	sent              first attempt to renew            |     | the TTL ends
+//	                                                    |     Deadline = TTL - margin for the clocks
+//	                                                    the context ends = Deadline - grace
+//
+// Two goroutines share the work. keepRenewed renews, and may be held up by the network or by the program's functions. watchDeadline only
+// reads the clock, and ends the context in time. A lock that is lost stays lost, even if a renewal succeeds afterwards.
+
 const (
 	// suspendCheck is how often a holder reads the clock, because timers stand still while the machine is suspended.
 	suspendCheck = 250 * time.Millisecond
 	// shortestRelease is how long a release is tried even after the deadline.
 	shortestRelease = 2 * time.Second
+)
+
+// These give parts of a lock's TTL.
+const (
+	lockGraceDivisor        = 10 // the default grace
+	longestLockGraceDivisor = 3  // the most that LockConfig.Grace can make of it
+	lockSilenceDivisor      = 8  // the wait for a response before the next node is asked
+	lockRetryDivisor        = 25 // the pause after a failed renewal
 )
 
 // LockLease identifies a slot that is held. A program that saves it can Resume after a restart.
@@ -84,13 +103,18 @@ func (h *HeldLock) Deadline() time.Time {
 func (h *HeldLock) Release() error { return h.release() }
 
 func (h *HeldLock) revoke() error {
+	// The first cause of a context stays, so a lock that has run out already is reported as lost, not as released.
 	h.checkDeadline()
 	h.cancel(ErrLockReleased)
 	h.s.releases.begin(h.lease.ID)
-	limit := min(max(h.currentTerm().left(), shortestRelease), h.s.c.timeout)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), limit)
+
+	// Trying for longer than the term gains nothing, since the slot is then free anyway.
+	timeout := min(max(h.currentTerm().left(), shortestRelease), h.s.c.timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), timeout)
 	defer cancel()
-	err := (&held{secret: &Secret{LeaseID: h.lease.ID}, c: h.s.c.forLease(h.s.path, h.lease.ID)}).revoke(ctx)
+
+	lease := &held{secret: &Secret{LeaseID: h.lease.ID}, c: h.s.c.forLease(h.s.path, h.lease.ID)}
+	err := lease.revoke(ctx)
 	h.s.releases.end(h.lease.ID, err)
 	return err
 }
@@ -101,12 +125,16 @@ func (h *HeldLock) currentTerm() term {
 	return h.term
 }
 
-// checkDeadline ends the context if it is time, and otherwise returns how long it has left.
+// checkDeadline ends the context if the grace has begun. It returns the time until then.
 func (h *HeldLock) checkDeadline() time.Duration {
 	h.mu.Lock()
-	term, failure := h.term, h.failure
+	term := h.term
+	failure := h.failure
 	h.mu.Unlock()
-	left := term.left() - min(cmp.Or(h.s.config.Grace, term.ttl/10), term.ttl/3)
+
+	grace := min(cmp.Or(h.s.config.Grace, term.ttl/lockGraceDivisor), term.ttl/longestLockGraceDivisor)
+	left := term.left() - grace
+
 	switch {
 	case left > 0:
 	case failure != nil:
@@ -117,32 +145,43 @@ func (h *HeldLock) checkDeadline() time.Duration {
 	return left
 }
 
-// watchDeadline is apart from the renewals, so that nothing that holds them up can delay the end of the context.
+// watchDeadline ends the context in time. It runs apart from the renewals, so that nothing that holds them up can delay that.
 func (h *HeldLock) watchDeadline() {
 	for h.ctx.Err() == nil {
-		sleep.For(h.ctx, min(h.checkDeadline(), suspendCheck)) // the loop checks the context
+		left := h.checkDeadline()
+		_ = sleep.For(h.ctx, min(left, suspendCheck))
 	}
 }
 
-// keepRenewed renews after a third of each term, which leaves more than half of it for the cluster to elect a leader.
+// keepRenewed renews the lock until it is released or lost.
 func (h *HeldLock) keepRenewed() {
-	defer h.cancel(ErrLockLost) // in case a function of the caller ends the goroutine
+	// A function of the program may end this goroutine, and nothing would renew the lock then.
+	defer h.cancel(ErrLockLost)
+
 	for h.Err() == nil {
+		// Renewing after a third of the term leaves more than half of it for the cluster to elect a leader.
 		term := h.currentTerm()
-		if wait := term.left() - term.ttl*2/3; wait > 0 {
-			sleep.For(h.ctx, min(wait, suspendCheck)) // the loop checks the context
+		leftAtRenewal := term.ttl * 2 / 3
+		if wait := term.left() - leftAtRenewal; wait > 0 {
+			_ = sleep.For(h.ctx, min(wait, suspendCheck))
 			continue
 		}
+
 		next, err := h.renewInTime(term.ttl)
 		if err != nil {
 			h.cancel(fmt.Errorf("%w: %w", ErrLockLost, err))
 		}
-		if h.Err() != nil { // a response that comes too late does not bring the lock back
+
+		// Err still judges by the old term, so a response that comes too late does not bring the lock back.
+		if h.Err() != nil {
 			return
 		}
+
 		h.mu.Lock()
-		h.term, h.failure = next, nil
+		h.term = next
+		h.failure = nil
 		h.mu.Unlock()
+
 		if h.s.config.OnRenew != nil {
 			h.s.config.OnRenew(h.Deadline())
 		}
@@ -156,49 +195,71 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 		term term
 		err  error
 	}
+	results := make(chan result)
+
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
 	ctx, cancel := context.WithCancel(h.ctx)
 	defer cancel()
-	results := make(chan result)
+
+	c := h.s.c
 	for {
-		asked, used := h.s.c.nodes.now(), h.s.c.connections.current()
+		node := c.nodes.now()
+		used := c.connections.current()
+
+		// At a single address the call repeats its request by itself (hedge.go), and this loop only waits for the result.
 		var silent <-chan time.Time
-		if len(h.s.c.nodes.bases) > 1 || h.s.c.limitedUses.Load() { // otherwise the call hedges by itself
-			silent = time.After(max(ttl/8, shortestSilence))
+		callHedges := len(c.nodes.bases) <= 1 && !c.limitedUses.Load()
+		if !callHedges {
+			silent = time.After(max(ttl/lockSilenceDivisor, shortestSilence))
 		}
+
 		attempts.Go(func() {
-			term, err := h.s.renew(ctx, h.lease.ID, h.checkDeadline())
+			window := h.checkDeadline()
+			term, err := h.s.renew(ctx, h.lease.ID, window)
 			select {
 			case results <- result{term, err}:
 			case <-ctx.Done():
 			}
 		})
+
 		select {
 		case <-ctx.Done():
 			return term{}, ctx.Err()
+
 		case <-silent:
-			h.s.c.nodes.leave(asked)
-			h.s.c.connections.leave(used)
+			c.nodes.leave(node)
+			c.connections.leave(used)
+
 		case r := <-results:
-			if r.err == nil || finalRefusal(r.err) || errors.Is(r.err, ErrNotALock) || ctx.Err() != nil {
+			final := r.err == nil || finalRefusal(r.err) || errors.Is(r.err, ErrNotALock)
+			if final || ctx.Err() != nil {
 				return r.term, r.err
 			}
-			h.mu.Lock()
-			h.failure = r.err
-			h.mu.Unlock()
-			h.s.report(r.err)
-			if pause := max(ttl/25, shortestSilence/2); sleep.For(ctx, pause/2+rand.N(pause/2)) != nil {
+
+			h.noteFailure(r.err)
+			pause := max(ttl/lockRetryDivisor, shortestSilence/2)
+			if sleep.For(ctx, jitter(pause)) != nil {
 				return term{}, ctx.Err()
 			}
 		}
 	}
 }
 
+// noteFailure reports a failed renewal, and keeps its error as the cause in case the lock is lost.
+func (h *HeldLock) noteFailure(err error) {
+	h.mu.Lock()
+	h.failure = err
+	h.mu.Unlock()
+
+	h.s.report(err)
+}
+
 // renew renews a lock's lease once, for the TTL that it was acquired with. The response is needed within window.
 func (s *Semaphore) renew(ctx context.Context, id string, window time.Duration) (term, error) {
 	c := s.c.forLease(s.path, id).noRetries()
 	c.lockWindow = window
+
 	sent := readClock()
 	renewed, err := call[LockGrant](ctx, c, request{
 		method: http.MethodPut, path: "sys/leases/renew", body: LeaseRequest{LeaseID: id},

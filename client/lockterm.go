@@ -12,10 +12,14 @@ type term struct {
 	ttl    time.Duration
 }
 
-// newTerm takes a margin of 3 % off the TTL, since log time may run 1 % fast and this machine's clock slow. The server has already
-// allowed for its own clock in waited.
+// newTerm returns the term of a grant whose request has waited in the server's queue for some time before the TTL began.
 func newTerm(sent instant, waited, ttl time.Duration) term {
-	return term{sent: sent, length: waited - waited/1000 + ttl - ttl*3/100, ttl: ttl}
+	// The TTL loses 3 %, since log time may run 1 % fast and this machine's clock slow. The wait loses only 0.1 %, since the server has
+	// already allowed for its own clock in it.
+	safeTTL := ttl - ttl*3/100
+	safeWait := waited - waited/1000
+
+	return term{sent: sent, length: safeWait + safeTTL, ttl: ttl}
 }
 
 func (t term) left() time.Duration { return t.length - t.sent.elapsed() }

@@ -26,7 +26,7 @@ type nodes struct {
 	seen  sync.Map      // by base: the time.Time of its last response to a health check
 
 	redialing atomic.Bool  // see watchHandshake
-	latency   atomic.Int64 // the time.Duration that recent renewals took; see hedged
+	latency   atomic.Int64 // the time.Duration that recent renewals took; see noteLatency
 }
 
 // How long a node may take to respond before its health is checked, and how long that check may take.

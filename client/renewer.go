@@ -48,15 +48,15 @@ type Renewer struct {
 	// The scheduler's mutex guards the fields below.
 	leaseState
 	renewal, check task
-	calls          []func() // of the config's functions, for the Renewer's goroutine
+	calls          []func() // of OnRenew and OnError, which the Renewer's goroutine has yet to make or finish
 }
 
-// leaseState is what a Renewer knows.
+// leaseState is what a Renewer knows about its lease. A Keeper plans with copies of it.
 type leaseState struct {
 	expiry
-	overlap time.Duration // that a Keeper needs
-	denied  error         // of a check, after others were allowed
-	failure error         // the last one since the lease was renewed
+	overlap time.Duration // KeeperConfig.Overlap; 0 without a Keeper
+	denied  error         // the refusal of a check, after earlier checks were allowed
+	failure error         // of the last attempt that has failed since the lease was renewed
 	stuck   bool          // the cluster responds, but does not renew the lease
 	err     error         // why the renewals have ended for good
 }
@@ -69,11 +69,14 @@ func (c *Client) KeepRenewed(ctx context.Context, secret *Secret, config Renewer
 	if ctx == nil {
 		return nil, errNoContext
 	}
+
 	r, err := c.newRenewer(secret, config, new(callbacks))
-	if err == nil {
-		r.start(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+
+	r.start(ctx)
+	return r, nil
 }
 
 // KeepTokenRenewed is KeepRenewed for the Client's own token, which it looks up first. ctx limits only that look-up.
@@ -102,16 +105,27 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	default:
 		return nil, errors.New("there is nothing to renew: the secret has neither a lease nor a token")
 	}
+
 	now := time.Now()
 	r := &Renewer{
-		c: c.WithWrapTTL(0), s: c.scheduler, leaseID: secret.LeaseID, config: config, callbacks: callbacks,
-		age: now.Sub(cmp.Or(secret.received, now)), wake: make(chan struct{}, 1),
+		c:         c.WithWrapTTL(0),
+		s:         c.scheduler,
+		leaseID:   secret.LeaseID,
+		config:    config,
+		callbacks: callbacks,
+		age:       now.Sub(cmp.Or(secret.received, now)),
+		wake:      make(chan struct{}, 1),
 	}
+	r.renewal.r = r
+	r.check.r = r
+
+	// The first TTL counts from now even for an older secret, which may have been renewed since. A TTL of 0 means that it never expires.
 	first := grantOf(secret, now, now)
 	if first.granted == 0 || first.granted > forever {
-		first.granted, first.renewable = forever, false
+		first.granted = forever
+		first.renewable = false
 	}
-	r.expiry, r.renewal.r, r.check.r = newExpiry(first), r, r
+	r.expiry = newExpiry(first)
 	return r, nil
 }
 
@@ -120,20 +134,29 @@ func (r *Renewer) start(ctx context.Context) {
 	r.s.update(func(now time.Time) {
 		r.ctx, r.cancel = context.WithCancel(ctx)
 		r.done = make(chan struct{})
+
+		// An older secret is renewed earlier by its age. If that makes it overdue, it still waits for a moment, so that a program that
+		// is done at once spends no use of its token.
 		r.planRenewal(r.sent.Add(-r.age))
-		if r.renewal.position > 0 && r.renewal.due.Before(now) { // a holder that is done at once spends no use of its token
+		if r.renewal.queued() && r.renewal.due.Before(now) {
 			r.renewal.schedule(now.Add(shortestSilence))
 		}
+
 		if r.keeper.checkEvery > 0 {
 			r.check.schedule(now.Add(r.keeper.checkEvery))
 		}
 	})
+
 	go func() {
 		defer close(r.done)
 		defer r.cancel()
-		if err := r.run(); r.ctx.Err() == nil {
+
+		// After Stop or the end of the context, Err returns nil.
+		err := r.run()
+		if r.ctx.Err() == nil {
 			r.result = err
 		}
+
 		r.s.update(func(time.Time) { r.unschedule() })
 		r.canceled.Wait()
 	}()
@@ -161,30 +184,41 @@ func (r *Renewer) Stop() {
 	}
 }
 
-// run calls the config's functions, and gives the lease up in time. The scheduler does the rest.
+// run calls the config's functions, and gives the lease up at its deadline. The scheduler does the rest. Each lease has a goroutine for
+// this, so that a slow function of the program delays no other lease.
 func (r *Renewer) run() (err error) {
-	for made := 0; r.ctx.Err() == nil; {
+	// A call stays in r.calls until it has returned, because the scheduler holds the next renewal back while any is there.
+	finishedCalls := 0
+
+	for r.ctx.Err() == nil {
 		var calls []func()
-		var left time.Duration
+		var untilDeadline time.Duration
 		r.s.update(func(now time.Time) {
-			r.calls = r.calls[made:]
-			left = r.giveUpIfDue(now)
-			calls, err = r.calls, r.err
+			r.calls = r.calls[finishedCalls:]
+			untilDeadline = r.giveUpIfDue(now)
+			calls = r.calls
+			err = r.err
 		})
+		finishedCalls = 0
+
 		if r.keeper.onChange != nil {
 			r.keeper.onChange()
 		}
-		if made = min(len(calls), 1); made > 0 {
+
+		// Make one call at a time, so that the deadline is checked between calls. All of them are made before the Renewer ends with err.
+		if len(calls) > 0 {
 			r.callbacks.call(calls[0])
+			finishedCalls = 1
 			continue
 		}
 		if err != nil {
 			return err
 		}
+
 		select {
 		case <-r.ctx.Done():
 		case <-r.wake:
-		case <-time.After(left):
+		case <-time.After(untilDeadline):
 		}
 	}
 	return nil

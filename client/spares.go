@@ -10,73 +10,106 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
+// A Keeper that replaces a credential cannot wait long for a node that hangs. With several addresses, health checks find such a node.
+// Behind a single address they do not, since a balancer may pass them to another node. So the Keeper sends further requests over new
+// connections, and uses whichever credential arrives first. These requests are called spares.
+
 const (
 	maxSpares         = 2
 	shortestSpareWait = 500 * time.Millisecond
+
+	// spareWaitAfterExpiry applies once the old credential is no longer valid. It is long, because after an outage all clients fetch at
+	// once, and the target may be slow.
+	spareWaitAfterExpiry = 2 * longestSilence
 )
 
-// sendsSpares reports whether a request is an issuance, a login or a look-up for which a holder waits, at a single address.
+// sendsSpares reports whether a request gets spares. It must be an issuance, a login or a token's look-up for which a Keeper or a Renewer
+// waits, at a single address, and sending it twice must do no harm.
 func (c *Client) sendsSpares(r request) bool {
 	if c.spareAfter == 0 || len(c.nodes.bases) > 1 || c.limitedUses.Load() || r.once() {
 		return false
 	}
-	return r.key != nil || r.path == "auth/token/lookup-self" || slices.Contains(strings.Split(r.path, "/"), "login")
+
+	isIssuance := r.key != nil
+	return isIssuance || r.path == "auth/token/lookup-self" || slices.Contains(strings.Split(r.path, "/"), "login")
 }
 
-// withSpares makes a call, and while that has no response, asks for a spare credential over new connections. The call itself goes on,
-// since its target may only be slow. A spare has no idempotency key, with which it would replace the call's secret. The result is
-// the first success, or else the call's error. Nobody learns the secrets of the others, which are rolled back or expire.
+// withSpares makes a call, and sends spares while that has no response. The call itself goes on, since its target may only be slow. The
+// result is the first success, or else the call's error. Nobody learns the secrets of the other requests, which are rolled back or expire.
 func (c *Client) withSpares(ctx context.Context, r request) (result *response, failure error) {
 	plain := *c
 	plain.spareAfter = 0
+
+	// With the call's idempotency key, a spare would count as a repetition, and replace the secret that the call is about to return.
+	spare := r
+	spare.key = nil
+
+	// The first success ends ctx, and with it all other requests. callPending also ends when the call itself fails.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	waiting, answered := context.WithCancel(ctx)
+	callPending, callReturned := context.WithCancel(ctx)
+
 	var requests sync.WaitGroup
-	var settle sync.Once
+	var firstSuccess sync.Once
 	send := func(c *Client, r request) error {
-		a, err := c.do(ctx, r)
+		resp, err := c.do(ctx, r)
 		if err == nil {
-			settle.Do(func() { result = a })
+			firstSuccess.Do(func() { result = resp })
 			cancel()
 		}
 		return err
 	}
-	used, spare := c.connections.current(), r
-	spare.key = nil
+
+	used := c.connections.current()
 	requests.Go(func() {
-		defer answered()
+		defer callReturned()
 		failure = send(&plain, r)
 	})
-	for n := 0; n < maxSpares && sleep.For(waiting, c.spareAfter) == nil; n++ {
+
+	for range maxSpares {
+		if sleep.For(callPending, c.spareAfter) != nil {
+			break
+		}
+
+		// Only a new connection can lead to another node behind the address.
 		c.connections.leave(used)
 		used = c.connections.current()
 		requests.Go(func() { _ = send(plain.noRetries(), spare) })
 	}
-	<-waiting.Done()
-	defer time.AfterFunc(c.spareAfter, cancel).Stop() // a spare may have taken what the call was refused for, but may also hang
+	<-callPending.Done()
+
+	// If the call has failed, a spare may be the reason: it may have taken what the call was then refused. So the spares get some more
+	// time, but not without limit, since they may hang.
+	lastWait := time.AfterFunc(c.spareAfter, cancel)
+	defer lastWait.Stop()
 	requests.Wait()
+
 	if result != nil {
 		return result, nil
 	}
 	return nil, failure
 }
 
-// lookUpSoon is LookupSelf for a holder, which renews nothing meanwhile.
+// lookUpSoon is LookupSelf with spares, for a caller that renews nothing while it waits.
 func (c *Client) lookUpSoon(ctx context.Context) (*Envelope[TokenLookup], error) {
 	urgent := *c
 	urgent.spareAfter = longestSilence
 	return urgent.LookupSelf(ctx)
 }
 
-// spareAfter returns how long a replacement waits before it asks for a spare, so that one can arrive while the credential is valid.
+// spareAfter returns how long a login or a fetch waits before each spare; 0 if it gets none.
 func (k *Keeper) spareAfter() time.Duration {
+	// Before the first fetch, no credential is about to expire. A fetch that waits in a queue is expected to be slow.
 	if k.credential == nil || k.config.FetchWaits {
 		return 0
 	}
-	wait := 2 * longestSilence // after an outage the target may be slow, since all clients fetch at once
-	if left := time.Until(k.credential.end()); k.credential.alive() {
+
+	// The call and its spares share the time that is left, so that the last one can still arrive while the credential is valid.
+	wait := spareWaitAfterExpiry
+	left := time.Until(k.credential.end())
+	if k.credential.alive() {
 		wait = max(left/(maxSpares+1), shortestSpareWait)
 	}
-	return max(wait, k.fetchTook*3/2)
+
+	return max(wait, withMargin(k.fetchTook))
 }
