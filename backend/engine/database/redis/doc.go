@@ -1,6 +1,6 @@
 // Package redis is the dialect of Redis and Valkey for the database engine; docs/engines/redis.md describes its use. These servers do not
 // replicate their users, and forget them at a restart unless they were saved, so each change goes to every node of a Deployment, and
-// a listing finds what differs.
+// a listing finds what differs (listing.go has the overview).
 //
 // What the package guarantees:
 //   - Only the SHA-256 of a user's password is sent.

@@ -39,55 +39,65 @@ func setUserAfter(reset string, u *dialect.User) command {
 	return cmd
 }
 
-// users is what this process knows about the users of one node.
+// users is what this process knows about the users of one node. listing.go says what that is needed for.
 type users struct {
-	// order is shared by creations and deletions, and held alone by a repair from its last look at the leases to the node's response.
+	// order is a read-write lock that can be waited for with a context. Creations and deletions share it. A repair holds it alone, from
+	// its last check of the leases until the node's response, so that it cannot undo one of them.
 	order *semaphore.Weighted
 
-	changes atomic.Uint64 // counts what was sent
+	changes atomic.Uint64 // counts the changes that were sent to the node
 	saving  chan struct{} // has an element during a save, and guards saved
-	saved   uint64        // changes that the last save included
+	saved   uint64        // the value of changes that the last save included
 
-	mu        sync.Mutex // guards the fields below
-	runID     string     // changes when the node restarts
-	loadStats string     // changes with each ACL LOAD, from Redis 7 on
-	lastLoad  time.Time  // see noteLoads
-	written   map[string]write
-	// loads counts the times that the node may have read its file. exclusive has its value at the time when a user that has no
-	// lease was last left with only the passwords that it must have.
+	mu        sync.Mutex       // guards the fields below
+	runID     string           // changes when the node restarts
+	loadStats string           // changes with each ACL LOAD, from Redis 7 on
+	lastLoad  time.Time        // when noteLoads last counted a load, or was first called
+	written   map[string]write // by the name of the user
+	// loads counts the times that the node may have read its file. For each static user, exclusive has the value of loads at the time when
+	// that user was last left with only the passwords that it must have.
 	loads     uint64
 	exclusive map[string]uint64
 }
 
-// alone is the weight that excludes all others from users.order.
-const alone = math.MaxInt32
+// repairWeight is the whole weight of users.order, and so excludes all others.
+const repairWeight = math.MaxInt32
 
-// write is the last attempt to give a node a user.
+// write is the last attempt of this process to give a node a user.
 type write struct {
-	hash      string
-	at        time.Time
-	since     time.Time // of the first attempt with this hash
+	hash      string    // of the password
+	at        time.Time // when it was recorded
+	since     time.Time // when the first attempt with this hash was recorded
 	replaces  bool      // this process has sent another hash before
-	confirmed bool
-	repair    bool
-	onlyAdded bool // the user may have further passwords; implies repair
+	confirmed bool      // the node has replied that it was carried out
+	repair    bool      // a repair has sent it, not an issuance
+	onlyAdded bool      // the user may have further passwords; implies repair
 }
 
 func newUsers() *users {
-	return &users{order: semaphore.NewWeighted(alone), saving: make(chan struct{}, 1), written: map[string]write{},
-		exclusive: map[string]uint64{}}
+	return &users{
+		order:     semaphore.NewWeighted(repairWeight),
+		saving:    make(chan struct{}, 1),
+		written:   map[string]write{},
+		exclusive: map[string]uint64{},
+	}
 }
 
+// note records a write, and fills in its fields at, since and replaces.
 func (u *users) note(name string, w write) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	w.at = time.Now()
-	w.since = w.at
-	if before := u.written[name]; before.hash == w.hash {
-		w.since, w.replaces = before.since, before.replaces
+	before := u.written[name]
+	if before.hash == w.hash {
+		w.since = before.since
+		w.replaces = before.replaces
 	} else {
+		w.since = w.at
 		w.replaces = before.hash != ""
 	}
+
 	u.written[name] = w
 }
 
@@ -106,13 +116,17 @@ func (d *Deployment) createUser(ctx context.Context, u *dialect.User) (warnings 
 	if len(members) == 0 {
 		return nil, &dialect.Unsent{Err: doubt}
 	}
+
 	errs := each(members, func(_ int, m member) error { return m.create(ctx, u) })
 	if !slices.ContainsFunc(errs, mayHaveArrived) {
 		return nil, &dialect.Unsent{Err: awaited(members, errs)}
 	}
-	if !slices.Contains(errs, nil) || ctx.Err() != nil {
+	someNodeHasIt := slices.Contains(errs, nil)
+	if !someNodeHasIt || ctx.Err() != nil {
 		return nil, cmp.Or(ctx.Err(), awaited(members, errs))
 	}
+
+	// A node that has failed and is not known to be a primary is left to a later repair.
 	for i, m := range members {
 		switch {
 		case errs[i] == nil, m.gone:
@@ -122,6 +136,7 @@ func (d *Deployment) createUser(ctx context.Context, u *dialect.User) (warnings 
 			warnings = append(warnings, fmt.Sprintf("one node will get the user once it recovers: %s", errs[i]))
 		}
 	}
+
 	if doubt != nil {
 		warnings = append(warnings, fmt.Sprintf("only the nodes that were last announced have the user: %s", doubt))
 	}
@@ -136,10 +151,13 @@ func mayHaveArrived(err error) bool {
 	return !ok || !e.unsent
 }
 
+// create writes a user to the node for an issuance, and saves the node's users.
 func (n *node) create(ctx context.Context, u *dialect.User) error {
 	if err := n.users.order.Acquire(ctx, 1); err != nil {
 		return err
 	}
+
+	// The write is recorded before it is sent too, so that a round that runs meanwhile knows of the new password.
 	n.users.note(u.Name, write{hash: u.Hash})
 	_, err := n.do(ctx, setUser(u))
 	n.users.note(u.Name, write{hash: u.Hash, confirmed: err == nil})
@@ -147,6 +165,8 @@ func (n *node) create(ctx context.Context, u *dialect.User) error {
 	if err != nil {
 		return err
 	}
+
+	// The node has the user now, so the error must not say that nothing was sent, even if the save was not.
 	if err := n.changed(ctx); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok {
 			e.unsent = false
@@ -166,6 +186,7 @@ func (d *Deployment) deleteUser(ctx context.Context, name string) error {
 		}
 		return m.changed(ctx)
 	})
+
 	err := awaited(members, errs)
 	switch {
 	case !slices.Contains(errs, nil):
@@ -178,12 +199,15 @@ func (d *Deployment) deleteUser(ctx context.Context, name string) error {
 	return nil
 }
 
+// delete deletes users at the node. The caller must count the change, so that it is saved.
 func (n *node) delete(ctx context.Context, names []string) error {
 	if err := n.users.order.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer n.users.order.Release(1)
+
 	n.users.forget(names)
+
 	cmd := command{"ACL", "DELUSER"}
 	for _, name := range names {
 		cmd = append(cmd, name)
@@ -195,12 +219,14 @@ func (n *node) delete(ctx context.Context, names []string) error {
 // changed saves the node's users after a change.
 func (n *node) changed(ctx context.Context) error { return n.save(ctx, n.users.changes.Add(1)) }
 
-// save returns once a number of changes are saved. Each save writes all users, so those who wait for one share the next.
+// save returns once the node has saved its users with the changes up to the given count. Each save writes all users, so callers that wait
+// for one save share the next.
 func (n *node) save(ctx context.Context, changes uint64) error {
 	cmd := n.config.Persistence.command()
 	if cmd == nil {
 		return nil
 	}
+
 	select {
 	case n.users.saving <- struct{}{}:
 		defer func() { <-n.users.saving }()
@@ -210,14 +236,18 @@ func (n *node) save(ctx context.Context, changes uint64) error {
 	if n.users.saved >= changes {
 		return nil
 	}
+
+	// The count is read first, since a change that is made during the save may not be in it.
 	included := n.users.changes.Load()
 	if _, err := n.do(ctx, cmd); err != nil {
 		return err
 	}
+
 	if n.config.Persistence == Rewrite && !n.noACLFile.Load() {
 		// The check may have saved an aclfile, which must not keep a user that is deleted. It also reports what fails here.
 		_, _ = n.tryACLFile(ctx)
 	}
+
 	n.users.saved = included
 	return nil
 }
@@ -228,6 +258,7 @@ func (n *node) tryACLFile(ctx context.Context) (bool, error) {
 	if replies == nil {
 		return false, err
 	}
+
 	lacks := lacksACLFile(replies[0].Err())
 	n.noACLFile.Store(lacks || isForbidden(replies[0].Err()))
 	if lacks {
