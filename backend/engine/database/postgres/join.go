@@ -25,7 +25,8 @@ func join(conn *pgconn.PgConn, name string) string {
 	return grant
 }
 
-// reversal joins a login that is inAccount. The zero value is for any other login, and does nothing.
+// reversal lets the account join a login that is inAccount: it takes the login out of the groups that lead to the account, and makes the
+// account a member of the login. The zero value is for any other login, and does nothing.
 type reversal struct {
 	groups []string // the login's own memberships that lead to the account, which may be one of them
 	steps  []string
@@ -43,7 +44,9 @@ func reversalsQuery(names ...string) string {
 func readReversals(conn *pgconn.PgConn, result *pgconn.Result) map[string]reversal {
 	reversals := map[string]reversal{}
 	for _, row := range result.Rows {
-		name, group, admin := string(row[0]), string(row[1]), string(row[2]) == "t"
+		name := string(row[0])
+		group := string(row[1])
+		admin := string(row[2]) == "t"
 		login := syntax.QuoteName(name)
 
 		r, found := reversals[name]

@@ -32,15 +32,23 @@ func takeOverMemberships(ctx context.Context, conn *pgconn.PgConn, l *dialect.Lo
 	if err := warnOfCreatedRoles(ctx, conn, l, oid); err != nil {
 		return nil, err
 	}
+
 	results, err := inspect(ctx, conn, `SELECT pg_get_userbyid(roleid), pg_get_userbyid(member), bool_or(admin_option),
 		bool_or(inherit_option), bool_or(set_option) FROM pg_auth_members WHERE `+oid+` NOT IN (roleid, member)
 		GROUP BY roleid, member HAVING bool_or(grantor = `+oid+`) ORDER BY 1, 2`)
 	if err != nil {
 		return nil, err
 	}
+
 	var list memberships
 	for _, row := range results[0].Rows {
-		m := membership{string(row[0]), string(row[1]), string(row[2]) == "t", string(row[3]) == "t", string(row[4]) == "t"}
+		m := membership{
+			role:    string(row[0]),
+			member:  string(row[1]),
+			admin:   string(row[2]) == "t",
+			inherit: string(row[3]) == "t",
+			set:     string(row[4]) == "t",
+		}
 		if err := m.takeOver(ctx, conn, l.Name, oid); err != nil {
 			return nil, err
 		}
@@ -60,20 +68,29 @@ func warnOfCreatedRoles(ctx context.Context, conn *pgconn.PgConn, l *dialect.Log
 	return err
 }
 
+// takeOver revokes the login's grant of the membership, once another grantor gives the same. If none can, it changes nothing more.
 func (m membership) takeOver(ctx context.Context, conn *pgconn.PgConn, name, oid string) error {
 	holds, err := m.holdsWithout(ctx, conn, oid)
-	if err == nil && !holds {
-		if err = m.grantAgain(ctx, conn, oid); err == nil {
-			holds, err = m.holdsWithout(ctx, conn, oid)
-		}
-	}
-	if err != nil || !holds {
+	if err != nil {
 		return err
 	}
+
+	// The server may refuse the new grant without an error here, so the catalog is asked again.
+	if !holds {
+		if err := m.grantAgain(ctx, conn, oid); err != nil {
+			return err
+		}
+		holds, err = m.holdsWithout(ctx, conn, oid)
+		if err != nil || !holds {
+			return err
+		}
+	}
+
 	return attempt(ctx, conn, "REVOKE "+syntax.QuoteName(m.role)+" FROM "+syntax.QuoteName(m.member)+" GRANTED BY "+syntax.QuoteName(name))
 }
 
-// grantAgain names the grantor, unless the account is a superuser: the server might pick the login itself, whose rights the account has.
+// grantAgain grants the membership anew. Unless the account is a superuser, it names the grantor: left to itself, the server might pick
+// the login again, whose rights the account has.
 func (m membership) grantAgain(ctx context.Context, conn *pgconn.PgConn, oid string) error {
 	results, err := inspect(ctx, conn, `SELECT ' GRANTED BY ' || quote_ident(rolname) FROM pg_auth_members JOIN pg_roles r ON r.oid = member
 		WHERE roleid = (`+oidOf(m.role)+`) AND admin_option AND `+oid+` NOT IN (member, grantor) AND pg_has_role(member, 'USAGE')

@@ -133,7 +133,10 @@ func (h *holdings) stillWork(ctx context.Context, conn *pgconn.PgConn) error {
 
 	results, err := inspect(ctx, conn, h.unmetNeedsQuery())
 	row := firstRow(results, 4)
-	object, kind, privileges, target := row[0], row[1], row[2], sqldb.Brief(row[3], 40)
+	object := row[0]
+	kind := row[1]
+	privileges := row[2]
+	target := sqldb.Brief(row[3], 40)
 	if object == "" {
 		return err
 	}
@@ -141,9 +144,9 @@ func (h *holdings) stillWork(ctx context.Context, conn *pgconn.PgConn) error {
 	broken := holdings{example: object, database: h.database}
 	switch kind {
 	case "rows":
-		return broken.keeps("row security would hide rows of "+target, "give it an owner with a policy USING (true) there")
+		return broken.mustStayError("row security would hide rows of "+target, "give it an owner with a policy USING (true) there")
 	case "owner":
-		return broken.keeps("that could no longer refresh "+target, "give both the same owner")
+		return broken.mustStayError("that could no longer refresh "+target, "give both the same owner")
 	}
-	return broken.keeps("that would lose "+privileges+" on "+target, "grant that to its new owner, or name another")
+	return broken.mustStayError("that would lose "+privileges+" on "+target, "grant that to its new owner, or name another")
 }

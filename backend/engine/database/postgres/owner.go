@@ -16,6 +16,20 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 )
 
+// This file chooses who gets the objects of a login that is dropped, and hands them over (see drop.go).
+//
+// Some objects run code with the rights of their owner, whoever uses them. They are called active here; activeQuery lists the kinds. The
+// login has written that code. If such an object went to the connection's account, or to any role with more rights than the login, the
+// code would gain those rights, and keep them after the lease. So the new owner is the first of these that applies:
+//
+//  1. The role in the field reassign_owned_to.
+//  2. The role that the revocation statements name in a REASSIGN OWNED. Only those statements are run then.
+//  3. The login's group, if it has exactly one.
+//
+// A role that the operator has named may have more rights than the login as long as no object is active. A group that Leasehold has chosen
+// never may. An active object never goes to a role with the account's rights. If there is no safe owner, the login stays, disabled, and the
+// error tells the operator what to do. needs.go checks the opposite: that the new owner does not have too few rights.
+
 // inspect runs a query of the catalog within a transaction. No function or operator that a login has created is used for it.
 func inspect(ctx context.Context, conn *pgconn.PgConn, query string) ([]*pgconn.Result, error) {
 	results, err := run(ctx, conn, ownSettings, query, operatorsSettings)
@@ -28,7 +42,7 @@ func inspect(ctx context.Context, conn *pgconn.PgConn, query string) ([]*pgconn.
 const (
 	// inThisDatabase is the condition for rows of pg_shdepend that one transaction can reach.
 	inThisDatabase = "dbid IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))"
-	// lastingObject leaves out what ends with its owner.
+	// lastingObject is the condition that leaves out default privileges and user mappings, which end with their owner.
 	lastingObject = "classid NOT IN ('pg_default_acl'::regclass, 'pg_user_mapping'::regclass)"
 
 	// activeQuery selects the objects through which code runs with the rights of their owner: SECURITY DEFINER functions, views and
@@ -59,7 +73,7 @@ func likeAccount(role string) string {
 	return "(pg_has_role(" + role + ", session_user, 'MEMBER') OR pg_has_role(" + role + ", current_user, 'MEMBER'))"
 }
 
-// holdings describes what a login owns in one database.
+// holdings describes what a login owns in one database. A nil *holdings stands for a login that owns nothing there.
 type holdings struct {
 	owner    string // the OID of the login
 	example  string // such as "view public.report"; an active object if there is one
@@ -72,7 +86,11 @@ type holdings struct {
 	accountGroups []string // the groups through which the login is a member of the account
 }
 
-// holdingsBefore is holdingsOf for a transaction that is about to hand them over, and has not yet applied the login's reversal.
+// hasActive reports whether one of the objects runs code with its owner's rights. h may be nil.
+func (h *holdings) hasActive() bool { return h != nil && h.active != "" }
+
+// holdingsBefore is holdingsOf for a transaction that is about to hand the objects over. It also records the privileges that they rely on,
+// so it must be called before the login's reversal is applied.
 func holdingsBefore(ctx context.Context, conn *pgconn.PgConn, oid string, r reversal) (*holdings, error) {
 	h, err := holdingsOf(ctx, conn, oid)
 	if h == nil {
@@ -80,84 +98,100 @@ func holdingsBefore(ctx context.Context, conn *pgconn.PgConn, oid string, r reve
 	}
 
 	h.accountGroups = r.groups
-	if h.ownPrivileges, err = ownPrivilegesOf(ctx, conn, oid); err != nil {
+	h.ownPrivileges, err = ownPrivilegesOf(ctx, conn, oid)
+	if err != nil {
 		return nil, err
 	}
+
 	h.needs, err = needsOf(ctx, conn, oid)
 	return h, err
 }
 
-// holdingsOf returns nil if the login owns nothing there.
+// holdingsOf returns what a login owns in the connection's database, or nil if it owns nothing there.
 func holdingsOf(ctx context.Context, conn *pgconn.PgConn, oid string) (*holdings, error) {
 	results, err := inspect(ctx, conn, `WITH active AS (SELECT classid, objid FROM (`+activeQuery+`) a WHERE owner = `+oid+`)
 		SELECT pg_describe_object(classid, objid, objsubid), current_database(), (SELECT array_agg(objid) FROM active)
 		FROM pg_shdepend WHERE `+dependsOn(oid)+` AND deptype = 'o' AND `+inThisDatabase+` AND `+lastingObject+`
 		ORDER BY objid IN (SELECT objid FROM active) DESC, objid LIMIT 1`)
-	if row := firstRow(results, 3); row[0] != "" {
-		return &holdings{owner: oid, example: row[0], database: row[1], active: row[2]}, nil
+
+	row := firstRow(results, 3)
+	if row[0] == "" {
+		return nil, err
 	}
-	return nil, err
+	return &holdings{owner: oid, example: row[0], database: row[1], active: row[2]}, nil
 }
 
-// keeps returns the error for a login that has to stay.
-func (h *holdings) keeps(why, remedy string) error {
+// mustStayError returns the error for a login that has to stay because of its objects.
+func (h *holdings) mustStayError(why, remedy string) error {
 	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, and %s: %s",
 		sqldb.Brief(h.example, 40), sqldb.Brief(h.database, 16), why, remedy)}
 }
 
+// These are the usual remedies for a login that has to stay.
 const (
 	nameAnOwner      = "set reassign_owned_to in its role, or run REASSIGN OWNED"
 	nameAnotherOwner = "name another owner in its role, or run REASSIGN OWNED"
 )
 
-// keptFromAccount returns an error if a role's statements have given one of the active objects the rights of the connection's account.
-// h may be nil.
-func (h *holdings) keptFromAccount(ctx context.Context, conn *pgconn.PgConn) error {
-	if h == nil || h.active == "" {
+// checkNotGivenToAccount returns an error if the transaction has given one of the active objects to an owner with the rights of the
+// connection's account. It looks at the result, so it also finds what checkOwnersIn cannot read from the statements. h may be nil.
+func (h *holdings) checkNotGivenToAccount(ctx context.Context, conn *pgconn.PgConn) error {
+	if !h.hasActive() {
 		return nil
 	}
+
 	results, err := inspect(ctx, conn, "SELECT 1 FROM ("+activeQuery+") a WHERE objid = ANY ("+syntax.QuoteText(h.active)+"::oid[]) AND "+
 		"owner <> "+h.owner+" AND "+likeAccount("owner")+" LIMIT 1")
 	if value(results) != "" {
-		return h.keeps("revocation_statements would give it the account's rights", nameAnotherOwner)
+		return h.mustStayError("revocation_statements would give it the account's rights", nameAnotherOwner)
 	}
 	return err
 }
 
-// handOver runs the steps of a reassignment. It returns an error if the login still owns something, since DROP OWNED would destroy that.
-// h may be nil.
+// handOver runs the steps of a reassignment, and checks their result. h may be nil.
 func (h *holdings) handOver(ctx context.Context, conn *pgconn.PgConn, steps []string) error {
 	if h == nil {
 		return nil
 	}
 
-	if err := h.reassign(ctx, conn, steps); needsOperator(err) {
+	err := h.reassign(ctx, conn, steps)
+	if needsOperator(err) {
 		return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but keeps its objects in database %s "+
 			"(the account must be a member of their new owner, which needs CREATE on their schemas): %w", sqldb.Brief(h.database, 16), err)}
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	if err := h.keptFromAccount(ctx, conn); err != nil {
+
+	if err := h.checkNotGivenToAccount(ctx, conn); err != nil {
 		return err
 	}
+
+	// DROP OWNED comes next, and would destroy whatever the login still owns.
 	left, err := holdingsOf(ctx, conn, h.owner)
 	if left != nil {
-		return left.keeps("revocation_statements do not reassign it", nameAnOwner)
+		return left.mustStayError("revocation_statements do not reassign it", nameAnOwner)
 	}
 	return err
 }
 
-// reassign runs the steps that hand the holdings over. They keep each table locked while they wait for the next, so the limit for one
-// lock is not enough.
+// queryCanceled is the SQLSTATE of a statement that has exceeded statement_timeout.
+const queryCanceled = "57014"
+
+// reassign runs the steps that hand the holdings over, within a time limit.
 func (h *holdings) reassign(ctx context.Context, conn *pgconn.PgConn, steps []string) error {
-	limit := "SELECT pg_catalog.set_config('statement_timeout', (3000 + 20 * pg_catalog.count(*))::text, true) " +
-		"FROM pg_catalog.pg_shdepend WHERE " + dependsOn(h.owner) + " AND deptype = 'o'" // in ms; many objects take their time
-	usual := fmt.Sprintf("SET LOCAL statement_timeout = %d", serverTimeout.Milliseconds())
-	if _, err := inspect(ctx, conn, limit); err != nil {
+	// REASSIGN OWNED keeps each table locked while it waits for the next, so lockBriefly alone could block the first table for long. The
+	// whole statement gets 3 s, and 20 ms more for each object, since many objects take their time.
+	setLimit := "SELECT pg_catalog.set_config('statement_timeout', (3000 + 20 * pg_catalog.count(*))::text, true) " +
+		"FROM pg_catalog.pg_shdepend WHERE " + dependsOn(h.owner) + " AND deptype = 'o'"
+	if _, err := inspect(ctx, conn, setLimit); err != nil {
 		return err
 	}
-	_, err := run(ctx, conn, append(slices.Clone(steps), usual)...)
-	if e := (*pgconn.PgError)(nil); errors.As(err, &e) && e.Code == "57014" {
+
+	resetLimit := fmt.Sprintf("SET LOCAL statement_timeout = %d", serverTimeout.Milliseconds())
+	_, err := run(ctx, conn, append(slices.Clone(steps), resetLimit)...)
+
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == queryCanceled {
 		return &dialect.WaitError{Err: fmt.Errorf("it is waiting for a lock on one table after another, "+
 			"as other sessions use them: %w", err)}
 	}
@@ -171,36 +205,55 @@ func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *dia
 		return nil, nil
 	}
 
-	mentions := func(t *statement.Template) bool { return strings.Contains(strings.ToUpper(t.String()), "REASSIGN") }
-	if l.Owner == "" && (l.Faulty != nil || slices.ContainsFunc(sqldb.Statements(l), mentions)) {
-		own := slices.DeleteFunc(slices.Clone(sqldb.Statements(l)), func(t *statement.Template) bool { return t.Verb() != "REASSIGN" })
-		if len(own) == 0 { // for example in a DO block, which may do anything else too
-			return nil, h.keeps("revocation_statements do not reassign it", nameAnOwner)
-		}
-		steps, err := own.Render(l.Values())
-		if err != nil {
-			return nil, err
-		}
-		return steps, h.checkOwnersIn(ctx, conn, steps)
+	if l.Owner == "" && statementsMayNameOwner(l) {
+		return h.reassignmentInStatements(ctx, conn, l)
 	}
+
 	owner, err := h.safeOwner(ctx, conn, l.Owner)
 	return []string{"REASSIGN OWNED BY " + syntax.QuoteName(l.Name) + " TO " + syntax.QuoteName(owner)}, err
 }
 
-// checkOwnersIn returns an error if a role's statements name an owner at which an active object would gain rights. The words for the
-// session's own role are left to keptFromAccount. h may be nil.
+// statementsMayNameOwner reports whether the role's statements mention REASSIGN anywhere, or cannot be read. The operator may then have
+// chosen an owner, and the login's group must not be taken instead.
+func statementsMayNameOwner(l *dialect.Login) bool {
+	mentionsReassign := func(t *statement.Template) bool { return strings.Contains(strings.ToUpper(t.String()), "REASSIGN") }
+	return l.Faulty != nil || slices.ContainsFunc(sqldb.Statements(l), mentionsReassign)
+}
+
+// reassignmentInStatements returns those of the role's statements that begin with REASSIGN, if the owners that they name are safe.
+func (h *holdings) reassignmentInStatements(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login) ([]string, error) {
+	// A REASSIGN within another statement, such as a DO block, is not run, because that statement may do anything else too.
+	reassigns := slices.DeleteFunc(slices.Clone(sqldb.Statements(l)), func(t *statement.Template) bool { return t.Verb() != "REASSIGN" })
+	if len(reassigns) == 0 {
+		return nil, h.mustStayError("revocation_statements do not reassign it", nameAnOwner)
+	}
+
+	steps, err := reassigns.Render(l.Values())
+	if err != nil {
+		return nil, err
+	}
+	return steps, h.checkOwnersIn(ctx, conn, steps)
+}
+
+// checkOwnersIn returns an error if a role's statements name an owner at which an active object would gain rights. h may be nil.
 func (h *holdings) checkOwnersIn(ctx context.Context, conn *pgconn.PgConn, statements []string) error {
-	if h == nil || h.active == "" {
+	if !h.hasActive() {
 		return nil
 	}
-	for _, to := range reassignsTo.FindAllStringSubmatch(strings.Join(statements, "\n"), -1) {
-		owner := strings.Trim(to[1], `"`)
-		if owner == to[1] {
+
+	for _, match := range reassignsTo.FindAllStringSubmatch(strings.Join(statements, "\n"), -1) {
+		written := match[1]
+		owner := strings.Trim(written, `"`)
+
+		// The server folds a name without quotes to lower case. Whom a word such as CURRENT_USER means shows only once the statements
+		// have run, so that is left to checkNotGivenToAccount.
+		if owner == written {
 			owner = strings.ToLower(owner)
 			if slices.Contains([]string{"current_user", "current_role", "session_user"}, owner) {
 				continue
 			}
 		}
+
 		if _, err := h.safeOwner(ctx, conn, owner); err != nil {
 			return err
 		}
@@ -208,41 +261,63 @@ func (h *holdings) checkOwnersIn(ctx context.Context, conn *pgconn.PgConn, state
 	return nil
 }
 
+// groupCondition is the condition that the role o is a group of the login l, and so may get its objects if no owner is named.
+func (h *holdings) groupCondition(conn *pgconn.PgConn) string {
+	// Predefined roles such as pg_monitor do not count.
+	condition := "o.rolname !~ '^pg_' AND o.oid IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid)"
+
+	// Neither do the roles that the login has created. From PostgreSQL 16 on it is a member of each, with nothing but ADMIN.
+	if hasGrantOptions(conn) {
+		condition += " AND o.oid NOT IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid AND NOT (inherit_option OR set_option))"
+	}
+
+	// Neither do the groups that lead to the account. Another group will do, if stillWork finds its privileges sufficient.
+	for _, group := range h.accountGroups {
+		condition += " AND o.rolname <> " + syntax.QuoteText(group)
+	}
+	return condition
+}
+
 // safeOwner returns the named role, or without a name the login's only group, if the objects gain no rights there. A named role may
-// have more rights than the login as long as no object is active. Predefined roles such as pg_monitor do not count as groups.
+// have more rights than the login as long as no object is active.
 func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named string) (string, error) {
-	which, remedy := "o.rolname !~ '^pg_' AND o.oid IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid)", nameAnOwner
-	if hasGrantOptions(conn) { // the login is a member of each role that it has created, with nothing but ADMIN
-		which += " AND o.oid NOT IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid AND NOT (inherit_option OR set_option))"
-	}
-	for _, group := range h.accountGroups { // another group will do, if stillWork finds its privileges sufficient
-		which += " AND o.rolname <> " + syntax.QuoteText(group)
-	}
+	isCandidate := h.groupCondition(conn)
+	remedy := nameAnOwner
 	if named != "" {
-		which, remedy = "o.rolname = "+syntax.QuoteText(named), nameAnotherOwner
+		isCandidate = "o.rolname = " + syntax.QuoteText(named)
+		remedy = nameAnotherOwner
 	}
+
 	results, err := inspect(ctx, conn, `SELECT o.rolname, count(*) OVER (), `+likeAccount("o.oid")+`, CASE WHEN l.rolsuper THEN NULL
 			WHEN o.rolcreaterole > l.rolcreaterole THEN 'CREATEROLE' WHEN o.rolcreatedb > l.rolcreatedb THEN 'CREATEDB'
 			WHEN o.rolbypassrls > l.rolbypassrls THEN 'BYPASSRLS' WHEN o.rolreplication > l.rolreplication THEN 'REPLICATION'
 			ELSE (`+extraRightQuery+`) END
-		FROM pg_roles o, pg_roles l WHERE l.oid = `+h.owner+` AND `+which+` LIMIT 1`)
-	row := firstRow(results, 4)
-	owner, extra := row[0], row[3]
-	switch {
-	case err != nil:
+		FROM pg_roles o, pg_roles l WHERE l.oid = `+h.owner+` AND `+isCandidate+` LIMIT 1`)
+	if err != nil {
 		return "", err
+	}
+
+	// The row describes one candidate. extraRight is an attribute or a right that it has and the login lacks.
+	row := firstRow(results, 4)
+	owner := row[0]
+	candidates := row[1]
+	hasAccountsRights := row[2] == "t"
+	extraRight := row[3]
+
+	mayHaveMoreRights := named != "" && !h.hasActive()
+	switch {
 	case owner == "" && named != "":
-		return "", h.keeps("its new owner "+sqldb.Brief(named, 32)+" does not exist", remedy)
+		return "", h.mustStayError("its new owner "+sqldb.Brief(named, 32)+" does not exist", remedy)
 	case owner == "" && len(h.accountGroups) > 0:
-		return "", h.keeps(sqldb.Brief(h.accountGroups[0], 20)+" has the rights of the connection's account", remedy)
+		return "", h.mustStayError(sqldb.Brief(h.accountGroups[0], 20)+" has the rights of the connection's account", remedy)
 	case owner == "":
-		return "", h.keeps("belongs to no group", remedy)
-	case row[1] != "1":
-		return "", h.keeps("belongs to "+row[1]+" groups", remedy)
-	case row[2] == "t":
-		return "", h.keeps(sqldb.Brief(owner, 20)+" has the rights of the connection's account", remedy)
-	case extra != "" && (named == "" || h.active != ""):
-		return "", h.keeps(sqldb.Brief(owner, 20)+" has more rights ("+sqldb.Brief(extra, 25)+")", remedy)
+		return "", h.mustStayError("belongs to no group", remedy)
+	case candidates != "1":
+		return "", h.mustStayError("belongs to "+candidates+" groups", remedy)
+	case hasAccountsRights:
+		return "", h.mustStayError(sqldb.Brief(owner, 20)+" has the rights of the connection's account", remedy)
+	case extraRight != "" && !mayHaveMoreRights:
+		return "", h.mustStayError(sqldb.Brief(owner, 20)+" has more rights ("+sqldb.Brief(extraRight, 25)+")", remedy)
 	}
 	return owner, nil
 }
@@ -265,19 +340,23 @@ const extraRightQuery = `WITH extra AS (SELECT oid, rolname FROM pg_roles r
 // reassignsTo matches the new owner in a REASSIGN OWNED statement.
 var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+("[^"]+"|\w+)`)
 
-// CheckOwner only warns of statements that name the connection's account: they do no harm until a login leaves something that runs
-// with its owner's rights, and then they are undone.
+// CheckOwner implements dialect.Reassigner. It refuses the connection's account as the owner in the role's field.
 func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []string, err error) {
 	if len(owner) > maxName || field.CleanText(owner) != owner {
 		return nil, fmt.Errorf("reassign_owned_to: send the name of a PostgreSQL role, of at most %d bytes", maxName)
 	}
+
 	const remedy = "would get that account's rights: name a role that has no more rights than the logins"
 	if owner != "" && owner == account {
 		return nil, errors.New("reassign_owned_to: this is the connection's account, and views and functions " + remedy)
 	}
-	own := []string{"current_user", "current_role", "session_user", account}
-	for _, to := range reassignsTo.FindAllStringSubmatch(strings.Join(revocation, "\n"), -1) {
-		if to[1] == `"`+account+`"` || slices.Contains(own, strings.ToLower(to[1])) {
+
+	// Statements that name the account get only a warning. They do no harm until a login leaves an active object, and then they are
+	// rolled back.
+	namesOfAccount := []string{"current_user", "current_role", "session_user", account}
+	for _, match := range reassignsTo.FindAllStringSubmatch(strings.Join(revocation, "\n"), -1) {
+		written := match[1]
+		if written == `"`+account+`"` || slices.Contains(namesOfAccount, strings.ToLower(written)) {
 			return []string{"revocation_statements reassign to the connection's account. " +
 				"A login that leaves views or functions will be kept, since they " + remedy}, nil
 		}

@@ -2,7 +2,7 @@
 //
 // All statements of a creation are one transaction, which holds an advisory lock for the login's name. Every login has a VALID UNTIL
 // at the end of its lease, so logins expire even if the whole cluster is down (T19, accounts with too many rights). A drop gives no
-// object more rights than its login had (see owner.go), and waits only briefly for locks.
+// object more rights than its login had, and waits only briefly for locks; drop.go has the overview.
 package postgres
 
 import (

@@ -64,36 +64,45 @@ const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time()
 
 // endReplicaSessions ends the sessions of a disabled login at the replicas. It must precede the drop, which takes away the account's
 // membership in the login and with it the right to end them.
+//
+// A standby admits the login until it has replayed the change that disabled it. So each is visited again and again until it is closed to
+// the login, and its sessions are ended each time.
 func (s *server) endReplicaSessions(ctx context.Context, name string, login disabledLogin) error {
 	primary := login.primary
-	var powerless atomic.Bool
+	var lacksMembership atomic.Bool
+
 	err := s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
+		// One of the addresses may be known to lead to the primary, whose sessions have ended already.
 		if was := r.Primary.Load(); was != nil && *was == primary {
 			return true, nil
 		}
+
 		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
-			results, err := query(ctx, conn, "SELECT "+serverIdentity+", pg_catalog.pg_is_in_recovery(), oid, rolcanlogin, "+
-				"pg_catalog.pg_has_role(oid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') "+
-				"FROM (SELECT) one LEFT JOIN pg_catalog.pg_roles ON rolname = "+syntax.QuoteText(name))
-			row := firstRow(results, 5)
+			at, err := loginAtReplica(ctx, conn, name)
 			if err != nil {
 				return err
 			}
-			identity, standby, oid, open, mayEnd := row[0], row[1] == "t", row[2], row[3] == "t", row[4] == "t"
+
 			switch {
-			case identity == primary:
+			case at.identity == primary:
+				// The primary has a pool of its own, so this connection is not kept.
 				r.Primary.Store(&primary)
 				closed = true
 				return sqldb.ErrDiscard
-			case oid == "": // a standby has yet to replay the creation
-				closed = !standby
+
+			case at.oid == "":
+				// A standby has yet to replay the creation, and will then admit the login for a while.
+				closed = !at.standby
 				return nil
-			case standby && !mayEnd && !login.inAccount: // it has yet to replay the membership
-				powerless.Store(true)
+
+			case at.standby && !at.mayEndSessions && !login.inAccount:
+				// The standby has yet to replay that the account has joined the login.
+				lacksMembership.Store(true)
 				return nil
 			}
-			closed = !open
-			err = endSessions(ctx, conn, oid)
+
+			closed = !at.canLogIn
+			err = endSessions(ctx, conn, at.oid)
 			if denied(err) && login.inAccount {
 				return &dialect.OperatorError{Err: errors.New("it is disabled, but owns objects and is a member of the connection's " +
 					"account: to end its sessions, run GRANT pg_signal_backend TO " + syntax.QuoteName(s.conn.Username))}
@@ -102,8 +111,31 @@ func (s *server) endReplicaSessions(ctx context.Context, name string, login disa
 		})
 		return closed, err
 	})
-	if err != nil && powerless.Load() { // the login's own query may be what holds up the replay
+
+	// A query of the login may be what holds up the replay, and then waiting does not help.
+	if err != nil && lacksMembership.Load() {
 		return fmt.Errorf("to end sessions despite a lag, the account needs pg_signal_backend: %w", err)
 	}
 	return err
+}
+
+// replicaLogin is what a replica says about itself and about a login.
+type replicaLogin struct {
+	identity       string // see serverIdentity
+	standby        bool
+	oid            string // "" if the replica does not have the login
+	canLogIn       bool
+	mayEndSessions bool // the account may end the login's sessions there
+}
+
+func loginAtReplica(ctx context.Context, conn *pgconn.PgConn, name string) (replicaLogin, error) {
+	results, err := query(ctx, conn, "SELECT "+serverIdentity+", pg_catalog.pg_is_in_recovery(), oid, rolcanlogin, "+
+		"pg_catalog.pg_has_role(oid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') "+
+		"FROM (SELECT) one LEFT JOIN pg_catalog.pg_roles ON rolname = "+syntax.QuoteText(name))
+	if err != nil {
+		return replicaLogin{}, err
+	}
+
+	row := firstRow(results, 5)
+	return replicaLogin{identity: row[0], standby: row[1] == "t", oid: row[2], canLogIn: row[3] == "t", mayEndSessions: row[4] == "t"}, nil
 }

@@ -12,126 +12,188 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-// dropBy drops a disabled login with the role's own statements. If they keep the login but prevent its use, the lease ends as
-// well. What they leave is dropped like a login without statements.
-func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error {
-	settled, err := s.revokeBy(ctx, l, oid)
-	if stillNeeded(err) { // they reach only one database
-		if found, elsewhere := s.releaseElsewhere(ctx, l, oid); elsewhere != nil {
-			return elsewhere
-		} else if found {
-			settled, err = s.revokeBy(ctx, l, oid)
+// This file ends a disabled login whose role has revocation statements (see drop.go). An operator has written them, so they may do
+// anything. What follows depends on what they do:
+//
+//	they drop the login                       the lease ends
+//	they keep it, and disable it              the lease ends, and the login stays: that is what the operator wants
+//	they neither drop nor disable it          they are committed, and Leasehold releases and drops the login (release.go)
+//	they fail, and a retry may help           the drop fails, and is retried
+//	they fail for good, or fail a check       they are rolled back, and Leasehold releases and drops the login; sqldb.DropError
+//	                                          decides whether their error still matters then
+//	they disable it, but fail a check         they are rolled back, and the drop fails: a login that they mean to keep is not dropped
+
+// dropWithStatements drops a disabled login with the role's own statements, and then drops what they have left.
+func (s *server) dropWithStatements(ctx context.Context, l *dialect.Login, oid string) error {
+	settled, statementsErr := s.runRevocation(ctx, l, oid)
+
+	// The statements reach only one database. If their DROP ROLE has failed, what the login has in the others may be the reason.
+	if stillNeeded(statementsErr) {
+		found, err := s.releaseElsewhere(ctx, l, oid)
+		if err != nil {
+			return err
+		}
+		if found {
+			settled, statementsErr = s.runRevocation(ctx, l, oid)
 		}
 	}
-	if settled || (err != nil && !needsOperator(err)) {
-		return err
+
+	retryMayHelp := statementsErr != nil && !needsOperator(statementsErr)
+	if settled || retryMayHelp {
+		return statementsErr
 	}
 
-	rest := s.remove(ctx, l, oid)
-	if err != nil && rest != nil && err.Error() == rest.Error() { // both have met the same obstacle
-		return rest
+	dropErr := s.releaseAndDrop(ctx, l, oid)
+
+	// If both have met the same obstacle, it is reported once.
+	sameError := statementsErr != nil && dropErr != nil && statementsErr.Error() == dropErr.Error()
+	if sameError {
+		return dropErr
 	}
-	return sqldb.DropError(l, err, rest)
+	return sqldb.DropError(l, statementsErr, dropErr)
 }
 
-// revokeBy runs the role's statements in one transaction, and reports whether they settle what becomes of the login: they have dropped
-// it, or they mean to keep it disabled, even if they had to be undone. The login is enabled again within the transaction, to distinguish
-// statements that disable it from those that do not.
-func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (settled bool, err error) {
-	steps, err := sqldb.Statements(l).Render(l.Values())
-	if err = errors.Join(l.Faulty, err); err != nil {
+// runRevocation runs the role's statements in one transaction, and reports whether they settle what becomes of the login: they have
+// dropped it, or they mean to keep it disabled, even if they had to be rolled back.
+func (s *server) runRevocation(ctx context.Context, l *dialect.Login, oid string) (settled bool, err error) {
+	statements, renderErr := sqldb.Statements(l).Render(l.Values())
+	if err := errors.Join(l.Faulty, renderErr); err != nil {
 		return false, err
 	}
 
-	var gone, kept bool
-	alter := "ALTER ROLE " + syntax.QuoteName(l.Name)
-	err = s.transact(ctx, l.Name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
-		gone, kept = owns == "", false
-		if gone { // a concurrent call has dropped it
-			_, err := run(ctx, conn, "COMMIT")
-			return err
-		}
-		if _, err := run(ctx, conn, alter+" LOGIN", lockBriefly); err != nil {
-			return err
-		}
+	r := &revocation{login: l, oid: oid, statements: statements}
+	err = s.transact(ctx, l.Name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error { return r.transaction(ctx, conn, owns) })
 
-		var had *holdings
-		var granted memberships
-		var reversal reversal
-		if owns == "t" {
-			if granted, err = takeOverMemberships(ctx, conn, l, oid); err != nil {
-				return err
-			}
-			if reversal, err = reversalOf(ctx, conn, l.Name); err != nil {
-				return err
-			}
-			if had, err = holdingsBefore(ctx, conn, oid, reversal); err != nil {
-				return err
-			}
-		}
-		if err := had.checkOwnersIn(ctx, conn, steps); err != nil {
-			return err
-		}
-
-		if err := reversal.apply(ctx, conn); err != nil {
-			return err
-		}
-		canLogIn := "SELECT rolcanlogin FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(l.Name)
-		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", canLogIn)...)
-		if err != nil {
-			return stepError(err, results, len(steps))
-		}
-		gone, kept = value(results) == "", value(results) == "f"
-
-		if err := had.restoreOwnPrivileges(ctx, conn); err != nil {
-			return err
-		}
-		if err := reversal.undoForOwner(ctx, conn, oid); err != nil {
-			return err
-		}
-
-		if err := had.keptFromAccount(ctx, conn); err != nil {
-			return err
-		}
-		if err := had.stillWork(ctx, conn); err != nil {
-			return err
-		}
-		if err := granted.stillHold(ctx, conn); err != nil {
-			return err
-		}
-
-		if kept && len(reversal.groups) > 0 {
-			if err := leavesNoCodeInAccount(ctx, conn, oid); err != nil {
-				return err
-			}
-		}
-
-		last := []string{"COMMIT"}
-		if !gone && !kept {
-			last = []string{alter + " NOLOGIN", "COMMIT"}
-		}
-		_, err = run(ctx, conn, last...)
-		return discardChanged(sqldb.Statements(l), err)
-	})
-	return kept || (gone && err == nil), err
+	dropped := r.gone && err == nil
+	return dropped || r.kept, err
 }
 
-// leavesNoCodeInAccount returns an error if a login that stays a member of the account owns an active object, which would have the
-// account's rights with no lease to show it. Objects in other databases cannot be seen from here, so all of them count.
-func leavesNoCodeInAccount(ctx context.Context, conn *pgconn.PgConn, oid string) error {
+// revocation runs a role's statements for one login.
+type revocation struct {
+	login      *dialect.Login
+	oid        string
+	statements []string
+
+	// These say what the latest transaction has found, whether or not it was committed.
+	gone bool // the login does not exist any more
+	kept bool // the statements have disabled the login, and not dropped it
+}
+
+// transaction is the body of the transaction, which may be repeated after a conflict. owns is the result of ownsQuery.
+func (r *revocation) transaction(ctx context.Context, conn *pgconn.PgConn, owns string) error {
+	r.gone = owns == ""
+	r.kept = false
+
+	// A concurrent call may have dropped the login.
+	if r.gone {
+		_, err := run(ctx, conn, "COMMIT")
+		return err
+	}
+
+	// The login is enabled again, to tell statements that disable it from those that do not. No other session ever sees that: the login is
+	// disabled or gone again by the commit.
+	if _, err := run(ctx, conn, r.alterLogin()+" LOGIN", lockBriefly); err != nil {
+		return err
+	}
+
+	var before priorState
+	if owns == "t" {
+		var err error
+		before, err = prepareRelease(ctx, conn, r.login, r.oid)
+		if err != nil {
+			return err
+		}
+	}
+
+	// The new owners are compared with the login now, while it still has its groups and rights.
+	if err := before.owned.checkOwnersIn(ctx, conn, r.statements); err != nil {
+		return err
+	}
+
+	if err := r.execute(ctx, conn, before); err != nil {
+		return err
+	}
+	if err := r.checkEffects(ctx, conn, before); err != nil {
+		return err
+	}
+	return r.commit(ctx, conn)
+}
+
+// execute runs the statements, and notes what they have made of the login.
+func (r *revocation) execute(ctx context.Context, conn *pgconn.PgConn, before priorState) error {
+	if err := before.reversal.apply(ctx, conn); err != nil {
+		return err
+	}
+
+	// The statements may have used SET ROLE, and what follows must run as the account.
+	canLogInQuery := "SELECT rolcanlogin FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(r.login.Name)
+	results, err := run(ctx, conn, append(slices.Clone(r.statements), "RESET ROLE", canLogInQuery)...)
+	if err != nil {
+		return stepError(err, results, len(r.statements))
+	}
+	canLogIn := value(results)
+	r.gone = canLogIn == ""
+	r.kept = canLogIn == "f"
+
+	// Put back what the objects need, and what the statements (see ownprivileges.go) or the reversal have taken.
+	if err := before.owned.restoreOwnPrivileges(ctx, conn); err != nil {
+		return err
+	}
+	return before.reversal.undoForOwner(ctx, conn, r.oid)
+}
+
+// checkEffects returns an error if the statements must not be committed: they would leave code that runs with the account's rights, break
+// an object, or take a membership from another role.
+func (r *revocation) checkEffects(ctx context.Context, conn *pgconn.PgConn, before priorState) error {
+	if err := before.owned.checkNotGivenToAccount(ctx, conn); err != nil {
+		return err
+	}
+	if err := before.owned.stillWork(ctx, conn); err != nil {
+		return err
+	}
+	if err := before.granted.stillHold(ctx, conn); err != nil {
+		return err
+	}
+
+	wasInAccount := len(before.reversal.groups) > 0
+	if r.kept && wasInAccount {
+		return checkNoCodeStaysInAccount(ctx, conn, r.oid)
+	}
+	return nil
+}
+
+// commit commits the transaction, and first disables the login again if the statements have left it enabled.
+func (r *revocation) commit(ctx context.Context, conn *pgconn.PgConn) error {
+	steps := []string{"COMMIT"}
+	if !r.gone && !r.kept {
+		steps = []string{r.alterLogin() + " NOLOGIN", "COMMIT"}
+	}
+
+	_, err := run(ctx, conn, steps...)
+	return discardChanged(sqldb.Statements(r.login), err)
+}
+
+func (r *revocation) alterLogin() string { return "ALTER ROLE " + syntax.QuoteName(r.login.Name) }
+
+// checkNoCodeStaysInAccount returns an error if a login that stays a member of the account owns an active object (see activeQuery), which
+// would have the account's rights with no lease to show it.
+func checkNoCodeStaysInAccount(ctx context.Context, conn *pgconn.PgConn, oid string) error {
 	left, err := holdingsOf(ctx, conn, oid)
 	if err != nil {
 		return err
 	}
 
-	if left == nil || left.active == "" {
+	// Whether an object in another database is active cannot be seen from here, so any object there counts.
+	if !left.hasActive() {
 		results, err := inspect(ctx, conn, "SELECT datname FROM pg_database WHERE datname <> current_database() AND oid IN "+
 			"(SELECT dbid FROM pg_shdepend WHERE "+dependsOn(oid)+" AND deptype = 'o' AND "+lastingObject+") ORDER BY 1 LIMIT 1")
-		if value(results) == "" {
+		database := value(results)
+		if err != nil || database == "" {
 			return err
 		}
-		left = &holdings{example: "an object", database: value(results)}
+		left = &holdings{example: "an object", database: database}
 	}
+
 	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but owns %s in database %s, which would keep "+
 		"the rights of the connection's account: run REASSIGN OWNED there",
 		sqldb.Brief(left.example, 40), sqldb.Brief(left.database, 16))}

@@ -12,48 +12,75 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// PostgreSQL checks early in a login whether the role may log in, but shows the session only later, when it is set up completely.
-// A client that was checked just before the login was disabled is therefore admitted afterwards, and its session would stay,
-// since DROP ROLE ends no sessions. Its first transaction reveals it: this begins before the server asks for the password, and
-// holds a lock on the database from just after the check until the session is shown (InitPostgres in the server's postinit.c).
+// This file is the second step of a drop (see drop.go): it ends the sessions of a disabled login.
+//
+// Ending those in pg_stat_activity is not enough. PostgreSQL checks early in a login whether the role may log in, but shows the session
+// only later, when it is set up completely. A client that was checked just before the login was disabled is therefore admitted afterwards,
+// and its session would stay, since DROP ROLE ends no sessions.
+//
+// The first transaction of such a process reveals it in pg_locks. It begins before the server asks for the password, and holds a lock on
+// the database from just after the check until the session is shown (InitPostgres in the server's postinit.c). The process does not show
+// whose login it is, so a drop waits for all that were logging in when it began:
+//
+//   - One with that lock has passed the check. The drop waits until it is shown, and ends it if it belongs to the login.
+//   - One without that lock has most likely not been checked yet. The drop waits for it only for entryTimeout.
+
 const (
-	// transactionsQuery selects the processes in a transaction, and whether they hold such a lock.
+	// transactionsQuery selects the processes in a transaction, and whether each holds that lock on its database.
 	transactionsQuery = "SELECT pid, bool_or(locktype = 'object') FROM pg_catalog.pg_locks WHERE pid <> pg_backend_pid() AND" +
 		" (locktype = 'virtualxid' OR locktype = 'object' AND classid = 'pg_catalog.pg_database'::regclass AND" +
 		" mode = 'RowExclusiveLock') GROUP BY pid"
-	// sessionsQuery selects the processes that are shown, and whether with their user.
+	// sessionsQuery selects the processes that are shown, and whether the user of each is shown too.
 	sessionsQuery = "SELECT pid, usesysid IS NOT NULL FROM pg_catalog.pg_stat_activity"
 )
 
-// entryTimeout is how long a drop waits for a process without a lock on its database. Almost always it waits for a client's
-// password and will then find the login disabled.
+// entryTimeout is how long a drop waits for a process without a lock on its database. Almost always such a process is waiting for a
+// client's password, and will then find the login disabled.
 const entryTimeout = 250 * time.Millisecond
 
-// entering returns the processes in which a client is logging in, and whether each has already checked the role. The query for
-// transactions ran first, so that a transaction that ended in between is not missed.
-func entering(transactions, sessions *pgconn.Result) map[string]bool {
-	users := map[string]bool{}
+// loggingIn returns the processes in which a client is logging in, by PID, and whether each has passed the check of its role. It takes the
+// results of transactionsQuery and sessionsQuery. They must have run in that order, or a process that is shown and ends its transaction
+// between the two would be in neither.
+func loggingIn(transactions, sessions *pgconn.Result) map[string]bool {
+	showsUser := map[string]bool{}
 	for _, row := range sessions.Rows {
-		users[string(row[0])] = string(row[1]) == "t"
+		showsUser[string(row[0])] = string(row[1]) == "t"
 	}
-	out := map[string]bool{}
+
+	processes := map[string]bool{}
 	for _, row := range transactions.Rows {
-		pid, looked := string(row[0]), string(row[1]) == "t"
-		if user, found := users[pid]; !found || (looked && !user) {
-			out[pid] = looked
+		pid := string(row[0])
+		passedCheck := string(row[1]) == "t"
+
+		hasUser, shown := showsUser[pid]
+		if !shown || (passedCheck && !hasUser) {
+			processes[pid] = passedCheck
 		}
 	}
-	return out
+	return processes
 }
 
-// terminate ends the sessions that a login has now, and selects their number.
+// mustAwaitAny reports whether one of the current processes still has to be waited for. Both maps are as from loggingIn. Only those count
+// that were among the first: a process that has started later finds the login disabled, and at a busy server new ones never stop coming.
+// One that has not passed the check counts only until timeout after begun.
+func mustAwaitAny(current, first map[string]bool, begun time.Time, timeout time.Duration) bool {
+	for pid, passedCheck := range current {
+		_, amongFirst := first[pid]
+		if amongFirst && (passedCheck || time.Since(begun) < timeout) {
+			return true
+		}
+	}
+	return false
+}
+
+// terminate returns the query that ends the sessions which a login has now, and selects their number.
 func terminate(oid string) string {
 	return "SELECT count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity WHERE usesysid = " +
 		oid + " AND pid <> pg_backend_pid()"
 }
 
 // interrupt ends the sessions of a login that could not be disabled, also at the replicas. It does not wait until there are none, since a
-// pool opens new ones at once. The drop is repeated, whatever happens here.
+// client's pool opens new ones at once. Errors are ignored, because the login is not dropped before endAllSessions has succeeded.
 func (s *server) interrupt(ctx context.Context, name string) {
 	_ = s.session(ctx, func(conn *pgconn.PgConn) error {
 		reversal, err := reversalToSignal(ctx, conn, name)
@@ -77,16 +104,21 @@ func (s *server) endAllSessions(ctx context.Context, name string, login disabled
 		if !login.inAccount {
 			return endSessions(ctx, conn, login.oid)
 		}
+
+		// The account could not join this login, so it needs a reversal for the moment in which it ends the sessions.
 		reversal, err := reversalToSignal(ctx, conn, name)
 		if err != nil {
 			return err
 		}
 		return endSessionsWith(ctx, conn, login.oid, reversal)
 	})
-	if err != nil && classify(err).Code != absentRole { // a concurrent call may have dropped it
+
+	// The role is absent if a concurrent call has dropped the login.
+	if err != nil && classify(err).Code != absentRole {
 		return err
 	}
 
+	// A replica sees a reversal only if it is committed, which is safe only for a login that owns nothing.
 	if login.inAccount {
 		reversed, err := s.reverseUnlessOwner(ctx, name, login.oid)
 		if err != nil {
@@ -94,35 +126,38 @@ func (s *server) endAllSessions(ctx context.Context, name string, login disabled
 		}
 		login.inAccount = !reversed
 	}
+
 	return s.endReplicaSessions(ctx, name, login)
 }
 
-// endSessions waits until a disabled login has no sessions and can get no new ones.
+// endSessions ends the sessions of a disabled login at one server, and waits until it has none and can get no new ones.
 func endSessions(ctx context.Context, conn *pgconn.PgConn, oid string) error {
 	return endSessionsWith(ctx, conn, oid, reversal{})
 }
 
+// endSessionsWith is endSessions with a reversal in effect during each query.
 func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r reversal) error {
-	var first map[string]bool // processes that start later find the login disabled
+	var first map[string]bool
 	begun := time.Now()
 	pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
+
 	for {
 		results, err := r.query(ctx, conn, transactionsQuery, sessionsQuery, terminate(oid))
 		if err != nil {
 			return err
 		}
-		now := entering(results[0], results[1])
+
+		current := loggingIn(results[0], results[1])
 		if first == nil {
-			first = now
+			first = current
 		}
-		wait := value(results) != "0"
-		for pid, looked := range now {
-			_, early := first[pid]
-			wait = wait || (early && (looked || time.Since(begun) < entryTimeout))
-		}
-		if !wait {
+
+		// A session only gets a signal to end, so the login is known to have none only when a pass finds none.
+		foundSessions := value(results) != "0"
+		if !foundSessions && !mustAwaitAny(current, first, begun, entryTimeout) {
 			return nil
 		}
+
 		if err := sleep.For(ctx, pauses.Next()); err != nil {
 			return fmt.Errorf("the login's sessions could not be ended: %w", err)
 		}

@@ -31,23 +31,21 @@ type sweep struct {
 }
 
 func (w *sweep) run(ctx context.Context) error {
-	var first map[string]bool // processes that start later find their logins disabled, or would keep coming
+	var first map[string]bool
 	var begun time.Time
 	pauses := backoff.New(time.Millisecond, 20*time.Millisecond)
+
 	for {
 		awaited, err := w.look(ctx)
 		if err != nil {
 			return err
 		}
 		if first == nil {
-			first, begun = awaited, time.Now()
+			first = awaited
+			begun = time.Now()
 		}
-		wait := false
-		for pid, admitted := range awaited {
-			_, early := first[pid]
-			wait = wait || (early && (admitted || time.Since(begun) < sweepEntryTimeout))
-		}
-		if !wait || time.Since(begun) > sqldb.SweepWait {
+
+		if !mustAwaitAny(awaited, first, begun, sweepEntryTimeout) || time.Since(begun) > sqldb.SweepWait {
 			return nil
 		}
 		if err := sleep.For(ctx, pauses.Next()); err != nil {
@@ -63,7 +61,7 @@ func (w *sweep) look(ctx context.Context) (map[string]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	awaited := entering(results[0], results[1])
+	awaited := loggingIn(results[0], results[1])
 	var users []string
 	for _, row := range results[2].Rows {
 		if user := string(row[0]); slices.Contains(w.names, user) {

@@ -140,7 +140,8 @@ func query(ctx context.Context, conn *pgconn.PgConn, queries ...string) ([]*pgco
 // errStandby is the error if the server is a standby.
 var errStandby = errors.New("the database is a read-only standby: point connection_url at the primary")
 
-// transact runs fn in a transaction that holds the lock of a login's name, with the first column of the query look.
+// transact runs fn in a transaction that holds the lock of a login's name. Once it has the lock, it runs the query look, and passes the
+// first column of the result to fn. fn must commit; if it returns an error, the transaction is rolled back.
 func (s *server) transact(ctx context.Context, name, look string, fn func(conn *pgconn.PgConn, found string) error) error {
 	return s.transactAfter(ctx, []string{lockName(name), look}, fn)
 }
@@ -169,15 +170,20 @@ func (s *server) transactIn(ctx context.Context, turn func(context.Context, func
 				return fn(conn, found)
 			})
 		})
+
 		if err != nil && !begun {
 			err = &dialect.Unsent{Err: err}
 		}
-		switch {
-		case err == nil || ctx.Err() != nil:
+		if err == nil || ctx.Err() != nil {
 			return err
+		}
+
+		switch {
 		case begun && classify(err).Busy && try < busyTries:
+			// Another transaction has changed the same row of the catalog. From now on they take turns.
 			s.contended.Store(true)
 		case !begun && errors.As(err, new(sqldb.BadConn)) && try < s.tries:
+			// An idle connection had failed, and the next one may work.
 		default:
 			return err
 		}
