@@ -146,7 +146,8 @@ func (c *Client) resendOverBudget(ctx context.Context, items []BatchItem, result
 	for i := range results {
 		r := &results[i]
 		if r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], batchBudgetExceeded) {
-			again, at = append(again, items[i]), append(at, i)
+			again = append(again, items[i])
+			at = append(at, i)
 		}
 	}
 	if len(again) == 0 || len(again) == len(items) {
@@ -213,12 +214,14 @@ func (i BatchItem) alone() map[string]any {
 	return body
 }
 
-// resultOf converts the outcome of a request by itself.
+// resultOf converts the result of a single request into that of an item of a batch.
 func resultOf(secret *Secret, err error) BatchResult {
 	if err != nil {
 		r := BatchResult{Errors: []string{err.Error()}, err: err}
 		if refused, ok := errors.AsType[*Error](err); ok {
-			r.Status, r.Errors, r.ErrorCode = refused.StatusCode, refused.Errors, refused.ErrorCode
+			r.Status = refused.StatusCode
+			r.Errors = refused.Errors
+			r.ErrorCode = refused.ErrorCode
 		}
 		return r
 	}

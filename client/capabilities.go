@@ -35,7 +35,8 @@ func (c *Client) capabilities(
 ) (*Envelope[map[string][]string], error) {
 	in.Paths = paths
 	if len(paths) == 1 {
-		in.Path, in.Paths = paths[0], nil
+		in.Path = paths[0]
+		in.Paths = nil
 	}
 	return call[map[string][]string](ctx, c, request{method: http.MethodPost, path: at, body: in})
 }

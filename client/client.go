@@ -102,7 +102,8 @@ func (c *Client) Address() string { return c.nodes.now().String() }
 func (c *Client) WithToken(token string) *Client {
 	other := *c
 	if token != c.token {
-		other.token, other.limitedUses = token, new(atomic.Bool)
+		other.token = token
+		other.limitedUses = new(atomic.Bool)
 	}
 	return &other
 }
@@ -215,12 +216,12 @@ func bare[T any](ctx context.Context, c *Client, r request) (*T, error) {
 }
 
 // decode reads the body as one JSON value. Numbers of unknown type stay json.Number, so that they lose no digits.
-func (a *response) decode(into any) error {
-	switch err := decodeOne(a.body, into); {
+func (r *response) decode(into any) error {
+	switch err := decodeOne(r.body, into); {
 	case errors.Is(err, errMoreValues):
-		return fmt.Errorf("%s %s: the response contains more than one JSON value", a.method, a.url)
+		return fmt.Errorf("%s %s: the response contains more than one JSON value", r.method, r.url)
 	case err != nil:
-		return fmt.Errorf("%s %s: unexpected response: %w", a.method, a.url, err)
+		return fmt.Errorf("%s %s: unexpected response: %w", r.method, r.url, err)
 	}
 	return nil
 }

@@ -39,10 +39,13 @@ func newConnections(config Config) (c *connections, err error) {
 		c.pool = &pool{transport: c.foreign, close: func() {}}
 		return c, nil
 	}
-	if c.files, err = c.config.read(); err != nil {
+
+	c.files, err = c.config.read()
+	if err != nil {
 		return nil, err
 	}
-	if c.template, err = c.config.transport(c.files); err != nil {
+	c.template, err = c.config.transport(c.files)
+	if err != nil {
 		return nil, err
 	}
 	c.pool = newPool(c.template)
@@ -59,7 +62,8 @@ func (c *connections) RoundTrip(request *http.Request) (*http.Response, error) {
 	p.running++
 	if p.closeNext {
 		request = request.WithContext(request.Context())
-		request.Close, p.closeNext = true, false
+		request.Close = true
+		p.closeNext = false
 	}
 	c.mu.Unlock()
 	response, err := p.transport.RoundTrip(request)
@@ -151,7 +155,9 @@ func (c *connections) reload() *pool {
 	if err != nil {
 		return nil
 	}
-	c.files, c.template = files, template
+
+	c.files = files
+	c.template = template
 	return c.pool
 }
 
@@ -159,7 +165,8 @@ func (c *connections) reload() *pool {
 // last stream was canceled just now.
 func newPool(template *http.Transport) *pool {
 	open, closeAll := context.WithCancel(context.Background())
-	transport, dial := template.Clone(), template.DialContext
+	transport := template.Clone()
+	dial := template.DialContext
 	if dial != nil {
 		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 			ctx, cancel := context.WithCancel(ctx)

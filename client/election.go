@@ -59,7 +59,8 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[*LockHolder, error] {
 				failures = 0
 				sleep.For(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait; the next call checks ctx
 			case err == nil:
-				failures, index = 0, state.Data.Index
+				failures = 0
+				index = state.Data.Index
 				var leader *LockHolder
 				if len(state.Data.Holders) > 0 {
 					leader = &state.Data.Holders[0]

@@ -188,7 +188,8 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 			e.Errors[i] = withoutOwnQuery(text, query)
 		}
 	} else if left := deletedSecret(status, body); left != nil {
-		e.Left, e.Errors = left, left.Warnings
+		e.Left = left
+		e.Errors = left.Warnings
 	} else {
 		e.Body = withoutQueries(strings.TrimSpace(string(body[:min(len(body), maxShownBody)])))
 	}

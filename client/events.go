@@ -77,33 +77,40 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 			yield(LeaseEvent{}, err)
 			return
 		}
+
 		s := &eventStream{client: c, request: r, last: filter.After, yield: yield}
 		for failures := 0; ; failures++ {
-			base, used, began := c.nodes.now(), c.connections.current(), time.Now()
-			answered, err := s.follow(ctx, base)
+			base := c.nodes.now()
+			used := c.connections.current()
+			began := time.Now()
+			opened, err := s.follow(ctx, base)
 			if errors.Is(err, errStopped) {
 				return
 			}
+
 			c.nodes.leave(base)
 			c.connections.leaveAfter(ctx, used, err)
-			if answered {
-				s.begun, failures = true, 0
+			if opened {
+				s.begun = true
+				failures = 0
 			}
+
+			// The retries are limited only until some node has opened a stream.
 			refused, _ := errors.AsType[*Error](err)
 			final := (refused != nil && !repeatable(refused.StatusCode)) || ctx.Err() != nil
-			if final || (!s.begun && (failures >= c.retries*len(c.nodes.bases) || !worthRetry(ctx, err))) {
+			outOfRetries := failures >= c.retries*len(c.nodes.bases) || !worthRetry(ctx, err)
+			if final || (!s.begun && outOfRetries) {
 				yield(LeaseEvent{}, err)
 				return
 			}
-			var requested time.Duration
-			if refused != nil {
-				requested = refused.RetryAfter
-			}
-			another := (failures+1)%len(c.nodes.bases) != 0 // that was not asked since
-			if another || (answered && time.Since(began) > longestWait) {
+
+			// There is no wait while the round has a node that was not asked yet, or after a stream that has worked for a while.
+			roundGoesOn := (failures+1)%len(c.nodes.bases) != 0
+			if roundGoesOn || (opened && time.Since(began) > longestWait) {
 				continue
 			}
-			if sleep.For(ctx, retryDelay(failures/len(c.nodes.bases), requested)) != nil {
+
+			if sleep.For(ctx, retryDelay(failures/len(c.nodes.bases), requestedWait(err))) != nil {
 				yield(LeaseEvent{}, ctx.Err())
 				return
 			}
@@ -130,9 +137,9 @@ type eventStream struct {
 	yield   func(LeaseEvent, error) bool
 }
 
-// follow reads the stream of one node until it ends, which is always an error. answered means that the node sent events, or could
+// follow reads the stream of one node until it ends, which is always an error. opened means that the node sent events, or could
 // have.
-func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool, err error) {
+func (s *eventStream) follow(ctx context.Context, base *url.URL) (opened bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(longestEventOpening, func() { cancel(errSilent) })
@@ -154,7 +161,9 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 	}
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)
-	id, data := s.last, ""
+
+	id := s.last
+	data := ""
 	for lines.Scan() {
 		silence.Reset(longestEventSilence)
 		name, value, _ := strings.Cut(lines.Text(), ":")

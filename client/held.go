@@ -124,7 +124,8 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		}
 
-		// A token that may not revoke itself is gone already. A lease that its token may not revoke ends when the Keeper revokes that token.
+		// A token that may not revoke itself is gone already. A lease that its token may not revoke ends when the Keeper revokes the
+		// token.
 		endsWithToken := h.token != nil && h.token.own
 		if CodeOf(err) == Denied && (h.isToken() || endsWithToken) {
 			return nil

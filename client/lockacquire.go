@@ -53,23 +53,37 @@ func (s *Semaphore) acquire(ctx context.Context, wait time.Duration) (*HeldLock,
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	a := s.newAcquisition()
-	for failures := 0; ; {
-		for _, id := range s.releases.takeFailed() { // so that the caller does not wait behind itself
+	waits := wait > 0
+	failures := 0
+	for {
+		// Releases that have failed are repeated first, so that the caller does not wait behind itself.
+		for _, id := range s.releases.takeFailed() {
 			s.revoke(ctx, id)
 		}
+
 		begun := time.Now()
 		held, err := a.attempt(ctx, spread(wait))
-		switch {
-		case err == nil:
+		if err == nil {
 			return held, nil
-		case wait > 0 && errors.Is(err, ErrLockHeld):
+		}
+
+		// Each case that goes on clears err.
+		retryable := worthRetry(ctx, err) || errors.Is(err, errRepeat)
+		switch {
+		case waits && errors.Is(err, ErrLockHeld):
+			// Calls begin at least a second apart, so that there is no busy loop if the server did not wait.
 			failures = 0
-			err = sleep.For(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait
-		case wait > 0 && toldToRepeat(err) && (failures == 0 || time.Since(begun) > longestHold):
-			failures, err = 1, nil // at once and unreported, to keep the place in the queue
-		case (worthRetry(ctx, err) || errors.Is(err, errRepeat)) && (wait > 0 || failures < s.c.retries):
-			if s.pause(ctx, failures, err) == nil {
+			err = sleep.For(ctx, time.Second-time.Since(begun))
+
+		case waits && toldToRepeat(err) && (failures == 0 || time.Since(begun) > longestHold):
+			// The call is repeated at once and without a report, to keep the place in the queue.
+			failures = 1
+			err = nil
+
+		case retryable && (waits || failures < s.c.retries):
+			if pauseErr := s.pause(ctx, failures, err); pauseErr == nil {
 				err = nil
 			}
 			failures++
@@ -101,6 +115,8 @@ func (s *Semaphore) newAcquisition() *acquisition {
 func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLock, error) {
 	sent := readClock()
 	granted, err := a.ask(ctx, wait)
+
+	// An earlier call with this key was granted a lease that has ended since. Only a new key gets another.
 	if keySpent(err) && a.key.attempts.Load() > 1 {
 		a.key = newLeaseKey(keyTTL)
 		return a.attempt(ctx, wait)
@@ -108,18 +124,28 @@ func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLoc
 	if err != nil {
 		return nil, err
 	}
+
+	// If the server has replayed an earlier grant, the TTL in the response is only what is left of it.
 	grant := granted.Data
 	term := newTerm(sent, millis(grant.WaitedMS), millis(grant.TTLMS))
-	replayed := a.key.attempts.Load() > 1 && grant.WaitedMS == 0 // then its TTL is only what is left
-	if replayed || term.left() < term.ttl/2 {
-		if term, err = a.renew(ctx, granted.LeaseID, term.ttl/2); leaseGone(err) {
-			a.key, a.pending = newLeaseKey(keyTTL), false
-			a.revoke(ctx, granted.LeaseID) // frees its slot if that is blocked
+	replayed := a.key.attempts.Load() > 1 && grant.WaitedMS == 0
+	halfTTL := term.ttl / 2
+
+	if replayed || term.left() < halfTTL {
+		term, err = a.renew(ctx, granted.LeaseID, halfTTL)
+		if leaseGone(err) {
+			a.key = newLeaseKey(keyTTL)
+			a.pending = false
+
+			// The lease that has ended may still block its slot, which a revocation frees.
+			a.revoke(ctx, granted.LeaseID)
 			return nil, fmt.Errorf("%w: %v", errRepeat, err)
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	return a.hold(ctx, LockLease{ID: granted.LeaseID, FencingToken: grant.FencingToken, Slot: grant.Slot}, term), nil
 }
 

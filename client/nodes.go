@@ -60,7 +60,8 @@ func parseAddress(text string) (*url.URL, error) {
 	base, err := url.Parse(text)
 	if err == nil && (base.Scheme == "http" || base.Scheme == "https") && base.Hostname() != "" {
 		if path := strings.TrimRight(base.Path, "/"); strings.HasSuffix(path, "/v1") { // as in examples for curl
-			base.Path, base.RawPath = strings.TrimSuffix(path, "/v1"), ""
+			base.Path = strings.TrimSuffix(path, "/v1")
+			base.RawPath = ""
 		}
 		return base, nil
 	}

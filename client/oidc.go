@@ -46,7 +46,8 @@ func (c *Client) BeginBrowserLogin(ctx context.Context, mount, role, redirectURI
 	if err != nil {
 		return nil, redact(err)
 	}
-	l.URL, l.State = resp.Data.URL, u.Query().Get("state")
+	l.URL = resp.Data.URL
+	l.State = u.Query().Get("state")
 	return l, nil
 }
 

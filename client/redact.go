@@ -19,7 +19,8 @@ var (
 // shown returns a URL for an error: without its password, and with only the harmless part of its query.
 func shown(u *url.URL) string {
 	safe := *u
-	safe.RawQuery, safe.Fragment = harmless(u.RawQuery), ""
+	safe.RawQuery = harmless(u.RawQuery)
+	safe.Fragment = ""
 	return safe.Redacted()
 }
 

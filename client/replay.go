@@ -19,40 +19,49 @@ func (c *Client) numbered(ctx context.Context, r request, base *url.URL, body []
 	if r.key == nil || r.once() {
 		return c.attempt(ctx, r, base, body)
 	}
+
 	used := c.connections.current()
-	a, err := c.withoutReplay(ctx, r, base, body)
+	resp, err := c.withoutReplay(ctx, r, base, body)
 	if !errors.Is(err, errReplay) {
-		return a, err
+		return resp, err
 	}
+
 	c.connections.leave(used)
-	a, err = c.withoutReplay(ctx, r, base, body)
-	return a, markUncertain(err)
+	resp, err = c.withoutReplay(ctx, r, base, body)
+	return resp, markUncertain(err)
 }
 
 // withoutReplay makes an attempt that fails with errReplay where net/http would repeat it. HTTP/2 repeats only what the server refused.
 func (c *Client) withoutReplay(ctx context.Context, r request, base *url.URL, body []byte) (*response, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var unanswered atomic.Bool
-	a, err := c.attempt(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+
+	// A repeat shows as a second connection for a request that was written and has had no response.
+	var awaitsResponse atomic.Bool
+	trace := &httptrace.ClientTrace{
 		WroteHeaderField: func(name string, _ []string) {
-			if name == "Host" { // HTTP/2 has :authority
-				unanswered.Store(true)
+			// Only HTTP/1 writes this field. HTTP/2 has :authority instead.
+			if name == "Host" {
+				awaitsResponse.Store(true)
 			}
 		},
-		GotFirstResponseByte: func() { unanswered.Store(false) },
+		GotFirstResponseByte: func() { awaitsResponse.Store(false) },
 		GotConn: func(got httptrace.GotConnInfo) {
-			if !unanswered.Load() {
+			if !awaitsResponse.Load() {
 				return
 			}
 			cancel(errReplay)
+
+			// net/http writes before it looks at the context, so the connection must be closed too. With HTTP/1, no other request has it.
 			if secure, ok := got.Conn.(*tls.Conn); !ok || secure.ConnectionState().NegotiatedProtocol != "h2" {
-				got.Conn.Close() // net/http writes before it looks at the context; no other request has this connection
+				got.Conn.Close()
 			}
 		},
-	}), r, base, body)
+	}
+
+	resp, err := c.attempt(httptrace.WithClientTrace(ctx, trace), r, base, body)
 	if err != nil && errors.Is(context.Cause(ctx), errReplay) {
 		err = &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: %w", r.method, shown(locate(base, r.path, r.query)), errReplay)}
 	}
-	return a, err
+	return resp, err
 }

@@ -68,7 +68,7 @@ type response struct {
 	body        []byte
 }
 
-// do sends r until it has a final response, within the client's timeout.
+// do sends r until it has a final response, within the client's timeout. It makes rounds over all nodes, with a growing wait between them.
 func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	if err := check(ctx, r); err != nil {
 		return nil, err
@@ -76,33 +76,41 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	if c.sendsSpares(r) {
 		return c.withSpares(ctx, r)
 	}
+
 	var body []byte
 	if r.body != nil {
 		var err error
-		if body, err = json.Marshal(r.body); err != nil {
+		body, err = json.Marshal(r.body)
+		if err != nil {
 			return nil, fmt.Errorf("encode request: %w", err)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	doubt := false // an attempt may have been carried out
+
+	mayHaveHappened := false
 	for n := 0; ; n++ {
-		var a *response
+		var resp *response
 		window := c.hedgeWindow(ctx)
 		err := c.round(ctx, r, func(ctx context.Context, base *url.URL) (err error) {
-			a, err = c.hedged(ctx, window, r, base, body)
+			resp, err = c.hedged(ctx, window, r, base, body)
 			return err
 		})
 		if err == nil {
 			if c.onResponse != nil {
-				c.onResponse(a.header)
+				c.onResponse(resp.header)
 			}
-			return a, nil
+			return resp, nil
 		}
-		if doubt = doubt || CodeOf(err) == Uncertain; doubt {
+
+		// Once an attempt may have been carried out, no later error can promise the caller that nothing has happened.
+		mayHaveHappened = mayHaveHappened || CodeOf(err) == Uncertain
+		if mayHaveHappened {
 			err = markUncertain(err)
 		}
-		if n >= c.retries || !worthRetry(ctx, err) || (doubt && r.once()) {
+
+		if n >= c.retries || !worthRetry(ctx, err) || (mayHaveHappened && r.once()) {
 			return nil, err
 		}
 		if sleep.For(ctx, c.delayAfter(ctx, n, err)) != nil {
@@ -122,15 +130,18 @@ func requestedWait(err error) time.Duration {
 // round tries one node after the other until one responds. It returns the error of the last one, together with the
 // errors of those before.
 func (c *Client) round(ctx context.Context, r request, try func(context.Context, *url.URL) error) error {
-	var failure error
 	bases := c.nodes.order()
 	if c.onlyNode != nil {
 		bases = []*url.URL{c.onlyNode}
 	}
+
+	var failure error
 	for _, base := range bases {
 		used := c.connections.current()
 		attempt, done := c.watch(ctx, base)
 		err := try(attempt, base)
+
+		// If watch has ended the attempt, its reason says more than "context canceled".
 		if cause := context.Cause(attempt); err != nil && cause != nil && ctx.Err() == nil {
 			err = canceledAttempt(err, fmt.Errorf("%s %s: %w", r.method, shown(locate(base, r.path, r.query)), cause))
 		}
@@ -138,15 +149,17 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		if err == nil {
 			return nil
 		}
-		if !c.longPoll || ctx.Err() == nil { // a wait may well outlast its caller
+
+		// A wait at the server may well outlast its caller, which is no sign of a bad connection.
+		if !c.longPoll || ctx.Err() == nil {
 			c.connections.leaveAfter(ctx, used, err)
 		}
 		leave := ctx.Err() == nil && canTryOtherNode(err)
 		if leave {
 			c.nodes.leave(base)
 		}
-		last := !leave || (r.once() && CodeOf(err) != Unavailable) || (r.begun != nil && *r.begun)
-		last = last || (r.stream != nil && r.stream.started.Load()) // the next node would get only the rest
+		tryNext := leave && r.canResendAfter(err)
+
 		if CodeOf(failure) == Uncertain {
 			err = markUncertain(err)
 		}
@@ -154,11 +167,25 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 			err = fmt.Errorf("%w (before that: %w)", err, failure)
 		}
 		failure = err
-		if last {
+
+		if !tryNext {
 			break
 		}
 	}
 	return failure
+}
+
+// canResendAfter reports whether the request may go to another node after an attempt has failed with err.
+func (r request) canResendAfter(err error) bool {
+	// Only Unavailable says that the request was not carried out.
+	if r.once() && CodeOf(err) != Unavailable {
+		return false
+	}
+
+	// The caller would get the beginning of the response twice, and the next node would get only the rest of a stream.
+	responseBegun := r.begun != nil && *r.begun
+	streamBegun := r.stream != nil && r.stream.started.Load()
+	return !responseBegun && !streamBegun
 }
 
 // canceledAttempt is the error of an attempt that was canceled for a cause, unless there was a response nevertheless.

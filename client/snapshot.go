@@ -109,8 +109,11 @@ func ReadSnapshot(from io.Reader) (*SnapshotInfo, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open archive: %w", err)
 	}
-	found, kept := map[string]string{}, map[string][]byte{}
-	archive, info := tar.NewReader(unzipped), new(SnapshotInfo)
+
+	found := map[string]string{}
+	kept := map[string][]byte{}
+	archive := tar.NewReader(unzipped)
+	info := new(SnapshotInfo)
 	for {
 		part, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -129,7 +132,8 @@ func ReadSnapshot(from io.Reader) (*SnapshotInfo, error) {
 			start.Reset()
 			_, err = io.Copy(hash, archive)
 		} else if errors.Is(err, io.EOF) {
-			kept[part.Name], err = start.Bytes(), nil
+			kept[part.Name] = start.Bytes()
+			err = nil
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", part.Name, err)
@@ -190,7 +194,8 @@ func compareSums(sums string, found map[string]string) error {
 		if len(fields) != 2 {
 			continue
 		}
-		sum, name := fields[0], strings.TrimPrefix(fields[1], "*")
+		sum := fields[0]
+		name := strings.TrimPrefix(fields[1], "*")
 		switch found[name] {
 		case sum:
 		case "":

@@ -14,11 +14,15 @@ const (
 
 func systemSuspended() time.Duration {
 	for {
-		before, boot, after := systemClock(clockMonotonic), systemClock(clockBoottime), systemClock(clockMonotonic)
+		before := systemClock(clockMonotonic)
+		boot := systemClock(clockBoottime)
+		after := systemClock(clockMonotonic)
 		if boot == 0 {
 			return wallClockLead()
 		}
-		if after-before < time.Millisecond { // else the thread was interrupted between the readings
+
+		// If the thread was interrupted between the readings, they are taken again.
+		if after-before < time.Millisecond {
 			return (boot - after).Round(time.Millisecond)
 		}
 	}

@@ -44,10 +44,14 @@ func (t TLSConfig) read() (files tlsFiles, err error) {
 	if (t.ClientCert == "") != (t.ClientKey == "") {
 		return files, fmt.Errorf("a client certificate needs its key, and the key its certificate: only one is given")
 	}
-	if files.authorities, err = t.authorities(); err != nil || t.ClientCert == "" {
+
+	files.authorities, err = t.authorities()
+	if err != nil || t.ClientCert == "" {
 		return files, err
 	}
-	if files.cert, err = textfile.ReadASCII(t.ClientCert, maxPEMFile); err == nil {
+
+	files.cert, err = textfile.ReadASCII(t.ClientCert, maxPEMFile)
+	if err == nil {
 		files.key, err = textfile.ReadASCII(t.ClientKey, maxPEMFile)
 	}
 	if err != nil {

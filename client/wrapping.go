@@ -37,9 +37,11 @@ func (c *Client) Wrap(ctx context.Context, data map[string]any, ttl time.Duratio
 // the wrapping token.
 func (c *Client) Unwrap(ctx context.Context, token string) (*Secret, error) {
 	c = c.WithWrapTTL(0)
+	token = strings.TrimSpace(token)
+
 	// The wrapping token has only one use, so it must not be sent both as the caller's token and as a parameter.
 	var body any = json.RawMessage("null")
-	switch token = strings.TrimSpace(token); {
+	switch {
 	case c.token == "":
 		c = c.WithToken(token)
 	case token != "" && token != c.token:
