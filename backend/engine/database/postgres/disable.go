@@ -51,7 +51,7 @@ func (s *server) disableForDrop(ctx context.Context, name string) (disabledLogin
 	}
 
 	if denied(err) && login.exists() {
-		return login, &dialect.OperatorError{Err: errors.New("it can still log in: the account needs CREATEROLE, and from PostgreSQL 16 on " +
+		err = &dialect.OperatorError{Err: errors.New("it can still log in: the account needs CREATEROLE, and from PostgreSQL 16 on " +
 			grantAdmin(name, syntax.QuoteName(s.conn.Username)))}
 	}
 	return login, err

@@ -29,7 +29,8 @@ func (s *server) LockOut(ctx context.Context, names []string) (int, error) {
 	disabled = append(disabled, first.done...)
 	if len(first.locked) > 0 { // a login can lock its own row, in a session that has ended now
 		second, again := s.disableAndSweep(ctx, first.locked, first.locked)
-		disabled, err = append(disabled, second.done...), cmp.Or(err, again, second.lockErr)
+		disabled = append(disabled, second.done...)
+		err = cmp.Or(err, again, second.lockErr)
 	}
 	return len(disabled), errors.Join(err, s.sweepReplicas(ctx, names, disabled))
 }
@@ -153,7 +154,8 @@ func (b *bulkChange) skip(name string, err error) bool {
 	switch class := classify(err); {
 	case class.Code == absentRole: // it was dropped meanwhile
 	case class.Locked, class.Busy, class.Code == "SQLSTATE 57014": // a lock timeout that comes just too late looks like a cancellation
-		b.locked, b.lockErr = append(b.locked, name), err
+		b.locked = append(b.locked, name)
+		b.lockErr = err
 		return len(b.locked) < maxLockWaits
 	case needsOperator(err):
 		b.refusal = err

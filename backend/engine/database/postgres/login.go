@@ -52,7 +52,10 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 			err = errors.New("the transaction was not committed")
 		}
 		if errors.As(err, new(*pgconn.PgError)) {
-			err, refused = stepError(err, results, len(todo)), found == "" // no rollback for a login that existed before
+			err = stepError(err, results, len(todo))
+
+			// The rollback statements must not run for a login that existed before.
+			refused = found == ""
 		}
 		return discardChanged(sqldb.Statements(l), err)
 	})

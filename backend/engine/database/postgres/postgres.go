@@ -80,9 +80,11 @@ func classify(err error) dialect.ErrorClass {
 		v.Login = true
 		v.WrongPassword = e.Code == "28P01" || e.Routine == "auth_failed" // the latter also for LDAP and the like
 	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
-		v.Login, v.WrongPassword = true, true
+		v.Login = true
+		v.WrongPassword = true
 	case strings.HasPrefix(e.Code, "42"), strings.HasPrefix(e.Code, "0A"), strings.HasPrefix(e.Code, "2B"):
-		v.Permanent, v.Remedy = true, remedy(e)
+		v.Permanent = true
+		v.Remedy = remedy(e)
 	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):
 		v.Busy = true
 	case e.Code == "55P03":
@@ -197,7 +199,8 @@ func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
 	var fallbacks []*pgconn.FallbackConfig
 	for _, f := range config.Fallbacks {
 		if f.Host != config.Host || f.Port != config.Port {
-			if f.TLSConfig, err = c.TLS.Config(f.Host); err != nil {
+			f.TLSConfig, err = c.TLS.Config(f.Host)
+			if err != nil {
 				return err
 			}
 			f.TLSConfig.NextProtos = settings.NextProtos
@@ -214,7 +217,8 @@ func (d Dialect) dialConfig(dialer dial.Dialer, c *dialect.Connection) (*pgx.Con
 	if err != nil {
 		return nil, err
 	}
-	config.DialFunc, config.LookupFunc = dial.Func(dialer, dial.Options{Timeout: config.ConnectTimeout}), dialer.LookupHost
+	config.DialFunc = dial.Func(dialer, dial.Options{Timeout: config.ConnectTimeout})
+	config.LookupFunc = dialer.LookupHost
 	return config, nil
 }
 
@@ -225,7 +229,8 @@ func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server
 		return nil, fmt.Errorf("connection_url: %w", err)
 	}
 	s := d.connect(c, config)
-	s.dialer, s.replicas = dialer, d.openReplicas(c, config)
+	s.dialer = dialer
+	s.replicas = d.openReplicas(c, config)
 	s.inDatabase = func(name string) *server {
 		other := config.Copy()
 		other.Database = name

@@ -37,12 +37,18 @@ func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port u
 	ways := append([]*pgconn.FallbackConfig{{Host: out.Host, Port: out.Port, TLSConfig: out.TLSConfig}}, out.Fallbacks...)
 	ways = slices.DeleteFunc(ways, func(f *pgconn.FallbackConfig) bool { return f.Host != config.Host || f.Port != config.Port })
 	for _, f := range ways { // with and without TLS, as sslmode says
-		f.Host, f.Port = host, port
+		f.Host = host
+		f.Port = port
 		if f.TLSConfig != nil && c.TLS.ServerName == "" {
 			f.TLSConfig.ServerName = host
 		}
 	}
-	out.Host, out.Port, out.TLSConfig, out.Fallbacks, out.ValidateConnect = host, port, ways[0].TLSConfig, ways[1:], nil
+
+	out.Host = host
+	out.Port = port
+	out.TLSConfig = ways[0].TLSConfig
+	out.Fallbacks = ways[1:]
+	out.ValidateConnect = nil
 	return out
 }
 

@@ -94,7 +94,8 @@ func (s *server) Accepts(ctx context.Context, login dialect.Credential) error {
 	if err != nil {
 		return &dialect.OperatorError{Err: fmt.Errorf("connection_url: %w", err)}
 	}
-	config.User, config.Password = sqldb.LoginName(d, s.conn, login.Username), login.Password
+	config.User = sqldb.LoginName(d, s.conn, login.Username)
+	config.Password = login.Password
 	if config.ValidateConnect != nil { // with target_session_attrs=read-write, the primary would be skipped for a read-only account
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
 	}

@@ -36,7 +36,8 @@ var silence = sync.OnceFunc(logging.Disable)
 
 // connect opens a connection and logs in.
 func (n *node) connect(ctx context.Context, account Account) (*conn, *Error) {
-	addr, config := n.addr, n.config.TLS
+	addr := n.addr
+	config := n.config.TLS
 	socket, err := n.config.Dialer.Dial(ctx, "tcp", addr, dial.Options{Check: n.checkAddr})
 	if err == nil && config != nil {
 		socket, err = handshake(ctx, socket, addr, config)

@@ -38,24 +38,30 @@ func (d *Deployment) known() ([]member, time.Time, error) {
 	return d.members, d.found, d.doubt
 }
 
-// nodes returns the nodes as they were announced at most age ago. If no server tells, it returns the last known ones, which may be
-// none, and the reason.
+// nodes returns the nodes as they were announced at most age ago. If no server announces them, it returns the last known ones, which may
+// be none, and the reason.
 func (d *Deployment) nodes(ctx context.Context, age time.Duration) (members []member, doubt error) {
 	oldest := time.Now().Add(-age)
 	members, found, doubt := d.known()
-	if d.config.Topology == Listed || (found.After(oldest) && doubt == nil) {
+	recentEnough := found.After(oldest) && doubt == nil
+	if d.config.Topology == Listed || recentEnough {
 		return members, nil
 	}
+
 	select {
 	case d.finding <- struct{}{}:
 		defer func() { <-d.finding }()
 	case <-ctx.Done():
 		return members, ctx.Err()
 	}
+
+	// Another call may have asked the servers while this one waited for its turn.
 	before := found
-	if members, found, doubt = d.known(); found != before && found.After(oldest) { // another call has asked meanwhile
+	members, found, doubt = d.known()
+	if found != before && found.After(oldest) {
 		return members, doubt
 	}
+
 	begun := time.Now()
 	announced, doubt := d.discover(ctx, members)
 	if ctx.Err() != nil {
@@ -64,9 +70,13 @@ func (d *Deployment) nodes(ctx context.Context, age time.Duration) (members []me
 	if doubt == nil {
 		members = d.adopt(members, announced)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.members, d.found, d.doubt, d.unusable = members, begun, doubt, announced.unusable
+	d.members = members
+	d.found = begun
+	d.doubt = doubt
+	d.unusable = announced.unusable
 	return members, doubt
 }
 
@@ -110,16 +120,20 @@ func (d *Deployment) ask(ctx context.Context, servers []*node) (announcement, er
 		}
 		return err
 	})
-	all, informed := newAnnouncement(), false
+
+	all := newAnnouncement()
+	anyPrimary := false
 	for _, response := range responses {
 		all.unusable = cmp.Or(all.unusable, response.unusable)
 		for addr, primary := range response.nodes {
 			agreed, seen := all.nodes[addr]
-			all.nodes[addr], informed = primary && (agreed || !seen), informed || primary
+			all.nodes[addr] = primary && (agreed || !seen)
+			anyPrimary = anyPrimary || primary
 		}
 	}
+
 	switch {
-	case !informed:
+	case !anyPrimary:
 		return announcement{}, cmp.Or(all.unusable, cmp.Or(errs...), error(&Error{Addr: servers[0].addr, Kind: Unreachable,
 			Reason: "it knows no node with slots, so it has left its cluster or not joined it yet"}))
 	case len(all.nodes) > MaxNodes:
@@ -180,7 +194,8 @@ func askCluster(ctx context.Context, n *node) (announcement, error) {
 		}
 		addr, names, _ := strings.Cut(fields[1], "@")
 		colon := strings.LastIndexByte(addr, ':')
-		host, port := addr[:max(colon, 0)], addr[colon+1:]
+		host := addr[:max(colon, 0)]
+		port := addr[colon+1:]
 		if parts := strings.Split(names, ","); len(parts) > 1 && parts[1] != "" && n.config.TLS != nil {
 			host = parts[1] // certificates have names
 		} else if host == "" { // a node that has met no other does not know its address

@@ -87,15 +87,20 @@ func transportError(addr string, err error) *Error {
 	netErr, isNet := errors.AsType[net.Error](err)
 	switch {
 	case refused:
-		e.Kind, e.Reason = Refused, string(why)
+		e.Kind = Refused
+		e.Reason = string(why)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		e.Kind, e.Reason = Refused, "its certificate is not trusted for this name: check ca_cert and tls_server_name"
+		e.Kind = Refused
+		e.Reason = "its certificate is not trusted for this name: check ca_cert and tls_server_name"
 	case errors.As(err, new(tls.RecordHeaderError)):
-		e.Kind, e.Reason = Refused, "it does not speak TLS on this port"
+		e.Kind = Refused
+		e.Reason = "it does not speak TLS on this port"
 	case errors.Is(err, context.DeadlineExceeded), isNet && netErr.Timeout():
-		e.Kind, e.Reason = Hanging, "it does not respond in time"
+		e.Kind = Hanging
+		e.Reason = "it does not respond in time"
 	case errors.Is(err, syscall.EHOSTUNREACH): // reported after seconds if the machine is off
-		e.Kind, e.Reason = Hanging, "no route to its host"
+		e.Kind = Hanging
+		e.Reason = "no route to its host"
 	case errors.As(err, new(*net.DNSError)):
 		e.Reason = "its name cannot be resolved"
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -114,15 +119,18 @@ func replyError(addr string, cmd command, err error) *Error {
 	text := err.Error()
 	switch code, _, _ := strings.Cut(text, " "); {
 	case code == "WRONGPASS", code == "NOAUTH":
-		e.Kind, e.Reason = Login, "it refuses the account ("+code+")"
+		e.Kind = Login
+		e.Reason = "it refuses the account (" + code + ")"
 	case code == "NOPERM":
 		e.Reason = "the account lacks the rule +" + cmd.right()
 	case code == "LOADING", code == "BUSY", code == "MASTERDOWN", strings.Contains(text, "max number of clients"):
-		e.Kind, e.Reason = Unreachable, "it is loading its data, busy, or out of connections"
+		e.Kind = Unreachable
+		e.Reason = "it is loading its data, busy, or out of connections"
 	case code == "DENIED":
 		e.Reason = "it is in protected mode"
 	case lacksPassword(err): // see fence; an earlier attempt may have made the change, so this is no refusal
-		e.Kind, e.Reason = Unreachable, "the user's passwords were changed during the call"
+		e.Kind = Unreachable
+		e.Reason = "the user's passwords were changed during the call"
 	case strings.Contains(text, "ACL SETUSER modifier"):
 		e.Reason = "it does not accept " + cmd.quotedRule(text)
 	case lacksACLFile(err):

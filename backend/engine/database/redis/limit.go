@@ -30,7 +30,8 @@ func (c *limitedConn) Read(p []byte) (int, error) {
 	for i := 0; i < n; i++ {
 		if c.skip > 0 {
 			skipped := min(c.skip, n-i)
-			c.skip, i = c.skip-skipped, i+skipped-1
+			c.skip -= skipped
+			i += skipped - 1
 		} else if !c.follow(p[i]) {
 			return 0, errBadReply
 		}
@@ -46,13 +47,15 @@ func (c *limitedConn) follow(b byte) bool {
 	sized := c.kind == '$' || c.kind == '*'
 	switch {
 	case c.kind == 0:
-		c.kind, c.length = b, 0
+		c.kind = b
+		c.length = 0
 		return b == '+' || b == '-' || b == ':' || b == '$' || b == '*'
 	case b == '\n':
 		if c.kind == '$' && c.length >= 0 {
 			c.skip = c.length + len("\r\n")
 		} else if c.kind == '*' {
-			c.values, c.lists = c.values+max(c.length, 0), c.lists+1
+			c.values += max(c.length, 0)
+			c.lists++
 		}
 		c.kind = 0
 		return c.values <= maxReplyValues && c.lists <= maxReplyLists

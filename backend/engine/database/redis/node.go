@@ -121,7 +121,8 @@ func (n *node) probe() {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.open, n.probing = failure != nil && failure.Kind == Hanging, false
+	n.open = failure != nil && failure.Kind == Hanging
+	n.probing = false
 }
 
 // take returns an idle connection, nil if there is none.
@@ -150,7 +151,8 @@ func (n *node) release(c *conn, usable bool) {
 	n.mu.Lock()
 	usable = usable && len(n.idle) < n.config.MaxIdle && n.life.Err() == nil
 	if usable {
-		c.idle, n.idle = time.Now(), append(n.idle, c)
+		c.idle = time.Now()
+		n.idle = append(n.idle, c)
 	}
 	n.mu.Unlock()
 	if !usable {

@@ -37,7 +37,8 @@ func ParseRules(texts []string) (Rules, error) {
 			return nil, errors.New(`this is not a JSON list of strings: write ACL rules such as ["~app:*", "+@read"]`)
 		}
 		// No rule contains white space, and the server joins the parts of a selector again.
-		rules, size = append(rules, strings.Fields(strings.Join(list, " "))...), size+len(text)
+		rules = append(rules, strings.Fields(strings.Join(list, " "))...)
+		size += len(text)
 	}
 	if len(rules) > MaxRules || size > MaxRuleBytes {
 		return nil, fmt.Errorf("%d rules of %d bytes, at most %d of %d are allowed: use patterns and categories",
@@ -123,7 +124,8 @@ func (r Rules) allow(command string) bool {
 	for _, rule := range r {
 		rule, opens := strings.CutPrefix(strings.ToLower(rule), "(")
 		if opens {
-			selector, current = false, &selector
+			selector = false
+			current = &selector
 		}
 		rule, closes := strings.CutSuffix(rule, ")")
 		switch {
@@ -133,7 +135,8 @@ func (r Rules) allow(command string) bool {
 			*current = rule[0] == '+'
 		}
 		if closes && current == &selector {
-			bySelector, current = bySelector || selector, &root
+			bySelector = bySelector || selector
+			current = &root
 		}
 	}
 	return root || bySelector

@@ -38,7 +38,8 @@ func (Dialect) User(c *dialect.Connection) string { return c.Username }
 func splitURL(text string) (u *url.URL, account string, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		account, rest = rest[:at], rest[at+1:]
+		account = rest[:at]
+		rest = rest[at+1:]
 	}
 	u, err = url.Parse(scheme + "://" + rest)
 	if err != nil || !slices.Contains([]string{"redis", "rediss", "valkey", "valkeys"}, scheme) || u.Host == "" {
