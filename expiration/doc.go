@@ -3,14 +3,14 @@
 //
 // It has two parts. Plan is pure: from the state, the time and the work under way it decides what to do next and when to look
 // again. Scheduler is the loop around it: it proposes the commands of the plan, gives claimed leases to a limited number of
-// workers, and proposes the outcomes.
+// workers, and proposes their results.
 //
 // What it promises:
 //
 //   - It keeps no lasting state of its own. What is due, how often an attempt failed and when the next one is due are replicated.
 //     A new leader continues from there and rebuilds nothing.
 //   - No credential is destroyed before the log allows it: a lease is claimed first. The claim's number, which grows, goes to the
-//     target as a fencing index (S13, S14). Every outcome contains the number of its claim, so a late outcome from an older
+//     target as a fencing index (S13, S14). Every result contains the number of its claim, so a late result from an older
 //     leader changes nothing.
 //   - A mount whose target fails or hangs delays only its own leases (L7, L12). It has its own slots, each call has a deadline,
 //     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
@@ -32,5 +32,31 @@
 //   - Clients have priority: at most one batch of expiries is under way, and the size of all batches is limited.
 //   - When its context ends, nothing more is proposed, calls are cancelled, and Run returns once every worker has returned (S24).
 //
-// If the outcome of a proposal is unknown, the loop does not guess: it pauses and looks at the state.
+// If it is unknown whether a proposal was applied, the loop does not guess: it pauses and looks at the state.
+//
+// # Files
+//
+// The plan:
+//
+//	plan.go           Plan, with its expiries, claims and sweeps
+//	planattempts.go   which leases of a mount get an attempt, and which is the probe
+//	planlockout.go    which leases are disabled in a batch
+//	plantarget.go     reports of outages, and retries after them
+//
+// The loop, in the order in which a lease passes through it:
+//
+//	scheduler.go      Config and Run
+//	run.go            one turn of the loop; proposals, expiries and sweeps
+//	lockout.go        batches
+//	workers.go        claims, and the start and end of their workers
+//	attempt.go        a worker's call to the target; force.go repeats it for a lease that is revoked by force
+//	attemptresult.go  commits and reports the result of that call
+//	events.go         the audit log; metrics.go has the metrics
+//
+// What the loop remembers and the plan obeys:
+//
+//	slots.go          how the endpoints of a mount share its revoke_concurrency
+//	rate.go           how much of a mount's revoke_rate is used
+//	target.go         the circuit breaker of one endpoint; targets.go keeps all of them up to date
+//	throttle.go       the pace at an endpoint whose target throttles
 package expiration

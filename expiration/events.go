@@ -21,16 +21,19 @@ func eventOf(kind string, l *lease.Lease, mount *lease.Mount) audit.Event {
 		e.Mount = audit.Mount{Path: mount.Path, Type: mount.Type, Accessor: mount.Accessor}
 	}
 	if l.Ending != nil {
-		e.Cause, e.Job = string(l.Ending.Cause), l.Ending.Job
+		e.Cause = string(l.Ending.Cause)
+		e.Job = l.Ending.Job
 	}
 	return e
 }
 
-// expectEnds notes a proposal that may end leases. The state shows their ends before the proposal returns, so attempts can begin
-// before those ends are recorded. The events of such attempts wait until the loop calls recorded.
-func (r *run) expectEnds() (recorded func()) {
+// expectEnds is called before a proposal that may end leases, and keeps the audit log in order. The state shows that the leases have
+// ended before the proposal returns, so attempts at them can begin before their ends are in the audit log. The events of such
+// attempts wait until the loop calls markRecorded.
+func (r *run) expectEnds() (markRecorded func()) {
 	done := make(chan struct{})
 	r.unrecordedEnds = append(r.unrecordedEnds, done)
+
 	return func() {
 		close(done)
 		r.unrecordedEnds = slices.DeleteFunc(r.unrecordedEnds, func(c chan struct{}) bool { return c == done })
@@ -55,40 +58,49 @@ func (r *run) recordSweeps() {
 	r.unrecordedSweeps = nil
 }
 
-// recordEnded records the leases that a command has ended. cause and job apply to leases that have none of their own.
+// recordEnded writes an audit event for each lease that a command has ended. cause and job apply to leases that have none of their own.
 func (r *run) recordEnded(res fsm.Result, cause lease.Cause, job uint64) {
 	if r.Audit == nil || len(res.Ended) == 0 {
 		return
 	}
+
 	events := make([]audit.Event, len(res.Ended))
-	for i, e := range res.Ended {
+	for i, ended := range res.Ended {
 		kind := audit.Revoking
-		if e.Gone {
+		if ended.Gone {
 			kind = audit.Revoked
 		}
-		events[i] = eventOf(kind, e.Lease, e.Mount)
+
+		events[i] = eventOf(kind, ended.Lease, ended.Mount)
 		if events[i].Cause == "" {
-			events[i].Cause, events[i].Job = string(cause), job
+			events[i].Cause = string(cause)
+			events[i].Job = job
 		}
 	}
 	r.Audit.Record(events...)
 }
 
-// recordAttempt records the outcome of an attempt. now is the lease after it.
-func (a *attempt) recordAttempt(ctx context.Context, kind string, now *lease.Lease, failure string) {
+// recordAttempt writes the audit event for the result of an attempt. after is the lease after the attempt, nil if it is gone, and
+// text is the target's error or warning.
+func (a *attempt) recordAttempt(ctx context.Context, kind string, after *lease.Lease, text string) {
 	if a.Audit == nil {
 		return
 	}
+
+	// The event for the end of the lease must come first; see expectEnds.
 	for _, recorded := range a.earlierEnds {
 		select {
 		case <-recorded:
 		case <-ctx.Done():
 		}
 	}
+
 	e := eventOf(kind, a.lease, a.mount)
-	e.Attempt, e.Error = a.lease.Ending.Attempts+1, failure
-	if kind != audit.Revoked && kind != audit.Forgotten {
-		e.Next = now.Ending.NextAttempt.Std()
+	e.Attempt = a.lease.Ending.Attempts + 1
+	e.Error = text
+	gone := kind == audit.Revoked || kind == audit.Forgotten
+	if !gone {
+		e.Next = after.Ending.NextAttempt.Std()
 	}
 	a.Audit.Record(e)
 }

@@ -9,8 +9,11 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
+// An attempt at a lease that is revoked by force calls the target again while that reports a wait.
 const (
-	forcedWait  = 5 * time.Second // longer than the MySQL engine remembers that accounts are locked
+	// forcedWait is for how long it does so. That is longer than the MySQL engine remembers that accounts are locked.
+	forcedWait = 5 * time.Second
+	// forcedPause is the time between two such calls.
 	forcedPause = time.Second
 )
 
@@ -21,27 +24,42 @@ const (
 // credentials a shorter timeout would leave behind.
 func (a *attempt) callTarget(ctx context.Context, target backend.Target, d *backend.Destruction) error {
 	err := target.Destroy(ctx, d)
-	for end := a.Now().Add(forcedWait); a.mayCallAgain(err) && a.Now() < end; {
+
+	deadline := a.Now().Add(forcedWait)
+	for a.mayCallAgain(err) && a.Now() < deadline {
 		if sleep.For(ctx, forcedPause) != nil {
 			return err
 		}
-		next := target.Destroy(ctx, d)
-		if next != nil && ctx.Err() != nil {
-			return err // this call had only the rest of the time, and must not count against the target
+
+		// A repeated call has only the rest of the attempt's time. If that runs out, it must not count against the target, so the
+		// error of the call before it stands.
+		nextErr := target.Destroy(ctx, d)
+		if nextErr != nil && ctx.Err() != nil {
+			return err
 		}
-		err = next
+		err = nextErr
 	}
 	return err
 }
 
-// mayCallAgain reads the lease anew, since it may have been forced during the call. Further calls would exceed a mount's rate.
-func (a *attempt) mayCallAgain(err error) (forced bool) {
-	if !backend.IsWaiting(err) || backend.RequestedPause(err) > forcedPause || a.mount.Config.WithDefaults().RevokeRate > 0 {
+// mayCallAgain reports whether the attempt may repeat a call that returned err.
+func (a *attempt) mayCallAgain(err error) bool {
+	shortWait := backend.IsWaiting(err) && backend.RequestedPause(err) <= forcedPause
+	if !shortWait {
 		return false
 	}
+
+	// The mount's rate counts one call for each attempt, so further calls would exceed it.
+	if a.mount.Config.WithDefaults().RevokeRate > 0 {
+		return false
+	}
+
+	// The lease is read again, since it may have been revoked by force during the call.
+	var forced bool
 	a.State.Read(func(v *fsm.View) {
 		l := v.Lease(a.lease.ID)
-		forced = l != nil && l.Ending != nil && l.Ending.Force && l.Ending.Claim == a.lease.Ending.Claim
+		stillClaimed := l != nil && l.Ending != nil && l.Ending.Claim == a.lease.Ending.Claim
+		forced = stillClaimed && l.Ending.Force
 	})
 	return forced
 }

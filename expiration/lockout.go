@@ -17,31 +17,37 @@ const (
 	largeBatch = MaxBatch / 4
 	// batchTimeout limits a batch, and so how long it can delay the destruction of its leases.
 	batchTimeout = 5 * time.Second
-	// failedPause follows a batch that has failed completely, so that a short outage does not use up all the others.
-	failedPause = 250 * time.Millisecond
-	// wastedPause follows an incomplete batch at a mount with a rate. It is not known which of its credentials are disabled, so their
-	// attempts count again.
-	wastedPause = time.Minute
+	// failedBatchPause follows a batch that has failed completely. Each lease gets into one batch only, so without a pause all
+	// further batches would fail during a short outage.
+	failedBatchPause = 250 * time.Millisecond
+	// incompleteBatchPause follows an incomplete batch at a mount with a rate. It is not known which of its credentials are disabled,
+	// so their attempts count towards the rate a second time.
+	incompleteBatchPause = time.Minute
 )
 
-// lockOut claims a batch and has its credentials disabled. If the claim fails, the next plan has the same leases again.
+// lockOut claims a batch and has its credentials disabled.
 func (r *run) lockOut(ctx context.Context, b Batch) {
 	lo := r.busy.LockOuts[b.Endpoint]
 	if lo == nil {
 		lo = &LockOut{Running: map[string]bool{}, Counted: map[string]bool{}}
 		r.busy.LockOuts[b.Endpoint] = lo
 	}
+
+	// If none of the leases that the plan looked at suits a batch, only the cursor moves.
 	if len(b.IDs) == 0 {
 		lo.Passed = b.Passed
 		return
 	}
+
 	r.beginBatch(lo, b)
 	r.propose(ctx, &command.ClaimLockOut{Epoch: r.Epoch(), Ids: b.IDs}, func(claim fsm.Result, err error) {
+		// After a claim that failed the cursor stays, so the next plan looks at the same leases again.
 		if err != nil || len(claim.Leases) == 0 {
 			r.endBatch(lo, b)
 			return
 		}
 		lo.Passed = b.Passed
+
 		r.tasks.Go(func() {
 			disabled, err := r.disable(ctx, b.Endpoint, claim)
 			r.done <- func() {
@@ -52,16 +58,21 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 	})
 }
 
+// beginBatch takes a slot for a batch, and keeps attempts away from its leases.
 func (r *run) beginBatch(lo *LockOut, b Batch) {
 	for _, id := range b.IDs {
 		lo.Running[id] = true
 	}
 	lo.Yield = true
+
 	if len(b.IDs) < largeBatch {
-		lo.NextAt, lo.CollectUntil = r.Now().Add(tick), r.Now().Add(b.Collect) // leases that end one by one are collected
+		// The next batch waits a little, so that leases which end one by one are collected.
+		lo.NextAt = r.Now().Add(tick)
+		lo.CollectUntil = r.Now().Add(b.Collect)
 	} else if !b.Rated {
 		lo.HurryUntil = r.Now().Add(slowAfter)
 	}
+
 	r.busy.Batches++
 	r.takeSlot(b.Endpoint)
 }
@@ -76,37 +87,51 @@ func (r *run) endBatch(lo *LockOut, b Batch) {
 func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled int, err error) {
 	now := r.Now()
 	if err != nil && disabled == 0 {
-		lo.NextAt = now.Add(failedPause)
+		lo.NextAt = now.Add(failedBatchPause)
 	}
+
+	// Attempts need not be held back any longer if no batch follows, or if batches achieve nothing.
 	if b.Last || disabled == 0 {
 		lo.HurryUntil = 0
 	}
+
 	if !b.Rated {
 		return
 	}
-	if disabled == len(claimed) { // even with an error, as of a replica that lags
+
+	// A batch can be complete in spite of an error, such as that of a replica which lags.
+	if disabled == len(claimed) {
 		for _, l := range claimed {
 			lo.Counted[l.ID] = true
 		}
 	} else {
-		lo.NextAt = now.Add(wastedPause)
+		lo.NextAt = now.Add(incompleteBatchPause)
 	}
+
+	// After an error the whole batch counts towards the rate, since it may be only the response that was lost.
+	counted := disabled
 	if err != nil {
-		disabled = len(claimed) // the response may have been lost
+		counted = len(claimed)
 	}
-	r.rate(b.MountID).Credentials.add(now, disabled)
+	r.rate(b.MountID).Credentials.add(now, counted)
 }
 
-// updateLockOuts forgets mounts at which nothing waits. After an outage an endpoint begins again, since its last batches have failed.
+// updateLockOuts forgets the progress at endpoints whose mount has no waiting lease. It also does so at those that are down: their
+// last batches have failed, so they begin at the front of the queue after the outage.
 func (r *run) updateLockOuts(v *fsm.View) {
 	for e, lo := range r.busy.LockOuts {
-		if len(lo.Running) == 0 && (v.MountCounts(e.MountID).Of(lease.Revoking) == 0 || r.busy.isOpen(e)) {
+		if len(lo.Running) > 0 {
+			continue
+		}
+
+		noneWaits := v.MountCounts(e.MountID).Of(lease.Revoking) == 0
+		if noneWaits || r.busy.isOpen(e) {
 			delete(r.busy.LockOuts, e)
 		}
 	}
 }
 
-// disable makes the call for a claimed batch, and reports it in the log and the metrics.
+// disable makes the call for a claimed batch, and reports it in the log and the metrics. It returns how many credentials it disabled.
 func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (int, error) {
 	var mount *lease.Mount
 	var label string
@@ -117,19 +142,22 @@ func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (
 	if mount == nil || ctx.Err() != nil {
 		return 0, nil
 	}
-	ended := r.metrics.beganBatch(label)
+
+	endCall := r.metrics.beginBatchCall(label)
 	disabled, err := r.callDisabler(ctx, mount, claim)
-	ended(disabled)
-	facts := append(endpointFacts(mount, e), "disabled", disabled, "batch", len(claim.Leases))
+	endCall(disabled)
+
+	attrs := append(endpointAttrs(mount, e), "disabled", disabled, "batch", len(claim.Leases))
 	if err != nil && ctx.Err() == nil {
 		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed",
-			append(facts, "err", lease.CauseText(err))...)
+			append(attrs, "err", lease.CauseText(err))...)
 	} else if disabled > 0 {
-		r.Log.Info("credentials locked out", facts...)
+		r.Log.Info("credentials locked out", attrs...)
 	}
 	return disabled, err
 }
 
+// callDisabler calls the mount's backend with a deadline. If the backend panics, only this batch fails.
 func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, claim fsm.Result) (disabled int, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -137,19 +165,23 @@ func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, claim fsm.Re
 			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(p))
 		}
 	}()
+
 	target, ok := r.Backends.Disabler(mount.Type)
 	if !ok {
 		return 0, nil
 	}
+
+	// A lease whose data cannot be decrypted is left out silently. Its own attempt will report the error.
 	var batch []*backend.Destruction
 	for _, l := range claim.Leases {
-		if d, err := r.destruction(l, mount, claim.Seq); err == nil { // its attempt reports the error
+		if d, err := r.destruction(l, mount, claim.Seq); err == nil {
 			batch = append(batch, d)
 		}
 	}
 	if len(batch) == 0 {
 		return 0, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, min(batchTimeout, mount.Config.WithDefaults().RevokeTimeout))
 	defer cancel()
 	return target.LockOut(ctx, batch)

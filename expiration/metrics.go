@@ -84,6 +84,8 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 		v.EachMount(func(mount *lease.Mount) { labels = append(labels, m.label(v, mount)) })
 	})
 	gone := m.mounts.Retain(labels)
+
+	// Asking for a series creates it, so that a mount is reported before its first revocation.
 	for _, label := range labels {
 		label = m.mounts.Bound(label)
 		m.calls.WithLabelValues(label)
@@ -93,11 +95,14 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 			m.results.WithLabelValues(label, string(lease.CauseExpired), result)
 		}
 	}
+
 	m.calls.Collect(c)
 	m.destroyed.Collect(c)
 	m.lockedOut.Collect(c)
 	m.results.Collect(c)
-	for _, label := range gone { // only now, so that their last revocations are reported
+
+	// The series of mounts that are gone are deleted only now, so that their last revocations are reported.
+	for _, label := range gone {
 		m.calls.DeleteLabelValues(label)
 		m.destroyed.DeleteLabelValues(label)
 		m.lockedOut.DeleteLabelValues(label)
@@ -105,46 +110,52 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 	}
 }
 
-// label returns a mount's value of the mount label: its path below the root namespace. It is bounded when it is used, because
-// the mount may be gone by then, and a series that m.mounts does not know would never be deleted.
+// label returns a mount's value of the mount label: its path below the root namespace. Callers pass it through m.mounts.Bound only
+// when they use it, because the mount may be gone by then, and a series that m.mounts does not know would never be deleted.
 func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
 	if mount == nil {
 		return telemetry.Other
 	}
-	path := mount.Path
 	if ns := v.Namespace(mount.Namespace); ns != nil {
-		path = ns.Path + path
-	} else if mount.Namespace != "" { // it was deleted, and the path alone would name another mount
+		return ns.Path + mount.Path
+	}
+
+	// If the namespace was deleted, the path alone would name another mount.
+	if mount.Namespace != "" {
 		return telemetry.Other
 	}
-	return path
+	return mount.Path
 }
 
-// began records that an attempt at a lease begins at now. The returned function must be called when the target has responded.
-func (m *metrics) began(a attempt, now lease.Time) (ended func(now lease.Time)) {
+// beginCall records that the call of an attempt begins. endCall must be called when the target has responded.
+func (m *metrics) beginCall(a attempt, begun lease.Time) (endCall func(now lease.Time)) {
 	if e := a.lease.Ending; e.Attempts == 0 && e.Cause == lease.CauseExpired {
-		m.lag.Observe(lag(a.lease, now))
+		m.lag.Observe(lag(a.lease, begun))
 	}
 	m.running.Inc()
-	return func(after lease.Time) {
+
+	return func(now lease.Time) {
 		m.running.Dec()
-		m.calls.WithLabelValues(m.mounts.Bound(a.label)).Observe(max(after.Sub(now), 0).Seconds())
+		took := max(now.Sub(begun), 0)
+		m.calls.WithLabelValues(m.mounts.Bound(a.label)).Observe(took.Seconds())
 	}
 }
 
-// beganBatch is began for a lock-out.
-func (m *metrics) beganBatch(label string) (ended func(disabled int)) {
+// beginBatchCall is beginCall for a lock-out.
+func (m *metrics) beginBatchCall(label string) (endCall func(disabled int)) {
 	m.running.Inc()
+
 	return func(disabled int) {
 		m.running.Dec()
 		m.lockedOut.WithLabelValues(m.mounts.Bound(label)).Add(float64(disabled))
 	}
 }
 
-// settled records the result of an attempt, which was logged at now.
-func (m *metrics) settled(a attempt, result string, now lease.Time) {
+// observeResult records the result of an attempt, which was committed at now.
+func (m *metrics) observeResult(a attempt, result string, now lease.Time) {
 	cause := a.lease.Ending.Cause
 	m.results.WithLabelValues(m.mounts.Bound(a.label), string(cause), result).Inc()
+
 	if result != resultDestroyed {
 		m.failed.Add(1)
 	} else if cause == lease.CauseExpired {
@@ -152,23 +163,27 @@ func (m *metrics) settled(a attempt, result string, now lease.Time) {
 	}
 }
 
-// ended records the leases that an Expire command has ended by now. Those with a credential are only being revoked: their attempts
-// record the rest.
-func (m *metrics) ended(list []fsm.EndedLease, now lease.Time) {
+// observeExpired records the leases that an Expire command has ended by now.
+func (m *metrics) observeExpired(list []fsm.EndedLease, now lease.Time) {
 	labels := make([]string, len(list))
 	m.state.Read(func(v *fsm.View) {
 		for i, e := range list {
 			labels[i] = m.mounts.Bound(m.label(v, e.Mount))
 		}
 	})
+
 	expired := 0
 	for i, e := range list {
-		if !e.Gone && e.Lease.Ending.Cause.Unfinished() {
-			continue // it was never issued
+		neverIssued := !e.Gone && e.Lease.Ending.Cause.Unfinished()
+		if neverIssued {
+			continue
 		}
+
 		expired++
 		took := lag(e.Lease, now)
 		m.logged.Observe(took)
+
+		// A lease that is not gone is only being revoked. Its attempts record the other metrics.
 		if e.Gone {
 			m.lag.Observe(took)
 			m.destroyed.WithLabelValues(labels[i]).Observe(took)

@@ -79,20 +79,30 @@ type Todo struct {
 // limited, however much is due.
 func Plan(now lease.Time, v *fsm.View, busy *InProgress) Todo {
 	todo := Todo{LastExpireMount: busy.LastExpireMount, LastClaimMount: busy.LastClaimMount}
+
+	// The state machine sorts the due index and serves locks only when it applies an entry. A Tick is such an entry.
 	locksDue := v.LocksDue()
-	todo.Tick = !busy.Ticking && (v.Undrained(now) || (locksDue != 0 && locksDue <= now))
+	locksWait := locksDue != 0 && locksDue <= now
+	todo.Tick = !busy.Ticking && (v.Undrained(now) || locksWait)
+
+	// Nothing ends while the state is held after a restore (S23). The release of the hold wakes the loop.
 	if v.RestoreHold() != nil {
-		return todo // nothing ends while the state is held (S23); the release wakes the loop
+		return todo
 	}
+
 	todo.Wake = v.NextDue()
 	todo.wakeAt(now, locksDue)
+
 	if mounts := v.EndedMounts(now); !busy.Expiring && len(mounts) > 0 {
 		planExpire(&todo, now, v, inTurn(mounts, busy.LastExpireMount))
 	}
+
+	// Batches are planned before attempts, so that a batch gets its mount's next free slot.
 	if mounts := v.AttemptMounts(now); !busy.Claiming && len(mounts) > 0 {
-		mounts = planLockOuts(&todo, now, v, busy, inTurn(mounts, busy.LastClaimMount))
-		planClaims(&todo, now, v, busy, mounts)
+		withoutBatch := planLockOuts(&todo, now, v, busy, inTurn(mounts, busy.LastClaimMount))
+		planClaims(&todo, now, v, busy, withoutBatch)
 	}
+
 	todo.Sweeps = planSweeps(v, busy)
 	planTargets(&todo, now, v, busy)
 	return todo
@@ -120,29 +130,34 @@ type mountQueue struct {
 	mount  string
 	leases []*lease.Lease
 	probes map[string]bool // IDs of those that are probes
-	rated  bool
+	rated  bool            // the mount has a revoke_rate
 }
 
 // roundRobin calls take with the first lease of each queue, then the second of each, until take returns false.
 func roundRobin(queues []mountQueue, take func(from mountQueue, l *lease.Lease) bool) {
-	for round, some := 0, true; some; round++ {
-		some = false
-		for _, l := range queues {
-			if round < len(l.leases) {
-				some = true
-				if !take(l, l.leases[round]) {
-					return
-				}
+	longest := 0
+	for _, q := range queues {
+		longest = max(longest, len(q.leases))
+	}
+
+	for round := range longest {
+		for _, q := range queues {
+			if round >= len(q.leases) {
+				continue
+			}
+			if !take(q, q.leases[round]) {
+				return
 			}
 		}
 	}
 }
 
-// ended returns up to limit leases of a mount that are past their end, the oldest first.
-func ended(now lease.Time, v *fsm.View, mount string, limit int) []*lease.Lease {
+// pastEnd returns up to limit leases of a mount that are past their end, the oldest first.
+func pastEnd(now lease.Time, v *fsm.View, mount string, limit int) []*lease.Lease {
 	if limit <= 0 {
 		return nil
 	}
+
 	var found []*lease.Lease
 	v.Ended(mount, now, func(l *lease.Lease) bool {
 		found = append(found, l)
@@ -151,67 +166,74 @@ func ended(now lease.Time, v *fsm.View, mount string, limit int) []*lease.Lease 
 	return found
 }
 
-// planExpire plans to end leases that are past their end. Each mount has an equal share of the batch. What some mounts do not
-// need goes to those with more leases.
+// planExpire plans one Expire command for leases that are past their end.
 func planExpire(todo *Todo, now lease.Time, v *fsm.View, mounts []string) {
-	share, left := max(1, MaxExpire/len(mounts)), MaxExpire
+	// Each mount has an equal share of the command.
+	share := max(1, MaxExpire/len(mounts))
+	left := MaxExpire
 	queues := make([]mountQueue, len(mounts))
 	for i, mount := range mounts {
-		queues[i] = mountQueue{mount: mount, leases: ended(now, v, mount, min(share, left))}
+		queues[i] = mountQueue{mount: mount, leases: pastEnd(now, v, mount, min(share, left))}
 		left -= len(queues[i].leases)
 	}
-	for i, l := range queues {
-		if n := len(l.leases); left > 0 && n == share {
-			queues[i].leases = ended(now, v, l.mount, share+left)
-			left -= len(queues[i].leases) - n
+
+	// What some mounts do not need goes to those that have filled their share.
+	for i, q := range queues {
+		if left > 0 && len(q.leases) == share {
+			queues[i].leases = pastEnd(now, v, q.mount, share+left)
+			left -= len(queues[i].leases) - share
 		}
 	}
-	size := 0
+
+	// The mounts take turns, so that they also lose equally if long IDs fill the command early.
+	idBytes := 0
 	roundRobin(queues, func(from mountQueue, l *lease.Lease) bool {
 		todo.Expire = append(todo.Expire, &command.Ref{Id: l.ID, Generation: uint64(l.Generation)})
 		todo.LastExpireMount = from.mount
-		size += len(l.ID)
-		return size < maxRefBytes
+		idBytes += len(l.ID)
+		return idBytes < maxRefBytes
 	})
 }
 
-// planClaims fills the free slots with leases that are due for an attempt. The mounts take turns.
+// planClaims gives the free workers to leases that are due for an attempt. The mounts take turns.
 func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mounts []string) {
-	free := busy.Workers + min(busy.Slow, MaxSlow) - len(busy.Leases)
-	if free <= 0 {
+	// Slow calls are among busy.Leases, but up to MaxSlow of them occupy no worker.
+	freeWorkers := busy.Workers + min(busy.Slow, MaxSlow) - len(busy.Leases)
+	if freeWorkers <= 0 {
 		return
 	}
+
 	var queues []mountQueue
 	timeouts := map[string]time.Duration{}
 	for _, mount := range mounts {
 		conf := mountConfig(v, mount)
 		timeouts[mount] = conf.RevokeTimeout
-		limit := free
+
+		var q mountQueue
 		if conf.RevokeRate > 0 {
-			left, next := busy.Rates[mount].callsLeft(conf.RevokeRate, now)
-			limit = min(limit, left)
-			todo.wakeAt(now, next)
+			q = ratedAttempts(todo, now, v, busy, mount, freeWorkers, conf.RevokeRate)
+		} else {
+			q = attempts(now, v, busy, mount, freeWorkers)
 		}
-		l := attempts(now, v, busy, mount, limit)
-		l.rated = conf.RevokeRate > 0
-		if l.rated {
-			l.leases = withinRate(todo, now, busy, l, conf.RevokeRate)
-		}
-		if len(l.leases) > 0 {
-			queues = append(queues, l)
+		if len(q.leases) > 0 {
+			queues = append(queues, q)
 		}
 	}
-	if len(queues) > free { // mounts without a running call do not wait for mounts whose calls may hang
+
+	// If not every mount can get a worker, those without a running call come first. They must not wait for mounts whose calls may hang.
+	if len(queues) > freeWorkers {
 		slices.SortStableFunc(queues, func(a, b mountQueue) int {
 			return cmp.Compare(min(busy.Mounts[a.mount], 1), min(busy.Mounts[b.mount], 1))
 		})
 	}
+
+	// All claims go into one command, whose timeout must be long enough for each of their mounts.
 	roundRobin(queues, func(from mountQueue, l *lease.Lease) bool {
 		todo.Claim = append(todo.Claim, Claim{ID: l.ID, Endpoint: l.Endpoint(), Probe: from.probes[l.ID], Rated: from.rated})
 		todo.LastClaimMount = from.mount
 		todo.ClaimTimeout = max(todo.ClaimTimeout, timeouts[from.mount]+claimTimeoutGrace)
-		free--
-		return free > 0
+		freeWorkers--
+		return freeWorkers > 0
 	})
 }
 
@@ -223,20 +245,26 @@ func mountConfig(v *fsm.View, id string) lease.MountConfig {
 	return conf.WithDefaults()
 }
 
-// planSweeps plans the next step for each of the oldest jobs that are still marking leases. They share the budget, so that a single
-// large job is fast and many small ones run side by side. A single job may be two steps ahead: both are packed into one log entry
-// then, or the second is ready when the first returns.
+// planSweeps plans the next step for each of the oldest jobs that are still marking leases.
 func planSweeps(v *fsm.View, busy *InProgress) []*command.Sweep {
-	jobs, ahead, outstanding := v.SweepingJobs(MaxSweeps), 1, 0
+	jobs := v.SweepingJobs(MaxSweeps)
+
+	// A single job may have two steps outstanding. Then both are packed into one log entry, or the second is ready when the first
+	// returns.
+	stepsPerJob := 1
 	if len(jobs) == 1 {
-		ahead = 2
+		stepsPerJob = 2
 	}
-	for _, n := range busy.Sweeps {
-		outstanding += n
+
+	outstanding := 0
+	for _, steps := range busy.Sweeps {
+		outstanding += steps
 	}
+
+	// The jobs share the budget, so that a single large job is fast and many small ones run side by side.
 	var sweeps []*command.Sweep
 	for _, j := range jobs {
-		for n := busy.Sweeps[j.ID]; n < ahead && outstanding+len(sweeps) < MaxSweeps; n++ {
+		for steps := busy.Sweeps[j.ID]; steps < stepsPerJob && outstanding+len(sweeps) < MaxSweeps; steps++ {
 			sweeps = append(sweeps, &command.Sweep{Job: j.ID, Limit: uint32(sweepBudget / len(jobs))})
 		}
 	}

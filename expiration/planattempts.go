@@ -18,16 +18,46 @@ type candidate struct {
 
 // attempts returns the leases of a mount that are to be claimed, at most limit.
 func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int) mountQueue {
-	q, s := mountQueue{mount: mount}, slotsOf(v, busy, mount)
-	if limit = min(limit, s.free); limit <= 0 {
+	q := mountQueue{mount: mount}
+	s := slotsOf(v, busy, mount)
+	limit = min(limit, s.free)
+	if limit <= 0 {
 		return q
 	}
+
 	for _, c := range candidates(now, v, busy, s, limit) {
-		if e := c.lease.Endpoint(); len(q.leases) < limit && s.admits(e, c.ahead) {
+		e := c.lease.Endpoint()
+		if len(q.leases) < limit && s.admits(e, c.ahead) {
 			s.take(e, c.ahead)
 			q.add(c)
 		}
 	}
+	return q
+}
+
+// ratedAttempts is attempts for a mount with a revoke_rate, which limits both counts of its Rate. If either is used up, the loop is
+// woken when it has room again.
+func ratedAttempts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount string, limit, rate int) mountQueue {
+	callsLeft, nextCall := busy.Rates[mount].callsLeft(rate, now)
+	todo.wakeAt(now, nextCall)
+
+	q := attempts(now, v, busy, mount, min(limit, callsLeft))
+	q.rated = true
+
+	// A batch is added to the rate only when it ends, so room is kept for those under way.
+	credentialsLeft, nextCredential := busy.Rates[mount].credentialsLeft(rate, now)
+	todo.wakeAt(now, nextCredential)
+	_, inBatches := busy.batchesOf(mount)
+	credentialsLeft -= inBatches
+
+	// A credential that a batch has disabled was counted then, and needs no room.
+	q.leases = slices.DeleteFunc(q.leases, func(l *lease.Lease) bool {
+		if busy.isCounted(l) {
+			return false
+		}
+		credentialsLeft--
+		return credentialsLeft < 0
+	})
 	return q
 }
 
@@ -36,49 +66,71 @@ func (q *mountQueue) add(c candidate) {
 	if !c.probe {
 		return
 	}
+
 	if q.probes == nil {
 		q.probes = make(map[string]bool)
 	}
 	q.probes[c.lease.ID] = true
 }
 
-// candidates returns the leases that may get the next limit slots, in that order. It looks for one probe only, since that takes a long
-// scan. The others follow in the next plans.
-func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit int) (all []candidate) {
-	probing, endpoints := false, 0
+// candidates returns the leases that may get the next limit slots, in that order.
+func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit int) []candidate {
+	var all []candidate
+	haveProbe := false
+	endpointsServed := 0
+
 	for _, e := range s.inTurn {
-		open, calls, most := busy.isOpen(e), busy.Calls[e], limit
+		calls := busy.Calls[e]
 		if !s.admits(e, calls) {
 			continue
 		}
+
+		wanted := limit
 		if now < busy.lockOut(e).HurryUntil {
-			most = min(limit, 2-calls) // the batch and one attempt
+			wanted = min(limit, callsInHurry-calls)
 		}
-		before := len(all)
-		for i, l := range attemptsAt(now, v, busy, e, most) {
-			requestedProbe := open && !l.Ending.Force && now >= busy.Targets[e].ProbeAt
-			all = append(all, candidate{lease: l, ahead: calls + i, probe: requestedProbe})
+
+		// At a target that is down, a retry that a user has requested serves as the probe if one is due.
+		open := busy.isOpen(e)
+		leases := attemptsAt(now, v, busy, e, wanted)
+		for i, l := range leases {
+			isProbe := open && !l.Ending.Force && now >= busy.Targets[e].ProbeAt
+			all = append(all, candidate{lease: l, ahead: calls + i, probe: isProbe})
 		}
-		if open && calls == 0 && len(all) == before && !probing {
+		served := len(leases) > 0
+
+		// Finding a probe takes a long scan, so a mount gets only one in each plan. Its other endpoints follow in the next plans.
+		needsProbe := open && calls == 0 && !served
+		if needsProbe && !haveProbe {
 			if l := probe(now, v, busy, e, busy.Targets[e]); l != nil {
-				all, probing = append(all, candidate{lease: l, probe: true}), true
+				all = append(all, candidate{lease: l, probe: true})
+				haveProbe = true
+				served = true
 			}
 		}
-		if endpoints += min(len(all)-before, 1); endpoints == limit {
+
+		// When there are as many endpoints with a candidate as slots, those later in line can get none.
+		if served {
+			endpointsServed++
+		}
+		if endpointsServed == limit {
 			break
 		}
 	}
+
+	// Each endpoint gets its first call before any gets a second.
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.ahead, b.ahead) })
 	return all
 }
 
-// attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first. While the circuit breaker
-// is open, these are only the leases revoked by force, which need one attempt whatever the result, and those that users requested.
-// A throttle holds back all but the former.
-func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) (leases []*lease.Lease) {
+// attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first.
+func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
 	if limit <= 0 {
 		return nil
 	}
+
+	// Leases that are revoked by force need one attempt, whatever its result. Neither a circuit breaker nor a throttle holds them back.
+	var leases []*lease.Lease
 	scanned := 0
 	v.Forced(e, now, func(l *lease.Lease) bool {
 		if !busy.has(l) {
@@ -95,8 +147,11 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 		return leases[:min(len(leases), limit)]
 	}
 
+	// While the breaker is open, the only other leases are those that users have requested.
 	for _, id := range busy.Targets[e].RequestedRetries {
-		if l := v.Lease(id); len(leases) < room && waits(l, now) && !l.Ending.Force && !busy.has(l) {
+		l := v.Lease(id)
+		eligible := awaitsAttempt(l, now) && !l.Ending.Force && !busy.has(l)
+		if eligible && len(leases) < room {
 			leases = append(leases, l)
 		}
 	}
@@ -113,6 +168,7 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit 
 	if limit <= 0 {
 		return nil
 	}
+
 	var found []*lease.Lease
 	scanned := 0
 	v.Attempts(e, 0, "", func(l *lease.Lease) bool {
@@ -128,40 +184,50 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit 
 	return found
 }
 
-// probe returns the lease for the next probe of a target that does not respond, nil for none. It prefers a lease that was never
-// tried. Any other lease has to wait until t.ProbeAt.
+// probe returns the lease for the next probe of a target that does not respond, nil for none.
 func probe(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *Target) *lease.Lease {
-	if (now < t.ProbeAt && !t.EarlyProbe) || now < t.throttle.until {
+	probeDue := now >= t.ProbeAt
+	allowed := probeDue || t.EarlyProbe
+	if !allowed || now < t.throttle.until {
 		return nil
 	}
+
+	// A lease that was never tried is preferred, and only such a lease may be an early probe.
 	if fresh := untried(now, v, busy, e, t); fresh != nil {
 		return fresh
 	}
-	if now >= t.ProbeAt {
-		if oldest := due(now, v, busy, e, 1); len(oldest) > 0 {
-			return oldest[0]
-		}
+	if !probeDue {
+		return nil
+	}
+
+	if oldest := due(now, v, busy, e, 1); len(oldest) > 0 {
+		return oldest[0]
 	}
 	return nil
 }
 
 // untried returns a lease that was never tried, of the path whose turn it is. It takes the one that became due last, since the earlier
 // ones may all fail for one reason that has nothing to do with the target.
-func untried(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *Target) (found *lease.Lease) {
-	scanned, best := 0, math.MaxInt
+func untried(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *Target) *lease.Lease {
+	var best *lease.Lease
+	bestRank := math.MaxInt
+	scanned := 0
 	v.LatestAttempts(e, now, func(l *lease.Lease) bool {
 		if l.Ending.Attempts == 0 && !busy.has(l) {
-			if turn := t.turn(l); turn < best {
-				found, best = l, turn
+			if rank := t.probeRank(l); rank < bestRank {
+				best = l
+				bestRank = rank
 			}
 		}
 		scanned++
-		return best > 0 && scanned < maxScan
+
+		// No lease can be better than one of rank 0.
+		return bestRank > 0 && scanned < maxScan
 	})
-	return found
+	return best
 }
 
-// waits reports whether a lease is due for an attempt and none is running.
-func waits(l *lease.Lease, now lease.Time) bool {
+// awaitsAttempt reports whether a lease, which may be nil, is due for an attempt and none is running.
+func awaitsAttempt(l *lease.Lease, now lease.Time) bool {
 	return l != nil && l.Ending != nil && l.Ending.Claim == 0 && l.Ending.NextAttempt <= now
 }

@@ -15,11 +15,17 @@ const (
 	MaxBatches = 16   // batches at the same time, each of another endpoint
 
 	maxBatchesOfMount = MaxBatches / 2
-	backlogRounds     = 4       // a mount gets batches while more leases than this wait for each of its slots
 	maxCounted        = 1 << 16 // size of LockOut.Counted
 
+	// A mount gets batches while more than backlogRounds leases wait for each of its slots, or more than largeBacklog in all.
+	backlogRounds = 4
+	largeBacklog  = MaxBatch / 2
+
+	// callsInHurry is the number of calls that an endpoint may have before LockOut.HurryUntil: the batch and one attempt.
+	callsInHurry = 2
+
 	// tinyBatch is the size below which a batch saves little. A mount makes about one such batch in a tick, however many endpoints it has:
-	// more would take so many slots from the attempts that a steady load could keep up the backlog.
+	// more would take so many slots from the attempts that, under a steady load, the backlog might never shrink.
 	tinyBatch = 16
 
 	// maxPaceLag is how late a lease may be for the time that its job's rate gave it. Leases that have piled up, as in a freeze,
@@ -29,16 +35,16 @@ const (
 
 // LockOut is how far this leadership has got with disabling the credentials that wait at an endpoint.
 type LockOut struct {
-	Passed  Cursor
+	Passed  Cursor          // the next batch begins behind this
 	Running map[string]bool // IDs in the batch that is under way; they are not destroyed meanwhile
 	Counted map[string]bool // IDs that are disabled and have counted towards the mount's rate, until their attempt begins
 	NextAt  lease.Time      // no batch begins before this
-	Yield   bool            // no attempt has begun since the last batch did
+	Yield   bool            // no attempt has begun since the last batch did, so it is the turn of the attempts
 
-	// CollectUntil is until when no tiny batch begins.
+	// CollectUntil is the time before which no batch smaller than tinyBatch begins.
 	CollectUntil lease.Time
 
-	// HurryUntil is until when the endpoint gets only one attempt at a time. More would compete with large batches for
+	// HurryUntil is the time before which the endpoint gets only one attempt at a time. More would compete with large batches for
 	// the target's connections.
 	HurryUntil lease.Time
 }
@@ -68,41 +74,65 @@ func planLockOuts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mou
 	if busy.CanLockOut == nil || v.FeatureLevel() < feature.LockOuts {
 		return mounts
 	}
-	return slices.DeleteFunc(mounts, func(id string) bool {
+
+	withoutBatch := mounts[:0]
+	for _, id := range mounts {
 		m := v.Mount(id)
-		if m == nil || !busy.CanLockOut(m.Type) || busy.Batches+len(todo.Batches) >= MaxBatches {
-			return false
+		supported := m != nil && busy.CanLockOut(m.Type)
+		haveRoom := busy.Batches+len(todo.Batches) < MaxBatches
+
+		planned := false
+		if supported && haveRoom {
+			planned = planBatch(todo, now, v, busy, m)
 		}
-		return planBatch(todo, now, v, busy, m)
-	})
+		if !planned {
+			withoutBatch = append(withoutBatch, id)
+		}
+	}
+	return withoutBatch
 }
 
 // planBatch plans the next batch of a mount, and reports whether there is one. Each endpoint has its own batches, so that one which
 // hangs delays no other, but their backlogs count together.
 func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lease.Mount) bool {
-	conf, s := m.Config.WithDefaults(), slotsOf(v, busy, m.ID)
+	conf := m.Config.WithDefaults()
+	s := slotsOf(v, busy, m.ID)
 	working := slices.DeleteFunc(s.inTurn, busy.isOpen)
+
+	// A batch pays only if the attempts would need several rounds for the leases that wait.
 	size := batchSize(now, v, busy, m.ID, conf)
-	if size <= 0 || !moreWait(now, v, busy, working, min(backlogRounds*conf.RevokeConcurrency, MaxBatch/2)) {
+	threshold := min(backlogRounds*conf.RevokeConcurrency, largeBacklog)
+	if size <= 0 || !backlogExceeds(now, v, busy, working, threshold) {
 		return false
 	}
-	var next []*lease.Lease
-	if conf.RevokeRate > 0 {
-		next = attempts(now, v, busy, m.ID, 1).leases
+
+	// Batches and attempts share the mount's rate, so the lease whose attempt is next must not be left without any of it.
+	rated := conf.RevokeRate > 0
+	var next *lease.Lease
+	if rated {
+		if leases := attempts(now, v, busy, m.ID, 1).leases; len(leases) > 0 {
+			next = leases[0]
+		}
 	}
+
 	for _, e := range working {
 		lo := busy.lockOut(e)
-		if calls := busy.Calls[e]; !lo.ready(now, calls) || !s.admits(e, calls) {
+		calls := busy.Calls[e]
+		if !lo.ready(now, calls) || !s.admits(e, calls) {
 			continue
 		}
-		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: conf.RevokeRate > 0, Collect: tick * time.Duration(v.EndpointsInUse(m.ID))}
+
+		// Each endpoint collects for as many ticks as the mount has endpoints; see tinyBatch.
+		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: rated, Collect: tick * time.Duration(v.EndpointsInUse(m.ID))}
 		b.fill(now, v, busy, min(size, maxCounted-len(lo.Counted)))
-		if b.Last && len(b.IDs) < tinyBatch && now < lo.CollectUntil {
+
+		stillCollecting := b.Last && len(b.IDs) < tinyBatch && now < lo.CollectUntil
+		nextNeedsRate := next != nil && !busy.isCounted(next) && !slices.Contains(b.IDs, next.ID)
+		if stillCollecting || nextNeedsRate {
 			continue
 		}
-		if len(next) > 0 && !busy.isCounted(next[0]) && !slices.Contains(b.IDs, next[0].ID) {
-			continue // the next attempt needs the rate itself
-		}
+
+		// A batch without leases is still planned if it moves the cursor, but it takes no slot.
 		if b.Passed != lo.Passed {
 			todo.Batches = append(todo.Batches, b)
 		}
@@ -113,15 +143,19 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 	return false
 }
 
-// ready reports whether a batch may begin while the endpoint has so many calls. Batches take turns with attempts, even for one slot.
+// ready reports whether a batch may begin while the endpoint has the given number of calls.
 func (lo LockOut) ready(now lease.Time, calls int) bool {
-	return len(lo.Running) == 0 && now >= lo.NextAt && (!lo.Yield || calls > 0)
+	// Batches take turns with attempts, even if the mount has a single slot.
+	turnOfAttempts := lo.Yield && calls == 0
+	return len(lo.Running) == 0 && now >= lo.NextAt && !turnOfAttempts
 }
 
-// moreWait reports whether more than few leases are due at the endpoints together.
-func moreWait(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, few int) bool {
+// backlogExceeds reports whether more than threshold leases are due at the endpoints together. It stops counting when it knows.
+func backlogExceeds(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.Endpoint, threshold int) bool {
+	backlog := 0
 	for _, e := range endpoints {
-		if few -= len(attemptsAt(now, v, busy, e, few+1)); few < 0 {
+		backlog += len(attemptsAt(now, v, busy, e, threshold+1-backlog))
+		if backlog > threshold {
 			return true
 		}
 	}
@@ -130,69 +164,71 @@ func moreWait(now lease.Time, v *fsm.View, busy *InProgress, endpoints []lease.E
 
 // batchSize returns how many leases a batch of a mount that begins now may have.
 func batchSize(now lease.Time, v *fsm.View, busy *InProgress, mount string, conf lease.MountConfig) int {
-	batches, leases := busy.batchesOf(mount)
-	switch {
-	case batches >= maxBatchesOfMount:
+	batches, inBatches := busy.batchesOf(mount)
+	if batches >= maxBatchesOfMount {
 		return 0
-	case conf.RevokeRate == 0:
+	}
+	if conf.RevokeRate == 0 {
 		return MaxBatch
 	}
+
+	// If the rate leaves no more than one round of attempts can use, attempts are just as fast as a batch.
 	left, _ := busy.Rates[mount].credentialsLeft(conf.RevokeRate, now)
-	if left -= leases; left <= conf.RevokeConcurrency { // attempts are just as fast
+	left -= inBatches
+	if left <= conf.RevokeConcurrency {
 		return 0
 	}
-	if v.EndpointsInUse(mount) > 1 { // a batch that hangs must not hold all of the rate
-		left = min(left, conf.RevokeRate/2-leases)
+
+	// A batch that hangs must not keep all of the rate from the other endpoints, so batches together hold at most half of it.
+	if v.EndpointsInUse(mount) > 1 {
+		left = min(left, conf.RevokeRate/2-inBatches)
 	}
 	return min(left, MaxBatch)
 }
 
-// fill adds up to size leases from behind the cursor. It stops at the time of the last log entry, since the next entry may still
-// add leases between that and now.
+// fill adds up to size leases from behind the cursor, and moves the cursor past every lease that it has considered.
 func (b *Batch) fill(now lease.Time, v *fsm.View, busy *InProgress, size int) {
-	bytes, scanned := 0, 0
+	// The cursor must not pass the time of the last log entry, since the next entry may still add leases between that time and now.
+	until := min(now, v.Now())
+
 	counted := busy.lockOut(b.Endpoint).Counted
+	idBytes := 0
+	scanned := 0
 	b.Last = true
-	visit := func(passed *Position) func(*lease.Lease) bool {
+
+	visitor := func(passed *Position) func(*lease.Lease) bool {
 		return func(l *lease.Lease) bool {
-			if l.Due() > min(now, v.Now()) {
+			if l.Due() > until {
 				return false
 			}
-			if len(b.IDs) == size || bytes >= maxRefBytes || scanned == maxScan {
+			full := len(b.IDs) == size || idBytes >= maxRefBytes || scanned == maxScan
+			if full {
 				b.Last = false
 				return false
 			}
+
 			scanned++
-			*passed = Position{l.Due(), l.ID}
-			if !busy.Leases[l.ID] && !counted[l.ID] && suitsBatch(l, now) && v.MayLockOut(l, now) {
+			*passed = Position{Due: l.Due(), ID: l.ID}
+
+			handled := busy.Leases[l.ID] || counted[l.ID]
+			if !handled && suitsBatch(l, now) && v.MayLockOut(l, now) {
 				b.IDs = append(b.IDs, l.ID)
-				bytes += len(l.ID)
+				idBytes += len(l.ID)
 			}
 			return true
 		}
 	}
-	v.ForcedAfter(b.Endpoint, b.Passed.Forced.Due, b.Passed.Forced.ID, visit(&b.Passed.Forced))
-	v.Attempts(b.Endpoint, b.Passed.Others.Due, b.Passed.Others.ID, visit(&b.Passed.Others))
+
+	v.ForcedAfter(b.Endpoint, b.Passed.Forced.Due, b.Passed.Forced.ID, visitor(&b.Passed.Forced))
+	v.Attempts(b.Endpoint, b.Passed.Others.Due, b.Passed.Others.ID, visitor(&b.Passed.Others))
 }
 
-// suitsBatch leaves out irrevocable leases, which are likely to fail, and those that are late for their pace.
+// suitsBatch leaves out irrevocable leases, which are likely to fail, and those that are late for their pace; see maxPaceLag.
 func suitsBatch(l *lease.Lease, now lease.Time) bool {
-	return l.Status == lease.Revoking && (!l.Ending.Paced || now.Sub(l.Due()) <= maxPaceLag)
-}
-
-// withinRate drops the leases for which a mount's rate of credentials has no room.
-func withinRate(todo *Todo, now lease.Time, busy *InProgress, q mountQueue, rate int) []*lease.Lease {
-	left, next := busy.Rates[q.mount].credentialsLeft(rate, now)
-	_, inBatches := busy.batchesOf(q.mount)
-	left -= inBatches
-	todo.wakeAt(now, next)
-	return slices.DeleteFunc(q.leases, func(l *lease.Lease) bool {
-		if busy.isCounted(l) {
-			return false
-		}
-		left--
-		return left < 0
-	})
+	if l.Status != lease.Revoking {
+		return false
+	}
+	return !l.Ending.Paced || now.Sub(l.Due()) <= maxPaceLag
 }
 
 // lockOut returns the progress at an endpoint, which is zero if there is none.

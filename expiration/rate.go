@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Rate is how much of a mount's revoke_rate is used, by all of its endpoints together. Of one that is nil, nothing is.
+// Rate is how much of a mount's revoke_rate is used, by all of its endpoints together. A nil Rate means that none of it is.
 type Rate struct {
 	// Calls holds the start times of the attempts.
 	Calls Window
@@ -65,9 +65,13 @@ func (w Window) left(rate int, now lease.Time) (n int, next lease.Time) {
 	if used := len(w.lastSecond(now)); used < rate {
 		return rate - used, 0
 	}
-	return 0, w[len(w)-rate].Add(time.Second)
+
+	// There is room again when the oldest of the last rate events is a second old.
+	oldest := w[len(w)-rate]
+	return 0, oldest.Add(time.Second)
 }
 
+// lastSecond returns the events that are less than a second old.
 func (w Window) lastSecond(now lease.Time) Window {
 	first, _ := slices.BinarySearch(w, now.Add(-time.Second)+1)
 	return w[first:]

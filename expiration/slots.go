@@ -8,38 +8,55 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// slots shares the free slots of a mount among its endpoints, by one rule for attempts, probes and batches: the endpoint with the
-// fewest calls comes first, and those with equally many take turns. So one whose calls hang does not get back the slots that it frees,
-// and one whose calls fail at once does not use up the mount's rate.
+// slots shares the free slots of a mount among its endpoints, for one plan. A mount has revoke_concurrency slots, and each attempt,
+// probe and batch takes one.
+//
+// The endpoint with the fewest calls comes first, and those with equally many take turns. So an endpoint whose calls hang does not get
+// back the slots that it frees, and one whose calls fail at once does not use up the mount's rate.
 //
 // The first call of an endpoint may take any free slot. Further calls share a pool, which leaves a slot for each endpoint with leases,
-// up to half of them. Otherwise servers that hang would hold all slots until their calls time out. For the same reason, the endpoints
-// that are down and have calls number at most half the slots.
+// up to half of the slots. Otherwise servers that hang would hold all slots until their calls time out. For the same reason, the
+// endpoints that are down and have calls number at most half the slots.
 type slots struct {
-	inTurn []lease.Endpoint // those at which leases wait; empty if no slot is free
+	inTurn []lease.Endpoint // the endpoints at which leases wait, in the order in which they are served; empty if no slot is free
 
-	free, pool, forDown int // how many more calls, further calls, and endpoints that are down
+	free    int // how many more calls may begin
+	pool    int // how many more calls may begin at endpoints that have one already
+	forDown int // how many more endpoints that are down may begin a call
 
 	busy *InProgress
 }
 
+// slotsOf returns the slots of a mount that the work under way leaves free.
 func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
-	limit, calls, inUse := mountConfig(v, mount).RevokeConcurrency, busy.Mounts[mount], v.EndpointsInUse(mount)
-	shared := share(limit, busy.Slow)
+	limit := mountConfig(v, mount).RevokeConcurrency
+	reduced := reducedLimit(limit, busy.Slow)
+	calls := busy.Mounts[mount]
+	endpoints := v.EndpointsInUse(mount)
+
+	// With several endpoints, the reduced limit applies to the pool only. Otherwise the calls that hang at one endpoint would lower
+	// the limit, and so take the slots of the others.
 	s := &slots{free: limit - calls, forDown: (limit + 1) / 2, busy: busy}
-	if inUse <= 1 { // otherwise calls that hang would lower the share, and so take the slots of the others
-		s.free = shared - calls
+	if endpoints <= 1 {
+		s.free = reduced - calls
 	}
 	if s.free <= 0 {
 		return s
 	}
+
 	s.inTurn = v.AttemptEndpoints(mount)
 	slices.SortStableFunc(s.inTurn, func(a, b lease.Endpoint) int {
 		return cmp.Or(cmp.Compare(busy.Calls[a], busy.Calls[b]), cmp.Compare(busy.Turns[a], busy.Turns[b]))
 	})
-	s.pool = min(shared-1, limit-min(inUse, limit/2+1))
+
+	// An endpoint that uses the whole pool has its own first call as well. With that call it must stay within the reduced limit, and
+	// leave a slot for the first call of each other endpoint, up to half of the slots.
+	forFirstCalls := min(endpoints, limit/2+1)
+	s.pool = min(reduced-1, limit-forFirstCalls)
+
 	for _, e := range s.inTurn {
-		s.pool -= max(busy.Calls[e]-1, 0)
+		furtherCalls := max(busy.Calls[e]-1, 0)
+		s.pool -= furtherCalls
 		if busy.Calls[e] > 0 && busy.isOpen(e) {
 			s.forDown--
 		}
@@ -47,12 +64,15 @@ func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
 	return s
 }
 
-// admits reports whether an endpoint that has so many calls may begin another.
+// admits reports whether an endpoint that has the given number of calls may begin another.
 func (s *slots) admits(e lease.Endpoint, calls int) bool {
-	if calls > 0 {
-		return s.free > 0 && s.pool > 0
+	if s.free <= 0 {
+		return false
 	}
-	return s.free > 0 && (s.forDown > 0 || !s.busy.isOpen(e))
+	if calls > 0 {
+		return s.pool > 0
+	}
+	return s.forDown > 0 || !s.busy.isOpen(e)
 }
 
 // take gives a slot to an endpoint that has so many calls.
@@ -65,11 +85,13 @@ func (s *slots) take(e lease.Endpoint, calls int) {
 	}
 }
 
-// share returns how many calls a mount with the given limit may have while slow calls are slow, over all mounts. The less room
-// there is for more slow calls, the fewer. So hanging mounts leave room for others, whether they begin to hang at the same time
-// or one after the other.
-func share(limit, slow int) int {
-	return max(1, (limit*(MaxSlow-slow)+MaxSlow-1)/MaxSlow)
+// reducedLimit returns how many calls a mount with the given limit may have while all mounts together have slowCalls slow calls. The
+// less room there is for more slow calls, the fewer. So hanging mounts leave room for others, whether they begin to hang at the same
+// time or one after the other.
+func reducedLimit(limit, slowCalls int) int {
+	// This is limit * room / MaxSlow, rounded up.
+	room := MaxSlow - slowCalls
+	return max(1, (limit*room+MaxSlow-1)/MaxSlow)
 }
 
 // isOpen reports whether the circuit breaker of an endpoint is open.
@@ -78,23 +100,22 @@ func (p *InProgress) isOpen(e lease.Endpoint) bool {
 	return t != nil && t.Open
 }
 
+// takeSlot counts a call at an endpoint, which then goes to the back of the line.
 func (r *run) takeSlot(e lease.Endpoint) {
-	r.turn++
-	r.busy.Turns[e] = r.turn
+	r.lastTurn++
+	r.busy.Turns[e] = r.lastTurn
+
 	r.busy.Mounts[e.MountID]++
 	r.busy.Calls[e]++
 }
 
 func (r *run) freeSlot(e lease.Endpoint) {
-	if r.busy.Mounts[e.MountID]--; r.busy.Mounts[e.MountID] == 0 {
-		delete(r.busy.Mounts, e.MountID)
-	}
-	if r.busy.Calls[e]--; r.busy.Calls[e] == 0 {
-		delete(r.busy.Calls, e)
-	}
+	decrement(r.busy.Mounts, e.MountID)
+	decrement(r.busy.Calls, e)
 }
 
-// forgetTurns forgets the mounts at which nothing waits. An endpoint that was forgotten sooner would jump the queue with each lease.
+// forgetTurns forgets the turns of endpoints once nothing waits in their whole mount. If an endpoint were forgotten as soon as its own
+// queue is empty, it would be first in line with each new lease.
 func (r *run) forgetTurns(v *fsm.View) {
 	for e := range r.busy.Turns {
 		if waitingIn(v.MountCounts(e.MountID)) == 0 {

@@ -2,7 +2,6 @@ package expiration
 
 import (
 	"slices"
-	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -19,6 +18,8 @@ const maxFailedPaths = 64
 
 // Target is what this leadership has learned about a lease.Endpoint from its attempts: the state of its circuit breaker, and
 // whether it throttles. Nothing is known about a target that is nil.
+//
+//	closed ── breakerFailures in a row ──► Open ── the target responds ──► Recovering ── all leases are due ──► closed
 //
 // While the breaker is open, one attempt is made at a time, a probe, with growing pauses. So the other leases lose none of their
 // quick attempts to an outage. Probes prefer leases that were never tried, since leases that fail for reasons of their own must
@@ -41,142 +42,159 @@ type Target struct {
 	From       lease.Time
 	After      string
 
-	failures int    // in a row
-	pauses   int    // between probes since the breaker opened
-	probe    string // ID of the lease that is being probed
-	early    bool   // this probe did not wait for ProbeAt
-	err      string // text of the last failure
+	failures     int    // in a row
+	pauses       int    // between probes since the breaker opened
+	probeID      string // ID of the lease that is being probed
+	probeIsEarly bool   // that probe did not wait for ProbeAt
+	lastError    string // text of the last failure
 
-	recovered  lease.Time // only a connection that recovers after this ends the pause
-	quietUntil lease.Time // the end of the pause that the target has requested
-	openedAt   lease.Time // 0 if an earlier leader has opened the breaker
+	recoveredAt lease.Time // only a connection that recovers after this ends the pause; see probeRecovered
+	quietUntil  lease.Time // the end of the pause that the target has requested
+	openedAt    lease.Time // 0 if an earlier leader has opened the breaker
 
 	throttle throttle
 }
 
-// verdict is what an attempt shows about the target.
-type verdict uint8
+// breakerChange is the effect of an attempt on a circuit breaker.
+type breakerChange uint8
 
 const (
-	inconclusive verdict = iota // nothing: the target was not reached, or its refusal does not count
-	works                       // the target works
-	fails                       // as far as can be known, the target does not work
-	throttled                   // the target gets too many calls, which shows neither
+	breakerUnchanged breakerChange = iota
+	breakerOpened
+	breakerClosed
 )
 
-// outcome is the result of an attempt.
-type outcome struct {
-	lease   *lease.Lease // as it was claimed
-	mount   *lease.Mount // nil: gone
-	begun   lease.Time
-	verdict verdict
-	err     error
-}
-
-// change is the effect of an outcome on a circuit breaker.
-type change uint8
-
-const (
-	none change = iota
-	opened
-	closed
-)
-
-// noteOutcome updates t after an attempt. chance is the random number for the jitter.
-func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change {
-	probe := t.probe == out.lease.ID
-	if probe {
-		t.probe = ""
+// noteAttempt updates t after an attempt. jitter is a random number in [0, 1), for the pause before the next probe.
+func (t *Target) noteAttempt(now lease.Time, result attemptResult, jitter float64) breakerChange {
+	wasProbe := t.probeID == result.lease.ID
+	if wasProbe {
+		t.probeID = ""
 	}
-	conf := out.mount.Config.WithDefaults()
-	scheduled, triedBefore := probe && !t.early, out.lease.Ending.Attempts > 0
-	t.throttle.noteOutcome(now, out)
 
-	switch {
-	case out.verdict == works && t.Open && !probe && out.begun <= t.openedAt:
-		// The call was already under way when the breaker opened, so the failures are the newer evidence.
-	case out.verdict == throttled:
-		t.noteFailedPath(out.lease) // the throttle alone decides when the next attempt or probe begins
-	case out.verdict == works:
-		t.failures, t.FailedPaths = 0, nil
-		if t.Open {
-			t.responded(now)
-			return closed
-		}
-	case out.verdict == inconclusive:
-		if probe {
-			t.noteFailedPath(out.lease)
-		}
-		if scheduled {
-			t.pause(now.Add(jitteredPause(conf, t.pauses, chance)), triedBefore) // it proved nothing: the pause does not grow
-		}
-	case t.Open && scheduled:
-		t.failed(now, out)
-		t.pauses++
-		t.pause(now.Add(retryPause(conf, t.pauses, chance, out.err)), triedBefore)
-	case t.Open:
-		// Only a probe that waited for ProbeAt makes the next pause longer. So many requested attempts during a short outage do
-		// not delay the recovery.
-		t.failed(now, out)
-		t.pause(max(t.ProbeAt, t.quietUntil), t.EarlyProbe && triedBefore)
-	case out.lease.Status == lease.Irrevocable:
-		// An irrevocable lease was expected to fail, so this is no evidence against the target.
-	default:
-		t.failed(now, out)
-		if t.failures++; t.failures >= breakerFailures {
-			t.Open, t.Recovering = true, false
-			t.openedAt, t.recovered = now, now
-			t.pause(now.Add(retryPause(conf, t.pauses, chance, out.err)), triedBefore)
-			return opened
+	t.throttle.noteAttempt(now, result)
+
+	switch result.health {
+	case healthUp:
+		return t.noteUp(now, result, wasProbe)
+	case healthDown:
+		return t.noteDown(now, result, wasProbe, jitter)
+	case healthThrottled:
+		// The throttle alone decides when the next attempt or probe begins.
+		t.noteFailedPath(result.lease)
+	case healthUnknown:
+		if wasProbe {
+			t.noteInconclusiveProbe(now, result, jitter)
 		}
 	}
-	return none
+	return breakerUnchanged
 }
 
-func (t *Target) pause(until lease.Time, earlyProbe bool) {
-	t.ProbeAt, t.EarlyProbe = until, earlyProbe
+// noteUp updates t after an attempt which shows that the target works.
+func (t *Target) noteUp(now lease.Time, result attemptResult, wasProbe bool) breakerChange {
+	// If the call was already under way when the breaker opened, the failures are the newer evidence.
+	if t.Open && !wasProbe && result.begun <= t.openedAt {
+		return breakerUnchanged
+	}
+
+	t.failures = 0
+	t.FailedPaths = nil
+	if !t.Open {
+		return breakerUnchanged
+	}
+
+	t.closeBreaker(now)
+	return breakerClosed
 }
 
-func (t *Target) failed(now lease.Time, out outcome) {
-	t.err = lease.CauseText(out.err)
-	t.quietUntil = max(t.quietUntil, now.Add(min(backend.RequestedPause(out.err), maxRequestedPause)))
-	t.noteFailedPath(out.lease)
+// noteDown updates t after an attempt which suggests that the target does not work.
+func (t *Target) noteDown(now lease.Time, result attemptResult, wasProbe bool, jitter float64) breakerChange {
+	// An irrevocable lease was expected to fail, so it is no reason to open the breaker.
+	if !t.Open && result.lease.Status == lease.Irrevocable {
+		return breakerUnchanged
+	}
+
+	t.noteFailure(now, result)
+	conf := result.mount.Config.WithDefaults()
+	triedBefore := result.lease.Ending.Attempts > 0
+
+	// Only a probe that waited for ProbeAt makes the next pause longer. So a large number of requested attempts during a short
+	// outage does not delay the recovery.
+	if t.Open {
+		if wasProbe && !t.probeIsEarly {
+			t.pauses++
+			t.scheduleProbe(now.Add(retryPause(conf, t.pauses, jitter, result.err)), triedBefore)
+		} else {
+			t.scheduleProbe(max(t.ProbeAt, t.quietUntil), t.EarlyProbe && triedBefore)
+		}
+		return breakerUnchanged
+	}
+
+	t.failures++
+	if t.failures < breakerFailures {
+		return breakerUnchanged
+	}
+
+	t.Open = true
+	t.Recovering = false
+	t.openedAt = now
+	t.recoveredAt = now
+	t.scheduleProbe(now.Add(retryPause(conf, t.pauses, jitter, result.err)), triedBefore)
+	return breakerOpened
 }
 
+// noteInconclusiveProbe updates t after a probe that showed nothing about the target.
+func (t *Target) noteInconclusiveProbe(now lease.Time, result attemptResult, jitter float64) {
+	t.noteFailedPath(result.lease)
+	if t.probeIsEarly {
+		return
+	}
+
+	// The next probe has to wait too, but since this one proved nothing, the pause does not grow.
+	pause := jitteredPause(result.mount.Config.WithDefaults(), t.pauses, jitter)
+	triedBefore := result.lease.Ending.Attempts > 0
+	t.scheduleProbe(now.Add(pause), triedBefore)
+}
+
+func (t *Target) scheduleProbe(at lease.Time, allowEarly bool) {
+	t.ProbeAt = at
+	t.EarlyProbe = allowEarly
+}
+
+// noteFailure remembers the error and the path of a failed attempt, and the pause that the target has requested, if any.
+func (t *Target) noteFailure(now lease.Time, result attemptResult) {
+	t.lastError = lease.CauseText(result.err)
+	t.noteFailedPath(result.lease)
+
+	requested := min(backend.RequestedPause(result.err), maxRequestedPause)
+	t.quietUntil = max(t.quietUntil, now.Add(requested))
+}
+
+// noteFailedPath moves the path of a lease to the end of FailedPaths, and forgets the oldest paths if there are too many.
 func (t *Target) noteFailedPath(l *lease.Lease) {
 	failed := l.Path()
-	t.FailedPaths = append(slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == failed }), failed)
-	t.FailedPaths = t.FailedPaths[max(len(t.FailedPaths)-maxFailedPaths, 0):]
+	others := slices.DeleteFunc(t.FailedPaths, func(p string) bool { return p == failed })
+	t.FailedPaths = append(others, failed)
+
+	excess := max(len(t.FailedPaths)-maxFailedPaths, 0)
+	t.FailedPaths = t.FailedPaths[excess:]
 }
 
-// turn ranks a lease as a probe: 0 if no attempt has failed at its path, and the higher, the more recently one has.
-func (t *Target) turn(l *lease.Lease) int { return slices.Index(t.FailedPaths, l.Path()) + 1 }
+// probeRank ranks a lease as a probe, the lowest first: 0 if no attempt has failed at its path, and the higher, the more recently one has.
+func (t *Target) probeRank(l *lease.Lease) int { return slices.Index(t.FailedPaths, l.Path()) + 1 }
 
-// responded closes the circuit breaker, and starts to make all waiting leases due.
-func (t *Target) responded(now lease.Time) {
+// closeBreaker forgets the outage, and starts to make all waiting leases due.
+func (t *Target) closeBreaker(now lease.Time) {
 	*t = Target{Recovering: true, From: now, throttle: t.throttle}
 }
 
-// beginProbe records that a probe with this lease begins. It uses up EarlyProbe, whatever its outcome will be.
+// beginProbe records that a probe with this lease begins. It uses up EarlyProbe, whatever its result will be.
 func (t *Target) beginProbe(id string, now lease.Time) {
-	t.probe, t.early, t.EarlyProbe = id, now < t.ProbeAt, false
+	t.probeID = id
+	t.probeIsEarly = now < t.ProbeAt
+	t.EarlyProbe = false
 }
 
 // idle reports whether t holds nothing worth keeping.
 func (t *Target) idle() bool {
 	return !t.Open && !t.Recovering && t.failures == 0 && t.throttle == throttle{}
-}
-
-// retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it
-// is longer.
-func retryPause(conf lease.MountConfig, failures int, chance float64, err error) time.Duration {
-	// The endpoint's throttle sets the pace. If the lease's own pause grew too, the unluckiest lease would outlast the others by minutes.
-	if backend.IsThrottled(err) {
-		return max(jitteredPause(conf, 0, chance), min(backend.RequestedPause(err), backend.MaxThrottlePause))
-	}
-
-	if backend.IsUrgent(err) {
-		failures = min(failures, 1)
-	}
-	return max(jitteredPause(conf, failures, chance), min(backend.RequestedPause(err), maxRequestedPause))
 }

@@ -32,16 +32,16 @@ type throttle struct {
 	pauses int        // since the last attempt that was not throttled
 }
 
-// noteOutcome updates th after an attempt.
-func (th *throttle) noteOutcome(now lease.Time, out outcome) {
-	concurrency := out.mount.Config.WithDefaults().RevokeConcurrency
-	if out.verdict != throttled {
+// noteAttempt updates th after an attempt.
+func (th *throttle) noteAttempt(now lease.Time, result attemptResult) {
+	concurrency := result.mount.Config.WithDefaults().RevokeConcurrency
+	if result.health != healthThrottled {
 		th.speedUp(concurrency)
 		return
 	}
 
 	// Attempts that are throttled together make one pause.
-	pause := min(backend.RequestedPause(out.err), longestThrottlePause)
+	pause := min(backend.RequestedPause(result.err), longestThrottlePause)
 	if now >= th.until {
 		pause = max(pause, backoff.Delay(firstThrottlePause, pausePerAttempt, th.pauses))
 		th.pauses++

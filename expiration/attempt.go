@@ -1,0 +1,217 @@
+package expiration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
+)
+
+// attempt is one try at destroying the credential of a claimed lease. It belongs to the worker's goroutine, so of run it may use only
+// Config and metrics.
+type attempt struct {
+	*run
+	lease        *lease.Lease // as it was claimed
+	mount        *lease.Mount // nil: it is gone
+	label        string       // the mount's label in metrics
+	claimTimeout time.Duration
+	earlierEnds  []chan struct{} // see expectEnds
+
+	retryAtOnce bool          // try again at once, whatever the target returned
+	warning     lease.Warning // of a call that succeeded
+}
+
+// attemptResult is what a worker tells the loop about its attempt, for the endpoint's circuit breaker and throttle.
+type attemptResult struct {
+	lease  *lease.Lease // as it was claimed
+	mount  *lease.Mount // nil: it is gone
+	begun  lease.Time
+	health targetHealth
+	err    error
+}
+
+// targetHealth is what one attempt shows about its target. An attempt can fail at a target that works.
+type targetHealth uint8
+
+const (
+	healthUnknown   targetHealth = iota // the target was not called, or its refusal proves nothing
+	healthUp                            // the target works
+	healthDown                          // as far as can be known, the target does not work
+	healthThrottled                     // the target gets too many calls, which shows neither
+)
+
+// revoke is the work of a worker: it calls the target of a claimed lease, and commits the result.
+func (r *run) revoke(ctx context.Context, a attempt) (result attemptResult) {
+	l := a.lease
+	result = attemptResult{lease: l, begun: r.Now()}
+	r.State.Read(func(v *fsm.View) {
+		a.mount = v.Mount(l.MountID)
+		a.label = r.metrics.label(v, a.mount)
+	})
+	result.mount = a.mount
+
+	ctx, span := r.Tracer.Root(ctx, "destroy")
+	defer func() { span.End(result.err != nil) }()
+	span.Set("leasehold.cause", string(l.Ending.Cause))
+	if a.mount != nil {
+		span.Set("leasehold.mount_type", a.mount.Type)
+	}
+
+	watch := awake.Start(ctx)
+	endCall := r.metrics.beginCall(a, r.Now())
+	called, err := a.destroy(ctx)
+	endCall(r.Now())
+
+	// When the leadership is lost, nothing more may be proposed. The next leader claims the lease again.
+	if ctx.Err() != nil {
+		return result
+	}
+
+	if err == nil {
+		result.health = healthUp
+		a.finish(ctx)
+		return result
+	}
+	result.err = err
+	result.health = a.healthAfter(err, called)
+
+	// If this process stood still for most of the call, the failure says nothing about the target or the lease. No result is
+	// committed, and the lease is claimed again when this claim has timed out.
+	if result.health == healthDown && watch.MostlyPaused() {
+		r.Log.Info("an attempt failed while this node was paused: it does not count", a.logAttrs()...)
+		result.health = healthUnknown
+		return result
+	}
+
+	if backend.IsStale(err) {
+		a.retryAtOnce = a.leapFences(ctx)
+	}
+	a.fail(ctx, err)
+	return result
+}
+
+// destroy calls the lease's backend with the mount's deadline. called reports whether it got as far as that. If a backend
+// panics, only this attempt fails; the node keeps running.
+func (a *attempt) destroy(ctx context.Context) (called bool, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			a.Log.Error("a backend panicked", "lease_id", a.lease.ID, "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
+			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(p))
+		}
+	}()
+
+	if a.mount == nil {
+		return false, fmt.Errorf("the mount %s of this lease does not exist", a.lease.MountID)
+	}
+	target, ok := a.Backends.Target(a.mount.Type)
+	if !ok {
+		return false, fmt.Errorf("this build has no backend of type %q that destroys leases", a.mount.Type)
+	}
+	d, err := a.destruction(a.lease, a.mount, a.lease.Ending.Claim)
+	if err != nil {
+		return false, err
+	}
+
+	timeout := a.mount.Config.WithDefaults().RevokeTimeout
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the target did not respond within %s", timeout))
+	defer cancel()
+
+	// called is set ahead of the call, so that it is also returned after a panic.
+	called = true
+	ctx, span := telemetry.Begin(ctx, "backend destroy")
+	defer func() { span.End(err != nil) }()
+	err = a.callTarget(ctx, target, d)
+	if err == nil {
+		a.warning = d.Warning
+	}
+
+	// Users see this error with the lease, and the context's cause tells them more than "context deadline exceeded".
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return called, err
+}
+
+// destruction describes the credential of a claimed lease to its target.
+func (r *run) destruction(l *lease.Lease, mount *lease.Mount, claim uint64) (*backend.Destruction, error) {
+	internal, err := r.Secrets.OpenInternal(l)
+	if err != nil {
+		return nil, fmt.Errorf("decrypt the lease's stored data: %w", err)
+	}
+
+	return &backend.Destruction{
+		LeaseID:      l.ID,
+		ExternalName: l.ExternalName(),
+		Role:         l.Role,
+		Mount:        mount,
+		Generation:   uint64(l.Generation),
+		Fence:        lease.Fence(claim),
+		Attempt:      l.Ending.Attempts + 1,
+		ExpireTime:   l.ExpireTime.Std(),
+		Internal:     internal,
+		Store:        r.Secrets.Store(mount.ID),
+		Rollback:     l.Ending.Cause.Unfinished(),
+		Now:          r.Now(),
+	}, nil
+}
+
+// healthAfter returns what an attempt that failed with err shows about the target. called is the result of destroy.
+func (a *attempt) healthAfter(err error, called bool) targetHealth {
+	switch {
+	case backend.IsThrottled(err):
+		return healthThrottled
+	case backend.IsWaiting(err):
+		return healthUp
+	case !called:
+		return healthUnknown
+	case a.refusalShowsHealth(err):
+		return healthUp
+	case backend.IsPermanent(err), backend.IsStale(err):
+		return healthUnknown
+	}
+	return healthDown
+}
+
+// refusalShowsHealth reports whether err refuses only this lease, and so shows that the target works.
+func (a *attempt) refusalShowsHealth(err error) bool {
+	if !backend.IsPermanent(err) || backend.IsUnusable(err) {
+		return false
+	}
+	if a.lease.Status != lease.Irrevocable || a.lease.Connection != "" {
+		return true
+	}
+
+	// Leases that name no connection share one circuit breaker, although they may belong to different servers. An irrevocable one is
+	// refused again and again, and would close that breaker each time, at the cost of the leases of a server that is down. So its
+	// refusal counts only while no other lease waits and no connection is down.
+	var othersWait bool
+	a.State.Read(func(v *fsm.View) { othersWait = v.EndpointCounts(a.lease.Endpoint()).Of(lease.Revoking) > 0 })
+	_, down := a.Backends.Calls().Down(a.mount)
+	return !othersWait && len(down) == 0
+}
+
+// leapFences is called when the target has refused the claim's fencing index as stale. If the claim is still valid, the log must have
+// lost higher indexes, and the command makes the indexes leap ahead. Committing it also confirms that this node still leads.
+// leapFences reports whether the target may accept the index of the next attempt.
+func (a *attempt) leapFences(ctx context.Context) bool {
+	res, err := a.commit(ctx, &command.LeapFences{Id: a.lease.ID, Claim: a.lease.Ending.Claim})
+	if err != nil {
+		return false
+	}
+
+	// Count is zero if another attempt has caused the leap already.
+	if res.Count > 0 {
+		a.Log.Error("a target has seen a higher fencing index than the log has issued: "+
+			"the cluster's state was rolled back, so fencing indexes skip ahead",
+			append(a.logAttrs(), "fencing_index", a.lease.Ending.Claim)...)
+	}
+	return true
+}

@@ -1,0 +1,117 @@
+package expiration
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// claim proposes attempts and starts a worker for each that is granted. If the response is lost, the claimed leases are due again
+// when the claim times out or a new leader takes over.
+func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) {
+	// The slots are taken before the claims are granted, so that no plan in between gives them to others.
+	cmd := &command.Claim{Epoch: r.Epoch(), Timeout: int64(timeout)}
+	for _, c := range claims {
+		cmd.Ids = append(cmd.Ids, c.ID)
+		r.busy.Leases[c.ID] = true
+		r.takeSlot(c.Endpoint)
+	}
+	r.busy.Claiming = true
+
+	r.propose(ctx, cmd, func(res fsm.Result, err error) {
+		r.busy.Claiming = false
+
+		// The state may have changed since the plan, so the log may grant only some of the claims.
+		granted := map[string]*lease.Lease{}
+		if err == nil {
+			r.noteProgress(len(res.Leases) > 0)
+			for _, l := range res.Leases {
+				granted[l.ID] = l
+			}
+		}
+
+		for _, c := range claims {
+			if l := granted[c.ID]; l != nil {
+				r.beginAttempt(c)
+				r.startWorker(ctx, l, timeout)
+			} else {
+				r.release(c.ID, c.Endpoint)
+			}
+		}
+	})
+}
+
+// beginAttempt tells the mount's rate, the endpoint's lock-out and its circuit breaker that the attempt at a claimed lease begins.
+func (r *run) beginAttempt(c Claim) {
+	if c.Rated {
+		used := r.rate(c.MountID)
+		now := r.Now()
+		used.Calls.add(now, 1)
+
+		// A credential that a batch has disabled was counted then.
+		if !r.busy.lockOut(c.Endpoint).Counted[c.ID] {
+			used.Credentials.add(now, 1)
+		}
+	}
+
+	if lo := r.busy.LockOuts[c.Endpoint]; lo != nil {
+		lo.Yield = false
+		delete(lo.Counted, c.ID)
+	}
+
+	if c.Probe {
+		r.target(c.Endpoint).beginProbe(c.ID, r.Now())
+	}
+}
+
+// startWorker starts the task that makes the attempt at a claimed lease.
+func (r *run) startWorker(ctx context.Context, l *lease.Lease, claimTimeout time.Duration) {
+	r.quickCalls = append(r.quickCalls, call{leaseID: l.ID, begun: r.Now()})
+	a := attempt{run: r, lease: l, claimTimeout: claimTimeout, earlierEnds: slices.Clone(r.unrecordedEnds)}
+
+	r.tasks.Add(1)
+	go func() {
+		defer r.tasks.Done()
+		result := r.revoke(ctx, a)
+
+		r.done <- func() {
+			r.endCall(l.ID)
+			r.release(l.ID, l.Endpoint())
+			r.noteAttempt(result)
+		}
+	}()
+}
+
+// release frees a lease's slot.
+func (r *run) release(id string, e lease.Endpoint) {
+	delete(r.busy.Leases, id)
+	r.freeSlot(e)
+}
+
+// call is a running call to a target.
+type call struct {
+	leaseID string
+	begun   lease.Time
+}
+
+// noteSlow frees the workers of calls that have become slow.
+func (r *run) noteSlow(now lease.Time) {
+	for len(r.quickCalls) > 0 && r.quickCalls[0].begun.Add(slowAfter) <= now {
+		r.quickCalls = r.quickCalls[1:]
+		r.busy.Slow++
+	}
+}
+
+// endCall updates the counts after a call has ended. A call that is not among the quick ones was slow.
+func (r *run) endCall(leaseID string) {
+	at := slices.IndexFunc(r.quickCalls, func(c call) bool { return c.leaseID == leaseID })
+	if at < 0 {
+		r.busy.Slow--
+		return
+	}
+	r.quickCalls = slices.Delete(r.quickCalls, at, at+1)
+}
