@@ -9,6 +9,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// trimFactor is how many times the wanted number of leases may gather from one bucket before they are sorted and trimmed.
+const trimFactor = 4
+
 // EndsAfter returns up to limit leases that have not been ended, in the order of (ExpireTime, ID), after the position of a lease
 // that ends at at and has the ID id. That lease need not exist. Leases that never end are not in the index.
 func (x *Index) EndsAfter(at lease.Time, id string, limit int) []*lease.Lease {
@@ -31,6 +34,7 @@ func (x *Index) EndsBefore(at lease.Time, id string, limit int) []*lease.Lease {
 	return x.ends(at, id, 0, limit, true)
 }
 
+// ends returns up to limit leases beyond the position (at, id). In ascending order it reads no bucket after until.
 func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, descending bool) []*lease.Lease {
 	order := func(a, b *lease.Lease) int {
 		n := cmp.Or(cmp.Compare(a.ExpireTime, b.ExpireTime), strings.Compare(a.ID, b.ID))
@@ -39,24 +43,32 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 		}
 		return n
 	}
+
+	// The first leases may be in the set of any mount or in the buckets, so each of those contributes its own first ones.
 	from := &lease.Lease{ExpireTime: at, ID: id}
 	found := x.endsInSets(from, limit, descending, order)
-	// A bucket holds its leases in no order, so all of them are compared, and the first limit are kept.
+
 	inBuckets := 0
 	visit := func(second int64) bool {
 		if !descending && second > until.Second() {
 			return false
 		}
+
+		// A bucket holds its leases in no order, so all of them are compared. Whenever too many have gathered, only the first limit
+		// are kept.
 		begin := len(found)
 		for e := x.buckets[second]; e != nil; e = e.next {
 			if order(e.Lease, from) <= 0 {
 				continue
 			}
-			if found = append(found, e.Lease); len(found)-begin >= 4*limit {
+
+			found = append(found, e.Lease)
+			if len(found)-begin >= trimFactor*limit {
 				slices.SortFunc(found[begin:], order)
 				found = found[:begin+limit]
 			}
 		}
+
 		inBuckets += len(found) - begin
 		return inBuckets < limit
 	}
@@ -65,6 +77,7 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 	} else {
 		x.seconds.Ascend(at.Second(), visit)
 	}
+
 	slices.SortFunc(found, order)
 	return found[:min(limit, len(found))]
 }
@@ -118,10 +131,18 @@ func (x *Index) EachEnded(now lease.Time, fn func(*lease.Lease) bool) {
 			return more
 		})
 	}
+
+	// Buckets are drained only as the log advances, and in steps, so they may hold such leases too.
 	x.seconds.Scan(func(second int64) bool {
-		for e := x.buckets[second]; e != nil && more && second <= now.Second(); e = e.next {
-			more = !e.Lease.Expired(now) || fn(e.Lease)
+		if second > now.Second() {
+			return false
 		}
-		return more && second <= now.Second()
+
+		for e := x.buckets[second]; e != nil && more; e = e.next {
+			if e.Lease.Expired(now) {
+				more = fn(e.Lease)
+			}
+		}
+		return more
 	})
 }

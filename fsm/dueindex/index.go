@@ -2,6 +2,7 @@ package dueindex
 
 import (
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -27,7 +28,8 @@ type Entry struct {
 	prev, next *Entry // in a bucket
 }
 
-// Neighbours counts the entries beside e in its bucket. It reads them, which brings them into the processor's cache.
+// Neighbours counts the entries beside e in its bucket. It is called for its side effect: reading them brings them into the processor's
+// cache.
 func (e *Entry) Neighbours() (n int) {
 	if e.prev != nil && e.prev.next == e {
 		n++
@@ -88,15 +90,20 @@ func keyOf(l *lease.Lease) lease.Endpoint {
 
 // Add puts e where its lease's due time requires it. A lease that is never due is in no place.
 func (x *Index) Add(e *Entry) {
-	due, place := e.Lease.Due(), placeOf(e.Lease)
-	second := due.Second()
-	switch {
-	case due == 0:
+	due := e.Lease.Due()
+	if due == 0 {
 		return
-	case place != Ends || second <= x.horizon:
+	}
+
+	// Only an end that is not near yet goes into a bucket.
+	place := placeOf(e.Lease)
+	second := due.Second()
+	if place != Ends || second <= x.horizon {
 		x.sets[place].add(keyOf(e.Lease), item{due, e})
 		return
 	}
+
+	// The entry becomes the head of its bucket's list.
 	head := x.buckets[second]
 	if head == nil {
 		x.seconds.Insert(second)
@@ -109,27 +116,48 @@ func (x *Index) Add(e *Entry) {
 
 // Replace gives e a new value of its lease, and moves it if necessary.
 func (x *Index) Replace(e *Entry, l *lease.Lease) {
-	was, due := e.Lease.Due(), l.Due()
-	if placeOf(e.Lease) == placeOf(l) && (was == due || (due != 0 && was.Second() == due.Second() && x.inBucket(e))) {
+	if x.keepsPosition(e, l) {
 		e.Lease = l
 		return
 	}
+
 	x.Remove(e)
 	e.Lease = l
 	x.Add(e)
 }
 
+// keepsPosition reports whether e is still in the right position when its lease becomes l.
+func (x *Index) keepsPosition(e *Entry, l *lease.Lease) bool {
+	if placeOf(e.Lease) != placeOf(l) {
+		return false
+	}
+
+	oldDue := e.Lease.Due()
+	newDue := l.Due()
+	if oldDue == newDue {
+		return true
+	}
+
+	// A bucket has no order, so there the time may change within its second.
+	sameSecond := newDue != 0 && oldDue.Second() == newDue.Second()
+	return sameSecond && x.inBucket(e)
+}
+
 // Remove takes an entry that was added out of the index.
 func (x *Index) Remove(e *Entry) {
-	switch due := e.Lease.Due(); {
-	case due == 0:
-	case x.inBucket(e):
+	due := e.Lease.Due()
+	if due == 0 {
+		return
+	}
+
+	if x.inBucket(e) {
 		x.unlink(e)
-	default:
+	} else {
 		x.sets[placeOf(e.Lease)].remove(keyOf(e.Lease), item{due, e})
 	}
 }
 
+// inBucket reports whether e is in a bucket: behind another entry, or as its head.
 func (x *Index) inBucket(e *Entry) bool {
 	return e.prev != nil || x.buckets[e.Lease.Due().Second()] == e
 }
@@ -137,20 +165,24 @@ func (x *Index) inBucket(e *Entry) bool {
 // position returns the item of a lease that is due at key and has an ID, for comparisons.
 func position(key lease.Time, id string) item { return item{key, &Entry{Lease: &lease.Lease{ID: id}}} }
 
+// unlink takes e out of its bucket, and deletes the bucket if that leaves it empty.
 func (x *Index) unlink(e *Entry) {
 	second := e.Lease.Due().Second()
-	if e.prev != nil {
+	switch {
+	case e.prev != nil:
 		e.prev.next = e.next
-	} else if e.next != nil {
+	case e.next != nil:
 		x.buckets[second] = e.next
-	} else {
+	default:
 		delete(x.buckets, second)
 		x.seconds.Delete(second)
 	}
+
 	if e.next != nil {
 		e.next.prev = e.prev
 	}
-	e.prev, e.next = nil, nil
+	e.prev = nil
+	e.next = nil
 }
 
 // Begin sets the time before the first entry is added: leases that end before it need no bucket.
@@ -158,13 +190,15 @@ func (x *Index) Begin(now lease.Time) { x.horizon = now.Second() + drainAhead }
 
 // Drain moves up to limit entries out of buckets whose time has come at now.
 func (x *Index) Drain(now lease.Time, limit int) {
-	target := now.Second() + drainAhead
+	lastSecond := now.Second() + drainAhead
 	for limit > 0 {
 		second, ok := x.seconds.Min()
-		if !ok || second > target {
-			x.horizon = max(x.horizon, target)
+		if !ok || second > lastSecond {
+			x.horizon = max(x.horizon, lastSecond)
 			return
 		}
+
+		// The horizon moves first, so that Add puts the entries into their sets and not back into this bucket.
 		x.horizon = max(x.horizon, second)
 		for e := x.buckets[second]; e != nil && limit > 0; e = x.buckets[second] {
 			x.unlink(e)
@@ -183,26 +217,30 @@ func (x *Index) Undrained(now lease.Time) bool {
 // Next returns a lower bound of the next due time, 0 if nothing will ever be due. thawed returns when an attempt that is due at
 // due may be made, 0 for never.
 func (x *Index) Next(thawed func(mountID string, due lease.Time) lease.Time) lease.Time {
-	var first lease.Time
-	sooner := func(at lease.Time) {
-		if at != 0 && (first == 0 || at < first) {
-			first = at
+	var next lease.Time
+	consider := func(at lease.Time) {
+		if at != 0 && (next == 0 || at < next) {
+			next = at
 		}
 	}
+
+	// A bucket has no order, so the start of its second stands for all its leases.
 	if second, ok := x.seconds.Min(); ok {
-		sooner(lease.Time(second * 1e9))
+		consider(lease.Time(second * int64(time.Second)))
 	}
+
+	// No set is empty, so each has a first item.
 	for _, s := range x.sets[Ends].all {
-		e, _ := s.Min() // the sets are never empty
-		sooner(e.key)
+		first, _ := s.Min()
+		consider(first.key)
 	}
 	for _, sets := range x.sets[Attempts:] {
-		for key, s := range sets.all {
-			e, _ := s.Min()
-			sooner(thawed(key.MountID, e.key))
+		for endpoint, s := range sets.all {
+			first, _ := s.Min()
+			consider(thawed(endpoint.MountID, first.key))
 		}
 	}
-	return first
+	return next
 }
 
 // Mounts returns the mounts with something due at now in one of these places, sorted.
@@ -234,32 +272,51 @@ func (x *Index) Endpoints(mountID string) []lease.Endpoint {
 // Scan calls fn with the leases of one set, in order, up to the first that is not due at now. It returns false if fn
 // did.
 func (x *Index) Scan(place Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) bool {
-	more := true
-	if s := x.sets[place].get(key); s != nil {
-		s.Scan(func(e item) bool {
-			if e.key > now {
-				return false
-			}
-			more = fn(e.Lease)
-			return more
-		})
+	s := x.sets[place].get(key)
+	if s == nil {
+		return true
 	}
+
+	more := true
+	s.Scan(func(e item) bool {
+		if e.key > now {
+			return false
+		}
+		more = fn(e.Lease)
+		return more
+	})
 	return more
 }
 
 // Ascend calls fn with the leases of one set in order, due or not. It begins after the position of a lease that is
 // due at from and has the ID after; that lease need not exist.
 func (x *Index) Ascend(place Place, key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
-	if s := x.sets[place].get(key); s != nil {
-		s.Ascend(position(from, after), func(e item) bool {
-			return (e.key == from && e.Lease.ID == after) || fn(e.Lease)
-		})
+	s := x.sets[place].get(key)
+	if s == nil {
+		return
 	}
+
+	s.Ascend(position(from, after), func(e item) bool {
+		// The tree begins at the position itself.
+		if e.key == from && e.Lease.ID == after {
+			return true
+		}
+		return fn(e.Lease)
+	})
 }
 
 // Descend calls fn with the leases of one set that are due at now, in reverse order.
 func (x *Index) Descend(place Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
-	if s := x.sets[place].get(key); s != nil {
-		s.Descend(position(now+1, ""), func(e item) bool { return e.key > now || fn(e.Lease) })
+	s := x.sets[place].get(key)
+	if s == nil {
+		return
 	}
+
+	// The empty ID sorts first, so this position lies just behind all that is due.
+	s.Descend(position(now+1, ""), func(e item) bool {
+		if e.key > now {
+			return true
+		}
+		return fn(e.Lease)
+	})
 }

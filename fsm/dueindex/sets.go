@@ -47,11 +47,14 @@ func (m setsByMount) add(key lease.Endpoint, it item) {
 func (m setsByMount) remove(key lease.Endpoint, it item) {
 	sets, at, _ := m.find(key)
 	sets[at].items.Delete(it)
-	switch {
-	case sets[at].items.Len() > 0:
-	case len(sets) == 1:
+	if sets[at].items.Len() > 0 {
+		return
+	}
+
+	// Readers rely on finding no empty set.
+	if len(sets) == 1 {
 		delete(m, key.MountID)
-	default:
+	} else {
 		m[key.MountID] = slices.Delete(sets, at, at+1)
 	}
 }

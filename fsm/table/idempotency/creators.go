@@ -66,20 +66,25 @@ func (t *Table) CreatorDeadline(id string) lease.Time {
 	return max(m.until, m.earlierUntil)
 }
 
-// CreatorDone records that the creator of a lease makes no more calls to the target. If an attempt to destroy the credential is
-// running, the creator may have created it again afterwards, so another attempt must follow.
+// CreatorDone records that the creator of a lease makes no more calls to the target.
 func (t *Table) CreatorDone(l *lease.Lease, now lease.Time) {
 	m, ok := t.creators.Get(l.ID)
 	if !ok {
 		return
 	}
 	m.until = 0
+
+	// Once a lease has been active, its key does not become free again when the lease is gone.
 	if l.Status == lease.Active {
 		m.key = ""
 	}
+
+	// If an attempt to destroy the credential is running, the creator may have created it again afterwards. A deadline that is left in
+	// the record makes another attempt follow.
 	if l.Ending != nil && l.Ending.Claim != 0 {
 		m.earlierUntil = max(m.earlierUntil, now)
 	}
+
 	t.putCreator(l.ID, m)
 }
 

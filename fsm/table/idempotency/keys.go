@@ -47,23 +47,31 @@ func New() Table {
 }
 
 // Attempt records a call with a key, and returns the ID of the lease that the first call created; "" if the key is new or missing.
-// An earlier attempt that arrives late was given up by its client and is refused, since it would only take away what the later one
-// was given.
 func (t *Table) Attempt(k *command.Idempotency, now lease.Time) (leaseID string, err *lease.Error) {
 	if len(k.GetKey()) == 0 {
 		return "", nil
 	}
-	first, ok := t.byKey.Get(string(k.Key))
-	switch {
-	case !ok && k.Ttl <= 0 && t.chosen.Len() >= IdempotencyMax:
+
+	// A new key that is short-lived always gets room, at the cost of another one.
+	first, known := t.byKey.Get(string(k.Key))
+	shortLived := k.Ttl > 0
+	if !known && !shortLived && t.chosen.Len() >= IdempotencyMax {
 		return "", lease.Errorf(lease.Limited, "too many Idempotency-Keys are remembered: repeat without one, or later")
-	case !ok || first.expires <= now:
+	}
+	if !known || first.expires <= now {
 		return "", nil
-	case first.body != string(k.Body):
+	}
+
+	if first.body != string(k.Body) {
 		return "", lease.Errorf(lease.Conflict, "this Idempotency-Key was used for another request")
-	case t.Superseded(k, now):
+	}
+
+	// An earlier attempt that arrives late was given up by its client. It is refused, since it would only take away what the later one
+	// was given.
+	if t.Superseded(k, now) {
 		return "", lease.ErrSuperseded
-	case k.Attempt > first.attempt:
+	}
+	if k.Attempt > first.attempt {
 		next := *first
 		next.attempt = k.Attempt
 		t.put(&next)
@@ -88,12 +96,17 @@ func (t *Table) Remember(k *command.Idempotency, leaseID string, now lease.Time)
 	if len(k.GetKey()) == 0 {
 		return
 	}
+
+	// The key may have expired without being forgotten yet.
 	if old, ok := t.byKey.Get(string(k.Key)); ok {
 		t.drop(old)
 	}
+
 	i := &idempotent{key: string(k.Key), body: string(k.Body), leaseID: leaseID, expires: now.Add(idempotencyKept), attempt: k.Attempt}
 	if k.Ttl > 0 {
-		i.shortLived, i.expires = true, now.Add(min(time.Duration(k.Ttl), idempotencyKept))
+		i.shortLived = true
+		i.expires = now.Add(min(time.Duration(k.Ttl), idempotencyKept))
+
 		if oldest, ok := t.shortLived.Min(); ok && t.shortLived.Len() >= IdempotencyMax {
 			t.drop(oldest)
 		}
@@ -104,10 +117,12 @@ func (t *Table) Remember(k *command.Idempotency, leaseID string, now lease.Time)
 // Release frees a key if it belongs to the lease with this ID, and reports whether it did.
 func (t *Table) Release(k *command.Idempotency, leaseID string) bool {
 	first, ok := t.byKey.Get(string(k.GetKey()))
-	if ok = ok && first.leaseID == leaseID; ok {
-		t.drop(first)
+	if !ok || first.leaseID != leaseID {
+		return false
 	}
-	return ok
+
+	t.drop(first)
+	return true
 }
 
 // Forget removes some of the keys that have expired.

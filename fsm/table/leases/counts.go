@@ -155,7 +155,9 @@ func expiryStepOf(l *lease.Lease) lease.Time {
 	if l.Status != lease.Active || l.ExpireTime == 0 {
 		return 0
 	}
-	return max(l.ExpireTime.Add(time.Duration(expiryStep/2))/expiryStep*expiryStep, 1)
+
+	nearest := l.ExpireTime.Add(time.Duration(expiryStep/2)) / expiryStep * expiryStep
+	return max(nearest, 1)
 }
 
 func (s *timeHistograms) add(l *lease.Lease, delta int) {
@@ -181,11 +183,15 @@ func (s *timeHistograms) addIssued(mountID string, step lease.Time, delta int) {
 		steps = ordered.NewMap[lease.Time, int]()
 		s.issued[mountID] = steps
 	}
+
 	n, _ := steps.Get(step)
-	if n += delta; n != 0 {
+	n += delta
+	if n != 0 {
 		steps.Set(step, n)
 		return
 	}
+
+	// OldestIssue takes the first step of a mount, so no empty step may stay.
 	steps.Delete(step)
 	if steps.Len() == 0 {
 		delete(s.issued, mountID)

@@ -53,12 +53,12 @@ type Table struct {
 	loader  loader
 
 	byID        *hashindex.Index[*Record]
-	tree        leaseTree
+	tree        leaseTree // by (namespace, ID)
 	due         dueindex.Index
 	irrevocable ordered.Tree[*lease.Lease] // by (ExpireTime, ID)
-	claimed     map[string]struct{}
-	owners      map[string]*owned // by token hash
-	issued      series            // all leases
+	claimed     map[string]struct{}        // IDs of the leases for which an attempt is running
+	owners      map[string]*owned          // by token hash
+	issued      series                     // all leases
 	principals  principals
 	guests      guests
 	rolePaths   rolePaths
@@ -69,14 +69,28 @@ type Table struct {
 // New returns an empty table that counts the secrets of its leases in sealed.
 func New(lookups Lookups, sealed *table.SealedCounts) Table {
 	return Table{
-		lookups: lookups, sealed: sealed, byID: hashindex.New[*Record](), tree: leaseTree{records: ordered.NewTree(lessRecord)},
-		due: dueindex.New(), claimed: make(map[string]struct{}), owners: make(map[string]*owned),
-		irrevocable: ordered.NewTree(func(a, b *lease.Lease) bool {
-			return a.ExpireTime < b.ExpireTime || (a.ExpireTime == b.ExpireTime && a.ID < b.ID)
-		}),
-		principals: newPrincipals(), guests: guests{home: make(map[*Record]string), balance: make(map[loginKey]int)},
-		rolePaths: newRolePaths(), counts: newCounters(), prefixes: prefixtree.New(),
+		lookups:     lookups,
+		sealed:      sealed,
+		byID:        hashindex.New[*Record](),
+		tree:        leaseTree{records: ordered.NewTree(lessRecord)},
+		due:         dueindex.New(),
+		irrevocable: ordered.NewTree(expiresFirst),
+		claimed:     make(map[string]struct{}),
+		owners:      make(map[string]*owned),
+		principals:  newPrincipals(),
+		guests:      guests{home: make(map[*Record]string), balance: make(map[loginKey]int)},
+		rolePaths:   newRolePaths(),
+		counts:      newCounters(),
+		prefixes:    prefixtree.New(),
 	}
+}
+
+// expiresFirst orders leases by (ExpireTime, ID).
+func expiresFirst(a, b *lease.Lease) bool {
+	if a.ExpireTime != b.ExpireTime {
+		return a.ExpireTime < b.ExpireTime
+	}
+	return a.ID < b.ID
 }
 
 // Get returns the record of a lease of any namespace, or nil.
@@ -89,13 +103,14 @@ func (t *Table) Insert(l *lease.Lease) {
 	t.link(r)
 }
 
-// add puts a lease into the indexes for which the order does not matter, except those by ID.
+// add makes the record of a lease, and puts it into the indexes that can take leases in any order, except those by ID. It is separate
+// from link because a snapshot does not have the leases in the order of their creation.
 func (t *Table) add(l *lease.Lease) *Record {
 	r := &Record{Entry: dueindex.Entry{Lease: l}}
 	t.counts.add(l, 1)
 	t.countSealed(l, 1)
 	t.notePath(l)
-	t.indexStatus(l, true)
+	t.indexStatus(l)
 	t.due.Add(&r.Entry)
 	return r
 }
@@ -107,6 +122,7 @@ func (t *Table) link(r *Record) {
 	r.node = t.prefixes.Add(l, t.groupOf(l))
 	t.addToOwner(r)
 	t.issued.append(r)
+
 	owner := t.lookups.Token(l.Owner)
 	p := t.principalOf(l, owner)
 	p.include(r)
@@ -114,16 +130,22 @@ func (t *Table) link(r *Record) {
 		return
 	}
 	t.addGuest(r, owner)
-	if l.Kind == lease.OfToken { // the token is new too, and no reader has it yet
-		owner.DisplayName, owner.Role = shared(p.displayName, owner.DisplayName), shared(l.Role, owner.Role)
+
+	// A token shares equal strings with its principal and its lease, to save memory. It may still be changed here, because it is as new
+	// as its lease, and no reader has it yet.
+	if l.Kind == lease.OfToken {
+		owner.DisplayName = shared(p.displayName, owner.DisplayName)
+		owner.Role = shared(l.Role, owner.Role)
 	}
 }
 
 // Replace stores a new value of r's lease.
 func (t *Table) Replace(r *Record, l *lease.Lease) {
 	old := r.Lease
+
 	t.counts.move(old, l)
-	if !bytes.Equal(old.Internal(), l.Internal()) || old.Data != l.Data {
+	secretsChanged := !bytes.Equal(old.Internal(), l.Internal()) || old.Data != l.Data
+	if secretsChanged {
 		t.countSealed(old, -1)
 		t.countSealed(l, 1)
 	}
@@ -131,11 +153,15 @@ func (t *Table) Replace(r *Record, l *lease.Lease) {
 		r.Principal().add(old, -1)
 		r.Principal().add(l, 1)
 	}
-	t.indexStatus(old, false)
+
+	// It is the due index that sets r.Lease. Before that, the tree must save the old value for the snapshots that are being written.
+	t.unindexStatus(old)
 	t.tree.changing(r)
 	t.due.Replace(&r.Entry, l)
 	r.node = t.prefixes.Replace(r.node, old, l, t.groupOf(l))
-	t.indexStatus(l, true)
+	t.indexStatus(l)
+
+	// These two indexes hold only leases that have not ended.
 	if old.Ending == nil && l.Ending != nil {
 		t.removeFromOwner(r)
 		t.guests.remove(r)
@@ -150,7 +176,7 @@ func (t *Table) Remove(r *Record) {
 	t.issued.remove(r)
 	t.guests.remove(r)
 	t.principals.remove(r)
-	t.indexStatus(l, false)
+	t.unindexStatus(l)
 	t.counts.add(l, -1)
 	t.forgetPath(l)
 	t.countSealed(l, -1)
@@ -159,23 +185,28 @@ func (t *Table) Remove(r *Record) {
 	t.byID.Delete(l.ID)
 }
 
-// indexStatus updates the index of irrevocable leases and the set of claimed ones.
-func (t *Table) indexStatus(l *lease.Lease, present bool) {
+// indexStatus adds a lease to the irrevocable ones and to the claimed ones, if it belongs there.
+func (t *Table) indexStatus(l *lease.Lease) {
 	if l.Status == lease.Irrevocable {
-		if present {
-			t.irrevocable.Set(l)
-		} else {
-			t.irrevocable.Delete(l)
-		}
+		t.irrevocable.Set(l)
 	}
-	if l.Ending != nil && l.Ending.Claim != 0 {
-		if present {
-			t.claimed[l.ID] = struct{}{}
-		} else {
-			delete(t.claimed, l.ID)
-		}
+	if isClaimed(l) {
+		t.claimed[l.ID] = struct{}{}
 	}
 }
+
+// unindexStatus undoes indexStatus.
+func (t *Table) unindexStatus(l *lease.Lease) {
+	if l.Status == lease.Irrevocable {
+		t.irrevocable.Delete(l)
+	}
+	if isClaimed(l) {
+		delete(t.claimed, l.ID)
+	}
+}
+
+// isClaimed reports whether an attempt at a lease is running.
+func isClaimed(l *lease.Lease) bool { return l.Ending != nil && l.Ending.Claim != 0 }
 
 // Irrevocable calls fn with the irrevocable leases, by (ExpireTime, ID), while it returns true.
 func (t *Table) Irrevocable(fn func(*lease.Lease) bool) { t.irrevocable.Scan(fn) }
@@ -183,10 +214,10 @@ func (t *Table) Irrevocable(fn func(*lease.Lease) bool) { t.irrevocable.Scan(fn)
 // Claimed returns the IDs of the leases for which an attempt is running, sorted.
 func (t *Table) Claimed() []string { return slices.Sorted(maps.Keys(t.claimed)) }
 
-// ClaimedBy returns the lease whose running attempt is claim, or nil. So the outcomes of older attempts change nothing.
+// ClaimedBy returns the lease whose running attempt is claim, or nil. So the results of older attempts change nothing.
 func (t *Table) ClaimedBy(id string, claim uint64) *Record {
 	rec := t.byID.Get(id)
-	if rec == nil || rec.Lease.Ending == nil || claim == 0 || rec.Lease.Ending.Claim != claim {
+	if rec == nil || !isClaimed(rec.Lease) || rec.Lease.Ending.Claim != claim {
 		return nil
 	}
 	return rec
@@ -274,12 +305,19 @@ func (t *Table) Cover(sel lease.Selector) {
 	}
 }
 
-// detachPath detaches the leases at and below a path. While a snapshot is loaded, a lease with exactly this ID that is not
-// counted yet is newer than the job: its ID was used again.
+// detachPath detaches the leases at and below a path.
 func (t *Table) detachPath(namespace, path string) {
 	t.prefixes.Detach(namespace, prefixtree.InMount, path)
 	t.prefixes.Detach(namespace, prefixtree.OutsideMount, path)
-	if r := t.byID.Get(path); path != "" && r != nil && r.Lease.Namespace == namespace && r.node != nil {
+
+	// The path may also be exactly the ID of a lease.
+	r := t.byID.Get(path)
+	if path == "" || r == nil || r.Lease.Namespace != namespace {
+		return
+	}
+
+	// While a snapshot is loaded, that lease may not be counted yet. Then it is newer than the job: its ID was used again.
+	if r.node != nil {
 		r.node = t.prefixes.DetachLease(r.node, r.Lease)
 	}
 }

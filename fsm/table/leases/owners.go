@@ -19,11 +19,13 @@ func (t *Table) addToOwner(r *Record) {
 	if r.Lease.Owner == "" || r.Lease.Kind == lease.OfToken || r.Lease.Ending != nil {
 		return
 	}
+
 	o := t.owners[r.Lease.Owner]
 	if o == nil {
 		o = new(owned)
 		t.owners[r.Lease.Owner] = o
 	}
+
 	r.ownPrev = o.last
 	if o.last == nil {
 		o.first = r
@@ -34,11 +36,14 @@ func (t *Table) addToOwner(r *Record) {
 	o.count++
 }
 
+// removeFromOwner takes r out of its owner's list, if it is in one.
 func (t *Table) removeFromOwner(r *Record) {
 	o := t.owners[r.Lease.Owner]
-	if o == nil || (o.first != r && r.ownPrev == nil) {
-		return // in no list
+	listed := o != nil && (o.first == r || r.ownPrev != nil)
+	if !listed {
+		return
 	}
+
 	if r.ownPrev == nil {
 		o.first = r.ownNext
 	} else {
@@ -49,8 +54,11 @@ func (t *Table) removeFromOwner(r *Record) {
 	} else {
 		r.ownNext.ownPrev = r.ownPrev
 	}
-	r.ownPrev, r.ownNext = nil, nil
-	if o.count--; o.count == 0 {
+	r.ownPrev = nil
+	r.ownNext = nil
+
+	o.count--
+	if o.count == 0 {
 		delete(t.owners, r.Lease.Owner)
 	}
 }
@@ -66,9 +74,13 @@ func (t *Table) Secrets(hash string) (first *Record, count int) {
 
 // EachOfToken calls fn with the lease of a token, which may be nil, and with its secrets that have not ended, while it returns true.
 func (t *Table) EachOfToken(token *lease.Token, fn func(*lease.Lease) bool) {
-	if token != nil && fn(t.Get(token.LeaseID).Lease) {
-		for r, _ := t.Secrets(token.Hash); r != nil && fn(r.Lease); r = r.ownNext {
-		}
+	if token == nil {
+		return
+	}
+
+	more := fn(t.Get(token.LeaseID).Lease)
+	for r, _ := t.Secrets(token.Hash); r != nil && more; r = r.ownNext {
+		more = fn(r.Lease)
 	}
 }
 
@@ -118,12 +130,16 @@ var MaxInterned = 1 << 13
 
 // of returns the shared value that is equal to v.
 func (in *interned[T]) of(v T) *T {
+	// The same value is often asked for many times in a row, which then needs no lookup in the map.
 	if in.last != nil && *in.last == v {
 		return in.last
 	}
-	if in.last = in.known[v]; in.last != nil {
+
+	in.last = in.known[v]
+	if in.last != nil {
 		return in.last
 	}
+
 	if in.known == nil {
 		in.known = make(map[T]*T)
 	}
