@@ -2,7 +2,7 @@
 // changes them.
 //
 // Apply is a function of (state, entry). It uses no clock, no random numbers, no environment, no file and no network, and the
-// order of a Go map never affects a result. Times, IDs, names, encrypted values and the outcomes of calls to other systems are
+// order of a Go map never affects a result. Times, IDs, names, encrypted values and the results of calls to other systems are
 // part of the commands. So all nodes that apply the same log have the same state, which can be checked by comparing their Hash.
 //
 // # Tables and rules
@@ -74,4 +74,82 @@
 //
 // Apply, Restore, Advance and Snapshot must be called by a single goroutine. Any number of goroutines may call Read at the same
 // time. Stored values are immutable, so pointers obtained in Read stay valid.
+//
+// # Files
+//
+// From a log entry to its rule. Begin with apply.go:
+//
+//	state.go             State, which other packages hold, and the Result of a command
+//	core.go              the tables and the header that make up the replicated state
+//	apply.go             Apply, and the commands that begin a cluster and a leadership
+//	commands.go          the list of commands
+//	codec.go             the format of an entry
+//	feature.go           the feature level that a command needs
+//
+// The life of a lease, in its order:
+//
+//	applylease.go        issuing, reserving, activating and renewing
+//	creator.go           requests that take over the creation of a credential, and their results
+//	limits.go            the limits of a TTL
+//	requester.go         who asked for a lease
+//	effectivestatus.go   whether a lease or token has ended, before any command has marked it
+//	applyrevoke.go       revoking and expiring
+//	lockout.go           which credentials may be disabled in a batch
+//	applyattempt.go      claims, their results, and retries
+//	fences.go            leaps of the fencing indexes
+//	journals.go          events and the history
+//
+// Revocation jobs:
+//
+//	job.go, sweep.go     opening a job, and its steps
+//	affected.go          how many leases a job would end
+//	found.go, tidy.go    jobs for the results of a search, and for leases without an owner
+//	pause.go             pauses and rates
+//
+// Locks:
+//
+//	locks.go             slots
+//	lockqueue.go         waiters
+//	lockdelays.go        the delay after a restore
+//	holders.go           roles with max_holders, which use the same queue
+//
+// The rules of other records:
+//
+//	tokens.go, mounts.go, namespaces.go, quotas.go
+//	entries.go           what engines store
+//	access.go            policies and audit devices
+//	sealed.go            changes of the seal key
+//	identity.go          the identity of the members' data
+//	leaderships.go       past leaderships, and the comparison of the members' states
+//
+// Snapshots and restores:
+//
+//	recordtypes.go       the list of all that is replicated
+//	snapshot.go          writing a snapshot
+//	restore.go           loading one
+//	replace.go           an operator's restore, through the log
+//	amend.go             changing a snapshot before it is restored
+//	restorehold.go       the hold after a restore
+//	extension.go         extending leases during that hold
+//	origin.go            which cluster and restore a state comes from
+//	provenance.go        what stays of a restore from another cluster
+//
+// Reading:
+//
+//	view.go              View; viewleases.go, viewlocks.go and viewquotas.go have more of its methods
+//	search.go            searches for leases; searchplan.go chooses their index
+//	undestroyed.go       how long ended leases have waited
+//	aliases.go           the tables' types, for other packages
+//	show.go              calls a reader; show_race.go also detects nested reads
+//
+// What a node keeps for itself, outside the replicated state:
+//
+//	watch.go             callers that wait for a change
+//	calls.go             the calls that it follows; progress.go and progresscodec.go have what they have done
+//	requestedretries.go  retries that users requested at a target that is down
+//	activity.go          counts of what it has applied
+//	warnings.go          the warnings of recent revocations
+//
+// Beside the tables, the packages below fsm are command (the messages of the log and of snapshots), journal, and the data structures
+// of the indexes: dueindex, expiry, hashindex, ordered and prefixtree.
 package fsm
