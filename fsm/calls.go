@@ -27,13 +27,14 @@ func Unwrap(cmd Command) Command {
 	return cmd
 }
 
-// calls tells the calls that this node follows what the log does with their commands. It is not part of the state.
+// calls collects the committed steps of the calls that this node follows, so that it can have them continued after a failover. It is
+// not part of the replicated state.
 type calls struct {
-	count atomic.Int64 // of followed, so that Apply has no extra cost if there are none
+	count atomic.Int64 // the size of followed, so that Apply need not take the lock while that is empty
 
-	mu       sync.Mutex // guards the fields below, and those of each FollowedCall
-	followed map[uint64]*FollowedCall
-	epoch    uint64 // of the last entry whose steps are recorded
+	mu       sync.Mutex               // guards the fields below, and those of each FollowedCall
+	followed map[uint64]*FollowedCall // by Step.Call
+	epoch    uint64                   // of the last entry whose steps are recorded
 	terms    map[uint64]openTerm
 }
 
@@ -49,8 +50,11 @@ type FollowedCall struct {
 
 	state    *State
 	progress CallProgress
-	items    []itemStep // not yet in progress: few batches are ever interrupted
-	lost     bool       // the state was replaced, or a step cannot be continued
+	lost     bool // the state was replaced, or a step cannot be continued
+
+	// items holds the steps of a batch's items that are not in progress yet. They are added only when Progress is called, since few
+	// batches are ever interrupted.
+	items []itemStep
 }
 
 // itemStep is a step of an item of a batch.
@@ -60,16 +64,20 @@ type itemStep struct {
 }
 
 func (f *FollowedCall) add(d *decoded, r *Result) {
-	if !f.progress.add(d.step.Item, d.cmd, r) {
+	continuable := f.progress.add(d.step.Item, d.cmd, r)
+	if !continuable {
 		f.lost = true
 	}
 }
 
-// FollowCall begins to collect the steps of a call, none of which may have been proposed yet. The caller must call Stop.
+// FollowCall begins to collect the steps of a call. It must be called before the first step is proposed, and the caller must call Stop.
 func (s *State) FollowCall(id uint64) *FollowedCall {
-	f, cs := &FollowedCall{ID: id, state: s}, &s.calls
+	f := &FollowedCall{ID: id, state: s}
+
+	cs := &s.calls
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
 	if cs.followed == nil {
 		cs.followed = make(map[uint64]*FollowedCall)
 	}
@@ -87,37 +95,46 @@ func (f *FollowedCall) Stop() {
 	cs.count.Add(-1)
 }
 
-// Progress returns what the call has done so far. For an attempt it is final once DuringTerm has ended for its term. known is false
-// if this node may have missed a step, or if the call cannot be continued.
+// Progress returns what the call has done so far. It has all steps of a term once the context of DuringTerm has ended for that term.
+// known is false if this node may have missed a step, or if the call cannot be continued.
 func (f *FollowedCall) Progress() (progress *CallProgress, known bool) {
+	// The lineage is read first. A restore that comes after this is noticed either below, through f.lost, or by the next leader, whose
+	// lineage then differs.
 	var lineage string
-	f.state.Read(func(v *View) { lineage = v.Lineage() }) // first: a restore after it is seen below, or by the next leader
+	f.state.Read(func(v *View) { lineage = v.Lineage() })
+
 	f.state.calls.mu.Lock()
 	defer f.state.calls.mu.Unlock()
-	for _, s := range f.items {
-		f.add(s.cmd, s.result)
+
+	for _, step := range f.items {
+		f.add(step.cmd, step.result)
 	}
 	f.items = nil
+
 	progress = f.progress.clone()
 	progress.Lineage = lineage
 	return progress, !f.lost
 }
 
-// DuringTerm returns a context that ends when this node has applied the Epoch of a later term. From then on no step of that term
+// DuringTerm returns a context that ends when this node has applied the Epoch of a later term. From then on no step of the given term
 // takes effect.
 func (s *State) DuringTerm(term uint64) context.Context {
 	cs := &s.calls
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
+	// All callers share the context of a term.
 	t, ok := cs.terms[term]
 	if ok {
 		return t.ctx
 	}
+
 	t.ctx, t.end = context.WithCancel(context.Background())
 	if term < cs.epoch {
 		t.end()
 		return t.ctx
 	}
+
 	if cs.terms == nil {
 		cs.terms = make(map[uint64]openTerm)
 	}
@@ -130,28 +147,37 @@ func (cs *calls) record(cmds []decoded, results []Result) {
 	if cs.count.Load() == 0 {
 		return
 	}
+
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
 	var f *FollowedCall
 	for i := range cmds {
-		d, r := &cmds[i], &results[i]
-		if i == 0 || d.step.Call != cmds[i-1].step.Call {
+		d := &cmds[i]
+		r := &results[i]
+
+		// Consecutive commands of one call, such as those of a batch, need only one lookup.
+		sameCall := i > 0 && d.step.Call == cmds[i-1].step.Call
+		if !sameCall {
 			f = cs.followed[d.step.Call]
 		}
-		switch {
-		case f == nil, r.Err != nil:
-		case d.step.Item == 0:
+		if f == nil || r.Err != nil {
+			continue
+		}
+
+		if d.step.Item == 0 {
 			f.add(d, r)
-		default:
-			f.items = append(f.items, itemStep{d, r})
+		} else {
+			f.items = append(f.items, itemStep{cmd: d, result: r})
 		}
 	}
 }
 
-// begin ends the terms before an epoch.
-func (cs *calls) begin(epoch uint64) {
+// beginEpoch ends the terms before an epoch.
+func (cs *calls) beginEpoch(epoch uint64) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
 	cs.epoch = epoch
 	for term, t := range cs.terms {
 		if term < epoch {
@@ -161,10 +187,12 @@ func (cs *calls) begin(epoch uint64) {
 	}
 }
 
-// lose is called when the state is replaced. A snapshot hides the steps that it covers, and a restore undoes them.
-func (cs *calls) lose() {
+// markLost is called when the state is replaced. The progress of all followed calls is unknown then: a snapshot hides the steps that
+// it covers, and a restore undoes them.
+func (cs *calls) markLost() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+
 	for _, f := range cs.followed {
 		f.lost = true
 	}

@@ -31,14 +31,17 @@ type message[M any] interface {
 // define returns a row. apply executes the command; c.seq is then the command's own number, and c.now the time of the entry.
 func define[M any, P message[M]](number byte, level uint32, apply func(c *core, r *Result, m P)) commandType {
 	return commandType{
-		number: number, level: level,
-		new:   func() Command { return P(new(M)) },
-		apply: func(c *core, r *Result, cmd Command) { apply(c, r, cmd.(P)) },
+		number: number,
+		level:  level,
+		new:    func() Command { return P(new(M)) },
+		apply:  func(c *core, r *Result, cmd Command) { apply(c, r, cmd.(P)) },
 	}
 }
 
-// commandTypes lists all commands of the log. One that concerns a single table goes straight to it; the others have a rule.
+// commandTypes lists all commands of the log, each with its number, its feature level and its effect. A command that concerns a single
+// table goes straight to that table. The others have a rule, which is a method of core.
 var commandTypes = [...]commandType{
+	// The cluster and its members.
 	define(1, 1, (*core).applyInit),
 	define(2, 1, (*core).applyEpoch),
 	define(3, 1, func(*core, *Result, *command.Tick) {}), // only advances log time
@@ -46,6 +49,7 @@ var commandTypes = [...]commandType{
 	define(5, 1, func(c *core, _ *Result, m *command.PutNode) { c.nodes.Put(m) }),
 	define(6, 1, func(c *core, _ *Result, m *command.DeleteNode) { c.nodes.Delete(m.Id) }),
 
+	// The life of a lease, and revocation jobs.
 	define(10, 1, (*core).applyIssue),
 	define(11, 1, (*core).applyReserve),
 	define(12, 1, (*core).applyActivate),
@@ -59,11 +63,13 @@ var commandTypes = [...]commandType{
 	define(21, 1, (*core).applySweep),
 	define(22, 1, (*core).applyOpenTidy),
 
+	// Tokens.
 	define(30, 1, (*core).applyCreateToken),
 	define(31, 1, (*core).applyRenewToken),
 	define(32, 1, (*core).applyUseToken),
 	define(33, 1, (*core).applyRevokeToken),
 
+	// Policies, mounts with their entries, and namespaces.
 	define(40, 1, (*core).applyPutPolicy),
 	define(41, 1, func(c *core, _ *Result, m *command.DeletePolicy) { c.policies.Delete(m.Namespace, m.Name, c.seq) }),
 	define(42, 1, (*core).applyEnableMount),
@@ -82,6 +88,7 @@ var commandTypes = [...]commandType{
 	define(55, 1, (*core).applyRetryRevocations),
 	define(56, 1, (*core).applyMoveMount),
 
+	// Level 2: autopilot, join tokens, audit devices and restores.
 	define(57, 2, func(c *core, _ *Result, m *command.SetAutopilot) { c.nodes.SetAutopilot(m) }),
 	define(58, 2, func(c *core, r *Result, m *command.PutJoinToken) { r.Err = c.nodes.PutJoinToken(m, c.now) }),
 	define(59, 2, func(c *core, r *Result, m *command.UseJoinToken) { r.Err = c.nodes.UseJoinToken(m, c.now) }),
@@ -92,10 +99,12 @@ var commandTypes = [...]commandType{
 	define(64, 2, (*core).applyStageRestore),
 	define(65, 2, (*core).applyCommitRestore),
 
+	// Level 3: the creators of credentials.
 	define(70, 3, (*core).applyResume),
 	define(71, 3, (*core).applyComplete),
 	define(72, 3, (*core).applyAbandon),
 
+	// Level 4: comparing states, leaps of fencing indexes, changes of the seal key, and the cluster's identity.
 	define(73, 4, (*core).applyCompare),
 	define(74, 4, (*core).applyLeadership),
 	define(75, 4, (*core).applyLeapFences),
@@ -104,6 +113,7 @@ var commandTypes = [...]commandType{
 	define(82, 4, (*core).applyFinishSealKey),
 	define(87, 4, (*core).applyIdentify),
 
+	// Level 5: revoking the results of a search, the history, quotas, and the pace of jobs.
 	define(76, 5, (*core).applyRevokeFound),
 	define(77, 5, func(c *core, r *Result, m *command.KeepHistory) { r.Err = c.journals.keepHistory(m) }),
 	define(78, 5, (*core).applyPutQuota),
@@ -111,6 +121,7 @@ var commandTypes = [...]commandType{
 	define(83, 5, func(c *core, r *Result, m *command.SetQuotaConfig) { r.Err = c.quotas.Configure(m, c.seq) }),
 	define(88, 5, (*core).applyPaceJob),
 
+	// Level 8: what follows a restore, roles with max_holders, and locks.
 	define(110, 8, (*core).applyExtendLeases),
 	define(111, 8, func(c *core, _ *Result, m *command.ResumeReconcile) { c.provenance.reconciled(m.MountId) }),
 	define(112, 8, (*core).applyTargetClean),
@@ -119,24 +130,28 @@ var commandTypes = [...]commandType{
 	define(132, 8, (*core).applyBreakLock),
 	define(133, 8, (*core).applyAnnounceJump),
 
+	// Level 9: rotations and password policies.
 	define(150, 9, (*core).applyNoteRotation),
-
 	define(160, 9, (*core).applyPutPasswordPolicy),
 	define(161, 9, func(c *core, _ *Result, m *command.DeletePasswordPolicy) {
 		c.passwordPolicies.Delete(m.Namespace, m.Name)
 	}),
 
-	// 170 is stepNumber.
+	// No command may have the number 170, which is stepNumber.
 
+	// Level 12: lock-outs.
 	define(180, 12, (*core).applyClaimLockOut),
 }
 
 // byNumber and byMessage find a row, nil if there is none. They never change after initialization.
-var byNumber, byMessage = func() (numbers [256]*commandType, messages map[reflect.Type]*commandType) {
+var byNumber, byMessage = indexCommandTypes()
+
+func indexCommandTypes() (numbers [256]*commandType, messages map[reflect.Type]*commandType) {
 	messages = make(map[reflect.Type]*commandType, len(commandTypes))
 	for i := range commandTypes {
 		t := &commandTypes[i]
-		numbers[t.number], messages[reflect.TypeOf(t.new())] = t, t
+		numbers[t.number] = t
+		messages[reflect.TypeOf(t.new())] = t
 	}
 	return numbers, messages
-}()
+}

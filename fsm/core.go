@@ -29,29 +29,31 @@ type Cluster struct {
 
 // core holds everything that Restore replaces in one step. All that is replicated has a row in listRecordTypes.
 type core struct {
-	host        *State
+	host        *State // has what belongs to this node, and outlasts a restore
 	recordTypes []recordType
 	sealed      table.SealedCounts // derived from the tables
 
 	// The header of a snapshot.
-	index, seq, epoch uint64
-	now               lease.Time
-	level             uint32
-	malformed         uint64
-	restoreHold       *RestoreHold // nil: no hold. Immutable
-	lineage           string       // ID of the last restore in the history of this state, "" if there was none
-	provenance        provenance
-	identity          Identity
-	leaderships       []Leadership // oldest first. Immutable
-	leap              fenceLeap
-	cluster           Cluster
+	index       uint64       // raft index of the last entry
+	seq         uint64       // sequence number of the last command; while one is executed, its own
+	epoch       uint64       // raft term of the last leader that began its work
+	now         lease.Time   // log time of the last entry
+	level       uint32       // the cluster's feature level
+	malformed   uint64       // number of entries and commands that could not be decoded
+	restoreHold *RestoreHold // nil: no hold. Immutable
+	lineage     string       // ID of the last restore in the history of this state, "" if there was none
+	provenance  provenance
+	identity    Identity
+	leaderships []Leadership // oldest first. Immutable
+	leap        fenceLeap
+	cluster     Cluster
 
 	leases   leases.Table
 	jobs     jobs.Table
 	tokens   tokens.Table
 	mounts   mounts.Table
-	keys     idempotency.Table
-	entries  entries.Table
+	keys     idempotency.Table // Idempotency-Keys, and the creators of credentials
+	entries  entries.Table     // what engines store in their mounts
 	nodes    nodes.Table
 	policies policies.Table
 	audits   audits.Table
@@ -64,13 +66,34 @@ type core struct {
 }
 
 func newCore(host *State) *core {
-	c := &core{host: host, jobs: jobs.New(host.watch.jobChanged), tokens: tokens.New(), mounts: mounts.New(), keys: idempotency.New(),
-		nodes: nodes.New(), policies: policies.New(), passwordPolicies: policies.NewTexts(), quotas: quotas.New(), journals: newJournals()}
-	c.entries, c.audits, c.locks = entries.New(&c.sealed), audits.New(&c.sealed), locks.New(&c.sealed)
-	c.leases = leases.New(leases.Lookups{
-		Token: c.tokens.Get, Mount: c.mounts.Get, Requester: c.requester, LoginNamespace: c.mounts.LoginNamespace,
+	c := &core{
+		host:             host,
+		jobs:             jobs.New(host.watch.jobChanged),
+		tokens:           tokens.New(),
+		mounts:           mounts.New(),
+		keys:             idempotency.New(),
+		nodes:            nodes.New(),
+		policies:         policies.New(),
+		passwordPolicies: policies.NewTexts(),
+		quotas:           quotas.New(),
+		journals:         newJournals(),
+	}
+
+	// These tables hold sealed values, and count them in c.sealed.
+	c.entries = entries.New(&c.sealed)
+	c.audits = audits.New(&c.sealed)
+	c.locks = locks.New(&c.sealed)
+
+	// A table imports no other, so the table of leases gets functions for what its indexes need to know.
+	lookups := leases.Lookups{
+		Token:          c.tokens.Get,
+		Mount:          c.mounts.Get,
+		Requester:      c.requester,
+		LoginNamespace: c.mounts.LoginNamespace,
 		RemembersPaths: func() bool { return c.level < feature.ExactIndexes },
-	}, &c.sealed)
+	}
+	c.leases = leases.New(lookups, &c.sealed)
+
 	c.recordTypes = c.listRecordTypes()
 	return c
 }
@@ -79,26 +102,35 @@ func newCore(host *State) *core {
 func (c *core) replace(r *leases.Record, l *lease.Lease) {
 	old := r.Lease
 	c.leases.Replace(r, l)
+
 	if e := l.Ending; e != nil {
 		c.jobs.ReplaceLease(old, l)
-		if e.Claim == 0 && e.NextAttempt != 0 && e.NextAttempt <= c.now && !c.mounts.IsFrozen(l.MountID, c.now) {
+
+		// The leader's loop need not wait for its next tick if an attempt can be claimed now.
+		due := e.Claim == 0 && e.NextAttempt != 0 && e.NextAttempt <= c.now
+		if due && !c.mounts.IsFrozen(l.MountID, c.now) {
 			c.host.wakeUp()
 		}
 	}
+
 	c.host.watch.leaseChanged(l.ID)
 }
 
-// remove deletes a lease. If it was the last one of a tainted mount or namespace, that is removed or moved too.
+// remove deletes a lease, and wakes those who wait for it.
 func (c *core) remove(r *leases.Record) {
 	l := r.Lease
 	c.jobs.RemoveLease(l)
 	c.leases.Remove(r)
+
+	// Others may be queueing for the lease's slot of a lock, or for its place in a role with max_holders.
 	if l.IsLock() {
 		c.blockSlot(l.ID)
 	} else if l.Kind == lease.Target {
 		c.credentialGone(l)
 	}
 	c.host.watch.leaseChanged(l.ID)
+
+	// A tainted mount or a closing namespace is removed or moved with its last lease.
 	if m, ok := c.mounts.Get(l.MountID); ok && m.Tainted != 0 {
 		c.dropEmptyMount(m)
 	}

@@ -17,41 +17,55 @@ func (c *core) effectiveStatus(l *lease.Lease, now lease.Time) lease.Status {
 
 // covered reports whether an open job, a disabled mount, a closed namespace or a revoked token has ended l.
 func (c *core) covered(l *lease.Lease, now lease.Time) bool {
-	if m, ok := c.mounts.Get(l.MountID); (ok && m.Tainted > l.Seq) || c.mounts.Closing(l.Namespace) != nil {
+	if c.mountTaintedSince(l) || c.mounts.Closing(l.Namespace) != nil || c.jobs.Covers(l, c.matches) {
 		return true
 	}
-	if c.jobs.Covers(l, c.matches) {
-		return true
+
+	// A lease whose owner is unknown stays valid until a tidy job ends it.
+	owner := c.tokens.Get(l.Owner)
+	if owner == nil {
+		return false
 	}
-	t := c.tokens.Get(l.Owner)
-	if t == nil {
-		return false // the owner is unknown: a tidy job ends such leases
-	}
+
+	// The owner of a token's lease is the token itself, whose lease need not be checked a second time.
 	if l.Kind == lease.OfToken {
-		return t.RevokedBy != 0 || !c.tokenAlive(c.tokens.Parent(t), now)
+		return owner.RevokedBy != 0 || !c.tokenAlive(c.tokens.Parent(owner), now)
 	}
-	return !c.tokenAlive(t, now)
+	return !c.tokenAlive(owner, now)
+}
+
+// mountTaintedSince reports whether the mount of a lease was disabled or moved after the lease was created. Tainted is the ID of the job
+// that empties the mount, which is a sequence number.
+func (c *core) mountTaintedSince(l *lease.Lease) bool {
+	m, ok := c.mounts.Get(l.MountID)
+	return ok && m.Tainted > l.Seq
 }
 
 // tokenAlive reports whether t and all its ancestors are valid at now. That is true of nil, which is the parent of an orphan.
 func (c *core) tokenAlive(t *lease.Token, now lease.Time) bool {
-	for t != nil && c.selfAlive(t, now) {
-		t = c.tokens.Parent(t)
+	for ; t != nil; t = c.tokens.Parent(t) {
+		if !c.selfAlive(t, now) {
+			return false
+		}
 	}
-	return t == nil
+	return true
 }
 
+// selfAlive reports whether t is valid at now, without regard to its ancestors.
 func (c *core) selfAlive(t *lease.Token, now lease.Time) bool {
 	if t.RevokedBy != 0 {
 		return false
 	}
-	r := c.leases.Get(t.LeaseID)
-	if r == nil || r.Lease.Status != lease.Active {
+
+	rec := c.leases.Get(t.LeaseID)
+	if rec == nil {
 		return false
 	}
-	if r.Lease.Expired(now) || c.jobs.Covers(r.Lease, c.matches) || c.mounts.Closing(r.Lease.Namespace) != nil {
+	l := rec.Lease
+	if l.Status != lease.Active || l.Expired(now) {
 		return false
 	}
-	m, ok := c.mounts.Get(r.Lease.MountID)
-	return !ok || m.Tainted <= r.Lease.Seq
+
+	covered := c.jobs.Covers(l, c.matches) || c.mounts.Closing(l.Namespace) != nil || c.mountTaintedSince(l)
+	return !covered
 }

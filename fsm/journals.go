@@ -41,8 +41,13 @@ type journals struct {
 }
 
 func newJournals() journals {
-	return journals{events: journal.NewChunked(eventBytes, chunkBytes), renewals: journal.NewChunked(renewalBytes, chunkBytes),
-		history: journal.NewChunked(historyBytes, chunkBytes), keep: DefaultHistory, limit: historyBytes}
+	return journals{
+		events:   journal.NewChunked(eventBytes, chunkBytes),
+		renewals: journal.NewChunked(renewalBytes, chunkBytes),
+		history:  journal.NewChunked(historyBytes, chunkBytes),
+		keep:     DefaultHistory,
+		limit:    historyBytes,
+	}
 }
 
 // all returns the journals by the numbers that they have in snapshots.
@@ -58,7 +63,9 @@ func (j *journals) trim(now lease.Time) {
 }
 
 func (j *journals) configure(keep time.Duration, limit int) {
-	j.keep, j.limit, j.configured = keep, limit, true
+	j.keep = keep
+	j.limit = limit
+	j.configured = true
 	j.history.SetLimit(limit)
 }
 
@@ -70,13 +77,15 @@ func (j *journals) keepHistory(m *command.KeepHistory) *lease.Error {
 	return nil
 }
 
-// note records in the journal of events what happened to a lease.
+// note records what happened to a lease, in the journal of renewals or in that of events.
 func (c *core) note(kind journal.Kind, l *lease.Lease) {
 	if c.level < feature.Requesters {
 		return
 	}
+
 	rec := c.describe(l)
 	rec.Kind = kind
+
 	if kind == journal.Renewed {
 		c.journals.renewals.Append(&rec)
 		c.host.watch.noted(Renewals)
@@ -90,21 +99,27 @@ func (c *core) noteEvent(rec *journal.Record) {
 	c.host.watch.noted(Events)
 }
 
-// noteGone records that a lease is gone, with everything that is known about it. Leases with a target have ended before; the
-// others end now, by cause.
+// noteGone records in the events and in the history that a lease is gone, with everything that is known about it.
 func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, warning string) {
 	if c.level < feature.Requesters {
 		return
 	}
+
 	rec := c.describe(l)
 	rec.Kind = kind
+
+	// A lease with a target has ended before, and its Ending says when and why. Any other lease ends now, by cause.
 	if l.Ending == nil {
-		rec.Cause, rec.Ended = cause, c.now
+		rec.Cause = cause
+		rec.Ended = c.now
 	}
 	if warning != "" && c.level >= feature.Warnings {
-		rec.Error, rec.Warned = warning, true
+		rec.Error = warning
+		rec.Warned = true
 	}
 	c.noteEvent(&rec)
+
+	// Only the history gets the digest of the credential's name.
 	if name := l.ExternalName(); name != "" && c.level >= feature.LostChanges {
 		rec.Name = journal.DigestOf(name)
 	}
@@ -132,17 +147,32 @@ func (c *core) applyNoteRotation(_ *Result, m *command.NoteRotation) {
 		Role: m.Role, Cause: lease.Cause(m.Cause), Error: m.Error})
 }
 
+// describe returns a record of a lease as it is now, without a kind.
 func (c *core) describe(l *lease.Lease) journal.Record {
 	rec := journal.Record{
-		Seq: c.seq, Time: c.now, ID: l.ID, Namespace: l.Namespace, Role: l.Role, From: lease.Origin{Requester: c.requester(l)},
-		Mount: c.mounts.PathOf(l.MountID), Plain: l.Kind == lease.Plain, Token: l.Kind == lease.OfToken,
-		Issued: l.IssueTime, Expires: l.ExpireTime, LastRenewal: l.LastRenewal, Renewals: l.Generation,
+		Seq:         c.seq,
+		Time:        c.now,
+		ID:          l.ID,
+		Namespace:   l.Namespace,
+		Role:        l.Role,
+		From:        lease.Origin{Requester: c.requester(l)},
+		Mount:       c.mounts.PathOf(l.MountID),
+		Plain:       l.Kind == lease.Plain,
+		Token:       l.Kind == lease.OfToken,
+		Issued:      l.IssueTime,
+		Expires:     l.ExpireTime,
+		LastRenewal: l.LastRenewal,
+		Renewals:    l.Generation,
 	}
+
 	if l.Address != nil {
 		rec.From.Address = *l.Address
 	}
 	if e := l.Ending; e != nil {
-		rec.Cause, rec.Ended, rec.Attempts, rec.Error = e.Cause, e.Since, uint32(e.Attempts), e.Error
+		rec.Cause = e.Cause
+		rec.Ended = e.Since
+		rec.Attempts = uint32(e.Attempts)
+		rec.Error = e.Error
 	}
 	return rec
 }

@@ -17,12 +17,16 @@ func tokenMaxTTL(t *lease.Token, period, ofRole time.Duration) time.Duration {
 	return lease.MinLimit(t.ExplicitMaxTTL, ofRole)
 }
 
-// grantTTL is lease.Grant under the limits of a lease. Those of a lock hold for each grant, not for its life.
+// grantTTL is lease.Grant under the limits of a lease.
 func (c *core) grantTTL(l *lease.Lease, issued lease.Time, want time.Duration) (time.Duration, *lease.Cap, error) {
 	limits := c.mounts.Limits(l)
+
+	// The limits of a lock hold for each grant, not for its whole life, so they count from now.
 	if l.IsLock() {
-		issued, limits.Period = c.now, 0
+		issued = c.now
+		limits.Period = 0
 	}
+
 	return lease.Grant(c.now, issued, want, limits)
 }
 
@@ -31,12 +35,14 @@ func (c *core) sourceWith(l *lease.Lease, role *command.RoleLimits) *lease.Sourc
 	if role == nil || c.level < feature.RoleLimits {
 		return l.Source
 	}
+
 	next := *l.Source
 	next.MaxTTL = time.Duration(max(role.MaxTtl, 0))
 	if l.Kind == lease.OfToken {
 		next.Period = time.Duration(max(role.Period, 0))
 		next.MaxTTL = tokenMaxTTL(c.tokens.Get(l.Owner), next.Period, next.MaxTTL)
 	}
+
 	if next == *l.Source {
 		return l.Source
 	}
@@ -60,7 +66,10 @@ func (v *View) LatestEndOf(t *lease.Token) (end lease.Time) {
 		if rec == nil {
 			continue
 		}
-		if latest := v.c.mounts.LatestEnd(rec.Lease); latest != 0 && (end == 0 || latest < end) {
+
+		// Zero means "never", so min would not do.
+		latest := v.c.mounts.LatestEnd(rec.Lease)
+		if latest != 0 && (end == 0 || latest < end) {
 			end = latest
 		}
 	}

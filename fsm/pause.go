@@ -54,18 +54,18 @@ func (c *core) pace(rec *leases.Record, j *lease.Job) {
 	}
 }
 
+// schedule sets the time of a lease's next attempt on behalf of a job's pace. The time 0 suspends the lease.
 func (c *core) schedule(rec *leases.Record, at lease.Time) {
-	l, e := *rec.Lease, *rec.Lease.Ending
-	e.NextAttempt, e.Paced = at, true
-	l.Ending = &e
-	c.replace(rec, &l)
+	l := cloneEnded(rec.Lease)
+	l.Ending.NextAttempt = at
+	l.Ending.Paced = true
+	c.replace(rec, l)
 }
 
 // maxPauseScan limits how many leases are looked at to tell a caller that a paused job holds some of those that it revokes.
 const maxPauseScan = 10_000
 
-// pausedBy returns a job whose pause holds back a lease, nil if there is none. A job that is still marking also holds the leases that
-// it is certain to reach.
+// pausedBy returns a job whose pause holds back a lease, nil if there is none.
 func (c *core) pausedBy(l *lease.Lease) *lease.Job {
 	if !c.jobs.AnyPaused() || l.Kind != lease.Target {
 		return nil
@@ -73,9 +73,12 @@ func (c *core) pausedBy(l *lease.Lease) *lease.Job {
 	if c.level < feature.FirmPauses {
 		return c.jobs.PausedByAll(l.Ending)
 	}
+
+	// A job holds the leases that it counts. While it is still marking, it also holds those that it is certain to reach.
 	var paused *lease.Job
 	c.jobs.Paused(func(j *lease.Job) bool {
-		if (l.Ending != nil && l.Ending.CountedBy(j.ID)) || (j.State == lease.JobSweeping && reaches(j, l)) {
+		counted := l.Ending != nil && l.Ending.CountedBy(j.ID)
+		if counted || (j.State == lease.JobSweeping && reaches(j, l)) {
 			paused = j
 		}
 		return paused == nil

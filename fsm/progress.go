@@ -87,14 +87,18 @@ func (p *CallProgress) clone() *CallProgress {
 
 // add notes a step that took effect, and reports whether the call can be continued after it.
 func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
+	// Ending a token after its last use belongs to the whole call. If Count is zero, somebody else had revoked the token before.
 	if m, ok := cmd.(*command.RevokeToken); ok && lease.Cause(m.Cause) == lease.CauseTokenSpent {
-		p.Spent = p.Spent || r.Count > 0 // otherwise somebody has revoked it before
+		if r.Count > 0 {
+			p.Spent = true
+		}
 		return true
 	}
-	of := p.Of(item)
-	ok := of.add(cmd, r)
-	p.put(item, of)
-	return ok
+
+	progress := p.Of(item)
+	continuable := progress.add(cmd, r)
+	p.put(item, progress)
+	return continuable
 }
 
 func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
@@ -125,9 +129,11 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	case *command.SwapEntry:
 		p.Swapped = append(slices.Clip(p.Swapped), *r.Replaced)
 	case *command.Resume:
-		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence.AfterResume()
+		p.Granted = p.LeaseID != ""
+		p.Fence = r.Lease.Fence.AfterResume()
 	case *command.Complete:
-		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence
+		p.Granted = p.LeaseID != ""
+		p.Fence = r.Lease.Fence
 	case *command.Abandon, *command.Leave:
 		p.Granted = false
 	default:
@@ -136,16 +142,20 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	return true
 }
 
-// ask notes a request for a lease, unless that belongs to an earlier call with the same Idempotency-Key.
+// ask notes a request for a lease, unless that lease belongs to an earlier call with the same Idempotency-Key.
 func (p *Progress) ask(id string, r *Result) {
 	if r.Repeated {
 		return
 	}
-	p.LeaseID, p.Granted, p.Fence = id, r.Lease != nil, 0
+
+	p.LeaseID = id
+	p.Granted = r.Lease != nil
+	p.Fence = 0
 	p.Asked = cmp.Or(p.Asked, r.Now)
 }
 
+// revoke notes a revocation. With any cause but a client's request, the call has taken back what it had created, and cannot be continued.
 func (p *Progress) revoke(cause lease.Cause, r *Result) (continuable bool) {
 	p.Done = r
-	return cause == lease.CauseRevoked || cause == lease.CauseTokenRevoked // otherwise the call has taken back what it had created
+	return cause == lease.CauseRevoked || cause == lease.CauseTokenRevoked
 }

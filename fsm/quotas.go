@@ -45,24 +45,31 @@ type QuotaUse struct {
 	Rose bool // the quota is fuller than when this was last noted in the journal of events
 }
 
-// admit returns why no quota allows a new lease, nil if all do. Holders of wrapping tokens are never refused, since what is wrapped
-// exists already. owner is the token that leases, or the new token itself. The quotas are left in r for notePressures.
+// admit returns the error of a quota that refuses a new lease, nil if all allow it. owner is the token that leases, or the new token
+// itself. The quotas that the lease may fill further are left in r, for notePressures.
 func (c *core) admit(r *Result, l *lease.Lease, owner *lease.Token, exempt bool) *lease.Error {
+	// A wrapping token is never refused, since what is wrapped exists already.
 	if !c.quotas.LimitsLeases() || l.Path() == lease.WrappingPath {
 		return nil
 	}
+
 	r.governing = c.governing(l, owner)
 	for i, q := range r.governing {
 		if q == nil {
 			continue
 		}
-		_, calm := c.quotas.Marks(q)
-		used := c.used(q, c.now, calm-1)
+
+		// The exact count is costly, and is needed only if this lease may take the quota out of the range in which it is relaxed.
+		_, relaxedBelow := c.quotas.Marks(q)
+		exactFrom := relaxedBelow - 1
+		used := c.used(q, c.now, exactFrom)
 		if used >= q.MaxLeases && !exempt {
 			return c.quotaFull(q, l)
 		}
-		if used < calm-1 && q.Pressure == Relaxed {
-			r.governing[i] = nil // one more lease changes nothing
+
+		// A quota that is relaxed and stays so has nothing to note.
+		if used < exactFrom && q.Pressure == Relaxed {
+			r.governing[i] = nil
 		}
 	}
 	return nil

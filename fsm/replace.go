@@ -210,7 +210,7 @@ func (c *core) applyCommitRestore(r *Result, m *command.CommitRestore) {
 			t.keep(c)
 		}
 	}
-	c.host.calls.lose()
+	c.host.calls.markLost()
 	c.host.core = ready.core
 	c.host.drill.Store(ready.core.provenance.drill)
 	c.host.audits.Add(1)

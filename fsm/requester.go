@@ -32,21 +32,23 @@ func (c *core) inheritedLogin(parentHash string) *lease.Login {
 
 // requester returns who requested a lease, as far as it is known.
 func (c *core) requester(l *lease.Lease) lease.Requester {
+	// A lease that has ended may have outlived its token; see rememberRequester.
 	if l.Ending != nil && l.Ending.Requester != nil {
 		return *l.Ending.Requester
 	}
+
 	t := c.tokens.Get(l.Owner)
 	if t == nil {
 		return lease.Requester{}
 	}
-	own := l
-	if l.Kind != lease.OfToken {
-		own = nil
-		if r := c.leases.Get(t.LeaseID); r != nil {
-			own = r.Lease
-		}
+
+	var tokenLease *lease.Lease
+	if l.Kind == lease.OfToken {
+		tokenLease = l
+	} else if rec := c.leases.Get(t.LeaseID); rec != nil {
+		tokenLease = rec.Lease
 	}
-	return lease.Requester{Accessor: t.Accessor, DisplayName: t.DisplayName, Login: c.mounts.LoginOf(t, own)}
+	return lease.Requester{Accessor: t.Accessor, DisplayName: t.DisplayName, Login: c.mounts.LoginOf(t, tokenLease)}
 }
 
 // rememberRequester returns what has to be stored with a lease that ends, because its token may be gone before it. Leases of one
@@ -78,13 +80,18 @@ func (v *View) Requester(l *lease.Lease) lease.Origin {
 
 // inheritLogin gives a new token the login of its parent.
 func (c *core) inheritLogin(t *lease.Token) {
-	if t.Login, t.LoginAbove = c.inheritedLogin(t.Parent), 0; t.Login == nil || c.level < feature.Names {
+	t.Login = c.inheritedLogin(t.Parent)
+	t.LoginAbove = 0
+	if t.Login == nil || c.level < feature.Names {
 		return
 	}
+
+	// The login may have happened in a namespace above that of the token. The token stores by how many levels.
 	own, _ := c.mounts.Namespace(t.Namespace)
 	home, _ := c.mounts.Namespace(c.mounts.LoginNamespace(c.tokens.Get(t.Parent)))
 	if own != nil && home != nil && strings.HasPrefix(own.Path, home.Path) {
-		t.LoginAbove = uint8(min(strings.Count(own.Path[len(home.Path):], "/"), math.MaxUint8))
+		levels := strings.Count(own.Path[len(home.Path):], "/")
+		t.LoginAbove = uint8(min(levels, math.MaxUint8))
 	}
 }
 

@@ -22,11 +22,11 @@ func (s *State) Restore(r io.Reader) error {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	s.mu.Lock()
-	s.calls.lose()
+	s.calls.markLost()
 	s.core = c
 	s.drill.Store(c.provenance.drill)
 	s.mu.Unlock()
-	s.calls.begin(c.epoch)
+	s.calls.beginEpoch(c.epoch)
 	s.audits.Add(1)
 	s.applied.Store(c.index)
 	s.watch.reached(c.index)

@@ -17,11 +17,13 @@ type State struct {
 
 	unpacked *unpacked // of the restore that is about to be applied; used by Apply only
 
-	applied atomic.Uint64
+	applied atomic.Uint64 // see Applied
 	drill   atomic.Bool   // mirrors the core, for callers that may or may not hold mu
 	audits  atomic.Uint64 // changes of the audit devices on this node
 	//lint:ignore U1000 only builds with the race detector count the reads that are under way, see show
-	reads            atomic.Int32
+	reads atomic.Int32
+
+	// Through these, commands notify other goroutines of this node. None of them is replicated.
 	wakeUps          chan struct{}
 	toCompare        newest[*Snapshot]
 	requestedRetries requestedRetries
@@ -31,8 +33,11 @@ type State struct {
 
 // New returns the empty state.
 func New() *State {
-	s := &State{wakeUps: make(chan struct{}, 1), toCompare: make(newest[*Snapshot], 1),
-		activity: activities{mounts: make(map[string]*Activity)}}
+	s := &State{
+		activity:  activities{mounts: make(map[string]*Activity)},
+		wakeUps:   make(chan struct{}, 1),
+		toCompare: make(newest[*Snapshot], 1),
+	}
 	s.core = newCore(s)
 	return s
 }
@@ -95,9 +100,12 @@ func (s *State) Advance(index uint64) {
 	s.mu.Lock()
 	s.core.index = max(s.core.index, index)
 	s.mu.Unlock()
+
 	s.reached(index)
 }
 
+// reached makes Applied at least index, and wakes the callers of WaitApplied. Only the goroutine that applies entries calls it, so the
+// comparison and the store need not be one atomic step.
 func (s *State) reached(index uint64) {
 	if index > s.applied.Load() {
 		s.applied.Store(index)
@@ -110,13 +118,17 @@ func (s *State) WaitApplied(ctx context.Context, index uint64) error {
 	if s.applied.Load() >= index {
 		return nil
 	}
-	ch, cancel := s.watch.indexes.wait(&s.watch, index)
+
+	reached, cancel := s.watch.indexes.wait(&s.watch, index)
 	defer cancel()
-	if s.applied.Load() >= index { // the index may have been reached while the watch was being set up
+
+	// The index may have been reached while the watch was being set up, and then nobody would close the channel.
+	if s.applied.Load() >= index {
 		return nil
 	}
+
 	select {
-	case <-ch:
+	case <-reached:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
+	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/tokens"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -15,89 +16,152 @@ import (
 // the token when it is done. If that leader died, the token expires instead.
 const spentGrace = time.Minute
 
+// applyCreateToken stores a new token with its lease.
 func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
+	// These fields follow from the state, whatever the proposer has put into the record.
 	t := tokens.FromRecord(m.Token)
-	t.RevokedBy, t.OrphansChildren = 0, false
+	t.RevokedBy = 0
+	t.OrphansChildren = false
 	c.inheritLogin(t)
 	t.Identity = c.identityOf(t, m.MountId)
+
 	mount, err := c.tokenLeasedBy(t, m.MountId)
-	switch {
-	case err != nil:
+	if err != nil {
 		r.Err = err
-	case !nameable(t) || t.NumUses < 0:
-		r.Err = lease.Errorf(lease.Invalid, "a token needs a hash, an accessor, a lease ID and no negative number of uses")
-	case c.tokens.Get(t.Hash) != nil || c.tokens.ByAccessor(t.Accessor) != nil || c.leases.Get(t.LeaseID) != nil:
-		r.Err = lease.Errorf(lease.Invalid, "cannot create a token with a duplicate ID")
-	case t.Parent != "" && (c.tokens.Get(t.Parent) == nil || !c.tokenAlive(c.tokens.Get(t.Parent), c.now)):
-		r.Err = lease.Errorf(lease.Invalid, "parent token lookup failed: no parent found")
-	case m.NeverExpires && !t.Root():
-		r.Err = lease.ErrNoTTL
-	}
-	if r.Err != nil {
 		return
 	}
-	limit := tokenMaxTTL(t, t.Period, time.Duration(m.MaxTtl))
-	l := &lease.Lease{
-		ID: t.LeaseID, Status: lease.Active, Renewable: t.Renewable, Data: string(m.Data), IssueTime: c.now,
-		Seq: c.seq, Fence: lease.Fence(c.seq),
-		Source: c.leases.SharedSource(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken,
-			MaxTTL: limit, Period: t.Period}),
-		Request: &lease.Request{Owner: t.Hash, Address: c.addressOf(m.Address, c.tokens.Get(t.Parent)), TTL: time.Duration(m.Ttl)},
+	if err := c.checkNewToken(t, m.NeverExpires); err != nil {
+		r.Err = err
+		return
 	}
-	l.With(lease.Details{Path: t.Path})
-	if r.Err = c.admit(r, l, t, m.QuotaExempt || t.Root()); r.Err != nil {
+
+	l := c.leaseOfNewToken(t, m, mount)
+	if err := c.admit(r, l, t, m.QuotaExempt || t.Root()); err != nil {
+		r.Err = err
+		return
+	}
+
+	if m.NeverExpires {
+		l.Renewable = false
+		t.Renewable = false
+	} else if err := c.start(r, l, l.TTL); err != nil {
+		r.Err = err
 		return
 	}
 	t.Created = c.now
-	if m.NeverExpires {
-		l.Renewable, t.Renewable = false, false
-	} else if r.Err = c.start(r, l, l.TTL); r.Err != nil {
-		return
-	}
 	t.TTL = l.Remaining(c.now)
+
+	// The token is stored first, because the indexes of leases look up the owner.
 	c.tokens.Put(t)
 	c.leases.Insert(l)
 	c.notePressures(r)
 	c.noteIssued(l)
-	r.Token, r.Lease = t, l
+
+	r.Token = t
+	r.Lease = l
+}
+
+// checkNewToken returns why a token cannot be created, nil if it can.
+func (c *core) checkNewToken(t *lease.Token, neverExpires bool) *lease.Error {
+	if !nameable(t) || t.NumUses < 0 {
+		return lease.Errorf(lease.Invalid, "a token needs a hash, an accessor, a lease ID and no negative number of uses")
+	}
+
+	duplicate := c.tokens.Get(t.Hash) != nil || c.tokens.ByAccessor(t.Accessor) != nil || c.leases.Get(t.LeaseID) != nil
+	if duplicate {
+		return lease.Errorf(lease.Invalid, "cannot create a token with a duplicate ID")
+	}
+
+	if t.Parent != "" {
+		parent := c.tokens.Get(t.Parent)
+		if parent == nil || !c.tokenAlive(parent, c.now) {
+			return lease.Errorf(lease.Invalid, "parent token lookup failed: no parent found")
+		}
+	}
+
+	if neverExpires && !t.Root() {
+		return lease.ErrNoTTL
+	}
+	return nil
+}
+
+// leaseOfNewToken returns the lease of a token that is being created. It has no end yet.
+func (c *core) leaseOfNewToken(t *lease.Token, m *command.CreateToken, mount *lease.Mount) *lease.Lease {
+	source := c.leases.SharedSource(lease.Source{
+		Namespace: t.Namespace,
+		MountID:   mount.ID,
+		Role:      t.Role,
+		Kind:      lease.OfToken,
+		MaxTTL:    tokenMaxTTL(t, t.Period, time.Duration(m.MaxTtl)),
+		Period:    t.Period,
+	})
+	request := &lease.Request{Owner: t.Hash, Address: c.addressOf(m.Address, c.tokens.Get(t.Parent)), TTL: time.Duration(m.Ttl)}
+
+	l := &lease.Lease{
+		ID:        t.LeaseID,
+		Source:    source,
+		Request:   request,
+		Status:    lease.Active,
+		Renewable: t.Renewable,
+		IssueTime: c.now,
+		Seq:       c.seq,
+		Fence:     lease.Fence(c.seq),
+		Data:      string(m.Data),
+	}
+	l.With(lease.Details{Path: t.Path})
+	return l
 }
 
 // identityOf returns the identity of a new token. Only a login at the auth method mountID brings one: any other token has that
 // of its parent, whatever its creator sent.
 func (c *core) identityOf(t *lease.Token, mountID string) *lease.Identity {
-	switch parent := c.tokens.Get(t.Parent); {
-	case c.level < feature.Templates, t.Wrapping():
-	case parent != nil:
+	if c.level < feature.Templates || t.Wrapping() {
+		return nil
+	}
+	if parent := c.tokens.Get(t.Parent); parent != nil {
 		return parent.Identity
-	case mountID != "" && t.Identity != nil && t.Identity.MountID() == mountID:
+	}
+
+	fromLogin := mountID != "" && t.Identity != nil && t.Identity.MountID() == mountID
+	if fromLogin {
 		return t.Identity
 	}
 	return nil
 }
 
-// tokenLeasedBy returns the mount of a new token's lease: the auth method that created the token, or the token mount if mountID
-// is "". The IDs of a mount's leases begin with its path, or no sweep of the mount would find them. The token mount cannot be
-// disabled, so wrapping tokens may have leases of that mount under another path.
+// tokenLeasedBy returns the mount of a new token's lease: the auth method that created the token, or the token mount if mountID is "".
 func (c *core) tokenLeasedBy(t *lease.Token, mountID string) (*lease.Mount, *lease.Error) {
 	if err := c.mounts.CheckOpen(t.Namespace); err != nil {
 		return nil, err
 	}
-	mount, ok := c.mounts.Get(mountID)
+
+	var mount *lease.Mount
+	var ok bool
 	if mountID == "" {
-		if mount, ok = c.tokenMount(t.Namespace); !ok {
+		mount, ok = c.tokenMount(t.Namespace)
+		if !ok {
 			return nil, lease.ErrNotInitialized
 		}
-	} else if !ok || mount.Namespace != t.Namespace {
-		return nil, lease.Errorf(lease.NotFound, "no handler for route %q. route entry not found.", t.Path)
+	} else {
+		mount, ok = c.mounts.Get(mountID)
+		if !ok || mount.Namespace != t.Namespace {
+			return nil, lease.Errorf(lease.NotFound, "no handler for route %q. route entry not found.", t.Path)
+		}
 	}
-	switch {
-	case mount.Tainted != 0:
+	if mount.Tainted != 0 {
 		return nil, lease.Errorf(lease.NotFound,
 			"no handler for route %q on namespace %q. route entry or namespace is tainted.", t.Path, t.Namespace)
-	case c.isTokenMount(mount):
-	case t.Wrapping():
+	}
+
+	// The IDs of a mount's leases must begin with its path, or no sweep of the mount would find them. The token mount is exempt,
+	// because it cannot be disabled. So wrapping tokens may have leases of that mount under another path.
+	if c.isTokenMount(mount) {
+		return mount, nil
+	}
+	if t.Wrapping() {
 		return nil, lease.Errorf(lease.Invalid, "a wrapping token is leased by the token mount, not by %q", mount.Path)
-	case !strings.HasPrefix(t.LeaseID, mount.Path):
+	}
+	if !strings.HasPrefix(t.LeaseID, mount.Path) {
 		return nil, lease.Errorf(lease.Invalid, "lease ID %q does not begin with the mount's path %q", t.LeaseID, mount.Path)
 	}
 	return mount, nil
@@ -114,13 +178,18 @@ func (c *core) applyRenewToken(r *Result, m *command.RenewToken) {
 		return
 	}
 	rec := c.leases.Get(t.LeaseID)
-	if r.Err = c.renewable(rec.Lease); r.Err != nil {
+	if err := c.renewable(rec.Lease); err != nil {
+		r.Err = err
 		return
 	}
+
 	c.renew(r, rec, time.Duration(m.Increment), m.Limits)
+
+	// The renewal may have brought another period from the token's role, and the token keeps a copy of the period.
 	if period := rec.Lease.Period; period != t.Period {
 		next := *t
-		next.Period, t = period, &next
+		next.Period = period
+		t = &next
 		c.tokens.Put(t)
 	}
 	r.Token = t
@@ -135,32 +204,50 @@ func (c *core) applyUseToken(r *Result, m *command.UseToken) {
 		return
 	}
 	rec := c.leases.Get(t.LeaseID)
+
+	// Zero means that the uses are not limited.
 	if t.NumUses == 0 {
-		r.Token, r.Lease = t, rec.Lease
+		r.Token = t
+		r.Lease = rec.Lease
 		return
 	}
+
 	next := *t
-	if next.NumUses--; next.NumUses == 0 {
+	next.NumUses--
+	if next.NumUses == 0 {
 		next.NumUses = lease.SpentUses
-		if end := c.now.Add(spentGrace); rec.Lease.ExpireTime == 0 || rec.Lease.ExpireTime > end {
-			l := *rec.Lease
-			l.ExpireTime, l.Fence = end, lease.Fence(c.seq)
-			c.replace(rec, &l)
-		}
+		c.endNoLaterThan(rec, c.now.Add(spentGrace))
 	}
 	c.tokens.Put(&next)
-	r.Token, r.Lease = &next, rec.Lease
+
+	r.Token = &next
+	r.Lease = rec.Lease
 }
 
+// endNoLaterThan shortens a lease that would last beyond end, or for ever.
+func (c *core) endNoLaterThan(rec *leases.Record, end lease.Time) {
+	if rec.Lease.ExpireTime != 0 && rec.Lease.ExpireTime <= end {
+		return
+	}
+
+	l := *rec.Lease
+	l.ExpireTime = end
+	l.Fence = lease.Fence(c.seq)
+	c.replace(rec, &l)
+}
+
+// applyRevokeToken revokes a token. It does nothing if the token is unknown or already revoked.
 func (c *core) applyRevokeToken(r *Result, m *command.RevokeToken) {
 	t := c.tokens.Get(m.Hash)
 	if t == nil || t.RevokedBy != 0 {
 		return
 	}
+
+	// If the token has ended before, its children have ended with it. Sparing them now would make them valid again.
+	spareChildren := m.OrphanChildren && c.tokenAlive(t, c.now)
+
 	r.Token = t
-	// If the token was revoked before, its children were revoked with it. Sparing them now would make them valid again.
-	spare := m.OrphanChildren && c.tokenAlive(t, c.now)
-	r.Job = c.endToken(t, lease.Cause(m.Cause), false, spare)
+	r.Job = c.endToken(t, lease.Cause(m.Cause), false, spareChildren)
 	r.Count = 1
 }
 
@@ -170,29 +257,39 @@ func (c *core) endToken(t *lease.Token, cause lease.Cause, force, orphanChildren
 	if t == nil || t.RevokedBy != 0 {
 		return nil
 	}
-	if _, secrets := c.leases.Secrets(t.Hash); secrets == 0 && c.tokens.FirstChild(t.Hash) == nil {
+
+	_, secrets := c.leases.Secrets(t.Hash)
+	hasDependants := secrets != 0 || c.tokens.FirstChild(t.Hash) != nil
+	if !hasDependants {
 		c.host.activity.countEnd(c.leases.Get(t.LeaseID).Lease, cause)
 		c.dropToken(t, cause)
 		return nil
 	}
+
 	sel := lease.Selector{Kind: lease.SelectToken, Namespace: t.Namespace, Value: t.Hash, Display: t.Accessor}
 	j := c.openJob(sel, cause, force)
 	c.markRevoked(t, j, orphanChildren)
 	return j
 }
 
-// markRevoked marks a token as revoked. Its lease is never due any more, since the job removes both.
+// markRevoked marks a token and its lease as revoked by a job.
 func (c *core) markRevoked(t *lease.Token, j *lease.Job, orphanChildren bool) {
 	if t.RevokedBy != 0 {
 		return
 	}
+
 	next := *t
-	next.RevokedBy, next.OrphansChildren = j.ID, orphanChildren
+	next.RevokedBy = j.ID
+	next.OrphansChildren = orphanChildren
 	c.tokens.Put(&next)
+
 	rec := c.leases.Get(t.LeaseID)
-	l := *rec.Lease
 	c.host.activity.countEnd(rec.Lease, j.Cause)
-	l.Status, l.Fence = lease.Revoking, lease.Fence(c.seq)
+
+	// The lease gets no NextAttempt, and so is never due: the job removes it together with the token.
+	l := *rec.Lease
+	l.Status = lease.Revoking
+	l.Fence = lease.Fence(c.seq)
 	l.Ending = &lease.Ending{Cause: j.Cause, Since: c.now}
 	c.replace(rec, &l)
 	c.note(journal.Revoking, &l)
@@ -200,9 +297,11 @@ func (c *core) markRevoked(t *lease.Token, j *lease.Job, orphanChildren bool) {
 
 // dropToken removes a token without dependants, and its lease. cause is why it ends, unless it has ended before.
 func (c *core) dropToken(t *lease.Token, cause lease.Cause) {
+	// The journal's record names the requester, so it is made while the token still exists.
 	if rec := c.leases.Get(t.LeaseID); rec != nil {
 		c.noteGone(rec.Lease, cause, journal.Revoked, "")
 	}
+
 	c.tokens.Remove(t)
 	if rec := c.leases.Get(t.LeaseID); rec != nil {
 		c.remove(rec)
@@ -223,10 +322,12 @@ func (v *View) TokenByAccessor(accessor string) *lease.Token { return v.c.tokens
 // reports whether there are others. The cost does not depend on the number of tokens.
 func (v *View) Accessors(namespace, after string, limit int) (accessors []string, more bool) {
 	v.c.tokens.Accessors(namespace, after, func(accessor string) bool {
-		if more = len(accessors) >= limit; !more {
-			accessors = append(accessors, accessor)
+		if len(accessors) >= limit {
+			more = true
+			return false
 		}
-		return !more
+		accessors = append(accessors, accessor)
+		return true
 	})
 	return accessors, more
 }

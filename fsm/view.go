@@ -53,8 +53,8 @@ func (v *View) EffectiveStatus(l *lease.Lease, now lease.Time) lease.Status {
 	return v.c.effectiveStatus(l, now)
 }
 
-// WhyEnded returns the error for a call that repeats, by its Idempotency-Key, the one that created a lease which has ended since.
-// It is Unavailable if the lease never became active, since the key will be free again, else Conflict.
+// WhyEnded returns the error for a call whose Idempotency-Key belongs to a lease that has ended. It is Unavailable if the lease never
+// became active, since the key will then be free again. Otherwise it is Conflict.
 func (v *View) WhyEnded(id string) *lease.Error { return v.c.keys.WhyEnded(id) }
 
 // Nodes returns the members' records by ID.

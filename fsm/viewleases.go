@@ -56,10 +56,9 @@ func (v *View) AttemptEndpoints(mountID string) []lease.Endpoint {
 	return v.c.leases.Due().Endpoints(mountID)
 }
 
-// Attempts calls fn with the leases of an endpoint whose credentials are to be destroyed, except those revoked by force, by
-// (NextAttempt, ID). It begins after the position of a lease with the ID after whose next attempt is at from; that lease need not
-// exist. While an attempt is running, the lease's position is the time when the claim times out. Leases of frozen mounts are
-// included.
+// Attempts calls fn with the leases of an endpoint whose credentials are to be destroyed, except those revoked by force, in the order
+// of (NextAttempt, ID). It begins behind the position (from, after), at which no lease need exist. While an attempt is running, the
+// lease's position is the time when the claim times out. Leases of frozen mounts are included.
 func (v *View) Attempts(e lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
 	v.c.leases.Due().Ascend(dueindex.Attempts, e, from, after, fn)
 }
@@ -88,14 +87,19 @@ func (v *View) DueMounts(now lease.Time) []string {
 }
 
 // Due calls fn with a mount's leases that are past their end at now and have not been ended yet, and then, unless the mount is
-// frozen, with those that are due for an attempt.
+// frozen, with those that are due for an attempt. It stops when fn returns false.
 func (v *View) Due(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
-	d := v.c.leases.Due()
-	if !d.Scan(dueindex.Ends, lease.Endpoint{MountID: mountID}, now, fn) || v.c.mounts.IsFrozen(mountID, now) {
+	index := v.c.leases.Due()
+	more := index.Scan(dueindex.Ends, lease.Endpoint{MountID: mountID}, now, fn)
+	if !more || v.c.mounts.IsFrozen(mountID, now) {
 		return
 	}
-	for _, e := range d.Endpoints(mountID) {
-		if !d.Scan(dueindex.Forced, e, now, fn) || !d.Scan(dueindex.Attempts, e, now, fn) {
+
+	for _, e := range index.Endpoints(mountID) {
+		if !index.Scan(dueindex.Forced, e, now, fn) {
+			return
+		}
+		if !index.Scan(dueindex.Attempts, e, now, fn) {
 			return
 		}
 	}
@@ -132,9 +136,11 @@ func (v *View) Logins(namespace string, fn func(login lease.Login, n Tally)) {
 // CountByLabel counts a namespace's leases that have a label with the key, by its value and their stored status. It looks at all
 // leases, but holds up no commands while it does.
 func (s *State) CountByLabel(namespace, key string) map[string]*Tally {
+	// The write lock is needed only to freeze the leases. count then reads the frozen copy.
 	s.mu.Lock()
 	count := s.core.leases.CountByLabel(&s.mu, namespace, key)
 	s.mu.Unlock()
+
 	return count()
 }
 
@@ -169,13 +175,18 @@ func (v *View) EndingWithin(now lease.Time, by time.Duration) int {
 // SweepingTokenJobs returns how many revocations of tokens and of the results of searches are still marking leases in a namespace.
 // Those of namespaces above it are included, since their tokens may also have leases there.
 func (v *View) SweepingTokenJobs(namespace string) (n int) {
-	at, ok := v.c.mounts.Namespace(namespace)
+	ns, ok := v.c.mounts.Namespace(namespace)
 	if !ok {
 		return 0
 	}
+
 	for j := range v.c.jobs.Sweeping {
-		of, ok := v.c.mounts.Namespace(j.Selector.Namespace)
-		if kind := j.Selector.Kind; (kind == lease.SelectToken || kind == lease.SelectFound) && ok && strings.HasPrefix(at.Path, of.Path) {
+		if kind := j.Selector.Kind; kind != lease.SelectToken && kind != lease.SelectFound {
+			continue
+		}
+
+		jobNamespace, ok := v.c.mounts.Namespace(j.Selector.Namespace)
+		if ok && strings.HasPrefix(ns.Path, jobNamespace.Path) {
 			n++
 		}
 	}

@@ -15,19 +15,28 @@ type warned struct {
 }
 
 func (list *recentWarnings) add(l *lease.Lease, w lease.Warning) {
-	if w.Text != "" {
-		*list = append((*list)[max(len(*list)+1-maxRecentWarnings, 0):], warned{l, w})
+	if w.Text == "" {
+		return
 	}
+
+	excess := max(len(*list)+1-maxRecentWarnings, 0)
+	*list = append((*list)[excess:], warned{lease: l, warning: w})
 }
 
-// RevocationWarning returns the warning of a revocation in a namespace that has just finished, which is given by its job, or by its
-// lease if that is 0. Of several, it prefers one that is not minor. id is that of the lease; "" if there is no warning.
+// RevocationWarning returns the warning of a revocation that has just finished: that of a job, or, if jobID is 0, that of one lease in
+// the namespace ns. Of several warnings, it prefers one that is not minor. id is the lease that had it; "" if there is no warning.
 func (v *View) RevocationWarning(ns string, jobID uint64, leaseID string) (id string, w lease.Warning) {
-	for _, one := range v.c.host.warnings {
-		l := one.lease
-		covered := (jobID != 0 && l.Ending.CountedBy(jobID)) || (l.ID == leaseID && l.Namespace == ns)
-		if covered && (id == "" || w.Minor) {
-			id, w = l.ID, one.warning
+	for _, recent := range v.c.host.warnings {
+		l := recent.lease
+		ofJob := jobID != 0 && l.Ending.CountedBy(jobID)
+		ofLease := l.ID == leaseID && l.Namespace == ns
+		if !ofJob && !ofLease {
+			continue
+		}
+
+		if id == "" || w.Minor {
+			id = l.ID
+			w = recent.warning
 		}
 	}
 	return id, w

@@ -26,21 +26,34 @@ type waiters[K comparable] map[K][]chan struct{}
 func (ws *waiters[K]) wait(w *watchers, key K) (<-chan struct{}, func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if *ws == nil {
 		*ws = make(waiters[K])
 	}
 	ch := make(chan struct{})
 	(*ws)[key] = append((*ws)[key], ch)
 	w.count.Add(1)
-	return ch, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if i := slices.Index((*ws)[key], ch); i >= 0 {
-			w.count.Add(-1)
-			if (*ws)[key] = slices.Delete((*ws)[key], i, i+1); len((*ws)[key]) == 0 {
-				delete(*ws, key)
-			}
-		}
+
+	return ch, func() { ws.cancel(w, key, ch) }
+}
+
+// cancel removes a caller's channel, unless wake has done so already.
+func (ws *waiters[K]) cancel(w *watchers, key K, ch chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	channels := (*ws)[key]
+	i := slices.Index(channels, ch)
+	if i < 0 {
+		return
+	}
+
+	w.count.Add(-1)
+	channels = slices.Delete(channels, i, i+1)
+	if len(channels) == 0 {
+		delete(*ws, key)
+	} else {
+		(*ws)[key] = channels
 	}
 }
 
