@@ -32,7 +32,7 @@ func (c *core) applyRevoke(r *Result, m *command.Revoke) {
 		}
 		r.Count++
 
-		// A lease that is still there waits for an attempt. A user has named it, so it gets one even if its target is down.
+		// A lease with a target is still there, and waits for an attempt. A user has named it, so it is tried even if its target is down.
 		if c.leases.Get(id) == rec {
 			c.requestRetry(rec.Lease, maxRequestedRetriesEach)
 		}

@@ -18,7 +18,7 @@ const spentGrace = time.Minute
 
 // applyCreateToken stores a new token with its lease.
 func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
-	// These fields follow from the state, whatever the proposer has put into the record.
+	// These fields follow from the state, whatever the proposer has put into the record. Only a login may bring its own identity.
 	t := tokens.FromRecord(m.Token)
 	t.RevokedBy = 0
 	t.OrphansChildren = false
