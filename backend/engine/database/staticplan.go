@@ -87,7 +87,7 @@ const (
 	// Each of these is the last step of a phase.
 	stop             // Store nothing. After an error, the next attempt starts from what is stored.
 	rotate           // Choose the next password, and go on with the phase sending.
-	replaceRefused   // Like rotate, but forget Former, because the server refuses Current.
+	replaceRefused   // Like rotate, but forget Former, because Current is refused, or is unknown after a restore.
 	replacePassword  // Store the next password as Pending and set it. The phase rotating then judges the result.
 	addPassword      // Like replacePassword, but the account retains an older password.
 	promotePending   // Make Pending the current password, and check it later.

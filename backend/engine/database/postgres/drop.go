@@ -47,7 +47,8 @@ import (
 //
 // A drop can be repeated from the start wherever it has stopped, and a login that does not exist counts as dropped. Waits for the locks of
 // tables are short, since the application's queries queue up behind them; the drop then fails, and is retried later. What no retry cures is
-// a dialect.OperatorError that names the remedy. If step 1 has succeeded, the login then stays disabled, and loses no object.
+// a dialect.OperatorError that names the remedy. If step 1 has succeeded, the login then stays disabled, and keeps its objects. Only
+// those in databases in which it was released before the failure have their new owner already.
 
 // Drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {

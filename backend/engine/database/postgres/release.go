@@ -127,7 +127,8 @@ type priorState struct {
 	owned    *holdings   // in this database; nil if there are none
 }
 
-// prepareRelease makes the account the grantor of the memberships that a login has granted, and returns the login's prior state.
+// prepareRelease gives the memberships that a login has granted another grantor where that is possible, and returns the login's prior
+// state. The caller must check with stillHold that none is lost.
 func prepareRelease(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) (priorState, error) {
 	granted, err := takeOverMemberships(ctx, conn, l, oid)
 	if err != nil {
