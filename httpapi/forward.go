@@ -138,7 +138,7 @@ func (f *forwarder) reachLeader(c *call) error {
 		return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
 	}
 	wait := f.elections.beginWait()
-	for ; ; c.held = true {
+	for ; ; c.forward.held = true {
 		changed := f.node.LeaderChanged()
 		switch leader := f.node.LeaderID(); {
 		case f.leads(c):
@@ -201,7 +201,7 @@ func (f *forwarder) leads(c *call) bool {
 	if f.needsOneLeader(c) && !(f.gate.enter(c) && f.node.Ready()) { // a hand-over may have ended just before it entered
 		return false
 	}
-	c.term, c.now = term, f.node.Now()
+	c.basis.term, c.basis.now = term, f.node.Now()
 	return true
 }
 
@@ -248,7 +248,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 			return c.sendingFailed(err)
 		}
 	}
-	c.forwarded = true
+	c.forward.relayed = true
 	f.relay(c, resp)
 	return errResponseWritten
 }
@@ -256,8 +256,8 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 // send sends the request on the kind of connection that suits it.
 func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *http.Response, err error) {
 	out := c.outgoing(ctx, leader)
-	if c.itemsCounted {
-		out.Header[headerLimitedItems] = c.limitedItems.header()
+	if c.rate.itemsCounted {
+		out.Header[headerLimitedItems] = c.rate.limitedItems.header()
 	}
 	if c.continuation != nil {
 		if err := c.continuation.attach(out, c.body); err != nil {
@@ -267,7 +267,7 @@ func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *htt
 	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
 	span.Set("leasehold.leader", leader)
 	switch small := out.ContentLength <= maxSmall; {
-	case small && c.waits && f.understands(leader):
+	case small && c.slots.waitsForLock && f.understands(leader):
 		resp, err = f.waiting.RoundTrip(out)
 	case small && c.sharesConnection() && f.understands(leader):
 		resp, err = f.small.RoundTrip(out)
@@ -293,9 +293,9 @@ func (c *call) sendingFailed(err error) error {
 
 func (f *forwarder) transportFor(c *call) *http.Transport {
 	switch {
-	case c.endless(), c.waits:
+	case c.endless(), c.slots.waitsForLock:
 		return f.streamCalls
-	case c.waitsForTarget:
+	case c.slots.waitsForTarget:
 		return f.targetCalls
 	}
 	return f.transport
@@ -321,7 +321,7 @@ func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, er
 // sharesConnection reports whether a small request is quick enough, and its response small enough, for a connection that all such
 // requests share.
 func (c *call) sharesConnection() bool {
-	return c.streamed == nil && !c.waitsForTarget && c.op == opWrite &&
+	return c.streamed == nil && !c.slots.waitsForTarget && c.op == opWrite &&
 		c.route != nil && !c.route.batch && (!c.route.slow || c.route.oneLease != "")
 }
 

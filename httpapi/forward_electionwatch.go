@@ -125,8 +125,8 @@ func (w *leaderWait) noteLeader() {
 // extendForHandOver begins the wait again, since a hand-over has its own limit. Logins that it does not hold up get the call's turn.
 func (w *leaderWait) extendForHandOver(c *call) {
 	w.begin = w.watch.now()
-	if c.endLoginTurn != nil {
-		c.endLoginTurn()
+	if c.slots.endLoginTurn != nil {
+		c.slots.endLoginTurn()
 	}
 }
 

@@ -90,8 +90,8 @@ func (f *finisher) prepareAttempt(c *call, term uint64) (err error) {
 		c.continuation, err = f.follow(c.route)
 	}
 	k := c.continuation
-	if k != nil && (c.held || (k.term != 0 && k.term != term)) {
-		k.arrivalSeq = c.arrivalSeq
+	if k != nil && (c.forward.held || (k.term != 0 && k.term != term)) {
+		k.arrivalSeq = c.forward.arrivalSeq
 	}
 	if k != nil && k.term != term {
 		k.term, k.refusedSince = term, time.Time{}
@@ -101,8 +101,8 @@ func (f *finisher) prepareAttempt(c *call, term uint64) (err error) {
 
 // noteArrival records where the log was when a client's call with a key first needed the leader.
 func (f *finisher) noteArrival(c *call) {
-	if c.arrivalSeq == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
-		f.state.Read(func(v *fsm.View) { c.arrivalSeq = v.Seq() + 1 })
+	if c.forward.arrivalSeq == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
+		f.state.Read(func(v *fsm.View) { c.forward.arrivalSeq = v.Seq() + 1 })
 	}
 }
 
@@ -121,7 +121,7 @@ func (f *finisher) follow(row *route) (_ *continuation, err error) {
 }
 
 func (f *finisher) finishes(c *call) bool {
-	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help || c.writes.Proposed() || c.useTaken {
+	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help || c.handler.writes.Proposed() || c.caller.useTaken {
 		return false
 	}
 	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
@@ -133,9 +133,9 @@ func (f *finisher) finishes(c *call) bool {
 	return f.hasLevel.Load()
 }
 
-// begin begins an attempt on this node, which leads in c.term.
+// begin begins an attempt on this node, which leads in c.basis.term.
 func (f *finisher) begin(c *call) error {
-	if err := f.prepareAttempt(c, c.term); err != nil || c.continuation == nil {
+	if err := f.prepareAttempt(c, c.basis.term); err != nil || c.continuation == nil {
 		return err
 	}
 	if earlier := c.continuation.earlier; earlier != nil {
@@ -145,7 +145,7 @@ func (f *finisher) begin(c *call) error {
 			return errOutcomeUnknown
 		}
 	}
-	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term}
+	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.basis.term}
 	c.continuation.beforeAttempt = c.ctx
 	c.ctx = c.attempt.Begin(c.ctx)
 	return nil
@@ -172,7 +172,7 @@ func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 	if c.attempt != nil {
 		c.ctx = c.continuation.beforeAttempt
 	}
-	if c.waits && f.closing.Err() != nil {
+	if c.slots.waitsForLock && f.closing.Err() != nil {
 		return lessor.ErrWaitCutOff
 	}
 	if !stop.effective {

@@ -58,18 +58,18 @@ func (a *authenticator) reauthenticate(c *call) error {
 	var home *fsm.Namespace
 	a.state.Read(func(v *fsm.View) {
 		stored := v.Token(hash)
-		c.token = cmp.Or(used, stored, c.goneToken(hash))
-		home = v.Namespace(c.token.Namespace)
-		allowed = allowed || (home != nil && (v.TokenAlive(stored, c.now) || c.isOnlySpent(v, stored)))
+		c.caller.token = cmp.Or(used, stored, c.goneToken(hash))
+		home = v.Namespace(c.caller.token.Namespace)
+		allowed = allowed || (home != nil && (v.TokenAlive(stored, c.basis.now) || c.isOnlySpent(v, stored)))
 	})
 	switch {
 	case !allowed:
-		c.token = nil
+		c.caller.token = nil
 		return lease.ErrDenied
 	case home == nil:
 		return errOutcomeUnknown
 	}
-	c.tokenNS, c.useTaken = namespace{home.ID, home.Path}, used != nil
+	c.caller.tokenNS, c.caller.useTaken = namespace{home.ID, home.Path}, used != nil
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (c *call) goneToken(hash string) *lease.Token {
 // isOnlySpent reports whether the call's token has ended because its last use was taken, and would be valid otherwise. stored is what
 // the state has of it, or nil.
 func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
-	if parent := c.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.now) {
+	if parent := c.caller.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.basis.now) {
 		return false
 	}
 	if c.progress().Spent || stored == nil {
@@ -119,8 +119,8 @@ func (c *call) uncertainIfBegun(err error) error {
 
 // hadEffect reports whether this attempt has changed something that its failure does not take back.
 func (c *call) hadEffect() bool {
-	rolledBack := c.route != nil && c.route.class == backend.Issue && !c.undelivered
-	return c.useTaken || (c.writes.Changed() && !rolledBack)
+	rolledBack := c.route != nil && c.route.class == backend.Issue && !c.handler.undelivered
+	return c.caller.useTaken || (c.handler.writes.Changed() && !rolledBack)
 }
 
 // discardEarlier ends what earlier attempts have created for a call that has failed for good, unless its client can ask for that with

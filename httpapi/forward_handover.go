@@ -30,7 +30,7 @@ func (g *handOverGate) closed() bool { return g.handOvers.Load() > 0 }
 
 // enter reports whether a call may run. If so, hand-overs wait until it ends.
 func (g *handOverGate) enter(c *call) bool {
-	if c.delaysHandOver {
+	if c.forward.delaysHandOver {
 		return true
 	}
 	g.calls.Add(1)
@@ -38,7 +38,7 @@ func (g *handOverGate) enter(c *call) bool {
 		g.calls.Add(-1)
 		return false
 	}
-	c.delaysHandOver = true
+	c.forward.delaysHandOver = true
 	c.atEnd(func() { g.leave(c) })
 	return true
 }
@@ -51,8 +51,8 @@ func (g *handOverGate) await(c *call) {
 }
 
 func (g *handOverGate) leave(c *call) {
-	if c.delaysHandOver {
-		c.delaysHandOver = false
+	if c.forward.delaysHandOver {
+		c.forward.delaysHandOver = false
 		g.calls.Add(-1)
 	}
 }
@@ -86,20 +86,20 @@ func (s *Server) HandOver(ctx context.Context, transfer func() error) error {
 
 // needsOneLeader reports whether a call would fail if the leader changed while it runs, and is likely to end soon.
 func (f *forwarder) needsOneLeader(c *call) bool {
-	if c.endless() || (c.waits && c.wrapTTL == 0) {
+	if c.endless() || (c.slots.waitsForLock && c.wrapTTL == 0) {
 		return false
 	}
-	if takesUse := c.token != nil && c.token.NumUses != 0; c.reads() && !c.route.slow && c.wrapTTL == 0 && !takesUse {
+	if takesUse := c.caller.token != nil && c.caller.token.NumUses != 0; c.reads() && !c.route.slow && c.wrapTTL == 0 && !takesUse {
 		return false // a former leader can still respond
 	}
 	if continued := c.continuation != nil || (!c.fromPeer && f.finish.finishes(c)); !continued {
 		return true
 	}
 	// Each attempt calls the target anew, so a slow call that has been continued once may have no time for a third.
-	return c.callsTargetOnce() || (c.waitsForTarget && c.progress() != nil)
+	return c.callsTargetOnce() || (c.slots.waitsForTarget && c.progress() != nil)
 }
 
 // callsTargetOnce reports whether a call gets something from its target that another leader could not get again.
 func (c *call) callsTargetOnce() bool {
-	return c.waitsForTarget && c.mount != nil && c.engines.IsOnce(c.mount, c.op.backend(), c.pathInMount)
+	return c.slots.waitsForTarget && c.mount != nil && c.engines.IsOnce(c.mount, c.op.backend(), c.pathInMount)
 }

@@ -39,7 +39,7 @@ func (h *policyHandlers) adviseOnRules(c *call, p *policy.Policy) {
 
 // mayUse reports whether the caller's policies grant a capability on a path of the call's namespace.
 func (c *call) mayUse(path string, capability policy.Capability) bool {
-	return c.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: capability}).Allowed
+	return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: capability}).Allowed
 }
 
 // faultOfRule returns why a rule, whose only wildcard is at its end, grants nothing; "" if it may grant something.

@@ -98,7 +98,7 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, errTooManyBatches
 	}
 
-	c.nothingProposed = len(texts) == 0
+	c.handler.nothingProposed = len(texts) == 0
 	parts, err := h.runParts(h.newBatch(c), texts)
 	if err != nil {
 		h.pipeline.budget.release(c)
@@ -165,13 +165,13 @@ func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts
 		it := &items[i]
 		it.begin(b, first+i, texts[i])
 		err := h.pipeline.admit(&it.call)
-		if it.call.useTaken {
-			b.call.token = it.call.token // the request ends the token after its last use
+		if it.call.caller.useTaken {
+			b.call.caller.token = it.call.caller.token // the request ends the token after its last use
 		}
 		switch {
 		case err != nil:
 			it.err = err
-		case it.call.waitsForTarget:
+		case it.call.slots.waitsForTarget:
 			if it.call.callsTargetOnce() {
 				h.pipeline.forward.gate.await(b.call)
 			}
@@ -184,9 +184,11 @@ func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts
 }
 
 func (h *batchHandlers) newBatch(c *call) *batch {
-	b := &batch{pipeline: h.pipeline, call: c, useLeft: c.useTaken}
+	b := &batch{pipeline: h.pipeline, call: c, useLeft: c.caller.useTaken}
 	confirm := sync.OnceValue(func() error {
-		err := h.pipeline.consistency.confirm(&call{ctx: c.ctx, decided: decided{term: c.term}})
+		whole := &call{ctx: c.ctx}
+		whole.basis.term = c.basis.term
+		err := h.pipeline.consistency.confirm(whole)
 		b.confirmed.Store(err == nil)
 		return err
 	})
@@ -202,7 +204,7 @@ func (h *batchHandlers) newBatch(c *call) *batch {
 // anyProposed reports whether an item has proposed a command by itself.
 func anyProposed(items []batchItem) bool {
 	for i := range items {
-		if items[i].call.writes.Proposed() {
+		if items[i].call.handler.writes.Proposed() {
 			return true
 		}
 	}

@@ -59,13 +59,13 @@ func (it *batchItem) WriteHeader(int) {}
 func (it *batchItem) begin(b *batch, index int, text []byte) {
 	of, c := b.call, &it.call
 	it.batch, it.index, it.text = b, index, text
-	c.item, c.w, c.engines, c.ctx, c.hasDeadline = it, it, of.engines, of.ctx, true
+	c.item, c.w, c.engines, c.ctx, c.life.hasDeadline = it, it, of.engines, of.ctx, true
 	c.r, c.fromPeer, c.addr, c.entryNode = of.r, of.fromPeer, of.addr, of.entryNode
 	c.id = of.id + "." + strconv.Itoa(index)
 	c.position = c.id[len(of.id):]
-	c.askedNS, c.tokenHash, c.continuation = of.namedNS, of.tokenHash, of.continuation
-	c.badToken = lease.ErrDenied // a token that ends during its batch is no guess
-	c.now, c.term, c.confirmed = of.now, of.term, b.confirmed.Load()
+	c.askedNS, c.caller.tokenHash, c.continuation = of.namedNS, of.caller.tokenHash, of.continuation
+	c.caller.badToken = lease.ErrDenied // a token that ends during its batch is no guess
+	c.basis.now, c.basis.term, c.basis.confirmed = of.basis.now, of.basis.term, b.confirmed.Load()
 	if of.attempt != nil {
 		c.ctx = of.attempt.Item(&it.inAttempt, of.ctx, uint32(index)+1)
 	}
@@ -82,7 +82,7 @@ func (it *batchItem) read() error {
 	delete(c.params, "operation")
 	if c.op, c.fullPath = opWrite, itemPaths[it.operation]; c.fullPath != "" {
 		id, _ := c.params["lease_id"].(string)
-		c.unrecorded = id == "" // it is malformed, and is refused as the single call would be
+		c.audit.unrecorded = id == "" // it is malformed, and is refused as the single call would be
 		return nil
 	}
 	if it.operation != client.BatchIssue {
@@ -144,13 +144,13 @@ func (l *locator) findIssuing(c *call) {
 func (it *batchItem) takeUse() {
 	if b, c := it.batch, &it.call; b.useLeft {
 		b.useLeft, it.hasBatchUse = false, true
-		c.token, c.tokenNS, c.useTaken = b.call.token, b.call.tokenNS, true
+		c.caller.token, c.caller.tokenNS, c.caller.useTaken = b.call.caller.token, b.call.caller.tokenNS, true
 	}
 }
 
 // isRecorded reports whether a refused item gets audit records of its own. Those that are malformed or come without a valid token
 // are only counted: a few bytes of a request would write kilobytes.
-func (it *batchItem) isRecorded() bool { return it.recordsRefusal || it.call.token != nil }
+func (it *batchItem) isRecorded() bool { return it.recordsRefusal || it.call.caller.token != nil }
 
 // together returns the commands that a handler may add the call's command to; nil if it has to propose by itself.
 func (c *call) together() *lessor.Batch {

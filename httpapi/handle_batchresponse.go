@@ -68,7 +68,7 @@ func (h *batchHandlers) recordPart(part *batchPart) {
 		if it.err != nil {
 			part.refused++
 		}
-		if it.call.unrecorded {
+		if it.call.audit.unrecorded {
 			part.unrecorded++
 		}
 	}
@@ -93,7 +93,7 @@ func (h *batchHandlers) record(it *batchItem) {
 		p.revokeUndelivered(c, it.response)
 	}
 	it.response = response{}
-	c.unrecorded = c.unrecorded || (!c.requestRecorded && !it.isRecorded())
+	c.audit.unrecorded = c.audit.unrecorded || (!c.audit.requestRecorded && !it.isRecorded())
 	it.failure = p.refuse(c, c.uncertainIfBegun(it.err))
 }
 

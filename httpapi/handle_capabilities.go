@@ -63,7 +63,7 @@ func (h *capabilityHandlers) capabilitiesSelf(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return h.describe(c, c.acl, c.policyPrefix(), paths), nil
+	return h.describe(c, c.grant.acl, c.policyPrefix(), paths), nil
 }
 
 // capabilitiesOf serves sys/capabilities.
@@ -216,9 +216,9 @@ type resultantRule struct {
 
 // resultantACL serves sys/internal/ui/resultant-acl.
 func (h *capabilityHandlers) resultantACL(c *call) (response, error) {
-	data := resultant{Root: c.acl.Root(), Exact: map[string]resultantRule{}, Glob: map[string]resultantRule{}}
-	for _, m := range c.acl.Rules() {
-		path := c.tokenNS.path + m.Pattern
+	data := resultant{Root: c.grant.acl.Root(), Exact: map[string]resultantRule{}, Glob: map[string]resultantRule{}}
+	for _, m := range c.grant.acl.Rules() {
+		path := c.caller.tokenNS.path + m.Pattern
 		switch {
 		case m.Exact:
 			data.Exact[path] = describeRule(m)

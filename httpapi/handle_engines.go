@@ -20,8 +20,8 @@ import (
 const maxIdempotencyKey = 256
 
 func (c *call) mountRequest() engines.Request {
-	return engines.Request{Mount: c.mount, Operation: c.op.backend(), Path: c.pathInMount, Params: c.params, Token: c.token,
-		ClientAddr: c.clientAddr(), Now: c.now, Earlier: c.earlier(), CreateOnly: c.createOnly}
+	return engines.Request{Mount: c.mount, Operation: c.op.backend(), Path: c.pathInMount, Params: c.params, Token: c.caller.token,
+		ClientAddr: c.clientAddr(), Now: c.basis.now, Earlier: c.earlier(), CreateOnly: c.grant.createOnly}
 }
 
 // mountRoutes are the routes for all paths below a mount. The engine decides the class of a path.
@@ -101,14 +101,14 @@ var errTokenUsedUp = lease.Errorf(lease.Invalid, "Secret cannot be returned; tok
 
 // issue serves paths of a mount that create a lease.
 func (h *engineHandlers) issue(c *call) (response, error) {
-	if c.token.NumUses == lease.SpentUses && !c.committed() {
+	if c.caller.token.NumUses == lease.SpentUses && !c.committed() {
 		return response{}, errTokenUsedUp
 	}
 	req := c.mountRequest()
 	if err := c.readKey(&req); err != nil {
 		return response{}, err
 	}
-	if c.waits {
+	if c.slots.waitsForLock {
 		req.Reauthorize = func() error { return h.locks.reauthorize(c) }
 	}
 	keyed := req.IdempotencyKey != ""

@@ -117,10 +117,10 @@ func (h *eventHandlers) watch(c *call) (response, error) {
 	if s.at, err = h.begin(after, since); err != nil {
 		return response{}, err
 	}
-	if c.token.NumUses == lease.SpentUses {
+	if c.caller.token.NumUses == lease.SpentUses {
 		return response{}, errLastUse
 	}
-	holder := h.holderOf(c.token)
+	holder := h.holderOf(c.caller.token)
 	if err := h.streams.enter(holder); err != nil {
 		return response{}, err
 	}

@@ -44,7 +44,7 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 	s.w, stop = s.h.streams.begin(c, s.h.now)
 	defer stop()
 	headEvents(w)
-	s.wrote = c.streamBegan
+	s.wrote = c.life.streamBegan
 	s.buf = append(s.buf, "retry: 1000\n"...)
 	s.writePosition()
 	for s.viewer.refresh() && !tooOld(s.h.node) {

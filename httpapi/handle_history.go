@@ -45,7 +45,7 @@ var historyFields = field.NewTable(durationField("duration", "How long the histo
 
 // readHistory serves sys/leases/history/:id.
 func (h *eventHandlers) readHistory(c *call) (response, error) {
-	known, err := h.feed.Lease(c.ns.id, c.captured, c.now)
+	known, err := h.feed.Lease(c.ns.id, c.captured, c.basis.now)
 	viewer := h.viewer(c)
 	switch {
 	case err == lease.ErrLeaseNotFound:
@@ -87,7 +87,7 @@ func (h *eventHandlers) listHistory(c *call) (response, error) {
 	}
 	viewer := h.viewer(c)
 	if filter.Accessor == "" && !viewer.acl.Root() && !viewer.lists(filter.Prefix) {
-		filter.Accessor = c.token.Accessor
+		filter.Accessor = c.caller.token.Accessor
 	}
 	found, next, err := h.feed.History(c.ns.id, filter, before, min(limit, maxHistory))
 	if err != nil {

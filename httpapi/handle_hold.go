@@ -94,7 +94,7 @@ func (h *holdHandlers) releaseHold(c *call) (response, error) {
 		return response{}, err
 	}
 	hold := restoreHoldIn(h.state)
-	c.nothingProposed = hold == nil
+	c.handler.nothingProposed = hold == nil
 	if hold == nil {
 		c.tellUnchanged()
 		return noContent, nil

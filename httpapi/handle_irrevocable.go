@@ -81,7 +81,7 @@ func (h *leaseHandlers) listIrrevocable(c *call) (response, error) {
 		page.Leases = append(page.Leases, client.IrrevocableLease{LeaseID: l.LeaseID, MountID: l.Accessor, Error: l.Error, Reason: l.Reason,
 			Requester: describeRequester(l.From)})
 	}
-	page.Mounts = h.mountHealth(found, c.now)
+	page.Mounts = h.mountHealth(found, c.basis.now)
 	warnings := c.reader().Warnings()
 	if len(found) < total {
 		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))

@@ -94,17 +94,17 @@ func (h *leaseHandlers) lookupLease(c *call) (response, error) {
 	if err := c.oneLease(); err != nil {
 		return response{}, err
 	}
-	found, err := h.lessor.Lookup(c.ns.id, c.leaseID, c.now)
+	found, err := h.lessor.Lookup(c.ns.id, c.leaseID, c.basis.now)
 	if err != nil {
 		return response{}, err
 	}
-	look := describeLease(found, c.now)
-	if found.Lease.Owner == c.token.Hash && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
+	look := describeLease(found, c.basis.now)
+	if found.Lease.Owner == c.caller.token.Hash && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
 		if look.Data, err = h.barrier.OpenData(found.Lease); err != nil {
 			return response{}, err
 		}
 	}
-	warnings := append(found.Lease.TokenWarnings(c.now, found.TokenEnd), c.reader().Warnings()...)
+	warnings := append(found.Lease.TokenWarnings(c.basis.now, found.TokenEnd), c.reader().Warnings()...)
 	a := response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, warnings),
 		mountType: systemType}
 	if found.TokenEnd != 0 {
@@ -158,8 +158,8 @@ func (h *leaseHandlers) keyInfo(c *call, keys []string) map[string]client.LeaseI
 		if c.captured != "" {
 			id = strings.TrimSuffix(c.captured, "/") + "/" + key
 		}
-		if found, err := h.lessor.Lookup(c.ns.id, id, c.now); err == nil {
-			l := describeLease(found, c.now)
+		if found, err := h.lessor.Lookup(c.ns.id, id, c.basis.now); err == nil {
+			l := describeLease(found, c.basis.now)
 			info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
 				ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
 		}
@@ -213,10 +213,10 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 		return response{}, err
 	}
 	if together := c.together(); together != nil && !sync {
-		together.Revoke(c.ctx, c.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
+		together.Revoke(c.ctx, c.caller.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
 		return response{}, errJoined
 	}
-	r, err := h.lessor.RevokeLease(c.ctx, c.earlier(), c.token.Hash, c.ns.id, c.leaseID, sync)
+	r, err := h.lessor.RevokeLease(c.ctx, c.earlier(), c.caller.token.Hash, c.ns.id, c.leaseID, sync)
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }

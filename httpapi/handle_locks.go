@@ -72,7 +72,7 @@ func (h *lockHandlers) listLocks(c *call) (response, error) {
 				page.Next = found[len(found)-1].Path
 				return false
 			}
-			l := v.Lock(c.ns.id, path, c.now, shownWaiters)
+			l := v.Lock(c.ns.id, path, c.basis.now, shownWaiters)
 			found, slots = append(found, l), slots+len(l.Holders)+len(l.Blocked)
 			return true
 		})
@@ -109,7 +109,7 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 	path := c.mount.Path + c.pathInMount
 	ctx, cancel := context.WithTimeout(c.ctx, asked.Wait)
 	defer cancel()
-	for now := c.now; ; now = max(now, h.now()) {
+	for now := c.basis.now; ; now = max(now, h.now()) {
 		changed, stop := h.state.WatchLock(c.ns.id, path)
 		var l fsm.Lock
 		h.state.Read(func(v *fsm.View) { l = v.Lock(c.ns.id, path, now, 0) })
@@ -134,7 +134,7 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 
 // reauthorize checks a call again at the end of a wait.
 func (h *lockHandlers) reauthorize(c *call) error {
-	return h.authorizer.reauthorize(c, max(c.now, h.now()))
+	return h.authorizer.reauthorize(c, max(c.basis.now, h.now()))
 }
 
 func (h *lockHandlers) describeLock(l fsm.Lock) (client.LockState, error) {

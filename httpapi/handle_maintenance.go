@@ -134,7 +134,7 @@ func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	c.nothingProposed = n == 0
+	c.handler.nothingProposed = n == 0
 	return response{status: 202, data: client.RetryCount{LeaseCount: n},
 		warnings: append(warnings, in.Warnings()...), mountType: systemType}, nil
 }
@@ -153,7 +153,7 @@ func (h *maintenanceHandlers) freezeMount(c *call) (response, error) {
 func (h *maintenanceHandlers) thawMount(c *call) (response, error) {
 	frozen := func(v *fsm.View) bool {
 		m := v.MountOf(c.ns.id, strings.TrimSuffix(c.captured, "/")+"/")
-		return m != nil && m.IsFrozen(c.now)
+		return m != nil && m.IsFrozen(c.basis.now)
 	}
 	return c.remove(h.state, frozen, func() error { return h.mounts.Thaw(c.ctx, c.ns.id, c.captured) })
 }

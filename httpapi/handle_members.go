@@ -88,7 +88,7 @@ func (h *memberHandlers) haStatus(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return response{data: client.HAStatus{Nodes: nodes, NoLeader: c.leaderless}, topLevel: true, mountType: systemType}, nil
+	return response{data: client.HAStatus{Nodes: nodes, NoLeader: c.basis.leaderless}, topLevel: true, mountType: systemType}, nil
 }
 
 // readAutopilot serves sys/storage/raft/autopilot/configuration.
@@ -183,7 +183,7 @@ func (h *memberHandlers) createJoinToken(c *call) (response, error) {
 	}
 	return response{mountType: systemType, data: client.JoinToken{
 		ExpireTime: made.Expires.Std(), NodeID: made.NodeID, Token: made.Token,
-		TTL: int64(made.Expires.Sub(c.now) / time.Second),
+		TTL: int64(made.Expires.Sub(c.basis.now) / time.Second),
 	}}, nil
 }
 

@@ -97,7 +97,7 @@ func registerStreamMetrics(reg *telemetry.Registry, open func() int) {
 
 // observe records a finished request.
 func (m *metrics) observe(c *call, took time.Duration) {
-	if !c.forwarded {
+	if !c.forward.relayed {
 		m.handled.Observe(took)
 	} else {
 		m.forwarded.Inc()

@@ -75,7 +75,7 @@ func (h *mountHandlers) listMounts(c *call) (response, error) {
 	list := make(map[string]client.Mount)
 	for _, m := range h.mountsOf(c) {
 		if !isAuth(m) {
-			list[m.Path] = h.targets.describeMount(m, c.now)
+			list[m.Path] = h.targets.describeMount(m, c.basis.now)
 		}
 	}
 	return response{data: list, topLevel: true, mountType: systemType}, nil
@@ -86,7 +86,7 @@ func (h *mountHandlers) listAuth(c *call) (response, error) {
 	list := make(map[string]client.Mount)
 	for _, m := range h.mountsOf(c) {
 		if isAuth(m) {
-			list[strings.TrimPrefix(m.Path, "auth/")] = describeMount(m, c.now)
+			list[strings.TrimPrefix(m.Path, "auth/")] = describeMount(m, c.basis.now)
 		}
 	}
 	return response{data: list, topLevel: true, mountType: systemType}, nil
@@ -139,7 +139,7 @@ func (h *mountHandlers) readMount(c *call) (response, error) {
 	if m == nil {
 		return response{}, c.mountNotFound()
 	}
-	return response{data: h.targets.describeMount(m, c.now), topLevel: true, mountType: systemType}, nil
+	return response{data: h.targets.describeMount(m, c.basis.now), topLevel: true, mountType: systemType}, nil
 }
 
 // enableMount serves sys/mounts/:path with POST.
@@ -221,7 +221,7 @@ func (h *mountHandlers) disableMount(c *call) (response, error) {
 		return response{}, err
 	}
 	if h.mountAtPath(c) == nil {
-		c.nothingProposed = true
+		c.handler.nothingProposed = true
 		c.tellUnchanged()
 	}
 	job, err := h.mounts.Disable(c.ctx, c.ns.id, c.mountPath())
@@ -308,7 +308,7 @@ func tunedNumber(in *field.Reader, name string) *int {
 }
 
 // reaches reports whether the token's policies allow anything at a path or below it.
-func (c *call) reaches(p string) bool { return c.acl.Reaches(c.policyPrefix() + p) }
+func (c *call) reaches(p string) bool { return c.grant.acl.Reaches(c.policyPrefix() + p) }
 
 // visibleMount is the public information about a mount.
 type visibleMount struct {
@@ -320,7 +320,7 @@ type visibleMount struct {
 // visibleMounts serves sys/internal/ui/mounts.
 func (h *mountHandlers) visibleMounts(c *call) (response, error) {
 	list := visibleMounts{Auth: map[string]visibleMount{}, Secret: map[string]visibleMount{}}
-	if c.token == nil {
+	if c.caller.token == nil {
 		return h.listPublicMounts(c, list)
 	}
 	for _, m := range h.mountsOf(c) {
@@ -348,5 +348,5 @@ func (h *mountHandlers) preflight(c *call) (response, error) {
 	return response{mountType: systemType, data: struct {
 		client.Mount
 		Path string `json:"path"`
-	}{describeMount(m, c.now), m.Path}}, nil
+	}{describeMount(m, c.basis.now), m.Path}}, nil
 }

@@ -157,7 +157,7 @@ func (h *namespaceHandlers) deleteNamespace(c *call) (response, error) {
 		return response{}, err
 	}
 	if job == 0 {
-		c.nothingProposed = true
+		c.handler.nothingProposed = true
 		return response{enveloped: true, warnings: []string{"requested namespace does not exist"}, mountType: systemType}, nil
 	}
 	a := accepted(job)

@@ -43,13 +43,13 @@ func (h *ownHandlers) listLeases(c *call) (response, error) {
 		return response{}, err
 	}
 
-	found, err := h.lessor.Own(c.ctx, c.ns.id, c.token, after, limit, c.now)
+	found, err := h.lessor.Own(c.ctx, c.ns.id, c.caller.token, after, limit, c.basis.now)
 	if err != nil {
 		return response{}, err
 	}
 	page := client.FoundLeases{Leases: make([]client.FoundLease, len(found.Leases)), Next: found.Next}
 	for i := range found.Leases {
-		page.Leases[i] = *describeFound(&found.Leases[i], c.now)
+		page.Leases[i] = *describeFound(&found.Leases[i], c.basis.now)
 	}
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
 }
@@ -69,7 +69,7 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 		ns, rest := v.NamespaceAt(v.Namespace(c.ns.id), only)
 		below = strings.TrimSuffix(only, rest)
 		mounts = v.Mounts(ns.ID)
-		tokenEnd = v.LatestEndOf(c.token)
+		tokenEnd = v.LatestEndOf(c.caller.token)
 	})
 
 	wanted := func(path string) bool {
@@ -78,7 +78,7 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 		}
 
 		// Whoever names the path may also know the parameters that its rule requires.
-		d := c.acl.Check(policy.Request{Path: c.policyPrefix() + below + path, Capability: policy.Read})
+		d := c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + below + path, Capability: policy.Read})
 		return d.Allowed || (only != "" && d.Refusal == policy.BadParameter)
 	}
 
@@ -96,7 +96,7 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 				break
 			}
 			if tokenEnd != 0 {
-				offer.MaxTTL = min(offer.MaxTTL, tokenEnd.Sub(c.now))
+				offer.MaxTTL = min(offer.MaxTTL, tokenEnd.Sub(c.basis.now))
 			}
 			list.Credentials = append(list.Credentials, client.Offer{
 				Path: below + offer.Path, Type: m.Type, Description: m.Description, MaxTTL: int64(offer.MaxTTL / time.Second),
@@ -115,7 +115,7 @@ func (c *call) mayRevokeOwn(namespace, path string) bool {
 		request := policy.Request{
 			Path: c.policyPrefix() + namespace + route, Capability: policy.Update, Params: map[string]any{"lease_id": id, "sync": true},
 		}
-		if d := c.acl.Check(request); d.Allowed || d.Refusal == policy.DeniedByRule {
+		if d := c.grant.acl.Check(request); d.Allowed || d.Refusal == policy.DeniedByRule {
 			return d.Allowed
 		}
 	}

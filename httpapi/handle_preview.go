@@ -43,7 +43,7 @@ func noPreview(of string) func(*call) (lessor.Criteria, error) {
 }
 
 func (h *tokenHandlers) ownAccessor(c *call) (lessor.Criteria, error) {
-	return lessor.Criteria{Accessor: c.token.Accessor}, nil
+	return lessor.Criteria{Accessor: c.caller.token.Accessor}, nil
 }
 
 func (h *tokenHandlers) accessorOfBearer(c *call) (lessor.Criteria, error) {
@@ -63,7 +63,7 @@ func (h *mountHandlers) mountToDisable(c *call) (lessor.Criteria, error) {
 
 // preview returns what revoking the leases that match would end.
 func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
-	p, err := h.lessor.Preview(c.ctx, c.ns.id, of, c.now)
+	p, err := h.lessor.Preview(c.ctx, c.ns.id, of, c.basis.now)
 	if err != nil {
 		return response{}, err
 	}
@@ -73,7 +73,7 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 		Undestroyed: p.Undestroyed, Seconds: int64(p.Duration.Round(time.Second) / time.Second)}
 	for _, m := range p.Waiting {
 		out.Waiting = append(out.Waiting,
-			client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, c.now), TargetDown: describeDown(m.Down)})
+			client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, c.basis.now), TargetDown: describeDown(m.Down)})
 	}
 	return response{data: out, warnings: c.reader().Warnings(), mountType: systemType}, nil
 }
@@ -83,7 +83,7 @@ func (c *call) previewableNames(names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		params := maps.Clone(c.params)
 		params["display_name"] = name
-		return !c.acl.Check(policy.Request{
+		return !c.grant.acl.Check(policy.Request{
 			Path: c.policyPrefix() + c.path, Capability: c.op.capability(), Sudo: true, Params: params, Reading: (*reading)(c), WrapTTL: c.wrapTTL,
 		}).Allowed
 	})

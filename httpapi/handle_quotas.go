@@ -105,7 +105,7 @@ func (h *quotaHandlers) readLeaseQuota(c *call) (response, error) {
 	var found *client.LeaseQuota
 	h.state.Read(func(v *fsm.View) {
 		if q := v.Quota(fsm.LeaseCount, c.captured); q != nil {
-			shown := describeLeaseQuota(v, q, v.QuotaUse(q, c.now))
+			shown := describeLeaseQuota(v, q, v.QuotaUse(q, c.basis.now))
 			found = &shown
 		}
 	})
@@ -156,7 +156,7 @@ func readQuotaScope(in *field.Reader, q *fsm.Quota, path *string) {
 func (h *quotaHandlers) alreadyFull(c *call) (warnings []string) {
 	h.state.Read(func(v *fsm.View) {
 		if q := v.Quota(fsm.LeaseCount, c.captured); q != nil {
-			if used := v.QuotaUse(q, c.now); used >= q.MaxLeases {
+			if used := v.QuotaUse(q, c.basis.now); used >= q.MaxLeases {
 				warnings = []string{
 					"there are " + strconv.Itoa(used) + " leases already: " +
 						"none is revoked, and new ones are refused until enough have ended",
@@ -234,7 +234,7 @@ func (h *quotaHandlers) usage(c *call) (response, error) {
 		limit = usageQuotas
 	}
 	out := client.QuotaUsage{Quotas: []client.QuotaUse{}}
-	h.state.QuotaUses(c.now, func(v *fsm.View, q *fsm.Quota, used int) {
+	h.state.QuotaUses(c.basis.now, func(v *fsm.View, q *fsm.Quota, used int) {
 		out.Quotas = append(out.Quotas, client.QuotaUse{LeaseQuota: describeLeaseQuota(v, q, used), Users: []client.QuotaUser{},
 			Logins: []client.QuotaUser{}, UsedRatio: float64(used) / float64(q.MaxLeases)})
 	})
@@ -250,8 +250,8 @@ func (h *quotaHandlers) usage(c *call) (response, error) {
 				return
 			}
 			var users []fsm.QuotaUser
-			users, use.Estimated = v.QuotaUsers(q, c.now, usageUsers)
-			logins, _ := v.QuotaLogins(q, c.now, usageUsers)
+			users, use.Estimated = v.QuotaUsers(q, c.basis.now, usageUsers)
+			logins, _ := v.QuotaLogins(q, c.basis.now, usageUsers)
 			use.Users, use.Logins = describeQuotaUsers(v, users), describeQuotaUsers(v, logins)
 		})
 	}

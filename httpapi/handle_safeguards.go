@@ -25,14 +25,14 @@ func (p *pipeline) perform(c *call) (response, error) {
 			return p.previewInstead(c)
 		}
 	}
-	if c.waits {
+	if c.slots.waitsForLock {
 		defer p.forward.whileServing(c)()
 	}
 	return c.route.serve(c)
 }
 
 func (p *pipeline) previewInstead(c *call) (response, error) {
-	c.nothingProposed = true
+	c.handler.nothingProposed = true
 	if err := p.consistency.confirm(c); err != nil {
 		return response{}, err
 	}

@@ -89,5 +89,5 @@ func (w *recursiveList) add(key string) error {
 func (w *recursiveList) mayList(dir string) bool {
 	c := w.call
 	path := strings.TrimSuffix(c.path+"/"+dir, "/")
-	return c.acl.Root() || c.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.List}).Allowed
+	return c.grant.acl.Root() || c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.List}).Allowed
 }

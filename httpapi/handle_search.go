@@ -102,8 +102,8 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 		in.Failf("limit: %d is not between 1 and %d: page with 'after'", limit, most)
 	}
 	req := lessor.SearchRequest{Criteria: criteriaOf(in), Status: lease.Status(choice(in, "status", leaseStatuses...)),
-		IssuedAfter: timeOf(in, "issued_after", c.now), IssuedBefore: timeOf(in, "issued_before", c.now),
-		ExpiresAfter: timeOf(in, "expires_after", c.now), ExpiresBefore: timeOf(in, "expires_before", c.now),
+		IssuedAfter: timeOf(in, "issued_after", c.basis.now), IssuedBefore: timeOf(in, "issued_before", c.basis.now),
+		ExpiresAfter: timeOf(in, "expires_after", c.basis.now), ExpiresBefore: timeOf(in, "expires_before", c.basis.now),
 		Order: fsm.Order(order % 3), Descending: order >= 3, After: in.String("after"), Limit: limit}
 	if req.Status > lease.Irrevocable {
 		req.Status, req.Ended = 0, true
@@ -111,7 +111,7 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	found, err := h.lessor.Search(c.ctx, c.ns.id, req, c.now)
+	found, err := h.lessor.Search(c.ctx, c.ns.id, req, c.basis.now)
 	if err != nil {
 		return response{}, err
 	}
@@ -128,12 +128,12 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 			if found.Next != "" {
 				w.Header().Set(client.NextHeader, found.Next)
 			}
-			return writeFound(w, format, fields, found.Leases, c.now)
+			return writeFound(w, format, fields, found.Leases, c.basis.now)
 		}}, nil
 	}
 	page := client.FoundLeases{Leases: make([]client.FoundLease, len(found.Leases)), Next: found.Next}
 	for i := range found.Leases {
-		page.Leases[i] = fields.pick(describeFound(&found.Leases[i], c.now))
+		page.Leases[i] = fields.pick(describeFound(&found.Leases[i], c.basis.now))
 	}
 	return response{data: page, warnings: warnings, mountType: systemType}, nil
 }

@@ -40,7 +40,7 @@ func (h *leaseHandlers) leaseStats(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	found, err := h.lessor.Stats(c.ns.id, prefix, c.now, after, limit)
+	found, err := h.lessor.Stats(c.ns.id, prefix, c.basis.now, after, limit)
 	if err != nil {
 		return response{}, err
 	}
@@ -85,7 +85,7 @@ func (h *leaseHandlers) countGroups(c *call, by string, limit int) (response, er
 	if err != nil {
 		return response{}, err
 	}
-	found, err := h.lessor.Stats(c.ns.id, "", c.now, "", 1)
+	found, err := h.lessor.Stats(c.ns.id, "", c.basis.now, "", 1)
 	if err != nil {
 		return response{}, err
 	}
@@ -115,11 +115,11 @@ func describeActivity(a fsm.Activity) client.LeaseCounters {
 // mountStats describes the mounts of a namespace for sys/leases/stats.
 func (h *leaseHandlers) mountStats(c *call) []client.MountStats {
 	list := []client.MountStats{}
-	for _, m := range h.lessor.MountStats(c.ns.id, c.now) {
+	for _, m := range h.lessor.MountStats(c.ns.id, c.basis.now) {
 		target, down := h.targets.of(m.Mount)
 		list = append(list, client.MountStats{
 			Path: m.Mount.Path, Type: m.Mount.Type, PathStats: describeStats(m.Leases), Counters: describeActivity(m.Activity),
-			RevokeRate: m.Mount.Config.RevokeRate, Frozen: describeFrozen(m.Mount, c.now), TargetDown: down, Target: target,
+			RevokeRate: m.Mount.Config.RevokeRate, Frozen: describeFrozen(m.Mount, c.basis.now), TargetDown: down, Target: target,
 		})
 	}
 	return list

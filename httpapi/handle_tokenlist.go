@@ -28,7 +28,7 @@ func (h *tokenHandlers) liveAccessors(c *call, p page) (keys []string, more bool
 			step, rest = v.Accessors(c.ns.id, after, accessorSteps)
 			for _, accessor := range step {
 				after = accessor
-				if t := v.TokenByAccessor(accessor); v.TokenAlive(t, c.now) && t.NumUses != lease.SpentUses {
+				if t := v.TokenByAccessor(accessor); v.TokenAlive(t, c.basis.now) && t.NumUses != lease.SpentUses {
 					keys = append(keys, accessor)
 				}
 			}

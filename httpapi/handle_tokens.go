@@ -113,7 +113,7 @@ func (h *tokenHandlers) createToken(c *call) (response, error) {
 // makeToken creates a token and returns it with its secret.
 func (h *tokenHandlers) makeToken(c *call, req tokens.Request) (response, error) {
 	req.Earlier = c.earlier()
-	made, err := h.tokens.Create(c.ctx, c.token, req)
+	made, err := h.tokens.Create(c.ctx, c.caller.token, req)
 	if err != nil {
 		return response{}, err
 	}
@@ -126,7 +126,7 @@ func (h *tokenHandlers) tokenRequest(c *call) (tokens.Request, error) {
 	in := c.reader()
 	req := tokens.Request{
 		Namespace: c.ns.id, Path: c.path,
-		Sudo:   c.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update, Sudo: true}).Allowed,
+		Sudo:   c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update, Sudo: true}).Allowed,
 		Orphan: strings.HasSuffix(c.path, "/create-orphan"), NoParent: in.Bool("no_parent", false),
 		ID: in.String("id"), Type: in.String("type"), Policies: in.Strings("policies"),
 		NoDefaultPolicy: in.Bool("no_default_policy", false), TTL: in.Duration("ttl"),
@@ -153,7 +153,7 @@ func findToken(state *fsm.State, c *call, find func(*fsm.View) *lease.Token) (to
 	var d tokenDetails
 	state.Read(func(v *fsm.View) {
 		t := find(v)
-		if t == nil || t.Namespace != c.ns.id || !v.TokenAlive(t, c.now) || t.NumUses == lease.SpentUses {
+		if t == nil || t.Namespace != c.ns.id || !v.TokenAlive(t, c.basis.now) || t.NumUses == lease.SpentUses {
 			return
 		}
 		if l := v.Lease(t.LeaseID); l != nil {
@@ -187,7 +187,7 @@ func (h *tokenHandlers) byAccessor(c *call) (tokenDetails, bool, error) {
 }
 
 func (h *tokenHandlers) tokenResponse(c *call, d tokenDetails, bearer string) response {
-	return response{data: d.lookup(bearer, c.ns.path, c.now), warnings: c.reader().Warnings(), mountType: tokenType}
+	return response{data: d.lookup(bearer, c.ns.path, c.basis.now), warnings: c.reader().Warnings(), mountType: tokenType}
 }
 
 // lookupSelf serves auth/token/lookup-self.
@@ -195,14 +195,14 @@ func (h *tokenHandlers) lookupSelf(c *call) (response, error) {
 	bearer := c.bearer()
 	// The token is looked up in its own namespace, since it may also be used in those below.
 	defer func(asked namespace) { c.ns = asked }(c.ns)
-	c.ns = c.tokenNS
+	c.ns = c.caller.tokenNS
 	d, ok, err := h.byBearer(c, bearer)
 	if err != nil {
 		return response{}, err
 	}
 	if !ok {
 		// This request was the last use of the token, so it is described from the call's copy.
-		h.state.Read(func(v *fsm.View) { d = describeToken(v, c.token, v.Lease(c.token.LeaseID)) })
+		h.state.Read(func(v *fsm.View) { d = describeToken(v, c.caller.token, v.Lease(c.caller.token.LeaseID)) })
 		if d.lease == nil {
 			return response{}, lease.ErrBadToken
 		}
@@ -259,7 +259,7 @@ func (h *tokenHandlers) renew(c *call, t *lease.Token, bearer string) (response,
 
 // renewSelf serves auth/token/renew-self.
 func (h *tokenHandlers) renewSelf(c *call) (response, error) {
-	return h.renew(c, c.token, c.bearer())
+	return h.renew(c, c.caller.token, c.bearer())
 }
 
 // renewToken serves auth/token/renew.
@@ -300,7 +300,7 @@ func (h *tokenHandlers) revoke(c *call, hash string, orphanChildren bool) (respo
 
 // revokeSelf serves auth/token/revoke-self.
 func (h *tokenHandlers) revokeSelf(c *call) (response, error) {
-	return h.revoke(c, c.token.Hash, false)
+	return h.revoke(c, c.caller.token.Hash, false)
 }
 
 // revokeToken serves auth/token/revoke.
@@ -319,7 +319,7 @@ func (h *tokenHandlers) revokeByBearer(c *call, orphanChildren bool) (response, 
 		return response{}, err
 	}
 	if !ok {
-		c.nothingProposed = true
+		c.handler.nothingProposed = true
 		c.tellNoneRevoked()
 		return noContent, nil
 	}
@@ -333,7 +333,7 @@ func (h *tokenHandlers) revokeAccessor(c *call) (response, error) {
 		return response{}, err
 	}
 	if !ok {
-		c.nothingProposed = true
+		c.handler.nothingProposed = true
 		c.tellNoneRevoked()
 		return response{enveloped: true, warnings: []string{"No token found with this accessor"}, mountType: tokenType}, nil
 	}

@@ -21,7 +21,7 @@ type viewer struct {
 }
 
 func (h *eventHandlers) viewer(c *call) *viewer {
-	return &viewer{call: c, h: h, acl: c.acl, visible: make(map[string]bool)}
+	return &viewer{call: c, h: h, acl: c.grant.acl, visible: make(map[string]bool)}
 }
 
 // refresh authorizes the request again, and returns false if it would be refused now, or if its namespace is gone.
@@ -29,16 +29,16 @@ func (v *viewer) refresh() bool {
 	c := v.call
 	var holder tokenHolder
 	var served bool
-	now := max(v.h.node.Now(), c.now)
+	now := max(v.h.node.Now(), c.basis.now)
 	v.h.state.Read(func(view *fsm.View) {
-		holder.find(view, c.token.Hash, now)
+		holder.find(view, c.caller.token.Hash, now)
 		served = view.Namespace(c.ns.id) != nil
 	})
 	if !holder.alive || !served || v.h.authorizer.authorize(c) != nil {
 		return false
 	}
-	if c.acl != v.acl {
-		v.acl = c.acl
+	if c.grant.acl != v.acl {
+		v.acl = c.grant.acl
 		clear(v.visible)
 	}
 	return true
@@ -49,7 +49,7 @@ func (v *viewer) sees(r *journal.Record) bool {
 	switch {
 	case r.Namespace != v.call.ns.id:
 		return false
-	case v.acl.Root(), r.From.Accessor != "" && r.From.Accessor == v.call.token.Accessor:
+	case v.acl.Root(), r.From.Accessor != "" && r.From.Accessor == v.call.caller.token.Accessor:
 		return true
 	}
 	if r.Kind == journal.Quota {
@@ -84,7 +84,7 @@ func (v *viewer) looksUp(r *journal.Record) bool {
 	own := false
 	v.h.state.Read(func(view *fsm.View) {
 		for t := view.TokenByAccessor(r.From.Accessor); t != nil && !own; t = view.Parent(t) {
-			own = t.Hash == v.call.token.Hash
+			own = t.Hash == v.call.caller.token.Hash
 		}
 	})
 	return own

@@ -48,7 +48,7 @@ func (p *pipeline) wrap(c *call, a response) (response, error) {
 			Payload: bytes.TrimSpace(body), New: a.isNew, ClientAddr: c.clientAddr()})
 	}
 	if err != nil {
-		c.undelivered = true
+		c.handler.undelivered = true
 		p.revokeUndelivered(c, a)
 		return response{}, err
 	}
@@ -134,13 +134,13 @@ func (h *wrappingHandlers) wrappingBearer(c *call) (string, error) {
 	if err := c.reader().Err(); err != nil {
 		return "", err
 	}
-	if c.token != nil && c.token.Wrapping() {
+	if c.caller.token != nil && c.caller.token.Wrapping() {
 		if bearer != "" && bearer != c.bearer() {
 			return "", denied("a wrapping token can only be used to unwrap its response")
 		}
 		return c.bearer(), nil
 	}
-	if bearer == "" && c.token == nil { // lookup does not require a token
+	if bearer == "" && c.caller.token == nil { // lookup does not require a token
 		bearer = c.bearer()
 	}
 	if bearer == "" {
@@ -190,7 +190,7 @@ func (h *wrappingHandlers) lookupWrapping(c *call) (response, error) {
 		// A caller without a token must not learn which namespaces exist.
 		return response{}, h.failures.count(c, tokens.ErrBadWrapping)
 	}
-	w, err := h.wrapping.Lookup(c.ns.id, bearer, c.now)
+	w, err := h.wrapping.Lookup(c.ns.id, bearer, c.basis.now)
 	if err != nil {
 		return response{}, h.failures.count(c, err)
 	}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -178,7 +177,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		}
 	}()
 	a, err := p.run(c)
-	if c.useTaken {
+	if c.caller.useTaken {
 		h.Set(client.UseSpentHeader, "true")
 	}
 	switch {
@@ -192,8 +191,8 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		p.fail(c, err)
 	}
 	took := p.now().Sub(begin)
-	if !c.streamBegan.IsZero() {
-		took = c.streamBegan.Sub(begin)
+	if !c.life.streamBegan.IsZero() {
+		took = c.life.streamBegan.Sub(begin)
 	}
 	p.metrics.observe(c, took)
 	if p.log.Enabled(c.ctx, slog.LevelDebug) {
@@ -280,7 +279,7 @@ func (p *pipeline) run(c *call) (response, error) {
 		}
 		p.audit.recordInterruption(c)
 		p.budget.release(c)
-		c.decided = decided{}
+		c.perAttempt = perAttempt{}
 		delete(c.w.Header(), client.RevokedHeader)
 		delete(c.w.Header(), client.JobHeader)
 	}
@@ -303,7 +302,7 @@ func (p *pipeline) attempt(c *call) (response, error) {
 
 // conclude turns the result of a handler into the response, for a request by itself and for an item of a batch.
 func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
-	if c.leaderless {
+	if c.basis.leaderless {
 		p.markLeaderless(c, &a)
 	}
 	if err == nil {
@@ -325,50 +324,6 @@ func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 		return p.wrap(c, a)
 	}
 	return a, nil
-}
-
-// atEnd registers a function that runs when the request is over, whatever happens to the response.
-func (c *call) atEnd(do func()) {
-	before := c.cancel
-	c.cancel = func() {
-		do()
-		if before != nil {
-			before()
-		}
-	}
-}
-
-// end runs what atEnd has registered.
-func (c *call) end() {
-	if c.continuation != nil && !c.fromPeer && c.item == nil {
-		c.continuation.followed.Stop()
-	}
-	if c.cancel != nil {
-		c.cancel()
-	}
-}
-
-// limitTime sets the deadline of a request that may wait for other systems. Reads from this node's own state do not need
-// one, because waiting for the state has its own limits.
-func (c *call) limitTime(now func() time.Time) {
-	if c.hasDeadline || c.endless() {
-		return
-	}
-	c.hasDeadline = true
-	limit := requestTimeout
-	if c.route != nil && c.route.slow {
-		limit = slowTimeout
-		// The ResponseWriter of tests has no deadlines.
-		deadline := now().Add(slowWrite)
-		_ = http.NewResponseController(c.w).SetWriteDeadline(deadline)
-		if c.route.stream {
-			limit = slowWrite
-			_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-		}
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, limit)
-	c.ctx = ctx
-	c.atEnd(cancel)
 }
 
 // setIndex adds the index of the state that the response is based on.

@@ -322,7 +322,8 @@ func BenchmarkAuthorize(b *testing.B) {
 				c := new(call)    // every request has one, regardless of its policies
 				b.ReportAllocs()
 				for b.Loop() {
-					*c = call{request: request{op: opRead}, resource: resource{route: row, path: path}, decided: decided{token: token}}
+					*c = call{request: request{op: opRead}, resource: resource{route: row, path: path}}
+					c.caller.token = token
 					if err := r.authorize(c); err != nil {
 						b.Fatal(err)
 					}

@@ -67,7 +67,8 @@ func BenchmarkAuthorizeWithTemplate(b *testing.B) {
 			row, c := &route{path: "<mount>"}, new(call)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i = (i + 1) % len(tokens) {
-				*c = call{request: request{op: opRead}, resource: resource{route: row, path: paths[i]}, decided: decided{token: tokens[i]}}
+				*c = call{request: request{op: opRead}, resource: resource{route: row, path: paths[i]}}
+				c.caller.token = tokens[i]
 				if err := r.authorize(c); err != nil {
 					b.Fatal(err)
 				}

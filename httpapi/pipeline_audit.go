@@ -44,7 +44,7 @@ type auditor struct {
 // load balancers and clients call them constantly. An error means that the devices are unknown, so the request must not
 // continue.
 func (a *auditor) records(c *call) (bool, error) {
-	if a.devices == nil || c.unrecorded || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
+	if a.devices == nil || c.audit.unrecorded || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
 		return false, nil
 	}
 	if row := c.route; row != nil && row.where == thisNode && row.access == open && c.op != opWrite {
@@ -80,7 +80,7 @@ func (a *auditor) recordRequest(c *call) error {
 		a.metrics.requestsUnrecorded.Add(1)
 		return errNotAudited
 	}
-	c.requestRecorded = true
+	c.audit.requestRecorded = true
 	return nil
 }
 
@@ -90,7 +90,7 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 	if err != nil || !yes {
 		return err
 	}
-	c.responseRecorded = true
+	c.audit.responseRecorded = true
 	out := &audit.Response{Status: status, LeaseID: resp.leaseID, Warnings: resp.warnings,
 		List: c.op == opList || c.op == opScan, Data: resp.encoded, Auth: auditAuth(resp.auth), Wrap: auditWrap(resp.wrap)}
 	switch {
@@ -111,7 +111,7 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 // recordRefusal records an error response, and also the request if it was not carried out. It returns the response to send,
 // which is a different one if no device accepts the record.
 func (a *auditor) recordRefusal(c *call, f failure) failure {
-	if c.responseRecorded || (c.fromPeer && !c.requestRecorded && c.w.Header().Get(headerNotLeader) != "") {
+	if c.audit.responseRecorded || (c.fromPeer && !c.audit.requestRecorded && c.w.Header().Get(headerNotLeader) != "") {
 		return f // it is already recorded, or the node that forwarded the request will record it
 	}
 	yes, err := a.records(c)
@@ -120,8 +120,8 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 		if text == "" && f.status >= http.StatusBadRequest {
 			text = http.StatusText(f.status)
 		}
-		record := a.entry(c, c.requestRecorded)
-		if !c.requestRecorded {
+		record := a.entry(c, c.audit.requestRecorded)
+		if !c.audit.requestRecorded {
 			if err = a.devices.Request(record, text); err != nil {
 				a.metrics.requestsUnrecorded.Add(1)
 			}
@@ -132,7 +132,7 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 			}
 		}
 	}
-	c.responseRecorded = true
+	c.audit.responseRecorded = true
 	if err != nil {
 		return describeError(errNotAudited)
 	}
@@ -142,23 +142,23 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 // recordHandOver records that another node carried out a request that was to be carried out here, because leadership
 // changed. That node has recorded the request and response, and the response is already being sent.
 func (a *auditor) recordHandOver(c *call) {
-	if c.requestRecorded && !c.responseRecorded {
+	if c.audit.requestRecorded && !c.audit.responseRecorded {
 		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "forwarded to the new leader, which has responded"})
 	}
 }
 
 // recordInterruption closes the records of an attempt on this node. The next one has records of its own, with the same ID.
 func (a *auditor) recordInterruption(c *call) {
-	if c.requestRecorded && !c.responseRecorded {
+	if c.audit.requestRecorded && !c.audit.responseRecorded {
 		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "interrupted by a change of the leader"})
 	}
-	c.responseRecorded = true
+	c.audit.responseRecorded = true
 }
 
 // entry returns the record of a request.
 func (a *auditor) entry(c *call, allowed bool) *audit.Request {
-	if c.auditCall != nil {
-		return c.auditCall
+	if c.audit.entry != nil {
+		return c.audit.entry
 	}
 	r := &audit.Request{
 		ID: c.id, Operation: c.operationName(), Path: c.path, Namespace: audit.Namespace{ID: c.ns.id, Path: c.ns.path},
@@ -169,12 +169,12 @@ func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 		r.Path = strings.TrimPrefix(c.r.URL.Path, apiPrefix)
 	}
 	r.UserAgent = r.UserAgent[:min(len(r.UserAgent), maxUserAgent)]
-	if t := c.token; t != nil {
+	if t := c.caller.token; t != nil {
 		r.Accessor = t.Accessor
 		r.Auth = &audit.Auth{Token: r.Token, Accessor: t.Accessor, DisplayName: t.DisplayName, Policies: t.Policies, Metadata: t.Meta,
 			Type: "service", TTL: t.TTL, Issued: t.Created.Std(), Uses: max(t.NumUses, 0), Allowed: allowed}
 	}
-	c.auditCall = r
+	c.audit.entry = r
 	return r
 }
 

@@ -31,10 +31,10 @@ func (q *request) bearer() string {
 
 // hashToken returns the hash of the request's token.
 func (c *call) hashToken(b *barrier.Barrier) (_ string, err error) {
-	if c.tokenHash == "" {
-		c.tokenHash, err = b.HashToken(c.bearer())
+	if c.caller.tokenHash == "" {
+		c.caller.tokenHash, err = b.HashToken(c.bearer())
 	}
-	return c.tokenHash, err
+	return c.caller.tokenHash, err
 }
 
 // authenticator identifies the token of a request.
@@ -70,7 +70,7 @@ func (a *authenticator) authenticate(c *call) error {
 	switch {
 	case c.earlierUse() != nil, c.committed():
 		err = a.reauthenticate(c)
-	case !c.useTaken: // which may have been the last
+	case !c.caller.useTaken: // which may have been the last
 		err = a.identify(c)
 	}
 	if err != nil {
@@ -82,15 +82,15 @@ func (a *authenticator) authenticate(c *call) error {
 	switch {
 	case c.committed():
 		return nil
-	case c.token.Wrapping():
+	case c.caller.token.Wrapping():
 		// The only use of a wrapping token is for unwrapping; other requests must not consume it.
 		if c.route == nil || !c.route.unwraps {
 			return denied("a wrapping token can only be used to unwrap its response, with sys/wrapping/unwrap")
 		}
 		return nil
-	case c.token.NumUses == 0, c.useTaken:
+	case c.caller.token.NumUses == 0, c.caller.useTaken:
 		return nil
-	case c.leaderless:
+	case c.basis.leaderless:
 		return errNoLeader // a use is a write
 	}
 	return a.consumeUse(c)
@@ -105,12 +105,12 @@ func (a *authenticator) identify(c *call) error {
 	}
 	h := a.holderOf(c, hash)
 	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
-		if c.badToken == nil {
-			c.badToken = a.failures.count(c, c.tokenRefusal(secret))
+		if c.caller.badToken == nil {
+			c.caller.badToken = a.failures.count(c, c.tokenRefusal(secret))
 		}
-		return c.badToken
+		return c.caller.badToken
 	}
-	c.token, c.tokenNS = h.token, h.namespace
+	c.caller.token, c.caller.tokenNS = h.token, h.namespace
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (a *authenticator) holderOf(c *call, hash string) (h tokenHolder) {
 		return it.batch.holder
 	}
 	a.state.Read(func(v *fsm.View) {
-		h.find(v, hash, c.now)
+		h.find(v, hash, c.basis.now)
 		if c.item != nil {
 			c.item.batch.holder, c.item.batch.holderAt = h, v.Index()
 		}
@@ -131,7 +131,7 @@ func (a *authenticator) holderOf(c *call, hash string) (h tokenHolder) {
 // tokenRefusal returns the error for a bearer secret without a valid token. If a wrapping token is used as the caller's own
 // token to unwrap, Vault returns a special error. It shows the caller that someone else has already unwrapped the response.
 func (c *call) tokenRefusal(secret string) error {
-	if c.leaderless {
+	if c.basis.leaderless {
 		return errNoLeader // the cluster may know a token that this node does not
 	}
 	if secret != "" && c.route != nil && c.route.unwraps && c.params["token"] == nil {
@@ -143,8 +143,8 @@ func (c *call) tokenRefusal(secret string) error {
 // enterNamespace checks that the request is for the token's namespace or one below it. For any other namespace the response
 // does not reveal whether it exists.
 func (c *call) enterNamespace() error {
-	if c.servedIn(c.tokenNS) {
-		c.ns = c.tokenNS
+	if c.servedIn(c.caller.tokenNS) {
+		c.ns = c.caller.tokenNS
 		return nil
 	}
 	asked := c.ns.path
@@ -152,7 +152,7 @@ func (c *call) enterNamespace() error {
 		asked = c.askedNS + "/"
 	}
 	switch {
-	case !strings.HasPrefix(asked, c.tokenNS.path):
+	case !strings.HasPrefix(asked, c.caller.tokenNS.path):
 		return denied("the token belongs to another namespace")
 	case !c.nsKnown:
 		return errNoNamespace
@@ -196,29 +196,29 @@ var unknownToken = &lease.Token{Hash: strings.Repeat("0", 64), LeaseID: "auth/to
 // consumeUse consumes one use of a limited-use token, which only the leader can do.
 func (a *authenticator) consumeUse(c *call) error {
 	switch local := c.route != nil && c.route.where == thisNode; {
-	case local && c.term == 0:
+	case local && c.basis.term == 0:
 		return denied("on this path, a token with limited uses is only accepted by the leader")
 	case !local && c.item == nil && c.attempt == nil: // also at the leader, where a read has not passed the handOverGate
 		if err := a.forward.toLeader(c); err != nil {
 			return err
 		}
 	}
-	t, err := a.tokens.Use(c.ctx, c.token)
+	t, err := a.tokens.Use(c.ctx, c.caller.token)
 	if err != nil {
 		return err
 	}
-	c.token, c.useTaken = t, true
+	c.caller.token, c.caller.useTaken = t, true
 	return nil
 }
 
 // revokeIfUsedUp revokes a token if this request was its last use, whatever the response.
 func (a *authenticator) revokeIfUsedUp(c *call) {
-	if c.token == nil || c.token.NumUses != lease.SpentUses {
+	if c.caller.token == nil || c.caller.token.NumUses != lease.SpentUses {
 		return
 	}
-	if err := a.tokens.RevokeSpent(c.ctx, c.token.Hash); err != nil {
+	if err := a.tokens.RevokeSpent(c.ctx, c.caller.token.Hash); err != nil {
 		// The token cannot be used again, and it is removed when its lease expires.
-		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", c.token.Accessor, "err", err)
+		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", c.caller.token.Accessor, "err", err)
 	}
 }
 

@@ -37,9 +37,9 @@ func (a *authorizer) authorize(c *call) error {
 			return c.leaseIDErr
 		}
 	}
-	c.acl = a.acls.get(c.token)
+	c.grant.acl = a.acls.get(c.caller.token)
 	switch {
-	case c.token.Wrapping(): // its permissions were checked when it was identified; policies do not apply
+	case c.caller.token.Wrapping(): // its permissions were checked when it was identified; policies do not apply
 		return c.pathErr
 	case c.committed() && c.route != nil && c.route.batch:
 		c.continuation.itemRefusal = a.checkAccess(c)
@@ -56,19 +56,19 @@ func (a *authorizer) authorize(c *call) error {
 func (a *authorizer) checkAccess(c *call) error {
 	if c.help && c.route != nil && c.mount != nil {
 		// Only callers with some permission at or below the path learn about mounts.
-		if !c.acl.Root() && !c.reaches(c.path) {
+		if !c.grant.acl.Root() && !c.reaches(c.path) {
 			return denied("no policy of the token grants anything on the path " + field.CleanText(c.path))
 		}
 		return nil
 	}
 	var err error
 	switch {
-	case c.acl.Root():
+	case c.grant.acl.Root():
 	case c.route == nil || c.route.access == byPolicy || c.route.access == sudo:
 		err = a.checkPolicies(c)
 	case !c.help:
 		path := c.policyPrefix() + c.path
-		if d := c.acl.Check(policy.Request{Path: path, Capability: c.op.capability()}); c.route.isDeniedBy(d) {
+		if d := c.grant.acl.Check(policy.Request{Path: path, Capability: c.op.capability()}); c.route.isDeniedBy(d) {
 			err = denied(d.Explain(path))
 		}
 	}
@@ -77,9 +77,9 @@ func (a *authorizer) checkAccess(c *call) error {
 
 // reauthorize checks a call again after it has waited: its token may have ended, or its policies may have changed.
 func (a *authorizer) reauthorize(c *call, now lease.Time) error {
-	alive := c.token.NumUses == lease.SpentUses // by this call, which may finish
+	alive := c.caller.token.NumUses == lease.SpentUses // by this call, which may finish
 	a.state.Read(func(v *fsm.View) {
-		t := v.Token(c.token.Hash)
+		t := v.Token(c.caller.token.Hash)
 		alive = alive || (t != nil && v.TokenAlive(t, now))
 	})
 	if !alive {
@@ -128,7 +128,7 @@ func (a *authorizer) checkPolicies(c *call) error {
 	if d.Allowed && toMount && c.route != nil && c.route.class != backend.Issue {
 		request.Capability = policy.Update
 		update, _ := a.decide(c, request, c.policyPrefix())
-		c.createOnly = !update.Allowed || update.OwnOnly
+		c.grant.createOnly = !update.Allowed || update.OwnOnly
 	}
 	if !d.Allowed && toMount {
 		// A caller who may neither create nor update must not learn which of the two was required (T29).
@@ -145,7 +145,6 @@ func (a *authorizer) checkPolicies(c *call) error {
 	case c.route == nil || c.route.oneLease == "":
 		return denied(ownOnlyRefusal(d))
 	}
-	c.ownOnly = true
 	if c.leaseID != "" && !a.owns(c) {
 		return c.leaseNotFound()
 	}
@@ -205,12 +204,12 @@ func (a *authorizer) decide(c *call, request policy.Request, prefix string) (pol
 		}
 	}
 	request.Path = own
-	d := c.acl.Check(request)
+	d := c.grant.acl.Check(request)
 	if canonical == "" || d.Refusal == policy.DeniedByRule {
 		return d, own
 	}
 	request.Path = canonical
-	second := c.acl.Check(request)
+	second := c.grant.acl.Check(request)
 	if second.Refusal == policy.DeniedByRule || (second.Allowed && (!d.Allowed || d.OwnOnly)) {
 		return second, canonical
 	}
@@ -231,7 +230,7 @@ func (a *authorizer) owns(c *call) bool {
 			return
 		}
 		for t := v.Token(l.Owner); t != nil && !own; t = v.Parent(t) {
-			own = t.Hash == c.token.Hash
+			own = t.Hash == c.caller.token.Hash
 		}
 	})
 	return own

@@ -38,10 +38,10 @@ func (p *pipeline) countItems(c *call) error {
 	if c.route == nil || !c.route.batch || c.wrapTTL != 0 {
 		return nil
 	}
-	c.itemsCounted = true
+	c.rate.itemsCounted = true
 	if text := c.r.Header.Get(headerLimitedItems); len(text) >= len(limitedPrefix) { // only other nodes can send it
 		var err error
-		c.limitedItems, err = base64.RawStdEncoding.DecodeString(text[len(limitedPrefix):])
+		c.rate.limitedItems, err = base64.RawStdEncoding.DecodeString(text[len(limitedPrefix):])
 		return err
 	}
 	x := p.limits.rules()
@@ -66,14 +66,14 @@ func (p *pipeline) countItems(c *call) error {
 // namespace has done so, and that of another namespace does so with the first item for it.
 func (b *batch) withoutCounted(c *call, rules []*fsm.Quota) []*fsm.Quota {
 	return slices.DeleteFunc(rules, func(q *fsm.Quota) bool {
-		return q.MountID == "" && q.Path == "" && (b.counted[q.Name] || c.limitedIn == b.call.limitedIn)
+		return q.MountID == "" && q.Path == "" && (b.counted[q.Name] || c.rate.limitedIn == b.call.rate.limitedIn)
 	})
 }
 
 // noteCount records what the rules have decided about an item.
 func (it *batchItem) noteCount(rules []*fsm.Quota, allowed bool) {
 	if !allowed {
-		it.batch.call.limitedItems.add(it.index)
+		it.batch.call.rate.limitedItems.add(it.index)
 		return
 	}
 	for _, q := range rules {

@@ -51,9 +51,9 @@ func (r *bodyBudget) admit(c *call) error {
 		return errBodyBudget
 	}
 	release := sync.OnceFunc(func() { r.free.Release(work) })
-	c.turn = time.AfterFunc(longestTurn, release)
+	c.slots.bodyTurn = time.AfterFunc(longestTurn, release)
 	c.atEnd(func() {
-		c.turn.Stop()
+		c.slots.bodyTurn.Stop()
 		release()
 	})
 	return nil
@@ -61,7 +61,7 @@ func (r *bodyBudget) admit(c *call) error {
 
 // extendTurn lets a request that has made progress keep its share.
 func (c *call) extendTurn() {
-	if c.turn != nil {
-		c.turn.Reset(longestTurn)
+	if c.slots.bodyTurn != nil {
+		c.slots.bodyTurn.Reset(longestTurn)
 	}
 }

@@ -3,11 +3,8 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -16,216 +13,212 @@ import (
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
-// operation is the kind of access that a request's method stands for.
-type operation uint8
-
-const (
-	opRead operation = iota
-	opList
-	opWrite // includes PUT and POST
-	opDelete
-	opPatch // a JSON merge patch
-	opHead  // only for open routes
-	opScan  // OpenBao's recursive list
-	opCount
-)
-
-// capability returns the capability that an operation requires.
-func (o operation) capability() policy.Capability {
-	switch o {
-	case opList, opScan:
-		return policy.List
-	case opWrite:
-		return policy.Update
-	case opDelete:
-		return policy.Delete
-	case opPatch:
-		return policy.Patch
-	}
-	return policy.Read
-}
-
-// backend returns the operation for engines, 0 if engines do not support it.
-func (o operation) backend() backend.Operation {
-	switch o {
-	case opRead:
-		return backend.Read
-	case opList, opScan:
-		return backend.List
-	case opWrite:
-		return backend.Write
-	case opDelete:
-		return backend.Delete
-	case opPatch:
-		return backend.Patch
-	}
-	return 0
-}
-
-// call is one request on its way through the pipeline: what the client sent, what its path leads to, who it is, and how far the
-// call has come.
+// call is one request on its way through the pipeline. Its fields are grouped by the step that sets them.
+//
+// The groups are values, so a call is one allocation. pipeline.serve makes the call of a request. The call of an item lies in its
+// batchItem, and batchItem.begin gives it the few fields that it inherits from its batch. After a failover, pipeline.run resets
+// perAttempt and keeps the rest.
 type call struct {
-	request
-	resource
+	request  // what the client sent
+	resource // what its path leads to
+
 	item    *batchItem // nil for a request by itself
 	w       http.ResponseWriter
 	engines *engines.Router // used to interpret parameters
 	ctx     context.Context
-	cancel  context.CancelFunc // called at the end of the call; nil if there is nothing to cancel
-	// hasDeadline means that ctx has the call's deadline.
-	hasDeadline bool
-	// countsLater means that rate limits count the call when its body is known.
-	countsLater bool
-	// limitedIn is the ID of the namespace whose rate limits count the call.
-	limitedIn string
-	// itemsCounted means that rate limits have counted the items of a batch, and refused limitedItems.
-	itemsCounted  bool
-	limitedItems  itemSet
-	responseBytes int64       // its share of responseBudget
-	turn          *time.Timer // ends its turn in bodyBudget; nil if it needs none
-	// waitsForTarget means that the call may wait for a target and is counted by targetCalls.
-	waitsForTarget bool
-	// waits means that the call has asked to wait and is counted by waitingCalls.
-	waits bool
-	// forwarded means that another node answered the request.
-	forwarded bool
-	// delaysHandOver means that it is counted by handOverGate.
-	delaysHandOver bool
-	// endLoginTurn ends its turn in loginQueue, and may be called again; nil if it has none.
-	endLoginTurn func()
-	// held means that it has waited for a leader.
-	held bool
-	// arrivalSeq becomes replica.Progress.ArrivalSeq once the call was held or its leader has changed.
-	arrivalSeq uint64
+
+	life    callLife
+	rate    callRate
+	slots   callSlots
+	forward callForward
+
+	// continuation is set by the finisher, and is nil unless the call can be continued after a failover. Items share that of their batch.
+	continuation *continuation
+	// firstWrites is what handler.writes points to in the first attempt, which then needs no allocation for it.
+	firstWrites replica.Witness
+
+	perAttempt
+}
+
+// perAttempt is what a node has found out and done in one attempt at a call. The next attempt begins with the zero value.
+type perAttempt struct {
+	// attempt is set by the finisher, and is nil unless this node serves a call that can be continued.
+	attempt *replica.Attempt
+
+	basis   callBasis
+	caller  callCaller
+	grant   callGrant
+	audit   callAudit
+	handler callHandler
+}
+
+// callLife is about the end of a call. Any step adds to it, through atEnd, limitTime or streams.begin. pipeline.serve reads it.
+type callLife struct {
+	// cleanup runs all that atEnd has registered; nil if there is nothing.
+	cleanup func()
 	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
 	streamBegan time.Time
-
-	continuation *continuation   // nil unless the call can be continued after a failover; items have that of their batch
-	firstWrites  replica.Witness // for writes in the first attempt, so that it needs no allocation
-	decided
+	// hasDeadline means that the call's context has its deadline.
+	hasDeadline bool
 }
 
-// decided is what a node has found out and done for a call. If the call is continued after a failover, that begins anew.
-type decided struct {
-	attempt *replica.Attempt // nil unless this node serves a call that can be continued
+// callRate is how rate limits count a call. The rateLimiter and countItems set and read it, and the forwarder tells the leader which
+// items they have refused.
+type callRate struct {
+	// limitedIn is the ID of the namespace whose rate limits count the call.
+	limitedIn string
+	// limitedItems are the items of a batch that were refused. It is valid if itemsCounted is set.
+	limitedItems itemSet
+	itemsCounted bool
+	// countsLater means that the call is a login that is counted by its role, once its body is known.
+	countsLater bool
+}
 
-	fieldReader *field.Reader
+// callSlots is what a call holds of the node's limited resources. Each limiter sets its own field when it admits the call. The
+// forwarder reads what the call waits for, to choose a connection and to decide whether a hand-over must wait.
+type callSlots struct {
+	// responseBytes is the call's share of responseBudget, whose mutex guards it.
+	responseBytes int64
+	// bodyTurn ends the call's turn in bodyBudget; nil if it needs none.
+	bodyTurn *time.Timer
+	// endLoginTurn ends the call's turn in loginQueue, and may be called again; nil if it has none.
+	endLoginTurn func()
+	// waitsForTarget means that the call may wait for a target, and is counted by targetCalls.
+	waitsForTarget bool
+	// waitsForLock means that the call has asked to wait for a lock or for its change, and is counted by waitingCalls.
+	waitsForLock bool
+}
 
-	now       lease.Time // log time for which the response is valid
-	term      uint64     // of the leadership that serves it, 0 on followers
-	tokenHash string     // of the bearer; "" until it is needed
-	token     *lease.Token
-	acl       *policy.ACL
-	tokenNS   namespace
-	// ownOnly means that the rule that allowed the call is limited to leases of the token and its descendants.
-	ownOnly          bool
-	createOnly       bool           // the policies allow this write to a mount only if it creates something
-	auditCall        *audit.Request // the audit record; nil until it is created
-	requestRecorded  bool           // before the request was carried out
-	responseRecorded bool           // or no device accepted it
-	unrecorded       bool           // it is refused, and gets no records
-	// leaderless means that this node answers from its own state, because there is no leader.
-	leaderless bool
-	// nothingProposed means that the handler used only this leader's state.
-	nothingProposed bool
+// callForward is how a call has fared on its way to the leader. The forwarder sets it, with its finisher and its handOverGate. Apart
+// from them, only the metrics read it.
+type callForward struct {
+	// arrivalSeq becomes replica.Progress.ArrivalSeq once the call was held or its leader has changed.
+	arrivalSeq uint64
+	// held means that the call has waited for a leader.
+	held bool
+	// delaysHandOver means that the call is counted by handOverGate.
+	delaysHandOver bool
+	// relayed means that another node has served the request, and this node has passed its response on.
+	relayed bool
+}
+
+// callBasis describes the state that the response is based on. The consistency step sets it, on the leader through the forwarder.
+// The authenticator and the handlers read the time, and the confirmation of a result reads the term.
+type callBasis struct {
+	// now is the log time for which the response is valid.
+	now lease.Time
+	// term is that of the leadership that serves the call; 0 on followers.
+	term uint64
 	// confirmed means that a majority has confirmed this leader's state since the call began.
 	confirmed bool
+	// leaderless means that this node responds from its own state, because there is no leader.
+	leaderless bool
+}
+
+// callCaller is who makes a call. The authenticator sets it. The authorizer, the auditor and the handlers read it.
+type callCaller struct {
+	// token is nil if the route needs none, or if the request has no valid one.
+	token   *lease.Token
+	tokenNS namespace
+	// tokenHash is the hash of the token that the request contains; "" until it is needed.
+	tokenHash string
+	// badToken is the error for an invalid token. It is kept so that a call that is decided twice counts as one failure.
+	badToken error
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
+}
+
+// callGrant is what the caller's policies allow. The authorizer sets it. Handlers read it, to show and do only what is allowed.
+type callGrant struct {
+	acl *policy.ACL
+	// createOnly means that the policies allow this write to a mount only if it creates something.
+	createOnly bool
+}
+
+// callAudit is what the audit devices have of a call. The auditor sets and reads it; only unrecorded is set by the step that refuses
+// the call.
+type callAudit struct {
+	// entry is the record of the request; nil until it is created.
+	entry *audit.Request
+	// requestRecorded means that the request was recorded before it was carried out.
+	requestRecorded bool
+	// responseRecorded means that the response was recorded, or that no device accepted it.
+	responseRecorded bool
+	// unrecorded means that the call is refused, and gets no records.
+	unrecorded bool
+}
+
+// callHandler is what the handler has read and done. The handler and the code around it set it (handleConfirmed, wrap). The pipeline
+// reads it to decide whether a result must be confirmed, whether the call may be repeated, and which parameters were ignored.
+type callHandler struct {
+	// fieldReader is nil until the handler asks for its parameters.
+	fieldReader *field.Reader
+	// writes notices the commands that the handler proposes; nil before the handler runs.
+	writes *replica.Witness
+	// nothingProposed means that the handler used only this leader's state.
+	nothingProposed bool
 	// undelivered means that the handler has succeeded, and its response could not be wrapped.
 	undelivered bool
-	badToken    error            // the response to an invalid token, once the failure is counted
-	writes      *replica.Witness // of the handler; nil before it
-}
-
-// request is what the client sent, and how it arrived.
-type request struct {
-	r  *http.Request
-	id string
-	// position is the end of the IDs of a request that is part of a batch; "" for a request by itself.
-	position  string
-	fromPeer  bool   // another node forwarded it
-	addr      string // of the client
-	entryNode string // the node that received the request from the client
-
-	op            operation
-	help          bool   // the request only asks for the help text of the path
-	askedNS       string // the namespace that fullPath is relative to
-	fullPath      string // after /v1/, decoded once, without slashes at either end
-	trailingSlash bool   // the path ended in a slash
-	query         url.Values
-	body          []byte
-	// streamed is the body of a request whose handler reads it as a stream; nil for all others.
-	streamed *streamedBody
-	// isJSON means that all parameters come from a JSON body.
-	isJSON bool
-	params map[string]any
-	// wrapTTL is the TTL of the wrapping token for the response; 0 if it is not wrapped.
-	wrapTTL time.Duration
-}
-
-// resource is what the path of a request leads to: a namespace and, in it, a route or a path of a mount.
-type resource struct {
-	path    string    // without the request's namespace
-	ns      namespace // the request's namespace; nsKnown is false if it does not exist
-	nsKnown bool
-	// namedNS is the path of the namespace that header and path name. ns differs from it if the token's namespace serves.
-	namedNS string
-	// locatedAt is the index of the state in which the path was looked up.
-	locatedAt uint64
-
-	// route is the row of the route table for the path. If it is nil, pathErr is the reason, which is returned to callers
-	// who may know it.
-	route       *route
-	captured    string // the part of the path that matched the braces in the row's path
-	pathErr     error
-	mount       *lease.Mount // for paths below a mount
-	pathInMount string
-	// pathToken is a token at the end of the path.
-	pathToken string
-
-	leaseID    string // the lease that the request acts on, for routes that act on one
-	leaseIDErr error
-}
-
-// namespace is the namespace of a request or a token.
-type namespace struct {
-	id   string // "" for the root
-	path string // with a trailing slash; "" for the root
 }
 
 // reader returns a reader for the call's parameters.
 func (c *call) reader() *field.Reader {
-	if c.fieldReader == nil {
-		c.fieldReader = c.route.input.Read(c.params)
+	if c.handler.fieldReader == nil {
+		c.handler.fieldReader = c.route.input.Read(c.params)
 	}
-	return c.fieldReader
-}
-
-// flag reads a boolean query parameter, false if it is absent.
-func (q *request) flag(name string) (bool, error) {
-	if q.query == nil || q.query.Get(name) == "" {
-		return false, nil
-	}
-	v, err := field.ParseBool(q.query.Get(name))
-	if err != nil {
-		return false, errBadQuery
-	}
-	return v, nil
+	return c.handler.fieldReader
 }
 
 // policyPrefix returns the prefix of the request's paths in the token's policies, which are relative to the token's
-// namespace. The request's namespace is always the same or below: see authenticate.
-func (c *call) policyPrefix() string { return c.ns.path[len(c.tokenNS.path):] }
+// namespace. The request's namespace is always the same or below: see enterNamespace.
+func (c *call) policyPrefix() string { return c.ns.path[len(c.caller.tokenNS.path):] }
 
-// clientAddr returns the address of the client, which a trusted proxy may have reported; invalid if it is unknown.
-func (q *request) clientAddr() netip.Addr {
-	at, err := netip.ParseAddrPort(q.addr)
-	if err != nil {
-		return netip.Addr{}
+// atEnd registers a function that runs when the request is over, whatever happens to the response. The last one runs first.
+func (c *call) atEnd(do func()) {
+	before := c.life.cleanup
+	c.life.cleanup = func() {
+		do()
+		if before != nil {
+			before()
+		}
 	}
-	return at.Addr().Unmap()
 }
 
-// endless reports whether the response to the request is a stream without an end.
-func (s *resource) endless() bool { return s.route != nil && s.route.endless }
+// end releases all that the call holds.
+func (c *call) end() {
+	// Only the entry node follows a call in the log, and it follows a batch as a whole.
+	if c.continuation != nil && !c.fromPeer && c.item == nil {
+		c.continuation.followed.Stop()
+	}
+
+	if c.life.cleanup != nil {
+		c.life.cleanup()
+	}
+}
+
+// limitTime sets the deadline of a request that may wait for other systems. Reads from this node's own state do not need
+// one, because waiting for the state has its own limits.
+func (c *call) limitTime(now func() time.Time) {
+	if c.life.hasDeadline || c.endless() {
+		return
+	}
+	c.life.hasDeadline = true
+
+	limit := requestTimeout
+	if c.route != nil && c.route.slow {
+		limit = slowTimeout
+
+		// A slow request also outlasts the deadlines of its connection. The errors are ignored because the ResponseWriter of
+		// tests has no deadlines.
+		deadline := now().Add(slowWrite)
+		_ = http.NewResponseController(c.w).SetWriteDeadline(deadline)
+		if c.route.stream {
+			limit = slowWrite
+			_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(c.ctx, limit)
+	c.ctx = ctx
+	c.atEnd(cancel)
+}

@@ -13,17 +13,17 @@ import (
 
 // confirm returns once this leader's state includes everything that was committed when the call began.
 func (cs *consistency) confirm(c *call) error {
-	if c.confirmed || c.term == 0 {
+	if c.basis.confirmed || c.basis.term == 0 {
 		return nil
 	}
 	if c.item != nil {
 		err := c.item.batch.confirm()
-		c.confirmed = err == nil
+		c.basis.confirmed = err == nil
 		return err
 	}
 	now, lost := cs.readIndex(c.ctx)
-	if lost == nil && cs.node.Ready() && cs.node.Term() == c.term {
-		c.confirmed, c.now = true, max(c.now, now)
+	if lost == nil && cs.node.Ready() && cs.node.Term() == c.basis.term {
+		c.basis.confirmed, c.basis.now = true, max(c.basis.now, now)
 		return nil
 	}
 	if gone := c.ctx.Err(); gone != nil { // the caller's context, not that of the leadership
@@ -34,7 +34,7 @@ func (cs *consistency) confirm(c *call) error {
 
 // recheck confirms the state that a result without a log entry is based on. outdated means that the state has changed since.
 func (cs *consistency) recheck(c *call, result error) (outdated bool, err error) {
-	if c.confirmed || c.term == 0 || (c.route != nil && c.route.where != onLeader) || !dependsOnState(result) {
+	if c.basis.confirmed || c.basis.term == 0 || (c.route != nil && c.route.where != onLeader) || !dependsOnState(result) {
 		return false, nil
 	}
 	if err := cs.confirm(c); err != nil {
@@ -45,23 +45,23 @@ func (cs *consistency) recheck(c *call, result error) (outdated bool, err error)
 
 // handleConfirmed calls the handler, and confirms its result unless a log entry does.
 func (p *pipeline) handleConfirmed(c *call) (response, error) {
-	if c.writes = &c.firstWrites; c.writes.Context != nil {
-		c.writes = new(replica.Witness)
+	if c.handler.writes = &c.firstWrites; c.handler.writes.Context != nil {
+		c.handler.writes = new(replica.Witness)
 	}
-	c.writes.Context = c.ctx
-	c.ctx = c.writes
+	c.handler.writes.Context = c.ctx
+	c.ctx = c.handler.writes
 	a, err := p.handle(c)
-	if err == errJoined || (err == nil && !c.nothingProposed && c.isProven()) {
+	if err == errJoined || (err == nil && !c.handler.nothingProposed && c.isProven()) {
 		return a, err
 	}
 	switch outdated, lost := p.consistency.recheck(c, err); {
-	case lost == errLostLeadership && !c.nothingProposed:
+	case lost == errLostLeadership && !c.handler.nothingProposed:
 		return response{}, &lease.Error{Code: lease.Uncertain, Err: err,
 			Message: "this node stopped leading while it served the request: it may have happened, check before you retry"}
 	case lost != nil:
 		return response{}, lost
-	case outdated && (err != nil || c.nothingProposed) && c.repeatable(err):
-		c.fieldReader, c.nothingProposed = nil, false
+	case outdated && (err != nil || c.handler.nothingProposed) && c.repeatable(err):
+		c.handler.fieldReader, c.handler.nothingProposed = nil, false
 		return p.handle(c)
 	}
 	return a, err
@@ -70,12 +70,12 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 // isProven reports whether a success needs no confirmation. Changes of the cluster go through raft by themselves, and the items of a
 // batch are confirmed each for itself.
 func (c *call) isProven() bool {
-	return c.writes.Proposed() || c.route.rootOnly || c.route.batch || c.committed()
+	return c.handler.writes.Proposed() || c.route.rootOnly || c.route.batch || c.committed()
 }
 
 // repeatable reports whether the handler has left no trace: in the log, at a target, or in a count of failed logins.
 func (c *call) repeatable(result error) bool {
-	return !c.writes.Proposed() && c.streamed == nil && c.route.access != open && targetMessage(result) == ""
+	return !c.handler.writes.Proposed() && c.streamed == nil && c.route.access != open && targetMessage(result) == ""
 }
 
 // dependsOnState reports whether a result reveals something about the state.

@@ -130,20 +130,20 @@ func (cs *consistency) refresh(c *call) error {
 		if tooOld(cs.node) {
 			return errTooStale
 		}
-		c.now = cs.node.Now()
+		c.basis.now = cs.node.Now()
 		return nil
 	}
 	term := cs.node.Term()
 	ready := cs.node.Ready()
 	ctx, span := telemetry.Begin(c.ctx, "read index")
-	c.now, err = cs.readIndex(ctx)
+	c.basis.now, err = cs.readIndex(ctx)
 	span.End(err != nil)
 	if err != nil {
 		c.shed()
 		return err
 	}
 	if ready && cs.node.Ready() && cs.node.Term() == term {
-		c.term, c.confirmed = term, true
+		c.basis.term, c.basis.confirmed = term, true
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (cs *consistency) awaitIndex(c *call) error {
 	if cs.state.WaitApplied(ctx, index) == nil {
 		return nil
 	}
-	if c.term != 0 || (c.route != nil && c.route.where == thisNode) {
+	if c.basis.term != 0 || (c.route != nil && c.route.where == thisNode) {
 		return errTooNew
 	}
 	if err := cs.forward.toLeader(c); err != nil {

@@ -23,7 +23,7 @@ func (cs *consistency) servesAlone(c *call) bool {
 	}
 
 	// Log time may stand still or lag without a leader, so a token also ends by this node's clock.
-	c.leaderless, c.now = true, max(cs.node.Now(), lease.At(cs.forward.now()))
+	c.basis.leaderless, c.basis.now = true, max(cs.node.Now(), lease.At(cs.forward.now()))
 	return true
 }
 

@@ -39,7 +39,7 @@ func (q *loginQueue) admit(c *call) error {
 	if err != nil {
 		return errTooManyLogins
 	}
-	c.endLoginTurn = sync.OnceFunc(done)
-	c.atEnd(c.endLoginTurn)
+	c.slots.endLoginTurn = sync.OnceFunc(done)
+	c.atEnd(c.slots.endLoginTurn)
 	return nil
 }

@@ -31,7 +31,7 @@ func (l *locator) hint(c *call, err error) string {
 	}
 
 	// An error of the path is returned only after the caller's policies have allowed that path.
-	if c.pathErr == nil || err != c.pathErr || c.acl == nil || c.help {
+	if c.pathErr == nil || err != c.pathErr || c.grant.acl == nil || c.help {
 		return ""
 	}
 	switch {
@@ -47,10 +47,10 @@ func (l *locator) hint(c *call, err error) string {
 
 // mayRevokeByBody reports whether a revocation with the ID in its path has no rule, and the other form has one.
 func (c *call) mayRevokeByBody() bool {
-	if c.acl == nil || c.route == nil || c.route.path != "sys/leases/revoke/{lease_id}" {
+	if c.grant.acl == nil || c.route == nil || c.route.path != "sys/leases/revoke/{lease_id}" {
 		return false
 	}
-	byPath := c.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update})
+	byPath := c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update})
 	return byPath.Refusal == policy.NoRule && c.mayUse("sys/leases/revoke", policy.Update)
 }
 
@@ -139,7 +139,7 @@ func (l *locator) hintOfMissingMount(c *call) string {
 	l.state.Read(func(v *fsm.View) {
 		for _, m := range v.Mounts(c.ns.id) {
 			switch {
-			case !c.acl.Root() && !c.reaches(strings.TrimSuffix(m.Path, "/")):
+			case !c.grant.acl.Root() && !c.reaches(strings.TrimSuffix(m.Path, "/")):
 			case strings.HasPrefix(m.Path, "auth/"):
 				methods = append(methods, m.Path)
 			default:

@@ -107,7 +107,7 @@ func (l *rateLimiter) admit(c *call) error {
 	case it == nil && c.fromPeer: // the node that the client reached has counted it
 		return nil
 	case it == nil || it.batch.counted != nil:
-	case it.batch.call.limitedItems.has(it.index): // see countItems
+	case it.batch.call.rate.limitedItems.has(it.index): // see countItems
 		return refuseByRate(c, l.rules())
 	default:
 		return nil
@@ -117,7 +117,7 @@ func (l *rateLimiter) admit(c *call) error {
 		return nil
 	}
 	if c.route != nil && c.route.class == backend.Login && x.NeedsRole(c.mount.ID) {
-		c.countsLater = true
+		c.rate.countsLater = true
 		return nil
 	}
 	return l.take(c, x, "")
@@ -125,7 +125,7 @@ func (l *rateLimiter) admit(c *call) error {
 
 // admitLogin counts a login by its role, which is in the body or follows from the client's certificate.
 func (l *rateLimiter) admitLogin(c *call) error {
-	if !c.countsLater {
+	if !c.rate.countsLater {
 		return nil
 	}
 	ctx := backend.WithClientChain(c.ctx, c.presented())
@@ -135,7 +135,7 @@ func (l *rateLimiter) admitLogin(c *call) error {
 // find returns the rules that hold for a request, in the namespace that serves it.
 func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	ns := l.servingNamespace(c)
-	c.limitedIn = ns.id
+	c.rate.limitedIn = ns.id
 	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
 	mount := c.mount
 	l.state.Read(func(v *fsm.View) {
@@ -203,7 +203,7 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 
 func refuseByRate(c *call, x *rateRules) error {
 	if !x.Config().AuditRefusals {
-		c.unrecorded = true
+		c.audit.unrecorded = true
 	} else if c.item != nil {
 		c.item.recordsRefusal = true
 	}

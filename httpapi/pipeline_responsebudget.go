@@ -37,7 +37,7 @@ type responseBudget struct {
 	size     int64         // bytes
 	building chan struct{} // holds an element for each response that is being built and may be large
 
-	mu    sync.Mutex // guards the fields below, call.responseBytes and batchItem.charged
+	mu    sync.Mutex // guards the fields below, call.slots.responseBytes and batchItem.charged
 	used  int64
 	freed chan struct{} // closed when used falls; nil while nobody waits
 }
@@ -62,9 +62,9 @@ func (r *responseBudget) admit(c *call) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch more := size - it.charged; {
-	case of.responseBytes+more > maxBatchResponseBytes && of.responseBytes > it.charged:
+	case of.slots.responseBytes+more > maxBatchResponseBytes && of.slots.responseBytes > it.charged:
 		return errBatchBudget
-	case of.responseBytes+more > smallResponse && r.used+more > r.size:
+	case of.slots.responseBytes+more > smallResponse && r.used+more > r.size:
 		return errNodeBudget
 	default:
 		it.charged = size
@@ -98,17 +98,17 @@ func (r *responseBudget) settle(it *batchItem) {
 
 // release returns the share of a request that has ended.
 func (r *responseBudget) release(c *call) {
-	if c.responseBytes == 0 {
+	if c.slots.responseBytes == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.add(c, -c.responseBytes)
+	r.add(c, -c.slots.responseBytes)
 }
 
 // add changes what a request holds. The caller holds mu.
 func (r *responseBudget) add(c *call, bytes int64) {
-	c.responseBytes += bytes
+	c.slots.responseBytes += bytes
 	r.used += bytes
 	if bytes < 0 && r.freed != nil {
 		close(r.freed)
@@ -121,8 +121,8 @@ func (r *responseBudget) add(c *call, bytes int64) {
 func (r *responseBudget) claim(c *call, size int64) (freed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.responseBytes > 0 || r.used+size <= r.size || r.used < r.size/4 {
-		r.add(c, size-c.responseBytes)
+	if c.slots.responseBytes > 0 || r.used+size <= r.size || r.used < r.size/4 {
+		r.add(c, size-c.slots.responseBytes)
 		return nil
 	}
 	if r.freed == nil {
@@ -155,7 +155,7 @@ func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (re
 	if err := r.await(c, size); err != nil {
 		return response{}, err
 	}
-	c.fieldReader = nil
+	c.handler.fieldReader = nil
 	if a, err = r.build(c, handle); err == nil {
 		r.claim(c, int64(len(a.encoded))+a.held)
 	}

@@ -21,7 +21,7 @@ func (p *pipeline) handle(c *call) (response, error) {
 	for {
 		changed := p.forward.node.LeaderChanged()
 		a, err := p.perform(c)
-		if c.term == 0 || c.hadEffect() || !refusedFirstWrite(err) {
+		if c.basis.term == 0 || c.hadEffect() || !refusedFirstWrite(err) {
 			return a, err
 		}
 		if c.streamed.begun() {

@@ -55,7 +55,7 @@ func (t *targetCalls) admit(c *call) error {
 	if key == "" {
 		return nil
 	}
-	c.waitsForTarget = true
+	c.slots.waitsForTarget = true
 	if c.item != nil && !c.item.hasTurn {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (t *targetCalls) admit(c *call) error {
 
 // admitInTokensNamespace is admit for a call that the namespace of its token serves: the mount of its lease was unknown on arrival.
 func (t *targetCalls) admitInTokensNamespace(c *call) error {
-	if c.waitsForTarget || c.ns.path == c.namedNS {
+	if c.slots.waitsForTarget || c.ns.path == c.namedNS {
 		return nil
 	}
 	return t.admit(c)
@@ -96,7 +96,7 @@ func (t *targetCalls) isOlder(id string) (older bool) {
 // be corrected.
 func (t *targetCalls) waitsFor(c *call) string {
 	row := c.route
-	if row == nil || row.where != onLeader || row.rootOnly || c.waits { // waiters have a limit of their own
+	if row == nil || row.where != onLeader || row.rootOnly || c.slots.waitsForLock { // waiters have a limit of their own
 		return ""
 	}
 	switch {

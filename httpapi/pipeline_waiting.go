@@ -25,7 +25,10 @@ type waitingCalls struct{ count atomic.Int64 }
 
 // admit counts a call that may wait until it ends, or refuses it. One that was forwarded is counted where it arrived.
 func (w *waitingCalls) admit(c *call) error {
-	if c.waits || c.mount == nil || c.params[backend.WaitParam] == nil || !c.engines.Waits(c.mount, c.op.backend(), c.pathInMount) {
+	if c.slots.waitsForLock {
+		return nil
+	}
+	if c.mount == nil || c.params[backend.WaitParam] == nil || !c.engines.Waits(c.mount, c.op.backend(), c.pathInMount) {
 		return nil
 	}
 	if wait, _ := field.ParseDuration(c.params[backend.WaitParam]); wait == 0 {
@@ -34,7 +37,7 @@ func (w *waitingCalls) admit(c *call) error {
 	if c.item != nil {
 		return errWaitInBatch
 	}
-	c.waits = true
+	c.slots.waitsForLock = true
 	if c.fromPeer {
 		return nil
 	}
@@ -66,7 +69,7 @@ func (f *forwarder) whileServing(c *call) (restore func()) {
 // endWaits cancels a call that has no end of its own when this node stops. A waiter that can be continued is also cancelled when the
 // next leader has begun, since its queue waits for it. The caller must call stop.
 func (f *forwarder) endWaits(c *call, cancel context.CancelFunc) (stop func()) {
-	if !c.endless() && !c.waits {
+	if !c.endless() && !c.slots.waitsForLock {
 		return func() {}
 	}
 	closing := context.AfterFunc(f.streams.closing, cancel)

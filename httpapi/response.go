@@ -61,17 +61,17 @@ func accepted(job uint64) response { return response{status: http.StatusAccepted
 // warnAboutUnread adds a warning to the empty response of a write if some parameters were not read: a misspelt restriction
 // must not be ignored silently. A 202 keeps its status, which says that the work goes on.
 func (c *call) warnAboutUnread(a response) response {
-	if c.op != opWrite || c.fieldReader == nil || a.hasBody() {
+	if c.op != opWrite || c.handler.fieldReader == nil || a.hasBody() {
 		return a
 	}
 	switch a.status {
 	case http.StatusAccepted:
-		if unread := c.fieldReader.Warnings(); len(unread) > 0 {
+		if unread := c.handler.fieldReader.Warnings(); len(unread) > 0 {
 			a.warnings = append(a.warnings, unread...)
 			c.advise(fmt.Sprintf("%.300s", unread[0])) // clients and proxies limit the size of headers
 		}
 	case http.StatusNoContent:
-		if a.warnings = c.fieldReader.Warnings(); len(a.warnings) > 0 {
+		if a.warnings = c.handler.fieldReader.Warnings(); len(a.warnings) > 0 {
 			a.status, a.enveloped, a.mountType = 0, true, c.auditMount().Type
 		}
 	}

@@ -83,7 +83,7 @@ type streamWriter struct {
 func (s *streams) begin(c *call, now func() time.Time) (w *streamWriter, stop func() bool) {
 	w = &streamWriter{w: c.w, control: http.NewResponseController(c.w), closing: s.closing, now: now}
 	_ = w.control.SetReadDeadline(time.Time{}) // the ResponseWriter of tests has no deadlines
-	c.streamBegan = now()
+	c.life.streamBegan = now()
 	return w, context.AfterFunc(s.closing, w.limitWrite)
 }
 
