@@ -20,7 +20,7 @@
 //	auditor        records the request and later the response
 //	handler        decodes the parameters, calls the lessor, encodes the result
 //
-// An item of a batch is a call like any other: it passes the same steps and reaches the same handler (batch.go).
+// An item of a batch is a call like any other: it passes the same steps and reaches the same handler (handle_batch.go).
 //
 // Paths are taken from URL.Path, which is decoded exactly once, and access is checked for the same string that the handler
 // uses. One table (errors.go) maps errors to statuses, and one function (response.go) puts results into Vault's envelope.
@@ -29,4 +29,62 @@
 //
 // Requests forwarded by other nodes arrive on a separate listener. Only there are the internal headers of forward.go
 // accepted; on clients' connections they are removed.
+//
+// # Files
+//
+// The prefix of a file names its part. To follow a request, read server.go, pipeline.go and pipeline_call.go first.
+//
+// pipeline.go runs the steps. They are in pipeline_*.go, here in about the order in which a request meets them:
+//
+//	call, request                           the state of a request, grouped by the step that sets it
+//	trace, forwardedfor                     its span; the address of a client behind a proxy
+//	path, locate, names, pathhints          method and path; what they lead to; the spelling of names; hints for wrong paths
+//	ratelimiter, ratewait, batchlimits      rate limits
+//	body, bodybudget                        the body and the parameters; the memory for large ones
+//	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets
+//	consistency, leaderless                 which node serves a request, and from which state
+//	authenticate, failures                  the token; the limit for failed attempts
+//	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
+//	clientcert, proxycert                   the client's certificates
+//	responsebudget, audit                   the memory for responses; audit records
+//	confirm, retry                          around the handler: confirms a result without a log entry; repeats a refused write
+//
+// forward.go takes a request to the leader, with the help of forward_*.go:
+//
+//	send, conns                             sends a request and relays the response; the connections for that
+//	electionwatch, leaderwatch              how long a call waits for a leader; ends calls to a former one
+//	finish, finishearlier, finishwire       continues a call after a failover; what its earlier attempts mean; its headers
+//	handover                                keeps a planned change of the leader from failing calls
+//
+// handlers.go combines the groups of handlers, which are in handle_*.go:
+//
+//	engines, notoken, scan                  all paths below a mount
+//	leases, irrevocable, jobs, stats, own   leases
+//	search, searchfields                    searches for leases
+//	preview, safeguards                     what a revocation would end, and the checks before one
+//	batch, batchitem, batchresponse         batches
+//	events, eventstream, history, viewer    events, the history of leases, and who sees them
+//	locks, rotations, maintenance           locks, rotated passwords, and failing targets
+//	tokens, tokenlist, tokenroles           tokens
+//	roottoken, wrapping, cubbyhole          new root tokens; wrapped responses
+//	policies, capabilities                  policies
+//	passwordpolicies, namespaces            password policies; namespaces
+//	mounts, mountconfig, mountfields        mounts
+//	targetstatus, advice, longlived         the status of a mount's target; warnings about writes that succeed
+//	quotas, ratequotas, auditdevices        quotas; audit devices
+//	health, metrics, pprof, diagnose        the condition of nodes
+//	members, join, gossip, clock            the cluster
+//	snapshot, restore, recover              snapshots
+//	hold, sourcemembers                     the hold after a restore
+//	sealkey, sealsources                    the seal key
+//	help                                    path-help and the OpenAPI document
+//
+// The files without a prefix serve all three parts:
+//
+//	server, port, shed, streams             the server, its listeners, and the ends of connections and streams
+//	node                                    what the package needs from the node
+//	routes, router                          the columns of the route table; finds the row of a path
+//	fields, page, timeparam, checkwrite     parameters that several routes have; checks a write without a server
+//	response, shapes, unchanged             successful responses
+//	errors, errorresponse                   error responses
 package httpapi
