@@ -31,18 +31,24 @@ func (s *resource) loggedError(err error) any {
 // fail sends an error response.
 func (p *pipeline) fail(c *call, err error) {
 	h := c.w.Header()
+
+	// A redirect is recorded like a refusal, and becomes an error if no audit device accepts the record.
 	var to *redirect
-	if errors.As(err, &to) &&
-		p.audit.recordRefusal(c, failure{status: http.StatusTemporaryRedirect}).status == http.StatusTemporaryRedirect {
-		h["Location"] = []string{to.location}
-		delete(h, "Content-Type")
-		c.w.WriteHeader(http.StatusTemporaryRedirect)
-		return
+	if errors.As(err, &to) {
+		recorded := p.audit.recordRefusal(c, failure{status: http.StatusTemporaryRedirect})
+		if recorded.status == http.StatusTemporaryRedirect {
+			h["Location"] = []string{to.location}
+			delete(h, "Content-Type")
+			c.w.WriteHeader(http.StatusTemporaryRedirect)
+			return
+		}
 	}
+
 	f := p.refuse(c, err)
 	if errors.Is(err, audit.ErrNotRecorded) {
 		c.shed()
 	}
+
 	if f.retry && h["Retry-After"] == nil {
 		h["Retry-After"] = valueRetry
 	}
@@ -54,6 +60,7 @@ func (p *pipeline) fail(c *call, err error) {
 	}
 	p.setIndex(h)
 	c.w.WriteHeader(f.status)
+
 	if c.r.Method == http.MethodHead {
 		return
 	}
@@ -64,19 +71,28 @@ func (p *pipeline) fail(c *call, err error) {
 
 // refuse records and logs an error, and returns what the client is told.
 func (p *pipeline) refuse(c *call, err error) failure {
-	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
+	f := describeError(p.withoutCluster(err))
+	f = p.audit.recordRefusal(c, f)
+
+	// Vault's agent logs in again only on these words.
 	if f.status == http.StatusForbidden && c.refusesToken(err) {
-		f.texts = append(f.texts, errInvalidToken.Message) // Vault's agent logs in again only on these words
+		f.texts = append(f.texts, errInvalidToken.Message)
 	}
+
 	p.finish.discardEarlier(c, err)
+	p.logRefusal(c, err)
+	return f
+}
+
+// logRefusal logs the errors of which the client is told too little, or that an operator must see.
+func (p *pipeline) logRefusal(c *call, err error) {
 	if isFault(err) {
 		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
 	} else if why := c.loginRefusal(err); why != "" {
 		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", why)
-	} else if words := targetMessage(err); words != "" {
-		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", words)
+	} else if message := targetMessage(err); message != "" {
+		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", message)
 	}
-	return f
 }
 
 // refusesToken reports whether err means that the caller's token is missing or not valid, be it at authentication, after a wait, or in
@@ -88,9 +104,14 @@ func (c *call) refusesToken(err error) bool {
 
 // withoutCluster says why a node that is starting has no leader or no state.
 func (p *pipeline) withoutCluster(err error) error {
-	if errors.Is(err, lease.ErrNotInitialized) && (p.initializesItself || (p.state.Applied() == 0 && p.node.LeaderID() != "")) {
-		return errStarting
+	// The usual error advises "operator init". That is wrong for a cluster that initializes itself, and for a node that has a leader
+	// and has not applied its log yet.
+	if errors.Is(err, lease.ErrNotInitialized) {
+		if p.initializesItself || (p.state.Applied() == 0 && p.node.LeaderID() != "") {
+			return errStarting
+		}
 	}
+
 	if !errors.Is(err, errNoLeader) {
 		return err
 	}

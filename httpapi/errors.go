@@ -85,6 +85,8 @@ func describeError(err error) failure {
 		}
 		return f
 	}
+
+	// Only a lease.Error has a message that is meant for the client.
 	var e *lease.Error
 	switch {
 	case errors.As(err, &e):
@@ -93,11 +95,13 @@ func describeError(err error) failure {
 	default:
 		e = errInternal
 	}
+
 	f := failure{status: http.StatusInternalServerError, code: e.ErrorCode}
 	if int(e.Code) < len(statusOf) && e.Code > 0 {
 		f.status = statusOf[e.Code]
 	}
 	f.retry = e.Code == lease.Unavailable || e.Code == lease.Limited
+
 	if text := e.Message; text != "" {
 		if isMultiError(e) {
 			text = "1 error occurred:\n\t* " + text + "\n\n"
@@ -140,7 +144,12 @@ const maxTargetMessage = 256
 // which the response does not contain (T24), truncated and on one line. The engines have already removed secrets.
 func targetMessage(err error) string {
 	var e *lease.Error
-	if !errors.As(err, &e) || (e.Code != lease.Upstream && (e.Code != lease.Invalid || e.Err == nil)) {
+	if !errors.As(err, &e) {
+		return ""
+	}
+
+	fromTarget := e.Code == lease.Upstream || (e.Code == lease.Invalid && e.Err != nil)
+	if !fromTarget {
 		return ""
 	}
 	return oneLine(e.Error(), maxTargetMessage)
@@ -151,8 +160,13 @@ const maxReason = 1 << 10
 
 // loginRefusal returns why a login failed, which a caller without a token must not learn; "" if the response already says it.
 func (s *resource) loginRefusal(err error) string {
+	partOfLogin := s.route != nil && (s.route.class == backend.Login || s.route.class == backend.Open)
+	if !partOfLogin {
+		return ""
+	}
+
 	var e *lease.Error
-	if s.route == nil || (s.route.class != backend.Login && s.route.class != backend.Open) || !errors.As(err, &e) || e.Err == nil {
+	if !errors.As(err, &e) || e.Err == nil {
 		return ""
 	}
 	return oneLine(e.Err.Error(), maxReason)

@@ -1,21 +1,16 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
-	"encoding/hex"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // These are headers between nodes. Those that begin with internalPrefix are only accepted on connections from other nodes.
@@ -26,21 +21,29 @@ const (
 	headerEntry      = "X-Leasehold-Entry-Node"
 	// headerNotLeader marks a refusal by a node that is not the leader: nothing was done.
 	headerNotLeader = "X-Leasehold-Not-Leader"
-	// handingOver is its value if the node still leads, and keeps the call out until it has handed over.
+	// handingOver is the value of headerNotLeader if the node still leads, but admits no such call until it has handed over.
 	handingOver = "handing-over"
 )
 
-// These are the limits for forwarding.
+// These are the limits for reaching the leader.
 const (
-	dialTimeout  = 400 * time.Millisecond // to a leader; a failed one is soon replaced
-	leaderPause  = 20 * time.Millisecond  // between attempts while there is no leader, plus the same amount of jitter
-	takeoverWait = 100 * time.Millisecond // of a forwarded request, for a node that was just elected to become ready
-	maxIdlePeers = 256                    // idle connections to the leader
-	maxPeers     = 512                    // connections to the leader, except for calls that wait for targets
-	maxDials     = 64                     // connections opened at the same time, so that after an election raft can connect as well
-	idlePeer     = 90 * time.Second       // shorter than the other side's idleTimeout
-	copyBuffer   = 32 << 10
-	maxSmall     = 32 << 10 // bytes of a body
+	// dialTimeout is short, because a leader that has failed is soon replaced.
+	dialTimeout = 400 * time.Millisecond
+	// leaderPause is the pause between attempts while there is no leader. Up to the same amount of jitter is added.
+	leaderPause = 20 * time.Millisecond
+	// takeoverWait is how long a forwarded request waits for a node that was just elected to become ready.
+	takeoverWait = 100 * time.Millisecond
+)
+
+// These are the limits for connections to the leader.
+const (
+	maxIdlePeers = 256
+	// maxPeers does not count the connections of calls that wait for targets.
+	maxPeers = 512
+	// maxDials is how many connections are opened at the same time. It lets raft connect as well after an election.
+	maxDials = 64
+	// idlePeer is how long an idle connection is kept. It is shorter than the other side's idleTimeout.
+	idlePeer = 90 * time.Second
 )
 
 // forwardingNode is what a forwarder needs from this node.
@@ -77,32 +80,48 @@ type forwarder struct {
 	readAhead int64 // bytes of a response that are read before it is passed on, if the call can be continued
 	finish    *finisher
 
-	gate        handOverGate
-	elections   electionWatch
-	leaders     leaderWatch
-	small       multiplex.Client         // to the leader's listener for peers, for small requests
-	waiting     multiplex.Client         // the same, for those that wait for a lock
-	understands func(leader string) bool // whether a node accepts connections of small
-	transport   *http.Transport          // the same, for other requests
-	targetCalls *http.Transport          // the same, for calls that wait for targets
-	streamCalls *http.Transport          // the same, for responses without an end, which must not take the connections of others
-	streams     *streams
-	dials       chan struct{} // holds an element for each connection that is being opened
+	gate      handOverGate
+	elections electionWatch
+	leaders   leaderWatch
+	streams   *streams
+
+	// These all connect to the leader's listener for peers. Each kind of call has its own connections, so that those which last long
+	// do not take the connections of others.
+	small       multiplex.Client // small requests, which share a connection
+	waiting     multiplex.Client // small requests that wait for a lock
+	targetCalls *http.Transport  // calls that wait for targets
+	streamCalls *http.Transport  // responses without an end, and the waits for a lock that cannot share a connection
+	transport   *http.Transport  // all other requests
+
+	canMultiplex func(leader string) bool // whether a node accepts the connections of small and waiting
+	dials        chan struct{}            // holds an element for each connection that is being opened
 }
 
 func newForwarder(
-	node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, leaderTimeout time.Duration,
+	node forwardingNode, canMultiplex func(leader string) bool, now func() time.Time, log *slog.Logger, leaderTimeout time.Duration,
 ) *forwarder {
 	f := &forwarder{
-		node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials),
+		node:          node,
+		now:           now,
+		log:           log,
+		leaderTimeout: leaderTimeout,
+		gate:          handOverGate{node: node, log: log},
+		elections:     electionWatch{node: node, now: now, hold: leaderTimeout, unreached: make(chan struct{}, 1)},
+		streams:       newStreams(),
+		canMultiplex:  canMultiplex,
+		dials:         make(chan struct{}, maxDials),
 	}
-	f.elections.node, f.elections.now, f.elections.hold = node, now, leaderTimeout
-	f.elections.unreached = make(chan struct{}, 1)
-	f.gate.node, f.gate.log = node, log
-	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
-	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
-	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)
-	f.streamCalls, f.streams = f.newTransport(0), newStreams() // the leader limits their number
+
+	dial := func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
+	f.small.Dial = dial
+	f.waiting.Dial = dial
+	f.waiting.MaxCalls = maxWaiting
+
+	f.transport = f.newTransport(maxPeers)
+	f.targetCalls = f.newTransport(maxForwarded)
+
+	// Streams need no limit here, because the leader limits their number.
+	f.streamCalls = f.newTransport(0)
 	return f
 }
 
@@ -110,12 +129,15 @@ func newForwarder(
 // errResponseWritten or the reason why that failed.
 func (f *forwarder) toLeader(c *call) error {
 	c.limitTime(f.now)
-	if c.attempt != nil { // it is decided a second time
+
+	// A call that is decided a second time has begun its attempt on this node, and an attempt belongs to one leadership.
+	if c.attempt != nil {
 		if f.finish.deposed(c.attempt) {
 			return errLostLeadership
 		}
 		return nil
 	}
+
 	f.finish.noteArrival(c)
 	if err := f.reachLeader(c); err != nil {
 		return err
@@ -123,36 +145,45 @@ func (f *forwarder) toLeader(c *call) error {
 	return f.finish.begin(c)
 }
 
+// reachLeader returns nil once this node serves the call as the leader. While no leader takes the call, it holds it for as long as
+// electionWatch allows.
 func (f *forwarder) reachLeader(c *call) error {
-	if f.leads(c) {
+	if f.serveAsLeader(c) {
 		return nil
 	}
+
+	// A request is forwarded only once. If it has come to the wrong node, its entry node sends it again.
 	if c.fromPeer {
 		if f.awaitTakeover(c) {
 			return nil
 		}
-		c.w.Header()[headerNotLeader] = valueRetry
-		if f.gate.closed() {
-			c.w.Header().Set(headerNotLeader, handingOver)
-		}
-		return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
+		return f.refusePeer(c)
 	}
+
 	wait := f.elections.beginWait()
-	for ; ; c.forward.held = true {
+	for {
+		// The channel is taken before the leader is read, so that no change is missed.
 		changed := f.node.LeaderChanged()
-		switch leader := f.node.LeaderID(); {
-		case f.leads(c):
+		leader := f.node.LeaderID()
+		if f.serveAsLeader(c) {
 			return nil
+		}
+
+		switch {
 		case leader == f.node.ID() && f.gate.closed():
 			wait.extendForHandOver(c)
 		case leader == "" || leader == f.node.ID():
-		case f.node.IsSilent(leader): // a request that is held is sure to have had no effect there
+			// An election is under way, or this node has won it and is not ready yet.
+		case f.node.IsSilent(leader):
+			// Nothing is sent to a leader that has stopped responding. A request that is held is sure to have had no effect there.
 		case c.r.Header.Get(headerNoForward) != "" && c.progress() == nil:
+			// The client wants a redirect. It gets none once a part of its call is committed, which only this node can continue.
 			if addr := f.node.LeaderAPIAddr(); addr != "" {
 				return &redirect{addr + c.r.URL.RequestURI()}
 			}
 		default:
-			switch err := f.sendTo(c, leader); {
+			err := f.sendTo(c, leader)
+			switch {
 			case errors.Is(err, errHandingOver):
 				wait.extendForHandOver(c)
 			case errors.Is(err, errNotSent):
@@ -160,31 +191,50 @@ func (f *forwarder) reachLeader(c *call) error {
 			default:
 				return err
 			}
+
+			// The leader has done nothing, but a body that is streamed cannot be sent twice.
 			if c.streamed.begun() {
 				return errStreamConsumed
 			}
 		}
+
 		if !wait.pause(c.ctx, changed) {
 			c.shed()
 			return errNoLeader
 		}
+		c.forward.held = true
 	}
 }
 
-// awaitTakeover is leads for a node that may have been elected a moment ago. The others learn of that before it is ready.
+// refusePeer tells the node that has forwarded a call that this node does not serve it, and that nothing was done.
+func (f *forwarder) refusePeer(c *call) error {
+	c.w.Header()[headerNotLeader] = valueRetry
+	if f.gate.closed() {
+		c.w.Header().Set(headerNotLeader, handingOver)
+	}
+	return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
+}
+
+// awaitTakeover is serveAsLeader for a node that may have been elected a moment ago. The others learn of that before it is ready.
 func (f *forwarder) awaitTakeover(c *call) bool {
-	limit := time.After(takeoverWait)
+	timeout := time.After(takeoverWait)
 	for {
 		changed := f.node.LeaderChanged()
-		if f.leads(c) {
+		if f.serveAsLeader(c) {
 			return true
 		}
-		if f.node.LeaderID() != f.node.ID() || (f.node.Ready() && c.isForOtherTerm(f.node.Term())) {
+
+		// Waiting is of no use if this node was not elected, or leads in another term than the call is meant for.
+		if f.node.LeaderID() != f.node.ID() {
 			return false
 		}
+		if f.node.Ready() && c.isForOtherTerm(f.node.Term()) {
+			return false
+		}
+
 		select {
 		case <-changed:
-		case <-limit:
+		case <-timeout:
 			return false
 		case <-c.ctx.Done():
 			return false
@@ -192,190 +242,30 @@ func (f *forwarder) awaitTakeover(c *call) bool {
 	}
 }
 
-// leads reports whether this node may serve requests as the leader, and stores the term.
-func (f *forwarder) leads(c *call) bool {
+// serveAsLeader bases a call on this node's leadership. It returns false if this node may not serve the call as the leader.
+func (f *forwarder) serveAsLeader(c *call) bool {
 	term := f.node.Term()
 	if !f.node.Ready() || c.isForOtherTerm(term) {
 		return false
 	}
-	if f.needsOneLeader(c) && !(f.gate.enter(c) && f.node.Ready()) { // a hand-over may have ended just before it entered
-		return false
+
+	if f.needsOneLeader(c) {
+		if !f.gate.enter(c) {
+			return false
+		}
+
+		// A hand-over may have ended just before the call entered.
+		if !f.node.Ready() {
+			return false
+		}
 	}
-	c.basis.term, c.basis.now = term, f.node.Now()
+
+	c.basis.term = term
+	c.basis.now = f.node.Now()
 	return true
 }
 
-// isForOtherTerm reports whether another node has sent an attempt that the leader of a term must not make.
+// isForOtherTerm reports whether the entry node has meant this attempt for the leader of another term.
 func (c *call) isForOtherTerm(term uint64) bool {
 	return c.fromPeer && c.continuation != nil && c.continuation.term != term
-}
-
-// errNotSent means that the request did not reach another node, so that it may be sent again.
-var errNotSent = errors.New("not sent")
-
-// errHandingOver is the same for a request that the leader's handOverGate has kept out.
-var errHandingOver = errors.New("the leader is handing over")
-
-// sendTo forwards the request to a node. If it may have arrived, only the finisher sends it again (S25).
-func (f *forwarder) sendTo(c *call, leader string) error {
-	if err := f.finish.prepareAttempt(c, f.node.Term()); err != nil {
-		return err
-	}
-	ctx, cancel := f.leaders.bind(c.ctx, leader)
-	defer cancel()
-	defer f.endWaits(c, cancel)()
-	resp, err := f.send(ctx, c, leader)
-	if err != nil {
-		return c.sendingFailed(err)
-	}
-	defer resp.Body.Close()
-	if stop := interruptionIn(resp); stop != nil {
-		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be reused
-		return stop
-	}
-	if resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get(headerNotLeader) != "" {
-		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10)
-		if c.streamed != nil {
-			c.streamed.read.Store(true) // the transport may still be reading it
-		}
-		if resp.Header.Get(headerNotLeader) == handingOver {
-			return errHandingOver
-		}
-		return errNotSent
-	}
-	if c.continuation != nil {
-		if err := readAhead(resp, f.readAhead); err != nil {
-			return c.sendingFailed(err)
-		}
-	}
-	c.forward.relayed = true
-	f.relay(c, resp)
-	return errResponseWritten
-}
-
-// send sends the request on the kind of connection that suits it.
-func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *http.Response, err error) {
-	out := c.outgoing(ctx, leader)
-	if c.rate.itemsCounted {
-		out.Header[headerLimitedItems] = c.rate.limitedItems.header()
-	}
-	if c.continuation != nil {
-		if err := c.continuation.attach(out, c.body); err != nil {
-			return nil, err
-		}
-	}
-	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
-	span.Set("leasehold.leader", leader)
-	switch small := out.ContentLength <= maxSmall; {
-	case small && c.slots.waitsForLock && f.understands(leader):
-		resp, err = f.waiting.RoundTrip(out)
-	case small && c.sharesConnection() && f.understands(leader):
-		resp, err = f.small.RoundTrip(out)
-	default:
-		resp, err = sendAlone(out, f.transportFor(c))
-	}
-	span.End(err != nil)
-	return resp, err
-}
-
-// sendingFailed returns the error for a request that has got no complete response from the leader.
-func (c *call) sendingFailed(err error) error {
-	switch {
-	case errors.Is(err, errNotSent) || errors.Is(err, multiplex.ErrNotSent):
-		return errNotSent
-	case c.ctx.Err() != nil: // the caller's context, not that of the leadership
-		return c.ctx.Err()
-	case c.continuation != nil:
-		return &interruption{effective: true}
-	}
-	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
-}
-
-func (f *forwarder) transportFor(c *call) *http.Transport {
-	switch {
-	case c.endless(), c.slots.waitsForLock:
-		return f.streamCalls
-	case c.slots.waitsForTarget:
-		return f.targetCalls
-	}
-	return f.transport
-}
-
-// sendAlone sends a request on a connection that it shares with no other. The transport would itself repeat a GET or a request
-// with an Idempotency-Key, but not one whose body it cannot rewind.
-func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, error) {
-	var conn *countingConn
-	var before int64
-	out = out.WithContext(httptrace.WithClientTrace(out.Context(), &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		if conn, _ = got.Conn.(*countingConn); conn != nil {
-			before = conn.written.Load()
-		}
-	}}))
-	resp, err := transport.RoundTrip(out)
-	if err != nil && (conn == nil || conn.written.Load() == before) {
-		return nil, errNotSent
-	}
-	return resp, err
-}
-
-// sharesConnection reports whether a small request is quick enough, and its response small enough, for a connection that all such
-// requests share.
-func (c *call) sharesConnection() bool {
-	return c.streamed == nil && !c.slots.waitsForTarget && c.op == opWrite &&
-		c.route != nil && !c.route.batch && (!c.route.slow || c.route.oneLease != "")
-}
-
-// outgoing returns the request in the form for another node.
-func (q *request) outgoing(ctx context.Context, leader string) *http.Request {
-	target := *q.r.URL
-	target.Scheme, target.Host = "http", hex.EncodeToString([]byte(leader))
-	out := &http.Request{
-		Method: q.r.Method, URL: &target, Host: q.r.Host, Header: q.r.Header.Clone(),
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Body: io.NopCloser(bytes.NewReader(q.body)), ContentLength: int64(len(q.body)),
-	}
-	if q.streamed != nil {
-		out.Body, out.ContentLength = io.NopCloser(q.streamed), q.r.ContentLength
-	}
-	for _, hop := range [...]string{"Connection", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
-		"Proxy-Connection", "Accept-Encoding", "Content-Length", "Expect", headerNoForward} {
-		delete(out.Header, hop)
-	}
-	out.Header[headerClientAddr] = []string{q.addr}
-	out.Header[headerRequestID] = []string{q.id}
-	out.Header[headerEntry] = []string{q.entryNode}
-	q.forwardCertificates(out.Header)
-	return out.WithContext(ctx)
-}
-
-// relay copies the leader's response to the client.
-func (f *forwarder) relay(c *call, resp *http.Response) {
-	h := c.w.Header()
-	delete(h, "Content-Type")
-	for name, values := range resp.Header {
-		switch name {
-		case "Connection", "Keep-Alive", "Transfer-Encoding", "Date", headerNotLeader:
-		default:
-			h[name] = values
-		}
-	}
-	c.w.WriteHeader(resp.StatusCode)
-	if c.endless() && resp.StatusCode == http.StatusOK {
-		w, stop := f.streams.begin(c, f.now)
-		defer stop()
-		_, _ = io.Copy(w, resp.Body) // however it ends, the client continues after the last complete event
-		return
-	}
-	var buf []byte
-	if _, inMemory := resp.Body.(io.WriterTo); !inMemory {
-		size := resp.ContentLength + 1 // with a byte to see the end
-		if size <= 0 || size > copyBuffer {
-			size = copyBuffer
-		}
-		buf = make([]byte, size)
-	}
-	if _, err := io.CopyBuffer(c.w, resp.Body, buf); err != nil {
-		f.log.Debug("the forwarded response could not be written", "request_id", c.id, "err", err)
-		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
-	}
 }

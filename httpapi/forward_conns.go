@@ -42,14 +42,17 @@ func (f *forwarder) dialPeer(ctx context.Context, _, addr string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	turn, stop := context.WithTimeout(ctx, f.leaderTimeout)
+
+	// Only maxDials connections are opened at a time. The wait for a slot does not count towards dialTimeout.
+	slotCtx, stop := context.WithTimeout(ctx, f.leaderTimeout)
 	defer stop()
 	select {
 	case f.dials <- struct{}{}:
 		defer func() { <-f.dials }()
-	case <-turn.Done():
-		return nil, turn.Err()
+	case <-slotCtx.Done():
+		return nil, slotCtx.Err()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := f.node.DialPeer(ctx, string(id))

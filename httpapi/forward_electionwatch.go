@@ -13,8 +13,10 @@ const (
 	// electionFactor is by how much longer a request waits for a leader while a majority could elect one. An election by raft's own
 	// timeouts, with a split vote, takes longer than the usual wait.
 	electionFactor = 3
-	majorityPoll   = 200 * time.Millisecond // between two questions to the voters
-	majorityAge    = time.Second            // for how long their responses count for a request that arrives later
+	// majorityPoll is the pause between two questions to the voters whether they could elect a leader.
+	majorityPoll = 200 * time.Millisecond
+	// majorityAge is for how long their responses count for a request that arrives later.
+	majorityAge = time.Second
 )
 
 // electionWatch decides how long this node holds calls for the next leader. Writes, reads and the health check for load balancers all
@@ -22,7 +24,7 @@ const (
 type electionWatch struct {
 	node forwardingNode
 	now  func() time.Time
-	hold time.Duration // without a majority (L14)
+	hold time.Duration // how long a call waits if there is no majority (L14)
 
 	majorityAt atomic.Pointer[time.Time] // when a majority could last have elected a leader; nil: never
 	unreached  chan struct{}             // holds an element if a request has not reached the leader since run last looked
@@ -40,6 +42,8 @@ func (w *electionWatch) observe() {
 		return
 	}
 
+	// An outage that goes on keeps its beginning, unless a new leader has been elected meanwhile. Other goroutines read the stored
+	// wait, so a copy is changed.
 	wait := w.beginWait()
 	if earlier := w.outage.Load(); earlier != nil {
 		wait = *earlier
@@ -75,8 +79,8 @@ func (w *electionWatch) outageBegan() time.Time {
 	return w.now()
 }
 
-// limit returns how long a request may wait that began to wait at a time. It never shrinks: a leader that was just elected ends the
-// questions, and is not ready yet.
+// limit returns how long a request may wait, given when it began to wait. The limit never shrinks during a wait: once a leader is
+// elected the voters are no longer asked, and that leader is not ready yet.
 func (w *electionWatch) limit(begin time.Time) time.Duration {
 	if at := w.majorityAt.Load(); at != nil && begin.Sub(*at) < majorityAge {
 		return electionFactor * w.hold
@@ -88,8 +92,8 @@ func (w *electionWatch) limit(begin time.Time) time.Duration {
 type leaderWait struct {
 	watch  *electionWatch
 	begin  time.Time
-	leader string // the last that was known, in term
-	term   uint64
+	leader string // the last leader that was known
+	term   uint64 // the term of that leader
 }
 
 func (w *electionWatch) beginWait() leaderWait {
@@ -99,8 +103,9 @@ func (w *electionWatch) beginWait() leaderWait {
 // pause waits between two attempts, and reports whether the request may have another one. changed is the result of LeaderChanged from
 // before the attempt that has failed.
 func (w *leaderWait) pause(ctx context.Context, changed <-chan struct{}) bool {
-	w.noteLeader() // one may have been elected during the attempt
-	pause := leaderPause + rand.N(leaderPause)
+	// A leader may have been elected during the attempt.
+	w.noteLeader()
+	pause := jitteredLeaderPause()
 	if pause > w.left() {
 		return false
 	}
@@ -115,21 +120,33 @@ func (w *leaderWait) pause(ctx context.Context, changed <-chan struct{}) bool {
 	return true
 }
 
+// jitteredLeaderPause returns the length of a pause between two attempts.
+func jitteredLeaderPause() time.Duration { return leaderPause + rand.N(leaderPause) }
+
+// noteLeader begins the wait again if there is a new leader, or the same one in a new term.
 func (w *leaderWait) noteLeader() {
-	leader, term := w.watch.node.LeaderID(), w.watch.node.Term()
-	if leader != "" && (leader != w.leader || term != w.term) {
-		w.begin, w.leader, w.term = w.watch.now(), leader, term
+	leader := w.watch.node.LeaderID()
+	term := w.watch.node.Term()
+	if leader == "" || (leader == w.leader && term == w.term) {
+		return
 	}
+
+	w.begin = w.watch.now()
+	w.leader = leader
+	w.term = term
 }
 
-// extendForHandOver begins the wait again, since a hand-over has its own limit. Logins that it does not hold up get the call's turn.
+// extendForHandOver begins the wait again, since a hand-over has its own limit.
 func (w *leaderWait) extendForHandOver(c *call) {
 	w.begin = w.watch.now()
+
+	// A login gives up its turn in loginQueue, so that other logins, which the hand-over does not hold up, can go on.
 	if c.slots.endLoginTurn != nil {
 		c.slots.endLoginTurn()
 	}
 }
 
+// left returns how much longer the request may wait.
 func (w *leaderWait) left() time.Duration { return w.watch.limit(w.begin) - w.watch.now().Sub(w.begin) }
 
 // noteUnreached reports that a request could not be delivered to the leader. Raft may name a lost leader for up to three heartbeat
@@ -141,10 +158,11 @@ func (w *electionWatch) noteUnreached() {
 	}
 }
 
-// run asks the voters whenever there is no leader or requests do not reach it, until ctx ends.
+// run asks the voters whether they could elect a leader, whenever there is none or requests do not reach it. It ends with ctx.
 func (w *electionWatch) run(ctx context.Context) {
 	var askUntil time.Time
 	for {
+		// While there is a leader that requests reach, there is nothing to ask.
 		changed := w.node.LeaderChanged()
 		if !w.leaderless() && !w.now().Before(askUntil) {
 			select {
@@ -156,16 +174,17 @@ func (w *electionWatch) run(ctx context.Context) {
 				return
 			}
 		}
+
 		if w.node.CouldElect(ctx) {
 			w.majorityAt.Store(new(w.now()))
 		}
-		if sleep.For(ctx, majorityPoll) != nil {
+		if err := sleep.For(ctx, majorityPoll); err != nil {
 			return
 		}
 	}
 }
 
-// leaderless reports whether this node knows no leader, or one that has stopped answering.
+// leaderless reports whether this node knows no leader, or one that has stopped responding.
 func (w *electionWatch) leaderless() bool {
 	leader := w.node.LeaderID()
 	return leader == "" || w.node.IsSilent(leader)

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -23,26 +22,31 @@ import (
 type finishing uint8
 
 const (
-	_                 finishing = iota // they get 504
-	finished                           // the handler passes call.earlier to its operation
-	finishedWithToken                  // the same, and it creates a token, whose secret the entry node draws
+	// The zero value means that they are not: an interrupted call gets 504.
+	_ finishing = iota
+	// finished means that they are. The handler must pass call.earlier to its operation.
+	finished
+	// finishedWithToken is the same for a route that creates a token. Only the token's hash is stored, so the entry node draws its
+	// secret, and sends it with each attempt.
+	finishedWithToken
 )
 
-// continuation is what the attempts of a call have in common.
+// continuation is what the attempts of a call have in common. The entry node, which the client reached, owns it and sends a copy with
+// each attempt.
 type continuation struct {
-	id         uint64            // never 0
-	term       uint64            // that the latest attempt is meant for
-	bearer     string            // "" unless the route is finishedWithToken; never changes
-	earlier    *fsm.CallProgress // nil: nothing was committed. Replaced only between attempts
+	id         uint64            // names the call in the log; never 0
+	term       uint64            // the term that the latest attempt is meant for
+	bearer     string            // the secret of the new token; "" unless the route is finishedWithToken. Never changes
+	earlier    *fsm.CallProgress // what earlier attempts have committed; nil if nothing. Replaced only between attempts
 	arrivalSeq uint64            // see replica.Progress
 
 	// Only on a node that makes an attempt:
 	beforeAttempt context.Context // the call's context without the attempt
 	itemRefusal   error           // why a batch that is partly committed is no longer allowed; its other items get this error
 
-	// Only on the node that the client reached:
-	route        *route            // of the first attempt
-	followed     *fsm.FollowedCall // never nil there; stopped exactly once
+	// Only on the entry node:
+	route        *route            // the route of the first attempt
+	followed     *fsm.FollowedCall // collects the call's steps as they are applied; never nil there, and stopped exactly once
 	refusedSince time.Time         // when the leader of term first refused an attempt; zero if it has not
 }
 
@@ -75,69 +79,105 @@ type finisher struct {
 }
 
 // prepareAttempt prepares the next attempt of a client's call for a term, if the call is one that can be continued.
-func (f *finisher) prepareAttempt(c *call, term uint64) (err error) {
+func (f *finisher) prepareAttempt(c *call, term uint64) error {
 	if c.fromPeer {
 		return nil
 	}
-	if f.node.StandsAside() && c.progress() == nil { // the leader would refuse an attempt for this node's term
+
+	// A node that stands aside does not know the leader's term, and the leader would refuse an attempt for this node's term. So a
+	// call of which nothing is committed is forwarded as one that cannot be continued.
+	if f.node.StandsAside() && c.progress() == nil {
 		if c.continuation != nil {
 			c.continuation.followed.Stop()
 			c.continuation = nil
 		}
 		return nil
 	}
-	if c.continuation == nil && f.finishes(c) {
-		c.continuation, err = f.follow(c.route)
+
+	if c.continuation == nil {
+		if !f.canContinue(c) {
+			return nil
+		}
+		cont, err := f.follow(c.route)
+		if err != nil {
+			return err
+		}
+		c.continuation = cont
 	}
-	k := c.continuation
-	if k != nil && (c.forward.held || (k.term != 0 && k.term != term)) {
-		k.arrivalSeq = c.forward.arrivalSeq
+	cont := c.continuation
+
+	// The leader is told when the call arrived only if a failover has delayed it.
+	leaderChanged := cont.term != 0 && cont.term != term
+	if c.forward.held || leaderChanged {
+		cont.arrivalSeq = c.forward.arrivalSeq
 	}
-	if k != nil && k.term != term {
-		k.term, k.refusedSince = term, time.Time{}
+
+	if cont.term != term {
+		cont.term = term
+		cont.refusedSince = time.Time{}
 	}
-	return err
+	return nil
 }
 
-// noteArrival records where the log was when a client's call with a key first needed the leader.
+// noteArrival records where the log was when a client's call with an Idempotency-Key first needed the leader.
 func (f *finisher) noteArrival(c *call) {
 	if c.forward.arrivalSeq == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
 		f.state.Read(func(v *fsm.View) { c.forward.arrivalSeq = v.Seq() + 1 })
 	}
 }
 
-func (f *finisher) follow(row *route) (_ *continuation, err error) {
-	k := &continuation{route: row}
+// follow gives a call of a route its ID, and has this node's state collect the steps that are committed under that ID.
+func (f *finisher) follow(row *route) (*continuation, error) {
+	cont := &continuation{route: row}
 	if row.finish == finishedWithToken {
-		if k.bearer, err = f.core.Tokens.NewBearer(); err != nil {
+		bearer, err := f.core.Tokens.NewBearer()
+		if err != nil {
 			return nil, err
 		}
+		cont.bearer = bearer
 	}
-	if k.id, err = f.core.NewCallID(); err != nil {
+
+	id, err := f.core.NewCallID()
+	if err != nil {
 		return nil, err
 	}
-	k.followed = f.state.FollowCall(k.id)
-	return k, nil
+	cont.id = id
+	cont.followed = f.state.FollowCall(id)
+	return cont, nil
 }
 
-func (f *finisher) finishes(c *call) bool {
-	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help || c.handler.writes.Proposed() || c.caller.useTaken {
+// canContinue reports whether a call that is not followed yet could be continued after a failover.
+func (f *finisher) canContinue(c *call) bool {
+	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help {
 		return false
 	}
+
+	// What the call has written so far does not carry its ID, so the next leader would not know of it.
+	if c.handler.writes.Proposed() || c.caller.useTaken {
+		return false
+	}
+
+	// Some logins use something up at an outside service, such as an authorization code.
 	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
 		return false
 	}
+
 	if !f.hasLevel.Load() {
 		f.state.Read(func(v *fsm.View) { f.hasLevel.Store(v.FeatureLevel() >= feature.FinishedCalls) })
 	}
 	return f.hasLevel.Load()
 }
 
-// begin begins an attempt on this node, which leads in c.basis.term.
+// begin begins an attempt on this node, which leads in c.basis.term. It does nothing for a call that cannot be continued.
 func (f *finisher) begin(c *call) error {
-	if err := f.prepareAttempt(c, c.basis.term); err != nil || c.continuation == nil {
+	if err := f.prepareAttempt(c, c.basis.term); err != nil {
 		return err
 	}
+	if c.continuation == nil {
+		return nil
+	}
+
+	// After a restore, what earlier attempts have committed says nothing about the state.
 	if earlier := c.continuation.earlier; earlier != nil {
 		restored := false
 		f.state.Read(func(v *fsm.View) { restored = v.Lineage() != earlier.Lineage })
@@ -145,6 +185,8 @@ func (f *finisher) begin(c *call) error {
 			return errOutcomeUnknown
 		}
 	}
+
+	// From here on, the context labels each command of the call with its ID and its term.
 	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.basis.term}
 	c.continuation.beforeAttempt = c.ctx
 	c.ctx = c.attempt.Begin(c.ctx)
@@ -152,16 +194,19 @@ func (f *finisher) begin(c *call) error {
 }
 
 // deposed reports whether this node's attempt has lost its leadership.
-func (f *finisher) deposed(a *replica.Attempt) bool {
-	return a.Interrupted() || !f.node.Ready() || f.node.Term() != a.Term
+func (f *finisher) deposed(attempt *replica.Attempt) bool {
+	return attempt.Interrupted() || !f.node.Ready() || f.node.Term() != attempt.Term
 }
 
 // interruption returns the interruption that an attempt's error stands for, nil if the error is the call's own.
 func (f *finisher) interruption(c *call, err error) *interruption {
-	if stop, is := errors.AsType[*interruption](err); is {
+	if stop, ok := errors.AsType[*interruption](err); ok {
 		return stop
 	}
-	if err == nil || c.attempt == nil || c.ctx.Err() != nil || !f.deposed(c.attempt) {
+
+	// Any failure of an attempt on this node counts as one if the leadership is lost, unless the call itself has ended.
+	failedHere := err != nil && c.attempt != nil
+	if !failedHere || c.ctx.Err() != nil || !f.deposed(c.attempt) {
 		return nil
 	}
 	return &interruption{effective: c.attempt.Effective()}
@@ -172,12 +217,16 @@ func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 	if c.attempt != nil {
 		c.ctx = c.continuation.beforeAttempt
 	}
+
+	// A wait for a lock is also interrupted when this node stops, and must not be continued then.
 	if c.slots.waitsForLock && f.closing.Err() != nil {
 		return lessor.ErrWaitCutOff
 	}
 	if !stop.effective {
 		return f.pause(c, stop)
 	}
+
+	// Commands of the attempt can take effect until its term is over. Only then is the progress final.
 	termEnded := f.awaitLaterTerm(c)
 	progress, known := c.continuation.followed.Progress()
 	if !termEnded || !known {
@@ -185,6 +234,7 @@ func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 		return stop
 	}
 	f.metrics.interrupted.WithLabelValues(resultContinued).Inc()
+
 	if progress.Begun() {
 		progress.Route = c.continuation.route.name()
 		c.continuation.earlier = progress
@@ -192,35 +242,43 @@ func (f *finisher) awaitNextAttempt(c *call, stop *interruption) error {
 	return nil
 }
 
-// pause follows an attempt that has done nothing. The same leader may accept the next one, as after a transfer that failed.
+// pause waits briefly after an attempt that has done nothing. It needs no later term: the same leader may accept the next attempt, as
+// after a transfer that failed. It returns stop if the call has waited long enough.
 func (f *finisher) pause(c *call, stop *interruption) error {
-	if c.continuation.refusedSince.IsZero() {
-		c.continuation.refusedSince = f.now()
+	cont := c.continuation
+	if cont.refusedSince.IsZero() {
+		cont.refusedSince = f.now()
 	}
-	if f.now().Sub(c.continuation.refusedSince) > f.elections.limit(c.continuation.refusedSince) {
+	if f.now().Sub(cont.refusedSince) > f.elections.limit(cont.refusedSince) {
 		return stop
 	}
+
 	select {
 	case <-f.node.LeaderChanged():
-	case <-time.After(leaderPause + rand.N(leaderPause)):
+	case <-time.After(jitteredLeaderPause()):
 	case <-c.ctx.Done():
 		return stop
 	}
 	return nil
 }
 
-// awaitLaterTerm reports whether this node has applied a later term than that of a call's attempt. It waits for the election as long
-// as a new request would, and somewhat longer for the new leader's first entries.
+// awaitLaterTerm waits until this node has applied a later term than that of a call's attempt, and reports whether it has.
 func (f *finisher) awaitLaterTerm(c *call) bool {
-	term, begin := f.state.DuringTerm(c.continuation.term), f.elections.outageBegan()
+	term := f.state.DuringTerm(c.continuation.term)
+	begin := f.elections.outageBegan()
+
 	for term.Err() == nil && c.ctx.Err() == nil {
+		// The call waits for the election as long as a new request would, and somewhat longer for the new leader's first entries.
 		left := f.elections.limit(begin) - f.now().Sub(begin)
-		if f.node.LeaderID() != "" && f.node.Term() > c.continuation.term {
+		elected := f.node.LeaderID() != "" && f.node.Term() > c.continuation.term
+		if elected {
 			left += f.elections.hold
 		}
 		if left <= 0 {
 			break
 		}
+
+		// The limit grows when the voters respond, so it is computed again as often as they are asked.
 		select {
 		case <-term.Done():
 		case <-time.After(min(left, majorityPoll)):

@@ -13,7 +13,8 @@ import (
 
 // These are the headers between nodes for calls that are continued after a failover.
 const (
-	// headerCall has the call's ID, the term of the attempt, the length of the encoded progress, which precedes the body, and arrivalSeq.
+	// headerCall has four hexadecimal numbers, separated by spaces: the call's ID, the term of the attempt, the length of the encoded
+	// progress, and arrivalSeq. The progress itself precedes the body.
 	headerCall = "X-Leasehold-Call"
 	// headerBearer has the secret for the token that the call creates.
 	headerBearer = "X-Leasehold-New-Token"
@@ -27,53 +28,66 @@ const maxProgress = 64 << 20
 var errBadCall = errors.New("another node has sent a call that cannot be read")
 
 // attach adds the continuation to a request for the leader.
-func (k *continuation) attach(out *http.Request, body []byte) error {
+func (cont *continuation) attach(out *http.Request, body []byte) error {
+	// The progress of a batch can be far too large for a header.
 	var progress []byte
-	if k.earlier != nil {
+	if cont.earlier != nil {
 		var err error
-		if progress, err = k.earlier.Encode(); err != nil {
+		progress, err = cont.earlier.Encode()
+		if err != nil {
 			return err
 		}
 		out.Body = io.NopCloser(io.MultiReader(bytes.NewReader(progress), bytes.NewReader(body)))
 		out.ContentLength += int64(len(progress))
 	}
-	text := strconv.AppendUint(make([]byte, 0, 48), k.id, 16)
-	text = strconv.AppendUint(append(text, ' '), k.term, 16)
+
+	text := strconv.AppendUint(make([]byte, 0, 48), cont.id, 16)
+	text = strconv.AppendUint(append(text, ' '), cont.term, 16)
 	text = strconv.AppendUint(append(text, ' '), uint64(len(progress)), 16)
-	text = strconv.AppendUint(append(text, ' '), k.arrivalSeq, 16)
+	text = strconv.AppendUint(append(text, ' '), cont.arrivalSeq, 16)
 	out.Header[headerCall] = []string{string(text)}
-	if k.bearer != "" {
-		out.Header[headerBearer] = []string{k.bearer}
+
+	if cont.bearer != "" {
+		out.Header[headerBearer] = []string{cont.bearer}
 	}
 	return nil
 }
 
-// readContinuation undoes attach.
+// readContinuation is the step that takes from a forwarded request what attach has added.
 func (c *call) readContinuation() error {
 	if !c.fromPeer || c.item != nil || c.r.Header[headerCall] == nil {
 		return nil
 	}
+
 	text := c.r.Header.Get(headerCall)
-	var numbers [4]uint64
-	for i := range numbers {
-		var word string
-		var err error
-		word, text, _ = strings.Cut(text, " ")
-		if numbers[i], err = strconv.ParseUint(word, 16, 64); err != nil {
+	var id, term, progressSize, arrivalSeq uint64
+	for _, number := range [...]*uint64{&id, &term, &progressSize, &arrivalSeq} {
+		word, rest, _ := strings.Cut(text, " ")
+		n, err := strconv.ParseUint(word, 16, 64)
+		if err != nil {
 			return errBadCall
 		}
+		*number = n
+		text = rest
 	}
-	c.continuation = &continuation{id: numbers[0], term: numbers[1], arrivalSeq: numbers[3], bearer: c.r.Header.Get(headerBearer)}
-	size := int64(min(numbers[2], maxProgress))
-	if size == 0 {
+	c.continuation = &continuation{id: id, term: term, arrivalSeq: arrivalSeq, bearer: c.r.Header.Get(headerBearer)}
+
+	if progressSize == 0 {
 		return nil
 	}
+	return c.readProgress(int64(min(progressSize, maxProgress)))
+}
+
+// readProgress reads the encoded progress from the beginning of the body. What remains is the body that the client has sent.
+func (c *call) readProgress(size int64) error {
 	data, err := readAtMost(c.r.Body, size, size)
 	if err != nil || int64(len(data)) != size {
 		return errOutcomeUnknown
 	}
 	c.r.ContentLength -= size
-	if c.continuation.earlier, err = fsm.DecodeProgress(data); err != nil {
+
+	c.continuation.earlier, err = fsm.DecodeProgress(data)
+	if err != nil {
 		return errBadCall
 	}
 	return nil
@@ -99,23 +113,28 @@ func readAhead(resp *http.Response, limit int64) error {
 	if _, inMemory := resp.Body.(io.WriterTo); inMemory || resp.ContentLength == 0 {
 		return nil
 	}
-	begin, err := readAtMost(resp.Body, resp.ContentLength, limit)
+
+	head, err := readAtMost(resp.Body, resp.ContentLength, limit)
 	if err != nil {
 		return err
 	}
-	if int64(len(begin)) < limit {
-		resp.Body = io.NopCloser(bytes.NewReader(begin))
+
+	if complete := int64(len(head)) < limit; complete {
+		resp.Body = io.NopCloser(bytes.NewReader(head))
 	} else {
-		resp.Body = io.NopCloser(io.MultiReader(bytes.NewReader(begin), resp.Body))
+		resp.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), resp.Body))
 	}
 	return nil
 }
 
-// readAheadFor returns the limit for readAhead on a node with this memory limit; 0 if that is unknown.
+// readAheadFor returns the limit for readAhead on a node with this memory limit, which is 0 if it is unknown.
 func readAheadFor(memoryLimit uint64) int64 {
-	const most = 32 << 20 // more than the response to any batch
+	const (
+		most        = 32 << 20 // more than the response to any batch
+		memoryShare = 128      // a response may take this fraction of the node's memory
+	)
 	if memoryLimit == 0 {
 		return most
 	}
-	return int64(min(max(memoryLimit/128, maxBody), most))
+	return int64(min(max(memoryLimit/memoryShare, maxBody), most))
 }

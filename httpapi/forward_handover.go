@@ -33,11 +33,13 @@ func (g *handOverGate) enter(c *call) bool {
 	if c.forward.delaysHandOver {
 		return true
 	}
+
 	g.calls.Add(1)
 	if g.closed() {
 		g.calls.Add(-1)
 		return false
 	}
+
 	c.forward.delaysHandOver = true
 	c.atEnd(func() { g.leave(c) })
 	return true
@@ -45,7 +47,13 @@ func (g *handOverGate) enter(c *call) bool {
 
 // await is enter for a call that is already running. If the leader changes meanwhile, its next command is refused, and it is continued.
 func (g *handOverGate) await(c *call) {
-	for !g.enter(c) && c.ctx.Err() == nil {
+	for {
+		if g.enter(c) {
+			return
+		}
+		if c.ctx.Err() != nil {
+			return
+		}
 		time.Sleep(handOverPoll)
 	}
 }
@@ -61,6 +69,7 @@ func (g *handOverGate) leave(c *call) {
 func (g *handOverGate) run(ctx context.Context, transfer func() error) error {
 	g.handOvers.Add(1)
 	defer g.handOvers.Add(-1)
+
 	ctx, cancel := context.WithTimeout(ctx, HandOverWait)
 	defer cancel()
 	for g.calls.Load() > 0 && g.node.Ready() {
@@ -86,16 +95,24 @@ func (s *Server) HandOver(ctx context.Context, transfer func() error) error {
 
 // needsOneLeader reports whether a call would fail if the leader changed while it runs, and is likely to end soon.
 func (f *forwarder) needsOneLeader(c *call) bool {
-	if c.endless() || (c.slots.waitsForLock && c.wrapTTL == 0) {
+	// A hand-over does not wait for calls that may go on indefinitely.
+	wrapped := c.wrapTTL != 0
+	if c.endless() || (c.slots.waitsForLock && !wrapped) {
 		return false
 	}
-	if takesUse := c.caller.token != nil && c.caller.token.NumUses != 0; c.reads() && !c.route.slow && c.wrapTTL == 0 && !takesUse {
-		return false // a former leader can still respond
+
+	// A former leader can still respond to a quick read that writes nothing.
+	takesUse := c.caller.token != nil && c.caller.token.NumUses != 0
+	if c.reads() && !c.route.slow && !wrapped && !takesUse {
+		return false
 	}
-	if continued := c.continuation != nil || (!c.fromPeer && f.finish.finishes(c)); !continued {
+
+	continuable := c.continuation != nil || (!c.fromPeer && f.finish.canContinue(c))
+	if !continuable {
 		return true
 	}
-	// Each attempt calls the target anew, so a slow call that has been continued once may have no time for a third.
+
+	// Each attempt calls the target anew, so a slow call that has been continued once may have no time for a third attempt.
 	return c.callsTargetOnce() || (c.slots.waitsForTarget && c.progress() != nil)
 }
 

@@ -7,9 +7,12 @@ import (
 )
 
 const (
+	// leaderWatchInterval is how often Server.watchLeader looks at the leader, besides after each change.
 	leaderWatchInterval = 50 * time.Millisecond
-	followingInterval   = time.Second            // replaces it while another node leads; a change of the leader ends the wait
-	leaderGrace         = 500 * time.Millisecond // for a former leader to answer pending requests
+	// followingInterval replaces leaderWatchInterval while another node leads.
+	followingInterval = time.Second
+	// leaderGrace is the time that a former leader gets to respond to pending requests.
+	leaderGrace = 500 * time.Millisecond
 )
 
 // leaderWatch cancels forwarded requests when their leader has been replaced. Otherwise a leader that hangs or is
@@ -29,6 +32,7 @@ type leadership struct {
 // bind derives a context that also ends some time after leader was replaced or permanently lost.
 func (w *leaderWatch) bind(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l, ok := w.leaderships[leader]
@@ -39,6 +43,7 @@ func (w *leaderWatch) bind(ctx context.Context, leader string) (context.Context,
 		}
 		w.leaderships[leader] = l
 	}
+
 	stop := context.AfterFunc(l.ctx, cancel)
 	return ctx, func() {
 		stop()
@@ -68,6 +73,7 @@ func (w *leaderWatch) update(leader string, isSilent func(id string) bool) {
 	}
 }
 
+// endAll cancels the requests to all leaders at once.
 func (w *leaderWatch) endAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

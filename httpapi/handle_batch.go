@@ -77,8 +77,8 @@ type batch struct {
 	target   itemTarget
 	op       operation // for target
 	resource resource  // the same
-	holder   tokenHolder
-	holderAt uint64 // the index of holder's state
+	token    tokenLookup
+	tokenAt  uint64 // the index of the state in which token was looked up
 
 	confirm   func() error // confirms the leader's state, once for all items
 	confirmed atomic.Bool
@@ -233,11 +233,12 @@ func splitBatch(body []byte) (texts [][]byte, warnings []string, err error) {
 
 // carryOut calls the handler of an admitted item.
 func (h *batchHandlers) carryOut(it *batchItem) {
-	if a, err := h.pipeline.handleConfirmed(&it.call); err == errJoined {
+	resp, err := h.pipeline.handleConfirmed(&it.call)
+	if err == errJoined {
 		it.err = err
-	} else {
-		it.finish(a, err)
+		return
 	}
+	it.finish(resp, err)
 }
 
 // runApart starts to carry out the items that may wait for targets. The function that it returns waits for them.

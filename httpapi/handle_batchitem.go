@@ -55,19 +55,41 @@ func (it *batchItem) Write(b []byte) (int, error) { return len(b), nil }
 // WriteHeader implements http.ResponseWriter.
 func (it *batchItem) WriteHeader(int) {}
 
-// begin makes a new item a call with the client, the headers, the namespace and the deadline of its batch.
+// begin makes a new item a call with the client, the headers, the namespace and the deadline of its batch. All other fields of the
+// call begin with their zero values.
 func (it *batchItem) begin(b *batch, index int, text []byte) {
-	of, c := b.call, &it.call
-	it.batch, it.index, it.text = b, index, text
-	c.item, c.w, c.engines, c.ctx, c.life.hasDeadline = it, it, of.engines, of.ctx, true
-	c.r, c.fromPeer, c.addr, c.entryNode = of.r, of.fromPeer, of.addr, of.entryNode
-	c.id = of.id + "." + strconv.Itoa(index)
-	c.position = c.id[len(of.id):]
-	c.askedNS, c.caller.tokenHash, c.continuation = of.namedNS, of.caller.tokenHash, of.continuation
-	c.caller.badToken = lease.ErrDenied // a token that ends during its batch is no guess
-	c.basis.now, c.basis.term, c.basis.confirmed = of.basis.now, of.basis.term, b.confirmed.Load()
-	if of.attempt != nil {
-		c.ctx = of.attempt.Item(&it.inAttempt, of.ctx, uint32(index)+1)
+	it.batch = b
+	it.index = index
+	it.text = text
+
+	parent := b.call
+	c := &it.call
+	c.item = it
+	c.w = it
+	c.engines = parent.engines
+	c.ctx = parent.ctx
+	c.life.hasDeadline = true
+
+	c.r = parent.r
+	c.id = parent.id + "." + strconv.Itoa(index)
+	c.position = c.id[len(parent.id):]
+	c.addr = parent.addr
+	c.entryNode = parent.entryNode
+	c.fromPeer = parent.fromPeer
+	c.askedNS = parent.namedNS
+
+	c.basis.now = parent.basis.now
+	c.basis.term = parent.basis.term
+	c.basis.confirmed = b.confirmed.Load()
+
+	// Each item looks the token up for itself. One that ends during its batch was not guessed, so it counts as no failure.
+	c.caller.tokenHash = parent.caller.tokenHash
+	c.caller.badToken = lease.ErrDenied
+
+	// The item's commands are labelled with its number, so that the next leader knows which items are committed.
+	c.continuation = parent.continuation
+	if parent.attempt != nil {
+		c.ctx = parent.attempt.Item(&it.inAttempt, parent.ctx, uint32(index)+1)
 	}
 }
 
@@ -142,10 +164,17 @@ func (l *locator) findIssuing(c *call) {
 
 // takeUse gives the use of a limited-use token that the batch has consumed to the first item that asks for it.
 func (it *batchItem) takeUse() {
-	if b, c := it.batch, &it.call; b.useLeft {
-		b.useLeft, it.hasBatchUse = false, true
-		c.caller.token, c.caller.tokenNS, c.caller.useTaken = b.call.caller.token, b.call.caller.tokenNS, true
+	b := it.batch
+	if !b.useLeft {
+		return
 	}
+	b.useLeft = false
+	it.hasBatchUse = true
+
+	caller := &it.call.caller
+	caller.token = b.call.caller.token
+	caller.tokenNS = b.call.caller.tokenNS
+	caller.useTaken = true
 }
 
 // isRecorded reports whether a refused item gets audit records of its own. Those that are malformed or come without a valid token
@@ -161,18 +190,25 @@ func (c *call) together() *lessor.Batch {
 }
 
 // joined takes the result of a call whose handler has returned errJoined.
-func (c *call) joined(a response, err error) { c.item.finish(a, err) }
+func (c *call) joined(resp response, err error) { c.item.finish(resp, err) }
 
 // finish takes the result of the handler, and settles what its response costs.
-func (it *batchItem) finish(a response, err error) {
-	p, c := it.batch.pipeline, &it.call
-	if a, err = p.conclude(c, a, err); err == nil {
-		if err = a.encode(); err != nil {
-			p.revokeUndelivered(c, a)
-			a = response{}
+func (it *batchItem) finish(resp response, err error) {
+	p := it.batch.pipeline
+	c := &it.call
+
+	resp, err = p.conclude(c, resp, err)
+	if err == nil {
+		err = resp.encode()
+		if err != nil {
+			p.revokeUndelivered(c, resp)
+			resp = response{}
 		}
 	}
-	a.data = nil
-	it.response, it.err = a, err
+
+	// Only the encoded data is kept until the batch responds.
+	resp.data = nil
+	it.response = resp
+	it.err = err
 	p.budget.settle(it)
 }

@@ -143,35 +143,35 @@ func (it *batchItem) appendResult(b []byte) []byte {
 	return append(b, '}')
 }
 
-func (a *response) resultStatus() int {
-	if a.status == 0 {
+func (r *response) resultStatus() int {
+	if r.status == 0 {
 		return http.StatusOK
 	}
-	return a.status
+	return r.status
 }
 
 // appendResult appends the rest of a result that is a success, from the value of its status on.
-func (a *response) appendResult(b []byte) []byte {
-	b = strconv.AppendInt(b, int64(a.resultStatus()), 10)
-	if a.leaseID != "" {
+func (r *response) appendResult(b []byte) []byte {
+	b = strconv.AppendInt(b, int64(r.resultStatus()), 10)
+	if r.leaseID != "" {
 		b = append(b, `,"lease_id":`...)
-		b = jsoncodec.AppendString(b, a.leaseID)
+		b = jsoncodec.AppendString(b, r.leaseID)
 		b = append(b, `,"renewable":`...)
-		b = strconv.AppendBool(b, a.renewable)
+		b = strconv.AppendBool(b, r.renewable)
 		b = append(b, `,"lease_duration":`...)
-		b = strconv.AppendInt(b, a.leaseDuration, 10)
+		b = strconv.AppendInt(b, r.leaseDuration, 10)
 	}
-	b = a.appendTokenTTL(b)
-	if a.encoded != nil {
-		b = append(append(b, `,"data":`...), a.encoded...)
+	b = r.appendTokenTTL(b)
+	if r.encoded != nil {
+		b = append(append(b, `,"data":`...), r.encoded...)
 	}
-	if a.job != 0 {
+	if r.job != 0 {
 		b = append(b, `,"job":"`...)
-		b = append(strconv.AppendUint(b, a.job, 10), '"')
+		b = append(strconv.AppendUint(b, r.job, 10), '"')
 	}
-	if len(a.warnings) > 0 {
+	if len(r.warnings) > 0 {
 		b = append(b, `,"warnings":`...)
-		b = jsoncodec.AppendStrings(b, a.warnings)
+		b = jsoncodec.AppendStrings(b, r.warnings)
 	}
 	return append(b, '}')
 }

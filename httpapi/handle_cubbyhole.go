@@ -25,9 +25,9 @@ func (l *locator) readsCubbyhole(c *call) bool {
 		return false // authenticate reports it
 	}
 
-	var holder tokenHolder
-	l.state.Read(func(v *fsm.View) { holder.find(v, hash, v.Now()) })
-	return holder.alive && holder.token.Wrapping()
+	var found tokenLookup
+	l.state.Read(func(v *fsm.View) { found.find(v, hash, v.Now()) })
+	return found.alive && found.token.Wrapping()
 }
 
 // readCubbyhole unwraps, and returns the response as JSON in a string.

@@ -19,9 +19,19 @@ import (
 // maxIdempotencyKey is the maximum length of the header Idempotency-Key, in bytes.
 const maxIdempotencyKey = 256
 
+// mountRequest returns a call in the form that engines take.
 func (c *call) mountRequest() engines.Request {
-	return engines.Request{Mount: c.mount, Operation: c.op.backend(), Path: c.pathInMount, Params: c.params, Token: c.caller.token,
-		ClientAddr: c.clientAddr(), Now: c.basis.now, Earlier: c.earlier(), CreateOnly: c.grant.createOnly}
+	return engines.Request{
+		Mount:      c.mount,
+		Operation:  c.op.backend(),
+		Path:       c.pathInMount,
+		Params:     c.params,
+		Token:      c.caller.token,
+		ClientAddr: c.clientAddr(),
+		Now:        c.basis.now,
+		Earlier:    c.earlier(),
+		CreateOnly: c.grant.createOnly,
+	}
 }
 
 // mountRoutes are the routes for all paths below a mount. The engine decides the class of a path.
@@ -62,37 +72,53 @@ type engineHandlers struct {
 
 // handleMount serves paths of a mount that do not create leases.
 func (h *engineHandlers) handleMount(c *call) (response, error) {
-	resp, err := h.engines.Handle(c.ctx, c.mountRequest())
+	result, err := h.engines.Handle(c.ctx, c.mountRequest())
 	if err != nil {
 		return response{}, err
 	}
 	h.adviseOnPolicies(c)
 
-	switch {
-	case resp != nil && resp.Holders != nil:
-		return h.locks.holders(c, resp.Holders, resp.Warnings)
-	case resp != nil && resp.Data == nil && len(resp.Warnings) == 0 && len(resp.Advice) > 0:
-		for _, text := range resp.Advice {
+	if result == nil {
+		if c.op == opRead || c.op == opList {
+			return response{}, errNoData
+		}
+		h.adviseOnRole(c)
+		return noContent, nil
+	}
+
+	if result.Holders != nil {
+		return h.locks.holders(c, result.Holders, result.Warnings)
+	}
+
+	// Advice alone goes into a header, so that the status stays the 204 that programs expect.
+	onlyAdvice := result.Data == nil && len(result.Warnings) == 0 && len(result.Advice) > 0
+	if onlyAdvice {
+		for _, text := range result.Advice {
 			c.advise(field.CleanText(text))
 		}
-	case resp != nil:
-		var misplaced []string
-		if len(resp.Warnings) == 0 {
-			h.adviseOnRole(c)
-		} else {
-			misplaced = h.misplacedParameters(c)
-		}
-		a := response{enveloped: true, data: orNull(resp.Data), leaseDuration: seconds(resp.Duration), mountType: c.mount.Type,
-			warnings: slices.Concat(resp.Warnings, misplaced, resp.Advice), accessor: resp.Accessor}
-		if resp.Gone {
-			a.status = http.StatusNotFound
-		}
-		return a, nil
-	case c.op == opRead || c.op == opList:
-		return response{}, errNoData
+		h.adviseOnRole(c)
+		return noContent, nil
 	}
-	h.adviseOnRole(c)
-	return noContent, nil
+
+	var misplaced []string
+	if len(result.Warnings) == 0 {
+		h.adviseOnRole(c)
+	} else {
+		misplaced = h.misplacedParameters(c)
+	}
+
+	resp := response{
+		enveloped:     true,
+		data:          orNull(result.Data),
+		leaseDuration: seconds(result.Duration),
+		mountType:     c.mount.Type,
+		warnings:      slices.Concat(result.Warnings, misplaced, result.Advice),
+		accessor:      result.Accessor,
+	}
+	if result.Gone {
+		resp.status = http.StatusNotFound
+	}
+	return resp, nil
 }
 
 // errTokenUsedUp begins with Vault's text.
@@ -101,41 +127,56 @@ var errTokenUsedUp = lease.Errorf(lease.Invalid, "Secret cannot be returned; tok
 
 // issue serves paths of a mount that create a lease.
 func (h *engineHandlers) issue(c *call) (response, error) {
+	// A token is revoked after its last use, and the new lease would end with it.
 	if c.caller.token.NumUses == lease.SpentUses && !c.committed() {
 		return response{}, errTokenUsedUp
 	}
+
 	req := c.mountRequest()
 	if err := c.readKey(&req); err != nil {
 		return response{}, err
 	}
+	keyed := req.IdempotencyKey != ""
+
+	// The token may end, or its policies may change, while the call waits for a lock.
 	if c.slots.waitsForLock {
 		req.Reauthorize = func() error { return h.locks.reauthorize(c) }
 	}
-	keyed := req.IdempotencyKey != ""
+
+	// An item of a batch joins the commands that are proposed together, if it can, and gets its result later.
 	if together := c.together(); together != nil {
 		then := func(issued *lessor.Issued, err error) { c.joined(h.issued(c, issued, keyed, err)) }
-		if joined, err := together.Issue(c.ctx, req, then); joined {
+		joined, err := together.Issue(c.ctx, req, then)
+		if joined {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
+
 	issued, err := h.lessor.Issue(c.ctx, req)
 	return h.issued(c, issued, keyed, err)
 }
 
-// issued returns the response with a new lease.
+// issued returns the response with a new lease. keyed means that the request has an Idempotency-Key.
 func (h *engineHandlers) issued(c *call, issued *lessor.Issued, keyed bool, err error) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+
 	return response{
-		// With a key the client can request the lease again, and may already have it.
-		isNew: !keyed, leaseID: issued.Lease.ID, renewable: issued.Lease.Renewable, leaseDuration: seconds(issued.Duration),
-		data: orNull(issued.Data), warnings: issued.Warnings, mountType: c.mount.Type,
-		tokenTTL: tokenTTLOf(h.state, issued.Lease, issued.From, issued.Warnings),
+		leaseID:       issued.Lease.ID,
+		renewable:     issued.Lease.Renewable,
+		leaseDuration: seconds(issued.Duration),
+		tokenTTL:      tokenTTLOf(h.state, issued.Lease, issued.From, issued.Warnings),
+		data:          orNull(issued.Data),
+		warnings:      issued.Warnings,
+		mountType:     c.mount.Type,
+
+		// A new lease is revoked if its response is lost. With a key the client can request the lease again, and may already have it.
+		isNew: !keyed,
 	}, nil
 }
 
-// readKey reads the client's Idempotency-Key and the related headers. The requests of a batch have different keys.
+// readKey reads the client's Idempotency-Key and the related headers.
 func (q *request) readKey(req *engines.Request) error {
 	h := q.r.Header
 	req.IdempotencyKey = h.Get(headerIdempotency)
@@ -143,15 +184,20 @@ func (q *request) readKey(req *engines.Request) error {
 		return lease.Errorf(lease.Invalid,
 			"Idempotency-Key: at most %d bytes of plain text are allowed: send a shorter one", maxIdempotencyKey)
 	}
+
+	// The items of a batch share its headers, and must have different keys.
 	if req.IdempotencyKey != "" {
 		req.IdempotencyKey += q.position
 	}
-	var err error
+
 	if text := h.Get(headerKeyTTL); text != "" {
-		if req.KeyTTL, err = field.ParseDuration(text); err != nil {
+		ttl, err := field.ParseDuration(text)
+		if err != nil {
 			return lease.Errorf(lease.Invalid, "Idempotency-Key-TTL: %s", err)
 		}
+		req.KeyTTL = ttl
 	}
+
 	if text := h.Get(headerKeyAttempt); text != "" {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
@@ -176,17 +222,26 @@ const loginFailureWeight = 20
 
 // login serves paths of auth methods that create a token for a caller without one.
 func (h *engineHandlers) login(c *call) (response, error) {
+	// The authenticator checks this for other requests, but skips those without a token.
 	if !c.nsKnown {
 		return response{}, errNoNamespace
 	}
+
 	made, err := h.tokens.Login(c.ctx, c.mountRequest())
-	code := lease.CodeOf(err)
-	if (code == lease.Denied || code == lease.Invalid) && h.failures.exceeded(c.clientAddr(), loginFailureWeight) {
-		return response{}, errTooManyFailures
+	if code := lease.CodeOf(err); code == lease.Denied || code == lease.Invalid {
+		// This counts the failure.
+		if h.failures.exceeded(c.clientAddr(), loginFailureWeight) {
+			return response{}, errTooManyFailures
+		}
 	}
 	if err != nil {
 		return response{}, err
 	}
-	return response{isNew: true, auth: describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer),
-		warnings: made.Warnings, mountType: c.mount.Type}, nil
+
+	return response{
+		isNew:     true,
+		auth:      describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer),
+		warnings:  made.Warnings,
+		mountType: c.mount.Type,
+	}, nil
 }

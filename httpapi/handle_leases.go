@@ -18,9 +18,11 @@ import (
 
 var errNoLeaseID = lease.Errorf(lease.Invalid, "lease_id must be specified")
 
-// oneLease reads the parameters of a call that acts on a single lease.
+// oneLease checks that a call that acts on a single lease names one.
 func (c *call) oneLease() error {
+	// The authorizer has taken the ID from the parameters. This marks it as read, so that it causes no warning.
 	c.reader().Has("lease_id")
+
 	if c.leaseID == "" {
 		return errNoLeaseID
 	}
@@ -35,11 +37,12 @@ type leaseHandlers struct {
 	nodeID  string
 	targets targetStatus
 
-	vaultStatusCodes bool
+	vaultStatusCodes bool // see Config
 }
 
 func (h *leaseHandlers) routes() []route {
-	renamed := []route{ // they also have their first paths, without "leases/"
+	// These routes also exist under their old paths, without "leases/".
+	renamed := []route{
 		{path: "sys/leases/renew", operation: write, where: onLeader, finish: finished, oneLease: "renew",
 			input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
 			output: new(client.LockRenewal), help: "Extends a lease: lease_id, increment (from now)."},
@@ -48,20 +51,21 @@ func (h *leaseHandlers) routes() []route {
 			output: new(client.LockRenewal), help: "Extends the lease in the path: increment (from now)."},
 		{path: "sys/leases/revoke", operation: write, where: onLeader, finish: finished, oneLease: "revoke",
 			input: revokeFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
-			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true,
+			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true, vault204: true,
 			help: "Revokes a lease: lease_id, sync (wait until its credential is destroyed)."},
 		{path: "sys/leases/revoke/{lease_id}", operation: write, where: onLeader, finish: finished, oneLease: "revoke",
 			input: revokeFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
-			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true,
+			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true, vault204: true,
 			help: "Revokes the lease in the path: sync (wait until its credential is destroyed)."},
 		{path: "sys/leases/revoke-prefix/{prefix}", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: prefixFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
-			serve: h.revokePrefix, preview: capturedPrefix, slow: true, slowIfSync: true,
+			serve: h.revokePrefix, preview: capturedPrefix, slow: true, slowIfSync: true, vault204: true,
 			help: "Revokes all leases below a prefix: sync (wait until their credentials are destroyed)."},
 		{path: "sys/leases/revoke-force/{prefix}", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: prefixOnly, output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeForce,
 			preview: capturedPrefix, slow: true, help: "Revokes all leases below a prefix, even if their credentials cannot be destroyed."},
 	}
+
 	return slices.Concat([]route{
 		{path: "sys/leases/lookup", operation: write, oneLease: "lookup",
 			input: field.NewTable(leaseID), body: client.LeaseRequest{},
@@ -94,35 +98,49 @@ func (h *leaseHandlers) lookupLease(c *call) (response, error) {
 	if err := c.oneLease(); err != nil {
 		return response{}, err
 	}
+
 	found, err := h.lessor.Lookup(c.ns.id, c.leaseID, c.basis.now)
 	if err != nil {
 		return response{}, err
 	}
-	look := describeLease(found, c.basis.now)
-	if found.Lease.Owner == c.caller.token.Hash && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
-		if look.Data, err = h.barrier.OpenData(found.Lease); err != nil {
+	lookup := describeLease(found, c.basis.now)
+
+	// Only the token that owns a lease sees the data that is stored with it.
+	isOwner := found.Lease.Owner == c.caller.token.Hash
+	if isOwner && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
+		lookup.Data, err = h.barrier.OpenData(found.Lease)
+		if err != nil {
 			return response{}, err
 		}
 	}
+
 	warnings := append(found.Lease.TokenWarnings(c.basis.now, found.TokenEnd), c.reader().Warnings()...)
-	a := response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, warnings),
-		mountType: systemType}
-	if found.TokenEnd != 0 {
-		a.tokenTTL = &look.TokenTTL
+	resp := response{
+		data:      lookup,
+		topLevel:  true,
+		renewable: found.Renewable,
+		warnings:  warnAboutRestoreHold(h.state, warnings),
+		mountType: systemType,
 	}
-	return a, nil
+	if found.TokenEnd != 0 {
+		resp.tokenTTL = &lookup.TokenTTL
+	}
+	return resp, nil
 }
 
 // listLeases serves sys/leases/lookup/:prefix with the verb LIST.
 func (h *leaseHandlers) listLeases(c *call) (response, error) {
 	in := c.reader()
-	after, limit, details := in.String("after"), in.Limit(), in.Bool("details", false)
+	after := in.String("after")
+	limit := in.Limit()
+	details := in.Bool("details", false)
 	if details && (limit == 0 || limit > maxDetails) {
 		in.Failf("limit: details are returned for at most %d keys at a time: lower limit, and page with 'after'", maxDetails)
 	}
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+
 	keys, more, err := h.lessor.List(c.ns.id, c.captured, after, limit)
 	if err != nil {
 		return response{}, err
@@ -130,13 +148,17 @@ func (h *leaseHandlers) listLeases(c *call) (response, error) {
 	if len(keys) == 0 {
 		return response{}, errNoData
 	}
+
 	page := client.LeaseList{KeyList: client.KeyList{Keys: keys}}
 	if details {
 		page.KeyInfo = h.keyInfo(c, keys)
 	}
+
 	warnings := in.Warnings()
 	if more {
 		page.Next = keys[len(keys)-1]
+
+		// A caller who has asked for more than one response can hold must learn that the list was cut.
 		if limit == 0 || limit > lessor.MaxListKeys {
 			warnings = append(warnings, "only the first "+strconv.Itoa(len(keys))+" keys are listed: page with 'after' and 'limit'")
 		}
@@ -154,15 +176,19 @@ func (h *leaseHandlers) keyInfo(c *call, keys []string) map[string]client.LeaseI
 		if strings.HasSuffix(key, "/") {
 			continue
 		}
+
 		id := key
 		if c.captured != "" {
 			id = strings.TrimSuffix(c.captured, "/") + "/" + key
 		}
-		if found, err := h.lessor.Lookup(c.ns.id, id, c.basis.now); err == nil {
-			l := describeLease(found, c.basis.now)
-			info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
-				ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
+		found, err := h.lessor.Lookup(c.ns.id, id, c.basis.now)
+		if err != nil {
+			continue
 		}
+
+		l := describeLease(found, c.basis.now)
+		info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
+			ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
 	}
 	return info
 }
@@ -177,12 +203,16 @@ func (h *leaseHandlers) renewLease(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+
+	// An item of a batch joins the commands that are proposed together, if it can, and gets its result later.
 	if together := c.together(); together != nil {
 		then := func(le *lease.Lease, warnings []string, err error) { c.joined(h.renewed(c, le, warnings, err)) }
-		if joined, err := together.Renew(c.ctx, c.ns.id, c.leaseID, increment, then); joined {
+		joined, err := together.Renew(c.ctx, c.ns.id, c.leaseID, increment, then)
+		if joined {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
+
 	le, warnings, err := h.lessor.Renew(c.ctx, c.earlier(), c.ns.id, c.leaseID, increment)
 	return h.renewed(c, le, warnings, err)
 }
@@ -192,14 +222,20 @@ func (h *leaseHandlers) renewed(c *call, le *lease.Lease, warnings []string, err
 	if err != nil {
 		return response{}, err
 	}
+
 	ttl := le.Remaining(max(le.LastRenewal, le.IssueTime))
-	a := response{leaseID: le.ID, renewable: le.Renewable, leaseDuration: seconds(ttl),
-		tokenTTL: tokenTTLOf(h.state, le, le.LastRenewal, warnings),
-		warnings: append(warnings, c.reader().Warnings()...), mountType: systemType}
-	if le.IsLock() {
-		a.data = client.LockRenewal{TTLMS: ttl.Milliseconds()}
+	resp := response{
+		leaseID:       le.ID,
+		renewable:     le.Renewable,
+		leaseDuration: seconds(ttl),
+		tokenTTL:      tokenTTLOf(h.state, le, le.LastRenewal, warnings),
+		warnings:      append(warnings, c.reader().Warnings()...),
+		mountType:     systemType,
 	}
-	return a, nil
+	if le.IsLock() {
+		resp.data = client.LockRenewal{TTLMS: ttl.Milliseconds()}
+	}
+	return resp, nil
 }
 
 // revokeLease serves sys/leases/revoke, with the ID in body or path.
@@ -212,10 +248,14 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+
+	// An item of a batch that does not wait for its target joins the commands that are proposed together.
 	if together := c.together(); together != nil && !sync {
-		together.Revoke(c.ctx, c.caller.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
+		then := func(job uint64, err error) { c.joined(c.revoked(job, false, err)) }
+		together.Revoke(c.ctx, c.caller.token.Hash, c.ns.id, c.leaseID, then)
 		return response{}, errJoined
 	}
+
 	r, err := h.lessor.RevokeLease(c.ctx, c.earlier(), c.caller.token.Hash, c.ns.id, c.leaseID, sync)
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
@@ -228,6 +268,7 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+
 	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
@@ -251,28 +292,30 @@ func (c *call) tellRevoked(r lessor.Revoked, err error) {
 // tellNoneRevoked is tellRevoked for revocations that know their number of leases only if it is 0.
 func (c *call) tellNoneRevoked() { c.tellRevoked(lessor.Revoked{}, nil) }
 
-// revoked returns a response with the job. After a failed wait it also contains the job, since that continues.
+// revoked returns the response to a revocation: 204 if the call has waited for its job, otherwise 202.
 func (c *call) revoked(job uint64, waited bool, err error) (response, error) {
 	if err != nil {
+		// The job goes on after a wait that has failed, so the error names it too.
 		if job != 0 {
 			c.w.Header()[client.JobHeader] = []string{strconv.FormatUint(job, 10)}
 		}
 		return response{}, err
 	}
-	a := accepted(job)
+
+	resp := accepted(job)
 	if waited {
-		a.status = noContent.status
+		resp.status = http.StatusNoContent
 	}
-	return a, nil
+	return resp, nil
 }
 
 // useVaultStatus changes the 202 of a revocation without sync to 204, on the routes that Vault has, if the node is configured so.
-func (h *leaseHandlers) useVaultStatus(c *call, a *response) {
-	if !h.vaultStatusCodes || a.status != http.StatusAccepted || c.params["sync"] != nil {
+func (h *leaseHandlers) useVaultStatus(c *call, resp *response) {
+	if !h.vaultStatusCodes || !c.route.vault204 {
 		return
 	}
-	if c.route.input == revokeFields || c.route.input == prefixFields {
-		a.status = http.StatusNoContent
+	if resp.status == http.StatusAccepted && c.params["sync"] == nil {
+		resp.status = http.StatusNoContent
 	}
 }
 
@@ -285,8 +328,10 @@ func (h *leaseHandlers) tidyLeases(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	a := accepted(job)
-	a.enveloped, a.mountType = true, systemType
-	a.warnings = append([]string{tidyStarted}, c.reader().Warnings()...)
-	return a, nil
+
+	resp := accepted(job)
+	resp.enveloped = true
+	resp.mountType = systemType
+	resp.warnings = append([]string{tidyStarted}, c.reader().Warnings()...)
+	return resp, nil
 }

@@ -84,17 +84,17 @@ func (h *namespaceHandlers) childNamespaces(c *call) (keys []string, info map[st
 // listNamespaces serves sys/namespaces.
 func (h *namespaceHandlers) listNamespaces(c *call) (response, error) {
 	keys, info := h.childNamespaces(c)
-	a, err := c.listed(keys)
+	resp, err := c.listed(keys)
 	if err != nil {
 		return response{}, err
 	}
-	data := a.data.(map[string]any)
+	data := resp.data.(map[string]any)
 	shown := make(map[string]any)
 	for _, key := range data["keys"].([]string) {
 		shown[key] = info[key]
 	}
 	data["key_info"] = shown
-	return a, nil
+	return resp, nil
 }
 
 // readNamespace serves sys/namespaces/:path.
@@ -160,7 +160,7 @@ func (h *namespaceHandlers) deleteNamespace(c *call) (response, error) {
 		c.handler.nothingProposed = true
 		return response{enveloped: true, warnings: []string{"requested namespace does not exist"}, mountType: systemType}, nil
 	}
-	a := accepted(job)
-	a.data, a.mountType = map[string]any{"status": "in-progress"}, systemType
-	return a, nil
+	resp := accepted(job)
+	resp.data, resp.mountType = map[string]any{"status": "in-progress"}, systemType
+	return resp, nil
 }

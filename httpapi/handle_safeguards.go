@@ -15,7 +15,9 @@ func (p *pipeline) perform(c *call) (response, error) {
 	if err := c.refuseIdleSafeguards(); err != nil {
 		return response{}, err
 	}
-	if c.route.preview != nil && c.params["preview"] != nil { // reading other parameters here would add warnings about them
+
+	// The reader is made only if preview was sent. Otherwise it would add warnings about the other parameters, which it has not read.
+	if c.route.preview != nil && c.params["preview"] != nil {
 		in := c.reader()
 		wanted := in.Bool("preview", false)
 		if err := in.Err(); err != nil {
@@ -25,8 +27,10 @@ func (p *pipeline) perform(c *call) (response, error) {
 			return p.previewInstead(c)
 		}
 	}
+
 	if c.slots.waitsForLock {
-		defer p.forward.whileServing(c)()
+		restore := p.forward.whileServing(c)
+		defer restore()
 	}
 	return c.route.serve(c)
 }
@@ -44,35 +48,37 @@ func (p *pipeline) previewInstead(c *call) (response, error) {
 }
 
 // warnOfPause adds a warning to the response to a revocation if a paused job keeps some of its credentials from being destroyed.
-func (h *leaseHandlers) warnOfPause(c *call, a *response) {
-	if a.job == 0 && a.status != http.StatusAccepted {
+func (h *leaseHandlers) warnOfPause(c *call, resp *response) {
+	if resp.job == 0 && resp.status != http.StatusAccepted {
 		return
 	}
-	text := h.lessor.PauseWarning(c.ns.id, a.job, c.leaseID)
+	text := h.lessor.PauseWarning(c.ns.id, resp.job, c.leaseID)
 	if text == "" {
 		return
 	}
-	a.warnings = append(a.warnings, text)
-	if !a.hasBody() {
+	resp.warnings = append(resp.warnings, text)
+	if !resp.hasBody() {
 		c.advise(text)
 	}
 }
 
 // warnOfTarget adds to the response to a finished revocation what the target could not confirm. A minor warning is only in the
 // header, because some of Vault's clients rely on the 204.
-func (h *leaseHandlers) warnOfTarget(c *call, a *response) {
-	if a.job == 0 && c.leaseID == "" {
+func (h *leaseHandlers) warnOfTarget(c *call, resp *response) {
+	if resp.job == 0 && c.leaseID == "" {
 		return
 	}
-	id, w := h.lessor.RevocationWarning(c.ns.id, a.job, c.leaseID)
+	id, w := h.lessor.RevocationWarning(c.ns.id, resp.job, c.leaseID)
 	if id == "" {
 		return
 	}
 	text := "lease " + id + " is revoked, but " + w.Text
 	c.advise(text)
-	a.warnings = append(a.warnings, text)
+	resp.warnings = append(resp.warnings, text)
 	if !w.Minor {
-		a.status, a.enveloped, a.mountType = 0, true, c.auditMount().Type
+		resp.status = 0
+		resp.enveloped = true
+		resp.mountType = c.auditMount().Type
 	}
 }
 

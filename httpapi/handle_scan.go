@@ -25,9 +25,9 @@ func (h *engineHandlers) scanMount(c *call) (response, error) {
 	if len(keys) > p.limit {
 		keys, more = keys[:p.limit], true
 	}
-	a, err := p.response(c, keys, more)
-	a.mountType = c.mount.Type
-	return a, err
+	resp, err := p.response(c, keys, more)
+	resp.mountType = c.mount.Type
+	return resp, err
 }
 
 // recursiveList reads lists in the order of the complete keys, so that the last key is the start of the next page.

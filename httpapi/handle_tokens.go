@@ -293,9 +293,9 @@ func (h *tokenHandlers) renewAccessor(c *call) (response, error) {
 // revoke revokes a token. Everything that depends on it is unusable at once, and the response names its job.
 func (h *tokenHandlers) revoke(c *call, hash string, orphanChildren bool) (response, error) {
 	job, err := h.tokens.Revoke(c.ctx, c.earlier(), hash, orphanChildren)
-	a := noContent
-	a.job = job
-	return a, err
+	resp := noContent
+	resp.job = job
+	return resp, err
 }
 
 // revokeSelf serves auth/token/revoke-self.

@@ -27,14 +27,14 @@ func (h *eventHandlers) viewer(c *call) *viewer {
 // refresh authorizes the request again, and returns false if it would be refused now, or if its namespace is gone.
 func (v *viewer) refresh() bool {
 	c := v.call
-	var holder tokenHolder
+	var found tokenLookup
 	var served bool
 	now := max(v.h.node.Now(), c.basis.now)
 	v.h.state.Read(func(view *fsm.View) {
-		holder.find(view, c.caller.token.Hash, now)
+		found.find(view, c.caller.token.Hash, now)
 		served = view.Namespace(c.ns.id) != nil
 	})
-	if !holder.alive || !served || v.h.authorizer.authorize(c) != nil {
+	if !found.alive || !served || v.h.authorizer.authorize(c) != nil {
 		return false
 	}
 	if c.grant.acl != v.acl {

@@ -22,10 +22,14 @@ func (c *call) readWrapping() error {
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "error parsing X-Vault-Wrap-TTL header: %s", err)
 	}
+
+	// A time below one second must not lead to a response that is not wrapped.
 	if ttl == 0 && strings.ContainsAny(text, "123456789") {
-		ttl = time.Second // a shorter time must not lead to an unwrapped response
+		ttl = time.Second
 	}
-	if c.route == nil || (c.route.where != thisNode && !c.route.unwraps) {
+
+	ignoresWrapping := c.isAboutThisNode() || (c.route != nil && c.route.unwraps)
+	if !ignoresWrapping {
 		c.wrapTTL = ttl
 	}
 	return nil
@@ -33,47 +37,47 @@ func (c *call) readWrapping() error {
 
 // wrap replaces a response by a token that can unwrap it once. If that fails, nobody will receive the response, so the
 // lease or token in it is revoked.
-func (p *pipeline) wrap(c *call, a response) (response, error) {
-	if a.stream != nil {
+func (p *pipeline) wrap(c *call, resp response) (response, error) {
+	if resp.stream != nil {
 		return response{}, lease.Errorf(lease.Invalid,
 			"this response is a stream and cannot be wrapped: send the request without X-Vault-Wrap-TTL")
 	}
-	if !a.hasBody() || a.wrap != nil || a.payload != nil {
-		return a, nil
+	if !resp.hasBody() || resp.wrap != nil || resp.payload != nil {
+		return resp, nil
 	}
-	body, err := a.append(nil, c.id)
+	body, err := resp.append(nil, c.id)
 	var made *tokens.Created
 	if err == nil {
 		made, err = p.wrapping.Wrap(c.ctx, tokens.WrapRequest{Namespace: c.ns.id, Path: c.path, TTL: c.wrapTTL,
-			Payload: bytes.TrimSpace(body), New: a.isNew, ClientAddr: c.clientAddr()})
+			Payload: bytes.TrimSpace(body), New: resp.isNew, ClientAddr: c.clientAddr()})
 	}
 	if err != nil {
 		c.handler.undelivered = true
-		p.revokeUndelivered(c, a)
+		p.revokeUndelivered(c, resp)
 		return response{}, err
 	}
-	return wrapResponse(made, c.path, a), nil
+	return wrapResponse(made, c.path, resp), nil
 }
 
 // revokeUndelivered revokes what a lost response contained: its wrapping token with the wrapped content, and its lease or
 // token if they are new. The response to a renewal contains nothing new.
-func (p *pipeline) revokeUndelivered(c *call, a response) {
-	if a.wrappedContent != nil {
-		p.revokeUndelivered(c, *a.wrappedContent)
+func (p *pipeline) revokeUndelivered(c *call, resp response) {
+	if resp.wrappedContent != nil {
+		p.revokeUndelivered(c, *resp.wrappedContent)
 	}
-	if a.undo != nil {
-		a.undo()
+	if resp.undo != nil {
+		resp.undo()
 	}
 	accessor := ""
 	switch {
-	case a.wrap != nil:
-		accessor = a.wrap.Accessor
-	case !a.isNew:
+	case resp.wrap != nil:
+		accessor = resp.wrap.Accessor
+	case !resp.isNew:
 		return
-	case a.auth != nil:
-		accessor = a.auth.Accessor
+	case resp.auth != nil:
+		accessor = resp.auth.Accessor
 	}
-	p.wrapping.RevokeUndelivered(c.ctx, c.ns.id, accessor, a.leaseID)
+	p.wrapping.RevokeUndelivered(c.ctx, c.ns.id, accessor, resp.leaseID)
 }
 
 func wrapResponse(made *tokens.Created, path string, of response) response {
@@ -175,9 +179,9 @@ func (h *wrappingHandlers) rewrap(c *call) (response, error) {
 		return response{}, err
 	}
 	content := unwrappedResponse(opened)
-	a := wrapResponse(made, opened.CreationPath, response{mountType: systemType})
-	a.wrappedContent = &content
-	return a, nil
+	resp := wrapResponse(made, opened.CreationPath, response{mountType: systemType})
+	resp.wrappedContent = &content
+	return resp, nil
 }
 
 // lookupWrapping serves sys/wrapping/lookup, which requires no token except the wrapping token.

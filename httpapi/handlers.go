@@ -40,12 +40,17 @@ type handlers struct {
 }
 
 func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince, draining *atomic.Bool) *handlers {
-	core, node, state := cfg.Core, cfg.Node, cfg.State
+	core := cfg.Core
+	node := cfg.Node
+	state := cfg.State
 	targets := targetStatus{core.Router, core.Calls}
+	keys := cmp.Or(cfg.SealKeys, SealKeys(unwrappedKeys{}))
+
+	// The pipeline needs this group too, for previews and for the warnings of revocations.
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets,
 		vaultStatusCodes: cfg.VaultStatusCodes}
 	p.leases = leases
-	keys := cmp.Or(cfg.SealKeys, SealKeys(unwrappedKeys{}))
+
 	return &handlers{
 		leases:       leases,
 		own:          &ownHandlers{state: state, lessor: core.Lessor, engines: core.Router},

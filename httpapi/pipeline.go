@@ -43,6 +43,9 @@ var (
 	valueRetry   = []string{"1"}
 )
 
+// maxRequestID is the maximum length of a request ID that another node passes on, in bytes.
+const maxRequestID = 64
+
 // errResponseWritten ends the pipeline for a request whose response has already been written.
 var errResponseWritten = errors.New("answered")
 
@@ -82,9 +85,9 @@ type pipeline struct {
 	initializesItself bool // see Config
 
 	// A request by itself and an item of a batch pass these three lists, one after the other.
-	intake   steps // finds out what is asked for, and counts it
-	arrival  steps // reads the rest, and waits for a turn
-	decision steps // decides by the state; repeated if a refusal came from an outdated one
+	intake   steps // parses method and path, finds the route, and applies rate limits
+	arrival  steps // reads the body, and waits for the limited resources that the call needs
+	decision steps // decides by the state whether the call is served; runs again if a refusal came from an outdated state
 
 	forward      *forwarder
 	finish       *finisher
@@ -107,13 +110,23 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		node: cfg.Node, state: cfg.State, core: cfg.Core, closing: forward.streams.closing,
 		now: cfg.Now, elections: &forward.elections, metrics: m,
 	}
+
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier}
 	p := &pipeline{
-		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router, wrapping: cfg.Core.Wrapping,
-		now: cfg.Now, log: cfg.Log, metrics: m, tracer: cfg.Tracer, forward: forward, finish: forward.finish,
-		locate:            locate,
+		node:              cfg.Node,
+		state:             cfg.State,
+		engines:           cfg.Core.Router,
+		wrapping:          cfg.Core.Wrapping,
+		now:               cfg.Now,
+		log:               cfg.Log,
+		metrics:           m,
+		tracer:            cfg.Tracer,
 		initializesItself: cfg.InitializesItself,
-		consistency:       &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
+
+		forward:     forward,
+		finish:      forward.finish,
+		locate:      locate,
+		consistency: &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
 		authenticate: &authenticator{
 			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward, failures: failures,
 		},
@@ -121,8 +134,9 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
 		targetCalls: newTargetCalls(cfg),
 		budget:      newResponseBudget(cfg.MemoryLimit),
+		limits:      newRateLimiter(cfg, forward),
 	}
-	p.limits = newRateLimiter(cfg, forward)
+
 	p.intake = steps{
 		cfg.ForwardedFor.findClient,
 		(*call).readContinuation,
@@ -145,7 +159,8 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.consistency.ensure,
 		p.authenticate.authenticate,
 		p.authorize.authorize,
-		p.waiting.admit, // its mount may have been unknown on arrival
+		// The call's mount may have been unknown on arrival, so these two limits get a second look.
+		p.waiting.admit,
 		p.targetCalls.admitInTokensNamespace,
 		(*call).attachCertificates,
 		p.budget.admit,
@@ -153,22 +168,25 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	return p
 }
 
-// serve serves one request.
+// serve serves one request. peer means that it came from another node.
 func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	ctx, span := p.beginSpan(r)
 	c := &call{w: w, engines: p.engines, ctx: ctx, request: request{r: r, fromPeer: peer, entryNode: p.node.ID()}}
 	c.identify()
 	defer p.describeSpan(c, span)
+
 	h := w.Header()
 	h["Cache-Control"] = valueNoStore
 	h["Strict-Transport-Security"] = valueHSTS
 	h["Content-Type"] = valueJSON
 	h[headerRequestID] = []string{c.id}
+
 	begin := p.now()
 	defer c.end()
 	defer p.budget.release(c)
 	defer func() {
 		if fault := recover(); fault != nil {
+			// This panic asks net/http to break the connection, so it must get there.
 			if fault == http.ErrAbortHandler {
 				panic(fault)
 			}
@@ -176,20 +194,25 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 			p.fail(c, errInternal)
 		}
 	}()
-	a, err := p.run(c)
+
+	resp, err := p.run(c)
 	if c.caller.useTaken {
 		h.Set(client.UseSpentHeader, "true")
 	}
+
 	switch {
 	case err == nil:
-		err = p.respond(c, a)
+		err = p.respond(c, resp)
 	case errors.Is(err, errResponseWritten):
+		// The leader has served the call, and its response has been relayed.
 		p.audit.recordHandOver(c)
 		p.limits.awaitRule(c)
 		err = nil
 	default:
 		p.fail(c, err)
 	}
+
+	// A stream without an end is measured up to its beginning.
 	took := p.now().Sub(begin)
 	if !c.life.streamBegan.IsZero() {
 		took = c.life.streamBegan.Sub(begin)
@@ -210,11 +233,15 @@ func (p *pipeline) logPanic(c *call, fault any) {
 func (q *request) identify() {
 	h := q.r.Header
 	if q.fromPeer {
-		q.id, q.addr = h.Get(headerRequestID), h.Get(headerClientAddr)
-		if node := h.Get(headerEntry); node != "" { // an older node does not send it
+		q.id = h.Get(headerRequestID)
+		q.addr = h.Get(headerClientAddr)
+
+		// An older node does not send its own ID.
+		if node := h.Get(headerEntry); node != "" {
 			q.entryNode = node
 		}
 	} else {
+		// Later steps trust these headers, so a client must not be able to set them.
 		for name := range h {
 			if strings.HasPrefix(name, internalPrefix) && name != headerConsistency {
 				delete(h, name)
@@ -222,12 +249,13 @@ func (q *request) identify() {
 		}
 		q.addr = q.r.RemoteAddr
 	}
-	if q.id == "" || len(q.id) > 64 || field.CheckText(q.id) != nil {
+
+	if q.id == "" || len(q.id) > maxRequestID || field.CheckText(q.id) != nil {
 		q.id = uuid.NewString()
 	}
 }
 
-// admit runs the steps and records the request.
+// admit takes an item of a batch through all steps, and records its request.
 func (p *pipeline) admit(c *call) error {
 	if err := p.receive(c); err != nil {
 		return err
@@ -243,87 +271,113 @@ func (p *pipeline) receive(c *call) error {
 	return p.arrival.run(c)
 }
 
+// decide runs the steps that depend on the state, and records a request that they admit.
 func (p *pipeline) decide(c *call) error {
 	if refusal := p.decision.run(c); refusal != nil {
+		// No log entry proves that a refusal came from the current state. So the leader confirms its state, and decides again if
+		// that has changed.
 		outdated, err := p.consistency.recheck(c, refusal)
 		if outdated {
 			refusal = p.decision.run(c)
 		}
-		if err = cmp.Or(err, refusal); err != nil {
+		if err := cmp.Or(err, refusal); err != nil {
 			return err
 		}
 	}
+
 	return p.audit.recordRequest(c)
 }
 
-// run carries out a request, with as many attempts as it takes.
+// run carries out a request, with as many attempts as it takes. There is more than one only if the leader changes: see finisher.
 func (p *pipeline) run(c *call) (response, error) {
 	if err := p.receive(c); err != nil {
 		return response{}, c.uncertainIfBegun(err)
 	}
+
 	for {
-		a, err := p.attempt(c)
+		resp, err := p.attempt(c)
 		stop := p.finish.interruption(c, err)
 		switch {
 		case stop == nil && c.fromPeer && c.w.Header()[headerNotLeader] != nil:
-			return a, err
+			// The entry node sends the call again, so no client sees this refusal.
+			return resp, err
 		case stop == nil:
-			return a, c.uncertainIfBegun(err)
+			return resp, c.uncertainIfBegun(err)
 		case c.fromPeer:
+			// Only the entry node can continue the call. It learns of the interruption from a header.
 			stop.setHeader(c.w.Header())
 			p.audit.recordInterruption(c)
 			return response{}, stop
 		}
+
 		if err := p.finish.awaitNextAttempt(c, stop); err != nil {
 			return response{}, c.uncertainIfBegun(err)
 		}
-		p.audit.recordInterruption(c)
-		p.budget.release(c)
-		c.perAttempt = perAttempt{}
-		delete(c.w.Header(), client.RevokedHeader)
-		delete(c.w.Header(), client.JobHeader)
+		p.discardAttempt(c)
 	}
 }
 
-// attempt decides about a request and calls its handler, or has the leader do that.
+// discardAttempt removes what an interrupted attempt has left in a call and in its response.
+func (p *pipeline) discardAttempt(c *call) {
+	p.audit.recordInterruption(c)
+	p.budget.release(c)
+	c.perAttempt = perAttempt{}
+
+	delete(c.w.Header(), client.RevokedHeader)
+	delete(c.w.Header(), client.JobHeader)
+}
+
+// attempt decides about a request and calls its handler, or has the leader do that. If the request has taken the last use of its
+// token, the token is revoked, whatever the result.
 func (p *pipeline) attempt(c *call) (response, error) {
 	if err := p.decide(c); err != nil {
 		p.authenticate.revokeIfUsedUp(c)
 		return response{}, err
 	}
+
 	if c.help {
 		p.authenticate.revokeIfUsedUp(c)
 		return helpResponse(c), nil
 	}
-	a, err := p.handleConfirmed(c)
+
+	resp, err := p.handleConfirmed(c)
 	p.authenticate.revokeIfUsedUp(c)
-	return p.conclude(c, a, err)
+	return p.conclude(c, resp, err)
 }
 
 // conclude turns the result of a handler into the response, for a request by itself and for an item of a batch.
-func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
+func (p *pipeline) conclude(c *call, resp response, err error) (response, error) {
 	if c.basis.leaderless {
-		p.markLeaderless(c, &a)
+		p.markLeaderless(c, &resp)
 	}
+
 	if err == nil {
-		p.leases.warnOfPause(c, &a)
-		waited := a.status == http.StatusNoContent
-		a = c.warnAboutUnread(a)
+		p.leases.warnOfPause(c, &resp)
+
+		// A 204 means that a revocation has waited for its target. A warning about unread parameters changes that status.
+		waited := resp.status == http.StatusNoContent
+		resp = c.warnAboutUnread(resp)
 		if waited {
-			p.leases.warnOfTarget(c, &a)
+			p.leases.warnOfTarget(c, &resp)
 		}
-		p.leases.useVaultStatus(c, &a) // last, because the steps above take a 204 for finished work
+
+		// This comes last, because the steps above take a 204 for finished work.
+		p.leases.useVaultStatus(c, &resp)
 	}
-	if c.wrapTTL != 0 && (c.op == opList || c.op == opScan) && errors.Is(err, errNoData) {
-		a, err = response{enveloped: true}, nil // a wrapped list is never "not found"
+
+	// A wrapped list is never "not found": an empty one is wrapped like any other.
+	if c.wrapTTL != 0 && c.op.lists() && errors.Is(err, errNoData) {
+		resp = response{enveloped: true}
+		err = nil
 	}
 	if err != nil {
 		return response{}, err
 	}
+
 	if c.wrapTTL != 0 {
-		return p.wrap(c, a)
+		return p.wrap(c, resp)
 	}
-	return a, nil
+	return resp, nil
 }
 
 // setIndex adds the index of the state that the response is based on.

@@ -71,11 +71,14 @@ func (a *aclCache) get(t *lease.Token) *policy.ACL {
 	if !acl.Templated() || t.Identity == nil {
 		return acl
 	}
+
+	// Templates are not filled in for a token that has outlived its auth method. A new method at the same path knows other clients.
 	var mount *lease.Mount
 	a.state.Read(func(v *fsm.View) { mount = v.Mount(t.Identity.MountID()) })
 	if mount == nil {
-		return acl // the token has outlived its auth method, and one that is enabled at the same path knows other clients
+		return acl
 	}
+
 	login := policy.Login{Identity: t.Identity, Accessor: mount.Accessor}
 	if mount.Namespace == t.Namespace {
 		login.Path = mount.Path
@@ -88,12 +91,15 @@ func (a *aclCache) shared(t *lease.Token) *policy.ACL {
 	if len(t.Policies) == 0 {
 		return nil
 	}
+
 	var age uint64
 	a.state.Read(func(v *fsm.View) { age = v.PolicyVersion(t.Namespace) })
+
 	key := listKey{t.Namespace, &t.Policies[0], len(t.Policies)}
 	a.mu.RLock()
 	set := a.lists[key].set
 	a.mu.RUnlock()
+
 	if set == nil {
 		// The list is new. It may come from a restored state, in which the same age can mean other policies.
 		return a.compile(a.addList(key, t.Policies), t, false)
@@ -108,24 +114,32 @@ func (a *aclCache) shared(t *lease.Token) *policy.ACL {
 func (a *aclCache) compile(set *aclSet, t *lease.Token, trusted bool) *policy.ACL {
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	last, next := set.now.Load(), &compiled{}
+
+	last := set.now.Load()
+	next := &compiled{}
 	a.state.Read(func(v *fsm.View) {
-		if next.age = v.PolicyVersion(t.Namespace); trusted && last != nil && last.age == next.age {
-			return // another request has compiled it in the meantime
+		// Another request may have compiled the set while this one waited for the lock.
+		next.age = v.PolicyVersion(t.Namespace)
+		if trusted && last != nil && last.age == next.age {
+			return
 		}
+
 		next.texts = make([]*fsm.Policy, len(t.Policies))
 		for i, name := range t.Policies {
 			next.texts[i] = v.Policy(t.Namespace, name)
 		}
 	})
+
 	switch {
 	case next.texts == nil:
 		return last.acl
 	case last != nil && sameTexts(last.texts, next.texts):
+		// Only other policies of the namespace have changed.
 		next.acl = last.acl
 	default:
 		next.acl = a.compileTexts(t.Namespace, t.Policies, next.texts)
 	}
+
 	set.now.Store(next)
 	a.setWeight(set, 1+len(next.texts)+next.acl.Len())
 	return next.acl

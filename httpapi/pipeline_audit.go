@@ -40,16 +40,18 @@ type auditor struct {
 	metrics *metrics
 }
 
-// records reports whether the call is audited. As in Vault, open paths that only return the status of this node are not:
-// load balancers and clients call them constantly. An error means that the devices are unknown, so the request must not
-// continue.
+// records reports whether the call is audited. An error means that the devices are unknown, so the request must not continue.
 func (a *auditor) records(c *call) (bool, error) {
 	if a.devices == nil || c.audit.unrecorded || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
 		return false, nil
 	}
-	if row := c.route; row != nil && row.where == thisNode && row.access == open && c.op != opWrite {
+
+	// As in Vault, open paths that only return the status of this node are not audited: load balancers and clients call them
+	// constantly.
+	if c.isAboutThisNode() && c.route.access == open && c.op != opWrite {
 		return false, nil
 	}
+
 	if err := a.refresh(); err != nil {
 		a.log.Error("the audit devices cannot be used", "err", err)
 		return false, errNotAudited
@@ -62,6 +64,7 @@ func (a *auditor) refresh() error {
 	if a.devices == nil || a.state.AuditChanges() == a.devices.Version() {
 		return nil
 	}
+
 	list, version, err := a.stored.List()
 	if err != nil {
 		return err
@@ -72,11 +75,12 @@ func (a *auditor) refresh() error {
 
 // recordRequest records a request that is about to be carried out.
 func (a *auditor) recordRequest(c *call) error {
-	yes, err := a.records(c)
-	if err != nil || !yes {
+	audited, err := a.records(c)
+	if err != nil || !audited {
 		return err
 	}
-	if a.devices.Request(a.entry(c, true), "") != nil {
+
+	if err := a.devices.Request(a.entry(c, true), ""); err != nil {
 		a.metrics.requestsUnrecorded.Add(1)
 		return errNotAudited
 	}
@@ -86,22 +90,35 @@ func (a *auditor) recordRequest(c *call) error {
 
 // recordResponse records a response that is about to be sent. body is its encoded form.
 func (a *auditor) recordResponse(c *call, resp *response, status int, body []byte) error {
-	yes, err := a.records(c)
-	if err != nil || !yes {
+	audited, err := a.records(c)
+	if err != nil || !audited {
 		return err
 	}
+
+	// This is set even if no device accepts the record, so that the resulting error is not offered to them as well.
 	c.audit.responseRecorded = true
-	out := &audit.Response{Status: status, LeaseID: resp.leaseID, Warnings: resp.warnings,
-		List: c.op == opList || c.op == opScan, Data: resp.encoded, Auth: auditAuth(resp.auth), Wrap: auditWrap(resp.wrap)}
+
+	out := &audit.Response{
+		Status:   status,
+		LeaseID:  resp.leaseID,
+		Warnings: resp.warnings,
+		List:     c.op.lists(),
+		Data:     resp.encoded,
+		Auth:     auditAuth(resp.auth),
+		Wrap:     auditWrap(resp.wrap),
+	}
+
+	// A response that was already encoded is decoded again, so that its lease, token and secrets can be found in the log.
 	switch {
 	case resp.payload != nil:
 		auditRaw(out, body)
-	case resp.quoted != nil: // so that its lease, token and secrets can be found in the log
+	case resp.quoted != nil:
 		auditRaw(out, resp.quoted)
 	case resp.unenveloped != nil:
 		out.Data = body
 	}
-	if a.devices.Response(a.entry(c, true), out) != nil {
+
+	if err := a.devices.Response(a.entry(c, true), out); err != nil {
 		a.metrics.responsesUnrecorded.Add(1)
 		return errNotAudited
 	}
@@ -111,32 +128,49 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 // recordRefusal records an error response, and also the request if it was not carried out. It returns the response to send,
 // which is a different one if no device accepts the record.
 func (a *auditor) recordRefusal(c *call, f failure) failure {
-	if c.audit.responseRecorded || (c.fromPeer && !c.audit.requestRecorded && c.w.Header().Get(headerNotLeader) != "") {
-		return f // it is already recorded, or the node that forwarded the request will record it
+	if c.audit.responseRecorded {
+		return f
 	}
-	yes, err := a.records(c)
-	if err == nil && yes {
-		text := strings.Join(f.texts, "; ")
-		if text == "" && f.status >= http.StatusBadRequest {
-			text = http.StatusText(f.status)
-		}
-		record := a.entry(c, c.audit.requestRecorded)
-		if !c.audit.requestRecorded {
-			if err = a.devices.Request(record, text); err != nil {
-				a.metrics.requestsUnrecorded.Add(1)
-			}
-		}
-		if err == nil {
-			if err = a.devices.Response(record, &audit.Response{Status: f.status, Error: text}); err != nil {
-				a.metrics.responsesUnrecorded.Add(1)
-			}
-		}
+
+	// If this node does not lead and has done nothing, the node that forwarded the request will record it.
+	if c.fromPeer && !c.audit.requestRecorded && c.w.Header().Get(headerNotLeader) != "" {
+		return f
+	}
+
+	audited, err := a.records(c)
+	if err == nil && audited {
+		err = a.writeRefusal(c, f)
 	}
 	c.audit.responseRecorded = true
+
 	if err != nil {
 		return describeError(errNotAudited)
 	}
 	return f
+}
+
+// writeRefusal writes the records of a refusal to the devices.
+func (a *auditor) writeRefusal(c *call, f failure) error {
+	text := strings.Join(f.texts, "; ")
+	if text == "" && f.status >= http.StatusBadRequest {
+		text = http.StatusText(f.status)
+	}
+
+	// A request is recorded as soon as it is allowed, so one without a record was refused before that.
+	allowed := c.audit.requestRecorded
+	entry := a.entry(c, allowed)
+	if !allowed {
+		if err := a.devices.Request(entry, text); err != nil {
+			a.metrics.requestsUnrecorded.Add(1)
+			return err
+		}
+	}
+
+	if err := a.devices.Response(entry, &audit.Response{Status: f.status, Error: text}); err != nil {
+		a.metrics.responsesUnrecorded.Add(1)
+		return err
+	}
+	return nil
 }
 
 // recordHandOver records that another node carried out a request that was to be carried out here, because leadership
@@ -155,25 +189,38 @@ func (a *auditor) recordInterruption(c *call) {
 	c.audit.responseRecorded = true
 }
 
-// entry returns the record of a request.
+// entry returns the record of a request. It is made once, so that the records of request and response agree.
 func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 	if c.audit.entry != nil {
 		return c.audit.entry
 	}
+
 	r := &audit.Request{
-		ID: c.id, Operation: c.operationName(), Path: c.path, Namespace: audit.Namespace{ID: c.ns.id, Path: c.ns.path},
-		Mount: c.auditMount(), Token: c.bearer(), Remote: c.addr, UserAgent: c.r.Header.Get("User-Agent"), WrapTTL: c.wrapTTL,
-		Data: c.auditData(), Node: c.entryNode,
-	}
-	if r.Path == "" { // it was refused before its path was parsed
-		r.Path = strings.TrimPrefix(c.r.URL.Path, apiPrefix)
+		ID:        c.id,
+		Operation: c.operationName(),
+		Path:      c.path,
+		Namespace: audit.Namespace{ID: c.ns.id, Path: c.ns.path},
+		Mount:     c.auditMount(),
+		Token:     c.bearer(),
+		Remote:    c.addr,
+		UserAgent: c.r.Header.Get("User-Agent"),
+		WrapTTL:   c.wrapTTL,
+		Data:      c.auditData(),
+		Node:      c.entryNode,
 	}
 	r.UserAgent = r.UserAgent[:min(len(r.UserAgent), maxUserAgent)]
+
+	// A request may have been refused before its path was parsed.
+	if r.Path == "" {
+		r.Path = strings.TrimPrefix(c.r.URL.Path, apiPrefix)
+	}
+
 	if t := c.caller.token; t != nil {
 		r.Accessor = t.Accessor
 		r.Auth = &audit.Auth{Token: r.Token, Accessor: t.Accessor, DisplayName: t.DisplayName, Policies: t.Policies, Metadata: t.Meta,
 			Type: "service", TTL: t.TTL, Issued: t.Created.Std(), Uses: max(t.NumUses, 0), Allowed: allowed}
 	}
+
 	c.audit.entry = r
 	return r
 }
@@ -196,9 +243,10 @@ func (q *request) auditData() []byte {
 	switch {
 	case len(q.params) == 0:
 		return nil
-	case (q.op == opWrite || q.op == opPatch) && q.isJSON:
+	case q.op.sendsData() && q.isJSON:
 		return q.body
 	}
+
 	data, err := json.Marshal(q.params)
 	if err != nil {
 		return nil
@@ -225,7 +273,9 @@ func auditWrap(w *client.WrapInfo) *audit.Wrap {
 // auditRaw fills in the record of a response that was already encoded, which is the case for an unwrapped one.
 func auditRaw(out *audit.Response, body []byte) {
 	e := decodeEnvelope(body)
-	out.LeaseID, out.Data, out.Auth = e.LeaseID, e.Data, auditAuth(e.Auth)
+	out.LeaseID = e.LeaseID
+	out.Data = e.Data
+	out.Auth = auditAuth(e.Auth)
 }
 
 // decodeEnvelope decodes a response that was already encoded. If it has no envelope, the result is empty.

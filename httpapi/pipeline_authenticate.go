@@ -21,6 +21,7 @@ func (q *request) bearer() string {
 	if t := q.r.Header.Get(headerToken); t != "" {
 		return t
 	}
+
 	for _, credentials := range q.r.Header["Authorization"] {
 		if t, ok := strings.CutPrefix(credentials, bearerPrefix); ok {
 			return strings.TrimSpace(t)
@@ -47,8 +48,8 @@ type authenticator struct {
 	failures *failureLimiter
 }
 
-// tokenHolder is the token of a request, read in one consistent view of the state.
-type tokenHolder struct {
+// tokenLookup is what one consistent view of the state has about the token of a request.
+type tokenLookup struct {
 	token     *lease.Token
 	alive     bool
 	namespace namespace // the namespace of the token
@@ -57,28 +58,37 @@ type tokenHolder struct {
 // authenticate looks up the token in a sufficiently new state, so that a follower that lags does not accept a revoked one.
 // Missing, invalid, expired and revoked tokens go through the same steps and get the same response (T2, T29).
 func (a *authenticator) authenticate(c *call) error {
-	if c.progress() != nil && c.item == nil && c.route != nil && c.route.name() != c.progress().Route {
-		return errOutcomeUnknown // its path leads to something else than in the earlier attempts
+	if c.routeChanged() {
+		return errOutcomeUnknown
 	}
 	if c.needsNoToken() {
 		return nil
 	}
+
 	if c.item != nil {
 		c.item.takeUse()
 	}
+
+	// A call that has taken a use keeps its token. That use may have been the last, and then a new lookup would fail.
 	var err error
 	switch {
 	case c.earlierUse() != nil, c.committed():
 		err = a.reauthenticate(c)
-	case !c.caller.useTaken: // which may have been the last
+	case !c.caller.useTaken:
 		err = a.identify(c)
 	}
 	if err != nil {
 		return err
 	}
+
 	if err := c.enterNamespace(); err != nil {
 		return err
 	}
+	return a.chargeToken(c)
+}
+
+// chargeToken takes a use of the call's token, if its uses are limited and the call has to pay one.
+func (a *authenticator) chargeToken(c *call) error {
 	switch {
 	case c.committed():
 		return nil
@@ -91,7 +101,8 @@ func (a *authenticator) authenticate(c *call) error {
 	case c.caller.token.NumUses == 0, c.caller.useTaken:
 		return nil
 	case c.basis.leaderless:
-		return errNoLeader // a use is a write
+		// Taking a use is a write.
+		return errNoLeader
 	}
 	return a.consumeUse(c)
 }
@@ -103,38 +114,54 @@ func (a *authenticator) identify(c *call) error {
 	if err != nil {
 		return err
 	}
-	h := a.holderOf(c, hash)
-	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
+
+	found := a.lookUp(c, hash)
+	valid := secret != "" && found.alive && tokenparams.Permits(found.token.BoundCIDRs, c.clientAddr())
+	if !valid {
+		// A call may be decided twice, and must count as one failure.
 		if c.caller.badToken == nil {
 			c.caller.badToken = a.failures.count(c, c.tokenRefusal(secret))
 		}
 		return c.caller.badToken
 	}
-	c.caller.token, c.caller.tokenNS = h.token, h.namespace
+
+	c.caller.token = found.token
+	c.caller.tokenNS = found.namespace
 	return nil
 }
 
-// holderOf looks up a call's token. One with limited uses changes with each item of a batch, so it is never taken from the last.
-func (a *authenticator) holderOf(c *call, hash string) (h tokenHolder) {
-	if it := c.item; it != nil && it.batch.holder.alive && it.batch.holder.token.NumUses == 0 && it.batch.holderAt == a.state.Applied() {
-		return it.batch.holder
+// lookUp looks up a call's token.
+func (a *authenticator) lookUp(c *call, hash string) (found tokenLookup) {
+	// An item reuses the lookup of the item before it while the state is the same. A token with limited uses changes with each item,
+	// so it is always looked up.
+	if c.item != nil {
+		b := c.item.batch
+		if b.token.alive && b.token.token.NumUses == 0 && b.tokenAt == a.state.Applied() {
+			return b.token
+		}
 	}
+
 	a.state.Read(func(v *fsm.View) {
-		h.find(v, hash, c.basis.now)
+		found.find(v, hash, c.basis.now)
 		if c.item != nil {
-			c.item.batch.holder, c.item.batch.holderAt = h, v.Index()
+			c.item.batch.token = found
+			c.item.batch.tokenAt = v.Index()
 		}
 	})
-	return h
+	return found
 }
 
-// tokenRefusal returns the error for a bearer secret without a valid token. If a wrapping token is used as the caller's own
-// token to unwrap, Vault returns a special error. It shows the caller that someone else has already unwrapped the response.
+// tokenRefusal returns the error for a bearer secret without a valid token.
 func (c *call) tokenRefusal(secret string) error {
+	// The cluster may know a token that this node does not.
 	if c.basis.leaderless {
-		return errNoLeader // the cluster may know a token that this node does not
+		return errNoLeader
 	}
-	if secret != "" && c.route != nil && c.route.unwraps && c.params["token"] == nil {
+
+	// Vault has a special error for a wrapping token that is sent as the caller's own. It shows the caller that someone else has
+	// already unwrapped the response.
+	unwrapsOwnToken := secret != "" && c.route != nil && c.route.unwraps && c.params["token"] == nil
+	if unwrapsOwnToken {
 		return tokens.ErrBadWrapping
 	}
 	return lease.ErrDenied
@@ -147,6 +174,7 @@ func (c *call) enterNamespace() error {
 		c.ns = c.caller.tokenNS
 		return nil
 	}
+
 	asked := c.ns.path
 	if !c.nsKnown {
 		asked = c.askedNS + "/"
@@ -157,6 +185,8 @@ func (c *call) enterNamespace() error {
 	case !c.nsKnown:
 		return errNoNamespace
 	}
+
+	// If the request's header names a namespace, so does that of the response.
 	if c.askedNS != "" && c.item == nil {
 		c.w.Header()[headerNamespace] = []string{c.ns.path}
 	}
@@ -169,24 +199,27 @@ func (s *resource) followsToken() bool {
 	return s.nsKnown && s.route != nil && (s.route.aboutSelf || s.route.oneLease != "")
 }
 
-// servedIn reports whether the namespace of the request's token serves it, instead of the one that it names.
+// servedIn reports whether the request is served in the namespace of its token, instead of the one that it names.
 func (s *resource) servedIn(tokenNS namespace) bool {
-	return len(tokenNS.path) > len(s.ns.path) && s.followsToken() && strings.HasPrefix(tokenNS.path, s.ns.path)
+	tokenIsBelow := len(tokenNS.path) > len(s.ns.path) && strings.HasPrefix(tokenNS.path, s.ns.path)
+	return tokenIsBelow && s.followsToken()
 }
 
-// find looks up a token by its hash.
-func (h *tokenHolder) find(v *fsm.View, hash string, now lease.Time) {
+// find looks up a token by its hash. It takes the same steps whether or not the token exists.
+func (l *tokenLookup) find(v *fsm.View, hash string, now lease.Time) {
 	t := v.Token(hash)
 	if t == nil {
 		t = unknownToken
 	}
-	same := subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1
-	h.alive = v.TokenAlive(t, now) && same && t.NumUses != lease.SpentUses
-	h.token = t
+	l.token = t
+
+	sameHash := subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1
+	l.alive = v.TokenAlive(t, now) && sameHash && t.NumUses != lease.SpentUses
+
 	if ns := v.Namespace(t.Namespace); ns != nil {
-		h.namespace = namespace{ns.ID, ns.Path}
+		l.namespace = namespace{ns.ID, ns.Path}
 	} else {
-		h.alive = false
+		l.alive = false
 	}
 }
 
@@ -195,30 +228,38 @@ var unknownToken = &lease.Token{Hash: strings.Repeat("0", 64), LeaseID: "auth/to
 
 // consumeUse consumes one use of a limited-use token, which only the leader can do.
 func (a *authenticator) consumeUse(c *call) error {
-	switch local := c.route != nil && c.route.where == thisNode; {
-	case local && c.basis.term == 0:
+	local := c.isAboutThisNode()
+	if local && c.basis.term == 0 {
 		return denied("on this path, a token with limited uses is only accepted by the leader")
-	case !local && c.item == nil && c.attempt == nil: // also at the leader, where a read has not passed the handOverGate
+	}
+
+	// The use turns a read into a write. So a follower forwards the call, and on the leader it has yet to pass the handOverGate.
+	reachedLeader := c.item != nil || c.attempt != nil
+	if !local && !reachedLeader {
 		if err := a.forward.toLeader(c); err != nil {
 			return err
 		}
 	}
+
 	t, err := a.tokens.Use(c.ctx, c.caller.token)
 	if err != nil {
 		return err
 	}
-	c.caller.token, c.caller.useTaken = t, true
+	c.caller.token = t
+	c.caller.useTaken = true
 	return nil
 }
 
 // revokeIfUsedUp revokes a token if this request was its last use, whatever the response.
 func (a *authenticator) revokeIfUsedUp(c *call) {
-	if c.caller.token == nil || c.caller.token.NumUses != lease.SpentUses {
+	token := c.caller.token
+	if token == nil || token.NumUses != lease.SpentUses {
 		return
 	}
-	if err := a.tokens.RevokeSpent(c.ctx, c.caller.token.Hash); err != nil {
+
+	if err := a.tokens.RevokeSpent(c.ctx, token.Hash); err != nil {
 		// The token cannot be used again, and it is removed when its lease expires.
-		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", c.caller.token.Accessor, "err", err)
+		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", token.Accessor, "err", err)
 	}
 }
 

@@ -31,20 +31,26 @@ func (a *authorizer) authorize(c *call) error {
 	if c.needsNoToken() {
 		return nil
 	}
-	if c.route != nil && c.route.oneLease != "" {
+
+	if c.actsOnOneLease() {
 		c.readLeaseID()
 		if c.leaseIDErr != nil {
 			return c.leaseIDErr
 		}
 	}
+
 	c.grant.acl = a.acls.get(c.caller.token)
 	switch {
-	case c.caller.token.Wrapping(): // its permissions were checked when it was identified; policies do not apply
+	case c.caller.token.Wrapping():
+		// Policies do not apply to a wrapping token. The authenticator has checked that it is used to unwrap.
 		return c.pathErr
-	case c.committed() && c.route != nil && c.route.batch:
+	case c.committed() && c.isBatch():
+		// An earlier attempt has committed some items, whose results must be delivered. If the batch is no longer allowed, only
+		// its other items are refused.
 		c.continuation.itemRefusal = a.checkAccess(c)
 		return nil
 	case c.committed():
+		// An earlier attempt was allowed and has done the work, so this one only responds.
 		return c.pathErr
 	case c.item != nil && c.progress() != nil && c.continuation.itemRefusal != nil:
 		return c.continuation.itemRefusal
@@ -54,30 +60,39 @@ func (a *authorizer) authorize(c *call) error {
 
 // checkAccess checks a request against the ACL of its token.
 func (a *authorizer) checkAccess(c *call) error {
+	acl := c.grant.acl
+
+	// Only callers with some permission at or below the path learn about mounts.
 	if c.help && c.route != nil && c.mount != nil {
-		// Only callers with some permission at or below the path learn about mounts.
-		if !c.grant.acl.Root() && !c.reaches(c.path) {
+		if !acl.Root() && !c.reaches(c.path) {
 			return denied("no policy of the token grants anything on the path " + field.CleanText(c.path))
 		}
 		return nil
 	}
+
 	var err error
+	needsRule := c.route == nil || c.route.access == byPolicy || c.route.access == sudo
 	switch {
-	case c.grant.acl.Root():
-	case c.route == nil || c.route.access == byPolicy || c.route.access == sudo:
+	case acl.Root():
+	case needsRule:
 		err = a.checkPolicies(c)
 	case !c.help:
+		// The route is for any token, unless a rule denies it.
 		path := c.policyPrefix() + c.path
-		if d := c.grant.acl.Check(policy.Request{Path: path, Capability: c.op.capability()}); c.route.isDeniedBy(d) {
+		d := acl.Check(policy.Request{Path: path, Capability: c.op.capability()})
+		if c.route.isDeniedBy(d) {
 			err = denied(d.Explain(path))
 		}
 	}
+
+	// A denial takes precedence, so that only a caller with permission learns that the path does not exist.
 	return cmp.Or(err, c.pathErr)
 }
 
 // reauthorize checks a call again after it has waited: its token may have ended, or its policies may have changed.
 func (a *authorizer) reauthorize(c *call, now lease.Time) error {
-	alive := c.caller.token.NumUses == lease.SpentUses // by this call, which may finish
+	// A call that has taken the last use of its token may finish.
+	alive := c.caller.token.NumUses == lease.SpentUses
 	a.state.Read(func(v *fsm.View) {
 		t := v.Token(c.caller.token.Hash)
 		alive = alive || (t != nil && v.TokenAlive(t, now))
@@ -85,6 +100,7 @@ func (a *authorizer) reauthorize(c *call, now lease.Time) error {
 	if !alive {
 		return lease.ErrDenied
 	}
+
 	return a.authorize(c)
 }
 
@@ -98,6 +114,7 @@ func (r *route) isDeniedBy(d policy.Decision) bool {
 // only place that reads the lease from the body, so all checks apply to the lease that is used.
 func (c *call) readLeaseID() {
 	c.leaseID = c.captured
+
 	v, ok := c.params["lease_id"]
 	if !ok || v == nil {
 		return
@@ -112,39 +129,54 @@ func (c *call) readLeaseID() {
 	}
 }
 
+// checkPolicies checks a request that needs a rule which allows it.
 func (a *authorizer) checkPolicies(c *call) error {
 	request := policy.Request{Capability: c.op.capability(), Params: c.params, Reading: (*reading)(c), WrapTTL: c.wrapTTL}
-	toMount := c.mount != nil && c.op == opWrite
-	if toMount {
-		var err error
-		if request.Capability, err = a.createOrUpdate(c); err != nil {
+	writesToMount := c.mount != nil && c.op == opWrite
+	if writesToMount {
+		capability, err := a.createOrUpdate(c)
+		if err != nil {
 			return err
 		}
+		request.Capability = capability
 	}
 	if c.route != nil {
 		request.Sudo = c.route.access == sudo || c.tunesAuthMethod()
 	}
+
 	d, path := a.decide(c, request, c.policyPrefix())
-	if d.Allowed && toMount && c.route != nil && c.route.class != backend.Issue {
+
+	// The resource may exist by the time of the write. So the engine is told if the caller may create it, but not update it.
+	if d.Allowed && writesToMount && c.route != nil && c.route.class != backend.Issue {
 		request.Capability = policy.Update
 		update, _ := a.decide(c, request, c.policyPrefix())
 		c.grant.createOnly = !update.Allowed || update.OwnOnly
 	}
-	if !d.Allowed && toMount {
-		// A caller who may neither create nor update must not learn which of the two was required (T29).
+
+	// A caller who may neither create nor update must not learn which of the two was required (T29).
+	if !d.Allowed && writesToMount {
 		request.Capability = policy.Create | policy.Update
-		if either, at := a.decide(c, request, c.policyPrefix()); !either.Allowed {
-			d, path = either, at
+		if either, eitherPath := a.decide(c, request, c.policyPrefix()); !either.Allowed {
+			return denied(either.Explain(eitherPath))
 		}
 	}
+
 	switch {
 	case !d.Allowed:
 		return denied(d.Explain(path))
-	case !d.OwnOnly:
-		return nil
-	case c.route == nil || c.route.oneLease == "":
+	case d.OwnOnly:
+		return a.checkOwner(c, d)
+	}
+	return nil
+}
+
+// checkOwner checks a request whose rule reaches only the leases of the token and its descendants.
+func (a *authorizer) checkOwner(c *call, d policy.Decision) error {
+	if !c.actsOnOneLease() {
 		return denied(ownOnlyRefusal(d))
 	}
+
+	// A request that names no lease is refused by its handler.
 	if c.leaseID != "" && !a.owns(c) {
 		return c.leaseNotFound()
 	}
@@ -173,6 +205,7 @@ func (a *authorizer) createOrUpdate(c *call) (policy.Capability, error) {
 	if c.route == nil {
 		return policy.Create | policy.Update, nil
 	}
+
 	exists, known, err := a.engines.Exists(c.ctx, c.mountRequest())
 	switch {
 	case err != nil && !dependsOnState(err):
@@ -189,31 +222,43 @@ func (a *authorizer) createOrUpdate(c *call) (policy.Capability, error) {
 // decide checks the call's path against the policies, and returns the path for the response. For an old alias the rules for
 // both names apply: either can grant and either can deny.
 func (a *authorizer) decide(c *call, request policy.Request, prefix string) (policy.Decision, string) {
-	own, canonical := prefix+c.path, ""
-	if c.route != nil && c.route.canonical != "" {
-		canonical = prefix + c.route.canonical
+	requested, canonical := c.policyPaths(prefix)
+
+	request.Path = requested
+	first := c.grant.acl.Check(request)
+	if canonical == "" || first.Refusal == policy.DeniedByRule {
+		return first, requested
 	}
-	if c.route != nil && c.captured != "" && (c.route.oneLease != "" || canonical != "") {
-		id := c.captured
-		if c.route.oneLease != "" {
-			id = c.leaseID
-		}
-		own = own[:len(own)-len(c.captured)] + id
-		if canonical != "" {
-			canonical += "/" + id
-		}
-	}
-	request.Path = own
-	d := c.grant.acl.Check(request)
-	if canonical == "" || d.Refusal == policy.DeniedByRule {
-		return d, own
-	}
+
 	request.Path = canonical
 	second := c.grant.acl.Check(request)
-	if second.Refusal == policy.DeniedByRule || (second.Allowed && (!d.Allowed || d.OwnOnly)) {
+	grantsMore := second.Allowed && (!first.Allowed || first.OwnOnly)
+	if second.Refusal == policy.DeniedByRule || grantsMore {
 		return second, canonical
 	}
-	return d, own
+	return first, requested
+}
+
+// policyPaths returns the path of a call as policies name it and, for an old alias, the path that replaces it.
+func (s *resource) policyPaths(prefix string) (requested, canonical string) {
+	requested = prefix + s.path
+	if s.route != nil && s.route.canonical != "" {
+		canonical = prefix + s.route.canonical
+	}
+	if s.captured == "" || (!s.actsOnOneLease() && canonical == "") {
+		return requested, canonical
+	}
+
+	// A lease ID in the body overrides the one in the path, and access is checked for the lease that is used.
+	id := s.captured
+	if s.actsOnOneLease() {
+		id = s.leaseID
+	}
+	requested = requested[:len(requested)-len(s.captured)] + id
+	if canonical != "" {
+		canonical += "/" + id
+	}
+	return requested, canonical
 }
 
 // ownOnlyRefusal returns the error text for requests that do not act on a single lease.
@@ -229,6 +274,7 @@ func (a *authorizer) owns(c *call) bool {
 		if l == nil || l.Namespace != c.ns.id {
 			return
 		}
+
 		for t := v.Token(l.Owner); t != nil && !own; t = v.Parent(t) {
 			own = t.Hash == c.caller.token.Hash
 		}

@@ -21,14 +21,14 @@ import (
 // maxBody is the maximum size of a body, in bytes (T21).
 const maxBody = 1 << 20
 
+// maxBatchBody is the same for a batch of requests.
+const maxBatchBody = 4 << 20
+
 // decodePrefix begins Vault's errors about a body.
 const decodePrefix = "failed to decode JSON input: "
 
 // firstRead is the initial size of the buffer for a body, in bytes.
 const firstRead = 16 << 10
-
-// maxBatchBody is the same for a batch of requests.
-const maxBatchBody = 4 << 20
 
 func errBodySize(limit int64) error {
 	return lease.Errorf(lease.TooLarge, "the body is larger than %d bytes: send less", limit)
@@ -36,26 +36,34 @@ func errBodySize(limit int64) error {
 
 // readBody reads the whole body, up to the limit. It is either parsed here or forwarded unchanged to the leader.
 func (c *call) readBody() error {
+	// An item has no body of its own: batchItem.read has taken its parameters from the batch.
 	if c.item != nil {
 		return nil
 	}
+
+	// A body that may be larger than memory is left to its handler.
 	if c.route != nil && c.route.stream && c.op == opWrite {
 		c.streamed = &streamedBody{ReadCloser: c.r.Body}
 		c.r.Body = c.streamed
 		return nil
 	}
+
 	if c.r.Body == nil || c.r.Body == http.NoBody || c.r.ContentLength == 0 {
 		return nil
 	}
+
 	limit := int64(maxBody)
-	if c.route != nil && c.route.batch && c.op == opWrite {
+	if c.sendsBatch() {
 		limit = maxBatchBody
 	}
 	if c.r.ContentLength > limit {
 		return errBodySize(limit)
 	}
+
+	// The length may be unknown. One byte beyond the limit then shows that the body is too large.
 	var err error
-	if c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1); err != nil {
+	c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1)
+	if err != nil {
 		return lease.Errorf(lease.Invalid, "the body could not be read completely")
 	}
 	if int64(len(c.body)) > limit {
@@ -63,6 +71,9 @@ func (c *call) readBody() error {
 	}
 	return nil
 }
+
+// sendsBatch reports whether the body of a call is a batch of requests.
+func (c *call) sendsBatch() bool { return c.isBatch() && c.op == opWrite }
 
 // readAtMost reads a body up to limit bytes. announced is its length, -1 if that is unknown. Beyond firstRead, the buffer grows with
 // the received data, since a client can announce any length.
@@ -72,7 +83,10 @@ func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
 		_, err := io.ReadFull(body, text)
 		return text, err
 	}
-	buf := bytes.NewBuffer(make([]byte, 0, min(max(announced, 0), firstRead)+bytes.MinRead))
+
+	// ReadFrom grows a buffer that has less than MinRead bytes free.
+	capacity := min(max(announced, 0), firstRead) + bytes.MinRead
+	buf := bytes.NewBuffer(make([]byte, 0, capacity))
 	_, err := buf.ReadFrom(io.LimitReader(body, limit))
 	return buf.Bytes(), err
 }
@@ -80,12 +94,16 @@ func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
 // readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it,
 // other methods can have a body too, since Vault's own documentation uses `curl -X GET -d`.
 func (c *call) readParams() error {
-	if c.item != nil || (c.route != nil && c.route.batch && c.op == opWrite) {
+	// The handler of a batch splits the body itself, and each item has decoded its own part.
+	if c.item != nil || c.sendsBatch() {
 		return nil
 	}
+
 	if err := c.readAllParams(); err != nil {
 		return err
 	}
+
+	// A token in the path counts only if the parameters name none.
 	if c.pathToken != "" && (c.params["token"] == nil || c.params["token"] == "") {
 		c.params = maps.Clone(c.params)
 		if c.params == nil {
@@ -96,19 +114,26 @@ func (c *call) readParams() error {
 	return nil
 }
 
+// readAllParams takes the parameters from the query, from the body, or from both.
 func (c *call) readAllParams() error {
-	writes := c.op == opWrite || c.op == opPatch
-	if !writes && (c.route == nil || !c.route.bodyOnRead || len(c.body) == 0) {
+	writes := c.op.sendsData()
+	readWithBody := c.route != nil && c.route.bodyOnRead && len(c.body) > 0
+	if !writes && !readWithBody {
 		if c.query != nil {
 			c.params = formParams(c.query)
 		}
 		return nil
 	}
+
 	if err := c.bodyParams(); err != nil {
 		return err
 	}
+	if c.query == nil || c.route == nil {
+		return nil
+	}
+
+	// Most writes ignore the query. The parameter preview always counts, or a request for a preview would revoke.
 	switch {
-	case c.query == nil || c.route == nil:
 	case !writes || c.route.queryOnWrite:
 		return c.addQuery(c.query)
 	case c.route.preview != nil && c.query.Has("preview"):
@@ -121,54 +146,72 @@ func (c *call) readAllParams() error {
 // have a parameter, the query counts for a read, as in Vault; for anything else they must agree.
 func (c *call) addQuery(query url.Values) error {
 	fromQuery := formParams(query)
+	fields := c.route.input
+	mustAgree := c.op != opRead && c.op != opList
+
 	for _, name := range slices.Sorted(maps.Keys(fromQuery)) {
-		value, fields := fromQuery[name], c.route.input
-		other, both := c.params[name]
-		if both && c.op != opRead && c.op != opList && !reflect.DeepEqual(fields.Value(name, other), fields.Value(name, value)) {
+		value := fromQuery[name]
+		fromBody, inBoth := c.params[name]
+		if inBoth && mustAgree && !reflect.DeepEqual(fields.Value(name, fromBody), fields.Value(name, value)) {
 			return lease.Invalidf("nothing was done: %q has one value in the query and another in the body: send it once",
 				field.CleanText(name))
 		}
+
 		if c.params == nil {
 			c.params = make(map[string]any)
 		}
-		c.params[name], c.isJSON = value, false
+		c.params[name] = value
+		c.isJSON = false
 	}
 	return nil
 }
 
+// bodyParams decodes the body, which is a form or a JSON object.
 func (q *request) bodyParams() error {
 	if len(q.body) == 0 {
 		q.params = nil
 		return nil
 	}
+
 	body, err := charset.Decode(q.body)
 	if err != nil {
 		return lease.Errorf(lease.Invalid, decodePrefix+"the body %s", err)
 	}
 	q.body = body
+
 	if isForm(q.r.Header.Get("Content-Type"), q.body) {
-		values, err := url.ParseQuery(string(q.body))
-		if err != nil {
-			return lease.Errorf(lease.Invalid, "error parsing form data: the body is not a form")
-		}
-		if err := boundForm(values); err != nil {
-			return err
-		}
-		for name := range values {
-			// curl announces a form for all data. This is JSON after a comment or a code fence, which would be lost as a form.
-			if strings.ContainsAny(name, "{\"\r\n") {
-				return lease.Errorf(lease.Invalid, "error parsing form data: the body is neither a form nor a JSON object: "+
-					"send the object with nothing before it")
-			}
-		}
-		q.params = formParams(values)
-		return nil
+		return q.decodeForm()
 	}
+
 	params, err := jsoncodec.DecodeObject(q.body)
 	if err != nil {
 		return lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
 	}
-	q.params, q.isJSON = params, true
+	q.params = params
+	q.isJSON = true
+	return nil
+}
+
+// decodeForm takes the parameters from a body that is a form.
+func (q *request) decodeForm() error {
+	values, err := url.ParseQuery(string(q.body))
+	if err != nil {
+		return lease.Errorf(lease.Invalid, "error parsing form data: the body is not a form")
+	}
+	if err := boundForm(values); err != nil {
+		return err
+	}
+
+	// curl announces a form for all data. A name with these characters is JSON after a comment or a code fence, whose parameters
+	// would be lost if it were read as a form.
+	for name := range values {
+		if strings.ContainsAny(name, "{\"\r\n") {
+			return lease.Errorf(lease.Invalid, "error parsing form data: the body is neither a form nor a JSON object: "+
+				"send the object with nothing before it")
+		}
+	}
+
+	q.params = formParams(values)
 	return nil
 }
 
@@ -190,15 +233,18 @@ func isForm(contentType string, body []byte) bool {
 	if err != nil || kind != "application/x-www-form-urlencoded" {
 		return false
 	}
+
 	body = bytes.TrimLeft(body, " \t\r\n")
 	return len(body) > 0 && body[0] != '{' && body[0] != '['
 }
 
+// boundForm gives a form or a query the limit of a JSON body, in which each name and each value counts as a string.
 func boundForm(values url.Values) error {
 	count := 0
 	for _, list := range values {
 		count += 1 + len(list)
 	}
+
 	if count > jsoncodec.MaxStrings {
 		return lease.Errorf(lease.TooLarge, "more than %d parameters", jsoncodec.MaxStrings/2)
 	}
@@ -215,6 +261,7 @@ func formParams(values url.Values) map[string]any {
 		for i, v := range list {
 			list[i] = strings.TrimPrefix(v, charset.Mark)
 		}
+
 		switch {
 		case controls[name]:
 		case len(list) == 1:
@@ -237,6 +284,7 @@ func (q *request) readQuery() error {
 	if q.r.URL.RawQuery == "" {
 		return nil
 	}
+
 	values, err := url.ParseQuery(q.r.URL.RawQuery)
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "%s", errQuery)
@@ -244,6 +292,7 @@ func (q *request) readQuery() error {
 	if err := boundForm(values); err != nil {
 		return err
 	}
+
 	q.query = values
 	return nil
 }

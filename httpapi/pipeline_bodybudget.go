@@ -38,18 +38,24 @@ func newBodyBudget(memoryLimit uint64) *bodyBudget {
 
 // admit makes a request wait for its share of the budget. Its body has been read, so that a client that sends slowly takes none.
 func (r *bodyBudget) admit(c *call) error {
-	work := int64(len(c.body)) * bodyFactor
-	if c.route != nil && c.route.batch {
-		work = int64(len(c.body)) * batchFactor
+	factor := int64(bodyFactor)
+	if c.isBatch() {
+		factor = batchFactor
 	}
-	if work = min(work, r.size); work <= smallWork || c.item != nil {
+
+	// A request that needs more than the whole budget takes all of it. An item is covered by the share of its batch.
+	work := min(int64(len(c.body))*factor, r.size)
+	if work <= smallWork || c.item != nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
-	if r.free.Acquire(ctx, work) != nil {
+	if err := r.free.Acquire(ctx, work); err != nil {
 		return errBodyBudget
 	}
+
+	// The share is returned when the turn is over or the call ends, whichever comes first.
 	release := sync.OnceFunc(func() { r.free.Release(work) })
 	c.slots.bodyTurn = time.AfterFunc(longestTurn, release)
 	c.atEnd(func() {

@@ -60,14 +60,19 @@ func (q *request) forwardCertificates(h http.Header) {
 	if !q.usesCertificate() {
 		return
 	}
-	p, size := q.presented(), 0
+
+	// A chain that exceeds the limits is cut. It begins with the client's own certificate.
+	p := q.presented()
 	var chain []string
-	for _, one := range p.Chain {
-		if size += len(one.Raw); len(chain) == maxChain || size > maxChainBytes {
+	size := 0
+	for _, cert := range p.Chain {
+		size += len(cert.Raw)
+		if len(chain) == maxChain || size > maxChainBytes {
 			break
 		}
-		chain = append(chain, base64.StdEncoding.EncodeToString(one.Raw))
+		chain = append(chain, base64.StdEncoding.EncodeToString(cert.Raw))
 	}
+
 	switch {
 	case len(chain) > 0:
 		h[headerClientCert] = []string{strings.Join(chain, ",")}

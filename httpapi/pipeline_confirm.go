@@ -16,27 +16,38 @@ func (cs *consistency) confirm(c *call) error {
 	if c.basis.confirmed || c.basis.term == 0 {
 		return nil
 	}
+
+	// The items of a batch share one confirmation.
 	if c.item != nil {
 		err := c.item.batch.confirm()
 		c.basis.confirmed = err == nil
 		return err
 	}
-	now, lost := cs.readIndex(c.ctx)
-	if lost == nil && cs.node.Ready() && cs.node.Term() == c.basis.term {
-		c.basis.confirmed, c.basis.now = true, max(c.basis.now, now)
+
+	// The read also succeeds if another leader confirms it, so this node checks that it still leads in the call's term.
+	now, err := cs.readIndex(c.ctx)
+	if err == nil && cs.node.Ready() && cs.node.Term() == c.basis.term {
+		c.basis.confirmed = true
+		c.basis.now = max(c.basis.now, now)
 		return nil
 	}
-	if gone := c.ctx.Err(); gone != nil { // the caller's context, not that of the leadership
-		return gone
+
+	// This is the caller's context. It does not end with the leadership.
+	if err := c.ctx.Err(); err != nil {
+		return err
 	}
 	return errLostLeadership
 }
 
-// recheck confirms the state that a result without a log entry is based on. outdated means that the state has changed since.
+// recheck confirms the state that a result without a log entry is based on. outdated means that the state has changed since the
+// call's path was looked up.
 func (cs *consistency) recheck(c *call, result error) (outdated bool, err error) {
-	if c.basis.confirmed || c.basis.term == 0 || (c.route != nil && c.route.where != onLeader) || !dependsOnState(result) {
+	unconfirmed := !c.basis.confirmed && c.basis.term != 0
+	servedByAnyNode := c.route != nil && c.route.where != onLeader
+	if !unconfirmed || servedByAnyNode || !dependsOnState(result) {
 		return false, nil
 	}
+
 	if err := cs.confirm(c); err != nil {
 		return false, err
 	}
@@ -45,30 +56,48 @@ func (cs *consistency) recheck(c *call, result error) (outdated bool, err error)
 
 // handleConfirmed calls the handler, and confirms its result unless a log entry does.
 func (p *pipeline) handleConfirmed(c *call) (response, error) {
-	if c.handler.writes = &c.firstWrites; c.handler.writes.Context != nil {
-		c.handler.writes = new(replica.Witness)
+	c.watchWrites()
+	resp, err := p.handle(c)
+
+	// An item that has joined the commands of its batch has no result yet.
+	if err == errJoined {
+		return resp, err
 	}
-	c.handler.writes.Context = c.ctx
-	c.ctx = c.handler.writes
-	a, err := p.handle(c)
-	if err == errJoined || (err == nil && !c.handler.nothingProposed && c.isProven()) {
-		return a, err
+	if err == nil && !c.handler.nothingProposed && c.isProven() {
+		return resp, nil
 	}
-	switch outdated, lost := p.consistency.recheck(c, err); {
-	case lost == errLostLeadership && !c.handler.nothingProposed:
+
+	outdated, confirmErr := p.consistency.recheck(c, err)
+	fromStateAlone := err != nil || c.handler.nothingProposed
+	switch {
+	case confirmErr == errLostLeadership && !c.handler.nothingProposed:
 		return response{}, &lease.Error{Code: lease.Uncertain, Err: err,
 			Message: "this node stopped leading while it served the request: it may have happened, check before you retry"}
-	case lost != nil:
-		return response{}, lost
-	case outdated && (err != nil || c.handler.nothingProposed) && c.repeatable(err):
-		c.handler.fieldReader, c.handler.nothingProposed = nil, false
+	case confirmErr != nil:
+		return response{}, confirmErr
+	case outdated && fromStateAlone && c.repeatable(err):
+		// The confirmed state may give another result.
+		c.handler.fieldReader = nil
+		c.handler.nothingProposed = false
 		return p.handle(c)
 	}
-	return a, err
+	return resp, err
 }
 
-// isProven reports whether a success needs no confirmation. Changes of the cluster go through raft by themselves, and the items of a
-// batch are confirmed each for itself.
+// watchWrites makes the call's context notice the commands that are proposed with it.
+func (c *call) watchWrites() {
+	// A witness cannot be reset, so only the first attempt uses the one that is part of the call.
+	c.handler.writes = &c.firstWrites
+	if c.firstWrites.Context != nil {
+		c.handler.writes = new(replica.Witness)
+	}
+
+	c.handler.writes.Context = c.ctx
+	c.ctx = c.handler.writes
+}
+
+// isProven reports whether a success needs no confirmation. Changes of the cluster go through raft by themselves, and each item of a
+// batch is confirmed separately.
 func (c *call) isProven() bool {
 	return c.handler.writes.Proposed() || c.route.rootOnly || c.route.batch || c.committed()
 }
@@ -84,6 +113,7 @@ func dependsOnState(err error) bool {
 	if !errors.As(err, &e) {
 		return err == nil
 	}
+
 	switch e.Code {
 	case lease.Invalid, lease.Denied, lease.NotFound, lease.Unsupported, lease.Conflict, lease.Limited:
 		return true

@@ -12,7 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-const indexWait = time.Second // for the state that X-Vault-Index requires
+// indexWait is how long a request waits for the state that X-Vault-Index requires.
+const indexWait = time.Second
 
 // agingNode knows the age of its state.
 type agingNode interface {
@@ -51,52 +52,70 @@ func (cs *consistency) ensure(c *call) error {
 	if c.item != nil {
 		return cs.ensureItem(c)
 	}
+
 	if c.route != nil && c.route.slow {
 		c.limitTime(cs.forward.now)
 	}
+
 	switch {
-	case c.route != nil && c.route.where == thisNode && c.route.access == open:
+	case c.isAboutThisNode() && c.route.access == open:
+		// No token is looked up, so the age of the state does not matter.
 		return nil
-	case cs.servesAlone(c):
+	case cs.mayServeAlone(c):
+		cs.serveAlone(c)
 		return nil
-	case c.wrapTTL != 0, c.route != nil && c.route.where == onLeader:
-		return cs.onLeader(c)
-	case c.fromPeer:
-		return cs.onLeader(c)
-	case c.r.Header.Get(headerForward) == "active-node" && (c.route == nil || c.route.where != thisNode):
+	case c.goesToLeader():
 		return cs.onLeader(c)
 	}
+
+	// What remains is a read, which this node serves once its state is new enough.
 	if err := cs.refresh(c); err != nil {
 		return err
 	}
 	if err := cs.awaitIndex(c); err != nil {
 		return err
 	}
-	// The state in which the path was looked up may have been outdated.
+
+	// The state in which the path was looked up may have been outdated. In the new one, the request may turn out to be a write.
 	cs.locate.locateAgain(c)
-	if c.route != nil && c.route.where == onLeader {
+	if c.needsLeader() {
 		return cs.onLeader(c)
 	}
 	return nil
 }
 
+// goesToLeader reports whether only the leader may serve a call.
+func (c *call) goesToLeader() bool {
+	// Wrapping a response creates a token, which is a write. A request that another node has forwarded is meant for the leader.
+	if c.needsLeader() || c.wrapTTL != 0 || c.fromPeer {
+		return true
+	}
+
+	asksForLeader := c.r.Header.Get(headerForward) == "active-node"
+	return asksForLeader && !c.isAboutThisNode()
+}
+
 // ensureItem is ensure for an item, whose batch has reached the leader.
 func (cs *consistency) ensureItem(c *call) error {
+	// An item that only reads has no log entry to prove that this node still leads.
 	if c.route != nil && c.route.where != onLeader {
 		if err := cs.confirm(c); err != nil {
 			return err
 		}
 	}
+
 	cs.locate.locateAgain(c)
 	return nil
 }
 
-// onLeader is toLeader, and also waits for the state that the client has already seen. Reads that change nothing get the
-// same check as on any other node, because this leader may have been replaced without noticing (S6).
+// onLeader is ensure for a call that only the leader may serve.
 func (cs *consistency) onLeader(c *call) error {
+	// On a follower the call ends here, with errResponseWritten if the leader has responded.
 	if err := cs.forward.toLeader(c); err != nil {
 		return err
 	}
+
+	// A read gets the same check as on any other node, because this leader may have been replaced without noticing (S6).
 	if c.reads() {
 		if err := cs.refresh(c); err != nil {
 			return err
@@ -105,19 +124,26 @@ func (cs *consistency) onLeader(c *call) error {
 	if err := cs.awaitIndex(c); err != nil {
 		return err
 	}
+
 	cs.locate.locateAgain(c)
 	return nil
 }
 
 // reads reports whether the response depends only on the state. Then no log entry proves that this node is still the leader.
 func (c *call) reads() bool {
-	if c.route == nil {
-		return false // it will be refused, and refusals are confirmed separately
+	switch {
+	case c.route == nil:
+		// The call will be refused, and refusals are confirmed separately.
+		return false
+	case c.route.unwraps:
+		// Unwrapping uses up a token, even with GET.
+		return false
+	case c.route.where != onLeader:
+		return true
 	}
-	if c.route.unwraps {
-		return false // it uses up a token, even with GET
-	}
-	return c.route.where != onLeader || (c.mount == nil && c.op != opWrite && c.op != opDelete)
+
+	// Below a mount even a GET may create a lease. In the route table, the method tells.
+	return c.mount == nil && c.op != opWrite && c.op != opDelete
 }
 
 // refresh makes a read linearizable, or checks that the state is new enough for a stale one.
@@ -133,8 +159,10 @@ func (cs *consistency) refresh(c *call) error {
 		c.basis.now = cs.node.Now()
 		return nil
 	}
-	term := cs.node.Term()
-	ready := cs.node.Ready()
+
+	termBefore := cs.node.Term()
+	ledBefore := cs.node.Ready()
+
 	ctx, span := telemetry.Begin(c.ctx, "read index")
 	c.basis.now, err = cs.readIndex(ctx)
 	span.End(err != nil)
@@ -142,8 +170,11 @@ func (cs *consistency) refresh(c *call) error {
 		c.shed()
 		return err
 	}
-	if ready && cs.node.Ready() && cs.node.Term() == term {
-		c.basis.term, c.basis.confirmed = term, true
+
+	// If this node has led in one term throughout, the read has also confirmed its leadership.
+	if ledBefore && cs.node.Ready() && cs.node.Term() == termBefore {
+		c.basis.term = termBefore
+		c.basis.confirmed = true
 	}
 	return nil
 }
@@ -163,7 +194,10 @@ func (cs *consistency) readIndex(ctx context.Context) (lease.Time, error) {
 		}
 
 		elections.noteUnreached()
-		if elections.now().After(deadline) || !wait.pause(ctx, changed) {
+		if elections.now().After(deadline) {
+			return 0, errNoLeader
+		}
+		if !wait.pause(ctx, changed) {
 			return 0, errNoLeader
 		}
 	}
@@ -178,6 +212,7 @@ func (q *request) wantsStale() (bool, error) {
 	if requested == "" {
 		requested = q.r.Header.Get(headerConsistency)
 	}
+
 	switch requested {
 	case "", "default":
 		return false, nil
@@ -201,17 +236,22 @@ func (cs *consistency) awaitIndex(c *call) error {
 	if cs.state.Applied() >= index {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.ctx, indexWait)
 	defer cancel()
-	if cs.state.WaitApplied(ctx, index) == nil {
+	if err := cs.state.WaitApplied(ctx, index); err == nil {
 		return nil
 	}
-	if c.basis.term != 0 || (c.route != nil && c.route.where == thisNode) {
+
+	// The leader has nobody to forward to, and no other node can respond about this one.
+	if c.basis.term != 0 || c.isAboutThisNode() {
 		return errTooNew
 	}
 	if err := cs.forward.toLeader(c); err != nil {
 		return err
 	}
+
+	// This node turned out to be the leader.
 	if cs.state.Applied() >= index {
 		return nil
 	}

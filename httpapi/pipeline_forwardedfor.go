@@ -32,11 +32,14 @@ func (p Proxies) findClient(c *call) error {
 	if len(p) == 0 || c.fromPeer || c.item != nil || !p.trusts(c.r.RemoteAddr) {
 		return nil
 	}
+
 	entries := strings.Split(strings.Join(c.r.Header[headerForwardedFor], ","), ",")
 	for _, entry := range slices.Backward(entries) {
-		if entry = strings.TrimSpace(entry); entry == "" {
+		entry = strings.TrimSpace(entry)
+		if entry == "" {
 			continue
 		}
+
 		from, ok := parseForwarded(entry)
 		if !ok {
 			return errForwardedFor

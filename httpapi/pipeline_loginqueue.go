@@ -33,12 +33,15 @@ func (q *loginQueue) admit(c *call) error {
 	if c.route == nil || c.route.class != backend.Login || c.fromPeer {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.ctx, loginQueueTimeout)
 	defer cancel()
 	done, err := q.turns.Lock(ctx, c.mount.ID, "")
 	if err != nil {
 		return errTooManyLogins
 	}
+
+	// A login that waits for a hand-over ends its turn early.
 	c.slots.endLoginTurn = sync.OnceFunc(done)
 	c.atEnd(c.slots.endLoginTurn)
 	return nil

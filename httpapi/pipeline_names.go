@@ -28,7 +28,9 @@ func (c *call) spellCaptured() {
 	default:
 		return
 	}
-	c.path, c.captured = c.path[:len(c.path)-len(c.captured)]+stored, stored
+
+	c.path = c.path[:len(c.path)-len(c.captured)] + stored
+	c.captured = stored
 }
 
 // spellInMount does the same for the path of a mount.

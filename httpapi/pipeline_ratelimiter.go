@@ -60,13 +60,14 @@ func newRateLimiter(cfg *Config, forward *forwarder) *rateLimiter {
 	return l
 }
 
-// rules returns the index for the present state.
+// rules returns the index for the present state. It is rebuilt only when quotas have changed.
 func (l *rateLimiter) rules() *rateRules {
 	var changed uint64
 	l.state.Read(func(v *fsm.View) { changed = v.QuotasChanged() })
 	if x := l.index.Load(); x != nil && x.changed == changed {
 		return x
 	}
+
 	x := new(rateRules)
 	var names []string
 	l.state.Read(func(v *fsm.View) {
@@ -76,42 +77,55 @@ func (l *rateLimiter) rules() *rateRules {
 			names = append(names, q.Name)
 			return true
 		})
-		x.changed, x.Index = v.QuotasChanged(), ratelimit.NewIndex(v.QuotaConfig(), list)
+		x.changed = v.QuotasChanged()
+		x.Index = ratelimit.NewIndex(v.QuotaConfig(), list)
 	})
+
+	// The metrics of rules that no longer exist are removed.
 	for _, name := range l.names.Retain(names) {
 		l.refused.DeleteLabelValues(name)
 	}
+
 	l.index.Store(x)
 	return x
 }
 
 // withStoredNames returns a rule with its role and path as requests have them. Earlier versions stored them as they were written.
 func withStoredNames(v *fsm.View, q *fsm.Quota) *fsm.Quota {
-	if q.MountID == "" && q.Path == "sys" { // a mount to users, but not in the state
+	// Users see sys as a mount, but the state has none there.
+	if q.MountID == "" && q.Path == "sys" {
 		below := *q
 		below.Path = "sys/*"
 		return &below
 	}
+
 	m := v.Mount(q.MountID)
 	if m == nil || !lease.FoldsNames(m.Path) {
 		return q
 	}
+
 	folded := *q
-	folded.Role, folded.Path = cmp.Or(lease.FoldName(q.Role), q.Role), cmp.Or(lease.FoldName(q.Path), q.Path)
+	folded.Role = cmp.Or(lease.FoldName(q.Role), q.Role)
+	folded.Path = cmp.Or(lease.FoldName(q.Path), q.Path)
 	return &folded
 }
 
 // admit counts a request before its body is read. A login whose role matters is counted by admitLogin.
 func (l *rateLimiter) admit(c *call) error {
-	switch it := c.item; {
-	case it == nil && c.fromPeer: // the node that the client reached has counted it
-		return nil
-	case it == nil || it.batch.counted != nil:
-	case it.batch.call.rate.limitedItems.has(it.index): // see countItems
-		return refuseByRate(c, l.rules())
-	default:
+	// The node that the client reached has counted a forwarded request.
+	if c.item == nil && c.fromPeer {
 		return nil
 	}
+
+	// An item comes here twice: when countItems counts it, and when it is carried out. The second time, the result of the first
+	// applies.
+	if it := c.item; it != nil && it.batch.counted == nil {
+		if it.batch.call.rate.limitedItems.has(it.index) {
+			return refuseByRate(c, l.rules())
+		}
+		return nil
+	}
+
 	x := l.rules()
 	if x.Empty() {
 		return nil
@@ -136,17 +150,22 @@ func (l *rateLimiter) admitLogin(c *call) error {
 func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	ns := l.servingNamespace(c)
 	c.rate.limitedIn = ns.id
+
 	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
 	mount := c.mount
 	l.state.Read(func(v *fsm.View) {
 		r.Above = v.NamespacesAbove(ns.id)
+
+		// The route table serves auth/token, but rules name it as a mount.
 		if mount == nil {
-			mount = v.MountOf(ns.id, c.path) // the table serves auth/token, but rules name it as a mount
+			mount = v.MountOf(ns.id, c.path)
 		}
 	})
 	if mount != nil {
-		r.MountID, r.Path = mount.ID, strings.Trim(strings.TrimPrefix(c.path+"/", mount.Path), "/")
+		r.MountID = mount.ID
+		r.Path = strings.Trim(strings.TrimPrefix(c.path+"/", mount.Path), "/")
 	}
+
 	if c.item != nil {
 		return c.item.batch.withoutCounted(c, x.Find(r))
 	}
@@ -162,10 +181,11 @@ func (l *rateLimiter) servingNamespace(c *call) namespace {
 	if err != nil {
 		return c.ns
 	}
-	var holder tokenHolder
-	l.state.Read(func(v *fsm.View) { holder.find(v, hash, v.Now()) })
-	if c.servedIn(holder.namespace) {
-		return holder.namespace
+
+	var found tokenLookup
+	l.state.Read(func(v *fsm.View) { found.find(v, hash, v.Now()) })
+	if c.servedIn(found.namespace) {
+		return found.namespace
 	}
 	return c.ns
 }
@@ -176,28 +196,35 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 	if len(rules) == 0 {
 		return nil
 	}
+
 	counts := make([]ratelimit.Count, len(rules))
 	for i, q := range rules {
 		counts[i] = l.count(c, q, role)
 	}
-	a := l.counts.Take(counts, l.now())
+	result := l.counts.Take(counts, l.now())
+
+	// This wakes the exchange of counts with the other nodes.
 	select {
 	case l.counting <- struct{}{}:
 	default:
 	}
+
 	if c.item != nil {
-		c.item.noteCount(rules, a.Allowed)
+		c.item.noteCount(rules, result.Allowed)
 	}
+
 	h := c.w.Header()
-	if conf := x.Config(); conf.ResponseHeaders && !a.Blocked {
-		h["X-Ratelimit-Limit"], h["X-Ratelimit-Remaining"] = []string{strconv.Itoa(a.Limit)}, []string{strconv.Itoa(a.Remaining)}
-		h["X-Ratelimit-Reset"] = []string{wholeSeconds(a.Reset)}
+	if x.Config().ResponseHeaders && !result.Blocked {
+		h["X-Ratelimit-Limit"] = []string{strconv.Itoa(result.Limit)}
+		h["X-Ratelimit-Remaining"] = []string{strconv.Itoa(result.Remaining)}
+		h["X-Ratelimit-Reset"] = []string{wholeSeconds(result.Reset)}
 	}
-	if a.Allowed {
+	if result.Allowed {
 		return nil
 	}
-	h["Retry-After"] = []string{wholeSeconds(a.Reset)}
-	l.refused.WithLabelValues(l.names.Bound(a.Rule.Name)).Inc()
+
+	h["Retry-After"] = []string{wholeSeconds(result.Reset)}
+	l.refused.WithLabelValues(l.names.Bound(result.Rule.Name)).Inc()
 	return refuseByRate(c, x)
 }
 
@@ -226,14 +253,19 @@ func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count 
 		n.Group, _ = l.caller(c)
 	case "role":
 		_, n.Group = l.caller(c)
-		if role != "" { // anybody can attempt a login, so it does not count for the role's tokens
+
+		// Anybody can attempt a login, so it does not count for the role's tokens.
+		if role != "" {
 			n.Group = "login " + c.ns.path + c.mount.Path + " " + role
 		}
 	default:
 		n.Group = addressGroup(c)
 		return n
 	}
-	if n.Secondary = n.Group == ""; n.Secondary && q.GroupBy != "entity_then_none" {
+
+	// The request lacks what the rule groups by.
+	n.Secondary = n.Group == ""
+	if n.Secondary && q.GroupBy != "entity_then_none" {
 		n.Group = addressGroup(c)
 	}
 	return n

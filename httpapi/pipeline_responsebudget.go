@@ -31,8 +31,8 @@ var (
 	errResponseBudget = lease.Errorf(lease.Unavailable, "this node is busy with large responses: nothing was done, try again")
 )
 
-// responseBudget bounds the memory of the responses that a node is building or sending. A single request waits for budget and is then
-// answered in full. An item of a batch is refused before it is carried out. It is safe for concurrent use.
+// responseBudget bounds the memory of the responses that a node is building or sending. A single request waits for budget and then
+// gets its whole response. An item of a batch is refused before it is carried out. It is safe for concurrent use.
 type responseBudget struct {
 	size     int64         // bytes
 	building chan struct{} // holds an element for each response that is being built and may be large
@@ -58,18 +58,27 @@ func (r *responseBudget) admit(c *call) error {
 	if it == nil || it.operation == client.BatchRenew || it.operation == client.BatchRevoke {
 		return nil
 	}
-	size, of := sizePerItem+escapedSize(it.text), it.batch.call
+	size := sizePerItem + escapedSize(it.text)
+	whole := it.batch.call
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch more := size - it.charged; {
-	case of.slots.responseBytes+more > maxBatchResponseBytes && of.slots.responseBytes > it.charged:
+
+	// An item that waits for a target is admitted twice, and pays once.
+	more := size - it.charged
+	batchSize := whole.slots.responseBytes + more
+
+	// An item is not refused for the size of its batch if nothing else of the batch is charged.
+	othersCharged := whole.slots.responseBytes > it.charged
+	if batchSize > maxBatchResponseBytes && othersCharged {
 		return errBatchBudget
-	case of.slots.responseBytes+more > smallResponse && r.used+more > r.size:
-		return errNodeBudget
-	default:
-		it.charged = size
-		r.add(of, more)
 	}
+	if batchSize > smallResponse && r.used+more > r.size {
+		return errNodeBudget
+	}
+
+	it.charged = size
+	r.add(whole, more)
 	return nil
 }
 
@@ -116,15 +125,19 @@ func (r *responseBudget) add(c *call, bytes int64) {
 	}
 }
 
-// claim reserves budget for a response. If too little is left, it returns a channel that is closed when some is released. A response
-// of any size fits a node that is nearly idle, and so does one that has been waited for.
+// claim reserves budget for a response. If too little is left, it returns a channel that is closed when some is released.
 func (r *responseBudget) claim(c *call, size int64) (freed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.slots.responseBytes > 0 || r.used+size <= r.size || r.used < r.size/4 {
+
+	// A response of any size fits a node that is nearly idle, and so does one that has been waited for.
+	waitedFor := c.slots.responseBytes > 0
+	nearlyIdle := r.used < r.size/4
+	if waitedFor || nearlyIdle || r.used+size <= r.size {
 		r.add(c, size-c.slots.responseBytes)
 		return nil
 	}
+
 	if r.freed == nil {
 		r.freed = make(chan struct{})
 	}
@@ -135,36 +148,50 @@ func (r *responseBudget) claim(c *call, size int64) (freed <-chan struct{}) {
 func (r *responseBudget) await(c *call, size int64) error {
 	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
-	for freed := r.claim(c, size); freed != nil; freed = r.claim(c, size) {
+
+	for {
+		freed := r.claim(c, size)
+		if freed == nil {
+			return nil
+		}
+
 		select {
 		case <-freed:
 		case <-ctx.Done():
 			return errResponseBudget
 		}
 	}
-	return nil
 }
 
-// read calls the handler of a request that only reads. A response that exceeds the budget is dropped, and built again when it fits.
+// read calls the handler of a request that only reads.
 func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (response, error) {
-	a, err := r.build(c, handle)
-	size := int64(len(a.encoded)) + a.held
-	if err != nil || size <= smallResponse || r.claim(c, size) == nil {
-		return a, err
+	resp, err := r.build(c, handle)
+	size := resp.size()
+	if err != nil || size <= smallResponse {
+		return resp, err
 	}
+	if freed := r.claim(c, size); freed == nil {
+		return resp, nil
+	}
+
+	// A response that exceeds the budget is dropped, and built again when it fits.
 	if err := r.await(c, size); err != nil {
 		return response{}, err
 	}
 	c.handler.fieldReader = nil
-	if a, err = r.build(c, handle); err == nil {
-		r.claim(c, int64(len(a.encoded))+a.held)
+	resp, err = r.build(c, handle)
+	if err == nil {
+		r.claim(c, resp.size())
 	}
-	return a, err
+	return resp, err
 }
+
+// size returns how many bytes an encoded response keeps in memory.
+func (r *response) size() int64 { return int64(len(r.encoded)) + r.held }
 
 // build calls a handler and encodes its data. Responses that may be large take turns.
 func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (response, error) {
-	if c.route.large || c.op == opList || c.op == opScan {
+	if c.route.large || c.op.lists() {
 		ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 		defer cancel()
 		select {
@@ -174,9 +201,10 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 			return response{}, errResponseBudget
 		}
 	}
-	a, err := handle(c)
+
+	resp, err := handle(c)
 	if err == nil {
-		err = a.encode()
+		err = resp.encode()
 	}
-	return a, err
+	return resp, err
 }

@@ -12,27 +12,34 @@ import (
 // do not notice the orderly stop of a node.
 func (p *pipeline) handle(c *call) (response, error) {
 	switch {
-	case c.item != nil, c.attempt != nil: // run repeats the batch, or the call
+	case c.item != nil, c.attempt != nil:
+		// pipeline.run repeats a call that can be continued, and an item is repeated with its batch.
 		return p.perform(c)
 	case c.route.where != onLeader:
 		return p.budget.read(c, p.perform)
 	}
+
 	wait := p.forward.elections.beginWait()
 	for {
 		changed := p.forward.node.LeaderChanged()
-		a, err := p.perform(c)
-		if c.basis.term == 0 || c.hadEffect() || !refusedFirstWrite(err) {
-			return a, err
+		resp, err := p.perform(c)
+
+		refusedWithoutEffect := c.basis.term != 0 && !c.hadEffect() && refusedFirstWrite(err)
+		if !refusedWithoutEffect {
+			return resp, err
 		}
 		if c.streamed.begun() {
-			return a, errStreamConsumed
+			return resp, errStreamConsumed
 		}
+
+		// The node that has forwarded a request waits and repeats it.
 		if c.fromPeer {
-			c.w.Header()[headerNotLeader] = valueRetry // the forwarding node waits and repeats the request
-			return a, err
+			c.w.Header()[headerNotLeader] = valueRetry
+			return resp, err
 		}
+
 		if !wait.pause(c.ctx, changed) {
-			return a, err
+			return resp, err
 		}
 		if err := p.forward.toLeader(c); err != nil {
 			return response{}, err

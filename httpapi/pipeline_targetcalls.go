@@ -19,7 +19,7 @@ const (
 	maxOlder = 384
 )
 
-// multiplexes returns a function that reports whether a member does that.
+// multiplexes returns a function that reports whether a member accepts many forwarded requests on one connection.
 func multiplexes(state *fsm.State) func(id string) bool {
 	return func(id string) (does bool) {
 		state.Read(func(v *fsm.View) {
@@ -55,23 +55,32 @@ func (t *targetCalls) admit(c *call) error {
 	if key == "" {
 		return nil
 	}
+
 	c.slots.waitsForTarget = true
 	if c.item != nil && !c.item.hasTurn {
 		return nil
 	}
-	bound := t.forwarded
-	switch leads := t.node.IsLeader(); {
-	case c.fromPeer && t.isOlder(c.entryNode), !leads && t.isOlder(t.node.LeaderID()):
-		bound = t.older
-	case leads:
-		bound = t.served
-	}
-	release, err := bound.Acquire(key)
+
+	release, err := t.limiterFor(c).Acquire(key)
 	if err != nil {
 		return err
 	}
 	c.atEnd(release)
 	return nil
+}
+
+// limiterFor returns the limit that applies to a call, by this node's role and the release of the other node on the call's way.
+func (t *targetCalls) limiterFor(c *call) *keylock.FairLimiter {
+	leads := t.node.IsLeader()
+	switch {
+	case c.fromPeer && t.isOlder(c.entryNode):
+		return t.older
+	case leads:
+		return t.served
+	case t.isOlder(t.node.LeaderID()):
+		return t.older
+	}
+	return t.forwarded
 }
 
 // admitInTokensNamespace is admit for a call that the namespace of its token serves: the mount of its lease was unknown on arrival.
@@ -95,10 +104,12 @@ func (t *targetCalls) isOlder(id string) (older bool) {
 // limit: if a target cannot create credentials, existing leases can still be renewed and revoked, and its configuration can
 // be corrected.
 func (t *targetCalls) waitsFor(c *call) string {
-	row := c.route
-	if row == nil || row.where != onLeader || row.rootOnly || c.slots.waitsForLock { // waiters have a limit of their own
+	// Calls that wait for a lock have a limit of their own.
+	if !c.needsLeader() || c.route.rootOnly || c.slots.waitsForLock {
 		return ""
 	}
+
+	row := c.route
 	switch {
 	case row.class == backend.Issue:
 		return t.atTarget("issue ", c.mount)
@@ -114,6 +125,8 @@ func (t *targetCalls) waitsFor(c *call) string {
 			return ""
 		}
 	}
+
+	// The call waits until credentials are destroyed. It counts for their mount or, if it names none, for its route.
 	path := c.mountPath()
 	if row.oneLease != "" {
 		c.readLeaseID()

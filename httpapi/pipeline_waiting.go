@@ -23,29 +23,41 @@ var (
 // connection to the leader.
 type waitingCalls struct{ count atomic.Int64 }
 
-// admit counts a call that may wait until it ends, or refuses it. One that was forwarded is counted where it arrived.
+// admit counts a call that may wait until it ends, or refuses it.
 func (w *waitingCalls) admit(c *call) error {
-	if c.slots.waitsForLock {
-		return nil
-	}
-	if c.mount == nil || c.params[backend.WaitParam] == nil || !c.engines.Waits(c.mount, c.op.backend(), c.pathInMount) {
-		return nil
-	}
-	if wait, _ := field.ParseDuration(c.params[backend.WaitParam]); wait == 0 {
+	// The pipeline runs this step twice, and a call is counted once.
+	if c.slots.waitsForLock || !c.asksToWait() {
 		return nil
 	}
 	if c.item != nil {
 		return errWaitInBatch
 	}
 	c.slots.waitsForLock = true
+
+	// A forwarded call is counted at its entry node.
 	if c.fromPeer {
 		return nil
 	}
+
 	c.atEnd(func() { w.count.Add(-1) })
-	if w.count.Add(1) > maxWaiting {
+	waiting := w.count.Add(1)
+	if waiting > maxWaiting {
 		return errTooManyWaiting
 	}
 	return nil
+}
+
+// asksToWait reports whether a call asks for a wait, at a path whose engine supports that.
+func (c *call) asksToWait() bool {
+	if c.mount == nil || c.params[backend.WaitParam] == nil {
+		return false
+	}
+	if !c.engines.Waits(c.mount, c.op.backend(), c.pathInMount) {
+		return false
+	}
+
+	wait, _ := field.ParseDuration(c.params[backend.WaitParam])
+	return wait != 0
 }
 
 // whileServing makes the context of a call that waits end when this node stops, or some time after it has lost the leadership in which
@@ -58,6 +70,7 @@ func (f *forwarder) whileServing(c *call) (restore func()) {
 	} else {
 		c.ctx, cancel = context.WithCancel(before)
 	}
+
 	stop := f.endWaits(c, cancel)
 	return func() {
 		stop()
@@ -66,19 +79,21 @@ func (f *forwarder) whileServing(c *call) (restore func()) {
 	}
 }
 
-// endWaits cancels a call that has no end of its own when this node stops. A waiter that can be continued is also cancelled when the
-// next leader has begun, since its queue waits for it. The caller must call stop.
+// endWaits cancels a call that has no end of its own when this node stops. The caller must call stop.
 func (f *forwarder) endWaits(c *call, cancel context.CancelFunc) (stop func()) {
 	if !c.endless() && !c.slots.waitsForLock {
 		return func() {}
 	}
-	closing := context.AfterFunc(f.streams.closing, cancel)
+
+	stopOnClose := context.AfterFunc(f.streams.closing, cancel)
 	if c.continuation == nil {
-		return func() { closing() }
+		return func() { stopOnClose() }
 	}
-	replaced := context.AfterFunc(f.finish.state.DuringTerm(c.continuation.term), cancel)
+
+	// A waiter that can be continued is also cancelled when the next leader has begun, since the lock's queue there waits for it.
+	stopOnNewTerm := context.AfterFunc(f.finish.state.DuringTerm(c.continuation.term), cancel)
 	return func() {
-		closing()
-		replaced()
+		stopOnClose()
+		stopOnNewTerm()
 	}
 }

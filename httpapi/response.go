@@ -32,24 +32,34 @@ type response struct {
 	// enveloped means that there is an envelope even if all of it is empty.
 	enveloped bool
 
-	encoded []byte // the encoded data, once it exists
+	// Each of these replaces the envelope.
+	payload     []byte                            // an already encoded response
+	unenveloped any                               // a value to encode as it is
+	stream      func(w http.ResponseWriter) error // writes the whole response by itself
+
+	// encoded is the encoded data, once it exists.
+	encoded []byte
 	// list writes the data, which belongs at listAt in the envelope. Then encoded is only what audit devices record of it.
 	list   func(io.Writer) error
 	listAt int
-	held   int64 // bytes that stream keeps in memory
-	// undo revokes what a batch has created, if its response cannot be sent. May be nil.
+	// held is how many bytes stream keeps in memory.
+	held int64
+	// job is the revocation job for a header; 0 if there is none.
+	job uint64
+
+	// These are about wrapping.
+	wrap           *client.WrapInfo // replaces the content of a wrapped response
+	wrappedContent *response        // the wrapped response, or the one in payload
+	quoted         []byte           // an already encoded response that data has as a string
+
+	// These say what happens if the response cannot be delivered.
+
+	// undo revokes what a batch has created. It may be nil.
 	undo func()
+	// isNew means that the lease or token was created by this request, and is revoked.
+	isNew bool
 	// irreversible means that the response, which has no secret, is sent even if no audit device records it: an error would be untrue.
 	irreversible bool
-
-	isNew          bool                              // the lease or token was created by this request
-	wrap           *client.WrapInfo                  // replaces the content of a wrapped response
-	wrappedContent *response                         // the wrapped response, or the one in payload
-	payload        []byte                            // an already encoded response, instead of the envelope
-	quoted         []byte                            // an already encoded response that data has as a string
-	unenveloped    any                               // a value to encode instead of the envelope
-	stream         func(w http.ResponseWriter) error // instead of any JSON
-	job            uint64                            // revocation job for a header; 0 if there is none
 }
 
 // noContent is a successful response without a body.
@@ -59,28 +69,36 @@ var noContent = response{status: http.StatusNoContent}
 func accepted(job uint64) response { return response{status: http.StatusAccepted, job: job} }
 
 // warnAboutUnread adds a warning to the empty response of a write if some parameters were not read: a misspelt restriction
-// must not be ignored silently. A 202 keeps its status, which says that the work goes on.
-func (c *call) warnAboutUnread(a response) response {
-	if c.op != opWrite || c.handler.fieldReader == nil || a.hasBody() {
-		return a
+// must not be ignored silently.
+func (c *call) warnAboutUnread(resp response) response {
+	reader := c.handler.fieldReader
+	if c.op != opWrite || reader == nil || resp.hasBody() {
+		return resp
 	}
-	switch a.status {
+
+	switch resp.status {
 	case http.StatusAccepted:
-		if unread := c.handler.fieldReader.Warnings(); len(unread) > 0 {
-			a.warnings = append(a.warnings, unread...)
-			c.advise(fmt.Sprintf("%.300s", unread[0])) // clients and proxies limit the size of headers
+		// A 202 keeps its status, which says that the work goes on. The warning goes into a header, and is cut because clients and
+		// proxies limit the size of headers.
+		if unread := reader.Warnings(); len(unread) > 0 {
+			resp.warnings = append(resp.warnings, unread...)
+			c.advise(fmt.Sprintf("%.300s", unread[0]))
 		}
 	case http.StatusNoContent:
-		if a.warnings = c.handler.fieldReader.Warnings(); len(a.warnings) > 0 {
-			a.status, a.enveloped, a.mountType = 0, true, c.auditMount().Type
+		// A 204 cannot have a body, so it becomes a 200.
+		resp.warnings = reader.Warnings()
+		if len(resp.warnings) > 0 {
+			resp.status = 0
+			resp.enveloped = true
+			resp.mountType = c.auditMount().Type
 		}
 	}
-	return a
+	return resp
 }
 
-func (a *response) hasBody() bool {
-	return a.enveloped || a.data != nil || a.list != nil || a.unenveloped != nil ||
-		a.auth != nil || a.wrap != nil || a.payload != nil || a.leaseID != ""
+func (r *response) hasBody() bool {
+	return r.enveloped || r.data != nil || r.list != nil || r.unenveloped != nil ||
+		r.auth != nil || r.wrap != nil || r.payload != nil || r.leaseID != ""
 }
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -88,148 +106,185 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 // maxPooled limits the size of the buffers that are kept for reuse, in bytes.
 const maxPooled = 64 << 10
 
-// respond sends a response.
-func (p *pipeline) respond(c *call, a response) error {
+// respond records a response and sends it. If it cannot be encoded or recorded, the client gets an error instead.
+func (p *pipeline) respond(c *call, resp response) error {
 	h := c.w.Header()
 	p.setIndex(h)
-	if a.job != 0 {
-		h[client.JobHeader] = []string{strconv.FormatUint(a.job, 10)}
+	if resp.job != 0 {
+		h[client.JobHeader] = []string{strconv.FormatUint(resp.job, 10)}
 	}
-	if a.stream != nil {
-		if err := p.audit.recordResponse(c, &a, http.StatusOK, nil); err != nil {
+
+	if resp.stream != nil {
+		if err := p.audit.recordResponse(c, &resp, http.StatusOK, nil); err != nil {
 			p.fail(c, err)
 			return err
 		}
-		return a.stream(c.w)
+		return resp.stream(c.w)
 	}
+
 	buf := buffers.Get().(*[]byte)
 	defer func() {
 		if cap(*buf) <= maxPooled {
 			buffers.Put(buf)
 		}
 	}()
-	body, err := a.append((*buf)[:0], c.id)
+
+	// Nobody will receive a response that cannot be encoded or recorded, so a new lease or token in it is revoked.
+	body, err := resp.append((*buf)[:0], c.id)
 	*buf = body
 	if err != nil {
-		p.revokeUndelivered(c, a) // nobody will receive its content
+		p.revokeUndelivered(c, resp)
 		p.fail(c, err)
 		return err
 	}
-	status := a.status
-	switch {
-	case status == 0 && len(body) == 0:
-		status = http.StatusNoContent
-	case status == 0:
-		status = http.StatusOK
-	}
-	if err := p.audit.recordResponse(c, &a, status, body); err != nil && !a.irreversible {
-		p.revokeUndelivered(c, a)
+
+	status := resp.statusWith(body)
+	if err := p.audit.recordResponse(c, &resp, status, body); err != nil && !resp.irreversible {
+		p.revokeUndelivered(c, resp)
 		p.fail(c, err)
 		return err
 	}
+
 	c.w.WriteHeader(status)
 	if len(body) == 0 || c.r.Method == http.MethodHead {
 		return nil
 	}
-	if a.list != nil {
-		if _, err := c.w.Write(body[:a.listAt]); err != nil {
+	return resp.writeBody(c.w, body)
+}
+
+// statusWith returns the status of a response whose encoded form is body.
+func (r *response) statusWith(body []byte) int {
+	switch {
+	case r.status != 0:
+		return r.status
+	case len(body) == 0:
+		return http.StatusNoContent
+	}
+	return http.StatusOK
+}
+
+// writeBody writes the encoded form of a response, and inserts the data of list, which is not part of it.
+func (r *response) writeBody(w http.ResponseWriter, body []byte) error {
+	if r.list != nil {
+		if _, err := w.Write(body[:r.listAt]); err != nil {
 			return err
 		}
-		if err := a.list(c.w); err != nil {
+		if err := r.list(w); err != nil {
 			return err
 		}
 	}
-	_, err = c.w.Write(body[a.listAt:])
+
+	_, err := w.Write(body[r.listAt:])
 	return err
 }
 
 // encode encodes the data, unless that has been done.
-func (a *response) encode() (err error) {
-	if a.data == nil || a.encoded != nil {
+func (r *response) encode() (err error) {
+	if r.data == nil || r.encoded != nil {
 		return nil
 	}
-	if a.encoded, err = json.Marshal(a.data); err != nil {
+
+	r.encoded, err = json.Marshal(r.data)
+	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
 	return nil
 }
 
-// append appends the body to b.
-func (a *response) append(b []byte, id string) ([]byte, error) {
+// append appends the body to b. id is the ID of the request.
+func (r *response) append(b []byte, id string) ([]byte, error) {
 	switch {
-	case a.payload != nil:
-		return append(b, a.payload...), nil
-	case a.unenveloped != nil:
-		text, err := json.Marshal(a.unenveloped)
+	case r.payload != nil:
+		return append(b, r.payload...), nil
+	case r.unenveloped != nil:
+		text, err := json.Marshal(r.unenveloped)
 		return append(append(b, text...), '\n'), err
-	case !a.hasBody():
+	case !r.hasBody():
 		return b, nil
 	}
-	if err := a.encode(); err != nil {
+
+	if err := r.encode(); err != nil {
 		return b, err
 	}
-	data := a.encoded
-	if a.data == nil {
+
+	// The ID belongs to the response that is wrapped, so the wrapping one has none.
+	if r.wrap != nil {
+		id = ""
+	}
+	return r.appendEnvelope(b, id)
+}
+
+// appendEnvelope appends Vault's envelope, with the data that has been encoded.
+func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
+	data := r.encoded
+	if r.data == nil {
 		data = []byte("null")
 	}
-	if a.wrap != nil {
-		id = "" // it is the ID of the wrapped response
-	}
+
 	b = append(b, '{')
-	if a.topLevel {
+	if r.topLevel {
 		b = jsoncodec.AppendMembers(b, data, envelopeKeys)
 	}
+
 	b = append(b, `"request_id":`...)
 	b = jsoncodec.AppendString(b, id)
 	b = append(b, `,"lease_id":`...)
-	b = jsoncodec.AppendString(b, a.leaseID)
+	b = jsoncodec.AppendString(b, r.leaseID)
 	b = append(b, `,"renewable":`...)
-	b = strconv.AppendBool(b, a.renewable)
+	b = strconv.AppendBool(b, r.renewable)
 	b = append(b, `,"lease_duration":`...)
-	b = strconv.AppendInt(b, a.leaseDuration, 10)
-	b = a.appendTokenTTL(b)
+	b = strconv.AppendInt(b, r.leaseDuration, 10)
+	b = r.appendTokenTTL(b)
+
 	b = append(b, `,"data":`...)
-	if a.list != nil {
-		a.listAt = len(b)
+	if r.list != nil {
+		r.listAt = len(b)
 	} else {
 		b = append(b, data...)
 	}
+
 	b = append(b, `,"wrap_info":`...)
-	if a.wrap == nil {
-		b = append(b, "null"...)
-	} else {
-		info, err := json.Marshal(a.wrap)
-		if err != nil {
-			return b, fmt.Errorf("encode response: %w", err)
-		}
-		b = append(b, info...)
+	b, err := appendOrNull(b, r.wrap)
+	if err != nil {
+		return b, err
 	}
+
 	b = append(b, `,"warnings":`...)
-	if len(a.warnings) == 0 {
+	if len(r.warnings) == 0 {
 		b = append(b, "null"...)
 	} else {
-		b = jsoncodec.AppendStrings(b, a.warnings)
+		b = jsoncodec.AppendStrings(b, r.warnings)
 	}
+
 	b = append(b, `,"auth":`...)
-	if a.auth == nil {
-		b = append(b, "null"...)
-	} else {
-		auth, err := json.Marshal(a.auth)
-		if err != nil {
-			return b, fmt.Errorf("encode response: %w", err)
-		}
-		b = append(b, auth...)
+	b, err = appendOrNull(b, r.auth)
+	if err != nil {
+		return b, err
 	}
+
 	b = append(b, `,"mount_type":`...)
-	b = jsoncodec.AppendString(b, a.mountType)
+	b = jsoncodec.AppendString(b, r.mountType)
 	return append(b, '}', '\n'), nil
 }
 
-func (a *response) appendTokenTTL(b []byte) []byte {
-	if a.tokenTTL == nil {
+// appendOrNull appends a value as JSON. Most responses have nil there, which needs no encoder.
+func appendOrNull[T any](b []byte, value *T) ([]byte, error) {
+	if value == nil {
+		return append(b, "null"...), nil
+	}
+
+	text, err := json.Marshal(value)
+	if err != nil {
+		return b, fmt.Errorf("encode response: %w", err)
+	}
+	return append(b, text...), nil
+}
+
+func (r *response) appendTokenTTL(b []byte) []byte {
+	if r.tokenTTL == nil {
 		return b
 	}
-	return strconv.AppendInt(append(b, `,"token_ttl":`...), *a.tokenTTL, 10)
+	return strconv.AppendInt(append(b, `,"token_ttl":`...), *r.tokenTTL, 10)
 }
 
 // envelopeKeys are the keys of the envelope, which data must not replace.

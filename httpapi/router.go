@@ -40,35 +40,57 @@ func newRouter(table []route) *router {
 		row := &table[i]
 		ep := byPath[row.path]
 		if ep == nil {
-			ep = &endpoint{path: row.path}
+			ep = rt.addEndpoint(row.path)
 			byPath[row.path] = ep
-			rt.all = append(rt.all, ep)
-			if prefix, suffix, ok := cutName(row.path); ok {
-				rt.patterns = append(rt.patterns, pattern{prefix, suffix, ep})
-			} else {
-				rt.exact[row.path] = ep
-			}
 		}
-		for op := range opCount {
-			if row.operation&(1<<op) == 0 {
-				continue
-			}
-			if ep.rows[op] != nil {
-				panic("httpapi: a route is in the table twice: " + row.path)
-			}
-			ep.rows[op] = row
-		}
-		if row.scans {
-			ep.rows[opScan] = row
-		}
-		if row.access == open && row.operation&read != 0 {
-			ep.rows[opHead] = row
-		}
+		ep.addRow(row)
 	}
-	slices.SortStableFunc(rt.patterns, func(a, b pattern) int {
-		return len(b.prefix) + len(b.suffix) - len(a.prefix) - len(a.suffix)
-	})
+
+	// find takes the first pattern that matches, so the most specific ones come first.
+	slices.SortStableFunc(rt.patterns, func(a, b pattern) int { return b.fixedLength() - a.fixedLength() })
 	return rt
+}
+
+// addEndpoint adds a path that has no rows yet.
+func (rt *router) addEndpoint(path string) *endpoint {
+	ep := &endpoint{path: path}
+	rt.all = append(rt.all, ep)
+
+	if prefix, suffix, ok := cutName(path); ok {
+		rt.patterns = append(rt.patterns, pattern{prefix, suffix, ep})
+	} else {
+		rt.exact[path] = ep
+	}
+	return ep
+}
+
+// addRow makes a row serve its operations.
+func (ep *endpoint) addRow(row *route) {
+	for op := range opCount {
+		if row.operation&(1<<op) == 0 {
+			continue
+		}
+		if ep.rows[op] != nil {
+			panic("httpapi: a route is in the table twice: " + row.path)
+		}
+		ep.rows[op] = row
+	}
+
+	// The table never names SCAN and HEAD. They follow from other columns.
+	if row.scans {
+		ep.rows[opScan] = row
+	}
+	if row.access == open && row.operation&read != 0 {
+		ep.rows[opHead] = row
+	}
+}
+
+// fixedLength returns the length of the pattern without its name in braces.
+func (p *pattern) fixedLength() int { return len(p.prefix) + len(p.suffix) }
+
+// matches reports whether a path has the pattern's fixed parts, and something between them.
+func (p *pattern) matches(path string) bool {
+	return len(path) > p.fixedLength() && strings.HasPrefix(path, p.prefix) && strings.HasSuffix(path, p.suffix)
 }
 
 // find returns the endpoint of a path without slashes at its ends, and the part that matches its braces.
@@ -76,10 +98,9 @@ func (rt *router) find(path string) (*endpoint, string) {
 	if ep := rt.exact[path]; ep != nil {
 		return ep, ""
 	}
+
 	for i := range rt.patterns {
-		p := &rt.patterns[i]
-		if len(path) > len(p.prefix)+len(p.suffix) &&
-			strings.HasPrefix(path, p.prefix) && strings.HasSuffix(path, p.suffix) {
+		if p := &rt.patterns[i]; p.matches(path) {
 			return p.endpoint, path[len(p.prefix) : len(path)-len(p.suffix)]
 		}
 	}

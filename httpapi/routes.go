@@ -57,23 +57,34 @@ type route struct {
 	serve func(*call) (response, error)
 	help  string // one line, for users
 
-	preview    func(*call) (lessor.Criteria, error) // what the request revokes; nil: it revokes nothing, or has no preview
-	stream     bool                                 // its handler reads the body, which may be large
-	endless    bool                                 // its response is a stream without an end, so it has no deadline
-	slow       bool                                 // may take longer than ordinary requests, usually because it waits for targets
-	slowIfSync bool                                 // waits for targets only if the parameter sync requests it
-	bodyOnRead bool                                 // takes parameters from a body even if the method is GET or DELETE
-	// queryOnWrite means that parameters in the query count even if the method is POST.
-	queryOnWrite bool
-	rootOnly     bool          // about the whole cluster: it does not exist in a child namespace
-	large        bool          // its response may have megabytes, as that of any list may
-	scans        bool          // its list can be recursive
-	unwraps      bool          // a wrapping token may use it to unwrap its response
-	aboutSelf    bool          // about the calling token, which may omit its namespace
-	leaderless   bool          // while there is no leader, each node answers from its own state; see leaderless.go
-	batch        bool          // its body may be larger, and its handler decodes it
-	lowerCase    bool          // the part that matches the braces is a name, which is converted to lower case
-	class        backend.Class // class of a path below a mount; 0 for the rows of the table
+	// preview returns what the request would revoke. It is nil if the route revokes nothing, or has no preview.
+	preview func(*call) (lessor.Criteria, error)
+	// class is the class of a path below a mount; 0 for the rows of the table.
+	class backend.Class
+
+	// The following says how the request is read.
+
+	stream       bool // the handler reads the body, which may be large
+	batch        bool // the body may be larger, and the handler decodes it
+	bodyOnRead   bool // parameters in a body count even if the method is GET or DELETE
+	queryOnWrite bool // parameters in the query count even if the method is POST
+	lowerCase    bool // the part that matches the braces is a name, which is converted to lower case
+	scans        bool // the list can be recursive
+
+	// The following says who is served, and when.
+
+	rootOnly   bool // the route is about the whole cluster, and does not exist in a child namespace
+	unwraps    bool // a wrapping token may use it to unwrap its response
+	aboutSelf  bool // it is about the calling token, which may omit its namespace
+	leaderless bool // while there is no leader, each node responds from its own state; see pipeline_leaderless.go
+
+	// The following says what the response is like.
+
+	endless    bool // it is a stream without an end, so the call has no deadline
+	slow       bool // it may take longer than others, usually because the handler waits for targets
+	slowIfSync bool // the handler waits for targets only if the parameter sync requests it
+	large      bool // it may have megabytes, as that of any list may
+	vault204   bool // Vault has this revocation too, and responds with 204 in place of 202: see Config.VaultStatusCodes
 
 	// The following describes the request and the response in the OpenAPI document, where input does not: see apidoc.Shape.
 
@@ -86,14 +97,14 @@ type route struct {
 	statuses  string
 }
 
-// These are the statuses of revocations, which answer with what would end if the parameter preview is set.
+// These are the statuses of revocations, which respond with what would end if the parameter preview is set.
 const (
 	queued          = "200w 202 204"
 	queuedOrPreview = "200w 200 202 204"
 	doneOrPreview   = "200w 200 204"
 )
 
-// name tells routes apart that can be continued after a failover.
+// name identifies a route across nodes. A call is only continued after a failover if its path still leads to a route of the same name.
 func (r *route) name() string {
 	return r.path + " " + strconv.Itoa(int(r.class)) + " " + strconv.Itoa(int(r.finish))
 }
@@ -105,7 +116,7 @@ const (
 	byPolicy      access = iota // a token whose policies grant the capability
 	sudo                        // the same, and sudo
 	unlessDenied                // a valid token whose policies do not deny the path; the handler does only what they allow
-	anyToken                    // the same for what clients ask unbidden: only a rule that names sys/internal denies it
+	anyToken                    // the same for paths that clients call on their own: only a rule that names sys/internal denies it
 	open                        // nothing: a token is ignored
 	optionalToken               // a valid token or none; without one the handler returns less
 )
@@ -132,7 +143,7 @@ func (s *resource) canonicalPath() string {
 	return s.route.canonical + "/" + s.captured
 }
 
-// oldPaths returns rows once more for clients that use the paths without "leases/", which came first.
+// oldPaths returns copies of rows under Vault's older paths, without "leases/", which some clients still use.
 func oldPaths(rows []route) []route {
 	old := slices.Clone(rows)
 	for i := range old {
@@ -154,6 +165,7 @@ func NeedsSudo(r *http.Request) bool {
 	if err := q.readVerb(); err != nil {
 		return false
 	}
+
 	ep, _ := routesByPath().find(strings.Trim(strings.TrimPrefix(r.URL.Path, apiPrefix), "/"))
 	return ep != nil && ep.rows[q.op] != nil && ep.rows[q.op].access == sudo
 }

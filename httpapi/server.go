@@ -52,7 +52,7 @@ const bufferedBody = 4 << 10
 // DefaultForwardHold is how long a request waits for a leader before it is refused.
 const DefaultForwardHold = 1500 * time.Millisecond
 
-// Config configures a Server. All fields except TLS and ForwardHold must be set.
+// Config configures a Server. Pointers, functions and interfaces must be set, unless their comments allow nil.
 type Config struct {
 	Node      Node
 	Operator  Operator
@@ -138,8 +138,8 @@ func init() {
 	uuid.EnableRandPool()
 }
 
-// New returns a Server that does not serve anything yet.
-func New(cfg Config) *Server {
+// setDefaults fills in the optional fields that the server needs a value for.
+func (cfg *Config) setDefaults() {
 	if cfg.ForwardHold == 0 {
 		cfg.ForwardHold = DefaultForwardHold
 	}
@@ -152,16 +152,26 @@ func New(cfg Config) *Server {
 	if cfg.Metrics == nil {
 		cfg.Metrics = telemetry.New("")
 	}
+}
+
+// New returns a Server that does not serve anything yet.
+func New(cfg Config) *Server {
+	cfg.setDefaults()
 	if cfg.Audit != nil {
 		registerAuditMetrics(cfg.Metrics, cfg.Audit)
 	}
+
 	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems, awake: cfg.Awake}
 	failures := &failureLimiter{now: cfg.Now}
 	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics), failures)
 	s.handlers = newHandlers(&cfg, s.pipeline, failures, &s.leading, &s.draining)
+
+	// The authorizer has the compiled policies, so the parts below this package put their questions about policies to it.
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
+
+	// The handlers are built on the pipeline, so the pipeline gets their routes only now.
 	table := s.handlers.routes()
 	if cfg.OpenMetrics {
 		table = withOpenMetrics(table)
@@ -169,6 +179,7 @@ func New(cfg Config) *Server {
 	s.pipeline.locate.router = newRouter(table)
 	s.pipeline.locate.mounts = newEngineHandlers(&cfg, s.pipeline.authorize, failures).routes()
 	s.pipeline.locate.cubbyhole = s.handlers.wrapping.cubbyholeRoute()
+
 	s.clientHandler = cfg.ProxyCertificate.before(s.newEcho(false))
 	if cfg.Pprof {
 		s.clientHandler = withDebug(s.clientHandler)
@@ -176,18 +187,24 @@ func New(cfg Config) *Server {
 	if cfg.UI {
 		s.clientHandler = ui.Handler(s.clientHandler)
 	}
+
 	s.peerHandler = multiplex.NewServer(s.pipeline.limits.before(s.newEcho(true)))
 	return s
 }
 
-// newEcho returns the handler for one kind of connection. The route table has its own router, because echo matches the
-// encoded path if there is one.
+// newEcho returns the handler for the connections of clients, or for those of peers. It registers no routes with echo, which matches
+// the encoded path if there is one. The route table has its own router.
 func (s *Server) newEcho(peer bool) *echo.Echo {
 	e := echo.New()
-	e.HideBanner, e.HidePort = true, true
+	e.HideBanner = true
+	e.HidePort = true
 	e.IPExtractor = echo.ExtractIPDirect()
+
 	e.RouteNotFound("/*", func(ec echo.Context) error {
-		w, r := ec.Response(), ec.Request()
+		w := ec.Response()
+		r := ec.Request()
+
+		// Whether a client should connect again depends on the status, so it is decided just before the header is written.
 		if !peer {
 			w.Before(func() {
 				if s.sheds(w.Status) {
@@ -195,8 +212,12 @@ func (s *Server) newEcho(peer bool) *echo.Echo {
 				}
 			})
 		}
+
 		s.pipeline.serve(w, r, peer)
-		if r.ProtoMajor == 2 && r.Method != http.MethodHead && w.Size > 0 && w.Size < bufferedBody {
+
+		// Nothing of a small response has been sent yet, so over HTTP/2 its header and its body can share one write.
+		stillBuffered := w.Size > 0 && w.Size < bufferedBody
+		if r.ProtoMajor == 2 && r.Method != http.MethodHead && stillBuffered {
 			cork.Next(r.Context())
 		}
 		return nil
@@ -216,14 +237,17 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stop = cancel
-	s.start(func() { s.watchLeader(ctx) })
-	s.start(func() { s.pipeline.forward.elections.run(ctx) })
-	s.start(func() { s.pipeline.limits.exchange(ctx) })
+
+	s.wg.Go(func() { s.watchLeader(ctx) })
+	s.wg.Go(func() { s.pipeline.forward.elections.run(ctx) })
+	s.wg.Go(func() { s.pipeline.limits.exchange(ctx) })
+
 	api = limitConnections(api)
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
 	s.clients = s.listen(api, s.clientHandler)
+
 	if peers != nil {
 		s.peers = s.listen(peers, s.peerHandler)
 	}
@@ -233,11 +257,13 @@ func (s *Server) Open(api, peers net.Listener) {
 // records when this node became the leader, and updates the audit devices from the state.
 func (s *Server) watchLeader(ctx context.Context) {
 	forward := s.pipeline.forward
-	last, since := "", s.now()
+	lastLeader := ""
+	lastChange := s.now()
 	for {
+		// The channel is taken before the leader is read, so that no change is missed.
 		changed := forward.node.LeaderChanged()
 		now := s.now()
-		leader, interval := s.node.LeaderID(), leaderWatchInterval
+		leader := s.node.LeaderID()
 
 		forward.elections.observe()
 		forward.leaders.update(leader, forward.node.IsSilent)
@@ -245,13 +271,18 @@ func (s *Server) watchLeader(ctx context.Context) {
 			forward.leaders.endAll()
 		}
 
-		if leader != last {
-			last, since = leader, now
+		if leader != lastLeader {
+			lastLeader = leader
+			lastChange = now
 		}
-		// Just after a change, a request may still be bound to the former leader.
-		if leader != "" && leader != forward.node.ID() && now.Sub(since) > followingInterval {
+
+		// A follower looks less often, but not just after a change: a request may still be bound to the former leader.
+		interval := leaderWatchInterval
+		follows := leader != "" && leader != forward.node.ID()
+		if follows && now.Sub(lastChange) > followingInterval {
 			interval = followingInterval
 		}
+
 		select {
 		case <-ctx.Done():
 			forward.leaders.endAll()
@@ -271,12 +302,7 @@ func (s *Server) watchLeader(ctx context.Context) {
 // limitConnections limits the number of client connections. Others wait in the kernel's queue.
 func limitConnections(l net.Listener) net.Listener { return netutil.LimitListener(l, maxConns) }
 
-func (s *Server) start(work func()) {
-	s.wg.Go(func() {
-		work()
-	})
-}
-
+// listen serves the connections of a listener in the background.
 func (s *Server) listen(l net.Listener, h http.Handler) *port {
 	server := &http.Server{
 		Handler:           h,
@@ -292,8 +318,9 @@ func (s *Server) listen(l net.Listener, h http.Handler) *port {
 		// table costs more CPU time than it saves.
 		HTTP2: &http.HTTP2Config{MaxEncoderHeaderTableSize: 1},
 	}
+
 	p := newPort(server, l)
-	s.start(func() {
+	s.wg.Go(func() {
 		if err := p.serve(); err != nil {
 			s.log.Error("listener ended", "addr", l.Addr().String(), "err", err)
 			s.problems.Report(health.ListenerEnded, l.Addr().String(), err)
@@ -306,22 +333,31 @@ func (s *Server) listen(l net.Listener, h http.Handler) *port {
 // everything that Open started.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
-	clients, peers, stop := s.clients, s.peers, s.stop
+	clients := s.clients
+	peers := s.peers
+	stop := s.stop
 	s.mu.Unlock()
+
+	// The listener closes before the streams do, so that their clients do not come back to this node. Streams and waits for locks
+	// have no end of their own.
 	s.Drain()
 	if clients != nil {
-		clients.stopAccepting() // first, so that those who are sent away next do not come back
+		clients.stopAccepting()
 	}
-	s.pipeline.forward.streams.close() // these requests have no end of their own
+	s.pipeline.forward.streams.close()
+
 	var errs []error
 	if clients != nil {
 		clients.awaitIdle(ctx)
 		errs = append(errs, clients.close(ctx))
 	}
+
+	// Peers are served to the last, since this node may be elected while it waits for its own clients.
 	if peers != nil {
 		errs = append(errs, peers.close(ctx))
 	}
-	errs = append(errs, s.peerHandler.Shutdown(ctx)) // last, since this node may be elected while it waits for its own clients
+	errs = append(errs, s.peerHandler.Shutdown(ctx))
+
 	if stop != nil {
 		stop()
 	}

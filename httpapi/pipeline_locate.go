@@ -1,0 +1,229 @@
+package httpapi
+
+import (
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/barrier"
+	"github.com/leasehold/leasehold/lessor/engines"
+)
+
+var errTrailingSlash = lease.Errorf(lease.Invalid, "cannot write to a path ending in '/'")
+
+// locator finds the namespace, route and mount of a path.
+type locator struct {
+	state   *fsm.State
+	router  *router
+	mounts  *mountRoutes
+	engines *engines.Router
+	barrier *barrier.Barrier
+	// cubbyhole is the route of cubbyhole/response.
+	cubbyhole *route
+}
+
+// resolve is the step that finds what the path leads to. If it leads nowhere, the reason stays in pathErr until the authorizer has
+// decided whether the caller may know it.
+func (l *locator) resolve(c *call) error {
+	if c.item != nil {
+		l.locateItem(c)
+		return nil
+	}
+
+	l.locate(c)
+	if c.trailingSlash && c.op.sendsData() && !allowsTrailingSlash(c.path) {
+		return errTrailingSlash
+	}
+	return nil
+}
+
+// tokenInPath contains the paths to which early clients append the token that they are about.
+var tokenInPath = [...]string{"auth/token/lookup", "auth/token/renew", "auth/token/revoke", "auth/token/revoke-orphan"}
+
+// takeToken removes such a token from the path, so that it does not appear in logs. readParams makes it the parameter token.
+func (s *resource) takeToken() {
+	for _, p := range tokenInPath {
+		if token, ok := strings.CutPrefix(s.path, p+"/"); ok {
+			s.path = p
+			s.pathToken = token
+			return
+		}
+	}
+}
+
+// locate finds the namespace, which the header and the beginning of the path name together, and the route for the rest of
+// the path. Everything that follows, especially access control, uses this namespace and path.
+func (l *locator) locate(c *call) {
+	// The path may have been looked up before, in an older state.
+	c.route = nil
+	c.captured = ""
+	c.pathErr = nil
+	c.mount = nil
+	c.pathInMount = ""
+
+	l.state.Read(func(v *fsm.View) { c.findNamespaceAndMount(v) })
+	c.takeToken()
+
+	if c.item != nil && c.item.operation == client.BatchIssue {
+		l.findIssuing(c)
+	} else {
+		l.find(c)
+	}
+
+	// Routes about the whole cluster do not exist in a child namespace. The exception is a read of an open one, such as the health
+	// check, if only the header names the namespace.
+	if c.route != nil && c.route.rootOnly && c.ns.id != "" {
+		namedByHeader := c.path == c.fullPath
+		served := c.route.access == open && c.op != opWrite && namedByHeader
+		if !served {
+			c.route = nil
+			c.pathErr = errUnsupportedPath
+		}
+	}
+}
+
+// findNamespaceAndMount splits the path into its namespace and the rest, and finds the mount of the rest, if it has one.
+func (c *call) findNamespaceAndMount(v *fsm.View) {
+	c.locatedAt = v.Index()
+
+	base := v.NamespaceByPath(c.askedNS)
+	c.nsKnown = base != nil
+	if !c.nsKnown {
+		c.ns = namespace{}
+		c.path = c.fullPath
+		return
+	}
+
+	ns, rest := v.NamespaceAt(base, c.fullPath)
+	c.ns = namespace{ns.ID, ns.Path}
+	c.namedNS = ns.Path
+	c.path = rest
+	if !belongsToTable(rest) {
+		c.mount = v.MountOf(ns.ID, rest)
+	}
+}
+
+// locateAgain repeats locate if the state has changed since, because a follower's state may have been outdated.
+func (l *locator) locateAgain(c *call) {
+	if l.state.Applied() != c.locatedAt {
+		l.locate(c)
+	}
+}
+
+// allowsTrailingSlash reports whether a path takes a prefix of leases, which may have a trailing slash.
+func allowsTrailingSlash(p string) bool {
+	for _, verb := range [...]string{"revoke-prefix/", "revoke-force/"} {
+		if strings.HasPrefix(p, "sys/leases/"+verb) || strings.HasPrefix(p, "sys/"+verb) {
+			return true
+		}
+	}
+	return false
+}
+
+// find looks the path up in the table and among the mounts. Only callers whose policies include the path learn that it does
+// not exist or does not support the method.
+func (l *locator) find(c *call) {
+	switch {
+	case l.readsCubbyhole(c):
+		c.route = l.cubbyhole
+	case belongsToTable(c.path):
+		l.findInTable(c)
+	default:
+		l.findMount(c)
+	}
+}
+
+// findInTable finds the row for a path of the route table.
+func (l *locator) findInTable(c *call) {
+	readsFolder := c.trailingSlash && c.op == opRead && !c.help
+	if readsFolder && !endsInMountPath(c.path) {
+		c.pathErr = errUnsupportedPath
+		return
+	}
+
+	ep, captured := l.router.find(c.path)
+	switch {
+	case ep == nil && c.help:
+		// A path without a row has help if there are rows below it.
+		c.serveHelp("<help>", l.router.helpBelow(c.path, c.ns.id == ""))
+	case ep == nil:
+		c.pathErr = errUnsupportedPath
+	case c.help:
+		c.route = ep.helpRoute(c.op)
+	case ep.rows[c.op] != nil:
+		c.route = ep.rows[c.op]
+		c.captured = captured
+		c.spellCaptured()
+	case c.op == opList && ep.isReadOnly():
+		c.pathErr = errUnsupportedPath
+	default:
+		c.pathErr = errUnsupportedVerb
+	}
+}
+
+// isReadOnly reports whether a path can be read and not written.
+func (ep *endpoint) isReadOnly() bool { return ep.rows[opRead] != nil && ep.rows[opWrite] == nil }
+
+// serveHelp gives a request for help a route that has nothing but the text. Without a text, the path does not exist. label stands for
+// the path of the route.
+func (s *resource) serveHelp(label, text string) {
+	if text == "" {
+		s.pathErr = errUnsupportedPath
+		return
+	}
+	s.route = &route{path: label, access: anyToken, help: text}
+}
+
+// endsInMountPath reports whether a path ends in the path of a mount or namespace, which is often written with a trailing
+// slash.
+func endsInMountPath(p string) bool {
+	for _, prefix := range [...]string{"sys/mounts/", "sys/auth/", "sys/internal/ui/mounts/", "sys/namespaces/"} {
+		if strings.HasPrefix(p, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// findMount asks the engine of the path's mount for the class of the request. On a follower the state may be outdated, so
+// this is repeated once the state is new enough.
+func (l *locator) findMount(c *call) {
+	if c.mount == nil {
+		c.pathErr = lease.Errorf(lease.NotFound, "no handler for route %q. route entry not found.", c.path)
+		return
+	}
+
+	// The path of a mount ends in a slash, which a request for the mount itself lacks.
+	belowMount := strings.TrimPrefix(c.path, strings.TrimSuffix(c.mount.Path, "/"))
+	c.pathInMount = strings.TrimPrefix(belowMount, "/")
+
+	switch {
+	case c.help:
+		fields := func(method string) *field.Table {
+			t, _ := l.engines.Fields(c.mount, methodVerbs[method].backend(), c.pathInMount)
+			return t
+		}
+		c.serveHelp("<mount>", apidoc.EngineHelp(apidoc.MountName(c.mount), c.pathInMount, fields))
+		return
+	case c.op.backend() == 0:
+		c.pathErr = errUnsupportedVerb
+		return
+	case c.trailingSlash && !c.op.lists():
+		c.pathErr = errUnsupportedPath
+		return
+	}
+
+	l.spellInMount(c)
+	class, err := l.engines.Route(c.mount, c.op.backend(), c.pathInMount)
+	switch {
+	case err != nil:
+		c.pathErr = err
+	case c.op == opScan:
+		c.route = &l.mounts.scan
+	default:
+		c.route = l.mounts.byClass[class]
+	}
+}
