@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"log/slog"
 	"math"
 	"testing"
 	"testing/synctest"
@@ -36,9 +35,7 @@ func TestHealthOfARestartedNode(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
 			n := &node{id: "n1", world: w, state: fsm.New(), term: tt.term, leader: tt.leader, ready: tt.ready, age: tt.age}
-			server := httpapi.New(httpapi.Config{
-				Node: n, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-			})
+			server := newServer(n)
 			if got := ask(t, server.Handler(), "GET", "sys/health", "", ""); got.status != tt.health {
 				t.Errorf("sys/health: got %d, want %d", got.status, tt.health)
 			}
@@ -97,8 +94,9 @@ func TestHealthAndReadiness(t *testing.T) {
 			if tt.leads {
 				n.leader, n.ready = "n1", true
 			}
-			server := httpapi.New(httpapi.Config{Node: n, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
-				Health: func() *client.NodeHealth { return &client.NodeHealth{Healthy: tt.healthy, Votes: tt.votes} }})
+			server := newServer(n, func(cfg *httpapi.Config) {
+				cfg.Health = func() *client.NodeHealth { return &client.NodeHealth{Healthy: tt.healthy, Votes: tt.votes} }
+			})
 			for query, want := range map[string]int{"": tt.plain, "&voter=true&uninitcode=200": tt.ready, "&voter=perhaps": 400} {
 				if got := ask(t, server.Handler(), "GET", "sys/health?standbyok=true"+query, "", ""); got.status != want {
 					t.Errorf("%s, %q: got %d, want %d", tt.name, query, got.status, want)

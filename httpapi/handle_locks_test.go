@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -29,9 +27,7 @@ func lockRig(t *testing.T) (*rig, http.Handler) {
 		t.Fatal(err)
 	}
 	n := r.newFollower(r.State, r.server.PeerHandler())
-	follower := httpapi.New(httpapi.Config{
-		Node: n, Operator: n, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
-	})
+	follower := newServer(n)
 	t.Cleanup(func() { follower.Close(context.Background()) })
 	want(t, "mount", r.root("POST", "sys/mounts/mutex", `{"type":"lock"}`), 204)
 	return r, follower.Handler()

@@ -3,7 +3,6 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -23,8 +22,11 @@ func measured(t *testing.T, open bool) *rig {
 	reg := telemetry.New("")
 	counted := core.New(core.Config{State: r.State, Proposer: r.Proposer, Now: r.Clock.Now, Wall: r.Clock.Wall,
 		Backends: r.Backends, SealKey: r.SealKey, Metrics: reg, Calls: r.Calls})
-	r.server = httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: counted, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler), Version: "1.2.3", Metrics: reg, OpenMetrics: open})
+	r.server = newServer(r.node, func(cfg *httpapi.Config) {
+		cfg.Core = counted
+		cfg.Metrics = reg
+		cfg.OpenMetrics = open
+	})
 	r.Enable("locks/", "lease", lease.MountConfig{})
 	return r
 }

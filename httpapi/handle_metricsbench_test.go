@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -26,8 +25,11 @@ func BenchmarkMetricsMillion(b *testing.B) {
 	reg.AddLibraries()
 	counted := core.New(core.Config{State: r.State, Proposer: r.Proposer, Now: r.Clock.Now, Wall: r.Clock.Wall,
 		Backends: r.Backends, SealKey: r.SealKey, Metrics: reg})
-	r.server = httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: counted, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler), Version: "1.2.3", Metrics: reg, OpenMetrics: true})
+	r.server = newServer(r.node, func(cfg *httpapi.Config) {
+		cfg.Core = counted
+		cfg.Metrics = reg
+		cfg.OpenMetrics = true
+	})
 	owner := r.Root().Hash
 	ids := make([]string, mounts)
 	for i := range ids {

@@ -1,13 +1,11 @@
 package httpapi_test
 
 import (
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 )
@@ -15,8 +13,7 @@ import (
 // profiled returns a rig whose server has profiles enabled.
 func profiled(t *testing.T) *rig {
 	r := newRig(t)
-	r.server = httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler), Version: "1.2.3", Pprof: true})
+	r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Pprof = true })
 	return r
 }
 

@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"runtime"
@@ -19,18 +18,20 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// configured returns another server of the rig's node, with some more settings.
-func (r *rig) configured(cfg httpapi.Config) http.Handler {
-	cfg.Node, cfg.Operator, cfg.State, cfg.Core = r.node, r.node, r.node.state, r.World.Core
-	cfg.Dialer = r.dialer
-	cfg.Now, cfg.Log, cfg.ForwardHold = time.Now, slog.New(slog.DiscardHandler), time.Second
-	return httpapi.New(cfg).Handler()
+// configured returns the handler of another server of the rig's node, with the settings that edit makes.
+func (r *rig) configured(edit func(*httpapi.Config)) http.Handler {
+	return newServer(r.node, func(cfg *httpapi.Config) {
+		cfg.Dialer = r.dialer
+		cfg.ForwardHold = time.Second
+		edit(cfg)
+	}).Handler()
 }
 
 func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, dir := newRig(t), t.TempDir()
-		server, backup := r.configured(httpapi.Config{PreviousDir: dir}), r.saved()
+		server := r.configured(func(cfg *httpapi.Config) { cfg.PreviousDir = dir })
+		backup := r.saved()
 		saved := func() string {
 			files, err := os.ReadDir(dir)
 			return fmt.Sprint(files, err)
@@ -77,7 +78,9 @@ func TestARestoreAsksForTheMemoryThatTokensTake(t *testing.T) {
 		}
 		var asked uint64
 		backup := r.saved()
-		server := r.configured(httpapi.Config{CheckMemory: func(bytes uint64) error { asked = bytes; return nil }})
+		server := r.configured(func(cfg *httpapi.Config) {
+			cfg.CheckMemory = func(bytes uint64) error { asked = bytes; return nil }
+		})
 		want(t, "a restore", ask(t, server, "POST", restorePath, "root", backup), 204)
 		heap := func() int64 {
 			var m runtime.MemStats

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -152,8 +151,10 @@ func TestT21_RestoreIsBounded(t *testing.T) {
 		r := newRig(t)
 		good := r.saved()
 		limited := func(limit int64) *httpapi.Server {
-			return httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.node.state, Core: r.World.Core, Now: time.Now,
-				Log: slog.New(slog.DiscardHandler), Version: "1.2.3", ForwardHold: time.Second, MaxSnapshot: limit})
+			return newServer(r.node, func(cfg *httpapi.Config) {
+				cfg.ForwardHold = time.Second
+				cfg.MaxSnapshot = limit
+			})
 		}
 		for _, limit := range []int64{100, int64(len(good)) - 1, int64(len(good))} { // the uncompressed snapshot is larger
 			got := ask(t, limited(limit).Handler(), "POST", restorePath, "root", good)

@@ -18,9 +18,10 @@ import (
 // logEverything makes the rig's server log everything and returns the log.
 func (r *rig) logEverything() *bytes.Buffer {
 	log := new(bytes.Buffer)
-	r.server = httpapi.New(httpapi.Config{
-		Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Version: "1.2.3",
-		ForwardHold: 300 * time.Millisecond, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	r.server = newServer(r.node, func(cfg *httpapi.Config) {
+		cfg.Audit = r.audits["n1"]
+		cfg.ForwardHold = 300 * time.Millisecond
+		cfg.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	return log
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -75,11 +74,11 @@ func TestCertificatesOfProxies(t *testing.T) {
 			"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":",
 		}
 		for _, encoding := range httpapi.CertificateEncodings() {
-			server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State,
-				Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-				ProxyCertificate: httpapi.ProxyCertificate{
+			server := newServer(r.node, func(cfg *httpapi.Config) {
+				cfg.ProxyCertificate = httpapi.ProxyCertificate{
 					Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
-				}})
+				}
+			})
 			t.Cleanup(func() { server.Close(context.Background()) })
 			login := func(from string, values ...string) reply {
 				return ask(t, server.Handler(), "PUT", "auth/cert/login", "", "{}", func(r *http.Request) {

@@ -3,7 +3,6 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"testing"
@@ -21,10 +20,7 @@ import (
 func guarded(t *testing.T) *rig {
 	t.Helper()
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
-	r.server = httpapi.New(httpapi.Config{
-		Node: r.node, Operator: r.node, State: r.State, Core: r.Core,
-		Now: r.Clock.Wall, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-	})
+	r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Now = r.Clock.Wall })
 	return r
 }
 

@@ -2,11 +2,9 @@ package httpapi_test
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 )
@@ -15,9 +13,10 @@ import (
 func (f *failover) trustProxies() {
 	n := f.nodes[f.entry]
 	f.servers[f.entry].Close(context.Background())
-	f.servers[f.entry] = httpapi.New(httpapi.Config{
-		Node: n, Operator: n, State: f.State, Core: f.cores[f.entry], Now: time.Now, Log: slog.New(slog.DiscardHandler), Dialer: f.dialer,
-		ForwardedFor: httpapi.Proxies{netip.MustParsePrefix("10.0.0.0/24")},
+	f.servers[f.entry] = newServer(n, func(cfg *httpapi.Config) {
+		cfg.Core = f.cores[f.entry]
+		cfg.Dialer = f.dialer
+		cfg.ForwardedFor = httpapi.Proxies{netip.MustParsePrefix("10.0.0.0/24")}
 	})
 }
 

@@ -1,12 +1,10 @@
 package httpapi_test
 
 import (
-	"log/slog"
 	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 )
@@ -62,9 +60,9 @@ func TestABatchKeepsTheClientBehindAProxyThroughAFailover(t *testing.T) {
 func TestAJoinGoesByTheAddressOfItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLostRig(t)
-		r.server = httpapi.New(httpapi.Config{
-			Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
-			Dialer: r.dialer, ForwardedFor: httpapi.Proxies{netip.MustParsePrefix("10.0.0.0/24")},
+		r.server = newServer(r.node, func(cfg *httpapi.Config) {
+			cfg.Dialer = r.dialer
+			cfg.ForwardedFor = httpapi.Proxies{netip.MustParsePrefix("10.0.0.0/24")}
 		})
 		other := r.newForeignNode(leaderAt("10.0.0.1:8201"))
 		want(t, "through the proxy", r.join(other.URL, viaProxy, forwardedFor("127.0.0.1")), 503, noClusterFound)

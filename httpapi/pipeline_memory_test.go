@@ -2,13 +2,11 @@ package httpapi_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/approle"
@@ -226,8 +224,10 @@ func TestSmallNodeRunsABatchInParts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newMemoryRig(t)
-		small := httpapi.New(httpapi.Config{Audit: r.audits["n1"], Node: r.node, Operator: r.node,
-			State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
+		small := newServer(r.node, func(cfg *httpapi.Config) {
+			cfg.Audit = r.audits["n1"]
+			cfg.MemoryLimit = 64 << 20
+		}).Handler()
 		items, paths := make([]string, 1100), make([]string, 1100)
 		for i := range items {
 			paths[i] = fmt.Sprint("slots/", i)

@@ -254,14 +254,36 @@ func (r *rig) auditNow() time.Time {
 	return time.Now().Add(time.Duration(r.auditAhead.Add(r.auditStep.Load())))
 }
 
+// newServer returns a server for a node, with the core of the node's world. It logs nothing, has no audit log, and has no dialer for
+// other clusters. edit may change that.
+func newServer(n *node, edit ...func(*httpapi.Config)) *httpapi.Server {
+	cfg := httpapi.Config{
+		Node:     n,
+		Operator: n,
+		State:    n.state,
+		Core:     n.world.Core,
+		Now:      time.Now,
+		Log:      slog.New(slog.DiscardHandler),
+		Version:  "1.2.3",
+	}
+	for _, e := range edit {
+		e(&cfg)
+	}
+	return httpapi.New(cfg)
+}
+
+// serverOf returns a server with an audit log, which it puts into r.audits, and with the rig's dialer.
 func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
 	log := audit.New(audit.Config{Node: n.id, Dialer: &r.collector, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
 	r.t.Cleanup(r.collector.stop) // first, or a write that hangs would delay Close
-	return httpapi.New(httpapi.Config{
-		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-		Dialer: r.dialer, VaultStatusCodes: r.vaultStatusCodes, Inspector: n,
+	return newServer(n, func(cfg *httpapi.Config) {
+		cfg.Core = l
+		cfg.Audit = log
+		cfg.Dialer = r.dialer
+		cfg.Inspector = n
+		cfg.VaultStatusCodes = r.vaultStatusCodes
 	})
 }
 

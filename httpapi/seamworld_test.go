@@ -135,11 +135,11 @@ func (w *seamWorld) nodesFor(r *seamRoute) seamNodes {
 }
 
 func (w *seamWorld) start(n *node, leaderTimeout time.Duration) *httpapi.Server {
-	quiet := slog.New(slog.DiscardHandler)
-	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet, Timeout: lessortest.Patience})
-	s := httpapi.New(httpapi.Config{
-		Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: leaderTimeout,
-		Inspector: n,
+	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: slog.New(slog.DiscardHandler), Timeout: lessortest.Patience})
+	s := newServer(n, func(cfg *httpapi.Config) {
+		cfg.Audit = log
+		cfg.ForwardHold = leaderTimeout
+		cfg.Inspector = n
 	})
 	w.t.Cleanup(func() { s.Close(context.Background()); log.Close() })
 	return s

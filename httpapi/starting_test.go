@@ -1,11 +1,9 @@
 package httpapi_test
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -16,8 +14,7 @@ func TestInitIsAdvisedOnlyWhereItIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for itself, want := range map[bool]string{false: "operator init", true: "still starting"} {
 			r := newRigWith(t, lessortest.Options{Uninitialized: true})
-			s := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
-				Log: slog.New(slog.DiscardHandler), InitializesItself: itself})
+			s := newServer(r.node, func(cfg *httpapi.Config) { cfg.InitializesItself = itself })
 			if a := ask(t, s.Handler(), "GET", "sys/ha-status", "token", ""); a.status != 503 || !strings.Contains(a.text, want) {
 				t.Errorf("initializes itself %t: got %d %s, want 503 and %q", itself, a.status, a.text, want)
 			}

@@ -20,8 +20,10 @@ func TestT24_TheTargetsWordsAreForTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		var log bytes.Buffer
-		server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.node.state, Core: r.Core, Now: time.Now,
-			Log: slog.New(slog.NewJSONHandler(&log, nil)), Version: "1.2.3", ForwardHold: 300 * time.Millisecond})
+		server := newServer(r.node, func(cfg *httpapi.Config) {
+			cfg.Log = slog.New(slog.NewJSONHandler(&log, nil))
+			cfg.ForwardHold = 300 * time.Millisecond
+		})
 		r.Enable("db", "fake", lease.MountConfig{})
 		words := "out of\x1b[31m rooms\n" + strings.Repeat("ü", 400)
 		for code, status := range map[lease.Code]int{lease.Upstream: 502, lease.Invalid: 400} {

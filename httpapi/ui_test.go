@@ -1,12 +1,10 @@
 package httpapi_test
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -17,9 +15,7 @@ func uiServer(t *testing.T, on bool) http.Handler {
 	t.Helper()
 	w := lessortest.New(t)
 	n := &node{id: "n1", world: w, state: w.State, leader: "n1", ready: true, term: 1}
-	return httpapi.New(httpapi.Config{
-		Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3", UI: on,
-	}).Handler()
+	return newServer(n, func(cfg *httpapi.Config) { cfg.UI = on }).Handler()
 }
 
 // fetch requests a file; header contains pairs of names and values.
