@@ -10,7 +10,8 @@
 //	notify.go, reload.go    the messages to systemd; SIGHUP
 //	drain.go                the orderly stop
 //
-// The other commands are in the packages cli, clustercmd and bench.
+// It also has the commands "validate" (server.go), "config" (configcommand.go) and "audit verify" (auditverify.go). The others are in
+// the packages cli, clustercmd and bench.
 package main
 
 import (
