@@ -1,8 +1,8 @@
 package lessor
 
 // A request for a lease can come again in two ways: its client repeats it with an Idempotency-Key, or its entry node continues it after
-// a failover. The rules for both are the two pure functions in this file. Every request calls decideOnArrival. One that finds an
-// existing lease with a target then locks that lease and calls decideTakeover.
+// a failover. The rules for both are the two pure functions in this file. Lessor.Issue begins with decideOnArrival; Batch.Issue
+// uses neither. A request that finds an existing lease with a target then locks that lease and calls decideTakeover.
 
 import (
 	"time"
