@@ -63,9 +63,9 @@ package cluster
 // # Waiting for members
 //
 // A majority elects the leader, so other members may still be booting, and one of them may have the only right clock. The leader
-// keeps asking for up to ten seconds, and serves no requests meanwhile. It does not wait if all members have responded, or if a
-// majority agrees on a downtime of at most a minute. Then it decides with the responses that it has. The decision is final: a member
-// that returns later takes over the leader's log time.
+// keeps asking for up to ten seconds, and serves no requests meanwhile. It does not wait if all members have responded, if a voter
+// is not cold (case 2), or if a majority agrees: on the time in a new cluster, and otherwise on a downtime of at most a minute. Then it
+// decides with the responses that it has. The decision is final: a member that returns later takes over the leader's log time.
 
 import (
 	"context"

@@ -278,7 +278,7 @@ func (n *Node) startLoops() {
 	n.start(func(ctx context.Context) { n.stores.KeepProgress(ctx, n.log, n.disks.progress) })
 	n.start(func(ctx context.Context) { n.stores.KeepJournal(ctx, n.log, mayUseJournal) })
 
-	// Become a member, and stay in touch with the others.
+	// Become a member and stay in touch with the others, hash the state for comparisons, and check requests for a recovery.
 	leaders := &leaderWatch{peers: n.peers, hasState: n.bootstrap.hasState, log: n.log}
 	n.start(n.stateCheck.hash)
 	n.start(leaders.run)
