@@ -131,7 +131,7 @@ func (c *core) applyInit(r *Result, m *command.Init) {
 	}
 
 	root := tokens.FromRecord(m.Root)
-	validRoot := root.Root() && nameable(root) && root.Parent == ""
+	validRoot := root.Root() && nameable(root) && root.Orphan()
 	if m.ClusterId == "" || !validRoot {
 		r.Err = lease.Errorf(lease.Invalid, "a cluster needs an ID and a root token")
 		return

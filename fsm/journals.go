@@ -42,9 +42,9 @@ type journals struct {
 
 func newJournals() journals {
 	return journals{
-		events:   journal.NewChunked(eventBytes, chunkBytes),
-		renewals: journal.NewChunked(renewalBytes, chunkBytes),
-		history:  journal.NewChunked(historyBytes, chunkBytes),
+		events:   journal.New(eventBytes, chunkBytes),
+		renewals: journal.New(renewalBytes, chunkBytes),
+		history:  journal.New(historyBytes, chunkBytes),
 		keep:     DefaultHistory,
 		limit:    historyBytes,
 	}

@@ -105,7 +105,7 @@ func TestS25_ALeaseThatEndsDuringTheElectionIsNotIssuedAgain(t *testing.T) {
 					f.wantCount(path, 1)
 					var err error
 					if method == "GET" {
-						_, err = f.Lessor.Revoke(t.Context(), "", f.firstBelow(path), false)
+						_, err = f.RevokeLease(t.Context(), "", f.firstBelow(path), false)
 					} else {
 						_, err = f.Lessor.BreakLock(t.Context(), "", path, 0)
 					}

@@ -71,7 +71,7 @@ func (h *snapshotHandlers) receive(c *call, recovery *seal.Recovery) (*snapshot.
 	if recovery != nil {
 		body = backup.Expect(body, recovery.Snapshot)
 	}
-	archive, err := snapshot.ReadIf(body, h.maxSize, h.fits)
+	archive, err := snapshot.Read(body, h.maxSize, h.fits)
 	if err != nil {
 		return nil, err
 	}

@@ -91,7 +91,7 @@ func TestARestoreAsksForTheMemoryThatTokensTake(t *testing.T) {
 		}
 		var taken int64
 		for range 5 { // what other tests have left behind may be freed at the same time
-			archive, err := snapshot.Read(strings.NewReader(backup), 1<<30)
+			archive, err := snapshot.Read(strings.NewReader(backup), 1<<30, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -120,7 +120,7 @@ func TestS12_AFailedRepeatLeavesNothing(t *testing.T) {
 		if c.Action != fake.Create {
 			return
 		}
-		if _, err := w.Lessor.Revoke(context.Background(), "", first.Lease.ID, false); err != nil {
+		if _, err := w.RevokeLease(context.Background(), "", first.Lease.ID, false); err != nil {
 			t.Error(err)
 		}
 		w.Settle()

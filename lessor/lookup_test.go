@@ -43,7 +43,7 @@ func TestLookup(t *testing.T) {
 		}
 	}
 	// A lease that is revoked before its end also has no time left.
-	if _, err := w.Lessor.Revoke(context.Background(), "", id, false); err != nil {
+	if _, err := w.RevokeLease(context.Background(), "", id, false); err != nil {
 		t.Fatal(err)
 	}
 	if f, err := w.Lessor.Lookup("", id, w.Clock.Now()); err != nil || f.TTL != 0 || f.Renewable {

@@ -122,7 +122,7 @@ func makeIrrevocableIn(t *testing.T, w *lessortest.World, ns, id string) {
 	t.Helper()
 	heal := w.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(errors.New("wrong password"))})
 	defer heal()
-	if _, err := w.Lessor.Revoke(context.Background(), ns, id, false); err != nil {
+	if _, err := w.RevokeLease(context.Background(), ns, id, false); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
@@ -291,7 +291,7 @@ func TestRenewOfALeaseThatIsRevokedMeanwhile(t *testing.T) {
 			if c.Action != fake.Renew {
 				return
 			}
-			if _, err := w.Lessor.Revoke(context.Background(), "", id, false); err != nil {
+			if _, err := w.RevokeLease(context.Background(), "", id, false); err != nil {
 				t.Error(err)
 			}
 		})

@@ -128,7 +128,7 @@ func TestRepeatOfWhatEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Lessor.Revoke(ctx, "", first.Lease.ID, false); err != nil {
+	if _, err := w.RevokeLease(ctx, "", first.Lease.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	_, err = w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil))
@@ -167,7 +167,7 @@ func TestRepeatOvertakenByARevocation(t *testing.T) {
 		if c.Action != fake.Create {
 			return
 		}
-		if _, err := w.Lessor.Revoke(ctx, "", first.Lease.ID, false); err != nil {
+		if _, err := w.RevokeLease(ctx, "", first.Lease.ID, false); err != nil {
 			t.Error(err)
 		}
 		w.Settle()

@@ -17,12 +17,6 @@ type Revoked struct {
 	Leases int    // number of leases that it covers, including those that had ended before but are not gone
 }
 
-// Revoke is a short form of RevokeLease, for a call that has no earlier attempts and no caller's token.
-func (l *Lessor) Revoke(ctx context.Context, ns, id string, sync bool) (jobID uint64, err error) {
-	revoked, err := l.RevokeLease(ctx, replica.Progress{}, "", ns, id, sync)
-	return revoked.Job, err
-}
-
 // RevokeLease revokes one lease, and returns when the lease is unusable. An unknown lease is not an error. For the lease of a token,
 // the job in the result revokes what depends on that token.
 //

@@ -23,7 +23,7 @@ func TestRevokeQueued(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
-	job, err := w.Lessor.Revoke(context.Background(), "", id, false)
+	job, err := w.RevokeLease(context.Background(), "", id, false)
 	if job != 0 || err != nil {
 		t.Errorf("got job %d, %v; want none", job, err)
 	}
@@ -45,12 +45,12 @@ func TestRevokeUnknown(t *testing.T) {
 	id := w.Issue(m, "x", w.Root(), nil).Lease.ID
 	for _, unknown := range []string{"locks/x/nothing", "", "../x", "a//b", strings.Repeat("x", 1000)} {
 		for _, sync := range []bool{false, true} {
-			if job, err := w.Lessor.Revoke(context.Background(), "", unknown, sync); job != 0 || err != nil {
+			if job, err := w.RevokeLease(context.Background(), "", unknown, sync); job != 0 || err != nil {
 				t.Errorf("%q: got %d, %v; want nothing", unknown, job, err)
 			}
 		}
 	}
-	if _, err := w.Lessor.Revoke(context.Background(), "elsewhere", id, true); err != nil || w.Lease(id) == nil {
+	if _, err := w.RevokeLease(context.Background(), "elsewhere", id, true); err != nil || w.Lease(id) == nil {
 		t.Errorf("from another namespace: %v, the lease is %+v", err, w.Lease(id))
 	}
 }
@@ -60,12 +60,12 @@ func TestS15_RevokeSyncRespondsWhenGone(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	locks := w.Enable("locks", "lease", lease.MountConfig{})
 	plain := w.Issue(locks, "x", w.Root(), nil).Lease.ID
-	if _, err := w.Lessor.Revoke(lessortest.Patient(t), "", plain, true); err != nil || w.Lease(plain) != nil {
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", plain, true); err != nil || w.Lease(plain) != nil {
 		t.Errorf("a plain lease: %v, %+v", err, w.Lease(plain))
 	}
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Lead()
-	if _, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true); err != nil {
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil {
 		t.Error(err)
 	}
 	if w.Lease(id) != nil || len(w.Fake.Living()) != 0 {
@@ -80,13 +80,13 @@ func TestRevokeSyncFailure(t *testing.T) {
 	w.Lead()
 	for i := range 3 { // each call makes an attempt
 		w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1, Err: fmt.Errorf("down %d", i)})
-		_, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true)
+		_, err := w.RevokeLease(lessortest.Patient(t), "", id, true)
 		lessortest.WantError(t, err, lease.Invalid, fmt.Sprintf("failed to revoke entry: resp: (*logical.Response)(nil) err: down %d", i))
 		if le := w.Lease(id); le == nil || le.Status != lease.Revoking || le.Ending.Attempts != i+1 {
 			t.Fatalf("got %+v, want it revoking after %d attempts", le, i+1)
 		}
 	}
-	if _, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
 		t.Errorf("after the target recovered: %v, %+v", err, w.Lease(id))
 	}
 }
@@ -98,12 +98,12 @@ func TestRevokeSyncTriesAnIrrevocableLease(t *testing.T) {
 	makeIrrevocable(t, w, id)
 	w.Lead()
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
-	_, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true)
+	_, err := w.RevokeLease(lessortest.Patient(t), "", id, true)
 	lessortest.WantError(t, err, lease.Invalid, "err: fake: target is down")
 	if le := w.Lease(id); le.Status != lease.Irrevocable {
 		t.Errorf("got %s, want irrevocable still", le.Status)
 	}
-	if _, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
 		t.Errorf("got %v, %+v; want it gone", err, w.Lease(id))
 	}
 }
@@ -115,7 +115,7 @@ func TestRevokeSyncTimeout(t *testing.T) {
 		id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := w.Lessor.Revoke(ctx, "", id, true)
+		_, err := w.RevokeLease(ctx, "", id, true)
 		lessortest.WantError(t, err, lease.Uncertain, "continues")
 		w.Settle()
 		if w.Lease(id) != nil {
@@ -133,7 +133,7 @@ func TestRevokeOfATokensLease(t *testing.T) {
 
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
 	w.Lead()
-	job, err := w.Lessor.Revoke(lessortest.Patient(t), "", parent.Lease.ID, true)
+	job, err := w.RevokeLease(lessortest.Patient(t), "", parent.Lease.ID, true)
 	lessortest.WantError(t, err, lease.Invalid, fmt.Sprintf("failed to revoke %q (", held))
 	if job == 0 {
 		t.Error("got no job")
@@ -141,7 +141,7 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	if w.Token(parent.Bearer) != nil || w.Token(child.Bearer) != nil {
 		t.Error("the tokens are still there")
 	}
-	if _, err := w.Lessor.Revoke(lessortest.Patient(t), "", held, true); err != nil {
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", held, true); err != nil {
 		t.Error(err)
 	}
 	if j, err := w.Lessor.Job("", job); err != nil || j.State != lease.JobFinished {
@@ -149,7 +149,7 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	}
 
 	alone := w.NewToken(w.Root(), tokens.Request{})
-	if job, err := w.Lessor.Revoke(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil ||
+	if job, err := w.RevokeLease(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil ||
 		w.Token(alone.Bearer) != nil {
 		t.Errorf("a token on which nothing hangs: got job %d, %v", job, err)
 	}
@@ -161,12 +161,12 @@ func TestRevokeOfARevokedTokensLease(t *testing.T) {
 	m := w.Enable("locks", "lease", lease.MountConfig{})
 	token := w.NewToken(w.Root(), tokens.Request{})
 	w.Issue(m, "x", token.Token, nil)
-	first, err := w.Lessor.Revoke(context.Background(), "", token.Lease.ID, false)
+	first, err := w.RevokeLease(context.Background(), "", token.Lease.ID, false)
 	if err != nil || first == 0 {
 		t.Fatalf("got job %d, %v", first, err)
 	}
 	w.Lead()
-	if second, err := w.Lessor.Revoke(lessortest.Patient(t), "", token.Lease.ID, true); err != nil || (second != first && second != 0) {
+	if second, err := w.RevokeLease(lessortest.Patient(t), "", token.Lease.ID, true); err != nil || (second != first && second != 0) {
 		t.Errorf("got job %d, %v; want %d", second, err, first)
 	}
 	if w.Token(token.Bearer) != nil {

@@ -124,8 +124,14 @@ func TestStringsAndMaps(t *testing.T) {
 	check("a nested list", m, err, map[string]string(nil), "'a' expected type 'string', got unconvertible type '[]interface {}'")
 }
 
+var readerFields = field.NewTable(
+	field.Field{Name: "ttl", Kind: field.Duration},
+	field.Field{Name: "sync", Kind: field.Bool, Null: true},
+	field.Field{Name: "n", Kind: field.Int, Null: 1},
+)
+
 func TestReaderKeepsTheFirstFaultAndNamesTheField(t *testing.T) {
-	in := field.Read(map[string]any{"ttl": "abc", "sync": "maybe", "n": json.Number("3")})
+	in := readerFields.Read(map[string]any{"ttl": "abc", "sync": "maybe", "n": json.Number("3")})
 	if got := in.Int("n", 1); got != 3 {
 		t.Errorf("n: got %d, want 3", got)
 	}
@@ -137,13 +143,13 @@ func TestReaderKeepsTheFirstFaultAndNamesTheField(t *testing.T) {
 	if err := in.Err(); !errors.As(err, &e) || e.Code != lease.Invalid || e.Message != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
-	if err := field.Read(nil).Err(); err != nil {
+	if err := readerFields.Read(nil).Err(); err != nil {
 		t.Errorf("a reader without faults: got %v, want nil", err)
 	}
 }
 
 func TestReaderWarnsOfWhatNobodyAskedFor(t *testing.T) {
-	in := field.Read(map[string]any{"b": 1, "a\n": 2, "ttl": "1h"})
+	in := readerFields.Read(map[string]any{"b": 1, "a\n": 2, "ttl": "1h"})
 	in.Duration("ttl")
 	want := []string{
 		"Endpoint ignored these unrecognized parameters: [a  b]",
@@ -167,12 +173,12 @@ func TestPage(t *testing.T) {
 		{map[string]any{"after": "d"}, nil},
 	}
 	for _, test := range tests {
-		in := field.Read(test.params)
+		in := field.Paging.Read(test.params)
 		if got, _ := in.Page(keys); !reflect.DeepEqual(got, test.want) || in.Err() != nil {
 			t.Errorf("%v: got %v, %v; want %v", test.params, got, in.Err(), test.want)
 		}
 	}
-	in := field.Read(map[string]any{"limit": "x"})
+	in := field.Paging.Read(map[string]any{"limit": "x"})
 	if got, _ := in.Page(keys); got != nil || in.Err() == nil {
 		t.Errorf("limit x: got %v, want an error", got)
 	}
@@ -180,7 +186,7 @@ func TestPage(t *testing.T) {
 	for i := range many {
 		many[i] = string(rune('a' + i))
 	}
-	got, warnings := field.Read(nil).Page(many)
+	got, warnings := field.Paging.Read(nil).Page(many)
 	if n := len(got["keys"].([]string)); n != field.MaxPage || len(warnings) != 1 {
 		t.Errorf("a long list: got %d keys and %d warnings, want %d and 1", n, len(warnings), field.MaxPage)
 	}

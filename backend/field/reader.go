@@ -21,7 +21,7 @@ const MaxPage = 100_000
 type Reader struct {
 	table  *Table
 	params map[string]any
-	asked  map[string]bool // known parameters without a table, or in addition to it
+	marked map[string]bool // known parameters that are not in the table
 	err    *lease.Error
 }
 
@@ -33,20 +33,11 @@ func (t *Table) Read(params map[string]any) *Reader {
 	return &Reader{table: t, params: params}
 }
 
-// Read returns a Reader without a table: it finds each field only under the name in the call.
-func Read(params map[string]any) *Reader {
-	return &Reader{params: params, asked: make(map[string]bool)}
-}
-
 // Field returns the field with a name or alias; nil if the table has none.
 func (r *Reader) Field(name string) *Field { return r.table.Find(name) }
 
-// field returns the field with a name; nil without a table.
+// field returns the field with a name, which must be in the table.
 func (r *Reader) field(name string) *Field {
-	if r.table == nil {
-		r.asked[name] = true
-		return nil
-	}
 	f := r.table.Find(name)
 	if f == nil {
 		panic(fmt.Sprintf("field: %q is asked for and is not in the table", name))
@@ -57,7 +48,7 @@ func (r *Reader) field(name string) *Field {
 // SentAs returns the name under which a field was sent, and whether it was sent.
 func (r *Reader) SentAs(name string) (string, bool) {
 	f := r.field(name)
-	if _, ok := r.params[name]; ok || f == nil || name != f.Name {
+	if _, ok := r.params[name]; ok || name != f.Name {
 		return name, ok
 	}
 	for _, alias := range f.Aliases {
@@ -89,17 +80,17 @@ func (r *Reader) Raw(name string) any {
 
 // MarkKnown marks a parameter that is not a field as known, so that Warnings leaves it out.
 func (r *Reader) MarkKnown(name string) {
-	if r.asked == nil {
-		r.asked = make(map[string]bool)
+	if r.marked == nil {
+		r.marked = make(map[string]bool)
 	}
-	r.asked[name] = true
+	r.marked[name] = true
 }
 
 // Duration reads a duration in whole seconds; zero when absent.
-func (r *Reader) Duration(name string) time.Duration { return read(r, name, ParseDuration) }
+func (r *Reader) Duration(name string) time.Duration { return read[time.Duration](r, name) }
 
 // Leeway reads a duration that may be negative, which becomes -1s; zero when absent.
-func (r *Reader) Leeway(name string) time.Duration { return read(r, name, ParseLeeway) }
+func (r *Reader) Leeway(name string) time.Duration { return read[time.Duration](r, name) }
 
 // LeewayAsWritten is Leeway that keeps the amount of a negative duration.
 func (r *Reader) LeewayAsWritten(name string) time.Duration {
@@ -113,55 +104,49 @@ func (r *Reader) LeewayAsWritten(name string) time.Duration {
 }
 
 // String reads text; "" when absent.
-func (r *Reader) String(name string) string { return read(r, name, ParseString) }
+func (r *Reader) String(name string) string { return read[string](r, name) }
 
 // Strings reads a list of texts; nil when absent.
-func (r *Reader) Strings(name string) []string { return read(r, name, ParseStrings) }
+func (r *Reader) Strings(name string) []string { return read[[]string](r, name) }
 
 // Texts reads a list of texts that may contain commas; nil when absent.
-func (r *Reader) Texts(name string) []string { return read(r, name, ParseTexts) }
+func (r *Reader) Texts(name string) []string { return read[[]string](r, name) }
 
 // StringMap reads a map of texts; nil when absent.
-func (r *Reader) StringMap(name string) map[string]string { return read(r, name, ParseStringMap) }
+func (r *Reader) StringMap(name string) map[string]string { return read[map[string]string](r, name) }
 
 // Object reads a JSON object; nil when absent.
-func (r *Reader) Object(name string) map[string]any { return read(r, name, parseMap) }
+func (r *Reader) Object(name string) map[string]any { return read[map[string]any](r, name) }
 
 // Inner returns a Reader for an object whose keys are fields. It has its own error.
 func (r *Reader) Inner(name string) *Reader { return r.field(name).Fields.Read(r.Object(name)) }
 
 // Bool reads a bool; def when absent or null.
-func (r *Reader) Bool(name string, def bool) bool { return readOr(r, name, def, ParseBool) }
+func (r *Reader) Bool(name string, def bool) bool { return readOr(r, name, def) }
 
 // Int reads a whole number; def when absent or null.
-func (r *Reader) Int(name string, def int) int { return readOr(r, name, def, ParseInt) }
+func (r *Reader) Int(name string, def int) int { return readOr(r, name, def) }
 
-func readOr[T any](r *Reader, name string, def T, parse func(any) (T, error)) T {
-	if f := r.field(name); f != nil {
-		f.checkNull(def)
-	}
+func readOr[T any](r *Reader, name string, def T) T {
+	r.field(name).checkNull(def)
 	if r.Raw(name) == nil {
 		return def
 	}
-	return read(r, name, parse)
+	return read[T](r, name)
 }
 
-// read reads a field by its table, or with parse if there is none.
-func read[T any](r *Reader, name string, parse func(any) (T, error)) T {
+// read converts a parameter as its field says. After an error it returns the zero value, and the Reader keeps the first error.
+func read[T any](r *Reader, name string) T {
 	var v T
 	f := r.field(name)
 	if r.err != nil {
 		return v
 	}
+
 	under, _ := r.SentAs(name)
-	var err error
-	if f == nil {
-		v, err = parse(r.params[under])
-	} else {
-		var kept any
-		if kept, err = f.Value(r.params[under]); kept != nil {
-			v = kept.(T)
-		}
+	kept, err := f.Value(r.params[under])
+	if kept != nil {
+		v = kept.(T)
 	}
 	if err != nil {
 		refusal := lease.Invalidf("Field validation failed: error converting input for field %q: %s", under, err)
@@ -233,11 +218,8 @@ func (r *Reader) suggestions(unknown []string) (warnings []string) {
 
 // known reports whether a parameter is a field, and whether its value is taken from the path.
 func (r *Reader) known(name string) (known, inPath bool) {
-	if r.table == nil {
-		return r.asked[name], false
-	}
 	f := r.table.Find(name)
-	return f != nil || r.table.open || r.asked[name], f != nil && f.InPath
+	return f != nil || r.table.open || r.marked[name], f != nil && f.InPath
 }
 
 func bracket(names []string) string {

@@ -14,5 +14,5 @@ func Update[T storable](in *Reader, name string, to *T) {
 	if !in.Has(name) || (in.Raw(name) == nil && in.Field(name).Null == Unchanged) {
 		return
 	}
-	*to = read[T](in, name, nil)
+	*to = read[T](in, name)
 }

@@ -73,8 +73,7 @@ func Memory() *Stores {
 	return &Stores{Log: mem, Stable: mem, Snapshots: raft.NewInmemSnapshotStore(), Clock: new(memoryFile), Progress: new(memoryFile)}
 }
 
-// Open opens the stores below dir. Every append is synced to disk before it returns. The cluster relies on that (S21), so it
-// cannot be turned off.
+// Open opens the stores below dir without what Prepare adds for a running node. It is for tests that inspect or damage a node's data.
 func Open(dir string, log *slog.Logger) (*Stores, error) {
 	s, err := openFiles(dir, log)
 	if err != nil {
@@ -84,6 +83,8 @@ func Open(dir string, log *slog.Logger) (*Stores, error) {
 	return s, nil
 }
 
+// openFiles opens the stores below dir. Every append is synced to disk before it returns. The cluster relies on that (S21), so it
+// cannot be turned off.
 func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)

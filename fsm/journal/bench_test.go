@@ -14,7 +14,7 @@ import (
 func BenchmarkHistory(b *testing.B) {
 	for _, owners := range []int{2000, 1_000_000} {
 		b.Run(fmt.Sprint("owners=", owners), func(b *testing.B) {
-			j := journal.New(64 << 20)
+			j := journal.New(64<<20, journal.ChunkSize)
 			n := 0
 			for b.Loop() {
 				owner := n * 7919 % owners

@@ -32,11 +32,8 @@ type chunk struct {
 	data           []byte
 }
 
-// New returns an empty journal that keeps up to limit bytes, rounded up to whole chunks.
-func New(limit int) *Journal { return NewChunked(limit, ChunkSize) }
-
-// NewChunked is New with chunks of another size.
-func NewChunked(limit, chunkSize int) *Journal {
+// New returns an empty journal that keeps up to limit bytes, rounded up to whole chunks of chunkSize bytes.
+func New(limit, chunkSize int) *Journal {
 	return &Journal{limit: limit, chunkSize: chunkSize, next: 1}
 }
 

@@ -41,7 +41,7 @@ func read(t *testing.T, parts []journal.Part) (all []journal.Record) {
 }
 
 func TestRecordsComeBackAsTheyWere(t *testing.T) {
-	j := journal.New(1 << 30)
+	j := journal.New(1<<30, journal.ChunkSize)
 	want := []journal.Record{{Kind: journal.Frozen, ID: "no-slash"}, {Kind: journal.Issued, Time: 5, Issued: 5, Expires: 1}}
 	want = append(want, journal.Record{Kind: journal.Revoked, Time: 5, Name: journal.DigestOf("v-app")})
 	for n := range 3000 {
@@ -80,13 +80,13 @@ func TestRecordsComeBackAsTheyWere(t *testing.T) {
 
 // A journal from a snapshot continues with the same bytes as the one that was saved, or nodes would differ.
 func TestLoadedJournalContinuesAlike(t *testing.T) {
-	a, b := journal.New(100_000), journal.New(100_000)
+	a, b := journal.New(100_000, journal.ChunkSize), journal.New(100_000, journal.ChunkSize)
 	for n := range 2000 {
 		r := sample(n)
 		a.Append(&r)
 	}
 	load := func() {
-		b = journal.New(100_000)
+		b = journal.New(100_000, journal.ChunkSize)
 		for _, p := range a.All() {
 			p.Data = bytes.Clone(p.Data)
 			if err := b.Load(p); err != nil {
@@ -125,7 +125,7 @@ func TestLoadedJournalContinuesAlike(t *testing.T) {
 
 func TestJournalKeepsWithinItsLimits(t *testing.T) {
 	const limit = 300_000
-	j := journal.New(limit)
+	j := journal.New(limit, journal.ChunkSize)
 	for n := range 20_000 {
 		r := sample(n)
 		j.Append(&r)
@@ -148,7 +148,7 @@ func TestJournalKeepsWithinItsLimits(t *testing.T) {
 }
 
 func TestDamagedPartIsRefused(t *testing.T) {
-	j := journal.New(1 << 20)
+	j := journal.New(1<<20, journal.ChunkSize)
 	for n := range 10 {
 		r := sample(n)
 		j.Append(&r)
@@ -157,7 +157,7 @@ func TestDamagedPartIsRefused(t *testing.T) {
 	cut, more, early := whole, whole, whole
 	cut.Data, more.Records, early.First = whole.Data[:len(whole.Data)-1], whole.Records+1, 0
 	for name, p := range map[string]journal.Part{"cut": cut, "a record too few": more, "no number": early} {
-		if err := journal.New(1 << 20).Load(p); err == nil {
+		if err := journal.New(1<<20, journal.ChunkSize).Load(p); err == nil {
 			t.Errorf("%s: it was loaded", name)
 		}
 	}
@@ -168,7 +168,7 @@ func TestDamagedPartIsRefused(t *testing.T) {
 
 // FuzzLoad checks that no data makes the decoder panic, and that a journal which accepts it can be continued and read.
 func FuzzLoad(f *testing.F) {
-	j := journal.New(1 << 20)
+	j := journal.New(1<<20, journal.ChunkSize)
 	for n := range 3 {
 		r := sample(n)
 		j.Append(&r)
@@ -181,7 +181,7 @@ func FuzzLoad(f *testing.F) {
 		var r journal.Reader
 		read, readErr := r.Read(1, p, 1)
 		p.MayContain("a/b")
-		j := journal.New(1 << 20)
+		j := journal.New(1<<20, journal.ChunkSize)
 		if err := j.Load(p); err != nil {
 			return
 		}

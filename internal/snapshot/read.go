@@ -55,15 +55,13 @@ func (b *limitedReader) Read(p []byte) (int, error) {
 // Read reads an archive and decodes its state. limit applies to both the compressed and the uncompressed size, in bytes.
 // The content is not trustworthy until Verify has accepted it. The error is a *lease.Error for the caller: TooLarge, or
 // Invalid with the reason.
-func Read(r io.Reader, limit int64) (*Archive, error) {
-	return ReadIf(r, limit, func(int64) error { return nil })
-}
-
-// ReadIf is Read, but first asks fits whether there is memory for a state of so many encoded bytes, and returns its error.
-func ReadIf(r io.Reader, limit int64, fits func(size int64) error) (*Archive, error) {
+//
+// Unless fits is nil, it is first asked whether there is memory for a state of so many encoded bytes, and its error is returned.
+func Read(r io.Reader, limit int64, fits func(size int64) error) (*Archive, error) {
 	var refusal error
 	a, err := read(r, limit, func(size int64) error {
-		if size <= limit { // otherwise reading fails with a message about that limit
+		// Above the limit, reading fails with a message about that limit instead.
+		if fits != nil && size <= limit {
 			refusal = fits(size)
 		}
 		return refusal

@@ -75,7 +75,7 @@ func (c *cluster) archive(t testing.TB) []byte {
 
 // check reads and verifies an archive.
 func (c *cluster) check(data []byte) (*snapshot.Archive, error) {
-	a, err := snapshot.Read(bytes.NewReader(data), plenty)
+	a, err := snapshot.Read(bytes.NewReader(data), plenty, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -225,11 +225,11 @@ func TestReadSaysWhatIsWrong(t *testing.T) {
 		{"a newer manifest", pack(t, replace(good, 3, member{good[3].name, strings.Replace(good[3].text, `"format":1`, `"format":2`, 1)})),
 			"run a newer leasehold"},
 	} {
-		if _, err := snapshot.Read(bytes.NewReader(x.data), plenty); err == nil || !strings.Contains(err.Error(), x.want) {
+		if _, err := snapshot.Read(bytes.NewReader(x.data), plenty, nil); err == nil || !strings.Contains(err.Error(), x.want) {
 			t.Errorf("%s: got %v, want %q in it", x.name, err, x.want)
 		}
 	}
-	a, err := snapshot.Read(bytes.NewReader(c.archive(t)), plenty)
+	a, err := snapshot.Read(bytes.NewReader(c.archive(t)), plenty, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +250,7 @@ func TestReadIsBounded(t *testing.T) {
 			limit = int64(len(data)) + 1000
 		}
 		var e *lease.Error
-		if _, err := snapshot.Read(bytes.NewReader(data), limit); !errors.As(err, &e) || e.Code != lease.TooLarge {
+		if _, err := snapshot.Read(bytes.NewReader(data), limit, nil); !errors.As(err, &e) || e.Code != lease.TooLarge {
 			t.Errorf("larger %s: got %v, want that it is too large", name, err)
 		}
 	}

@@ -160,3 +160,9 @@ func (w *World) NewToken(caller *lease.Token, req tokens.Request) *tokens.Create
 
 // Patience is the recommended timeout for calls that wait for something that will happen.
 const Patience = time.Minute
+
+// RevokeLease revokes a lease as a call without earlier attempts and without a token would, and returns the ID of its job, if it has one.
+func (w *World) RevokeLease(ctx context.Context, ns, id string, sync bool) (jobID uint64, err error) {
+	revoked, err := w.Lessor.RevokeLease(ctx, replica.Progress{}, "", ns, id, sync)
+	return revoked.Job, err
+}

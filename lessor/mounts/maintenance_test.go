@@ -25,7 +25,7 @@ func TestFreezeKeepsTheTargetAndThawEndsIt(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "db/", "the database is being moved", time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Lessor.Revoke(t.Context(), "", l.ID, false); err != nil {
+	if _, err := w.RevokeLease(t.Context(), "", l.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
@@ -50,7 +50,7 @@ func TestFreezeEndsByItself(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "db", "for an hour", time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Lessor.Revoke(t.Context(), "", l.ID, false); err != nil {
+	if _, err := w.RevokeLease(t.Context(), "", l.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
@@ -68,7 +68,7 @@ func failing(t *testing.T, w *lessortest.World, m *lease.Mount, role string, n i
 	var list []*lease.Lease
 	for range n {
 		l := w.Issue(m, "creds/"+role, w.Root(), nil).Lease
-		if _, err := w.Lessor.Revoke(t.Context(), "", l.ID, false); err != nil {
+		if _, err := w.RevokeLease(t.Context(), "", l.ID, false); err != nil {
 			t.Fatal(err)
 		}
 		list = append(list, l)
@@ -161,7 +161,7 @@ func TestMoveMount(t *testing.T) {
 func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 	for name, call := range map[string]func(*testing.T, *lessortest.World, string) error{
 		"revoke": func(t *testing.T, w *lessortest.World, id string) error {
-			_, err := w.Lessor.Revoke(lessortest.Patient(t), "", id, true)
+			_, err := w.RevokeLease(lessortest.Patient(t), "", id, true)
 			return err
 		},
 		"revoke-prefix": func(t *testing.T, w *lessortest.World, _ string) error {
@@ -233,7 +233,7 @@ func TestAFreezeElsewhereIsNoHindrance(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "other", "for a test", 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Lessor.Revoke(t.Context(), "", other.ID, false); err != nil {
+	if _, err := w.RevokeLease(t.Context(), "", other.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	w.Lead()
@@ -263,7 +263,7 @@ func TestRetryOfWhatIsFrozen(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "db3", "not tried yet", 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Lessor.Revoke(t.Context(), "", fresh.ID, false); err != nil {
+	if _, err := w.RevokeLease(t.Context(), "", fresh.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{LeaseID: fresh.ID})

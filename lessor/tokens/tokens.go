@@ -126,7 +126,7 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 		return nil, err
 	}
 
-	isOrphan := decided.token.Parent == ""
+	isOrphan := decided.token.Orphan()
 	if !isOrphan && ancestors > maxAncestors {
 		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
 	}

@@ -195,7 +195,7 @@ func (c *sealKeyChange) snapshots(before, after string) {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		archive, err := snapshot.Read(bytes.NewReader(data), 1<<30)
+		archive, err := snapshot.Read(bytes.NewReader(data), 1<<30, nil)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -317,7 +317,7 @@ func (c *client) revoke(ctx context.Context, l *life, id string, sync bool) {
 	o := c.begin(kRevoke, l, id)
 	o.Sync = sync
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) error {
-		_, err := on.core.Lessor.Revoke(ctx, "", id, sync)
+		_, err := on.core.Lessor.RevokeLease(ctx, replica.Progress{}, "", "", id, sync)
 		return err
 	})
 	var e *lease.Error

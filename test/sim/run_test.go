@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
@@ -191,7 +192,7 @@ func (s *sim) unblock() {
 		v.Irrevocable(func(le *lease.Lease) bool { ids = append(ids, le.ID); return true })
 	})
 	for _, id := range ids {
-		_, _ = l.core.Lessor.Revoke(ctx, "", id, false)
+		_, _ = l.core.Lessor.RevokeLease(ctx, replica.Progress{}, "", "", id, false)
 	}
 }
 

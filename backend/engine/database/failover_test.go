@@ -298,7 +298,7 @@ func TestALockedLoginOfAnIrrevocableLeaseIsNoProblemAtMySQL(t *testing.T) {
 	l := f.lease("reader")
 	account := "'" + l.username + "'@'%'"
 	f.srv.Exec(t, "CREATE DEFINER = "+account+" VIEW test.stock AS SELECT 1")
-	_, err := f.Lessor.Revoke(t.Context(), "", l.id, false)
+	_, err := f.RevokeLease(t.Context(), "", l.id, false)
 	must(t, err)
 	f.Settle()
 	if got := f.Lease(l.id).Status; got != lease.Irrevocable {

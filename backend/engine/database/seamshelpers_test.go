@@ -35,7 +35,7 @@ func (s *statics) lease(role string) leased {
 // revokeLease checks that the first attempt destroys the login.
 func (s *statics) revokeLease(l leased) {
 	s.t.Helper()
-	_, err := s.Lessor.Revoke(s.t.Context(), "", l.id, false)
+	_, err := s.RevokeLease(s.t.Context(), "", l.id, false)
 	must(s.t, err)
 	s.Settle()
 	if left := s.Lease(l.id); left != nil {

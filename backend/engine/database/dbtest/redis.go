@@ -168,13 +168,6 @@ func (r *Redis) Restart() {
 	r.Start()
 }
 
-// Pause makes the server hang until resume is called.
-func (r *Redis) Pause() (resume func()) {
-	process := r.cmd.Process
-	_ = process.Signal(syscall.SIGSTOP)
-	return func() { _ = process.Signal(syscall.SIGCONT) }
-}
-
 // CloseDefault gives the default user a password until the server stops. Replicas and Sentinels do not know it, but stay connected.
 func (r *Redis) CloseDefault() *Redis {
 	r.t.Helper()
