@@ -33,9 +33,12 @@ func (s *server) disableForDrop(ctx context.Context, name string) (disabledLogin
 	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
 	// Ending its sessions releases both.
 	if classify(err).Locked {
-		// If the name was locked, nothing has happened yet. Do without that lock once, so that the account may end the sessions and the
-		// login cannot come back. A failure here shows again below.
-		if !login.exists() {
+		// disable looks the login up only once it has the lock of the name. So if it has found none, that is the lock that timed out.
+		nameLockTimedOut := !login.exists()
+
+		// In that case nothing has happened yet. Do without that lock once, so that the account may end the sessions and the login
+		// cannot come back. A failure here shows again below.
+		if nameLockTimedOut {
 			_, _ = s.disable(ctx, name)
 		}
 		s.interrupt(ctx, name)

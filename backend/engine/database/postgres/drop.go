@@ -20,6 +20,10 @@ import (
 // functions run with their owner's rights, so an owner with more rights than the login would give those to code that the login wrote, and
 // one with fewer would break the application. Meanwhile the login may be connected, and may hold locks to put off its own end.
 //
+// Leasehold's own statements never destroy a login's tables, but the role's statements can. They run first, and as they are written. If
+// they have a DROP OWNED with no REASSIGN OWNED before it, the login's objects in the connection's database are lost, even if
+// reassign_owned_to is set: that field applies only to what the statements leave, and to other databases.
+//
 // # The steps
 //
 //  1. Disable the login with NOLOGIN, and make the account a member of it, which the later steps need (disable.go, join.go).
@@ -54,9 +58,10 @@ import (
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	err := s.drop(ctx, l)
 
-	// A refusal may come from a stale cache. A session that lists the account's memberships while another one joins the login may cache
-	// the list without the login, until any role changes (roles_is_member_of in the server's acl.c). Disabling the login again is such a
-	// change. If the login is gone, a second attempt would only hide that the role's statements have failed.
+	// Retry once after "permission denied", which may come from a stale cache. A session that lists the account's memberships while
+	// another one joins the login may cache the list without the login, until any role changes (roles_is_member_of in the server's
+	// acl.c). Disabling the login again is such a change. If the login is gone, a second attempt would only hide that the role's
+	// statements have failed.
 	if denied(err) && !errors.Is(err, sqldb.ErrOnlyStatementsFailed) {
 		return s.drop(ctx, l)
 	}
@@ -90,14 +95,22 @@ func (s *server) drop(ctx context.Context, l *dialect.Login) error {
 func (s *server) dropPlain(ctx context.Context, name, oid string) (gone bool, err error) {
 	quoted := syntax.QuoteName(name)
 	err = s.transact(ctx, name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
-		// Without a row, a concurrent call has dropped the login.
-		gone = owns != "t"
-
-		// For a login without objects, DROP OWNED only revokes rights.
 		steps := []string{"COMMIT"}
-		if owns == "f" {
+		switch owns {
+		case "t":
+			// The login may leave something behind, so the caller must release it first.
+			gone = false
+
+		case "f":
+			// For a login without objects, DROP OWNED only revokes rights. The login is gone unless these steps fail.
 			steps = []string{lockBriefly, "DROP OWNED BY " + quoted, "DROP ROLE " + quoted, "COMMIT"}
+			gone = true
+
+		default:
+			// There is no row, so a concurrent call has dropped the login.
+			gone = true
 		}
+
 		_, err := run(ctx, conn, steps...)
 		return err
 	})

@@ -26,9 +26,20 @@ import (
 //  2. The role that the revocation statements name in a REASSIGN OWNED. Only those statements are run then.
 //  3. The login's group, if it has exactly one.
 //
-// A role that the operator has named may have more rights than the login as long as no object is active. A group that Leasehold has chosen
-// never may. An active object never goes to a role with the account's rights. If there is no safe owner, the login stays, disabled, and the
-// error tells the operator what to do. needs.go checks the opposite: that the new owner does not have too few rights.
+// This order holds only where Leasehold hands the objects over itself. In the connection's database, the role's revocation statements run
+// before that (revocation.go). What they reassign or drop, as with DROP OWNED, never reaches the role in reassign_owned_to.
+//
+// Which rights the new owner may have depends on who has chosen it, and on whether any object of the login in that database is active:
+//
+//	the new owner is                no object is active (plain tables)     some object is active
+//	named in reassign_owned_to      any rights but the account's           no more than the login, and not the account's
+//	named in a REASSIGN OWNED       any rights, even the account's         no more than the login, and not the account's
+//	the login's only group          no more than the login, and not the account's, in both cases
+//
+// If the statements do not spell the owner's name out, as with CURRENT_USER, it is checked only for the account's rights.
+//
+// If there is no safe owner, the login stays, disabled, and the error tells the operator what to do. needs.go checks the opposite: that
+// the new owner does not have too few rights.
 
 // inspect runs a query of the catalog within a transaction. No function or operator that a login has created is used for it.
 func inspect(ctx context.Context, conn *pgconn.PgConn, query string) ([]*pgconn.Result, error) {

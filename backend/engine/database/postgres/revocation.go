@@ -22,6 +22,9 @@ import (
 //	they fail for good, or fail a check       they are rolled back, and Leasehold releases and drops the login; sqldb.DropError
 //	                                          decides whether their error still matters then
 //	they disable it, but fail a check         they are rolled back, and the drop fails: a login that they mean to keep is not dropped
+//
+// The statements run before Leasehold hands over any object in this database, and no check keeps them from dropping objects. So
+// "DROP OWNED BY ...; DROP ROLE ..." destroys the login's tables, even if the role has reassign_owned_to.
 
 // dropWithStatements drops a disabled login with the role's own statements, and then drops what they have left.
 func (s *server) dropWithStatements(ctx context.Context, l *dialect.Login, oid string) error {
