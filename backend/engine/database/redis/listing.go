@@ -26,14 +26,21 @@ import (
 //
 // The leader runs a round about once a second (comparison.run in package database):
 //
-//  1. List asks each node for the names of its users. A node that has restarted or run ACL LOAD shows that in the same reply, and what
-//     was written to it is forgotten (loads.go). A node that does not respond is left out, and the others are repaired all the same.
+//  1. List asks each node for the names of its users. If the same reply shows that the node has restarted or run ACL LOAD, what was
+//     written to it is forgotten (loads.go). A node that does not respond is left out, and the others are repaired all the same.
 //  2. The engine reads the leases, and makes a goal of them: the users that must be present, and those that must be absent.
 //  3. Meets compares the two. Usually there is nothing to repair. Otherwise the engine confirms that it still leads and has the latest
 //     state, and makes the goal again.
 //  4. Repair works at all nodes at once. At each it deletes the users that must be absent, and then writes those that are missing or may
 //     have the wrong password (usersToWrite). Just before it writes, it checks once more that their leases still want them (restore).
 //  5. Save makes the nodes save their users, if they are set up for that, so that the changes survive a restart.
+//
+// # Loads that go unnoticed
+//
+// Step 1 sees neither a restart nor ACL LOAD if INFO is denied or unavailable, and never sees ACL LOAD on Redis 6, whose statistics do not
+// count it separately. Missing users are still written and revoked ones deleted, since the names show those. But a user that has come
+// back with a former password can keep it until the record of writes is lost, as with a new leader. The two fallbacks, blindLoadPeriod
+// and node.watch, serve only the users of static roles.
 //
 // # Why in this order
 //
@@ -85,6 +92,8 @@ func (d *Deployment) List(ctx context.Context, marks ...string) dialect.Listing 
 
 // list returns the names of the node's users that contain one of the marks, and notes whether the node has read its file.
 func (n *node) list(ctx context.Context, marks []string) (map[string]bool, error) {
+	// The order of the commands does not matter, except that the replies are read by position. They share one connection, so no restart
+	// can come between them. If an ACL LOAD does, the next round sees what this one has missed.
 	replies, err := n.do(ctx, serverInfo, commandStats, command{"ACL", "USERS"})
 	if err != nil {
 		return nil, err
