@@ -17,6 +17,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
+// This file is the engine's side of keeping the users at Redis nodes in line with the leases: it runs the rounds, and derives their goal
+// from the leases. redis/listing.go has the overview.
+
 const (
 	roundEvery   = time.Second
 	roundTimeout = 2 * time.Minute
@@ -24,8 +27,10 @@ const (
 
 // repairable is what a lease keeps, beside its rules, to put its user back on a node.
 type repairable struct {
-	Hash    string `json:"hash"`    // of the password
-	Lineage string `json:"lineage"` // of the state in which it was issued
+	// Hash is the hash of the password.
+	Hash string `json:"hash"`
+	// Lineage is that of the state in which the lease was issued.
+	Lineage string `json:"lineage"`
 	// Replaced means that a repeated issuance has changed the password.
 	Replaced bool `json:"replaced,omitempty"`
 }
@@ -33,45 +38,58 @@ type repairable struct {
 // leasedUser is the decrypted data of an active lease.
 type leasedUser struct {
 	leaseID string
+	// sealed is the encrypted data, by which a later change of the lease's password is noticed.
 	sealed  []byte
 	lineage string
-	user    *dialect.User // nil if it belongs to another connection
-	harm    error         // see dialect.Nodes.CheckUser
+	// user is nil if the lease belongs to another connection, or keeps nothing for a repair.
+	user *dialect.User
+	// harm is the result of dialect.Nodes.CheckUser.
+	harm error
 }
 
 // compareNodes is the task that keeps the users of all dialect.Nodes of a mount in line with the leases.
 func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next lease.Time, err error) {
-	if r.Cluster == "" { // without an ID there is no mark
+	// The cluster's users are recognized by a mark in their names, which is derived from its ID.
+	if r.Cluster == "" {
 		return 0, nil
 	}
-	names, err := b.distributedConnections(r.Store)
+
+	names, readErr := b.distributedConnections(r.Store)
 	if len(names) > 0 {
 		next = r.Now.Add(roundEvery)
 	}
-	return next, errors.Join(err, b.atEach(ctx, r, names, func(name string, p *pool) error {
+
+	compareErr := b.atEach(ctx, r, names, func(name string, p *pool) error {
+		// The pool has no nodes if the connection has just been replaced by one to another kind of server.
 		if p.nodes == nil {
 			return nil
 		}
+
 		c := &comparison{Round: r, pool: p, name: name}
-		return errors.Join(c.run(ctx), c.storeAnnounced(ctx))
-	}))
+		runErr := c.run(ctx)
+		storeErr := c.storeAnnounced(ctx)
+		return errors.Join(runErr, storeErr)
+	})
+	return next, errors.Join(readErr, compareErr)
 }
 
 // comparesNodes reports whether compareNodes has work at a mount.
 func (b *Backend) comparesNodes(store backend.Store) bool {
-	names, _ := b.distributedConnections(store) // it skips a connection that cannot be read
+	// compareNodes skips a connection that cannot be read, so the error does not matter here.
+	names, _ := b.distributedConnections(store)
 	return len(names) > 0
 }
 
 // distributedConnections returns the connections to dialect.Nodes, also if others cannot be read.
 func (b *Backend) distributedConnections(store backend.Store) ([]string, error) {
-	names, failed := connections.Names(store)
+	names, readErr := connections.Names(store)
+
 	names = slices.DeleteFunc(names, func(name string) bool {
 		c, _, err := b.dialects.loadConnection(store, name)
-		failed = errors.Join(failed, err)
+		readErr = errors.Join(readErr, err)
 		return err != nil || !c.distributed()
 	})
-	return names, failed
+	return names, readErr
 }
 
 // atEach calls fn with the pool of each connection, concurrently.
@@ -83,6 +101,7 @@ func (b *Backend) atEach(ctx context.Context, r *backend.Round, names []string, 
 			errs[i] = b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, name}, func(p *pool) error { return fn(name, p) })
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -90,43 +109,60 @@ func (b *Backend) atEach(ctx context.Context, r *backend.Round, names []string, 
 // comparison is one round at one connection.
 type comparison struct {
 	*backend.Round
-	pool     *pool
-	name     string // of the connection
-	listing  dialect.Listing
-	withheld int // users that are missing, and wait for an operator
-	err      error
+	pool    *pool
+	name    string // of the connection
+	listing dialect.Listing
+
+	// Each call of goal sets these anew.
+	withheld int   // users that are missing, and wait for an operator
+	leaseErr error // about a lease that cannot be read, or whose user harms the nodes
 }
 
-// run reads the leases after the listing: an intent is in the log before its user exists. Before it changes anything, it makes sure
-// that its state is the latest. A deposed leader would delete the users of new leases, and bring back revoked ones.
+// run lists the users of the nodes, and repairs what differs from the leases.
 func (c *comparison) run(ctx context.Context) error {
+	// The listing comes before the leases are read. An intent is in the log before its user exists, so no new user looks like an orphan.
 	mark := backend.Mark(c.Cluster)
 	c.listing = c.pool.nodes.List(ctx, mark, dialect.PlainName(mark))
-	if c.listing.Err() == nil || c.listing.Empty() { // with only some nodes, other calls may or may not work
+
+	// If only some nodes have responded, other calls may or may not work, so the connection's status is left as it is.
+	allOrNoneResponded := c.listing.Err() == nil || c.listing.Empty()
+	if allOrNoneResponded {
 		reportCheck(ctx, c.Request, c.name, c.pool.dialect, c.listing.Err())
 	}
-	var failed error
+
+	var changeErr error
 	if !c.listing.Meets(c.goal()) {
+		// A deposed leader would delete the users of new leases, and bring back revoked ones. So the goal is made again from a state
+		// that is known to be the latest.
 		if err := c.Barrier(ctx); err != nil {
 			return err
 		}
-		goal, allowed := c.goal(), c.MayDestroy
-		if goal.OnlyAdd {
-			allowed = c.Allowed
-		}
-		failed = c.listing.Repair(ctx, goal, allowed, c.wanted)
+		changeErr = c.repairNodes(ctx, c.goal())
 	}
+
 	if c.Allowed() == nil {
-		failed = errors.Join(failed, c.listing.Save(ctx))
+		saveErr := c.listing.Save(ctx)
+		changeErr = errors.Join(changeErr, saveErr)
 	}
+
 	if c.withheld > 0 {
-		c.err = errors.Join(c.err, fmt.Errorf("the users of %s from before a restore or recovery are missing: revoke those that "+
-			"were revoked since, then write %srepair/%s", leases(c.withheld), c.Mount.Path, c.name))
+		c.leaseErr = errors.Join(c.leaseErr, fmt.Errorf("the users of %s from before a restore or recovery are missing: "+
+			"revoke those that were revoked since, then write %srepair/%s", leases(c.withheld), c.Mount.Path, c.name))
 	}
-	if err := errors.Join(c.listing.Err(), failed, c.err, c.pool.nodes.Unusable()); err != nil {
+
+	if err := errors.Join(c.listing.Err(), changeErr, c.leaseErr, c.pool.nodes.Unusable()); err != nil {
 		return fmt.Errorf("connection %q: %w", c.name, err)
 	}
 	return nil
+}
+
+// repairNodes brings the nodes in line with a goal. A freeze stops the repair, unless the goal only adds.
+func (c *comparison) repairNodes(ctx context.Context, goal *dialect.Goal) error {
+	allowed := c.MayDestroy
+	if goal.OnlyAdd {
+		allowed = c.Allowed
+	}
+	return c.listing.Repair(ctx, goal, allowed, c.wanted)
 }
 
 // storeAnnounced stores the announced nodes if they differ from those of the connection.
@@ -135,11 +171,14 @@ func (c *comparison) storeAnnounced(ctx context.Context) error {
 	if slices.Equal(found, c.pool.conn.announced()) || c.Allowed() != nil {
 		return nil
 	}
-	return c.pool.conn.dialects.updateConnection(ctx, c.Store, c.name, func(now *connection, exists bool) error {
-		if !exists || now.address() != c.pool.conn.address() {
+
+	return c.pool.conn.dialects.updateConnection(ctx, c.Store, c.name, func(inStore *connection, exists bool) error {
+		// The connection may have been deleted or given another address since these nodes were found.
+		if !exists || inStore.address() != c.pool.conn.address() {
 			return stored.ErrKeep
 		}
-		setOption(now, announcedKey, found)
+
+		setOption(inStore, announcedKey, found)
 		return nil
 	})
 }
@@ -147,69 +186,110 @@ func (c *comparison) storeAnnounced(ctx context.Context) error {
 // goal returns what the current leases ask of the nodes. Users of intents, and of other mounts' leases, are left as they are.
 func (c *comparison) goal() *dialect.Goal {
 	goal := &dialect.Goal{Present: make(map[string]*dialect.User, len(c.pool.leased)), Absent: map[string]bool{}}
+	leased := make(map[string]*leasedUser, len(c.pool.leased))
+	c.withheld = 0
+	c.leaseErr = nil
+
+	// Each lease takes its user out of unclaimed, so the users that remain are orphans.
 	unclaimed := c.listing.Names()
-	leased, lineage := make(map[string]*leasedUser, len(c.pool.leased)), c.Lineage()
-	repairsAll := option[string](c.pool.conn, repairedKey) == lineage
-	c.withheld, c.err = 0, nil
+
+	// A lease from before a restore may have been revoked since, so its user is put back only after an operator has asked for that.
+	lineage := c.Lineage()
+	repairsOlderLeases := option[string](c.pool.conn, repairedKey) == lineage
+
 	for le := range c.Leases {
-		name, own := le.ExternalName(), le.MountID == c.Mount.ID
+		name := le.ExternalName()
+		own := le.MountID == c.Mount.ID
+
+		// Round.Leases yields all leases of this mount first. Those of other mounts matter only while a user may be an orphan.
 		if !own && len(unclaimed) == 0 {
 			break
 		}
+
 		if own && c.isDue(le) && unclaimed[name] {
 			goal.Absent[name] = true
 		}
 		delete(unclaimed, name)
+
 		if !own || le.Status != lease.Active {
 			continue
 		}
+
 		u, err := c.decrypt(le)
 		if err != nil {
-			c.err = err
+			c.leaseErr = err
 			continue
 		}
-		c.err = cmp.Or(c.err, u.harm)
+		c.leaseErr = cmp.Or(c.leaseErr, u.harm)
 		leased[name] = u
+
 		switch {
 		case u.user == nil:
-		case u.lineage == lineage || repairsAll:
+			// The lease has no user to put back at this connection.
+
+		case u.lineage == lineage || repairsOlderLeases:
 			goal.Present[name] = u.user
+
 		case c.listing.Lacks(name):
 			c.withheld++
 		}
 	}
+
 	c.pool.leased = leased
 	maps.Copy(goal.Absent, unclaimed)
-	if c.MayDestroy() != nil && c.Allowed() == nil { // a freeze; anything else stops the repair
-		goal.Absent, goal.OnlyAdd = nil, true
+
+	// In a freeze, missing users are still put back, but nothing is taken away.
+	if c.isFrozen() {
+		goal.Absent = nil
+		goal.OnlyAdd = true
 	}
 	return goal
 }
+
+// isFrozen reports whether a freeze is all that limits the round. Round does not say so directly, but a freeze is the only thing for
+// which MayDestroy fails and Allowed does not. If both fail, the repair stops whatever its goal is.
+func (c *comparison) isFrozen() bool { return c.MayDestroy() != nil && c.Allowed() == nil }
 
 // isDue reports whether a lease's user may be deleted: its revocation only waits for some node, and neither a job nor the
 // mount's rate holds it back.
 func (c *comparison) isDue(le *lease.Lease) bool {
 	e := le.Ending
-	return e != nil && e.NextAttempt != 0 && (e.Attempts > 0 || (e.Job == 0 && c.Mount.Config.RevokeRate == 0 && e.NextAttempt <= c.Now))
+	attemptIsPlanned := e != nil && e.NextAttempt != 0
+	if !attemptIsPlanned {
+		return false
+	}
+
+	// A revocation that has been attempted has had its turn. A round may get ahead of the first attempt only if nothing paces that.
+	wasAttempted := e.Attempts > 0
+	mayBePaced := e.Job != 0 || c.Mount.Config.RevokeRate != 0
+	timeHasCome := e.NextAttempt <= c.Now
+	return wasAttempted || (!mayBePaced && timeHasCome)
 }
 
+// decrypt returns the user of an active lease. It reuses the result of the last round if the lease's data has not changed.
 func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {
-	if u := c.pool.leased[le.ExternalName()]; u != nil && bytes.Equal(u.sealed, le.Internal()) {
-		return u, nil
+	cached := c.pool.leased[le.ExternalName()]
+	if cached != nil && bytes.Equal(cached.sealed, le.Internal()) {
+		return cached, nil
 	}
-	data, err := c.Internal(le)
+
+	plaintext, err := c.Internal(le)
 	if err != nil {
 		return nil, err
 	}
-	k, err := decodeLeaseData(data)
+	data, err := decodeLeaseData(plaintext)
 	if err != nil {
 		return nil, err
 	}
+
+	// A lease without a user at this connection gets an entry too, so that it is not decrypted in every round.
 	u := &leasedUser{leaseID: le.ID, sealed: le.Internal()}
-	if k.Connection != c.name || k.Repair == nil {
+	if data.Connection != c.name || data.Repair == nil {
 		return u, nil
 	}
-	creation, err := c.pool.dialect.Parse(dialect.ForCreation, k.Creation)
+
+	// The rules are those that the lease has kept, and not those that its role has now.
+	creation, err := c.pool.dialect.Parse(dialect.ForCreation, data.Creation)
 	if err != nil {
 		return nil, err
 	}
@@ -217,8 +297,10 @@ func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.user = &dialect.User{Name: le.ExternalName(), Hash: k.Repair.Hash, Rules: rules, Replaced: k.Repair.Replaced}
-	u.lineage, u.harm = k.Repair.Lineage, c.pool.nodes.CheckUser(u.user, le.ID)
+
+	u.user = &dialect.User{Name: le.ExternalName(), Hash: data.Repair.Hash, Rules: rules, Replaced: data.Repair.Replaced}
+	u.lineage = data.Repair.Lineage
+	u.harm = c.pool.nodes.CheckUser(u.user, le.ID)
 	return u, nil
 }
 
@@ -239,6 +321,8 @@ func (b *Backend) repair(ctx context.Context, req *backend.Request, name string)
 			return lease.Errorf(lease.Invalid, "connection %q is not a Redis or Valkey connection, "+
 				"and only their users can be repaired", name)
 		}
+
+		// The consent is for this lineage only, so the next restore needs a new one.
 		setOption(c, repairedKey, req.Lineage())
 		return nil
 	})
