@@ -106,8 +106,21 @@ func messageOf(err error) string {
 	return "the rotation was interrupted"
 }
 
+// These are the remedies that the error of a refused login can name.
+const (
+	// allowLoginRemedy is for a password that is expected to work, so that the refusal is probably about the host.
+	allowLoginRemedy = "the account must be allowed to log in from Leasehold"
+	// noRemedy leaves a refusal as the server has reported it.
+	noRemedy = ""
+)
+
 // failure returns the error for the caller of the API.
 func (s *staticRun) failure(doing string, err error) *lease.Error {
+	return s.failureWithRemedy(doing, err, noRemedy)
+}
+
+// failureWithRemedy is failure with a remedy for a login that the server refuses for no known reason.
+func (s *staticRun) failureWithRemedy(doing string, err error, refusalRemedy string) *lease.Error {
 	if own, ok := errors.AsType[*uncommitted](err); ok {
 		if e, ok := errors.AsType[*lease.Error](own.error); ok {
 			copied := *e
@@ -121,17 +134,16 @@ func (s *staticRun) failure(doing string, err error) *lease.Error {
 		err = &dialect.OperatorError{Err: errors.New("the account does not exist: create it")}
 	case errors.As(err, new(*dialect.WaitError)):
 		err = &dialect.OperatorError{Err: err}
-	case class.Login && class.Reason == "" && strings.HasPrefix(doing, "log in"):
-		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): " +
-			"the account must be allowed to log in from Leasehold")}
+	case class.Login && class.Reason == "" && refusalRemedy != noRemedy:
+		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): " + refusalRemedy)}
 	}
 	return s.pool.conn.failure(doing, err, append(s.role.secrets(), s.sentSecrets...)...)
 }
 
 // loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,
 // does not count against the server.
-func (s *staticRun) loginFailure(doing string, err error) *lease.Error {
-	failure := s.failure(doing, err)
+func (s *staticRun) loginFailure(doing string, err error, refusalRemedy string) *lease.Error {
+	failure := s.failureWithRemedy(doing, err, refusalRemedy)
 	if class := s.pool.dialect.Classify(err); failure.Err != nil && (class.AtLimit || (class.Code != "" && !class.Temporary)) {
 		failure.Err = backend.Refusal(failure.Err)
 	}

@@ -10,9 +10,14 @@ import (
 // one, while the server and the clients have a later one that Leasehold has lost. The rules of plan in this file have two aims: to show
 // a password that works, and, if the role has an overlap, to let the lost password work for one overlap before it is ended. Such an
 // overlap has a Former with unknownPassword.
+//
+// The second aim has a limit for a role with two accounts at an SQL server. A refused login does not tell how many rotations were lost,
+// and the rules assume an odd number, which leaves clients on the other account. After an even number, clients are back on the
+// snapshot's account. Its password is replaced all the same, so theirs ends at once, without an overlap. Redis nodes are not affected,
+// since a new password is only added there. docs/engines/static-roles.md tells operators what to do, under "After a restore".
 
-// planRestored decides in the phase restored. A lost password gets its overlap whether or not the stored one works: from beginOverlap
-// if it does, and from the rotation that replaces it if it does not.
+// planRestored decides in the phase restored. Within the limit above, a lost password gets its overlap whether or not the stored one
+// works: from beginOverlap if it does, and from the rotation that replaces it if it does not.
 func (r *staticRole) planRestored(o observation) step {
 	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
 	pendingSinceRestore := r.Pending != nil && r.Pending.Lineage == o.lineage
@@ -39,8 +44,8 @@ func (r *staticRole) planRestored(o observation) step {
 		return step{do: stop, err: lease.Errorf(lease.Upstream,
 			"the server refuses the password of the paused static role %q: write one, or rotate it", o.name)}
 
-	// With two accounts, a lost rotation has closed the current account, and clients use the other one. So the current account gets the
-	// new password, and not the idle one as usual.
+	// With two accounts, an odd number of lost rotations has closed the current account, and clients use the other one. So the current
+	// account gets the new password, and not the idle one as usual. After an even number, this replaces the password that clients hold.
 	case o.current.refused, inFirstRotation:
 		return step{do: replaceRefused, username: r.Current.Username}
 
@@ -78,7 +83,7 @@ func (r *staticRole) planRestoredRequest(o observation) step {
 	case r.twoAccounts() && !o.current.tried:
 		return step{do: tryCurrent}
 
-	// A lost rotation has closed the current account, or would have by now.
+	// A lost rotation has closed the current account, or would have by now. As in planRestored, that assumes an odd number of them.
 	case o.current.refused, inFirstRotation && firstEnd <= o.now:
 		return step{do: rotate, username: r.Current.Username}
 

@@ -38,6 +38,10 @@ package database
 //	|      | -------------------------------------------> |  restored   | -------------------------> |           |
 //	|      | <------------------------------------------- |             |   a rotation must go on    +-----------+
 //	|      |  Current works; an overlap may begin         +-------------+
+//	|      |                                                 |       ^
+//	|      |                                                 +-------+  Current is refused, and a pause forbids replacing it:
+//	|      |                                                            an error, until an operator writes a password,
+//	|      |                                                            rotates the role or resumes it
 //	|      |
 //	|      |  Former.Until has come                       +-------------+
 //	|      | -------------------------------------------> | overlapOver |
@@ -47,6 +51,23 @@ package database
 // A role is idle while its overlap runs. The usual cycle is rotating, sending, rotating again to judge the result, and then checkDue
 // (a minute later) and overlapOver, each at its time. After an error the phase is derived anew, and the leader's loop retries with
 // growing pauses. That loop does not run while the mount is frozen, or during the hold after a restore.
+//
+// # A paused role
+//
+// Somebody else may own the password of a paused role. A pause stops:
+//
+//   - scheduled rotations, including the first one;
+//   - a rotation that has begun, if Current stays valid meanwhile (Pending.KeepsCurrent);
+//   - the phase checkDue, and the repairs at Redis nodes (see enforced);
+//   - after a restore, the replacement of a refused password, unless there is a Former or a rotation that must go on;
+//   - after a restore, the overlap for a lost password, unless there is a Former or the role rotates after all.
+//
+// A pause does not stop:
+//
+//   - rotate-role;
+//   - a rotation that has begun, and may already have replaced Current (see mustFinishRotation);
+//   - the end of an overlap, unless that could cost the role its current password (see discardSecondPassword);
+//   - logins with Current that only confirm it or report its refusal: in the phase restored, and in staticpaused.go and lookstatic.go.
 //
 // # What is stored before each call to the server
 //
@@ -204,7 +225,8 @@ func (r *staticRole) twoPasswords() bool { return r.hasOverlap() && !r.twoAccoun
 func (r *staticRole) isRestored(lineage string) bool { return r.Lineage != lineage }
 
 // pendingHasOverlap reports whether clients keep a working password when the server gets the pending one, which must exist. With two
-// accounts that also holds if the pending password replaces Current: that happens after a restore, when clients use the other account.
+// accounts that also holds if the pending password replaces Current: that happens after a restore, when clients are assumed to use the
+// other account. The assumption is wrong if an even number of rotations was lost (see staticplanrestore.go).
 func (r *staticRole) pendingHasOverlap() bool { return r.Pending.KeepsCurrent || r.twoAccounts() }
 
 // pendingIsForOtherAccount reports whether the pending password, which must exist, is for the account that is not shown.

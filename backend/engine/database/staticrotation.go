@@ -73,17 +73,27 @@ func (s *staticRun) send(ctx context.Context, next *pending, how step) error {
 	o := s.observe()
 	o.repeated = s.role.Pending != nil
 
+	// The dialect may commit more than once. After the first success, the server may have the password.
+	committed := false
+	storePending := s.commitFunc(ctx, next)
+	commit := func() error {
+		if err := storePending(); err != nil {
+			return err
+		}
+		committed = true
+		return nil
+	}
+
 	change := &dialect.PasswordChange{
 		Credential: next.Credential,
 		Retain:     how.do == addPassword,
 		Current:    how.keep,
-		Commit:     s.commitFunc(ctx, next),
+		Commit:     commit,
 	}
 	o.change = s.setPassword(ctx, "set the new password", change)
 	o.effect = change.Effect
 
-	// Only Commit puts this very pointer into the role. Without that, nothing was sent, and there is no result to judge.
-	committed := s.role.Pending == next
+	// Without a commit, nothing was sent, and there is no result to judge.
 	if !o.change.ok && !committed {
 		return o.change.err
 	}
@@ -224,7 +234,7 @@ func (s *staticRun) repairCurrent(ctx context.Context) (reset, login result) {
 	// If no other account can take over, a refusal now is the error that the operator sees. Unlike tryCurrent, this login gives that error
 	// a remedy.
 	if reset.ok && !r.twoAccounts() {
-		login = s.logIn(ctx, "log in with the password", r.Current)
+		login = s.logIn(ctx, "log in with the password", r.Current, allowLoginRemedy)
 	}
 	return reset, login
 }

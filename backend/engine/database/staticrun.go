@@ -192,7 +192,7 @@ func (s *staticRun) addResult(ctx context.Context, do action, o *observation) (d
 		o.current = s.tryLogin(ctx, r.Current)
 
 	case tryPending:
-		o.pending = s.logIn(ctx, "log in with the new password", r.Pending.Credential)
+		o.pending = s.logIn(ctx, "log in with the new password", r.Pending.Credential, allowLoginRemedy)
 
 	case tryFormer:
 		o.former = s.tryLogin(ctx, r.Former.Credential)
@@ -222,7 +222,9 @@ func (s *staticRun) addResult(ctx context.Context, do action, o *observation) (d
 		o.preparation = checkRestored
 
 	case cutOverlap:
-		// The earlier end is stored before the server is changed. So if that change fails, the leader's loop retries it at once.
+		// This changes the role only in memory. The phase overlapOver stores it through commitFunc, right before it changes the server.
+		// So if that change fails, the leader's loop retries it at once. After a failure before the commit, as at a server that is
+		// down, the earlier end is stored only if this request goes on to another write.
 		r.Former.Until = min(r.Former.Until, o.requestedAt)
 		o.cutErr = s.follow(ctx, overlapOver, s.observe())
 		o.preparation = cutOverlap
@@ -296,20 +298,20 @@ func (s *staticRun) confirmCurrent(ctx context.Context, lineage string) error {
 	return s.save(ctx)
 }
 
-// tryLogin is logIn for a password that may well be refused.
+// tryLogin is logIn for a password that may well be refused, so that a refusal calls for no remedy.
 func (s *staticRun) tryLogin(ctx context.Context, c dialect.Credential) result {
-	return s.logIn(ctx, "try the password", c)
+	return s.logIn(ctx, "try the password", c, noRemedy)
 }
 
-// logIn opens a new connection with a credential. doing begins the error's message. If it begins with "log in", the password is expected
-// to work, and staticRun.failure adds a remedy to a refusal.
-func (s *staticRun) logIn(ctx context.Context, doing string, c dialect.Credential) result {
+// logIn opens a new connection with a credential. doing begins the error's message, and refusalRemedy ends it if the login is refused.
+func (s *staticRun) logIn(ctx context.Context, doing string, c dialect.Credential, refusalRemedy string) result {
 	if c.Password == unknownPassword {
 		return result{tried: true}
 	}
 
 	err := s.pool.Accepts(ctx, c)
-	return s.resultOf(doing, err, s.loginFailure)
+	describe := func(doing string, err error) *lease.Error { return s.loginFailure(doing, err, refusalRemedy) }
+	return s.resultOf(doing, err, describe)
 }
 
 // resultOf classifies the error of a call for plan. describe turns it into an error for the caller of the API.

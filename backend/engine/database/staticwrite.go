@@ -299,7 +299,7 @@ func (b *Backend) verifyTakenOver(ctx context.Context, s *staticRun, before *sta
 			rotatedErr := s.pool.Accepts(ctx, before.Current)
 			rotatedMayWork = !s.pool.dialect.Classify(rotatedErr).Login
 		}
-		return s.loginFailure("log in with the password", loginErr)
+		return s.loginFailure("log in with the password", loginErr, allowLoginRemedy)
 	})
 	if err == nil {
 		return nil
