@@ -55,8 +55,8 @@ type itemResult struct {
 	err    error
 }
 
-// needsOwnRequest reports whether the task stays out of batches. So does the renewal of a token, and any request with a token whose uses
-// are limited or whose batches were refused recently.
+// needsOwnRequest reports whether the task stays out of batches. That is so in four cases: it is marked as alone, it is about a token and
+// not a lease, its token has limited uses, or batches with its token were refused recently.
 func (t *task) needsOwnRequest() bool {
 	c := t.r.c
 	return t.alone || t.r.leaseID == "" || c.limitedUses.Load() || c.shared.isRefused(c.token)

@@ -170,7 +170,7 @@ func (k *Keeper) changeOver(h *held) {
 // retire revokes credentials and tokens after the overlap, or at Stop if that comes first. Their renewals go on until then.
 func (k *Keeper) retire(overlap time.Duration, all ...*held) {
 	k.retiring.Go(func() {
-		_ = sleep.For(k.life, overlap)
+		sleep.For(k.life, overlap)
 
 		if err := k.giveBack(time.Now(), all...); err != nil {
 			k.report(err)

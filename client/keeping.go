@@ -22,6 +22,9 @@ import (
 //
 // If no replacement is possible, because of NoReplace or because there is no Login for a new token, the Keeper ends with an error instead.
 // It does so when the grace begins, so that the program has time to stop.
+//
+// There is one exception, without a Login and without NoReplace. A token that is not final may still be renewed, so its renewals get all
+// of its time. If they fail until it expires, as in an outage, the Keeper ends at that expiry, and the program has no grace.
 
 // Limits of the waits between attempts to replace what a Keeper holds.
 const (

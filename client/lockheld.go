@@ -149,7 +149,7 @@ func (h *HeldLock) checkDeadline() time.Duration {
 func (h *HeldLock) watchDeadline() {
 	for h.ctx.Err() == nil {
 		left := h.checkDeadline()
-		_ = sleep.For(h.ctx, min(left, suspendCheck))
+		sleep.For(h.ctx, min(left, suspendCheck))
 	}
 }
 
@@ -163,7 +163,7 @@ func (h *HeldLock) keepRenewed() {
 		term := h.currentTerm()
 		leftAtRenewal := term.ttl * 2 / 3
 		if wait := term.left() - leftAtRenewal; wait > 0 {
-			_ = sleep.For(h.ctx, min(wait, suspendCheck))
+			sleep.For(h.ctx, min(wait, suspendCheck))
 			continue
 		}
 

@@ -30,7 +30,9 @@ import (
 //	                                                   end - notice
 //
 //  1. The TTL counts from when the last successful request was sent, since the server cannot have granted it earlier. Counted from the
-//     response, a slow renewal would make the client rely on a lease that has expired (expiry.go).
+//     response, a slow renewal would make the client rely on a lease that has expired (expiry.go). Only the first TTL counts from
+//     later: from when the Renewer is made, as by KeepRenewed. Until the first renewal, the end and the deadline are therefore too late
+//     by the age that the secret had then. The first attempt does allow for that age (Renewer.start).
 //  2. The first attempt comes after half of the TTL. Jitter and rounding only ever make it earlier (planRenewal).
 //  3. When an attempt is sent, the next one is scheduled at once, and the request stays open. The next attempt goes to another node in
 //     case this one hangs, and the open request still counts in case it is only slow (flight.go).
@@ -64,6 +66,14 @@ import (
 //	lockheld.go     renews locks, which do not use the scheduler; hedge.go repeats their requests at a single address
 //
 // Callers of the methods of Renewer in this file hold the scheduler's mutex.
+
+// For example, with the defaults and a TTL of 1 h, the constants below and those in expiry.go give these times:
+//
+//	28 min 21 s   the earliest first attempt: 30 min, less 90 s of jitter, less a tick of 8.59 s (see scheduler.tick)
+//	30 min        the latest first attempt; if it fails, further ones follow at gaps that grow to 1 min
+//	51 min        the notice begins: the grace of 6 min, and 3 min to fetch a replacement
+//	54 min        the deadline, at which a Renewer gives up
+//	60 min        the end, at which a Keeper gives up the renewals
 
 // These constants place the first attempt. A divisor of n stands for one nth.
 const (

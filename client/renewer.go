@@ -11,6 +11,9 @@ import (
 
 // ErrEnding is why a Renewer or a Keeper stops early: its lease cannot be renewed, or not any further, or no node has
 // responded for too long. The lease stays valid for about a tenth of its TTL; get a new one in that time.
+//
+// The exception is a Keeper with neither Login nor NoReplace whose token is renewable, but cannot be renewed in time, as in an
+// outage. That Keeper keeps trying until the token expires, so no time is left when it stops.
 var ErrEnding = errors.New("the lease is about to end and cannot be renewed any further")
 
 // RenewerConfig configures a Renewer. The zero value suits most programs.

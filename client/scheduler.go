@@ -94,8 +94,8 @@ func (s *scheduler) update(change func(now time.Time)) {
 
 // tick rounds a time down by less than slack, so that tasks which are due at about the same time are due together.
 func (s *scheduler) tick(t time.Time, slack time.Duration) time.Time {
-	// The step is the largest power of two that fits into the slack. So each tick of a long step is a tick of all shorter steps too, and
-	// leases with different TTLs still meet.
+	// The step is the largest power of two, in nanoseconds, that fits into the slack: a slack of 10 s gives 2^33 ns, or 8.59 s. So each
+	// tick of a long step is a tick of all shorter steps too, and leases with different TTLs still meet.
 	slack = min(slack, longestTick)
 	step := time.Duration(1) << bits.Len64(uint64(slack/2))
 
