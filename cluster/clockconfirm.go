@@ -1,7 +1,7 @@
 package cluster
 
-// A cold start that is in doubt adds too little time (coldstart.go), and slewing takes a hundred days to make up for one. An operator
-// who knows that the wall clocks are right can close the gap at once:
+// A cold start that is in doubt adds too little time (coldstart.go), and slewing takes a hundred days to make up for one day. An
+// operator who knows that the wall clocks are right can close the gap at once:
 //
 //  1. report shows log time, and how far the voters' clocks are ahead of it.
 //  2. confirm takes the log time that the operator saw, and a duration to add to it.

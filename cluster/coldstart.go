@@ -16,7 +16,8 @@ package cluster
 //   - If too little is added, leases outlive their TTLs by the missing time (S11). That can be repaired: the leader slews log time
 //     towards the wall clocks by 1 % (clocksync.go), and an operator can add the missing time at once (clockconfirm.go).
 //
-// So in doubt the cold start adds too little, and logs a warning.
+// So in doubt the cold start adds too little, and logs a warning. The numbers are those of docs/internals/guarantees.md: no lease ends
+// early (S2), log time never goes back (S10), and a single wrong clock prolongs a lease only by an outage that it puts in doubt (S11).
 //
 // # The rule
 //
@@ -50,6 +51,8 @@ package cluster
 //	7  No majority is close to the smallest estimate.              advances to the smallest estimate
 //	8  A majority is close to the smallest estimate.               advances to the smallest estimate
 //
+// In cases 5, 7 and 8, a majority is a number of clocks: more than half the number of voters. The clocks of non-voters count towards it.
+//
 // In cases 4 to 7 the time that may have passed but was not added is logged as "in doubt". A cluster with a single member has only
 // one clock to go by, and believes it even beyond 14 days.
 //
@@ -58,7 +61,7 @@ package cluster
 //	1h   1h    30d            1h is added: the fast clock is not the smallest
 //	1h   1h    -1d            1h is added: the clock that was set back is ignored, and a majority is left
 //	1h   1h    5s             5s are added, and the rest is in doubt: the two others might be the wrong ones
-//	1h   -1d   no response    nothing is added: one plausible estimate is no majority
+//	1h   -1d   no response    only the proven advance is added: one plausible estimate is no majority
 //
 // # Waiting for members
 //
@@ -185,21 +188,22 @@ func (c clockRound) estimateDowntime(logged lease.Time, skew time.Duration) down
 		return downtime{passed: proven, doubt: max(c.wallAhead-proven, 0), reason: "no node recorded its clock before it stopped"}
 	}
 
-	// Case 5. A member without a reading borrows from the readings of others, so it cannot make up for a lack of them. For both
-	// counts, a majority is more than half the number of all voters, whether they responded or not.
+	// Case 5. A member without a reading borrows from the readings of others, so it cannot make up for a lack of them. Both counts must
+	// exceed half the number of all voters, whether they responded or not. Both include non-voters, although the logged reason speaks
+	// only of voters, so the clocks that are counted need not be those of a majority of the voters.
 	plausible, fromVoterReadings := c.plausibleEstimates(skew)
-	majority := c.voters/2 + 1
+	clocksNeeded := c.voters/2 + 1
 	readings := len(c.estimates) + len(c.nonVoterEstimates)
-	if len(plausible) < majority || readings < majority {
+	if len(plausible) < clocksNeeded || readings < clocksNeeded {
 		largest := slices.Max(append(plausible, c.wallAhead, proven))
 		return downtime{passed: proven, doubt: largest - proven, reason: "too few voters have a usable clock reading"}
 	}
 
-	// The median is taken over the number of all voters, as if the missing clocks showed more than the others. So a majority lies
-	// between the smallest estimate and the median.
+	// The clocksNeeded smallest estimates, of voters and non-voters alike, lie between smallest and largestNeeded. With three voters,
+	// largestNeeded is the second smallest estimate, however many there are.
 	slices.Sort(plausible)
 	smallest := plausible[0]
-	median := plausible[majority-1]
+	largestNeeded := plausible[clocksNeeded-1]
 	largest := plausible[len(plausible)-1]
 
 	// Case 6. So long a jump would end most leases. It needs a plausible estimate from every voter's own reading, and all estimates
@@ -207,12 +211,12 @@ func (c clockRound) estimateDowntime(logged lease.Time, skew time.Duration) down
 	allowedSpread := skew + smallest/downtimeDriftDivisor
 	unanimous := fromVoterReadings >= c.voters && largest-smallest <= allowedSpread
 	if smallest > longDowntime && !unanimous {
-		return downtime{passed: proven, doubt: median - proven, reason: "more than 14 days, and not all voters agree on it"}
+		return downtime{passed: proven, doubt: largestNeeded - proven, reason: "more than 14 days, and not all voters agree on it"}
 	}
 
 	// Case 7. The smallest estimate is probably too small, but no clock says that less time has passed.
-	if median-smallest > skew {
-		return downtime{passed: smallest, doubt: median - smallest, reason: "the voters' clocks do not agree"}
+	if largestNeeded-smallest > skew {
+		return downtime{passed: smallest, doubt: largestNeeded - smallest, reason: "the voters' clocks do not agree"}
 	}
 
 	// Case 8.
