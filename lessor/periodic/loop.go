@@ -49,7 +49,10 @@ type Job struct {
 	OnChange       bool // it also runs after a change through the mount's API, and after a restore
 	DespiteBreaker bool // it runs even if the breakers of all connections with leases are open
 	DespiteFreeze  bool // it runs while the mount is frozen, and destroys nothing then
-	OnlyLooks      bool // it runs after a restore from another cluster, and changes nothing until an operator has consented
+
+	// DespiteForeignState lets the job run after a restore from another cluster, before an operator has compared the mount with its
+	// target. The loop does not limit what the job changes then: the job itself must not destroy objects for lack of a lease.
+	DespiteForeignState bool
 }
 
 // Loop runs jobs while this node is the leader. It is safe for concurrent use.
@@ -137,7 +140,7 @@ func (l *Loop) check(j *Job, mountID, lineage string) (m *lease.Mount, err error
 			err = ErrFrozen
 		case m.Down != nil && len(m.Outages) >= v.EndpointsInUse(mountID) && !j.DespiteBreaker:
 			err = errDown
-		case v.AwaitsReconcile(mountID) && !j.OnlyLooks:
+		case v.AwaitsReconcile(mountID) && !j.DespiteForeignState:
 			err = errForeign
 		}
 	})

@@ -38,8 +38,9 @@ type Attempt struct {
 }
 
 // rotationRules are the conditions of all rotations. The breaker does not stop them, since it tells of one of a mount's servers. Nor
-// do they wait for a comparison: they destroy nothing, and the release of the hold says that the other cluster has stopped.
-var rotationRules = &Job{DespiteBreaker: true, OnlyLooks: true}
+// do they wait for a comparison after a restore from another cluster. They do change passwords, but they destroy no object for lack of
+// a lease, and the release of the hold says that the other cluster has stopped.
+var rotationRules = &Job{DespiteBreaker: true, DespiteForeignState: true}
 
 // backlog counts the accounts of a mount that have some trouble, and describes the one that has waited longest.
 type backlog struct {
