@@ -30,7 +30,7 @@ type run struct {
 	unrecordedEnds   []chan struct{} // see expectEnds
 	unrecordedSweeps []func()        // see afterExpire
 
-	failedProposals int        // proposals in a row that had no effect
+	failedProposals int        // the number of pauses since the last committed proposal
 	pausedUntil     lease.Time // nothing new is proposed before this time
 }
 
@@ -146,8 +146,11 @@ func isUnconfirmed(err error) bool {
 	return code == lease.Unavailable || code == lease.Uncertain
 }
 
-// noteProgress makes the loop pause, longer each time, while its proposals have no effect. It does not guess whether a proposal was
-// applied: the next plan looks at the state.
+// noteProgress makes the loop pause after a proposal that had no effect. It does not guess whether a proposal was applied: the next plan
+// looks at the state.
+//
+// The pause grows only while proposals cannot be committed. After one that is committed but changes nothing, it is always firstPause,
+// because propose has reset the count before the callback reports the lack of progress.
 func (r *run) noteProgress(progressed bool) {
 	if progressed {
 		r.failedProposals = 0
