@@ -16,6 +16,9 @@ import (
 	"github.com/leasehold/leasehold/lessor/reconcile"
 )
 
+// reconcilePath is the path at which a mount is compared with its target.
+const reconcilePath = "sys/leases/reconcile"
+
 // maintenanceHandlers serve the paths for operators whose targets fail or whose mounts move.
 type maintenanceHandlers struct {
 	state      *fsm.State
@@ -26,7 +29,7 @@ type maintenanceHandlers struct {
 
 func (h *maintenanceHandlers) routes() []route {
 	return []route{
-		{path: "sys/leases/reconcile", operation: write, where: onLeader, access: sudo,
+		{path: reconcilePath, operation: write, where: onLeader, access: sudo,
 			input: reconcileFields, body: client.ReconcileRequest{}, output: client.Reconciliation{}, serve: h.reconcile, slow: true,
 			help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease, " +
 				"and repair the logins of an SQL database)."},

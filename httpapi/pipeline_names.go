@@ -58,7 +58,7 @@ func (c *call) storedValue(f *field.Field, text string) string {
 	case "prefix":
 		return c.stored(engines.Names.Prefix, text)
 	case "mount":
-		if c.route.input == reconcileFields {
+		if c.route.path == reconcilePath {
 			text = c.stored(engines.Names.MountAbove, text)
 		}
 		return c.stored(engines.Names.MountPath, text)

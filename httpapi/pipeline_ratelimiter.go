@@ -203,7 +203,7 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 	}
 	result := l.counts.Take(counts, l.now())
 
-	// This wakes the exchange of counts with the other nodes.
+	// The exchange of counts with the other nodes starts only once a request has been counted.
 	select {
 	case l.counting <- struct{}{}:
 	default:
