@@ -57,22 +57,22 @@ func (w *silenceWatch) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		sample, verdict := w.observe()
+		sample, state := w.observe()
 		tick.Reset(w.next())
 		switch {
-		case verdict != silence.Trusted && challenged.CompareAndSwap(false, true):
+		case state != silence.Trusted && challenged.CompareAndSwap(false, true):
 			challenges.Go(func() {
 				defer challenged.Store(false)
 				w.challenge(ctx, sample)
 			})
-		case verdict == silence.Trusted && !challenged.Load() && w.isSilent(sample.Leader): // it leads again
+		case state == silence.Trusted && !challenged.Load() && w.isSilent(sample.Leader): // it leads again
 			w.setSuspect(nil)
 		}
 	}
 }
 
 // observe takes a sample now, so that a node that has just woken up knows of its own stall before it judges.
-func (w *silenceWatch) observe() (silence.Sample, silence.Verdict) {
+func (w *silenceWatch) observe() (silence.Sample, silence.LeaderState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// A vote counts as a contact too. Raft forgets the leader before it votes, so in this order a vote is never taken for the leader's.
@@ -95,15 +95,15 @@ func (w *silenceWatch) challenge(ctx context.Context, first silence.Sample) {
 	probing.Go(func() { w.probe(ctx, leader, first) })
 	for ctx.Err() == nil {
 		changed := w.leaderChanges.next()
-		sample, verdict := w.observe()
+		sample, state := w.observe()
 		switch {
 		case sample.Leader != leader.ID || sample.Term != first.Term:
 			w.calls.Drop(leader) // reads that wait for it go to the next one
 			return
-		case verdict == silence.Trusted || !sample.Contact.Equal(first.Contact):
+		case state == silence.Trusted || !sample.Contact.Equal(first.Contact):
 			w.setSuspect(nil)
 			return
-		case verdict == silence.Silent && w.votes():
+		case state == silence.Silent && w.votes():
 			w.elect(ctx, w.silentSince(sample))
 		}
 		select {
@@ -142,8 +142,8 @@ func (w *silenceWatch) silentSince(s silence.Sample) reason {
 			return opinion{lastIndex: binary.BigEndian.Uint64(body), agrees: true}, true
 		},
 		holds: func() bool {
-			after, verdict := w.observe()
-			return verdict == silence.Silent && after.Contact.Equal(s.Contact)
+			after, state := w.observe()
+			return state == silence.Silent && after.Contact.Equal(s.Contact)
 		},
 		announce: func() {
 			w.log.Warn("a majority finds the leader silent: starting an election", "leader", s.Leader,
@@ -160,7 +160,7 @@ func (w *silenceWatch) serve(_ context.Context, term []byte) ([]byte, error) {
 	if w.off || !w.votes() {
 		return nil, nil
 	}
-	if sample, verdict := w.observe(); verdict != silence.Silent || sample.Term != binary.BigEndian.Uint64(term) {
+	if sample, state := w.observe(); state != silence.Silent || sample.Term != binary.BigEndian.Uint64(term) {
 		return nil, nil
 	}
 	return binary.BigEndian.AppendUint64(nil, w.raft.LastIndex()), nil

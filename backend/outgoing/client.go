@@ -183,17 +183,17 @@ func (c *Client) Get(ctx context.Context, address string, limit int) ([]byte, er
 		return nil, errors.New("not a URL")
 	}
 	req.Header.Set("Accept", "application/json, application/jwk-set+json") // Kubernetes offers its keys only as the latter
-	a, err := c.Do(req, limit)
+	resp, err := c.Do(req, limit)
 	if err != nil {
 		return nil, err
 	}
-	if a.Status/100 == 3 {
-		return nil, fmt.Errorf("%s redirects (%d): use the final URL", req.URL.Host, a.Status)
+	if resp.Status/100 == 3 {
+		return nil, fmt.Errorf("%s redirects (%d): use the final URL", req.URL.Host, resp.Status)
 	}
-	if a.Status != http.StatusOK {
-		return nil, fmt.Errorf("%s responds to %s with %d", req.URL.Host, req.URL.Path, a.Status)
+	if resp.Status != http.StatusOK {
+		return nil, fmt.Errorf("%s responds to %s with %d", req.URL.Host, req.URL.Path, resp.Status)
 	}
-	return a.Body, nil
+	return resp.Body, nil
 }
 
 // Close closes the idle connections.

@@ -219,11 +219,11 @@ func (p *clientConn) call(ctx context.Context, begun time.Time, v Verb, body []b
 		return nil, noResponse(err)
 	}
 	select {
-	case a := <-resp:
-		if a.outcome != outcomeOK {
-			return nil, &lease.Error{Code: lease.Code(a.outcome), Message: string(a.body)}
+	case received := <-resp:
+		if received.outcome != outcomeOK {
+			return nil, &lease.Error{Code: lease.Code(received.outcome), Message: string(received.body)}
 		}
-		return a.body, nil
+		return received.body, nil
 	case <-p.down:
 		return nil, noResponse(p.reason())
 	case <-ctx.Done():

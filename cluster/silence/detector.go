@@ -43,12 +43,12 @@ type Sample struct {
 	Contact time.Time // when it last heard from a leader
 }
 
-// Verdict is what a node thinks of its leader.
-type Verdict int
+// LeaderState is what a node thinks of its leader.
+type LeaderState int
 
 const (
 	// Trusted means that there is nothing to do.
-	Trusted Verdict = iota
+	Trusted LeaderState = iota
 	// Suspected means that a heartbeat is missing. The caller asks the leader for a sign of life, and reports it with Answered.
 	Suspected
 	// Silent means that the leader has neither sent nor answered anything for longer than the limit.
@@ -71,7 +71,7 @@ type Detector struct {
 func New(timeout time.Duration) *Detector { return &Detector{timeout: timeout} }
 
 // Observe learns from a sample, and judges the leader. Samples may come earlier than Next says.
-func (d *Detector) Observe(s Sample) Verdict {
+func (d *Detector) Observe(s Sample) LeaderState {
 	d.learn(s)
 	if !s.Contact.Equal(d.last.Contact) {
 		d.suspected, d.answered = time.Time{}, false

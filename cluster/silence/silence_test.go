@@ -17,7 +17,7 @@ const (
 type node struct {
 	*silence.Detector
 	now     silence.Sample
-	verdict silence.Verdict
+	verdict silence.LeaderState
 }
 
 func newNode() *node {

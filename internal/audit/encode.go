@@ -202,27 +202,27 @@ func (l *line) request(c *Request, reason, node string, at time.Time) []byte {
 }
 
 // response returns the line of a response.
-func (l *line) response(c *Request, a *Response, node string, at time.Time) []byte {
+func (l *line) response(c *Request, resp *Response, node string, at time.Time) []byte {
 	l.begin("response", at)
 	l.callFields(c)
-	if a.Error == "" {
+	if resp.Error == "" {
 		l.b = append(l.b, `,"response":{"mount_type":`...)
 		l.b = appendText(l.b, c.Mount.Type)
 		l.text(`,"mount_point":`, c.Mount.Path)
 		l.text(`,"mount_accessor":`, c.Mount.Accessor)
-		l.auth(`,"auth":`, a.Auth, false)
-		if a.LeaseID != "" {
-			l.text(`,"secret":{"lease_id":`, a.LeaseID)
+		l.auth(`,"auth":`, resp.Auth, false)
+		if resp.LeaseID != "" {
+			l.text(`,"secret":{"lease_id":`, resp.LeaseID)
 			l.b = append(l.b, '}')
 		}
-		l.data(`,"data":`, a.Data, a.List)
-		l.wrap(a.Wrap)
-		l.texts(`,"warnings":`, a.Warnings)
-		l.text(`,"redirect":`, a.Redirect)
+		l.data(`,"data":`, resp.Data, resp.List)
+		l.wrap(resp.Wrap)
+		l.texts(`,"warnings":`, resp.Warnings)
+		l.text(`,"redirect":`, resp.Redirect)
 		l.b = append(l.b, '}')
 	}
-	l.text(`,"error":`, a.Error)
-	l.end(node, c.Node, a.Status)
+	l.text(`,"error":`, resp.Error)
+	l.end(node, c.Node, resp.Status)
 	return l.b
 }
 

@@ -168,13 +168,13 @@ func (l *Log) Request(c *Request, reason string) error {
 }
 
 // Response records a response that is about to be sent. After the error ErrNotRecorded it must not be sent.
-func (l *Log) Response(c *Request, a *Response) error {
+func (l *Log) Response(c *Request, resp *Response) error {
 	devices := *l.devices.Load()
 	if len(devices) == 0 {
 		return nil
 	}
 	at := l.cfg.Now()
-	err := l.deliver(devices, func(ln line) []byte { return ln.response(c, a, l.cfg.Node, at) },
+	err := l.deliver(devices, func(ln line) []byte { return ln.response(c, resp, l.cfg.Node, at) },
 		func(d *device) { d.responseFailures.Add(1) })
 	c.freeParts()
 	if err != nil {

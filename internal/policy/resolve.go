@@ -14,8 +14,8 @@ const (
 	onlyWildcards       // not the one that is literally the path
 )
 
-// verdict is what the rules of an ACL say about one path.
-type verdict struct {
+// resolution is what the rules of an ACL say about one path.
+type resolution struct {
 	rule   *rule     // the one that applies, of those that have all their values; nil if none matches
 	limits []dropped // the other rules that could match
 }
@@ -30,9 +30,9 @@ type dropped struct {
 }
 
 // resolve returns what the rules say about a path.
-func (a *ACL) resolve(path string, in scope) verdict {
+func (a *ACL) resolve(path string, in scope) resolution {
 	path = strings.TrimLeft(path, "/")
-	var v verdict
+	var v resolution
 	if in == onlyWildcards {
 		v.rule = a.pattern(path)
 	} else {
@@ -45,7 +45,7 @@ func (a *ACL) resolve(path string, in scope) verdict {
 }
 
 // resolveTemplates inserts the login's values into the rules that could match a path, and ranks them with the rule in v.
-func (a *ACL) resolveTemplates(v *verdict, path string, in scope) {
+func (a *ACL) resolveTemplates(v *resolution, path string, in scope) {
 	bare := path
 	if in == forListing {
 		if bare = strings.TrimSuffix(path, "/"); bare == path {
@@ -95,7 +95,7 @@ func (a *ACL) merge(rules []*rule, pattern string, from *Rule) []*rule {
 }
 
 // addDropped notes a rule with a gap if it could match path, or bare, which differs from it for listing.
-func (v *verdict) addDropped(t *templateRule, gap Gap, pattern []byte, path, bare string) {
+func (v *resolution) addDropped(t *templateRule, gap Gap, pattern []byte, path, bare string) {
 	if rank, ok := couldMatch(pattern, path, t.allow.Wildcards); ok {
 		v.limits = append(v.limits, dropped{t.Rule, gap, rank, false})
 	}
@@ -115,7 +115,7 @@ func (d *dropped) effect(r *rule) (replaces, restricts bool) {
 }
 
 // effective returns the rule that applies, reduced to what is granted whatever the missing values are. ok is false if there is none.
-func (v *verdict) effective() (r rule, ok bool) {
+func (v *resolution) effective() (r rule, ok bool) {
 	if v.rule != nil {
 		if r = *v.rule; r.granted.Has(Deny) {
 			return r, true
@@ -141,7 +141,7 @@ func (v *verdict) effective() (r rule, ok bool) {
 }
 
 // check decides a request.
-func (v *verdict) check(req *Request, need Capability) Decision {
+func (v *resolution) check(req *Request, need Capability) Decision {
 	if len(v.limits) == 0 {
 		return v.rule.check(req, need)
 	}
@@ -168,7 +168,7 @@ func (v *verdict) check(req *Request, need Capability) Decision {
 }
 
 // explains reports whether the missing value of a rule is a reason for a refusal.
-func (v *verdict) explains(l *dropped, d Decision) bool {
+func (v *resolution) explains(l *dropped, d Decision) bool {
 	switch d.Refusal {
 	case DeniedByRule:
 		return l.Capabilities.Has(Deny) && l.Path == d.Rule

@@ -67,30 +67,30 @@ func (i *issuer) redeem(ctx context.Context, p *provider, s *loginState, code st
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	byHeader := len(p.Proofs) == 0 || slices.Contains(p.Proofs, "client_secret_basic")
-	a, err := i.exchange(ctx, p, s, code, byHeader)
-	if err == nil && a.refusal() == "invalid_client" {
+	resp, err := i.exchange(ctx, p, s, code, byHeader)
+	if err == nil && resp.refusal() == "invalid_client" {
 		// Some providers do not accept what their document lists. They check the client before the code, so the code is still
 		// valid.
-		a, err = i.exchange(ctx, p, s, code, !byHeader)
+		resp, err = i.exchange(ctx, p, s, code, !byHeader)
 	}
 	switch {
-	case err != nil, a.Status/100 == 5, a.Status == http.StatusTooManyRequests:
+	case err != nil, resp.Status/100 == 5, resp.Status == http.StatusTooManyRequests:
 		if err == nil {
-			err = fmt.Errorf("its token_endpoint responds with %d", a.Status)
+			err = fmt.Errorf("its token_endpoint responds with %d", resp.Status)
 		}
 		return nil, &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at " +
 			"the moment: try again"}
-	case a.refusal() == "invalid_client" || a.refusal() == "unauthorized_client":
-		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(),
+	case resp.refusal() == "invalid_client" || resp.refusal() == "unauthorized_client":
+		return nil, &lease.Error{Code: lease.Invalid, Err: resp.err(),
 			Message: "the identity provider rejected this server's client credentials: " +
 				"an operator must check oidc_client_id and oidc_client_secret"}
-	case a.Status != http.StatusOK:
+	case resp.Status != http.StatusOK:
 		return nil, &lease.Error{
-			Code: lease.Invalid, Err: a.err(), Message: "the identity provider rejected the authorization code: start again",
+			Code: lease.Invalid, Err: resp.err(), Message: "the identity provider rejected the authorization code: start again",
 		}
 	}
 	g := &grant{loginState: s}
-	if err := json.Unmarshal(a.Body, g); err != nil || g.ID == "" {
+	if err := json.Unmarshal(resp.Body, g); err != nil || g.ID == "" {
 		return nil, &lease.Error{
 			Code: lease.Invalid, Err: err,
 			Message: "the identity provider returned no ID token: it does not support OpenID Connect, " +
@@ -115,29 +115,29 @@ func (i *issuer) exchange(ctx context.Context, p *provider, s *loginState, code 
 	if byHeader {
 		req.SetBasicAuth(url.QueryEscape(i.ClientID), url.QueryEscape(i.ClientSecret)) // RFC 6749, 2.3.1
 	}
-	a, err := i.client.Do(req, maxResponse)
+	resp, err := i.client.Do(req, maxResponse)
 	if err != nil {
 		return nil, err
 	}
-	return &tokenResponse{a}, nil
+	return &tokenResponse{resp}, nil
 }
 
 // tokenResponse is the response of a token_endpoint.
 type tokenResponse struct{ *outgoing.Response }
 
-func (a *tokenResponse) refusal() string {
+func (resp *tokenResponse) refusal() string {
 	var body struct {
 		Error string `json:"error"`
 	}
-	if a.Status == http.StatusOK || json.Unmarshal(a.Body, &body) != nil {
+	if resp.Status == http.StatusOK || json.Unmarshal(resp.Body, &body) != nil {
 		return ""
 	}
 	return body.Error
 }
 
 // err returns an error response for the server's log.
-func (a *tokenResponse) err() error {
-	return fmt.Errorf("its token_endpoint responds with %d: %s", a.Status, field.CleanText(cut(string(a.Body))))
+func (resp *tokenResponse) err() error {
+	return fmt.Errorf("its token_endpoint responds with %d: %s", resp.Status, field.CleanText(cut(string(resp.Body))))
 }
 
 // signedClaims are the claims that are only taken from the signed token.
@@ -155,14 +155,14 @@ func (i *issuer) withUserInfo(ctx context.Context, p *provider, g *grant, c clai
 		return c, errors.New("its userinfo_endpoint is not a URL")
 	}
 	req.Header.Set("Authorization", "Bearer "+g.Access)
-	a, err := i.client.Do(req, maxResponse)
+	resp, err := i.client.Do(req, maxResponse)
 	if err != nil {
 		return c, err
 	}
-	if a.Status != http.StatusOK {
-		return c, fmt.Errorf("its userinfo_endpoint responds with %d", a.Status)
+	if resp.Status != http.StatusOK {
+		return c, fmt.Errorf("its userinfo_endpoint responds with %d", resp.Status)
 	}
-	more, err := claims.Parse(a.Body)
+	more, err := claims.Parse(resp.Body)
 	switch {
 	case err != nil:
 		return c, fmt.Errorf("the response of its userinfo_endpoint is not a JSON object: %w", err)

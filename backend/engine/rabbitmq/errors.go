@@ -34,21 +34,23 @@ type response struct {
 	body   []byte
 }
 
-func (a *response) Error() string { return fmt.Sprintf("status %d: %s", a.status, a.body) }
+func (resp *response) Error() string { return fmt.Sprintf("status %d: %s", resp.status, resp.body) }
 
-func (a *response) says(text string) bool { return bytes.Contains(a.body, []byte(text)) }
+func (resp *response) says(text string) bool { return bytes.Contains(resp.body, []byte(text)) }
 
 // lacksTag reports whether the password was right. RabbitMQ returns 401 for missing rights too.
-func (a *response) lacksTag() bool {
-	return a.status == http.StatusUnauthorized && (a.says("Not administrator user") || a.says("Not management user"))
+func (resp *response) lacksTag() bool {
+	return resp.status == http.StatusUnauthorized && (resp.says("Not administrator user") || resp.says("Not management user"))
 }
 
-func (a *response) refusesLogin() bool { return a.status == http.StatusUnauthorized && !a.lacksTag() }
+func (resp *response) refusesLogin() bool {
+	return resp.status == http.StatusUnauthorized && !resp.lacksTag()
+}
 
 // statusOf returns the status of an unexpected response, 0 for other errors.
 func statusOf(err error) int {
-	if a, ok := errors.AsType[*response](err); ok {
-		return a.status
+	if resp, ok := errors.AsType[*response](err); ok {
+		return resp.status
 	}
 	return 0
 }
@@ -58,8 +60,8 @@ func explain(err error) explained {
 	if e, ok := errors.AsType[explained](err); ok {
 		return e
 	}
-	if a, ok := errors.AsType[*response](err); ok {
-		return a.explain()
+	if resp, ok := errors.AsType[*response](err); ok {
+		return resp.explain()
 	}
 	timeout, ok := errors.AsType[net.Error](err)
 	switch {
@@ -75,30 +77,30 @@ func explain(err error) explained {
 	return "no connection to the broker"
 }
 
-func (a *response) explain() explained {
+func (resp *response) explain() explained {
 	switch {
-	case a.lacksTag():
+	case resp.lacksTag():
 		return notAdministrator
-	case a.refusesLogin() && a.says("via localhost"):
+	case resp.refusesLogin() && resp.says("via localhost"):
 		return "the connection's account may log in only from the broker's own machine: use another account"
-	case a.refusesLogin():
+	case resp.refusesLogin():
 		return loginRefused
-	case a.status == http.StatusBadRequest && a.says("vhost_or_user_not_found"):
+	case resp.status == http.StatusBadRequest && resp.says("vhost_or_user_not_found"):
 		return "the broker has no such virtual host: create it, or correct the role"
-	case a.status == http.StatusBadRequest && a.says("no_such_exchange"):
+	case resp.status == http.StatusBadRequest && resp.says("no_such_exchange"):
 		return "the broker has no such exchange: declare it first, or correct the role"
-	case a.status == http.StatusBadRequest && a.says("Protected users"):
+	case resp.status == http.StatusBadRequest && resp.says("Protected users"):
 		return `the user has the tag protected: remove that with "rabbitmqctl set_user_tags"`
-	case a.status == http.StatusBadRequest && a.says("invalid_regexp"):
+	case resp.status == http.StatusBadRequest && resp.says("invalid_regexp"):
 		return "the broker rejects a regular expression: correct the role"
-	case a.status == http.StatusTooManyRequests:
+	case resp.status == http.StatusTooManyRequests:
 		return "the broker, or a proxy in front of it, limits the rate of calls (status 429)"
-	case a.status/100 == 3:
+	case resp.status/100 == 3:
 		return "the response is a redirect, which is not followed: write its destination as connection_uri"
-	case a.status/100 == 2, a.status == http.StatusNotFound, a.status == http.StatusMethodNotAllowed:
+	case resp.status/100 == 2, resp.status == http.StatusNotFound, resp.status == http.StatusMethodNotAllowed:
 		return notTheAPI
 	}
-	return explained(fmt.Sprintf("the broker responded with status %d", a.status))
+	return explained(fmt.Sprintf("the broker responded with status %d", resp.status))
 }
 
 // blameProxy explains the error of a call with a virtual host in its path, made after another call has worked. If a proxy decodes the

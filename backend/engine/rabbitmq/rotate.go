@@ -27,13 +27,13 @@ const (
 //
 // If it stops after step 1 or 2, confirmPassword finds out which password the broker has.
 type rootRotation struct {
-	holders        []holder // the first is the mount that rotates
+	mounts         []sharingMount // the first is the mount that rotates
 	account        *user
 	old, new, hash string
 }
 
-// holder is a mount that uses the account of a rotation.
-type holder struct {
+// sharingMount is a mount that uses the account of a rotation.
+type sharingMount struct {
 	path string
 	*session
 }
@@ -102,7 +102,7 @@ func (b *Backend) rotate(ctx context.Context, req *backend.Request, s *session) 
 	const doing = "rotate the root password"
 	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
 	defer cancel()
-	r := &rootRotation{holders: []holder{{req.Mount.Path, s}}}
+	r := &rootRotation{mounts: []sharingMount{{req.Mount.Path, s}}}
 	if r.account, err = s.lookUp(ctx, s.conn.Username); err != nil {
 		return nil, false, s.failure(doing, err)
 	} else if r.account == nil {
@@ -143,7 +143,7 @@ func (b *Backend) rotate(ctx context.Context, req *backend.Request, s *session) 
 // findSharers adds the other mounts of the namespace that hold the password for the same account. So nobody gains an account by
 // writing a connection. Their brokers are asked, because one broker has many addresses, and one password is used at many brokers.
 func (b *Backend) findSharers(ctx context.Context, req *backend.Request, r *rootRotation) (advice []string, err error) {
-	own := r.holders[0]
+	own := r.mounts[0]
 	for mount, store := range req.MountsOfType() {
 		s, err := b.open(store)
 		switch {
@@ -155,7 +155,7 @@ func (b *Backend) findSharers(ctx context.Context, req *backend.Request, r *root
 			continue
 		}
 		if same, err := sameBroker(ctx, own.with(r.old), s.with(r.old)); same {
-			r.holders = append(r.holders, holder{mount.Path, s})
+			r.mounts = append(r.mounts, sharingMount{mount.Path, s})
 		} else if err != nil && s.conn.Password == r.old {
 			advice = append(advice, fmt.Sprintf("%s has the same username and password at another address, which cannot be compared, "+
 				"and does not get the new password: if that is the same broker, set a password there and write it to both", mount.Path))
@@ -181,7 +181,7 @@ func sameBroker(ctx context.Context, a, b *session) (bool, error) {
 
 // propose stores the new password as a candidate. The old one is confirmed first, so that failed rotations cannot displace it.
 func (r *rootRotation) propose(ctx context.Context) error {
-	for i, h := range r.holders {
+	for i, h := range r.mounts {
 		err := h.update(ctx, func(c *connection) {
 			c.confirm(r.old)
 			c.addCandidate(candidate{c.account(), r.new})
@@ -203,8 +203,8 @@ func (r *rootRotation) confirm(ctx context.Context, now lease.Time) error {
 		c.confirm(r.new)
 		c.Schedule.Rotated(now)
 	}
-	err := r.holders[0].update(ctx, confirm)
-	for _, h := range r.holders[1:] {
+	err := r.mounts[0].update(ctx, confirm)
+	for _, h := range r.mounts[1:] {
 		if h.with(r.new).checkAccount(ctx) == nil { // a broker that was copied has the ID of the original
 			_ = h.update(ctx, confirm) // it works with its candidate too
 		}

@@ -67,12 +67,12 @@ func path(collection string, names ...string) string {
 
 // get reads a response of at most limit bytes into v.
 func (s *session) get(ctx context.Context, path string, limit int64, v any) error {
-	a, err := s.call(ctx, http.MethodGet, path, nil, limit)
+	resp, err := s.call(ctx, http.MethodGet, path, nil, limit)
 	if err != nil {
 		return err
 	}
-	if a.status != http.StatusOK || json.Unmarshal(a.body, v) != nil {
-		return a
+	if resp.status != http.StatusOK || json.Unmarshal(resp.body, v) != nil {
+		return resp
 	}
 	return nil
 }
@@ -87,9 +87,9 @@ func (s *session) change(ctx context.Context, method, path string, body any) err
 		}
 	}
 	try := func() error {
-		a, err := s.call(ctx, method, path, data, maxResponse)
-		if err == nil && a.status != http.StatusCreated && a.status != http.StatusNoContent {
-			return a
+		resp, err := s.call(ctx, method, path, data, maxResponse)
+		if err == nil && resp.status != http.StatusCreated && resp.status != http.StatusNoContent {
+			return resp
 		}
 		return err
 	}
@@ -101,9 +101,9 @@ func (s *session) change(ctx context.Context, method, path string, body any) err
 func (s *session) call(ctx context.Context, method, path string, body []byte, limit int64) (*response, error) {
 	var refused []string
 	for {
-		a, err := s.send(ctx, method, path, body, limit)
-		if err != nil || !a.refusesLogin() || len(refused) > 2*maxCandidates {
-			return a, err
+		resp, err := s.send(ctx, method, path, body, limit)
+		if err != nil || !resp.refusesLogin() || len(refused) > 2*maxCandidates {
+			return resp, err
 		}
 		refused = append(refused, s.password)
 		if s.store != nil {
@@ -113,7 +113,7 @@ func (s *session) call(ctx context.Context, method, path string, body []byte, li
 		}
 		left := slices.DeleteFunc(s.conn.passwords(), func(password string) bool { return slices.Contains(refused, password) })
 		if len(left) == 0 {
-			return a, nil
+			return resp, nil
 		}
 		s.password = left[0]
 	}

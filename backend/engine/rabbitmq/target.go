@@ -116,8 +116,8 @@ func (s *session) createUser(ctx context.Context, name, hash string, g *grant) e
 func (s *session) permit(ctx context.Context, kind, vhost, name string, body any) error {
 	put := func() error { return s.change(ctx, http.MethodPut, path(kind, vhost, name), body) }
 	lacksUser := func(err error) bool {
-		a, ok := errors.AsType[*response](err)
-		return ok && (a.says("vhost_or_user_not_found") || a.says("no_such_user"))
+		resp, ok := errors.AsType[*response](err)
+		return ok && (resp.says("vhost_or_user_not_found") || resp.says("no_such_user"))
 	}
 	err := put()
 	if !lacksUser(err) || s.reach(ctx, vhost) != nil {
@@ -159,8 +159,8 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if explain(err) == notAdministrator {
 		return backend.Permanent(backend.Unusable(failure))
 	}
-	if a, ok := errors.AsType[*response](err); ok {
-		return outgoing.MarkDestroyError(failure, a.status, outgoing.RetryAfter(a.header, time.Now()))
+	if resp, ok := errors.AsType[*response](err); ok {
+		return outgoing.MarkDestroyError(failure, resp.status, outgoing.RetryAfter(resp.header, time.Now()))
 	}
 	return failure
 }

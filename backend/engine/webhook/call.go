@@ -133,23 +133,23 @@ func (b *Backend) send(
 		return nil, newNoResponse(u.Host, err)
 	}
 	defer resp.Body.Close()
-	a := &response{host: u.Host, status: resp.StatusCode, header: resp.Header}
-	a.read(resp, action, cfg.maxAnswer())
-	return a, nil
+	received := &response{host: u.Host, status: resp.StatusCode, header: resp.Header}
+	received.read(resp, action, cfg.maxAnswer())
+	return received, nil
 }
 
 // read reads the part of the body that is needed. The body of a successful revoke is not needed; a short one is read all the
 // same, so that the connection can be used again.
-func (a *response) read(resp *http.Response, action string, limit int) {
+func (received *response) read(resp *http.Response, action string, limit int) {
 	switch {
-	case verdictOf(a.status) != accepted:
+	case classifyStatus(received.status) != accepted:
 		limit = min(limit, maxErrorBody)
 	case action == revoke && (resp.ContentLength < 0 || resp.ContentLength > maxErrorBody):
 		return
 	}
-	a.body, a.err = io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
-	if len(a.body) > limit {
-		a.body, a.cut = a.body[:limit], true
+	received.body, received.err = io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
+	if len(received.body) > limit {
+		received.body, received.cut = received.body[:limit], true
 	}
 }
 

@@ -130,14 +130,14 @@ func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	a, err := b.send(ctx, cfg, k, url, inventory, ask, nil)
+	resp, err := b.send(ctx, cfg, k, url, inventory, ask, nil)
 	if err != nil {
 		return nil, noResponseError(inventory, err, k)
 	}
-	if v := verdictOf(a.status); v != accepted {
-		return nil, a.fault(inventory, v, k)
+	if class := classifyStatus(resp.status); class != accepted {
+		return nil, resp.fault(inventory, class, k)
 	}
-	p, err := a.page(ask)
+	p, err := resp.page(ask)
 	if err != nil {
 		return nil, misunderstood(inventory, err, k)
 	}
@@ -147,8 +147,8 @@ func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string
 // page reads {"items": [{"external_name": "…", "created": "…"}], "more": true}. The names must be in ascending order of their
 // bytes and continue after the previous page. So the inventory always ends, and contains every object that exists all the time.
 // Unknown fields are errors: if names were missed, their objects would seem to be gone.
-func (a *response) page(ask inventoryQuery) (*page, error) {
-	obj, err := a.object()
+func (resp *response) page(ask inventoryQuery) (*page, error) {
+	obj, err := resp.object()
 	if err != nil {
 		return nil, err
 	}

@@ -76,6 +76,6 @@ func (b *Backend) probeURL(ctx context.Context, cfg *config, k *leaseData, rawUR
 	if resp.StatusCode < http.StatusInternalServerError || resp.StatusCode == http.StatusNotImplemented {
 		return nil
 	}
-	a := &response{host: u.Host, status: resp.StatusCode, header: resp.Header}
-	return a.fault(probe, failed, k)
+	received := &response{host: u.Host, status: resp.StatusCode, header: resp.Header}
+	return received.fault(probe, failed, k)
 }

@@ -16,8 +16,8 @@ const MaxInternal = 64 << 10
 
 // created reads the response to issue: {"data": {…}, "internal": {…}, "ttl": n}. All fields are optional, others are errors. Errors
 // contain the names of fields, never values.
-func (a *response) created(k *leaseData, asked time.Duration) (*backend.Created, error) {
-	obj, err := a.object()
+func (resp *response) created(k *leaseData, asked time.Duration) (*backend.Created, error) {
+	obj, err := resp.object()
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +44,8 @@ func (a *response) created(k *leaseData, asked time.Duration) (*backend.Created,
 }
 
 // renewed reads the response to renew: {"ttl": n}, which is optional. Other fields are ignored, because the renewal has succeeded.
-func (a *response) renewed(asked time.Duration) (time.Duration, error) {
-	obj, err := a.object()
+func (resp *response) renewed(asked time.Duration) (time.Duration, error) {
+	obj, err := resp.object()
 	if err != nil {
 		return 0, err
 	}
@@ -57,16 +57,16 @@ func (a *response) renewed(asked time.Duration) (time.Duration, error) {
 }
 
 // object reads the body; an empty one counts as an empty object.
-func (a *response) object() (map[string]any, error) {
+func (resp *response) object() (map[string]any, error) {
 	switch {
-	case a.err != nil:
+	case resp.err != nil:
 		return nil, errors.New("broke off")
-	case a.cut:
-		return nil, fmt.Errorf("is longer than max_answer, %d bytes", len(a.body))
-	case len(a.body) == 0:
+	case resp.cut:
+		return nil, fmt.Errorf("is longer than max_answer, %d bytes", len(resp.body))
+	case len(resp.body) == 0:
 		return nil, nil
 	}
-	obj, err := field.ParseObject(a.body)
+	obj, err := field.ParseObject(resp.body)
 	if err != nil {
 		return nil, fmt.Errorf("is refused: %w", err)
 	}

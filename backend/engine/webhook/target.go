@@ -13,18 +13,18 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// verdict is the meaning of a status code. Its consequence depends on the action.
-type verdict uint8
+// statusClass is the meaning of a status code. Its consequence depends on the action.
+type statusClass uint8
 
 const (
-	failed   verdict = iota // possibly temporary: retry
-	accepted                // done
-	absent                  // the object does not exist
-	refused                 // permanent: a retry does not help
+	failed   statusClass = iota // possibly temporary: retry
+	accepted                    // done
+	absent                      // the object does not exist
+	refused                     // permanent: a retry does not help
 )
 
-// verdictOf implements the table of docs/engines/webhook.md. Other status codes count as failed, because they prove nothing.
-func verdictOf(status int) verdict {
+// classifyStatus implements the table of docs/engines/webhook.md. Other status codes count as failed, because they prove nothing.
+func classifyStatus(status int) statusClass {
 	switch status {
 	case http.StatusOK, http.StatusNoContent:
 		return accepted
@@ -64,14 +64,14 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 		Attempt: 1, Fence: in.Fence, generation: in.Generation,
 	}
 	c.setEnd(in.TTL, in.ExpireTime)
-	a, err := b.post(ctx, cfg, k, k.Role.IssueURL, c)
+	resp, err := b.post(ctx, cfg, k, k.Role.IssueURL, c)
 	if err != nil {
 		return nil, noResponseError(issue, err, k)
 	}
-	if v := verdictOf(a.status); v != accepted {
-		return nil, a.fault(issue, v, k)
+	if class := classifyStatus(resp.status); class != accepted {
+		return nil, resp.fault(issue, class, k)
 	}
-	out, err := a.created(k, in.TTL)
+	out, err := resp.created(k, in.TTL)
 	if err != nil {
 		return nil, misunderstood(issue, err, k)
 	}
@@ -107,14 +107,14 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 		Attempt: 1, Fence: r.Fence, Internal: k.Internal, generation: r.Generation,
 	}
 	c.setEnd(r.TTL, r.ExpireTime)
-	a, err := b.post(ctx, cfg, k, k.Role.RenewURL, c)
+	resp, err := b.post(ctx, cfg, k, k.Role.RenewURL, c)
 	if err != nil {
 		return 0, noResponseError(renew, err, k)
 	}
-	if v := verdictOf(a.status); v != accepted {
-		return 0, a.fault(renew, v, k)
+	if class := classifyStatus(resp.status); class != accepted {
+		return 0, resp.fault(renew, class, k)
 	}
-	ttl, err := a.renewed(r.TTL)
+	ttl, err := resp.renewed(r.TTL)
 	if err != nil {
 		return 0, misunderstood(renew, err, k)
 	}
@@ -144,21 +144,21 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		Attempt: d.Attempt, Fence: d.Fence, Internal: k.Internal, generation: d.Generation,
 	}
 	c.setEnd(0, d.ExpireTime)
-	a, err := b.post(ctx, cfg, k, k.Role.RevokeURL, c)
+	resp, err := b.post(ctx, cfg, k, k.Role.RevokeURL, c)
 	if err != nil {
 		return destroyError(err, k)
 	}
-	switch verdictOf(a.status) {
+	switch classifyStatus(resp.status) {
 	case accepted, absent:
 		return nil
 	case refused:
-		return backend.Permanent(a.explain(revoke, refused, k))
+		return backend.Permanent(resp.explain(revoke, refused, k))
 	}
-	err = a.explain(revoke, failed, k)
-	if a.status == http.StatusConflict {
+	err = resp.explain(revoke, failed, k)
+	if resp.status == http.StatusConflict {
 		err = backend.Stale(err)
 	}
-	return outgoing.MarkDestroyError(err, a.status, outgoing.RetryAfter(a.header, b.now()))
+	return outgoing.MarkDestroyError(err, resp.status, outgoing.RetryAfter(resp.header, b.now()))
 }
 
 // destroyError returns the error of a revoke call without a response: permanent if an operator must change the configuration,
@@ -199,20 +199,20 @@ func misunderstood(action string, err error, k *leaseData) error {
 
 // fault returns the error of an issue, renew or inventory call whose response is a failure. The caller of the API gets the
 // status and the user_message; the rest of the response is for the log.
-func (a *response) fault(action string, v verdict, k *leaseData) error {
+func (resp *response) fault(action string, class statusClass, k *leaseData) error {
 	e := &lease.Error{
 		Code:    lease.Upstream,
-		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(a.status), action, remedy(a.status)),
-		Err:     a.explain(action, v, k),
+		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(resp.status), action, remedy(resp.status)),
+		Err:     resp.explain(action, class, k),
 	}
-	if words := a.userMessage(k); words != "" {
+	if words := resp.userMessage(k); words != "" {
 		e.Message += ": " + words
 	}
 	switch {
-	case action == renew && v != failed:
+	case action == renew && class != failed:
 		e.Code = lease.Invalid
 		e.Err = scrubbed{e.Err.Error(), backend.ErrRefused}
-	case v == refused && action != inventory:
+	case class == refused && action != inventory:
 		e.Code = lease.Invalid
 	}
 	return e
@@ -221,21 +221,21 @@ func (a *response) fault(action string, v verdict, k *leaseData) error {
 // explain returns the failure with the service's response, without secrets. The response to an issue that failed half-way is left
 // out, because it may contain a secret that is unknown here. The response to a refused issue is included, because nothing was
 // created.
-func (a *response) explain(action string, v verdict, k *leaseData) error {
-	text := fmt.Sprintf("%s: %s responded with %s%s", action, a.host, statusText(a.status), remedy(a.status))
-	if len(a.body) > 0 && (action != issue || v == refused) {
-		text += ": " + string(a.body)
+func (resp *response) explain(action string, class statusClass, k *leaseData) error {
+	text := fmt.Sprintf("%s: %s responded with %s%s", action, resp.host, statusText(resp.status), remedy(resp.status))
+	if len(resp.body) > 0 && (action != issue || class == refused) {
+		text += ": " + string(resp.body)
 	}
 	return errors.New(backend.Scrub(text, secretsOf(k)))
 }
 
 // userMessage returns the message for the caller of the API: {"user_message": "..."} with status 400 or 422 (T24, malicious
 // targets).
-func (a *response) userMessage(k *leaseData) string {
-	if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity {
+func (resp *response) userMessage(k *leaseData) string {
+	if resp.status != http.StatusBadRequest && resp.status != http.StatusUnprocessableEntity {
 		return ""
 	}
-	said, err := a.object()
+	said, err := resp.object()
 	if err != nil {
 		return ""
 	}
@@ -246,7 +246,7 @@ func (a *response) userMessage(k *leaseData) string {
 // remedy returns a hint for the author of the service if the status is a likely mistake.
 func remedy(status int) string {
 	switch {
-	case verdictOf(status) != failed:
+	case classifyStatus(status) != failed:
 		return ""
 	case status >= 200 && status < 300:
 		return ", but only 200 and 204 mean success"

@@ -28,7 +28,7 @@ func (p *Plan) settle() {
 			item.block(p.blocker(item))
 		}
 	}
-	holders, folded := p.identities.holders(), p.foldedRoutes()
+	grantees, folded := p.identities.grantees(), p.foldedRoutes()
 	p.linked, p.listings = p.identities.linked(), map[string][]string{}
 	for _, ns := range p.namespaces {
 		if !p.from.leasehold {
@@ -40,13 +40,13 @@ func (p *Plan) settle() {
 		for _, m := range ns.mounts {
 			for _, item := range m.logins {
 				if item.old != nil {
-					logins = append(logins, p.examineLogin(m, item, holders[m.accessor]))
+					logins = append(logins, p.examineLogin(m, item, grantees[m.accessor]))
 				}
 			}
 		}
 		p.protectResidents(ns, logins)
 		for _, l := range logins {
-			status, why := p.verdict(l)
+			status, why := p.loginBlocker(l)
 			l.block(status, why)
 			l.blocked = status
 		}

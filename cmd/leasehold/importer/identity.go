@@ -29,8 +29,8 @@ type grant struct {
 	policy  *aclPolicy // nil if there is none of that name
 }
 
-// holder is someone who logs in and gets more than the policies of the role.
-type holder struct {
+// grantee is someone who logs in and gets more than the policies of the role.
+type grantee struct {
 	name     string
 	alias    values // names the auth method, and the caller there
 	external bool   // it stands for all members of a group that logins claim
@@ -116,10 +116,10 @@ func grantsOf(kind string, id *identity) (grants []grant) {
 	return grants
 }
 
-// holders returns all who have something to lose, by the accessor of their auth method.
-func (s identities) holders() map[string][]holder {
-	all := map[string][]holder{}
-	add := func(h holder) {
+// grantees returns all who have something to lose, by the accessor of their auth method.
+func (s identities) grantees() map[string][]grantee {
+	all := map[string][]grantee{}
+	add := func(h grantee) {
 		if h.disabled || len(h.grants) > 0 {
 			accessor := h.alias.text("mount_accessor")
 			all[accessor] = append(all[accessor], h)
@@ -131,13 +131,13 @@ func (s identities) holders() map[string][]holder {
 		for _, member := range g.texts("member_entity_ids") {
 			memberOf[member] = append(memberOf[member], id)
 		}
-		add(holder{name: "the members of " + g.text("name"), alias: g.object("alias"), external: true, grants: s.groupGrants([]string{id})})
+		add(grantee{name: "the members of " + g.text("name"), alias: g.object("alias"), external: true, grants: s.groupGrants([]string{id})})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.entities)) {
 		e := s.entities[id]
 		grants := slices.Concat(grantsOf("entity", e), s.groupGrants(slices.Concat(e.texts("group_ids"), memberOf[id])))
 		for _, alias := range e.objects("aliases") {
-			add(holder{name: e.text("name"), alias: alias, disabled: e.has("disabled"), grants: grants})
+			add(grantee{name: e.text("name"), alias: alias, disabled: e.has("disabled"), grants: grants})
 		}
 	}
 	return all

@@ -22,7 +22,7 @@ type login struct {
 }
 
 // examineLogin finds what a login role depends on, and what its callers would gain and lose.
-func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
+func (p *Plan) examineLogin(m *mount, item *Item, grantees []grantee) *login {
 	l := &login{Item: item, mount: m, limits: map[*aclPolicy]string{}}
 	item.Callers = &Callers{}
 	l.gains = l.findPolicies()
@@ -40,7 +40,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 			item.needs = append(item.needs, need{on: guard, exactly: true})
 		}
 	}
-	for _, h := range holders {
+	for _, h := range grantees {
 		if l.admits(h) {
 			l.gains = append(l.gains, l.lose(h)...)
 		}
@@ -48,8 +48,8 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	return l
 }
 
-// verdict is blocker for a login role.
-func (p *Plan) verdict(l *login) (status Status, why string) {
+// loginBlocker is blocker for a login role.
+func (p *Plan) loginBlocker(l *login) (status Status, why string) {
 	if len(l.gains) > 0 {
 		return Withheld, some(l.gains)
 	}
@@ -283,8 +283,8 @@ func (l *login) guardedBy(guard *Item) bool {
 		slices.Contains(accessors, l.mount.accessor) || slices.Contains(types, l.mount.mountType)
 }
 
-// admits reports whether a holder, whose alias is at the role's auth method, may log in with the role. In doubt it may.
-func (l *login) admits(h holder) bool {
+// admits reports whether a grantee, whose alias is at the role's auth method, may log in with the role. In doubt it may.
+func (l *login) admits(h grantee) bool {
 	name, metadata := h.alias.text("name"), h.alias.object("metadata")
 	switch method := l.mount.mountType; {
 	case h.external:
@@ -304,8 +304,8 @@ func (l *login) admits(h holder) bool {
 	return true
 }
 
-// lose notes the policies that a holder would lose, and returns why the holder would gain rights by that.
-func (l *login) lose(h holder) (why []string) {
+// lose notes the policies that a grantee would lose, and returns why the grantee would gain rights by that.
+func (l *login) lose(h grantee) (why []string) {
 	if h.disabled {
 		why = append(why, h.name+" is disabled at the old server")
 	}

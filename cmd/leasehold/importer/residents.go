@@ -106,7 +106,7 @@ func (p *Plan) protectResidents(ns *namespace, logins []*login) {
 		again = false
 		moved := map[string]bool{} // the roles that are, or will be, as at the old server
 		for _, l := range logins {
-			status, _ := p.verdict(l)
+			status, _ := p.loginBlocker(l)
 			moved[l.Path] = status == "" && (l.Status == Same || (l.Status == Differs && p.options.Overwrite))
 		}
 		for _, acl := range p.duePolicies(ns) {

@@ -57,13 +57,7 @@ type runFlags struct {
 	doing, where  string // for messages
 }
 
-// RunCommand returns "run".
-func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
-	flags := runFlags{killAfter: kit.Seconds(defaultKillAfter)}
-	cmd := &cobra.Command{
-		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
-		Short: "Run a command with a lease: renewed while it runs, revoked when it ends",
-		Long: `Takes a lease, passes its fields to a command as environment variables, and renews the lease and
+const runHelp = `Takes a lease, passes its fields to a command as environment variables, and renews the lease and
 your token while the command runs. When the command ends, "run" revokes the lease and waits until
 its credential is destroyed. While the cluster is unavailable it retries, for a minute at most; if
 the target fails, the cluster retries instead. -path reads a path, such as the creds of a database
@@ -91,7 +85,15 @@ SIGTERM at least -kill-after before the old lease ends, and is started again wit
 the old lease ends first, -on-lost applies, and the exit code is 2 unless a new one follows soon.
 The processes that the command has started get SIGTERM once it has ended, and SIGKILL after the same
 -kill-after; a restart waits until they are gone. If the command succeeded but the lease could not
-be revoked, the exit code is 2; the lease then expires by itself.`,
+be revoked, the exit code is 2; the lease then expires by itself.`
+
+// RunCommand returns "run".
+func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
+	flags := runFlags{killAfter: kit.Seconds(defaultKillAfter)}
+	cmd := &cobra.Command{
+		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
+		Short: "Run a command with a lease: renewed while it runs, revoked when it ends",
+		Long:  runHelp,
 		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
   leasehold run -path=db/creds/app -env-url='DATABASE_URL=postgres://{{username}}:{{password}}@db/app' -- npm start
   leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
@@ -99,6 +101,7 @@ be revoked, the exit code is 2; the lease then expires by itself.`,
   leasehold run -restart -kill-after=30s -path=db/creds/app -- ./server
   leasehold run -method=kubernetes -login=role=shop -restart -path=db/creds/app -- ./server`,
 	}
+
 	set := cmd.Flags()
 	set.StringArrayVar(&flags.paths, "path", nil, "`path` to read a lease from, such as the creds of a role")
 	set.StringArrayVar(&flags.leases, "lease", nil, "`path` to write to for a lease, such as one of the lease engine")
@@ -112,24 +115,32 @@ be revoked, the exit code is 2; the lease then expires by itself.`,
 	set.BoolVar(&flags.restart, "restart", false, "restart the command with a new lease when its lease ends or was revoked")
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
 	kit.IncrementFlag(cmd, &flags.increment)
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		flags.path, flags.lease = lastPath(out, "-path", flags.paths), lastPath(out, "-lease", flags.leases)
+		flags.path = lastPath(out, "-path", flags.paths)
+		flags.lease = lastPath(out, "-lease", flags.leases)
 		if err := flags.read(cmd, in, args); err != nil {
 			return err
 		}
+
+		// A dry run prints the first request, so there is nothing to wait for.
 		if conn.IsDryRun() {
-			flags.wait = 0 // the first request is the result
+			flags.wait = 0
 		}
+
 		h, err := newHolder(conn, out, in, rep, auth, &flags.holderFlags, "lease")
 		if err != nil {
 			return err
 		}
-		h.noWait, h.keeperRenews = flags.wait == 0, true
-		r := &runner{holder: h, flags: &flags, prepare: func(secret *client.Secret) (supervise.Command, error) {
+		h.noWait = flags.wait == 0
+		h.keeperRenews = true
+
+		prepare := func(secret *client.Secret) (supervise.Command, error) {
 			environment, err := environmentOf(secret, &flags)
 			return h.command(environment), err
-		}}
-		if err = h.hold(cmd.Context(), r, flags.doing); kit.IsAbsent(err) {
+		}
+		err = h.hold(cmd.Context(), &runner{holder: h, flags: &flags, prepare: prepare}, flags.doing)
+		if kit.IsAbsent(err) {
 			return out.NotFound(flags.where)
 		}
 		return err
