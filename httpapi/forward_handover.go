@@ -95,7 +95,7 @@ func (s *Server) HandOver(ctx context.Context, transfer func() error) error {
 
 // needsOneLeader reports whether a call would fail if the leader changed while it runs, and is likely to end soon.
 func (f *forwarder) needsOneLeader(c *call) bool {
-	// A hand-over does not wait for calls that may go on indefinitely.
+	// A hand-over does not wait for streams, nor for calls that wait for a lock. A wrapped one is the exception: it cannot be continued.
 	wrapped := c.wrapTTL != 0
 	if c.endless() || (c.slots.waitsForLock && !wrapped) {
 		return false

@@ -171,7 +171,8 @@ func (h *engineHandlers) issued(c *call, issued *lessor.Issued, keyed bool, err 
 		warnings:      issued.Warnings,
 		mountType:     c.mount.Type,
 
-		// A new lease is revoked if its response is lost. With a key the client can request the lease again, and may already have it.
+		// A new lease is revoked if its response cannot be encoded, wrapped or recorded. With a key it is kept: the client can request
+		// it again, and may already have it.
 		isNew: !keyed,
 	}, nil
 }

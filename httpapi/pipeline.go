@@ -288,7 +288,8 @@ func (p *pipeline) decide(c *call) error {
 	return p.audit.recordRequest(c)
 }
 
-// run carries out a request, with as many attempts as it takes. There is more than one only if the leader changes: see finisher.
+// run carries out a request, with as many attempts as it takes. There is more than one only if an attempt is interrupted, usually by a
+// change of the leader: see finisher.
 func (p *pipeline) run(c *call) (response, error) {
 	if err := p.receive(c); err != nil {
 		return response{}, c.uncertainIfBegun(err)

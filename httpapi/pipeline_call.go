@@ -17,7 +17,7 @@ import (
 //
 // The groups are values, so a call is one allocation. pipeline.serve makes the call of a request. The call of an item lies in its
 // batchItem, and batchItem.begin gives it the few fields that it inherits from its batch. After a failover, pipeline.run resets
-// perAttempt and keeps the rest.
+// perAttempt, restores ctx and releases slots.responseBytes. It keeps the rest.
 type call struct {
 	request  // what the client sent
 	resource // what its path leads to

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
-// request is what the client sent, and how it arrived. The steps that parse it set it (identify, readTarget, readWrapping, readBody
-// and readParams), and all later steps read it.
+// request is what the client sent, and how it arrived. The steps that parse it set it (identify, findClient, readTarget,
+// readWrapping, readBody and readParams), and all later steps read it.
 type request struct {
 	r  *http.Request
 	id string

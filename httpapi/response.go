@@ -52,7 +52,7 @@ type response struct {
 	wrappedContent *response        // the wrapped response, or the one in payload
 	quoted         []byte           // an already encoded response that data has as a string
 
-	// These say what happens if the response cannot be delivered.
+	// These say what happens if the response cannot be encoded, wrapped or recorded. A connection that breaks revokes nothing.
 
 	// undo revokes what a batch has created. It may be nil.
 	undo func()
@@ -106,7 +106,8 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 // maxPooled limits the size of the buffers that are kept for reuse, in bytes.
 const maxPooled = 64 << 10
 
-// respond records a response and sends it. If it cannot be encoded or recorded, the client gets an error instead.
+// respond records a response and sends it. If it cannot be encoded, the client gets an error instead. So it does if no audit device
+// accepts the record, unless the response is irreversible.
 func (p *pipeline) respond(c *call, resp response) error {
 	h := c.w.Header()
 	p.setIndex(h)
