@@ -1,6 +1,6 @@
 // Mutate disables each guard of some code in turn, and lists those whose loss no test notices.
 //
-//	go run ./scripts/mutate lessor/tokens httpapi/wrapping.go
+//	go run ./scripts/mutate lessor/tokens httpapi/handle_wrapping.go
 //	go run ./scripts/mutate -diff main
 //
 // All mutants are compiled at once, each behind a switch, and the work tree is not changed. A first run of every short test records at
