@@ -216,7 +216,7 @@ func (x *seamTrial) send(token string, edit ...func(*http.Request)) reply {
 		node = x.nodes.follower
 	}
 	if x.route.Leader {
-		defer x.Lead()() // for requests that wait until credentials are destroyed
+		defer x.LeadWithoutInterruption()() // for requests that wait until credentials are destroyed
 	}
 	got := quickAsk(node, method, x.way.prefix+path, token, body, append(edit, from(x.addr), inNamespace(x.way.header))...)
 	if x.way.item && got.status == http.StatusOK {

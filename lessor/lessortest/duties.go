@@ -35,14 +35,23 @@ func (w *World) Settle() {
 
 // Lead carries out the leader's duties in the background, until the test ends or the returned function is called. Work
 // that becomes due because the clock was moved waits for the next change of the state.
-func (w *World) Lead() (stop func()) {
+//
+// Stopping interrupts an attempt at a target, as the loss of leadership does, so the lease may keep its claim.
+func (w *World) Lead() (stop func()) { return w.lead(w.step) }
+
+// LeadWithoutInterruption is Lead, but stopping waits for the result of an attempt that has begun. No target may hang.
+func (w *World) LeadWithoutInterruption() (stop func()) {
+	return w.lead(func(ctx context.Context) (bool, error) { return w.step(context.WithoutCancel(ctx)) })
+}
+
+func (w *World) lead(step func(context.Context) (busy bool, err error)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for {
 			for busy, err := true, error(nil); busy && err == nil && ctx.Err() == nil; {
-				busy, err = w.step(ctx)
+				busy, err = step(ctx)
 			}
 			select {
 			case <-ctx.Done():
