@@ -3,8 +3,10 @@
 package workloads
 
 import (
+	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"io/fs"
 	"maps"
@@ -107,6 +109,13 @@ func (c *cluster) issueCertificates(t *testing.T) {
 			}
 		}
 		signed := certtest.Sign(cert, certtest.FromTLS(ca))
-		c.putSecret(t, request.Spec.SecretName, map[string][]byte{"tls.crt": []byte(signed.PEM()), "tls.key": []byte(signed.KeyPEM())})
+
+		// By default, cert-manager does not encode keys as PKCS #8.
+		keyDER, err := x509.MarshalECPrivateKey(signed.Key.(*ecdsa.PrivateKey))
+		must(t, err)
+		c.putSecret(t, request.Spec.SecretName, map[string][]byte{
+			"tls.crt": []byte(signed.PEM()),
+			"tls.key": pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}),
+		})
 	}
 }
