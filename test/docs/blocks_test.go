@@ -155,36 +155,44 @@ func TestMySQLPage(t *testing.T) {
 }
 
 // withOwnTest are the pages whose blocks another test runs.
-var withOwnTest = []string{installPage, "docs/engines/webhook.md", "docs/auth/jwt.md", "docs/auth/oidc.md", "docs/engines/redis.md",
-	"docs/engines/mysql.md", locksPage, tutorial}
+var withOwnTest = []string{
+	installPage,
+	locksPage,
+	tutorial,
+	"docs/auth/jwt.md",
+	"docs/auth/oidc.md",
+	"docs/engines/mysql.md",
+	"docs/engines/redis.md",
+	"docs/engines/webhook.md",
+	"docs/use/curl.md",
+}
 
-// TestOtherPages runs all other blocks, each page in its own directory.
+// TestOtherPages runs all other blocks, each page in its own shell and directory.
 func TestOtherPages(t *testing.T) {
 	for _, d := range documents(t) {
-		if slices.Contains(withOwnTest, d.name) || sessions[d.name] != nil {
+		if slices.Contains(withOwnTest, d.name) || sessions[d.name] != nil || !strings.Contains(d.text, "```sh\n") {
 			continue
 		}
 		t.Run(d.name, func(t *testing.T) {
 			dir := t.TempDir()
-			for _, b := range d.blocks(t) {
-				run(t, dir, prelude+strings.ReplaceAll(b.text, "/tmp/", dir+"/")) // so that no files of an earlier run are in the way
-			}
+			d.text = strings.ReplaceAll(d.text, "/tmp/", dir+"/") // so that no files of an earlier run are in the way
+			openShell(t, dir).followDocument(d, guide{})
 		})
 	}
 }
 
-// blocks returns the shell blocks of a document. It fails if one is marked with another name than sh, because such a block would
-// not be run.
+// blocks returns the shell blocks of a document, for a test that runs them by itself.
 func (d document) blocks(t *testing.T) []block {
 	t.Helper()
 	var out []block
 	for _, b := range d.allBlocks(t) {
-		switch b.kind {
-		case "sh":
-			out = append(out, b)
-		case "bash", "shell", "console":
-			t.Errorf("%s:%d: mark shell blocks as sh, so that they are run; this one is marked %s", d.name, b.line, b.kind)
+		if b.kind != "sh" {
+			continue
 		}
+		if b.output != "" {
+			t.Errorf("%s:%d shows its output, which this test would not compare: use shell.follow", d.name, b.line)
+		}
+		out = append(out, b)
 	}
 	return out
 }

@@ -53,11 +53,39 @@ func testExists(t *testing.T, name string) bool {
 	})
 }
 
-func TestEveryBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
+// steppedBlocks returns the blocks that are steps of procedures, each as its page's name followed by its line.
+func steppedBlocks(t *testing.T) map[string]bool {
+	t.Helper()
 	stepped := make(map[string]bool)
 	for _, st := range slices.Concat(deploy, replaceKeys, replaceMachines, examples, rabbitMQ) {
 		stepped[fmt.Sprint("docs/"+st.page, st.find(t).line)] = true
 	}
+	return stepped
+}
+
+// Output is compared only after a block marked sh and after a step. Anywhere else it would look as if it had been.
+func TestEveryBlockOfOutputIsCompared(t *testing.T) {
+	stepped := steppedBlocks(t)
+	for _, d := range documents(t) {
+		var previous block
+		for _, b := range d.allBlocks(t) {
+			compared := previous.kind == "sh" || stepped[fmt.Sprint(d.name, previous.line)]
+			if b.kind == "output" && !compared {
+				t.Errorf("%s:%d: this output follows neither a block marked sh nor a step", d.name, b.line)
+			}
+			if b.above == failsMark && b.output == "" {
+				t.Errorf("%s:%d: these commands fail, so show their output", d.name, b.line)
+			}
+			if slices.Contains([]string{"bash", "shell", "console"}, b.kind) {
+				t.Errorf("%s:%d: mark shell blocks as sh, so that they are run; this one is marked %s", d.name, b.line, b.kind)
+			}
+			previous = b
+		}
+	}
+}
+
+func TestEveryBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
+	stepped := steppedBlocks(t)
 	for _, d := range documents(t) {
 		for _, line := range d.unaccounted(t, stepped) {
 			t.Errorf("%s:%d: these commands are not run: mark the block sh, "+
@@ -98,7 +126,7 @@ func (st step) find(t *testing.T) block {
 	t.Helper()
 	name := "docs/" + st.page
 	found := slices.DeleteFunc(document{name, read(t, name)}.allBlocks(t), func(b block) bool {
-		return !strings.Contains(b.text, st.block)
+		return b.kind == "output" || !strings.Contains(b.text, st.block)
 	})
 	if len(found) != 1 {
 		t.Fatalf("%s has %d blocks with %q, want 1", name, len(found), st.block)

@@ -4,4 +4,7 @@
 // The tests with the tag system run every shell block of docs/ as it is printed, in order, on their own cluster, and the README's
 // transcripts and "make demo". Commands in blocks marked text need more than that cluster: they are steps of procedures, which run twice on
 // machines on loopback, or a comment before the block says why they cannot run.
+//
+// A block marked output shows what the block before it prints, and is compared with that. output_test.go says how a page writes IDs,
+// times and secrets, which differ in each run.
 package docs

@@ -54,10 +54,11 @@ func read(t *testing.T, name string) string {
 
 // block is a fenced block in a document.
 type block struct {
-	line  int
-	kind  string // the word after the fence
-	above string // the line before the fence
-	text  string
+	line   int
+	kind   string // the word after the fence
+	above  string // the line before the fence
+	text   string
+	output string // the text of the next block, if that is marked output: what the reader will see
 }
 
 // fence matches the first or the last line of a block. Blocks in list items are indented.
@@ -74,7 +75,10 @@ func (d document) allBlocks(t *testing.T) []block {
 		indent, kind := d.text[marks[i][2]:marks[i][3]], d.text[marks[i][4]:marks[i][5]]
 		body := strings.ReplaceAll("\n"+d.text[marks[i][1]+1:marks[i+1][0]], "\n"+indent, "\n")[1:]
 		before := strings.Split("\n"+d.text[:marks[i][0]], "\n")
-		out = append(out, block{len(before) - 1, kind, strings.TrimSpace(before[len(before)-2]), body})
+		if kind == "output" && len(out) > 0 {
+			out[len(out)-1].output = body
+		}
+		out = append(out, block{line: len(before) - 1, kind: kind, above: strings.TrimSpace(before[len(before)-2]), text: body})
 	}
 	return out
 }

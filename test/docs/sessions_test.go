@@ -47,11 +47,8 @@ func TestSessions(t *testing.T) {
 	for name, wants := range sessions {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			script := prelude
-			for _, b := range (document{name, read(t, name)}).blocks(t) {
-				script += b.text
-			}
-			wantInOrder(t, run(t, t.TempDir(), script), wants...)
+			out := openShell(t, t.TempDir()).follow(guide{page: strings.TrimPrefix(name, "docs/")})
+			wantInOrder(t, out, wants...)
 		})
 	}
 }

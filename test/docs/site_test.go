@@ -94,9 +94,12 @@ func (s *site) follow(steps []step) {
 			machines = []string{""}
 		}
 		for _, machine := range machines {
-			if out := s.must(where, machine, script); !regexp.MustCompile(st.prints).MatchString(out) {
+			out := s.must(where, machine, script)
+			if !regexp.MustCompile(st.prints).MatchString(out) {
 				s.t.Errorf("%s prints nothing like %s:\n%s", where, st.prints, out)
 			}
+			b.checkOutput(s.t, "docs/"+st.page, s.withPublicNames(out))
+
 			s.repeat(where, machine, script, st.refusals)
 		}
 		if st.after != "" {
@@ -123,6 +126,12 @@ func (s *site) localize(script string, with []string) string {
 	script = fillIn(s.t, script, with)
 	script = regexp.MustCompile(`\bn(\d)\.example\.com`).ReplaceAllString(script, s.net+".$1")
 	return regexp.MustCompile(`/(etc|var/lib|var/log)/leasehold`).ReplaceAllString(script, "$$ROOT$0")
+}
+
+// withPublicNames undoes localize in what a block has printed.
+func (s *site) withPublicNames(printed string) string {
+	printed = regexp.MustCompile(regexp.QuoteMeta(s.net)+`\.(\d)\b`).ReplaceAllString(printed, "n$1.example.com")
+	return regexp.MustCompile(regexp.QuoteMeta(s.dir)+`/(n\d|operator)\b`).ReplaceAllString(printed, "")
 }
 
 // fillIn replaces the placeholders of a block. with has pairs of a placeholder and its replacement.
