@@ -46,24 +46,14 @@ func run(t *testing.T, dir, shell string, env ...string) string {
 // TestTutorial runs the blocks of docs/start/tutorial.md in one shell, in the root directory of the repository, because later blocks
 // use the variables of earlier ones. They also start a service and kill a node of this package's cluster.
 func TestTutorial(t *testing.T) {
-	var all strings.Builder
-	for _, b := range (document{tutorial, read(t, tutorial)}).blocks(t) {
-		all.WriteString(b.text)
-	}
-	// If a command fails, the service would keep running, and keep its output open.
-	out := run(t, cluster.Root, prelude+"trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n"+all.String())
-	for _, want := range []string{
-		`(?m)^n[123]  leader `, `lease_id +machines/build/`, `(?m)^(3600|35\d\d)`, `as it should be\n`,
-		`login +lh-`, `"POST /revoke HTTP/1.1" 200 -\n(?s:.*)gone, and the account with it`,
-		`(?m)^n[123]  down$`, `(?m)^lease_duration +2h$`, `Success! Revoked lease: accounts/creds/ci/`,
-	} {
-		if !regexp.MustCompile(want).MatchString(out) {
-			t.Errorf("the tutorial prints nothing like %s:\n%s", want, out)
-		}
-	}
-	if m := regexp.MustCompile(`WARNING|Nothing was revoked`).FindString(out); m != "" {
-		t.Errorf("the tutorial prints %q, which it does not explain:\n%s", m, out)
-	}
+	sh := openShell(t, cluster.Root)
+	log := filepath.Join(t.TempDir(), "receiver.log")
+	sh.follow(guide{
+		page: strings.TrimPrefix(tutorial, "docs/"),
+		// This package's cluster has other ports, and any of its nodes may lead.
+		with: []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
+		before: map[string]func(){"grep -o 'POST": func() { sh.run("eventually grep /revoke " + log) }},
+	})
 }
 
 // receiver is the service of docs/engines/webhook.md, at the address that the page uses.
@@ -160,11 +150,19 @@ var withOwnTest = []string{
 	locksPage,
 	tutorial,
 	"docs/auth/jwt.md",
-	"docs/auth/oidc.md",
 	"docs/engines/mysql.md",
 	"docs/engines/redis.md",
 	"docs/engines/webhook.md",
+	"docs/reference/api/access.md",
+	"docs/reference/api/batches.md",
+	"docs/reference/api/leases.md",
+	"docs/reference/api/locks.md",
+	"docs/reference/api/revocation.md",
+	"docs/reference/events.md",
+	"docs/use/approle.md",
+	"docs/use/aws-machines.md",
 	"docs/use/curl.md",
+	"docs/use/people.md",
 }
 
 // TestOtherPages runs all other blocks, each page in its own shell and directory.

@@ -61,7 +61,6 @@ token=$(leasehold login -token-only -method=kubernetes role=builds jwt=@pod)
 lease() { VAULT_TOKEN=$token leasehold read -format=json postgresql/creds/readonly | jq -r .lease_id; }
 export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 		with: []string{"leasehold lease watch", "interrupted leasehold lease watch", "database/creds/app/0YC32hl…", "$MY_LEASE"}},
-	{page: "reference/events.md", block: "history/config"},
 	{page: "operate/who-leased-this.md", block: "lease stats"},
 	{page: "operate/who-leased-this.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
 	{page: "operate/who-leased-this.md", block: "-sort=expire_time", prints: `postgresql/creds/readonly/`},

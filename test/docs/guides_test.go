@@ -2,7 +2,12 @@
 
 package docs
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+)
 
 func TestCurlGuide(t *testing.T) {
 	t.Parallel()
@@ -12,4 +17,42 @@ func TestCurlGuide(t *testing.T) {
 	if users := postgres.Column(t, "SELECT rolname FROM pg_roles WHERE rolname LIKE 'v-%'"); len(users) != 0 {
 		t.Errorf("the guide leaves the users %q, want none", users)
 	}
+}
+
+func TestAppRoleGuide(t *testing.T) {
+	t.Parallel()
+	sh, _ := postgresShell(t)
+	sh.follow(guide{page: "use/approle.md", with: atLoopback, before: map[string]func(){
+		"leasehold run": func() { sh.run("unset VAULT_TOKEN") },
+		"lease history": func() { sh.run("export VAULT_TOKEN=dev") },
+		"secret-id/destroy": func() {
+			sh.run("leasehold login -token-only -method=approle role_id=@role-id secret_id=@secret-id >token")
+		},
+	}})
+
+	if out := sh.runFailing("VAULT_TOKEN=$(cat token) leasehold token lookup\n"); !strings.Contains(out, "permission denied") {
+		t.Errorf("a token from the leaked secret ID gets\n%s", out)
+	}
+	out := sh.runFailing("leasehold login -method=approle role_id=@role-id secret_id=@secret-id\n")
+	if !strings.Contains(out, "invalid role or secret ID") {
+		t.Errorf("a login with the leaked secret ID gets\n%s", out)
+	}
+}
+
+// A local issuer stands in for STS, with the claims that AWS documents.
+func TestAWSMachinesGuide(t *testing.T) {
+	t.Parallel()
+	issuer := jwttest.New(t)
+	sh := developmentShell(t)
+	sh.run(`echo 'path "demo/*" { capabilities = ["update"] }' | leasehold policy write shop -`)
+
+	tokenOf := func(role string) func() {
+		token := issuer.Token(t, jwttest.Claims{"sub": "arn:aws:iam::123456789012:role/" + role, "aud": "leasehold"})
+		return func() { sh.run("echo " + token + " >aws-token") }
+	}
+	sh.follow(guide{
+		page:   "use/aws-machines.md",
+		with:   []string{"https://a1d2b0fd.tokens.sts.global.api.aws", issuer.URL},
+		before: map[string]func(){"-token-only": tokenOf("shop"), "-explain": tokenOf("intern")},
+	})
 }

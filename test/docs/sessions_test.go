@@ -17,10 +17,6 @@ import (
 
 // sessions are the pages whose blocks share one shell, with what they must print, in this order.
 var sessions = map[string][]string{
-	"docs/use/leases.md": {
-		`status +active`, `lease_duration +2h`, `Success! Revoked lease: sandboxes/ann/`, `working under sandboxes/ann/`,
-		`lease_id +sandboxes/bob/`,
-	},
 	"docs/engines/lock.md": {`lease_id +mutexes/report/`, `lease_duration +30s`},
 	"docs/use/tokens.md": {
 		`(?m)^read$`, `display_name +token-deploy`, `token_duration +2h`, `permission denied`, `the token is revoked`,

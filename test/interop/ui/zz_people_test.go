@@ -3,7 +3,6 @@
 package ui
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -83,40 +82,37 @@ type office struct {
 
 func newOffice(t *testing.T, node string) *office {
 	o := &office{t: t, node: node, database: dbtest.StartPostgres(t), provider: jwttest.NewProvider(t)}
-	config, err := json.Marshal(o.provider.Config())
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() { o.run("leasehold auth disable oidc; leasehold secrets disable -yes postgresql") })
 	o.run(fmt.Sprintf(`leasehold secrets enable -path=postgresql -default-lease-ttl=1h -description='The shop' database
 leasehold write postgresql/config/main plugin_name=postgresql-database-plugin 'allowed_roles=*' connection_url='%s' username=%s password=%s
 for role in readonly billing; do
   leasehold write postgresql/roles/$role db_name=main max_ttl=24h creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
 done
-leasehold auth enable -listing-visibility=unauth oidc
-echo '%s, "default_role": "staff"}' | leasehold write auth/oidc/config -
-leasehold write auth/oidc/role/staff user_claim=email \
-  allowed_redirect_uris=http://localhost:8250/oidc/callback,%s/ui/vault/auth/oidc/oidc/callback`,
-		o.database.URL(o.database.Addr), o.database.User, o.database.Password, strings.TrimSuffix(string(config), "}"), node))
+`, o.database.URL(o.database.Addr), o.database.User, o.database.Password))
 
-	for _, block := range blocksOf(t, "use/people.md")[1:] {
-		o.run(strings.Replace(block, "db.example.com:5432/app", o.database.Addr+"/"+o.database.Database, 1))
-	}
+	here := strings.NewReplacer(
+		"https://id.example.com/realms/acme", o.provider.URL,
+		"@client-secret", o.provider.ClientSecret,
+		"https://leasehold.example.com:8200", node,
+		"db.example.com:5432/app", o.database.Addr+"/"+o.database.Database,
+	)
+	o.run(here.Replace(setUpCommands(t)))
 	return o
 }
 
-var textBlock = regexp.MustCompile("(?s)```text\n(.*?)```")
-
-// blocksOf returns the blocks of commands on a page of the manual.
-func blocksOf(t *testing.T, page string) (blocks []string) {
-	text, err := os.ReadFile(filepath.Join(cluster.Root, "docs", page))
+// setUpCommands returns the operator's commands of the guide to single sign-on.
+func setUpCommands(t *testing.T) string {
+	page, err := os.ReadFile(filepath.Join(cluster.Root, "docs/use/people.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, match := range textBlock.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\n   ", "\n"), -1) {
-		blocks = append(blocks, match[1])
+	setUp, _, _ := strings.Cut(string(page), "\n## Check")
+
+	var commands strings.Builder
+	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(setUp, -1) {
+		commands.WriteString(match[1])
 	}
-	return blocks
+	return commands.String()
 }
 
 // shell returns a command of the operator.

@@ -1,0 +1,50 @@
+//go:build system
+
+package docs
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+)
+
+func TestAPIReference(t *testing.T) {
+	for _, page := range []string{"api/access.md", "api/batches.md", "api/leases.md", "api/locks.md", "events.md"} {
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			developmentShell(t).follow(guide{page: "reference/" + page})
+		})
+	}
+}
+
+func TestAPIReferenceOfRevocations(t *testing.T) {
+	t.Parallel()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/issue":
+			io.WriteString(w, `{"data": {}}`)
+		case "/inventory":
+			io.WriteString(w, `{"items": []}`)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	t.Cleanup(service.Close)
+
+	sh := developmentShell(t, "HOOK="+service.URL)
+	sh.follow(guide{page: "reference/api/revocation.md", before: map[string]func(){
+		"revoke-search": func() { sh.run(`eventually eval '! leasehold lease list demo'`) },
+		"sys/leases/jobs/$job": func() {
+			sh.run(`eventually eval 'api sys/leases/jobs | jq -e "all(.data.jobs[]; .state == \"finished\")"'`)
+		},
+		"sys/leases/count": func() {
+			sh.run(`leasehold secrets enable -path=hooks -default-lease-ttl=1h webhook
+leasehold write hooks/config allowed_hosts=${HOOK#http://}
+leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inventory_url=$HOOK/inventory \
+  secret='correct horse battery staple'
+leasehold lease revoke $(leasehold write -f -field=lease_id hooks/creds/ci)
+eventually eval 'api sys/leases/count?type=irrevocable | jq -e ".data.lease_count == 1"'`)
+		},
+	}})
+}
