@@ -51,7 +51,7 @@ func TestTutorial(t *testing.T) {
 	sh.follow(guide{
 		page: strings.TrimPrefix(tutorial, "docs/"),
 		// This package's cluster has other ports, and any of its nodes may lead.
-		with: []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
+		with:   []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
 		before: map[string]func(){"grep -o 'POST": func() { sh.run("eventually grep /revoke " + log) }},
 	})
 }
