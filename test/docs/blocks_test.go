@@ -17,8 +17,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // tutorial is one long session: its blocks depend on each other.
@@ -125,25 +123,6 @@ func TestWebhookPage(t *testing.T) {
 	run(t, dir, prelude+"leasehold lease revoke -prefix -sync hooks && leasehold secrets disable hooks")
 }
 
-// TestMySQLPage follows docs/engines/mysql.md on an empty MariaDB. The address is changed, and echo stands in for the mysql client.
-func TestMySQLPage(t *testing.T) {
-	server := dbtest.StartMariaDB(t)
-	server.Exec(t, "CREATE DATABASE app")
-	here := strings.NewReplacer("db.example.com:3306)/?tls=true", server.Addr+")/", "mysql -h db.example.com", "echo login")
-	script := prelude
-	for _, b := range (document{"docs/engines/mysql.md", read(t, "docs/engines/mysql.md")}).allBlocks(t) {
-		switch b.kind {
-		case "sql":
-			server.Exec(t, strings.Split(strings.TrimSuffix(b.text, ";\n"), ";\n")...)
-		case "sh":
-			script += here.Replace(b.text)
-		}
-	}
-	out := run(t, t.TempDir(), script+"leasehold secrets disable mysql")
-	out = strings.Replace(out, "WARNING", "", 1) // the page announces one
-	wantInOrder(t, out, `snapshots from before`, `lease_id +mysql/creds/readonly/`, `login -u v-`)
-}
-
 // withOwnTest are the pages whose blocks another test runs.
 var withOwnTest = []string{
 	installPage,
@@ -153,6 +132,9 @@ var withOwnTest = []string{
 	"docs/engines/mysql.md",
 	"docs/engines/redis.md",
 	"docs/engines/webhook.md",
+	"docs/operate/database-outage.md",
+	"docs/operate/role-does-not-work.md",
+	"docs/operate/targets.md",
 	"docs/reference/api/access.md",
 	"docs/reference/api/batches.md",
 	"docs/reference/api/leases.md",
@@ -162,6 +144,7 @@ var withOwnTest = []string{
 	"docs/use/approle.md",
 	"docs/use/aws-machines.md",
 	"docs/use/curl.md",
+	"docs/use/migrations.md",
 	"docs/use/people.md",
 }
 

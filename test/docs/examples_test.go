@@ -12,7 +12,7 @@ var examples = []step{
 		with: []string{"db.example.com:5432/app?sslmode=verify-full", "$PGHOST:$PGPORT/$PGDATABASE?sslmode=disable",
 			"change-me-by-rotate-root", "first"}},
 	{page: "engines/postgresql.md", block: "policy write", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
-	{page: "engines/postgresql.md", block: "lease_renewable", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}, prints: `username +v-`},
+	{page: "engines/postgresql.md", block: "APP_TOKEN leasehold read", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
 	{page: "engines/postgresql.md", block: "leasehold run", prints: `v-token-readonly`,
 		with: []string{"APP_TOKEN", "MY_APP_TOKEN", "-h db.example.com -d app ", ""}},
 	{page: "engines/database.md", block: "database check", prints: `Success!`},

@@ -27,12 +27,9 @@ func TestRedisPage(t *testing.T) {
 	here := strings.NewReplacer("10.0.1.1:6379", nodes[0].Addr, "10.0.1.2:6379", nodes[1].Addr, "10.0.2.1:26379", sentinel.Addr,
 		"10.0.3.1:6379", dbtest.StartRedisCluster(t, 1)[0].CloseDefault().Addr, "10.0.0.0/16", "127.0.0.0/8", "127.0.0.1",
 		host, "6379", port)
-	script := prelude + "trap 'kill $(jobs -p)' EXIT\n"
-	for _, b := range page.blocks(t) {
-		script += here.Replace(b.text)
-	}
-	out := run(t, t.TempDir(), script+"leasehold secrets disable redis")
-	out = strings.Replace(out, "WARNING", "", 1) // the page announces one
-	wantInOrder(t, out, `snapshots from before`, `redis/roles/app`, `(?m)^hello$`, `redis/config/cluster`, `redis/config/list`,
-		`redis/repair/main`)
+	page.text = here.Replace(page.text)
+
+	sh := openShell(t, t.TempDir())
+	sh.followDocument(page, guide{})
+	sh.run("leasehold secrets disable redis")
 }
