@@ -13,7 +13,7 @@ var deploy = []step{
 	{page: "operate/deploy.md", block: "dpkg -i"},
 	{page: "operate/deploy.md", block: "operator init", prints: `lease_id +slots/first/`,
 		with: []string{
-			"leasehold operator init", "leasehold operator init | tee -a init.out",
+			"leasehold operator init", "leasehold operator init 2>&1 | tee -a init.out",
 			"VAULT_TOKEN=…", `VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' init.out)`,
 		},
 		refusals: []string{"already initialized", "already in use"},
@@ -24,7 +24,14 @@ leasehold secrets enable -path=vault kv; leasehold kv put vault/db password=hunt
 }
 
 var replaceKeys = []step{
-	{page: "operate/rotate.md", block: "policy write operators", refusals: []string{"already in use"}},
+	{page: "operate/deploy.md", block: "policy write operators", refusals: []string{"already in use"},
+		with: []string{"' password\n", "' password <<<correct-horse\n"}},
+	{page: "operate/deploy.md", block: "login -token-only", before: "export MY_ROOT=$VAULT_TOKEN",
+		with:  []string{"username=ann", "username=ann password=correct-horse", "<the root token>", "$MY_ROOT"},
+		after: "if VAULT_TOKEN=$MY_ROOT leasehold token lookup; then exit 1; fi"},
+	{page: "operate/deploy.md", block: "autopilot state", before: "eventually voters 3"},
+	{page: "operate/deploy.md", block: "sys/health"},
+
 	{page: "operate/rotate.md", block: "token revoke -self", with: []string{"<the root token>", "$VAULT_TOKEN"},
 		refusals: []string{"permission denied"}},
 	{page: "operate/rotate.md", block: "generate-root", on: []string{"n1"}, with: []string{"ca.pem", "ca.pem | tee root.out"},
