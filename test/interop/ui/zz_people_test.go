@@ -48,7 +48,7 @@ func TestTwoPeople(t *testing.T) {
 	}
 
 	o.findInTheUI("carlo@example.com", "oidc-carol@example.com")
-	removal := blocksOf(t, "operate/remove-a-person.md")
+	removal := removalCommands(t)
 	if preview := o.run(removal[0]); !strings.Contains(preview, "This would end 4 leases") || strings.Contains(preview, "dave") {
 		t.Errorf("the preview says\n%s", preview)
 	}
