@@ -104,22 +104,22 @@ var (
 		"engines/static-roles.md#after-a-restore")
 )
 
-// Leasehold could do better here. Each cites a heading below "Known defects" in start/limits.md.
+// Leasehold could do better here. Each cites a heading below "Known defects" in internals/reliability.md.
 var (
 	lostRepeat = exemption(Defect, "a restore lost the repeat",
-		"start/limits.md#a-snapshot-from-the-middle-of-an-issuance")
+		"internals/reliability.md#a-snapshot-from-the-middle-of-an-issuance")
 	lostAtTarget = exemption(Defect, "the target lost the credential",
-		"start/limits.md#credentials-that-a-target-loses")
+		"internals/reliability.md#credentials-that-a-target-loses")
 	lateOldPassword = exemption(Defect, "Redis got the first password late",
-		"start/limits.md#commands-that-reach-redis-late")
+		"internals/reliability.md#commands-that-reach-redis-late")
 	mountReplaced = exemption(Defect, "a lost mount was replaced",
-		"start/limits.md#holders-of-a-mount-that-was-lost")
+		"internals/reliability.md#holders-of-a-mount-that-was-lost")
 	rootLimit = exemption(Defect, "no more rotate-root behind Sentinel",
-		"start/limits.md#root-rotations-behind-sentinel")
+		"internals/reliability.md#root-rotations-behind-sentinel")
 	lateKill = exemption(Defect, "Redis got a late CLIENT KILL",
-		"start/limits.md#commands-that-reach-redis-late")
+		"internals/reliability.md#commands-that-reach-redis-late")
 	evenRotations = exemption(Defect, "an even number of rotations was lost",
-		"start/limits.md#static-passwords-that-a-restore-loses")
+		"internals/reliability.md#static-passwords-that-a-restore-loses")
 	takenOverRestore = exemption(Defect, "restored while taken over",
-		"start/limits.md#static-passwords-that-a-restore-loses")
+		"internals/reliability.md#static-passwords-that-a-restore-loses")
 )

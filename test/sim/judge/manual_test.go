@@ -20,7 +20,7 @@ func TestEveryExemptionCitesAHeading(t *testing.T) {
 }
 
 func TestTheManualListsExactlyTheDefects(t *testing.T) {
-	const page = "start/limits.md"
+	const page = "internals/reliability.md"
 	_, section, _ := strings.Cut(readPage(t, page), "\n## Known defects\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	listed := headingLinks(page, section)
