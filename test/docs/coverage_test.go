@@ -57,7 +57,7 @@ func testExists(t *testing.T, name string) bool {
 func steppedBlocks(t *testing.T) map[string]bool {
 	t.Helper()
 	stepped := make(map[string]bool)
-	for _, st := range slices.Concat(deploy, replaceKeys, replaceMachines, examples, rabbitMQ) {
+	for _, st := range slices.Concat(deploy, replaceKeys, replaceMachines, recoverSite, examples, rabbitMQ) {
 		stepped[fmt.Sprint("docs/"+st.page, st.find(t).line)] = true
 	}
 	return stepped

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
@@ -107,4 +109,29 @@ func TestBesideVaultGuide(t *testing.T) {
 		before: map[string]func(){"token revoke -self": mistakes},
 	})
 	sh.run("test ! -e ~/.vault-token")
+}
+
+// loseSite starts a node with an offline key, stores a secret, takes a backup, and destroys the node.
+const loseSite = `leasehold cluster create n6=$NET.6; cat age.hcl >>cluster/n6/leasehold.hcl
+mkdir -p n6/etc backups; cp -r cluster/n6 n6/etc/leasehold; on n6 systemctl start leasehold
+export VAULT_ADDR=https://$NET.6:8200 VAULT_CACERT=cluster/ca.pem
+leasehold operator init >init.out
+export VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' init.out) MY_HASH=$(awk '/Hash/ {print $NF}' init.out)
+leasehold secrets enable -path=vault kv; leasehold kv put vault/db password=hunter2
+leasehold secrets enable -path=slots lease; leasehold write slots/first ttl=1h
+leasehold operator raft snapshot save backups/backup.snap
+on n6 die; rm -r n6 cluster; unset VAULT_TOKEN`
+
+func TestSiteIsRecoveredWithEachStepTwice(t *testing.T) {
+	t.Parallel()
+	offline, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s := newSite(t, 11)
+	s.write("offline.key", offline.String()+"\n")
+	s.write("age.hcl", fmt.Sprintf("seal \"age\" {\n  recipients = [%q]\n}\n", offline.Recipient()))
+	s.must("start", "", loseSite)
+	s.follow(recoverSite)
 }

@@ -66,6 +66,8 @@ if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
 }
 
 var replaceMachines = []step{
+	{page: "operate/monitor.md", block: "operator diagnose", // a new leader saves a snapshot at once
+		before: "eventually voters 3; leasehold operator step-down; eventually leasehold operator diagnose"},
 	{page: "operate/tls.md", block: "tls ca create -allow", with: []string{"10.0.0.0/8", "10.0.0.0/8 -allow=127.0.0.0/8"},
 		refusals: slices.Repeat([]string{"not overwritten"}, 4)},
 	{page: "operate/tls.md", block: "cluster renew -dir"},
@@ -114,4 +116,17 @@ leasehold cluster create -out=trial n6=$NET.6; cp cluster/n1/seal.key trial/n6
 mkdir -p n6/etc; cp -r trial/n6 n6/etc/leasehold; on n6 systemctl start leasehold
 export MY_PRODUCTION=$VAULT_TOKEN VAULT_ADDR=https://$NET.6:8200 VAULT_CACERT=trial/ca.pem
 export VAULT_TOKEN=$(leasehold operator init | awk '/Root Token/ {print $NF}')`},
+}
+
+// recoverSite needs a backup in the directory "backups", the offline key, and the seal key's hash in MY_HASH.
+var recoverSite = []step{
+	{page: "operate/site-loss.md", block: "cluster create", refusals: []string{"not overwritten"},
+		after: "for node in n1 n2 n3; do cat age.hcl >>new/$node/leasehold.hcl; done"},
+	{page: "operate/site-loss.md", block: "prepare -dir", with: []string{"0a1b2c3d…", "$MY_HASH"}},
+	{page: "operate/deploy.md", block: "dpkg -i", with: []string{"cluster/", "new/"}},
+	{page: "operate/site-loss.md", block: "recover -seal-key-file", with: []string{" backups", " backups 2>&1 | tee -a root.out"},
+		refusals: []string{"this cluster holds data"}},
+	{page: "operate/site-loss.md", block: "release -extend",
+		with:  []string{"VAULT_TOKEN=…", `VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' root.out)`},
+		after: `test "$(leasehold kv get -field=password vault/db)" = hunter2; eventually leasehold operator diagnose`},
 }
