@@ -22,7 +22,7 @@ var examples = []step{
 	{page: "reference/cli.md", block: "-env=PGUSER", prints: `v-\S+readonly`,
 		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 
-	{page: "engines/aws.md", block: "secrets enable aws", refusals: []string{inUse},
+	{page: "engines/aws.md", block: "aws/config/lease", refusals: []string{inUse},
 		// so that nothing can call the real AWS
 		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"},
 		after: `leasehold write aws/config/root access_key=$KEY_ID secret_key=$KEY_SECRET iam_endpoint=$AWS sts_endpoint=$AWS`},
@@ -37,7 +37,7 @@ leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inv
 	{page: "reference/cli.md", block: "completion bash", with: []string{"/usr/local/share", "$SITE"}, before: "mkdir -p man/man1"},
 
 	{page: "auth/cert.md", block: "-out=clients", refusals: []string{"not overwritten", "not overwritten"}},
-	{page: "auth/cert.md", block: "auth enable cert", refusals: []string{inUse}},
+	{page: "auth/cert.md", block: "auth enable cert", refusals: []string{inUse, inUse}},
 	{page: "auth/cert.md", block: "login -method=cert", prints: `"web"`},
 	{page: "auth/cert.md", block: "crl=@",
 		after: `if leasehold login -method=cert -client-cert=web-1.pem -client-key=web-1-key.pem; then exit 1; fi`,
@@ -45,7 +45,7 @@ leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inv
 touch index; echo 01 >number
 ca() { openssl ca -config ca.cnf -cert clients.pem -keyfile clients-key.pem "$@"; }
 ca -revoke web-1.pem; ca -gencrl -out clients.crl`},
-	{page: "auth/kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse},
+	{page: "auth/kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse, inUse},
 		with: []string{"https://10.0.0.1:6443", "$KUBE kubernetes_ca_cert=@kube.pem token_reviewer_jwt=@reviewer"}},
 	{page: "auth/kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"},
 		prints: `"client_token"`},
