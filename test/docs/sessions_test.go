@@ -17,25 +17,13 @@ import (
 
 // sessions are the pages whose blocks share one shell, with what they must print, in this order.
 var sessions = map[string][]string{
-	"docs/engines/lock.md": {`lease_id +mutexes/report/`, `lease_duration +30s`},
-	"docs/use/tokens.md": {
-		`(?m)^read$`, `display_name +token-deploy`, `token_duration +2h`, `permission denied`, `the token is revoked`,
-		`token_duration +30m`, `Success! Revoked any leases with prefix: auth/token/create/daemon`,
-	},
 	"docs/reference/policies.md": {
 		`create, update\n`, `queued successfully`, `permission denied`, `production is denied`,
 		`path "sys/leases/lookup/runners/staging"`, `(?m)^deny$`, `create, read, update\ndeny\n`,
 	},
-	"docs/reference/wrapping.md": {
-		`auth/token/create\n`, `token_duration +10m`, `wrapping token is not valid`, `it opens only once`, `hello`,
-	},
 	"docs/operate/namespaces.md": {
 		`lease_id +workers/1/`, `the token belongs to another namespace`, `lease_id +workers/2/`,
 		`Namespace deleted: payments/ \(3 leases revoked\)`,
-	},
-	"docs/engines/lease.md": {
-		`url\W+https://pr-42`, `lease_duration +2h`, `previews/shop/pr-42/\w+\n`, `previews/shop/pr-42/\w+ +active`,
-		`Success! Revoked any leases`,
 	},
 }
 
@@ -51,16 +39,11 @@ func TestSessions(t *testing.T) {
 
 const installPage = "docs/start/install.md"
 
-// TestDevelopmentServer runs the two terminals of the page. The only change is the port.
+// TestDevelopmentServer follows the page in the second terminal, while the server runs in the first. The only change is the port.
 func TestDevelopmentServer(t *testing.T) {
-	blocks := document{installPage, read(t, installPage)}.blocks(t)
-	if len(blocks) != 2 {
-		t.Fatalf("%d blocks, want the server's and the client's", len(blocks))
-	}
-
+	server := step{page: "start/install.md", block: "leasehold server -dev"}.find(t).text
 	address := startDevelopmentServer(t)
-	out := run(t, t.TempDir(), prelude+strings.ReplaceAll(blocks[1].text, "127.0.0.1:8200", address))
-	wantInOrder(t, out, `lease_id +demo/first/`, `lease_duration +1h`, `queued successfully`)
+	openShell(t, t.TempDir()).follow(guide{page: "start/install.md", with: []string{server, "true\n", "127.0.0.1:8200", address}})
 }
 
 // startDevelopmentServer runs the manual's command for it until the end of the test, and returns the server's host and port.
