@@ -145,9 +145,13 @@ var withOwnTest = []string{
 	"docs/reference/events.md",
 	"docs/use/approle.md",
 	"docs/use/aws-machines.md",
+	"docs/use/ci.md",
 	"docs/use/curl.md",
+	"docs/use/go.md",
 	"docs/use/migrations.md",
 	"docs/use/people.md",
+	"docs/use/pods.md",
+	"docs/use/python.md",
 }
 
 // TestOtherPages runs all other blocks, each page in its own shell and directory.

@@ -17,17 +17,13 @@ const locksPage = "docs/use/locks.md"
 
 // TestLocksPage runs the page's commands, and its cron script and its program with only the page's policy.
 func TestLocksPage(t *testing.T) {
-	script := prelude
-	for _, b := range (document{locksPage, read(t, locksPage)}).blocks(t) {
-		script += strings.ReplaceAll(b.text, "sleep 60", "true") // TestCronRecipe covers it
-	}
-	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable locks; leasehold auth disable approle") })
+	address := "http://" + startDevelopmentServer(t) // the page lists all locks, so other pages must not have any here
 	dir := t.TempDir()
-	wantInOrder(t, run(t, dir, script), `working with the token \d{16}\n`, `this machine runs the job`, `building in slot 0`,
-		`"address": "10.0.0.7:9000"`, `locks/jobs/stuck +held`, `Broke the lock: locks/jobs/stuck`)
+	openShell(t, dir, "VAULT_ADDR="+address, "VAULT_TOKEN=dev").
+		follow(guide{page: "use/locks.md", with: []string{"sleep 60", "true"}}) // TestCronRecipe covers the wait
 
 	cron := step{page: "use/locks.md", block: "#!/bin/sh"}.find(t).text
-	cron = regexp.MustCompile(`https://\S+`).ReplaceAllString(cron, strings.Join(cluster.Nodes, ","))
+	cron = regexp.MustCompile(`https://\S+`).ReplaceAllString(cron, address)
 	cron = strings.NewReplacer("/etc/jobs/ca.pem", "", "/etc/jobs", dir, "/usr/local", cluster.Root, "sleep 60", "true").Replace(cron)
 	for range 2 { // the second run needs the release of the first
 		wantInOrder(t, run(t, dir, `env -i PATH=/usr/bin:/bin sh -c "$CRON"`, "CRON="+cron), `^this machine runs the job\n`)
@@ -35,7 +31,7 @@ func TestLocksPage(t *testing.T) {
 
 	wantExcerpts(t, locksPage, "go", "lock-go/main.go")
 	out := run(t, dir, prelude+`VAULT_TOKEN=$(leasehold token create -policy=holder -field=token) "$PROGRAM"`,
-		"PROGRAM="+goExample(t, "lock-go").Path)
+		"PROGRAM="+goExample(t, "lock-go").Path, "VAULT_ADDR="+address, "VAULT_TOKEN=dev")
 	wantInOrder(t, out, `writing the report with the token \d{16}\n`, `the leader is at 10.0.0.7:9000\n`, `nobody leads\n`)
 }
 

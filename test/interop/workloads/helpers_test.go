@@ -30,7 +30,7 @@ const rootToken = `(?i)root[ _]token:?\s+(\w+\.\S+)`
 // block returns the code block that begins with the given text.
 func block(t *testing.T, name, begin string) string {
 	t.Helper()
-	for _, text := range blocks(t, name, "text|yaml") {
+	for _, text := range blocks(t, name, "sh|text|yaml") {
 		if strings.HasPrefix(text, begin) {
 			return text
 		}
