@@ -177,7 +177,7 @@ func TestS12_ARepeatOfADeposedLeaderLeavesNothing(t *testing.T) {
 	finish := hanging(t, w, m, a)
 	a.away.Store(true)
 	w.Proposer.Elect()
-	if _, err := b.Revoke(t.Context(), "", first.Lease.ID, false); err != nil {
+	if _, err := b.RevokeLease(t.Context(), replica.Progress{}, "", "", first.Lease.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
