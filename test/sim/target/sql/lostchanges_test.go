@@ -224,7 +224,7 @@ func TestTheNextFixFinishesADrop(t *testing.T) {
 // makeIrrevocable ends a lease as if its drop had failed for good.
 func (m *watched) makeIrrevocable(l leased) {
 	ctx := m.t.Context()
-	_, err := m.Lessor.Revoke(ctx, "", l.id, false)
+	_, err := m.RevokeLease(ctx, "", l.id, false)
 	must(m.t, err)
 	claim, err := m.Proposer.Propose(ctx, &command.Claim{Epoch: m.Proposer.Term(), Ids: []string{l.id}, Timeout: int64(time.Minute)})
 	must(m.t, err)

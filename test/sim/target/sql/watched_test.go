@@ -117,7 +117,7 @@ func (m *watched) renew(l leased, ttl time.Duration) {
 
 func (m *watched) revoke(l leased) {
 	m.t.Helper()
-	_, err := m.Lessor.Revoke(m.t.Context(), "", l.id, false)
+	_, err := m.RevokeLease(m.t.Context(), "", l.id, false)
 	must(m.t, err)
 	m.Settle()
 }
