@@ -25,7 +25,7 @@ func TestAppRoleGuide(t *testing.T) {
 	sh.follow(guide{page: "use/approle.md", with: atLoopback, before: map[string]func(){
 		"leasehold run": func() { sh.run("unset VAULT_TOKEN") },
 		"lease history": func() { sh.run("export VAULT_TOKEN=dev") },
-		"secret-id/destroy": func() {
+		"mv secret-id": func() {
 			sh.run("leasehold login -token-only -method=approle role_id=@role-id secret_id=@secret-id >token")
 		},
 	}})
@@ -33,10 +33,7 @@ func TestAppRoleGuide(t *testing.T) {
 	if out := sh.runFailing("VAULT_TOKEN=$(cat token) leasehold token lookup\n"); !strings.Contains(out, "permission denied") {
 		t.Errorf("a token from the leaked secret ID gets\n%s", out)
 	}
-	out := sh.runFailing("leasehold login -method=approle role_id=@role-id secret_id=@secret-id\n")
-	if !strings.Contains(out, "invalid role or secret ID") {
-		t.Errorf("a login with the leaked secret ID gets\n%s", out)
-	}
+	sh.run("leasehold login -token-only -method=approle role_id=@role-id secret_id=@secret-id") // the new one works
 }
 
 // A local issuer stands in for STS, with the claims that AWS documents.

@@ -31,7 +31,11 @@ func TestSingleSignOnGuide(t *testing.T) {
 	sh.run(fmt.Sprintf(`printf %%s '%s' >client-secret; echo '%s' >ca.pem
 export PGSSLROOTCERT=ca.pem BROWSER='curl --silent --location --output /dev/null'`, provider.ClientSecret, postgres.CA))
 
-	sh.follow(guide{page: "use/people.md", with: []string{
+	administrator := inApp(t, sh, postgres)
+	administrator("CREATE TABLE invoices (id int)")
+	sql := func(statements string) { administrator(statements) }
+
+	sh.follow(guide{page: "use/people.md", sql: sql, with: []string{
 		"https://id.example.com/realms/acme", provider.URL,
 		"db.example.com:5432", postgres.Addr,
 		"login -method=oidc\n", "login -method=oidc -port=" + port + "\n",

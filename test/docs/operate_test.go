@@ -24,7 +24,8 @@ func (sh *shell) wantQuotedError(page, command, message string) {
 }
 
 // staffSetUp lets people log in at the path oidc. They bring their JWT, which spares the test a browser.
-const staffSetUp = `echo 'path "postgresql/creds/readonly" { capabilities = ["read"] }' | leasehold policy write db-read -
+const staffSetUp = `echo 'path "postgresql/creds/readonly" { capabilities = ["read"] }
+path "auth/token/create" { capabilities = ["update"] }' | leasehold policy write db-read -
 leasehold auth enable -path=oidc -default-lease-ttl=8h jwt
 leasehold write auth/oidc/config oidc_discovery_url=%s
 leasehold write auth/oidc/role/staff role_type=jwt user_claim=email bound_audiences=leasehold \
@@ -60,12 +61,18 @@ func TestRemoveAPersonGuide(t *testing.T) {
 	sh.wantQuotedError(page, "VAULT_TOKEN=$token leasehold token lookup", "")
 	sh.wantQuotedError(page, "leasehold lease revoke -preview -search -auth=userpass", `no auth method at "userpass": give its path`)
 
+	// A token that dave has created has another display name, by which only the last search of the check finds its lease.
+	arrive("dave")
+	sh.run(`service=$(VAULT_TOKEN=$token leasehold token create -field=token -display-name=service -ttl=1h)
+VAULT_TOKEN=$service leasehold read postgresql/creds/readonly`)
+
 	if err := postgres.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	sh.wantQuotedError(page, "leasehold lease revoke -sync -search -auth=oidc -display-name=oidc-dave@example.com", "failed to revoke")
 	wantInOrder(t, sh.run("leasehold lease revoke -preview -search -auth=oidc -display-name=oidc-dave@example.com"),
 		"Already ended, with credentials still to be destroyed")
+	wantInOrder(t, sh.run("leasehold lease search -auth=oidc -status=ended"), `postgresql/creds/readonly/\w+ +revoking .* token-service`)
 }
 
 // vaultSetUp makes a second development server stand in for Vault, in a namespace of its own, and leasehold for the command vault. Like
