@@ -91,14 +91,26 @@ func (c *connection) adviceOnAllowedRoles(store backend.Store, name string) []st
 		return []string{`allowed_roles is empty, so no role can use this connection: list their names, or "*" for all`}
 	}
 
+	var shutOut []string
 	names, _ := roles.Names(store) // advice is no reason to fail
 	for _, role := range names {
 		if c.allows(role) {
 			continue
 		}
 		if r, _ := roles.Get(store, role); r != nil && r.Connection == name {
-			return []string{fmt.Sprintf("the role %q names this connection, and issues nothing until you add it to allowed_roles", role)}
+			shutOut = append(shutOut, role)
 		}
 	}
-	return nil
+	if len(shutOut) == 0 {
+		return nil
+	}
+
+	advice := fmt.Sprintf("the role %q names this connection, and issues nothing until you add it to allowed_roles", shutOut[0])
+
+	// Advice may travel in a header, so it names only the first few of the others.
+	const maxNamed = 5
+	if others := shutOut[1:]; len(others) > 0 {
+		advice += fmt.Sprintf("; the same holds for %d more, such as %q", len(others), others[:min(len(others), maxNamed)])
+	}
+	return []string{advice}
 }

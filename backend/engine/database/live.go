@@ -95,8 +95,9 @@ func checkMove(in *field.Reader, req *backend.Request, name, was, now string) (w
 			"or write it with force=true if their logins also exist there; any that do not would be considered revoked",
 			name, leases(n), field.CleanText(was), field.CleanText(now))
 	}
-	return []string{fmt.Sprintf("%s of connection %q are now revoked at %s: a login that remains at %s is not dropped, and has no lease",
-		leases(n), name, field.CleanText(now), field.CleanText(was))}, nil
+	return []string{fmt.Sprintf("connection %q has %s, which did not end. When one ends, its login is dropped at %s: "+
+		"a login that remains at %s is not dropped, and has no lease",
+		name, leases(n), field.CleanText(now), field.CleanText(was))}, nil
 }
 
 // checkDelete returns an error if leases or static roles need the connection, unless the deletion is forced: without its account
