@@ -20,6 +20,8 @@ var deploy = []step{
 		after: `leasehold status | grep -E '^Cluster Name +leasehold$'
 leasehold operator raft autopilot set-config -server-stabilization-time=1s
 leasehold secrets enable -path=vault kv; leasehold kv put vault/db password=hunter2`},
+	{page: "operate/deploy.md", block: "balancer-both.pem",
+		after: "openssl verify -CAfile cluster/ca.pem -purpose sslserver -verify_hostname leasehold.example.com balancer-both.pem"},
 	{page: "operate/deploy.md", block: "-path=journal", refusals: []string{"already in use", "already in use"}},
 }
 
