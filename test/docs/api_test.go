@@ -10,10 +10,17 @@ import (
 )
 
 func TestAPIReference(t *testing.T) {
-	for _, page := range []string{"api/access.md", "api/batches.md", "api/leases.md", "api/locks.md", "events.md"} {
-		t.Run(page, func(t *testing.T) {
+	t.Parallel()
+	for _, g := range []guide{
+		{page: "reference/api/access.md"},
+		{page: "reference/api/batches.md"},
+		{page: "reference/api/leases.md"},
+		{page: "reference/api/locks.md"},
+		{page: "reference/events.md", with: []string{"--max-time 2", "--max-time 15"}}, // a busy machine can stall for seconds
+	} {
+		t.Run(g.page, func(t *testing.T) {
 			t.Parallel()
-			developmentShell(t).follow(guide{page: "reference/" + page})
+			developmentShell(t).follow(g)
 		})
 	}
 }

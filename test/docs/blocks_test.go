@@ -49,8 +49,15 @@ func TestTutorial(t *testing.T) {
 	sh.follow(guide{
 		page: strings.TrimPrefix(tutorial, "docs/"),
 		// This package's cluster has other ports, and any of its nodes may lead.
-		with:   []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
-		before: map[string]func(){"grep -o 'POST": func() { sh.run("eventually grep /revoke " + log) }},
+		with: []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
+		before: map[string]func(){
+			// The script waits for a leader, but not for the others to follow it.
+			"cluster.sh status\n": func() {
+				sh.run(`roles() { scripts/cluster.sh status | awk '{print $2}' | sort | xargs; }
+eventually eval 'test "$(roles)" = "follower follower leader"'`)
+			},
+			"grep -o 'POST": func() { sh.run("eventually grep /revoke " + log) },
+		},
 	})
 }
 

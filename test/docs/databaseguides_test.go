@@ -94,6 +94,19 @@ func TestMigrationsGuide(t *testing.T) {
 	// A later migration has another user, and can change both the old table and the new one.
 	sh.run(asUserOf("migrate", "ALTER TABLE items ADD name text; ALTER TABLE orders ADD note text"))
 
+	// With the statements that the page adds for them, the application can read the tables of a new schema too.
+	for _, statement := range []string{
+		"GRANT CREATE ON DATABASE app TO app_owner",
+		"ALTER DEFAULT PRIVILEGES FOR ROLE app_owner GRANT USAGE ON SCHEMAS TO app_reader",
+	} {
+		if !strings.Contains(read(t, "docs/"+page), "`"+statement+"`") {
+			t.Errorf("docs/%s does not have %q", page, statement)
+		}
+		admin(statement)
+	}
+	admin("ALTER DEFAULT PRIVILEGES FOR ROLE app_owner GRANT SELECT ON TABLES TO app_reader")
+	sh.run(asUserOf("migrate", "CREATE SCHEMA sales; CREATE TABLE sales.totals ()") + asUserOf("readonly", "TABLE sales.totals"))
+
 	admin("ALTER TABLE items OWNER TO CURRENT_USER")
 	sh.wantExplained(page, asUserOf("migrate", "ALTER TABLE items ADD price int"), "must be owner of table items")
 

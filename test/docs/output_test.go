@@ -11,7 +11,7 @@ import (
 const failsMark = "<!-- fails -->"
 
 const (
-	datePattern     = `\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d| [A-Z]{3,4}\b)?`
+	datePattern     = `\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d| [A-Z]{3,4}\b| [+-]\d{2,4}\b)?`
 	durationPattern = `(?:\d+[hms]?)+`
 )
 
@@ -78,6 +78,7 @@ func TestShownOutputIsComparedApartFromIDsTimesAndSecrets(t *testing.T) {
 		{`"id": "8f2c…",`, `"id": "01a4-77c1",`, true},
 		{"Error: … denied", "Error: 403: permission denied", true},
 		{"ends 2027-01-04T17:02:11.52Z", "ends 2031-10-14T07:12:00+02:00", true},
+		{"ends 2027-01-04 17:02 CET", "ends 2031-10-14 07:12 -03", true}, // a time zone without a name
 		{"ends 2027-01-04T17:02:11.52Z", "ends never", false},
 		{"in 59m58s", "in 1h", true},
 		{`"ttl": 3599,`, `"ttl": 3600,`, true},
