@@ -59,7 +59,7 @@ func TestABrokenReferenceIsFound(t *testing.T) {
 	for text, want := range map[string]int{
 		`see DIR/README.md.`:                      0,
 		`see DIR/README.md#start`:                 0,
-		`see "Auth methods" in DIR/README.md`:     0,
+		`see "Reference" in DIR/README.md`:        0,
 		`https://example.com/DIR/gone.md`:         0,
 		`see DIR/gone.md.`:                        1,
 		`"../../DIR/gone.json"`:                   1,
