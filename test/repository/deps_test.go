@@ -191,7 +191,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli/supervise":  {"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/terminal":   {},
 	"cmd/leasehold/cli/tokencmd":   commandImports("cmd/leasehold/cli/revocation"),
-	"cmd/leasehold/clustercmd":     {"client", "internal", "cmd/leasehold/cli/kit"},
+	"cmd/leasehold/clustercmd":     {"client", "internal", "server", "cluster/gossip", "cmd/leasehold/cli/kit"},
 	"cmd/leasehold/importer":       {"internal/lease", "client", "internal/policy", "backend"},
 
 	"examples": {"client"},
