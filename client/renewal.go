@@ -12,6 +12,8 @@ import (
 
 // This file decides when a lease is renewed, and what follows from a response. Read it first to understand the client's timing.
 //
+// A Renewer renews one lease. A Keeper uses Renewers to keep a credential, and fetches a new one when that cannot be renewed any more.
+//
 // # The problem
 //
 // A lease must be renewed before it ends, although a node may hang, the cluster may be electing a leader, a target may be slow, and a
@@ -29,11 +31,14 @@ import (
 //	                                                   |  deadline = end - grace
 //	                                                   end - notice
 //
+// The grace is the time that the program has left when it is told that the lease will end. The notice matters to a Keeper: it is the
+// grace plus the time to fetch a replacement.
+//
 //  1. The TTL counts from when the last successful request was sent, since the server cannot have granted it earlier. Counted from the
 //     response, a slow renewal would make the client rely on a lease that has expired (expiry.go). Only the first TTL counts from
 //     later: from when the Renewer is made, as by KeepRenewed. Until the first renewal, the end and the deadline are therefore too late
 //     by the age that the secret had then. The first attempt does allow for that age (Renewer.start).
-//  2. The first attempt comes after half of the TTL. Jitter and rounding only ever make it earlier (planRenewal).
+//  2. By default, the first attempt comes after half of the TTL. Jitter and rounding only ever make it earlier (planRenewal).
 //  3. When an attempt is sent, the next one is scheduled at once, and the request stays open. The next attempt goes to another node in
 //     case this one hangs, and the open request still counts in case it is only slow (flight.go).
 //  4. The gaps between attempts double, to spare a cluster in trouble. They shrink again toward the deadline, so that a cluster that
@@ -67,7 +72,7 @@ import (
 //
 // Callers of the methods of Renewer in this file hold the scheduler's mutex.
 
-// For example, with the defaults and a TTL of 1 h, the constants below and those in expiry.go give these times:
+// With the defaults and a TTL of 1 h, the constants below and those in expiry.go give these times:
 //
 //	28 min 21 s   the earliest first attempt: 30 min, less 90 s of jitter, less a tick of 8.59 s (see scheduler.tick)
 //	30 min        the latest first attempt; if it fails, further ones follow at gaps that grow to 1 min

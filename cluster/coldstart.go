@@ -16,7 +16,7 @@ package cluster
 //   - If too little is added, leases outlive their TTLs by the missing time (S11). That can be repaired: the leader slews log time
 //     towards the wall clocks by 1 % (clocksync.go), and an operator can add the missing time at once (clockconfirm.go).
 //
-// So in doubt the cold start adds too little, and logs a warning. The numbers are those of docs/internals/guarantees.md: no lease ends
+// So in doubt the cold start adds too little, and logs a warning. S2, S10 and S11 are in docs/internals/guarantees.md: no lease ends
 // early (S2), log time never goes back (S10), and a single wrong clock prolongs a lease only by an outage that it puts in doubt (S11).
 //
 // # The rule
@@ -32,9 +32,10 @@ package cluster
 // as every other clock that counts confirms.
 //
 // An estimate is implausible, and ignored, if it lies before a log time that the cluster is known to have reached: that clock was set
-// back. Known are the leader's own log time, and the log time that the readings of a majority of the voters have reached, which in a
-// quiet cluster is well past the last entry. The step from the first to the second is the "proven advance". It is no downtime and
-// depends on no wall clock, so it is added even if no estimate is trusted.
+// back. Two such times are known: the leader's own log time, and the one that the readings of a majority of the voters have reached.
+// In a quiet cluster the second is well ahead, since readings are taken even while no entries are written. The amount by which it is
+// ahead is the "proven advance". That time passed before the outage and depends on no wall clock, so it is added even if no estimate
+// is trusted.
 //
 // # The cases
 //

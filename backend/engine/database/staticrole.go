@@ -54,13 +54,14 @@ package database
 //
 // # A paused role
 //
-// Somebody else may own the password of a paused role. A pause stops:
+// An operator can pause a role, and somebody else may then be setting its password. A pause stops:
 //
 //   - scheduled rotations, including the first one;
 //   - a rotation that has begun, if Current stays valid meanwhile (Pending.KeepsCurrent);
 //   - the phase checkDue, and the repairs at Redis nodes (see enforced);
 //   - after a restore, the replacement of a refused password, unless there is a Former or a rotation that must go on;
-//   - after a restore, the overlap for a lost password, unless there is a Former or the role rotates after all.
+//   - after a restore, the overlap for a password that clients may have got since the snapshot, unless there is a Former or the role
+//     rotates after all.
 //
 // A pause does not stop:
 //
@@ -80,8 +81,9 @@ package database
 //
 // The writes of 1 and 3 are also the fence against a deposed leader. The dialect makes them (dialect.PasswordChange.Commit) while it
 // holds a lock for the account at the server. A deposed leader cannot write to the log, so it sends nothing, and the next leader needs
-// the same lock, so its change cannot be overtaken. Some clusters have no such lock, which is why the password is tried again in the
-// phase checkDue. Redis has none either: its dialect has a guard of its own, and a task repairs its nodes (staticnodes.go).
+// the same lock, so its change cannot be overtaken. Some servers, such as those of a Galera cluster, have no such lock, which is why the
+// password is tried again in the phase checkDue. Redis has none either: its dialect has a guard of its own, and a task repairs its nodes
+// (staticnodes.go).
 //
 // # One account or two
 //

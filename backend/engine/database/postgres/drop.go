@@ -29,12 +29,12 @@ import (
 //  1. Disable the login with NOLOGIN, and make the account a member of it, which the later steps need (disable.go, join.go).
 //  2. End its sessions, at the primary and then at the replicas. Wait for clients that are just logging in (sessions.go, replicas.go).
 //  3. Drop it, in one of three ways:
-//     - The role has statements: run them, and check what they have done (revocation.go). If they leave the login without disabling it,
-//       or fail in a way that no retry cures, go on with the last way.
+//     - The role has statements: run them, and check what they have done (revocation.go). If they disable the login, it is kept.
+//       Otherwise, if they do not drop it, or fail in a way that no retry cures, go on with the third way.
 //     - The role has none, and the login owns nothing, as is usual: DROP OWNED and DROP ROLE (dropPlain). If rights elsewhere prevent
-//       that, go on with the last way.
-//     - In each database, hand the login's objects to a safe owner (owner.go) and revoke its rights. The connection's own database comes
-//       last, and its transaction ends with DROP ROLE (release.go).
+//       that, go on with the third way.
+//     - In all other cases, "release" the login in each database: hand its objects to a safe owner (owner.go) and revoke its rights.
+//       The connection's own database comes last, and its transaction ends with DROP ROLE (release.go).
 //
 // # Why in this order
 //

@@ -17,7 +17,7 @@ import (
 //
 // Redis does not replicate its users, so each node has its own. A node that was down misses creations and deletions. One that restarts or
 // runs ACL LOAD returns to what its file has: it loses users, gets revoked ones back, or has a user with a former password. A user has a
-// former password if its issuance was repeated, which gives the same name a new one.
+// former password if its issuance was repeated, since each repeat sets a new password under the same name.
 //
 // A listing shows only names. Whether a node has the right password must be inferred from what this process has written there, which it
 // remembers for each node and user (users.written). A new leader remembers nothing.
@@ -32,15 +32,16 @@ import (
 //  3. Meets compares the two. Usually there is nothing to repair. Otherwise the engine confirms that it still leads and has the latest
 //     state, and makes the goal again.
 //  4. Repair works at all nodes at once. At each it deletes the users that must be absent, and then writes those that are missing or may
-//     have the wrong password (usersToWrite). Just before it writes, it checks once more that their leases still want them (restore).
+//     have the wrong password (usersToWrite). Just before it writes, it checks once more that their leases still want them
+//     (listing.restore).
 //  5. Save makes the nodes save their users, if they are set up for that, so that the changes survive a restart.
 //
 // # Loads that go unnoticed
 //
 // Step 1 sees neither a restart nor ACL LOAD if INFO is denied or unavailable, and never sees ACL LOAD on Redis 6, whose statistics do not
 // count it separately. Missing users are still written and revoked ones deleted, since the names show those. But a user that has come
-// back with a former password can keep it until the record of writes is lost, as with a new leader. The two fallbacks, blindLoadPeriod
-// and node.watch, serve only the users of static roles.
+// back with a former password can keep it until the record of writes is lost, as with a new leader, which writes all users again. There
+// are two ways to guess at such a load (blindLoadPeriod and node.watch), but they serve only the users of static roles.
 //
 // # Why in this order
 //
