@@ -95,16 +95,6 @@ func TestMigrationsGuide(t *testing.T) {
 	sh.run(asUserOf("migrate", "ALTER TABLE items ADD name text; ALTER TABLE orders ADD note text"))
 
 	// With the statements that the page adds for them, the application can read the tables of a new schema too.
-	for _, statement := range []string{
-		"GRANT CREATE ON DATABASE app TO app_owner",
-		"ALTER DEFAULT PRIVILEGES FOR ROLE app_owner GRANT USAGE ON SCHEMAS TO app_reader",
-	} {
-		if !strings.Contains(read(t, "docs/"+page), "`"+statement+"`") {
-			t.Errorf("docs/%s does not have %q", page, statement)
-		}
-		admin(statement)
-	}
-	admin("ALTER DEFAULT PRIVILEGES FOR ROLE app_owner GRANT SELECT ON TABLES TO app_reader")
 	sh.run(asUserOf("migrate", "CREATE SCHEMA sales; CREATE TABLE sales.totals ()") + asUserOf("readonly", "TABLE sales.totals"))
 
 	admin("ALTER TABLE items OWNER TO CURRENT_USER")

@@ -93,7 +93,7 @@ done
 	here := strings.NewReplacer(
 		"https://id.example.com/realms/acme", o.provider.URL,
 		" IN ROLE billing_writer", "",
-		"@client-secret", o.provider.ClientSecret,
+		"@client-secret", "'"+o.provider.ClientSecret+"'",
 		"https://leasehold.example.com:8200", node,
 		"db.example.com:5432/app", o.database.Addr+"/"+o.database.Database,
 	)
