@@ -13,7 +13,8 @@ folder=$(realpath -m "${LEASEHOLD_SERVERS:-/var/cache/leasehold-servers}")
 tools="postgresql pgbouncer git make curl jq openssl ca-certificates iproute2 nftables haproxy"
 declare -A packages=(
   [trixie]="mariadb-server-core mariadb-client redis-server redis-sentinel"
-  [sid]="mysql-server-core mysql-client-core valkey-server valkey-sentinel rabbitmq-server docker-compose docker-buildx"
+  [sid]="mysql-server-core mysql-client-core valkey-server valkey-sentinel rabbitmq-server docker-compose docker-buildx
+    python3 python3-seccomp" # for scripts/under-unit.py, with which the page on RabbitMQ starts its node
 )
 results=$(mktemp -d)
 trap 'rm -r "$results"' EXIT
