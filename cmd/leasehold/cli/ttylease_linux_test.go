@@ -145,6 +145,22 @@ func TestDressIsForTerminals(t *testing.T) {
 	}
 }
 
+// Somebody who captures a field at a terminal gets only its value, and still sees the server's warnings.
+func TestAFieldDoesNotHideWarningsFromAPerson(t *testing.T) {
+	server := httptest.NewServer(&recorder{responses: map[string]string{
+		"GET jobs/a": `200 {"lease_id":"jobs/a/b","lease_duration":3600,"warnings":["the TTL is capped"]}`,
+	}})
+	defer server.Close()
+
+	term := openTerminal(t)
+	term.shell = "sh"
+	shown, code := term.run(t, server.URL, "", "-c", `ttl=$(leasehold read -field=lease_duration jobs/a) && echo "got <$ttl>"`)
+
+	if code != 0 || !strings.Contains(shown, "got <3600>") || !strings.Contains(shown, "the TTL is capped") {
+		t.Errorf("got exit code %d, and on the screen %q", code, shown)
+	}
+}
+
 // Every kind of revocation says so if it hit nothing.
 func TestRevokingNothingSaysSo(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -74,6 +74,10 @@ func (out *Output) Secret(raw []byte) error {
 		return Local(err, "reading the response", "")
 	}
 	if out.Field != "" {
+		// A person must learn that, for example, the TTL was capped. A script may capture both streams, and take all of it for the value.
+		if IsTerminal(out.Stderr) {
+			out.Warn(secret.Warnings)
+		}
 		return out.OneField(&secret)
 	}
 	if out.Format() != FormatTable {
