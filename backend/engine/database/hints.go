@@ -109,8 +109,11 @@ func (c *connection) adviceOnAllowedRoles(store backend.Store, name string) []st
 
 	// Advice may travel in a header, so it names only the first few of the others.
 	const maxNamed = 5
-	if others := shutOut[1:]; len(others) > 0 {
-		advice += fmt.Sprintf("; the same holds for %d more, such as %q", len(others), others[:min(len(others), maxNamed)])
+	switch others := shutOut[1:]; {
+	case len(others) > maxNamed:
+		advice += fmt.Sprintf("; the same holds for %d more, such as %q", len(others), others[:maxNamed])
+	case len(others) > 0:
+		advice += fmt.Sprintf("; the same holds for %q", others)
 	}
 	return []string{advice}
 }

@@ -116,7 +116,7 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 				t.Fatalf("written again as it was: got %v, %v", resp, err)
 			}
 			resp, err = write(urls[2], "force")
-			if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases") {
+			if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases, which did not end") {
 				t.Errorf("moved by force: got %+v, %v; want to be told what that means", resp, err)
 			}
 		})

@@ -227,8 +227,12 @@ func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *dia
 // statementsMayNameOwner reports whether the role's statements mention REASSIGN anywhere, or cannot be read. The operator may then have
 // chosen an owner, and the login's group must not be taken instead.
 func statementsMayNameOwner(l *dialect.Login) bool {
-	mentionsReassign := func(t *statement.Template) bool { return strings.Contains(strings.ToUpper(t.String()), "REASSIGN") }
 	return l.Faulty != nil || slices.ContainsFunc(sqldb.Statements(l), mentionsReassign)
+}
+
+// mentionsReassign also finds a REASSIGN within another statement, such as a DO block.
+func mentionsReassign(t *statement.Template) bool {
+	return strings.Contains(strings.ToUpper(t.String()), "REASSIGN")
 }
 
 // reassignmentInStatements returns those of the role's statements that begin with REASSIGN, if the owners that they name are safe.
@@ -362,15 +366,37 @@ func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []
 		return nil, errors.New("reassign_owned_to: this is the connection's account, and views and functions " + remedy)
 	}
 
+	if owner != "" && dropsBeforeReassigning(revocation) {
+		advice = append(advice, "revocation_statements run before reassign_owned_to applies, so their DROP OWNED deletes a user's "+
+			"tables: leave the statements out, or begin them with REASSIGN OWNED")
+	}
+
 	// Statements that name the account get only a warning. They do no harm until a login leaves an active object, and then they are
 	// rolled back.
 	namesOfAccount := []string{"current_user", "current_role", "session_user", account}
 	for _, match := range reassignsTo.FindAllStringSubmatch(strings.Join(revocation, "\n"), -1) {
 		written := match[1]
 		if written == `"`+account+`"` || slices.Contains(namesOfAccount, strings.ToLower(written)) {
-			return []string{"revocation_statements reassign to the connection's account. " +
-				"A login that leaves views or functions will be kept, since they " + remedy}, nil
+			return append(advice, "revocation_statements reassign to the connection's account. "+
+				"A login that leaves views or functions will be kept, since they "+remedy), nil
 		}
 	}
-	return nil, nil
+	return advice, nil
+}
+
+// dropsBeforeReassigning reports whether revocation statements have a DROP OWNED that no REASSIGN precedes.
+func dropsBeforeReassigning(revocation []string) bool {
+	for _, text := range revocation {
+		// A role whose statements cannot be read is refused elsewhere.
+		statements, _ := statement.Parse(syntax, text)
+		for _, t := range statements {
+			if mentionsReassign(t) {
+				return false
+			}
+			if t.DropsOwned() {
+				return true
+			}
+		}
+	}
+	return false
 }
