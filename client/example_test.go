@@ -89,7 +89,7 @@ func Example() {
 	// revoked
 }
 
-// Keep a valid database login for as long as the program runs.
+// Keep a valid database user for as long as the program runs.
 func ExampleClient_Keep() {
 	cluster := clusterForExamples()
 	defer cluster.Close()

@@ -18,7 +18,7 @@ type Offer struct {
 	Type        string `json:"type"`                 // of the engine
 	Description string `json:"description"`          // of the mount
 	MaxTTL      int64  `json:"max_ttl"`              // seconds until a lease that is taken now ends at the latest, also with its token
-	ClientURL   string `json:"client_url,omitempty"` // where a database login is used, without the account
+	ClientURL   string `json:"client_url,omitempty"` // where a database user is used, without the account
 	Revocable   bool   `json:"revocable"`            // whether the token may revoke the lease
 }
 

@@ -32,7 +32,7 @@ func (h *maintenanceHandlers) routes() []route {
 		{path: reconcilePath, operation: write, where: onLeader, access: sudo,
 			input: reconcileFields, body: client.ReconcileRequest{}, output: client.Reconciliation{}, serve: h.reconcile, slow: true,
 			help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease, " +
-				"and repair the logins of an SQL database)."},
+				"and repair the users of an SQL database)."},
 		{path: "sys/leases/retry", operation: write, where: onLeader, access: sudo,
 			input: retryFields, body: client.RetryRequest{}, output: client.RetryCount{}, statuses: "202b",
 			serve: h.retryLeases, slow: true, help: "Retries failed revocations now: lease_id, prefix, mount, error (a part of its text)."},
@@ -49,7 +49,7 @@ func (h *maintenanceHandlers) routes() []route {
 
 var (
 	reconcileFields = field.NewTable(pathField("mount", "The mount to compare with its target."),
-		flagField("fix", "Whether to destroy objects without a lease, and to repair the logins of an SQL database."))
+		flagField("fix", "Whether to destroy objects without a lease, and to repair the users of an SQL database."))
 	retryFields = field.NewTable(textField("lease_id", "The lease to revoke."), leasePrefix,
 		pathField("mount", "The mount of the leases."), textField("error", "A part of the error message."))
 	freezeFields = field.NewTable(mountPath, textField("reason", "The reason, which others can read."),

@@ -1,4 +1,4 @@
-// Command job-go runs one query with a leased PostgreSQL login, and stops if that login can no longer be renewed. It needs
+// Command job-go runs one query with a leased PostgreSQL user, and stops if its lease can no longer be renewed. It needs
 // VAULT_ADDR, VAULT_TOKEN and DATABASE_URL: see docs/use/go.md.
 package main
 
@@ -43,7 +43,7 @@ func work(ctx context.Context) error {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	go func() { cancel(keeper.Err()) }() // Err waits until the login can be kept no longer
+	go func() { cancel(keeper.Err()) }() // Err waits until the user can be kept no longer
 
 	database, err := pgx.ParseConfig(os.Getenv("DATABASE_URL"))
 	if err != nil {

@@ -1,4 +1,4 @@
-"""Runs one query with a leased PostgreSQL login, without renewing it. docs/use/python.md says how to run it."""
+"""Runs one query with a leased PostgreSQL user, without renewing it. docs/use/python.md says how to run it."""
 
 import os
 
@@ -8,11 +8,11 @@ import psycopg2
 vault = hvac.Client()
 vault.auth.approle.login(os.environ["ROLE_ID"], os.environ["SECRET_ID"])
 try:
-    login = vault.read("postgresql/creds/readonly")["data"]
-    connection = psycopg2.connect(os.environ["DATABASE_URL"], user=login["username"], password=login["password"])
+    user = vault.read("postgresql/creds/readonly")["data"]
+    connection = psycopg2.connect(os.environ["DATABASE_URL"], user=user["username"], password=user["password"])
     with connection.cursor() as cursor:
         cursor.execute("SELECT current_user")
         print("done by", cursor.fetchone()[0])
     connection.close()
 finally:
-    vault.auth.token.revoke_self()  # also drops the database login
+    vault.auth.token.revoke_self()  # also drops the database user

@@ -1,5 +1,5 @@
-// Command service-go is an HTTP service whose connection pool uses a leased PostgreSQL login. It responds with the name of that
-// login. docs/use/go.md says how to run it.
+// Command service-go is an HTTP service whose connection pool uses a leased PostgreSQL user. It responds with the name of that
+// user. docs/use/go.md says how to run it.
 package main
 
 import (
@@ -37,11 +37,11 @@ func serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keeper, err := keepLogin(ctx, c)
+	keeper, err := keepUser(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer keeper.Stop() // drops the login
+	defer keeper.Stop() // drops the database user
 	pool, err := connect(ctx, keeper)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func serve(ctx context.Context) error {
 		var user string
 		err := pool.QueryRow(r.Context(), "SELECT current_user").Scan(&user)
 		if refused, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(refused.Code, "28") {
-			keeper.Check() // the login was refused: perhaps somebody revoked it
+			keeper.Check() // the user was refused: perhaps somebody revoked it
 		}
 		if err != nil {
 			http.Error(w, "the database is not available", http.StatusServiceUnavailable)
@@ -71,8 +71,8 @@ func serve(ctx context.Context) error {
 	}
 }
 
-// keepLogin keeps a login of the database.
-func keepLogin(ctx context.Context, c *client.Client) (*client.Keeper, error) {
+// keepUser keeps a database user.
+func keepUser(ctx context.Context, c *client.Client) (*client.Keeper, error) {
 	return c.Keep(ctx, client.KeeperConfig{
 		Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			return c.LoginAppRole(ctx, "approle", os.Getenv("ROLE_ID"), os.Getenv("SECRET_ID"))
@@ -80,11 +80,11 @@ func keepLogin(ctx context.Context, c *client.Client) (*client.Keeper, error) {
 		Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			return c.Read(ctx, "postgresql/creds/readonly", nil)
 		},
-		OnError: func(err error) { log.Print("database login: ", err) },
+		OnError: func(err error) { log.Print("database user: ", err) },
 	})
 }
 
-// connect makes a pool whose queries use the current login. Any number of pools can share a Keeper.
+// connect makes a pool whose queries use the current user. Any number of pools can share a Keeper.
 func connect(ctx context.Context, keeper *client.Keeper) (*pgxpool.Pool, error) {
 	config, err := pgxpool.ParseConfig(os.Getenv("DATABASE_URL")) // without a user and a password
 	if err != nil {

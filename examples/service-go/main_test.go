@@ -35,7 +35,7 @@ func TestTheLoginIsReplacedInTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		keeper, err := keepLogin(t.Context(), c)
+		keeper, err := keepUser(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)
 		}

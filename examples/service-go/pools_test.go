@@ -26,7 +26,7 @@ func TestEachPoolOfAKeeperChangesOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keeper, err := keepLogin(t.Context(), c)
+	keeper, err := keepUser(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}

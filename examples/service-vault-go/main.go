@@ -1,5 +1,5 @@
-// Command service-vault-go does what service-go does, with Vault's client. One goroutine keeps the login, so a revocation leads to
-// one new login even if many connections fail. docs/use/go.md says how to run it.
+// Command service-vault-go does what service-go does, with Vault's client. One goroutine keeps the database user, so a revocation
+// leads to one new user even if many connections fail. docs/use/go.md says how to run it.
 package main
 
 import (
@@ -32,15 +32,15 @@ func serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	login := &login{vault: vault}
+	user := &databaseUser{vault: vault}
 	config, err := pgxpool.ParseConfig(os.Getenv("DATABASE_URL")) // without a user and a password
 	if err != nil {
 		return err
 	}
 	config.BeforeConnect = func(_ context.Context, connection *pgx.ConnConfig) error {
-		secret := login.now()
+		secret := user.now()
 		if secret == nil {
-			return errors.New("there is no login yet")
+			return errors.New("there is no database user yet")
 		}
 		connection.User, connection.Password = secret.Data["username"].(string), secret.Data["password"].(string)
 		return nil
@@ -52,7 +52,7 @@ func serve(ctx context.Context) error {
 	kept := make(chan struct{})
 	go func() {
 		defer close(kept)
-		login.keep(ctx, pool.Reset) // which closes the connections of the old login, each when it is free
+		user.keep(ctx, pool.Reset) // which closes the connections of the old user, each when it is free
 	}()
 
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -72,42 +72,42 @@ func serve(ctx context.Context) error {
 	return err
 }
 
-// login is a database login that is replaced while the program runs.
-type login struct {
+// databaseUser is a leased user that is replaced while the program runs.
+type databaseUser struct {
 	vault *api.Client
 
 	mu     sync.Mutex // guards all below
 	secret *api.Secret
-	revoke func() // the login, and the token that it was taken with
+	revoke func() // ends the user, and the token that leased it
 }
 
-func (l *login) now() *api.Secret {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.secret
+func (u *databaseUser) now() *api.Secret {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.secret
 }
 
-// keep takes a login whenever the last one is about to end, or gone. It gives the last one back when ctx ends.
-func (l *login) keep(ctx context.Context, changed func()) {
+// keep leases a user whenever the last one is about to end, or gone. It gives the last one back when ctx ends.
+func (u *databaseUser) keep(ctx context.Context, changed func()) {
 	for wait := time.Second; ctx.Err() == nil; {
-		held, err := l.hold(ctx, changed)
+		held, err := u.hold(ctx, changed)
 		if held {
 			wait = time.Second
 		}
 		if err != nil && ctx.Err() == nil {
-			log.Print("database login: ", err)
+			log.Print("database user: ", err)
 			time.Sleep(wait) // a target that fails is not asked more and more
 			wait = min(2*wait, 30*time.Second)
 		}
 	}
-	if l.revoke != nil {
-		l.revoke()
+	if u.revoke != nil {
+		u.revoke()
 	}
 }
 
-// hold takes a login and returns when it can be kept no longer.
-func (l *login) hold(ctx context.Context, changed func()) (held bool, err error) {
-	vault, err := l.vault.Clone()
+// hold leases a user and returns when it can be kept no longer.
+func (u *databaseUser) hold(ctx context.Context, changed func()) (held bool, err error) {
+	vault, err := u.vault.Clone()
 	if err != nil {
 		return false, err
 	}
@@ -123,12 +123,12 @@ func (l *login) hold(ctx context.Context, changed func()) (held bool, err error)
 		revoke()
 		return false, err
 	}
-	l.mu.Lock()
-	if l.revoke != nil {
-		time.AfterFunc(time.Minute, l.revoke) // until then the pool has moved over
+	u.mu.Lock()
+	if u.revoke != nil {
+		time.AfterFunc(time.Minute, u.revoke) // until then the pool has moved over
 	}
-	l.secret, l.revoke = secret, revoke
-	l.mu.Unlock()
+	u.secret, u.revoke = secret, revoke
+	u.mu.Unlock()
 	changed()
 
 	ended := make(chan error, 2)

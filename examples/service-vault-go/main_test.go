@@ -38,14 +38,14 @@ func TestTheLoginIsReplacedInTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		login, kept := &login{vault: vault}, make(chan struct{})
+		user, kept := &databaseUser{vault: vault}, make(chan struct{})
 		go func() {
 			defer close(kept)
-			login.keep(ctx, func() {})
+			user.keep(ctx, func() {})
 		}()
-		time.Sleep(59 * time.Minute) // the login lasts an hour
-		if secret := login.now(); secret == nil || secret.Data["username"] != "app-2" {
-			t.Errorf("got %v, want the next login", secret)
+		time.Sleep(59 * time.Minute) // the user lasts an hour
+		if secret := user.now(); secret == nil || secret.Data["username"] != "app-2" {
+			t.Errorf("got %v, want the next user", secret)
 		}
 		cancel()
 		<-kept

@@ -1,4 +1,4 @@
-# A job that leases a database login, works with it, and ends it, also when it fails or is cancelled: docs/use/ci.md.
+# A job that leases a database user, works with it, and ends it, also when it fails or is cancelled: docs/use/ci.md.
 migrate:
   image: postgres:17-alpine # has psql; any image will do that has curl and jq, or can install them
   timeout: 30 minutes # less than the token_ttl of the role
@@ -13,9 +13,9 @@ migrate:
       token=$(jq -n --arg jwt "$LEASEHOLD_PROOF" '{role: "deploy", jwt: $jwt}' |
         curl -sSf --retry 5 --retry-connrefused -d @- "$VAULT_ADDR/v1/auth/gitlab/login" | jq -r .auth.client_token)
       (umask 077; echo "$token" > .leasehold-token) # for after_script, which is another shell
-      login=$(curl -sSf --retry 5 --retry-connrefused -H "X-Vault-Token: $token" "$VAULT_ADDR/v1/database/creds/deploy")
-      PGUSER=$(printf %s "$login" | jq -r .data.username)
-      PGPASSWORD=$(printf %s "$login" | jq -r .data.password)
+      lease=$(curl -sSf --retry 5 --retry-connrefused -H "X-Vault-Token: $token" "$VAULT_ADDR/v1/database/creds/deploy")
+      PGUSER=$(printf %s "$lease" | jq -r .data.username)
+      PGPASSWORD=$(printf %s "$lease" | jq -r .data.password)
       export PGUSER PGPASSWORD
   script:
     - ./migrate.sh

@@ -95,7 +95,7 @@ func newRoot(options Options, args []string) (*cobra.Command, *kit.Reporter) {
 	root := &cobra.Command{
 		Use:   "leasehold",
 		Short: "A replicated lease store that speaks Vault's lease API",
-		Long: `Leasehold leases what must not live forever: database logins, cloud keys, tokens, locks. Every lease
+		Long: `Leasehold leases what must not live forever: database users, cloud keys, tokens, locks. Every lease
 expires unless it is renewed; when it ends, its credential is destroyed.
 
 "leasehold server" runs a node. The other commands talk to one: set its address with VAULT_ADDR or

@@ -1,4 +1,4 @@
-# A program that reads its database login from a file, which the agent of OpenBao or Vault writes and renews beside it.
+# A program that reads its database user from a file, which the agent of OpenBao or Vault writes and renews beside it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

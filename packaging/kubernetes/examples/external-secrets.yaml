@@ -1,5 +1,5 @@
-# A database login in a Kubernetes secret, by the External Secrets operator. It leases another one at each refresh and renews
-# none, so refreshInterval must be well below the ttl of the login and of the role's token, here an hour each.
+# A database user in a Kubernetes secret, by the External Secrets operator. It leases another one at each refresh and renews
+# none, so refreshInterval must be well below the ttl of the user and of the role's token, here an hour each.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# A program with a database login of its own, by "leasehold run": it logs in as the pod, leases the login, passes it on as
+# A program with a database user of its own, by "leasehold run": it logs in as the pod, leases the user, passes it on as
 # environment variables, renews it, and has it dropped when the program ends.
 apiVersion: v1
 kind: ServiceAccount

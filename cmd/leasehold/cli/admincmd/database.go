@@ -31,8 +31,8 @@ type checkedConnection struct {
 func databaseCheckCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [MOUNT [CONNECTION]]",
-		Short: "Check that a connection's account can create and end logins",
-		Long: `Checks whether the account of a connection can create, disable and drop logins, and see and end
+		Short: "Check that a connection's account can create and drop users",
+		Long: `Checks whether the account of a connection can create, disable and drop users, and see and end
 their sessions. Each missing privilege is printed with the statement that grants it, and the exit
 code is then 2. Warnings about the server's settings, such as a log that gets passwords, do not
 change the exit code. Nothing is changed in the database, so the statements of roles are not run.

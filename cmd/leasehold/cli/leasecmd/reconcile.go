@@ -29,7 +29,7 @@ Finish any restore or replay of the database before you use -fix.`,
   leasehold lease reconcile -fix hooks
   leasehold lease reconcile -field=orphan_count db`,
 	}
-	cmd.Flags().BoolVar(&fix, "fix", false, "destroy orphans that are older than two minutes, and repair the logins of an SQL database")
+	cmd.Flags().BoolVar(&fix, "fix", false, "destroy orphans that are older than two minutes, and repair the users of an SQL database")
 	cmd.RunE = conn.AtPath(kit.OneArg("which mount?"), func(cmd *cobra.Command, c *client.Client, mount string) error {
 		found, err := c.Reconcile(cmd.Context(), client.ReconcileRequest{Mount: mount + "/", Fix: fix})
 		if err != nil {

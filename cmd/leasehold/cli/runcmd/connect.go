@@ -25,16 +25,16 @@ const maxSuggestedPaths = 10
 func ConnectCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "connect PATH [KEY=VALUE...] [-- ARGUMENT...]",
-		Short: "Open a database session with a login that ends when the session does",
-		Long: `Leases a database login from PATH and starts the database's own client with it: psql, mysql or
+		Short: "Open a database session as a user that is dropped when the session ends",
+		Long: `Leases a database user from PATH and starts the database's own client with it: psql, mysql or
 mariadb, or redis-cli. As with "run", the lease and your token are renewed while the client runs,
-the login is destroyed when it ends, and the exit code is the client's. Arguments after -- go to the
+the user is dropped when it ends, and the exit code is the client's. Arguments after -- go to the
 client. KEY=VALUE arguments go with the request, such as wait=1m for a role with max_holders.
 
 The address and the TLS mode come from client_url of the role's connection, whatever your defaults
 say: MySQL's option files are not read, and PGSERVICE and PGHOSTADDR are ignored. The client gets
-the password in its environment. If the client is missing, or your token may not revoke the login,
-none is created.`,
+the password in its environment. If the client is missing, or your token may not revoke the lease,
+no user is created.`,
 		Example: `  leasehold connect postgresql/creds/readonly
   leasehold connect postgresql/creds/readonly -- -c 'SELECT count(*) FROM orders'
   leasehold connect mysql/creds/readonly -- --ssl-ca=ca.pem`,
@@ -118,12 +118,12 @@ func (s *session) check(ctx context.Context, c *client.Client) error {
 	offer := offers.Data.Credentials[0]
 	switch {
 	case offer.Type != "database":
-		return s.refuse(doing, "this is not the path of a database login", "\"leasehold run\", which gives any credential to any program.")
+		return s.refuse(doing, "this is not the path of a database user", "\"leasehold run\", which gives any credential to any program.")
 	case offer.ClientURL == "":
 		return s.refuse(doing, "the role's connection does not say where clients reach the database",
 			"ask an operator to set client_url of the connection, or use \"leasehold run\" with the address.")
 	case !offer.Revocable:
-		return s.refuse(doing, "your token may not revoke the login, so it would outlive the session",
+		return s.refuse(doing, "your token may not revoke the database user, so it would outlive the session",
 			"ask an operator to add this rule to one of your policies:\n\n"+revokeRule(""))
 	}
 
@@ -132,7 +132,7 @@ func (s *session) check(ctx context.Context, c *client.Client) error {
 		return s.refuse(doing, err.Error(), fixClientURL)
 	}
 	if s.client, err = dbclient.Find(ctx, target); err != nil {
-		return s.rep.WithCode(supervise.ExitNotFound, kit.Local(err, doing, "install it. No login was created."))
+		return s.rep.WithCode(supervise.ExitNotFound, kit.Local(err, doing, "install it. No database user was created."))
 	}
 	s.maxTTL = time.Duration(offer.MaxTTL) * time.Second
 	return nil
@@ -156,7 +156,7 @@ func suggestPaths(ctx context.Context, c *client.Client) string {
 		}
 	}
 	if len(paths) == 0 {
-		return `check -namespace, or ask an operator: you can lease no database login here. "leasehold token lookup" lists your policies.`
+		return `check -namespace, or ask an operator: you can lease no database user here. "leasehold token lookup" lists your policies.`
 	}
 	return "one that you may use: " + strings.Join(paths, ", ")
 }

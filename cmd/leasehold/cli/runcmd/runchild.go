@@ -155,7 +155,7 @@ func (e *execution) giveNotice() <-chan time.Time {
 	if left <= 0 || !errors.Is(e.keeper.Err(), client.ErrEnding) {
 		return nil
 	}
-	fmt.Fprintf(e.out.Stderr, "\r\nNote: this login cannot be renewed any further, and ends by %s. Finish your work, and connect again.\r\n",
+	fmt.Fprintf(e.out.Stderr, "\r\nNote: this database user cannot be renewed any further, and ends by %s. Finish your work, and connect again.\r\n",
 		e.promisedEnd.Format(time.TimeOnly))
 	return time.After(left)
 }
