@@ -183,6 +183,8 @@ func TestARoleThatDropsWhatItMeansToKeepGetsAWarning(t *testing.T) {
 	}{
 		{"app", []string{drop + `; DROP ROLE "{{name}}"`}, true},
 		{"app", []string{drop, reassign}, true},
+		{"app", []string{"DO $$ BEGIN " + drop + "; END $$"}, true},
+		{"app", []string{"-- reassign_owned_to keeps the tables\n" + drop}, true},
 		{"app", []string{reassign, drop}, false},
 		{"app", []string{`DROP ROLE "{{name}}"`}, false},
 		{"", []string{drop}, false},

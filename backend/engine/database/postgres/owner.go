@@ -227,12 +227,8 @@ func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *dia
 // statementsMayNameOwner reports whether the role's statements mention REASSIGN anywhere, or cannot be read. The operator may then have
 // chosen an owner, and the login's group must not be taken instead.
 func statementsMayNameOwner(l *dialect.Login) bool {
+	mentionsReassign := func(t *statement.Template) bool { return strings.Contains(strings.ToUpper(t.String()), "REASSIGN") }
 	return l.Faulty != nil || slices.ContainsFunc(sqldb.Statements(l), mentionsReassign)
-}
-
-// mentionsReassign also finds a REASSIGN within another statement, such as a DO block.
-func mentionsReassign(t *statement.Template) bool {
-	return strings.Contains(strings.ToUpper(t.String()), "REASSIGN")
 }
 
 // reassignmentInStatements returns those of the role's statements that begin with REASSIGN, if the owners that they name are safe.
@@ -355,6 +351,9 @@ const extraRightQuery = `WITH extra AS (SELECT oid, rolname FROM pg_roles r
 // reassignsTo matches the new owner in a REASSIGN OWNED statement.
 var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+("[^"]+"|\w+)`)
 
+// ownedStatement matches a DROP OWNED or a REASSIGN OWNED, also within another statement, such as a DO block.
+var ownedStatement = regexp.MustCompile(`(?i)\b(DROP|REASSIGN)\s+OWNED\s+BY\b`)
+
 // CheckOwner implements dialect.Reassigner. It refuses the connection's account as the owner in the role's field.
 func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []string, err error) {
 	if len(owner) > maxName || field.CleanText(owner) != owner {
@@ -366,7 +365,10 @@ func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []
 		return nil, errors.New("reassign_owned_to: this is the connection's account, and views and functions " + remedy)
 	}
 
-	if owner != "" && dropsBeforeReassigning(revocation) {
+	// Whoever names an owner wants to keep the tables, and may not know that the statements run first.
+	statements := strings.Join(revocation, "\n")
+	first := ownedStatement.FindStringSubmatch(statements)
+	if owner != "" && first != nil && strings.EqualFold(first[1], "DROP") {
 		advice = append(advice, "revocation_statements run before reassign_owned_to applies, so their DROP OWNED deletes a user's "+
 			"tables: leave the statements out, or begin them with REASSIGN OWNED")
 	}
@@ -374,7 +376,7 @@ func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []
 	// Statements that name the account get only a warning. They do no harm until a login leaves an active object, and then they are
 	// rolled back.
 	namesOfAccount := []string{"current_user", "current_role", "session_user", account}
-	for _, match := range reassignsTo.FindAllStringSubmatch(strings.Join(revocation, "\n"), -1) {
+	for _, match := range reassignsTo.FindAllStringSubmatch(statements, -1) {
 		written := match[1]
 		if written == `"`+account+`"` || slices.Contains(namesOfAccount, strings.ToLower(written)) {
 			return append(advice, "revocation_statements reassign to the connection's account. "+
@@ -382,21 +384,4 @@ func (Dialect) CheckOwner(owner, account string, revocation []string) (advice []
 		}
 	}
 	return advice, nil
-}
-
-// dropsBeforeReassigning reports whether revocation statements have a DROP OWNED that no REASSIGN precedes.
-func dropsBeforeReassigning(revocation []string) bool {
-	for _, text := range revocation {
-		// A role whose statements cannot be read is refused elsewhere.
-		statements, _ := statement.Parse(syntax, text)
-		for _, t := range statements {
-			if mentionsReassign(t) {
-				return false
-			}
-			if t.DropsOwned() {
-				return true
-			}
-		}
-	}
-	return false
 }
