@@ -145,19 +145,22 @@ func TestDressIsForTerminals(t *testing.T) {
 	}
 }
 
-// Somebody who captures a field at a terminal gets only its value, and still sees the server's warnings.
+// Somebody who captures a field at a terminal gets only its value, and sees each of the server's warnings once.
 func TestAFieldDoesNotHideWarningsFromAPerson(t *testing.T) {
 	server := httptest.NewServer(&recorder{responses: map[string]string{
-		"GET jobs/a": `200 {"lease_id":"jobs/a/b","lease_duration":3600,"warnings":["the TTL is capped"]}`,
+		"GET jobs/a":             `200 {"data":{"token":"a"},"warnings":["the TTL is capped"]}`,
+		"POST auth/token/create": `200 {"auth":{"client_token":"a"},"warnings":["the TTL is capped"]}`,
 	}})
 	defer server.Close()
 
-	term := openTerminal(t)
-	term.shell = "sh"
-	shown, code := term.run(t, server.URL, "", "-c", `ttl=$(leasehold read -field=lease_duration jobs/a) && echo "got <$ttl>"`)
+	for _, command := range []string{"read jobs/a", "token create"} {
+		term := openTerminal(t)
+		term.shell = "sh"
+		shown, code := term.run(t, server.URL, "", "-c", `value=$(leasehold `+command+` -field=token) && echo "got <$value>"`)
 
-	if code != 0 || !strings.Contains(shown, "got <3600>") || !strings.Contains(shown, "the TTL is capped") {
-		t.Errorf("got exit code %d, and on the screen %q", code, shown)
+		if code != 0 || !strings.Contains(shown, "got <a>") || strings.Count(shown, "the TTL is capped") != 1 {
+			t.Errorf("%s: got exit code %d, and on the screen %q", command, code, shown)
+		}
 	}
 }
 

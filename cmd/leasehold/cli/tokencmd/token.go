@@ -89,7 +89,9 @@ func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags cr
 	if err != nil {
 		return kit.Failed(err, "creating token")
 	}
-	if out.Field != "" { // otherwise they are a part of the output
+
+	// A script too is told of a misspelt policy or a capped TTL. In the other cases, Secret prints the warnings.
+	if out.Field != "" && !kit.IsTerminal(out.Stderr) {
 		out.Warn(made.Warnings)
 	}
 	return out.Secret(made.Raw())
