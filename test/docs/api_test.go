@@ -40,17 +40,31 @@ func TestAPIReferenceOfRevocations(t *testing.T) {
 	t.Cleanup(service.Close)
 
 	sh := developmentShell(t, "HOOK="+service.URL)
+	enableWebhook := func(path string) {
+		sh.run("mount=" + path + `
+leasehold secrets enable -path=$mount -default-lease-ttl=1h webhook
+leasehold write $mount/config allowed_hosts=${HOOK#http://}
+leasehold write $mount/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inventory_url=$HOOK/inventory \
+  secret='correct horse battery staple'`)
+	}
+
 	sh.follow(guide{page: "reference/api/revocation.md", before: map[string]func(){
 		"revoke-search": func() { sh.run(`eventually eval '! leasehold lease list demo'`) },
 		"sys/leases/jobs/$job": func() {
 			sh.run(`eventually eval 'api sys/leases/jobs | jq -e "all(.data.jobs[]; .state == \"finished\")"'`)
 		},
+		"sys/leases/jobs/$running": func() {
+			// The freeze keeps the job from finishing.
+			enableWebhook("deploy-keys")
+			sh.run(`leasehold write -f deploy-keys/creds/ci
+leasehold secrets freeze -reason=maintenance deploy-keys
+leasehold lease revoke -prefix deploy-keys
+running=$(api 'sys/leases/jobs?limit=1' | jq -r '.data.jobs[0].id')
+eventually eval 'api sys/leases/jobs/$running | jq -e ".data.total == 1"'`)
+		},
 		"sys/leases/count": func() {
-			sh.run(`leasehold secrets enable -path=hooks -default-lease-ttl=1h webhook
-leasehold write hooks/config allowed_hosts=${HOOK#http://}
-leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inventory_url=$HOOK/inventory \
-  secret='correct horse battery staple'
-leasehold lease revoke $(leasehold write -f -field=lease_id hooks/creds/ci)
+			enableWebhook("hooks")
+			sh.run(`leasehold lease revoke $(leasehold write -f -field=lease_id hooks/creds/ci)
 eventually eval 'api sys/leases/count?type=irrevocable | jq -e ".data.lease_count == 1"'`)
 		},
 	}})

@@ -25,7 +25,7 @@ var headlineSources = map[string]string{
 	"0 of 28,240, in 20 kills of the leader": "lost in 20 kills of the leader | 0 of 28,240 |",
 
 	"none of 5,479, in 500 kills of the leader while it created them": "| 500 kills of the leader, 0 to 200 ms after it began to issue " +
-		"| no orphan and no loss among 5,479 logins |",
+		"| no orphan and no loss among 5,479 users |",
 
 	"18 ms (median) and 47 ms (99th percentile), when 20 end each second": "at 20 per second | median 18 ms, p99 47 ms",
 

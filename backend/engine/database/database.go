@@ -121,7 +121,7 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "reset/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.reset),
 			Help: "Closes the open connections, so that new ones are opened."},
 		{Path: "check/{name}", Operation: backend.Write, Input: onlyName, Output: checkFields, Serve: named(b.checkConnection),
-			Help: "Checks whether the connection's account can create, disable and drop logins and end their sessions."},
+			Help: "Checks whether the connection's account can create, disable and drop users and end their sessions."},
 		{Path: "repair/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.repair),
 			Help: "Recreates the users of leases from before a restore or recovery on the Redis nodes."},
 		{Path: "rotate-root/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.rotateRoot), ChangesAccount: true,
@@ -135,7 +135,7 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: deleteRole,
 			Help: "Deletes a role. Its leases are still destroyed."},
 		{Path: "creds/{name}", Operation: backend.Read, Class: backend.Issue, Waits: true, Input: credsFields, Output: loginFields,
-			Help: "Creates a login for a role, with a lease."},
+			Help: "Creates a database user for a role, with a lease."},
 	}
 }
 

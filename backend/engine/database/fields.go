@@ -13,14 +13,14 @@ var (
 	deleteFields = field.NewTable(nameField, forceField)
 
 	roleFields = field.NewTable(nameField,
-		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that creates the logins."},
-		field.Field{Name: "creation_statements", Kind: field.Texts, Help: "The statements that create a login."},
-		field.Field{Name: "revocation_statements", Kind: field.Texts, Help: "The statements that drop a login."},
-		field.Field{Name: "renew_statements", Kind: field.Texts, Help: "The statements that extend a login."},
+		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that creates the users."},
+		field.Field{Name: "creation_statements", Kind: field.Texts, Help: "The statements that create a user."},
+		field.Field{Name: "revocation_statements", Kind: field.Texts, Help: "The statements that drop a user."},
+		field.Field{Name: "renew_statements", Kind: field.Texts, Help: "The statements that extend a user."},
 		field.Field{Name: "rollback_statements", Kind: field.Texts, Help: "The statements that clean up after a failed creation."},
-		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a login's " +
+		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a user's " +
 			"objects when its lease ends."},
-		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of logins."},
+		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of users."},
 		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
 		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "Can contain password_policy, " +
@@ -28,7 +28,7 @@ var (
 		backend.MaxHoldersField,
 	).Named("DatabaseRole")
 	credsFields = field.NewTable(nameField,
-		field.Field{Name: "ttl", Kind: field.Duration, Help: "How long the login lives before its lease has to be renewed."},
+		field.Field{Name: "ttl", Kind: field.Duration, Help: "How long the user lives before its lease has to be renewed."},
 		backend.WaitField,
 	)
 	checkFields = field.NewTable(
@@ -36,7 +36,7 @@ var (
 			"the warnings list any that are missing."},
 	).Named("DatabaseCheck")
 	loginFields = field.NewTable(
-		field.Field{Name: "username", Kind: field.Text, Help: "The name of the login."},
+		field.Field{Name: "username", Kind: field.Text, Help: "The name of the user."},
 		field.Field{Name: "password", Kind: field.Text, Help: "The password of the account."},
 	).With(clientFields...).Named("DatabaseLogin")
 )
@@ -47,18 +47,18 @@ var commonFields = []field.Field{
 	{Name: "plugin_name", Kind: field.Text, Help: "The type of database, such as postgresql-database-plugin."},
 	{Name: "connection_url", Kind: field.Text, Help: "The URL of the server."},
 	{Name: "client_url", Optional: true, Kind: field.Text, CanReplace: "connection_url", // both say where passwords go
-		Help: "The URL at which clients use their logins, without an account."},
-	{Name: "username", Kind: field.Text, Help: "The account that creates and drops logins."},
+		Help: "The URL at which clients reach the database, without an account."},
+	{Name: "username", Kind: field.Text, Help: "The account that creates and drops users."},
 	{Name: "password", Kind: field.Text, Help: "The password of the account."},
 	{Name: "allowed_roles", Globs: true, Kind: field.Strings, Help: "The roles that can use the connection; * matches any text."},
 	{Name: "verify_connection", Null: true, Kind: field.Bool, Help: "Whether to test the connection before it is stored."},
-	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
-	{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
+	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for user names."},
+	{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether user names have only a-z, 0-9 and _."},
 	{Name: "password_authentication", Optional: true, Kind: field.Text,
 		Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
 	{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
 		"the account needs no escaping."},
-	{Name: "password_policy", Kind: field.Text, Help: "The password policy for logins and for rotate-root."},
+	{Name: "password_policy", Kind: field.Text, Help: "The password policy for users and for rotate-root."},
 	{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts,
 		Help: "The statements that change the account's password."},
 	{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},

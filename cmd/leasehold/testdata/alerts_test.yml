@@ -265,7 +265,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "A database may have lost changes in a restart, a failover or a restore"
-              description: 'Revoked logins may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
+              description: 'Revoked database users may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.'
       - eval_time: 7m
         alertname: LeaseholdDatabaseDiffers
         exp_alerts: []

@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A database may have lost changes in a restart, a failover or a restore
-          description: Revoked logins may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
+          description: Revoked database users may work again, or valid passwords may be refused. Leasehold repairs nothing by itself. Finish any restore or replay of the database first, then run the command that "leasehold operator members" names.
       - alert: LeaseholdBackendDown
         expr: max by (job, mount) (leasehold_backend_up) == 0
         for: 5m
