@@ -153,11 +153,10 @@ func (c *clone) asOwner(script string) string {
 // create. The clone needs addBinary.
 const imageScript = `go() { :; }; make() { :; }; docker() { :; }; export -f go make docker; scripts/image.sh`
 
-// keyFiles lists the files in .compose, with everything that changes if one is replaced or modified. The .gitignore is no key, and is
-// added to the folder of an earlier release.
+// keyFiles lists the files in .compose, with everything that changes if one is replaced or modified.
 func (c *clone) keyFiles() string {
 	c.t.Helper()
-	return c.run("sh", "-c", `find .compose -type f ! -name .gitignore -printf '%p %i %U:%G %m %C@\n' | sort`)
+	return c.run("sh", "-c", `find .compose -type f -printf '%p %i %U:%G %m %C@\n' | sort`)
 }
 
 func (c *clone) wantKeyFiles(want string) {

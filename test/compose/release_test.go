@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -55,5 +56,13 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	c.run("docker", "tag", c.image, c.image+"-earlier") // so that it is removed in the end
 	c.addBinary()
 	c.run("make", "-s", "image")
+
+	// The folder gains a .gitignore, and all other files must be as they were.
+	files := c.keyFiles()
+	added := regexp.MustCompile(`(?m)^\.compose/\.gitignore .*\n`).FindString(files)
+	if added == "" || strings.Replace(files, added, "", 1) != keys {
+		t.Errorf("got these files in .compose:\n%s\nwant a new .gitignore, and\n%s", files, keys)
+	}
+	keys = files
 	upAndCheck(release.Product)
 }
