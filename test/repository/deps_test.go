@@ -74,6 +74,7 @@ var allowedImports = map[string][]string{
 	"internal/seal":           {"internal/textfile"},
 	"internal/simnet":         {},
 	"internal/sleep":          {},
+	"internal/suggest":        {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {"internal/dial"},
 	"internal/testseed":       {},
@@ -203,7 +204,7 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 	"backend/field", "internal/dial"}
 
 // importedByAll are leaf packages that every package may import.
-var importedByAll = []string{"internal/backoff", "internal/feature", "internal/sleep"}
+var importedByAll = []string{"internal/backoff", "internal/feature", "internal/sleep", "internal/suggest"}
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
 func commandImports(more ...string) []string {
