@@ -6,7 +6,7 @@ import (
 )
 
 // version is the product's semantic version, however it is built. The scripts that make packages read this line.
-const version = "0.7.0"
+const version = "0.8.0"
 
 // commit is set by scripts/build.sh, which knows it also where Go is told not to record it.
 var commit string
