@@ -5,33 +5,46 @@
 package suggest
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
 
-// command matches the name of a command that works within a namespace, and the flag if the command already has it. Commands for the
-// whole cluster, such as those of "operator", are left out.
-var command = regexp.MustCompile(
-	`\b(leasehold (?:(?:auth|database|kv|lease|namespace|policy|secrets|token)(?: [a-z][a-z-]*)?|` +
-		`connect|delete|list|lock(?: list)?|login|path-help|read|run|unwrap|write))\b( -namespace=)?`)
+const (
+	// inNamespace matches the commands that act on what a namespace has. Those about the caller's own token and login are left out: a
+	// token may come from a namespace above the one in which it is used.
+	inNamespace = `(?:auth|database|kv|lease|policy|secrets)(?: [a-z][a-z-]*)?|token capabilities|` +
+		`connect|delete|list|lock(?: list)?|path-help|read|run|write`
+	// inRoot matches commands that exist only in the root namespace, and so would fail where VAULT_NAMESPACE is set.
+	inRoot = `operator members|operator diagnose|quota list`
+)
+
+// command matches the name of a command, and the flag if it already follows.
+var command = regexp.MustCompile(`\bleasehold (?:` + inNamespace + `|(` + inRoot + `))\b( -namespace=)?`)
 
 // InNamespace adds -namespace to each command in a text. namespace is a full path, such as "shop/eu/". If it is empty, the text is
 // returned unchanged, as is a command that already names a namespace.
 func InNamespace(text, namespace string) string {
-	if strings.Trim(namespace, "/") == "" {
+	if strings.Trim(namespace, "/") == "" || !strings.Contains(text, "leasehold ") {
 		return text
 	}
 
 	return command.ReplaceAllStringFunc(text, func(name string) string {
-		if strings.HasSuffix(name, "=") {
+		groups := command.FindStringSubmatch(name)
+		switch rootOnly, hasFlag := groups[1] != "", groups[2] != ""; {
+		case hasFlag:
 			return name
+		case rootOnly:
+			return name + " " + Flag("")
 		}
 		return name + " " + Flag(namespace)
 	})
 }
 
-// Flag returns the flag that selects a namespace, such as -namespace=shop/eu.
-func Flag(namespace string) string { return "-namespace=" + Word(strings.Trim(namespace, "/")) }
+// Flag returns the flag that selects a namespace, such as -namespace=shop/eu. The empty path is that of the root namespace.
+func Flag(namespace string) string {
+	return "-namespace=" + Word(cmp.Or(strings.Trim(namespace, "/"), "root"))
+}
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 

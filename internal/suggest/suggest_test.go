@@ -17,7 +17,8 @@ func TestInNamespace(t *testing.T) {
 			`"leasehold secrets list -namespace=shop" and 'leasehold auth list -namespace=shop'`},
 		{"a command keeps its own namespace", "leasehold lease search -namespace=shop/eu db", "shop",
 			"leasehold lease search -namespace=shop/eu db"},
-		{"commands for the cluster stay", `"leasehold operator members"`, "shop", `"leasehold operator members"`},
+		{"the cluster is in the root namespace", "leasehold operator members", "shop", "leasehold operator members -namespace=root"},
+		{"a token may come from above", "leasehold token lookup", "shop", "leasehold token lookup"},
 		{"other words stay", "the account leasehold reads nothing", "shop", "the account leasehold reads nothing"},
 	} {
 		if got := suggest.InNamespace(c.text, c.namespace); got != c.want {
