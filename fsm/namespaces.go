@@ -95,5 +95,14 @@ func (v *View) NamespacesBelow(id string) (below []*Namespace) {
 	return below
 }
 
+// FirstNamespacesBelow is NamespacesBelow for at most limit of them.
+func (v *View) FirstNamespacesBelow(id string, limit int) []*Namespace {
+	top, ok := v.c.mounts.Namespace(id)
+	if !ok {
+		return nil
+	}
+	return v.c.mounts.FirstBelow(top, limit)
+}
+
 // Namespaces returns all namespaces except the root, by ID.
 func (v *View) Namespaces() []*Namespace { return v.c.mounts.Namespaces() }

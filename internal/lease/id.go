@@ -29,6 +29,13 @@ func RandomPart(id string) string {
 	return random
 }
 
+// NamespaceOfID returns the ID of the namespace that a lease ID names at its end, "" for the root namespace. ok is false if the text
+// does not end as a lease ID does.
+func NamespaceOfID(id string) (namespace string, ok bool) {
+	random, namespace, _ := strings.Cut(id[strings.LastIndexByte(id, '/')+1:], namespaceSep)
+	return namespace, len(random) >= RandomLen && !strings.ContainsAny(random, "_:@=+-")
+}
+
 // CheckPath returns an error that names the fault when p cannot be a lease ID or part of one. Each segment consists of
 // [A-Za-z0-9._:@=+-] and is not empty, "." or "..". The whole is at most MaxIDLen bytes long. p is checked as it is: nothing is
 // decoded or normalized.

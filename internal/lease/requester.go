@@ -36,6 +36,21 @@ type Criteria struct {
 	Value       string
 }
 
+// Includes reports whether all that meets the other criteria also meets these.
+func (k Criteria) Includes(other Criteria) bool {
+	for _, pair := range [...][2]string{
+		{k.MountID, other.MountID}, {k.Role, other.Role}, {k.Owner, other.Owner}, {k.DisplayName, other.DisplayName},
+		{k.Login.Auth, other.Login.Auth}, {k.Login.Role, other.Login.Role}, {k.Label, other.Label}, {k.Value, other.Value},
+	} {
+		if pair[0] != "" && pair[0] != pair[1] {
+			return false
+		}
+	}
+
+	sameNetwork := !k.Address.IsValid() || k.Address == other.Address
+	return sameNetwork && Within(other.Prefix, k.Prefix)
+}
+
 // ParseNetwork reads a network, such as 10.1.0.0/16, or an address as the network that contains nothing else. IPv4 addresses that are
 // written as IPv6 are those of IPv4, as in the addresses of requesters.
 func ParseNetwork(text string) (netip.Prefix, error) {

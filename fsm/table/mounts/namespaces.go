@@ -84,6 +84,19 @@ func (t *Table) EachBelow(top *Namespace, fn func(*Namespace)) {
 	}
 }
 
+// FirstBelow returns the first namespaces below top by path, at most limit of them.
+func (t *Table) FirstBelow(top *Namespace, limit int) (below []*Namespace) {
+	for _, ns := range table.Prefixed(t.nsPaths, top.Path) {
+		if len(below) == limit {
+			break
+		}
+		if ns.ID != top.ID {
+			below = append(below, ns)
+		}
+	}
+	return below
+}
+
 // HasChildren reports whether there is a namespace below ns.
 func (t *Table) HasChildren(ns *Namespace) bool {
 	for path := range table.Prefixed(t.nsPaths, ns.Path) {
