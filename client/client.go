@@ -37,8 +37,9 @@ type Client struct {
 	renewAfter     float64
 	scheduler      *scheduler
 	shared         *batching
-	key            *leaseKey         // for all calls that create leases; nil: each call has its own key
-	onResponse     func(http.Header) // may be nil
+	key            *leaseKey               // for all calls that create leases; nil: each call has its own key
+	onResponse     func(http.Header)       // may be nil
+	checkResponse  func(http.Header) error // may be nil
 }
 
 // New makes a Client. It fails only if the Config is invalid; it sends nothing.
@@ -113,6 +114,15 @@ func (c *Client) WithToken(token string) *Client {
 func (c *Client) WithResponseHeaders(see func(http.Header)) *Client {
 	other := *c
 	other.onResponse = see
+	return &other
+}
+
+// WithResponseCheck returns a copy of c that passes the headers of each successful response to check, also those of Events. If
+// check returns an error, so does the call, which is not retried. With OtherNamespaceHeader, a program can so refuse to take a
+// request to the wrong namespace for a success. check may be called concurrently.
+func (c *Client) WithResponseCheck(check func(http.Header) error) *Client {
+	other := *c
+	other.checkResponse = check
 	return &other
 }
 

@@ -159,6 +159,13 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (opened bool, e
 		body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody))
 		return false, errorOf(r.method, shown(target), target.Query(), response.StatusCode, response.Header, body)
 	}
+	if check := s.client.checkResponse; check != nil {
+		if err := check(response.Header); err != nil {
+			s.yield(LeaseEvent{}, err)
+			return false, errStopped
+		}
+	}
+
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)
 

@@ -101,6 +101,11 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 			if c.onResponse != nil {
 				c.onResponse(resp.header)
 			}
+			if c.checkResponse != nil {
+				if err := c.checkResponse(resp.header); err != nil {
+					return nil, err
+				}
+			}
 			return resp, nil
 		}
 

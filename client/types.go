@@ -156,6 +156,7 @@ type IrrevocableList struct {
 // MountHealth says why the leased secrets of a mount cannot be destroyed at the moment.
 type MountHealth struct {
 	Path       string      `json:"path"`
+	Namespace  string      `json:"namespace,omitempty"` // see GroupStats.Namespace
 	Frozen     *Frozen     `json:"frozen,omitempty"`
 	TargetDown *TargetDown `json:"target_down,omitempty"`
 }
@@ -208,6 +209,12 @@ const (
 	JobHeader       = "X-Leasehold-Job"        // the ID of the job that performs a queued revocation
 	UseSpentHeader  = "X-Leasehold-Use-Spent"  // "true": the request has spent one of the token's num_uses
 	RequestIDHeader = "X-Leasehold-Request-Id" // identifies the request in the nodes' logs and audit devices
+
+	// OtherNamespaceHeader has the full path of a namespace, or "root", if the request has found nothing because the prefix, mount or
+	// lease that it names belongs there. WarningHeader says what to send instead.
+	OtherNamespaceHeader = "X-Leasehold-Other-Namespace"
+	// NotCoveredHeader says, for people, what a result does not cover, such as the namespaces below. It may be repeated.
+	NotCoveredHeader = "X-Leasehold-Not-Covered"
 )
 
 // TokenCreateRequest requests a token. Durations are in Go's form ("1h0m0s").

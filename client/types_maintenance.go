@@ -12,9 +12,10 @@ type ReconcileRequest struct {
 // with a warning; the counts are complete.
 type Reconciliation struct {
 	Mount        string   `json:"mount"`
-	Items        int      `json:"items"`   // at the target, with this cluster's mark
-	Leases       int      `json:"leases"`  // of the mount, with a secret at the target
-	Orphans      []string `json:"orphans"` // names at the target that belong to no lease
+	Items        int      `json:"items"`                  // at the target, with this cluster's mark
+	Leases       int      `json:"leases"`                 // of the mount, with a secret at the target
+	OtherMounts  int      `json:"other_mounts,omitempty"` // how many of the Items belong to leases of other mounts at the same target
+	Orphans      []string `json:"orphans"`                // names at the target that belong to no lease
 	OrphanCount  int      `json:"orphan_count"`
 	Young        int      `json:"young"`     // orphans that may belong to a request in progress
 	Destroyed    int      `json:"destroyed"` // orphans destroyed, with Fix

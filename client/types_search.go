@@ -73,8 +73,11 @@ const NextHeader = "X-Leasehold-Next"
 
 // GroupStats counts the leases that have something in common.
 type GroupStats struct {
-	Key         string `json:"key"`             // the display name, login, role, mount or label value; "": none is known
-	Mount       string `json:"mount,omitempty"` // of a role
+	Key   string `json:"key"`             // the display name, login, role, mount or label value; "": none is known
+	Mount string `json:"mount,omitempty"` // of a role
+	// Namespace is where a mount or role of a preview is, relative to the request's namespace. It is "" for that namespace itself,
+	// and for one that the caller may not see.
+	Namespace   string `json:"namespace,omitempty"`
 	Total       int    `json:"total"`
 	Active      int    `json:"active"`
 	Pending     int    `json:"pending"` // being issued
