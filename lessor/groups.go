@@ -21,7 +21,9 @@ const (
 type Group struct {
 	Key   string
 	Mount string // path; only for roles
-	Tally lease.Tally
+	// Namespace is the ID of the namespace of the mount, for the mounts and roles of a preview.
+	Namespace string
+	Tally     lease.Tally
 }
 
 // CountBy counts a namespace's leases by "display_name", by "auth", which is the login of the requester, by "role", "mount" or

@@ -27,7 +27,7 @@ const (
 type Preview struct {
 	Leases      int // with those that depend on tokens
 	LookedAt    int // the groups are estimated from so many leases; they are exact if it is not less than Leases
-	Undestroyed int // other leases of a prefix, a mount or a requester, which have ended and whose credentials are still to be destroyed
+	Undestroyed int // other leases, which have ended and whose credentials are still to be destroyed; with the Leftovers
 
 	Mounts, Roles, Owners []Group // the largest first; Owners by display name
 	Logins                []Group // by method and role
@@ -309,24 +309,23 @@ func (p *previewing) asMet(m *lease.Mount) *lease.Mount {
 // finish names the groups, and finds what may hold the revocation up.
 func (p *previewing) finish(v *fsm.View) {
 	out := p.out
-	path := func(id string) string {
-		if m := v.Mount(id); m != nil {
-			return m.Path
-		}
-		return ""
-	}
 	for id, g := range p.mounts {
-		g.Key = path(id)
 		m := v.Mount(id)
 		if m == nil {
 			continue
 		}
+		g.Key = m.Path
+		g.Namespace = m.Namespace
 		if m = p.asMet(m); m.Down != nil || m.IsFrozen(p.now) {
 			out.Waiting = append(out.Waiting, m)
 		}
 	}
 	for key, g := range p.roles {
-		g.Key, g.Mount = key.role, path(key.mountID)
+		g.Key = key.role
+		if m := v.Mount(key.mountID); m != nil {
+			g.Mount = m.Path
+			g.Namespace = m.Namespace
+		}
 	}
 	for name, g := range p.owners {
 		g.Key = name

@@ -8,16 +8,17 @@ import (
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
-// previewRequester adds to a preview what somebody must know who removes a person, and takes "no leases" for the proof.
+// previewRequester adds to a preview what somebody must know who has revoked a requester's leases, and takes "no leases" for the proof.
 func (l *Lessor) previewRequester(ctx context.Context, ns string, of Criteria, now lease.Time, p *Preview) {
-	if of.DisplayName == "" && of.Auth == "" {
-		return
+	// A credential works until it is destroyed, even if its lease has ended. For a prefix or a mount alone, counters know how many do.
+	counted := of == Criteria{Prefix: of.Prefix, OneLease: of.OneLease} || of == Criteria{Mount: of.Mount}
+	if !counted {
+		if ended, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Ended: true, Limit: previewSample}, now); err == nil {
+			p.Undestroyed = len(ended.Leases)
+		}
 	}
+	p.Undestroyed += len(l.Leftovers(ns, of).IDs)
 
-	// A credential works until it is destroyed, even if its lease has ended.
-	if ended, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Ended: true, Limit: previewSample}, now); err == nil {
-		p.Undestroyed = len(ended.Leases)
-	}
 	if p.Leases == 0 && of.DisplayName != "" {
 		p.NearestNames = l.nearestNames(ctx, ns, of, now)
 	}

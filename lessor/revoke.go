@@ -159,6 +159,9 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 	}
 
 	revoked, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
+	if err == nil && o.Sync {
+		err = l.waitForLeftovers(ctx, ns, search)
+	}
 	return revoked.Job, err
 }
 

@@ -74,6 +74,8 @@ type Report struct {
 	Mount  *lease.Mount
 	Items  int // at the target, with this cluster's mark
 	Leases int // leases of the mount that should have an item at the target
+	// OtherMounts counts the items that belong to leases of other mounts, which share the target.
+	OtherMounts int
 	// Orphans are at the target but belong to no lease. Young ones are not destroyed yet, because their lease may still be
 	// in the process of being issued.
 	Orphans   []string
@@ -207,9 +209,11 @@ func (r *Reconciler) findOrphans(
 	if err := r.matchLeases(ctx, report, items, begun); err != nil {
 		return nil, err
 	}
+	unmatched := len(items)
 	if err := r.excludeOtherMounts(ctx, m, items); err != nil {
 		return nil, err
 	}
+	report.OtherMounts = unmatched - len(items)
 	if len(items) == 0 {
 		return items, nil
 	}
