@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
 )
 
 // loggedPath returns the path for logs. A path without a route may contain anything, even a token from an early client, so
@@ -55,8 +56,8 @@ func (p *pipeline) fail(c *call, err error) {
 	if f.code != "" {
 		h[client.ErrorCodeHeader] = []string{string(f.code)}
 	}
-	if hint := p.locate.hint(c, err); hint != "" {
-		h[client.HintHeader] = []string{hint}
+	if hint := p.hintOf(c, err); hint != "" {
+		h[client.HintHeader] = []string{suggest.InNamespace(hint, c.ns.path)}
 	}
 	p.setIndex(h)
 	c.w.WriteHeader(f.status)
@@ -69,9 +70,22 @@ func (p *pipeline) fail(c *call, err error) {
 	}
 }
 
+// hintOf returns what the caller can do about an error. If a name was not found because it is in another namespace, that comes first,
+// with the same warning as in a successful response.
+func (p *pipeline) hintOf(c *call, err error) string {
+	if code := lease.CodeOf(err); code == lease.Invalid || code == lease.NotFound {
+		if other := p.locate.misdirection(c); other != nil {
+			other.setHeaders(c)
+			return other.advice
+		}
+	}
+	return p.locate.hint(c, err)
+}
+
 // refuse records and logs an error, and returns what the client is told.
 func (p *pipeline) refuse(c *call, err error) failure {
 	f := describeError(p.withoutCluster(err))
+	f.texts = c.inNamespace(f.texts)
 	f = p.audit.recordRefusal(c, f)
 
 	// Vault's agent logs in again only on these words.
@@ -82,6 +96,20 @@ func (p *pipeline) refuse(c *call, err error) failure {
 	p.finish.discardEarlier(c, err)
 	p.logRefusal(c, err)
 	return f
+}
+
+// inNamespace returns texts of a response with -namespace in the commands that they suggest. Engines write those for their mount, and do
+// not know where that is.
+func (s *resource) inNamespace(texts []string) []string {
+	if s.ns.path == "" || len(texts) == 0 {
+		return texts
+	}
+
+	completed := make([]string, len(texts))
+	for i, text := range texts {
+		completed[i] = suggest.InNamespace(text, s.ns.path)
+	}
+	return completed
 }
 
 // logRefusal logs the errors of which the client is told too little, or that an operator must see.

@@ -51,7 +51,10 @@ type statusHandlers struct {
 func (h *statusHandlers) routes() []route {
 	return []route{
 		{path: "sys/health", operation: read, where: thisNode, access: open,
-			query:  []string{"standbyok boolean", "perfstandbyok boolean", "activecode integer", "standbycode integer", "voter boolean"},
+			query: []string{
+				"standbyok boolean", "perfstandbyok boolean", "activecode integer", "standbycode integer", "sealedcode integer",
+				"uninitcode integer", "voter boolean",
+			},
 			output: client.Health{}, form: apidoc.Bare, serve: h.health,
 			help: "Returns this node's health as a status code."},
 		{path: "sys/leader", operation: read, where: thisNode, access: open, output: client.Leader{},

@@ -86,7 +86,8 @@ func (h *eventHandlers) listHistory(c *call) (response, error) {
 		limit = defaultHistory
 	}
 	viewer := h.viewer(c)
-	if filter.Accessor == "" && !viewer.acl.Root() && !viewer.lists(filter.Prefix) {
+	onlyOwn := !viewer.acl.Root() && !viewer.lists(filter.Prefix)
+	if filter.Accessor == "" && onlyOwn {
 		filter.Accessor = c.caller.token.Accessor
 	}
 	found, next, err := h.feed.History(c.ns.id, filter, before, min(limit, maxHistory))
@@ -99,6 +100,13 @@ func (h *eventHandlers) listHistory(c *call) (response, error) {
 			page.Leases = append(page.Leases, describeRecord(r, r.Kind.String()))
 		}
 	}
+
+	none := len(page.Leases) == 0 && next == 0
+	c.tellNoneFound(none)
+	if none && onlyOwn {
+		c.tellNotCovered("the leases of other tokens were not searched: that needs list and sudo on sys/leases/lookup and below it")
+	}
+
 	if next != 0 {
 		page.Next = strconv.FormatUint(next, 10)
 	}

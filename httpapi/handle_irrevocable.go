@@ -51,6 +51,7 @@ func (h *leaseHandlers) countLeases(c *call) (response, error) {
 		return response{}, err
 	}
 	total, counts := h.lessor.CountIrrevocable(c.ns.id, children)
+	c.tellNoneFound(total == 0 && !children)
 	if counts == nil {
 		counts = map[string]int{}
 	}
@@ -76,12 +77,13 @@ func (h *leaseHandlers) listIrrevocable(c *call) (response, error) {
 		return response{}, err
 	}
 	found, total := h.lessor.Irrevocable(c.ns.id, children, limit)
+	c.tellNoneFound(total == 0 && !children)
 	page := client.IrrevocableList{LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found))}
 	for _, l := range found {
 		page.Leases = append(page.Leases, client.IrrevocableLease{LeaseID: l.LeaseID, MountID: l.Accessor, Error: l.Error, Reason: l.Reason,
 			Requester: describeRequester(l.From)})
 	}
-	page.Mounts = h.mountHealth(found, c.basis.now)
+	page.Mounts = h.mountHealth(c, found)
 	warnings := c.reader().Warnings()
 	if len(found) < total {
 		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))
@@ -105,19 +107,31 @@ func irrevocableLimit(text string) (int, error) {
 }
 
 // mountHealth returns the mounts of irrevocable leases that are frozen or whose targets do not respond.
-func (h *leaseHandlers) mountHealth(list []lessor.IrrevocableLease, now lease.Time) map[string]client.MountHealth {
-	health := make(map[string]client.MountHealth)
-	asked := make(map[string]bool)
+func (h *leaseHandlers) mountHealth(c *call, list []lessor.IrrevocableLease) map[string]client.MountHealth {
+	mounts := make(map[string]*lease.Mount)
 	h.state.Read(func(v *fsm.View) {
 		for _, l := range list {
-			if asked[l.Accessor] {
-				continue
-			}
-			asked[l.Accessor] = true
-			if m := v.MountByAccessor(l.Accessor); m != nil && (m.IsFrozen(now) || m.Down != nil) {
-				health[l.Accessor] = client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, now), TargetDown: describeDown(m.Down)}
+			if _, asked := mounts[l.Accessor]; !asked {
+				mounts[l.Accessor] = v.MountByAccessor(l.Accessor)
 			}
 		}
 	})
+
+	health := make(map[string]client.MountHealth)
+	for accessor, m := range mounts {
+		if m != nil && (m.IsFrozen(c.basis.now) || m.Down != nil) {
+			health[accessor] = h.describeHealth(c, m)
+		}
+	}
 	return health
+}
+
+// describeHealth says why the credentials of a mount, which may be in a namespace below the call's, are not being destroyed.
+func (h *leaseHandlers) describeHealth(c *call, m *lease.Mount) client.MountHealth {
+	return client.MountHealth{
+		Path:       m.Path,
+		Namespace:  h.namespaceOfMount(c, m.Namespace),
+		Frozen:     describeFrozen(m, c.basis.now),
+		TargetDown: describeDown(m.Down),
+	}
 }

@@ -35,6 +35,7 @@ func (h *leaseHandlers) listJobs(c *call) (response, error) {
 	for _, j := range h.lessor.Jobs(c.ns.id, limit) {
 		list.Jobs = append(list.Jobs, describeJob(j))
 	}
+	c.tellNoneFound(len(list.Jobs) == 0)
 	return response{data: list, warnings: in.Warnings(), mountType: systemType}, nil
 }
 

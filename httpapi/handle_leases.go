@@ -146,6 +146,7 @@ func (h *leaseHandlers) listLeases(c *call) (response, error) {
 		return response{}, err
 	}
 	if len(keys) == 0 {
+		c.tellNoneFound(after == "")
 		return response{}, errNoData
 	}
 
@@ -251,6 +252,10 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 
 	// An item of a batch that does not wait for its target joins the commands that are proposed together.
 	if together := c.together(); together != nil && !sync {
+		// The result does not say whether there was a lease, but there is none here with the ID of another namespace.
+		home, _ := lease.NamespaceOfID(c.leaseID)
+		c.tellNoneFound(home != c.ns.id)
+
 		then := func(job uint64, err error) { c.joined(c.revoked(job, false, err)) }
 		together.Revoke(c.ctx, c.caller.token.Hash, c.ns.id, c.leaseID, then)
 		return response{}, errJoined
@@ -270,6 +275,7 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 	}
 
 	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
+	c.tellCriteria(lessor.Criteria{Prefix: c.captured})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }
@@ -277,6 +283,7 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 // revokeForce serves sys/leases/revoke-force, which always waits.
 func (h *leaseHandlers) revokeForce(c *call) (response, error) {
 	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true, Earlier: c.earlier()})
+	c.tellCriteria(lessor.Criteria{Prefix: c.captured})
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, true, err)
 }
@@ -287,6 +294,7 @@ func (c *call) tellRevoked(r lessor.Revoked, err error) {
 	if err == nil || r.Leases != 0 {
 		c.w.Header()[client.RevokedHeader] = []string{strconv.Itoa(r.Leases)}
 	}
+	c.tellNoneFound(err == nil && r.Leases == 0)
 }
 
 // tellNoneRevoked is tellRevoked for revocations that know their number of leases only if it is 0.

@@ -84,6 +84,7 @@ func (h *lockHandlers) listLocks(c *call) (response, error) {
 		}
 		page.Locks = append(page.Locks, shown)
 	}
+	c.tellNoneFound(len(page.Locks) == 0)
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
 }
 
@@ -101,6 +102,7 @@ func (h *lockHandlers) breakLock(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	c.tellNoneFound(n == 0)
 	return response{data: client.LocksBroken{Broken: n}, warnings: in.Warnings(), mountType: systemType}, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
@@ -22,7 +23,7 @@ func (c *call) advise(text string) {
 		return
 	}
 	h := c.w.Header()
-	h[client.WarningHeader] = append(h[client.WarningHeader], text)
+	h[client.WarningHeader] = append(h[client.WarningHeader], suggest.InNamespace(text, c.ns.path))
 }
 
 // adviseOnMount warns if the leases of a mount that was just written live for the system's TTL. Only roles of its own could prevent it.

@@ -76,6 +76,7 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 		Mount: r.Mount.Path, Items: r.Items, Leases: r.Leases, Orphans: emptyIfNil(r.Orphans), OrphanCount: r.Orphaned,
 		Young: r.Young, Destroyed: r.Destroyed, Failed: r.Failed, Missing: emptyIfNil(r.Missing), MissingCount: r.Missed, Error: r.Error,
 		Differences: shownDifferences(r.Differences), DifferenceCount: len(r.Differences), Fixed: r.Fixed(),
+		OtherMounts: r.OtherMounts,
 	}
 
 	warnings := append(in.Warnings(), r.Warnings...)
@@ -138,6 +139,7 @@ func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 		return response{}, err
 	}
 	c.handler.nothingProposed = n == 0
+	c.tellNoneFound(n == 0)
 	return response{status: 202, data: client.RetryCount{LeaseCount: n},
 		warnings: append(warnings, in.Warnings()...), mountType: systemType}, nil
 }

@@ -67,15 +67,27 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	out := client.RevocationPreview{Leases: p.Leases, LookedAt: p.LookedAt, Mounts: describeGroups(p.Mounts),
-		Roles: describeGroups(p.Roles), Owners: describeGroups(p.Owners), Logins: describeGroups(p.Logins),
+	c.tellNoneFound(p.Leases == 0)
+	c.tellCriteria(of)
+
+	out := client.RevocationPreview{Leases: p.Leases, LookedAt: p.LookedAt, Mounts: h.describeMountGroups(c, p.Mounts),
+		Roles: h.describeMountGroups(c, p.Roles), Owners: describeGroups(p.Owners), Logins: describeGroups(p.Logins),
 		Oldest: timeOrNil(p.Oldest), Newest: timeOrNil(p.Newest), Examples: p.Examples, NearestNames: c.previewableNames(p.NearestNames),
 		Undestroyed: p.Undestroyed, Seconds: int64(p.Duration.Round(time.Second) / time.Second)}
 	for _, m := range p.Waiting {
-		out.Waiting = append(out.Waiting,
-			client.MountHealth{Path: m.Path, Frozen: describeFrozen(m, c.basis.now), TargetDown: describeDown(m.Down)})
+		out.Waiting = append(out.Waiting, h.describeHealth(c, m))
 	}
 	return response{data: out, warnings: c.reader().Warnings(), mountType: systemType}, nil
+}
+
+// describeMountGroups describes the mounts or the roles of a preview. The leases of a token may be in namespaces below, whose mounts
+// may have the same paths.
+func (h *leaseHandlers) describeMountGroups(c *call, groups []lessor.Group) []client.GroupStats {
+	described := describeGroups(groups)
+	for i, g := range groups {
+		described[i].Namespace = h.namespaceOfMount(c, g.Namespace)
+	}
+	return described
 }
 
 // previewableNames leaves out the display names for which the caller's rule would refuse the same request (T29).

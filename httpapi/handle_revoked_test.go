@@ -1,9 +1,11 @@
 package httpapi_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -50,6 +52,53 @@ func TestSearchesAndTokensTellOfNone(t *testing.T) {
 			if got := r.root("PUT", q.path, q.body); got.status >= 300 || got.header.Get("X-Leasehold-Revoked") != q.count {
 				t.Errorf("%s %s: got %d with %v, want the count %q", q.path, q.body, got.status, got.header, q.count)
 			}
+		}
+	})
+}
+
+// TestT29_ARevocationBeyondTheOwnScopeSaysWhy: "lease not found" alone reads as "already gone". The reason must not reveal whether the
+// lease exists.
+func TestT29_ARevocationBeyondTheOwnScopeSaysWhy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("names/", "lease", lease.MountConfig{})
+		others := r.issue("names/a", "root", "")
+		const ownOnly = `path "sys/leases/revoke" {
+  capabilities = ["update"]
+  lease_scope = "own"
+}
+`
+		plain := r.policyToken("plain", ownOnly)
+		onCall := r.policyToken("on-call", ownOnly+`path "sys/leases/revoke/names/*" { capabilities = ["update"] }`)
+		revoke := func(token, id string) reply {
+			return r.call("PUT", "sys/leases/revoke", token, `{"lease_id":"`+id+`"}`)
+		}
+
+		for token, hint := range map[string]string{plain: "", onCall: "put the ID into the path"} {
+			living, missing := revoke(token, others), revoke(token, "names/a/missing")
+			want(t, "the lease of another token", living, 400, "lease not found")
+			if errors := living.errors(); len(errors) != 2 || !strings.Contains(errors[1], "policies reach only its own leases") {
+				t.Errorf("got the errors %q, want the reason as the second", errors)
+			}
+
+			got := living.header.Get(client.HintHeader)
+			if living.text != missing.text || got != missing.header.Get(client.HintHeader) {
+				t.Errorf("a living lease gets %s %v, and a missing one %s %v", living.text, living.header, missing.text, missing.header)
+			}
+			if !strings.HasPrefix(got, hint) || (hint == "") != (got == "") {
+				t.Errorf("got the hint %q, want %q", got, hint)
+			}
+		}
+
+		// The refusal of the path must not send the caller to a form that cannot work either.
+		denied := r.call("PUT", "sys/leases/revoke/"+others, plain, "")
+		if hint := denied.header.Get(client.HintHeader); denied.status != 403 || !strings.HasPrefix(hint, "for a lease of another token, add a rule") {
+			t.Errorf("with the ID in the path: got %d with the hint %q", denied.status, hint)
+		}
+
+		item := r.call("PUT", "sys/leases/batch", plain, batchBody(item("revoke", "lease_id", others)))
+		if !strings.Contains(item.text, `"lease not found","nothing was revoked`) {
+			t.Errorf("in a batch: got %s", item.text)
 		}
 	})
 }

@@ -46,6 +46,7 @@ func (h *rotationHandlers) listRotations(c *call) (response, error) {
 	page := rotationPage(all, limit, func(a periodic.Account) bool {
 		return a.Path > after && strings.Contains(a.Path, part) && (!onlyFailing || a.IsFailing())
 	})
+	c.tellNoneFound(len(page.Accounts) == 0)
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
 }
 

@@ -115,6 +115,11 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	c.tellNoneFound(len(found.Leases) == 0 && found.Next == "")
+	if req.Status != lease.Pending && req.Status != lease.Active {
+		c.tellCriteria(req.Criteria)
+	}
+
 	warnings := in.Warnings()
 	if found.Next != "" && len(found.Leases) < limit {
 		warnings = append(warnings,
@@ -176,6 +181,7 @@ func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 		return response{}, lease.Errorf(lease.Invalid, "nothing was revoked: %s", strings.Join(unknown, ". "))
 	}
 	job, err := h.lessor.RevokeFound(c.ctx, c.ns.id, k, displayOf(k), how)
+	c.tellCriteria(k)
 	if err == nil && h.lessor.FoundNothing(c.ctx, c.ns.id, k, job) {
 		c.tellNoneRevoked()
 	}

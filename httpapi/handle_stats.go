@@ -45,6 +45,7 @@ func (h *leaseHandlers) leaseStats(c *call) (response, error) {
 		return response{}, err
 	}
 	out := h.describeAll(found)
+	c.tellNoneFound(out.Total == 0)
 	out.Children = make([]client.ChildStats, len(found.Children))
 	if mounts {
 		out.Mounts = h.mountStats(c)
@@ -90,6 +91,7 @@ func (h *leaseHandlers) countGroups(c *call, by string, limit int) (response, er
 		return response{}, err
 	}
 	out := h.describeAll(found)
+	c.tellNoneFound(out.Total == 0)
 	out.Children, out.By, out.GroupCount, out.Groups = []client.ChildStats{}, by, total, describeGroups(groups)
 	return response{data: out, warnings: c.reader().Warnings(), mountType: systemType}, nil
 }

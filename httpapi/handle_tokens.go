@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
@@ -335,6 +336,7 @@ func (h *tokenHandlers) revokeAccessor(c *call) (response, error) {
 	if !ok {
 		c.handler.nothingProposed = true
 		c.tellNoneRevoked()
+		c.tellCriteria(lessor.Criteria{Accessor: c.reader().String("accessor")})
 		return response{enveloped: true, warnings: []string{"No token found with this accessor"}, mountType: tokenType}, nil
 	}
 	return h.revoke(c, d.token.Hash, false)

@@ -324,8 +324,11 @@ func (p *pipeline) discardAttempt(c *call) {
 	p.budget.release(c)
 	c.perAttempt = perAttempt{}
 
-	delete(c.w.Header(), client.RevokedHeader)
-	delete(c.w.Header(), client.JobHeader)
+	for _, name := range [...]string{
+		client.RevokedHeader, client.JobHeader, client.WarningHeader, client.OtherNamespaceHeader, client.NotCoveredHeader,
+	} {
+		delete(c.w.Header(), name)
+	}
 }
 
 // attempt decides about a request and calls its handler, or has the leader do that. If the request has taken the last use of its
@@ -364,6 +367,13 @@ func (p *pipeline) conclude(c *call, resp response, err error) (response, error)
 
 		// This comes last, because the steps above take a 204 for finished work.
 		p.leases.useVaultStatus(c, &resp)
+	}
+
+	// If the leader has served the call, its response has been relayed with these warnings.
+	if !errors.Is(err, errResponseWritten) {
+		p.explainCoverage(c, &resp, err)
+		c.warnOfIgnoredQuery()
+		resp.warnings = c.inNamespace(resp.warnings)
 	}
 
 	// A wrapped list is never "not found": an empty one is wrapped like any other.

@@ -187,10 +187,22 @@ func (a *authorizer) checkOwner(c *call, d policy.Decision) error {
 // is not a denial, because clients interpret that as an invalid token. This error tells them that the lease has ended and
 // that they need a new one.
 func (s *resource) leaseNotFound() error {
-	if s.route.oneLease == "lookup" {
+	switch s.route.oneLease {
+	case "lookup":
 		return lease.ErrInvalidLease
+	case "revoke":
+		return errOutOfScope
 	}
 	return lease.ErrLeaseNotFound
+}
+
+// errOutOfScope refuses a revocation. It needs its reason, because "lease not found" alone reads as "already gone".
+var errOutOfScope = &lease.Error{
+	Code:      lease.ErrLeaseNotFound.Code,
+	ErrorCode: lease.ErrLeaseNotFound.ErrorCode,
+	Message:   lease.ErrLeaseNotFound.Message,
+	Details: []string{"nothing was revoked: the token's policies reach only its own leases and those of its descendants, " +
+		"so this lease has either ended or belongs to another token, and may still be valid"},
 }
 
 // tunesAuthMethod reports whether the request tunes an auth method on the path for secrets engines, as Vault's client does.

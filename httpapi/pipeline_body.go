@@ -132,14 +132,17 @@ func (c *call) readAllParams() error {
 		return nil
 	}
 
-	// Most writes ignore the query. The parameter preview always counts, or a request for a preview would revoke.
-	switch {
-	case !writes || c.route.queryOnWrite:
+	if !writes || c.route.queryOnWrite {
 		return c.addQuery(c.query)
-	case c.route.preview != nil && c.query.Has("preview"):
-		return c.addQuery(url.Values{"preview": c.query["preview"]})
 	}
-	return nil
+
+	// Other writes ignore the query, with a warning. The parameter preview always counts, or a request for a preview would revoke.
+	if c.route.preview != nil && c.query.Has("preview") {
+		if err := c.addQuery(url.Values{"preview": c.query["preview"]}); err != nil {
+			return err
+		}
+	}
+	return c.addSync()
 }
 
 // addQuery adds parameters of the query to those of the body. Policies, the audit log and the handler all get the result. If both

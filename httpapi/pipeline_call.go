@@ -159,6 +159,8 @@ type callHandler struct {
 	nothingProposed bool
 	// undelivered means that the handler has succeeded, and its response could not be wrapped.
 	undelivered bool
+
+	coverage callCoverage
 }
 
 // reader returns a reader for the call's parameters.

@@ -63,6 +63,7 @@ func (l *locator) locate(c *call) {
 	c.pathErr = nil
 	c.mount = nil
 	c.pathInMount = ""
+	c.onlyInRoot = false
 
 	l.state.Read(func(v *fsm.View) { c.findNamespaceAndMount(v) })
 	c.takeToken()
@@ -81,6 +82,7 @@ func (l *locator) locate(c *call) {
 		if !served {
 			c.route = nil
 			c.pathErr = errUnsupportedPath
+			c.onlyInRoot = true
 		}
 	}
 }

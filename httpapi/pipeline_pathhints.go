@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/suggest"
 )
 
 // maxHint limits a hint, in bytes: proxies have little room for the headers of a response.
@@ -25,9 +26,11 @@ func (l *locator) hint(c *call, err error) string {
 	if e, ok := errors.AsType[*lease.Error](err); ok && e.Hint != "" {
 		return oneLine(e.Hint, maxHint)
 	}
-
-	if lease.CodeOf(err) == lease.Denied && c.mayRevokeByBody() {
-		return "send the ID as lease_id in the body to sys/leases/revoke, for which the token has a rule"
+	if hint := c.handler.coverage.hint; hint != "" {
+		return oneLine(hint, maxHint)
+	}
+	if hint := c.hintOfRevocationForm(err); hint != "" {
+		return hint
 	}
 
 	// An error of the path is returned only after the caller's policies have allowed that path.
@@ -35,6 +38,8 @@ func (l *locator) hint(c *call, err error) string {
 		return ""
 	}
 	switch {
+	case c.onlyInRoot:
+		return "this path is about the whole cluster, and exists only in the root namespace: use " + suggest.Flag("")
 	case lease.CodeOf(err) == lease.Unsupported:
 		return oneLine(l.hintOfOperation(c), maxHint)
 	case c.mount != nil && errors.Is(err, errUnsupportedPath):
@@ -45,13 +50,33 @@ func (l *locator) hint(c *call, err error) string {
 	return ""
 }
 
-// mayRevokeByBody reports whether a revocation with the ID in its path has no rule, and the other form has one.
-func (c *call) mayRevokeByBody() bool {
-	if c.grant.acl == nil || c.route == nil || c.route.path != "sys/leases/revoke/{lease_id}" {
-		return false
+// hintOfRevocationForm advises the other form of a revocation, with the ID in the path or in the body, if the token's rules allow
+// more there. It depends on the rules alone, and so reveals nothing about the lease (T29).
+func (c *call) hintOfRevocationForm(err error) string {
+	if c.grant.acl == nil || c.route == nil || c.route.oneLease != "revoke" || c.leaseID == "" {
+		return ""
 	}
-	byPath := c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update})
-	return byPath.Refusal == policy.NoRule && c.mayUse("sys/leases/revoke", policy.Update)
+	denied := lease.CodeOf(err) == lease.Denied
+	if !denied && !errors.Is(err, lease.ErrLeaseNotFound) {
+		return ""
+	}
+
+	check := func(path string) policy.Decision {
+		return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.Update})
+	}
+	byPath, byBody := check("sys/leases/revoke/"+c.leaseID), check("sys/leases/revoke")
+	lacksRuleForPath := c.route.path == "sys/leases/revoke/{lease_id}" && byPath.Refusal == policy.NoRule
+
+	switch {
+	case c.captured == "" && !denied && byPath.Allowed && !byPath.OwnOnly:
+		return "put the ID into the path, sys/leases/revoke/ID, for which the token has a rule that covers the leases of others"
+	case !denied || !lacksRuleForPath || !byBody.Allowed:
+		return ""
+	case byBody.OwnOnly:
+		return "for a lease of another token, add a rule for this path to a policy; " +
+			"only for the token's own leases, send the ID as lease_id in the body to sys/leases/revoke"
+	}
+	return "send the ID as lease_id in the body to sys/leases/revoke, for which the token has a rule"
 }
 
 // describedOperations has the names of the operations on the command line and in HTTP.

@@ -80,6 +80,8 @@ type resource struct {
 	pathErr     error
 	mount       *lease.Mount // for paths below a mount
 	pathInMount string
+	// onlyInRoot means that the path has no route because it is about the whole cluster, and the request is for a child namespace.
+	onlyInRoot bool
 	// pathToken is a token at the end of the path.
 	pathToken string
 

@@ -1,0 +1,111 @@
+package httpapi_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// With a target that is down, a revocation that waits fails with 400, and one that does not gets 202.
+func TestSyncCountsInTheQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, follower := lockRig(t)
+		defer r.Lead()()
+		r.Enable("db", "fake", lease.MountConfig{})
+		r.Fake.Inject(fake.Fault{Action: fake.Destroy})
+
+		for _, c := range []struct {
+			query, body string
+			status      int
+			warns       bool
+		}{
+			{"sync=true", "", 400, false},
+			{"sync=1", `{"sync":true}`, 400, false},
+			{"sync=true", `{"sync":null}`, 400, false},
+			{"sync=false", "", 202, false},
+			{"sync=false", `{"sync":true}`, 400, true},
+			{"sync=true", `{"sync":false}`, 202, true},
+			{"sync=maybe", "", 202, true},
+			{"sync", "", 202, true},
+			{"sync=true&sync=false", "", 202, true},
+		} {
+			for _, route := range []string{"sys/leases/revoke/", "sys/revoke/", "sys/leases/revoke-prefix/"} {
+				for _, node := range []http.Handler{r.server.Handler(), follower} {
+					id := r.root("GET", "db/creds/app", "").str("lease_id")
+					what := route + "?" + c.query + " " + c.body
+					got := ask(t, node, "POST", route+id+"?"+c.query, lessortest.RootToken, c.body)
+
+					want(t, what, got, c.status)
+					if warns := strings.Contains(got.header.Get(client.WarningHeader), "ignored: sync"); warns != c.warns {
+						t.Errorf("%s: got the warnings %q", what, got.header.Values(client.WarningHeader))
+					}
+					want(t, what+", then a renewal", r.root("PUT", "sys/leases/renew/"+id, ""), 400)
+				}
+			}
+		}
+	})
+}
+
+func TestPoliciesAndTheAuditLogSeeSyncInTheQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		file := r.auditFile()
+		token := r.policyToken("patient", `path "sys/leases/revoke/*" {
+  capabilities = ["update"]
+  required_parameters = ["sync"]
+}`)
+
+		want(t, "without sync", r.call("POST", "sys/leases/revoke/none", token, ""), 403)
+		want(t, "with sync", r.call("POST", "sys/leases/revoke/none?sync=true", token, ""), 204)
+		if _, text := auditLines(t, file); !strings.Contains(string(text), `"sync":`) {
+			t.Errorf("the audit log lacks the parameter:\n%s", text)
+		}
+	})
+}
+
+func TestIgnoredParametersOfAQueryAreNamedInTheHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("names", "lease", lease.MountConfig{})
+		kept := r.issue("names/kept", "root", "")
+
+		for _, c := range []struct {
+			method, path, body string
+			status             int
+			ignored            string
+		}{
+			{"POST", "names/a?ttl=1m", "", 200, "ttl"},
+			{"POST", "sys/leases/renew?increment=1m&x=1", `{"lease_id":"` + kept + `"}`, 200, "increment, x"},
+			{"POST", "sys/leases/revoke?lease_id=" + kept, "", 400, "lease_id"},
+			{"POST", "sys/leases/revoke/none?lease_id=" + kept, "", 202, "lease_id"},
+			{"POST", "auth/token/revoke?sync=true", `{"token":"hvs.none"}`, 204, "sync"},
+			{"POST", "sys/leases/batch?sync=true", batchBody(item("revoke", "lease_id", "none")), 200, "sync"},
+			{"DELETE", "sys/mounts/none?force=true", "", 204, "force"},
+			{"GET", "sys/mounts?a%0d%0ab=1", "", 200, "a"},
+
+			{"POST", "sys/leases/revoke/none?preview=true&consistency=stale", "", 200, ""},
+			{"POST", "sys/leases/preview?prefix=names", "", 200, ""},
+			{"GET", "sys/leases/lookup?list=true&limit=1", "", 200, ""},
+			{"GET", "sys/health?standbyok=true&sealedcode=299&uninitcode=299", "", 200, ""},
+		} {
+			got := r.root(c.method, c.path, c.body)
+			want(t, c.path, got, c.status)
+
+			warning := got.header.Get(client.WarningHeader)
+			if (c.ignored == "") != (warning == "") || (c.ignored != "" && !strings.Contains(warning, "ignored: "+c.ignored)) {
+				t.Errorf("%s: got the warning %q, want one for %q", c.path, warning, c.ignored)
+			}
+			if strings.ContainsAny(warning, "\r\n") {
+				t.Errorf("%s: the warning %q has a line break", c.path, warning)
+			}
+		}
+
+		want(t, "the lease that only queries have named", r.root("PUT", "sys/leases/renew/"+kept, ""), 200)
+	})
+}
