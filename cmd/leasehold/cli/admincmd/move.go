@@ -78,8 +78,8 @@ func moveMount(cmd *cobra.Command, c *client.Client, out *kit.Output, kind mount
 	}
 	if ended.Data.Info.Status == client.MigrationFailed {
 		fmt.Fprintf(out.Stderr, "Failure! Error encountered moving %s\n", move)
-		fmt.Fprintf(out.Stderr, "\nTry: \"leasehold read sys/leases type=irrevocable\" lists the credentials that cannot be destroyed. "+
-			"Fix their target, then move again.\n")
+		out.Suggestf("\nTry: \"leasehold read sys/leases type=irrevocable\" lists the credentials that cannot be destroyed. " +
+			"Fix their target, then move again.")
 		revocation.PrintJobHint(out, started.Job())
 		return kit.ExitCode(kit.ExitServer)
 	}

@@ -25,11 +25,12 @@ type Connection struct {
 	flags     globals
 	out       *Output                  // has the format, which is checked before a command connects
 	needsSudo func(*http.Request) bool // reports whether the API requires sudo for a request
+	coverage  *coverage
 }
 
 // NewConnection returns a connection whose flags are set by Register. needsSudo is only called for -output-policy.
 func NewConnection(out *Output, needsSudo func(*http.Request) bool) *Connection {
-	return &Connection{out: out, needsSudo: needsSudo}
+	return &Connection{out: out, needsSudo: needsSudo, coverage: new(coverage)}
 }
 
 // Register adds the flags that every command has to root.
@@ -79,6 +80,8 @@ func (conn *Connection) Run(do func(cmd *cobra.Command, c *client.Client, args [
 		if err != nil {
 			return err
 		}
+
+		defer conn.coverage.print(conn.out)
 		return do(cmd, c, args)
 	}
 }
@@ -118,7 +121,8 @@ func (conn *Connection) AtPath(want Args, do func(cmd *cobra.Command, c *client.
 func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {
 	c, err := client.New(config)
 	if err == nil {
-		return c, nil
+		conn.out.namespace = config.Namespace
+		return c.WithResponseCheck(conn.coverage.check), nil
 	}
 	if _, wrong := client.New(client.Config{Address: config.Address, Transport: http.DefaultTransport}); wrong != nil {
 		what := fmt.Errorf("%s is not a URL: write http://host:port or https://host:port", conn.AddressSource())

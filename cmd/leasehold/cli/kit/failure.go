@@ -92,7 +92,7 @@ func (rep *Reporter) Report(cmd *cobra.Command, err error) int {
 		return ExitOK
 	}
 	if usage, ok := errors.AsType[*usageError](err); ok {
-		fmt.Fprintf(rep.out.Stderr, "%s\n\nTry: %s -help\n", usage.message, cmd.CommandPath())
+		fmt.Fprintf(rep.out.Stderr, "%s\n\nTry: %s -help\n", rep.out.inNamespace(usage.message), cmd.CommandPath())
 		return ExitLocal
 	}
 	f, ok := errors.AsType[*Failure](err)
@@ -112,7 +112,7 @@ func (rep *Reporter) Report(cmd *cobra.Command, err error) int {
 		try = f.Try
 	}
 	if try != "" {
-		fmt.Fprintf(rep.out.Stderr, "\nTry: %s\n", try)
+		fmt.Fprintf(rep.out.Stderr, "\nTry: %s\n", rep.out.inNamespace(try))
 	}
 	return code
 }
@@ -132,6 +132,9 @@ func (rep *Reporter) explain(f *Failure) (what, why, try string, code int) {
 	}
 	if f.local || errors.Is(f.Err, client.ErrPath) {
 		return f.Err.Error(), "", "", ExitLocal
+	}
+	if other, ok := errors.AsType[*otherNamespaceError](f.Err); ok {
+		return other.Error() + ".", "", other.advice + ".", ExitServer
 	}
 	if refused, ok := errors.AsType[*client.Error](f.Err); ok {
 		return refusal(refused), quoteResponse(refused), rep.hint(refused), ExitServer

@@ -26,6 +26,9 @@ type Output struct {
 	Stdout, Stderr io.Writer
 	chosen         string // the format of the flag -format
 	Field          string // of the flag -field, for the commands that print one secret
+
+	namespace    string // the namespace that the command works in, once it has connected
+	printedField bool   // standard output has the bare value of one field
 }
 
 // Format returns the format selected by flag or environment.
@@ -183,6 +186,8 @@ func (out *Output) OneField(secret *client.Secret) error {
 	if err != nil {
 		return Local(err, "printing the field", "")
 	}
+
+	out.printedField = true
 	if out.Format() != FormatTable {
 		return out.JSON(raw)
 	}

@@ -31,7 +31,7 @@ func WritePath(ctx context.Context, c *client.Client, out *Output, path string, 
 func ListPath(ctx context.Context, c *client.Client, out *Output, path string, page client.Page) error {
 	list, err := c.List(ctx, path, page)
 	if IsAbsent(err) || (err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0) {
-		return out.NotFound(path)
+		return out.Absent(path, err)
 	}
 	if err != nil {
 		return Failed(err, "listing %s", path)

@@ -68,7 +68,7 @@ func readKey(ctx context.Context, c *client.Client, out *kit.Output, at kvKey, q
 	if kit.IsAbsent(err) || (err == nil && len(secret.Raw()) == 0) {
 		notFound := out.NotFound(path)
 		if key, doubled := strings.CutPrefix(at.key, "data/"); doubled && at.versioned {
-			fmt.Fprintf(out.Stderr, "\nTry: leasehold kv get %s/%s: the kv commands add data/ themselves.\n", kit.CleanPath(at.mount), key)
+			out.Suggestf("\nTry: leasehold kv get %s/%s: the kv commands add data/ themselves.", kit.CleanPath(at.mount), key)
 		}
 		return notFound
 	}

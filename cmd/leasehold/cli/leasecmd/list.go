@@ -123,7 +123,10 @@ func listLeases(ctx context.Context, c *client.Client, out *kit.Output, prefix s
 		return nil
 	})
 	p.End()
-	if err != nil && !errors.Is(err, errEnough) {
+	if kit.IsAbsent(err) && listed == 0 {
+		return out.Absent(strings.TrimSuffix("sys/leases/lookup/"+prefix, "/"), err)
+	}
+	if err != nil && !kit.IsAbsent(err) && !errors.Is(err, errEnough) {
 		failure := kit.Failed(err, "listing leases below %s", describePrefix(prefix))
 		if f, ok := errors.AsType[*kit.Failure](failure); ok && kit.LacksRule(err) {
 			f.Try = `"leasehold lease list -own" shows your own leases. For those of others, add what is missing to a policy of the token.`
@@ -136,8 +139,8 @@ func listLeases(ctx context.Context, c *client.Client, out *kit.Output, prefix s
 	return list.end()
 }
 
-// walk calls visit with each page of the leases below prefix, in the order of their IDs. For an empty prefix it does
-// not call visit.
+// walk calls visit with each page of the leases below prefix, in the order of their IDs. If there are none, or no
+// more, it may return an error for which kit.IsAbsent is true.
 func (w leaseWalk) walk(ctx context.Context, c *client.Client, prefix string, visit func([]listedLease) error) error {
 	if prefix != "" {
 		prefix += "/"
@@ -148,9 +151,6 @@ func (w leaseWalk) walk(ctx context.Context, c *client.Client, prefix string, vi
 	}
 	for after, more := w.page.After, true; more; {
 		list, err := c.ListLeases(ctx, prefix, client.Page{After: after, Limit: limit})
-		if kit.IsAbsent(err) {
-			return nil
-		}
 		if err != nil {
 			return err
 		}
@@ -164,7 +164,10 @@ func (w leaseWalk) walk(ctx context.Context, c *client.Client, prefix string, vi
 				return err
 			}
 			leases = nil
-			if err := (leaseWalk{recursive: true}).walk(ctx, c, prefix+strings.TrimSuffix(key, "/"), visit); err != nil {
+
+			// The leases of a folder may have ended since it was listed.
+			err := leaseWalk{recursive: true}.walk(ctx, c, prefix+strings.TrimSuffix(key, "/"), visit)
+			if err != nil && !kit.IsAbsent(err) {
 				return err
 			}
 		}

@@ -63,6 +63,9 @@ func printReconciliation(out *kit.Output, r *client.Reconciliation, fixed bool) 
 	rows := [][]string{{"What", "Count"}}
 	add := func(what string, n int) { rows = append(rows, []string{what, fmt.Sprint(n)}) }
 	add("at the target, with this cluster's mark", r.Items)
+	if r.OtherMounts > 0 {
+		add("of those, leased by other mounts", r.OtherMounts)
+	}
 	add("leases", r.Leases)
 	add("orphans: at the target, without a lease", r.OrphanCount)
 	add("recent orphans, which may still get a lease", r.Young)

@@ -154,7 +154,7 @@ func revokePrefix(cmd *cobra.Command, c *client.Client, out *kit.Output, prefix 
 		explainNoPrefix(out, prefix)
 	case force:
 		out.Success("Success! Force revoked any leases with prefix: %s", prefix)
-		fmt.Fprintf(out.Stderr, "To see whether credentials were left behind: leasehold lease history -prefix=%s\n", prefix)
+		out.Suggestf("To see whether credentials were left behind: leasehold lease history -prefix=%s", prefix)
 	default:
 		printRevoked(out, done, how, "Success! Revoked any leases with prefix: %s (if there were any)", prefix)
 		if how == client.Queued {

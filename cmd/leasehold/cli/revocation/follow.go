@@ -43,7 +43,7 @@ func Follow(ctx context.Context, c *client.Client, out *kit.Output, selector str
 		fmt.Fprintf(out.Stderr, "The revocation continues as job %s.\n", j.ID)
 		printJobControls(out, j.ID)
 	} else {
-		fmt.Fprintln(out.Stderr, `If the revocation has started, it continues: "leasehold lease jobs" lists it, and -pause ID pauses it.`)
+		out.Suggestf(`If the revocation has started, it continues: "leasehold lease jobs" lists it, and -pause ID pauses it.`)
 	}
 	return err
 }
@@ -103,12 +103,12 @@ func showingJob(ctx context.Context, c *client.Client, out *kit.Output, selector
 // PrintJobHint prints the command that shows the progress of a job.
 func PrintJobHint(out *kit.Output, id string) {
 	if id != "" {
-		fmt.Fprintf(out.Stderr, "To follow it: leasehold lease jobs -follow %s\n", id)
+		out.Suggestf("To follow it: leasehold lease jobs -follow %s", id)
 	}
 }
 
 // printJobControls prints the commands for a job that is no longer waited for.
 func printJobControls(out *kit.Output, id string) {
 	PrintJobHint(out, id)
-	fmt.Fprintf(out.Stderr, "To pause it: leasehold lease jobs -pause %s\n", id)
+	out.Suggestf("To pause it: leasehold lease jobs -pause %s", id)
 }

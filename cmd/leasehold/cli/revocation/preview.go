@@ -50,7 +50,7 @@ func groupRows(p *client.RevocationPreview) [][]string {
 	rows := [][]string{{"Leases", "By", "Name"}}
 	add := func(by string, groups []client.GroupStats, name func(key string) string) {
 		for _, g := range groups {
-			rows = append(rows, []string{kit.Thousands(g.Total), by, strings.TrimSpace(g.Mount + " " + name(g.Key))})
+			rows = append(rows, []string{kit.Thousands(g.Total), by, g.Namespace + strings.TrimSpace(g.Mount+" "+name(g.Key))})
 		}
 	}
 	unchanged := func(key string) string { return key }
@@ -113,7 +113,7 @@ func describePreview(p *client.RevocationPreview) string {
 		if m.Frozen != nil {
 			state = "is frozen"
 		}
-		text += fmt.Sprintf("; %s %s, so its credentials would stay for now", m.Path, state)
+		text += fmt.Sprintf("; %s %s, so its credentials would stay for now", m.Namespace+m.Path, state)
 	}
 	return text
 }
