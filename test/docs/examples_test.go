@@ -65,7 +65,7 @@ export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 	{page: "operate/who-leased-this.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
 	{page: "operate/who-leased-this.md", block: "-sort=expire_time", prints: `postgresql/creds/readonly/`},
 	{page: "operate/who-leased-this.md", block: "-irrevocable"},
-	{page: "operate/who-leased-this.md", block: "revoke -search"},
+	{page: "operate/who-leased-this.md", block: "lease revoke -search"},
 	{page: "operate/who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
 	// Go builds its pprof tool at the first use, which takes too long here.
 	{page: "reference/configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},

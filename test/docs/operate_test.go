@@ -61,7 +61,7 @@ func TestRemoveAPersonGuide(t *testing.T) {
 	sh.wantQuotedError(page, "VAULT_TOKEN=$token leasehold token lookup", "")
 	sh.wantQuotedError(page, "leasehold lease revoke -preview -search -auth=userpass", `no auth method at "userpass": give its path`)
 
-	// A token that dave has created has another display name, by which only the last search of the check finds its lease.
+	// A token that dave has created has another display name, so no search for his name finds its lease.
 	arrive("dave")
 	sh.run(`service=$(VAULT_TOKEN=$token leasehold token create -field=token -display-name=service -ttl=1h)
 VAULT_TOKEN=$service leasehold read postgresql/creds/readonly`)
@@ -71,8 +71,7 @@ VAULT_TOKEN=$service leasehold read postgresql/creds/readonly`)
 	}
 	sh.wantQuotedError(page, "leasehold lease revoke -sync -search -auth=oidc -display-name=oidc-dave@example.com", "failed to revoke")
 	wantInOrder(t, sh.run("leasehold lease revoke -preview -search -auth=oidc -display-name=oidc-dave@example.com"),
-		"Already ended, with credentials still to be destroyed")
-	wantInOrder(t, sh.run("leasehold lease search -auth=oidc -status=ended"), `postgresql/creds/readonly/\w+ +revoking .* token-service`)
+		"Already ended, with credentials still to be destroyed: 3")
 }
 
 // vaultSetUp makes a second development server stand in for Vault, in a namespace of its own, and leasehold for the command vault. Like

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	engine "github.com/leasehold/leasehold/backend/engine/database"
+	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -50,6 +51,9 @@ type restore struct {
 	server *restoredServer
 	with   []string // pairs of a placeholder of the page and its value
 
+	namespace string // of the mount, with a slash; "" for the root namespace
+	token     string // of the page's reader; "" for the root token
+
 	rows    []string // of the application, at the recovery point
 	revoked login    // after the recovery point
 	late    login    // was issued after the recovery point
@@ -74,7 +78,7 @@ leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app,shop co
 leasehold write -f $MOUNT/rotate-root/main
 leasehold write $MOUNT/roles/app db_name=main default_ttl=1h creation_statements="$CREATION"
 leasehold write $MOUNT/static-roles/shop db_name=main username=shop rotation_period=24h`,
-		"MOUNT="+r.name, "PLUGIN="+r.server.plugin, "CREATION="+r.server.creation, "URL="+r.server.URL(nodeAddress+":"+r.server.port()))
+		"VAULT_NAMESPACE="+r.namespace, "MOUNT="+r.name, "PLUGIN="+r.server.plugin, "CREATION="+r.server.creation, "URL="+r.server.URL(nodeAddress+":"+r.server.port()))
 }
 
 // workUntilAccident takes the backup, and makes changes before and after the recovery point.
@@ -161,7 +165,7 @@ func (r *restore) repair() {
 
 	findings := []string{
 		regexp.QuoteMeta(r.revoked.Data.Username) + ": the login works, although its lease has ended",
-		`shop: the server refused the password(?s:.*)write -f ` + r.name + "/rotate-role/shop",
+		`shop: the server refused the password(?s:.*)` + suggest.InNamespace("leasehold write -f "+r.name+"/rotate-role/shop", r.namespace),
 	}
 	if r.markPoint == nil {
 		r.followToFailure("# only lists", "the database refuses the connection's account")
@@ -170,7 +174,7 @@ func (r *restore) repair() {
 		r.server.Exec(r.t, statement)
 		r.follow("config/main password=")
 	} else {
-		findings = append(findings, `has lost a rotate-root(?s:.*)write -f `+r.name+"/rotate-root/main")
+		findings = append(findings, `has lost a rotate-root(?s:.*)`+suggest.InNamespace("leasehold write -f "+r.name+"/rotate-root/main", r.namespace))
 	}
 	r.follow("# only lists", findings...)
 	harness.Eventually(r.t, "the problem is raised", r.hasProblem)
@@ -226,7 +230,7 @@ func (r *restore) startClient() {
 
 	client.Go(func() {
 		for {
-			if status, _, _ := cluster.Do(0, http.MethodGet, "/v1/"+r.name+"/creds/app", ""); status == http.StatusOK {
+			if status, _, _ := cluster.Do(0, http.MethodGet, "/v1/"+r.namespace+r.name+"/creds/app", ""); status == http.StatusOK {
 				r.granted.Add(1)
 			} else {
 				r.refused.Add(1)
@@ -268,9 +272,15 @@ func (r *restore) checkRows() {
 }
 
 // read returns the login at a path of the mount.
-func (r *restore) read(path string) (l login) {
+func (r *restore) read(path string) login {
 	r.t.Helper()
-	r.must(json.Unmarshal([]byte(r.shell("leasehold read -format=json "+r.name+"/"+path)), &l))
+	return r.readIn(r.namespace, r.name+"/"+path)
+}
+
+// readIn returns the login at a path of a namespace.
+func (r *restore) readIn(namespace, path string) (l login) {
+	r.t.Helper()
+	r.must(json.Unmarshal([]byte(r.shell("leasehold read -format=json -namespace="+namespace+" "+path)), &l))
 	return l
 }
 
@@ -317,7 +327,11 @@ func (r *restore) expect(script string, patterns []string) string {
 // shell runs a script in the server's directory, where the backup is too.
 func (r *restore) shell(script string) string {
 	r.t.Helper()
-	return run(r.t, r.server.Dir(), prelude+r.server.clients+script)
+	env := []string{"VAULT_NAMESPACE=" + r.namespace}
+	if r.token != "" {
+		env = append(env, "VAULT_TOKEN="+r.token)
+	}
+	return run(r.t, r.server.Dir(), prelude+r.server.clients+script, env...)
 }
 
 func (r *restore) must(err error) {
@@ -330,6 +344,6 @@ func (r *restore) must(err error) {
 // hasProblem reports whether the problem database_differs names the mount.
 func (r *restore) hasProblem() bool {
 	r.t.Helper()
-	problem := regexp.MustCompile(`a database may have lost changes.*\n +` + r.name + "/")
-	return problem.MatchString(r.shell("leasehold operator members"))
+	problem := regexp.MustCompile(`a database may have lost changes.*\n +` + r.namespace + r.name + "/")
+	return problem.MatchString(r.shell("leasehold operator members -namespace=root"))
 }

@@ -1,0 +1,148 @@
+//go:build system
+
+package docs
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// undestroyed is what the checks of the guides print while a credential of an ended lease may work.
+const undestroyed = "still to be destroyed"
+
+// wantClean runs a check of a guide, which says "clean" if it finds no lease and nothing to destroy.
+func (c *crowd) wantClean(when, check string, want bool) string {
+	c.t.Helper()
+	printed := c.run(check)
+	if got := strings.Contains(printed, "This would end 0 leases") && !strings.Contains(printed, undestroyed); got != want {
+		c.t.Errorf("%s: the check is clean: got %v, want %v:\n%s%s", when, got, want, check, printed)
+	}
+	return printed
+}
+
+// suggested matches a command that a message suggests in quotation marks.
+var suggested = regexp.MustCompile(`"(leasehold [^"]+)"`)
+
+// retryUntilGone lets the team's mount catch up after an outage.
+func (c *crowd) retryUntilGone() {
+	c.t.Helper()
+	c.run(`(export VAULT_TOKEN=$operator VAULT_NAMESPACE=shop
+eventually eval 'leasehold lease retry -mount=postgresql && test -z "$(leasehold lease search -status=ended -field=id)"')`)
+}
+
+// TestALeakInACrowdedCluster follows "Who leased this?" for clients that have the same login in every namespace.
+func TestALeakInACrowdedCluster(t *testing.T) {
+	t.Parallel()
+	const page = "operate/who-leased-this.md"
+	block := func(text string) string { return step{page: page, block: text}.find(t).commands() }
+	checkOfLogin, checkOfRole, _ := strings.Cut(block("-preview -prefix"), "\n")
+
+	c := newCrowd(t)
+	c.enableLogins("kubernetes", "builds")
+	client := func(namespace string) string { return c.logIn(namespace, "kubernetes", "builds", "ci") }
+	ofTeam := client(team)
+	leaked := []login{c.lease(ofTeam, teamMount), c.lease(ofTeam, "shop/reporting")}
+	fromAbove := c.lease(client("root"), teamMount)
+	c.neighbours["blog/postgresql"] = c.lease(client("blog"), "blog/postgresql")
+	c.neighbours["postgresql"] = c.lease(client("root"), "postgresql")
+
+	// What the alert and the leaked response say leads nowhere without the namespace, and names it.
+	for _, command := range []string{
+		"lease revoke -sync -prefix shop/postgresql/", "lease search shop/postgresql/", "lease revoke -sync " + leaked[0].LeaseID,
+	} {
+		c.wantFailure("leasehold "+command, "-namespace=shop,")
+	}
+	c.wantWorking("after commands in the root namespace", true, leaked...)
+
+	c.chooseNamespace(page, team)
+	wantInOrder(t, c.run(block("lease stats")), `auth/kubernetes/builds`)
+	found := c.run(block("-address="))
+	if !strings.Contains(found, leaked[0].LeaseID) || strings.Contains(found, c.neighbours["postgresql"].LeaseID) {
+		t.Errorf("the search does not find the team's leases alone:\n%s", found)
+	}
+	c.wantClean("before the revocation", checkOfLogin, false)
+
+	letIn := c.lockOutAccount()
+	c.run(block("leasehold lease revoke -search"))
+	c.wantWorking("while the revocation fails", true, leaked[0])
+	c.wantClean("while the revocation fails", checkOfLogin, false)
+
+	letIn()
+	c.retryUntilGone()
+	c.wantClean("after the revocation", checkOfLogin, true)
+	c.wantWorking("after the revocation", false, leaked...)
+
+	// The client that has logged in above is not this namespace's. The revocation of the role reaches it.
+	c.wantWorking("before the role is revoked", true, fromAbove)
+	c.wantClean("before the role is revoked", checkOfRole, false)
+	c.run(block("-sync -prefix"))
+	c.wantClean("after the role is revoked", checkOfRole, true)
+	c.wantWorking("after the role is revoked", false, fromAbove)
+
+	c.wantNeighboursUnharmed()
+}
+
+// TestARemovalInACrowdedCluster follows "Remove a person" for somebody who has users in the team's two mounts, and a child token with
+// another one. A person of the same name logs in at the sibling.
+func TestARemovalInACrowdedCluster(t *testing.T) {
+	t.Parallel()
+	const page = "operate/remove-a-person.md"
+	const search = " -search -auth=oidc -display-name=oidc-carol@example.com"
+	const check = "leasehold lease revoke -preview" + search
+	revoke := step{page: page, block: "revoke -sync"}.find(t).text
+
+	for _, home := range []string{"root", team} {
+		t.Run("logs in at "+home, func(t *testing.T) {
+			t.Parallel()
+			c := newCrowd(t)
+			c.enableLogins("oidc", "staff")
+			c.neighbours["blog/postgresql"] = c.lease(c.logIn("blog", "oidc", "staff", "carol"), "blog/postgresql")
+			c.neighbours[teamMount] = c.lease(c.logIn(home, "oidc", "staff", "dave"), teamMount)
+			arrive := func() (token string, users []login) {
+				token = c.logIn(home, "oidc", "staff", "carol")
+				child := c.run("VAULT_TOKEN=" + token + " leasehold token create -namespace=" + home + " -field=token -display-name=job -ttl=1h")
+				return token, []login{c.lease(token, "shop/reporting"), c.lease(token, teamMount), c.lease(child, teamMount)}
+			}
+
+			// The reader has only the page's policy, in the root namespace.
+			policy := step{page: page, block: `path "sys/leases/preview"`}.find(t).text
+			c.run("leasehold policy write remover - <<'END'\n" + policy + "END\n" +
+				"VAULT_TOKEN=$(VAULT_TOKEN=dev leasehold token create -field=token -policy=remover -ttl=1h)")
+			c.chooseNamespace(page, home)
+
+			token, users := arrive()
+			wantInOrder(t, c.run(step{page: page, block: "lease search"}.find(t).text), `auth/oidc/\S+ +active .* oidc-carol@example.com`)
+			mount := strings.TrimPrefix(teamMount, namespacesOfCrowd[home])
+			wantInOrder(t, c.wantClean("before the revocation", check, false), `end 5 leases`, `2 +mount +`+mount+`/`, `token-job`)
+			wantInOrder(t, c.run(revoke), "Success!")
+			c.wantWorking("after the revocation", false, users...)
+			c.wantClean("after the revocation", check, true)
+			c.wantFailure("VAULT_TOKEN="+token+" leasehold token lookup", "permission denied")
+
+			// While the database refuses Leasehold, neither a repeated revocation nor the check says that all is well.
+			_, users = arrive()
+			letIn := c.lockOutAccount()
+			c.wantFailure(revoke, "failed to revoke")
+			c.wantFailure(revoke, "failed to revoke")
+			c.wantWorking("while the revocation fails", true, users[1:]...)
+			printed := c.wantClean("while the revocation fails", check, false)
+
+			// The command that the check suggests lists what is left, in a shell that has chosen no namespace.
+			command := suggested.FindStringSubmatch(printed)
+			if command == nil {
+				t.Fatalf("the check suggests no command:\n%s", printed)
+			}
+			left := c.run("VAULT_NAMESPACE= " + command[1])
+			if !strings.Contains(left, users[1].LeaseID) || !strings.Contains(left, users[2].LeaseID) {
+				t.Errorf("%s does not list the users that still work:\n%s", command[1], left)
+			}
+
+			letIn()
+			c.retryUntilGone()
+			c.wantWorking("after the retry", false, users...)
+			c.wantClean("after the retry", check, true)
+			c.wantNeighboursUnharmed()
+		})
+	}
+}
