@@ -39,6 +39,7 @@ no user is created.`,
   leasehold connect postgresql/creds/readonly -- -c 'SELECT count(*) FROM orders'
   leasehold connect mysql/creds/readonly -- --ssl-ca=ca.pem`,
 	}
+	guardHelp(cmd, 1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		flags, clientArgs, err := readConnectArgs(cmd, in, args)
 		if err != nil {
@@ -73,6 +74,10 @@ func readConnectArgs(cmd *cobra.Command, in *kit.Input, args []string) (flags *r
 	}
 	if len(args) == 0 || kit.CleanPath(args[0]) == "" {
 		return nil, nil, kit.Usagef("Missing the path of a database role's credentials, as in: leasehold connect postgresql/creds/readonly")
+	}
+	if slices.ContainsFunc(args[1:], isBareWord) {
+		return nil, nil, kit.Usagef("Only KEY=VALUE may follow the path. Arguments for the client go after a bare --, as in: " +
+			"leasehold connect postgresql/creds/readonly -- -c 'SELECT 1'")
 	}
 
 	flags = &runFlags{where: kit.CleanPath(args[0]), onLost: lostKill, killAfter: kit.Seconds(defaultKillAfter)}

@@ -66,6 +66,7 @@ func LockCommand(
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL; shortened to fit the remaining TTL")
 	set.StringToStringVar(&flags.labels, "label", nil, "KEY=VALUE: label of the lease; may be repeated")
 	flags.register(cmd)
+	guardHelp(cmd, 1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.read(cmd, in, args); err != nil {
 			return err

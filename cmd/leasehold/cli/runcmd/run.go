@@ -115,6 +115,7 @@ func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.R
 	set.BoolVar(&flags.restart, "restart", false, "restart the command with a new lease when its lease ends or was revoked")
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
 	kit.IncrementFlag(cmd, &flags.increment)
+	guardHelp(cmd, 0)
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		flags.path = lastPath(out, "-path", flags.paths)
