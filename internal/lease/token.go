@@ -1,6 +1,9 @@
 package lease
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Token is a bearer token as it is stored: only the keyed hash of the secret is kept. The token ends with its lease.
 type Token struct {
@@ -62,6 +65,20 @@ const WrappingPath = "sys/wrapping/wrap"
 
 // Wrapping reports whether the token wraps a response: it can only be used to unwrap it.
 func (t *Token) Wrapping() bool { return t.Path == WrappingPath }
+
+// MaxTokenPolicies is how many policies a token may have.
+const MaxTokenPolicies = 1024
+
+// CheckLogin returns why a login cannot get a token with these policies, which include the default one, and this metadata.
+func CheckLogin(policies []string, meta map[string]string) error {
+	if slices.Contains(policies, "root") {
+		return Invalidf("auth methods cannot create root tokens")
+	}
+	if len(policies) > MaxTokenPolicies {
+		return Invalidf("the login would carry %d policies, at most %d are allowed", len(policies), MaxTokenPolicies)
+	}
+	return CheckMeta(meta)
+}
 
 // Limits of metadata, in entries and bytes.
 const (

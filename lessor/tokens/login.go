@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/quotas"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -85,13 +84,7 @@ func (s *Store) admitLogin(r *backend.Request, plan *backend.LoginPlan) (*lease.
 // loginToken returns the token for a plan, without its IDs yet.
 func loginToken(r *backend.Request, plan *backend.LoginPlan) (*lease.Token, error) {
 	policies := cleanPolicies(plan.Policies, !plan.NoDefaultPolicy)
-	if slices.Contains(policies, policy.RootName) {
-		return nil, lease.Invalidf("auth methods cannot create root tokens")
-	}
-	if len(policies) > maxPolicies {
-		return nil, lease.Invalidf("the login would carry %d policies, at most %d are allowed", len(policies), maxPolicies)
-	}
-	if err := lease.CheckMeta(plan.Meta); err != nil {
+	if err := lease.CheckLogin(policies, plan.Meta); err != nil {
 		return nil, err
 	}
 	return &lease.Token{

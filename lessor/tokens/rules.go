@@ -12,7 +12,7 @@ import (
 
 // These are limits of a token's fields, in bytes or numbers of entries.
 const (
-	maxPolicies    = 1024
+	maxPolicies    = lease.MaxTokenPolicies
 	maxDisplayName = 128
 	maxCustomID    = 256
 )

@@ -3,6 +3,7 @@ package jwt
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
@@ -66,6 +67,14 @@ func (b *Backend) tryLogin(
 	if err != nil {
 		return "", nil, nil, err
 	}
-	plan, c, err = b.check(ctx, req, i, l)
-	return l.role, plan, c, err
+	if plan, c, err = b.check(ctx, req, i, l); err != nil {
+		return l.role, nil, c, err
+	}
+
+	// The server makes this last check itself when it creates the token of a real login.
+	policies := plan.Policies
+	if !plan.NoDefaultPolicy {
+		policies = append(slices.Clone(policies), defaultPolicy)
+	}
+	return l.role, plan, c, lease.CheckLogin(sortedSet(policies), plan.Meta)
 }
