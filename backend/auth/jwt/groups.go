@@ -25,10 +25,38 @@ const (
 // groupPolicies has the policies that each group grants, as they were written. Groups are compared exactly.
 type groupPolicies map[string][]string
 
+// everybody is whom a role without a map admits.
+const everybody = "everybody at the provider who meets its other conditions, with its token_policies"
+
+// readGroups applies group_policies to a role that already has the groups_claim of this write.
+func (r *role) readGroups(in *field.Reader, claimBefore string) {
+	hadMap := len(r.GroupPolicies) > 0
+	if !in.Has(groupPoliciesField) {
+		// Otherwise somebody who may not set the map could get its policies through a claim that they choose.
+		if hadMap && r.GroupsClaim != claimBefore {
+			in.Failf("groups_claim decides who gets group_policies: to change it, send group_policies too")
+		}
+		return
+	}
+
+	r.GroupPolicies = readGroupPolicies(in)
+
+	// Removing the last group looks like closing the role, but opens it. Only a write that also clears the claim can mean that.
+	r.lostGroups = hadMap && len(r.GroupPolicies) == 0
+	if r.lostGroups && r.GroupsClaim != "" {
+		in.Failf("group_policies: an empty map would not close the role: to close it, delete the role. "+
+			"Clearing both group_policies and groups_claim admits %s", everybody)
+	}
+}
+
 // readGroupPolicies returns the map that was sent, nil if it is empty.
 func readGroupPolicies(in *field.Reader) groupPolicies {
-	var sent map[string]any
-	field.Update(in, groupPoliciesField, &sent)
+	value, err := in.Field(groupPoliciesField).Value(in.Raw(groupPoliciesField))
+	if err != nil {
+		in.Failf(`%s: %s: send a JSON object such as {"shop": ["db-read"]}`, groupPoliciesField, strings.TrimPrefix(err.Error(), "'' "))
+	}
+
+	sent, _ := value.(map[string]any)
 	if len(sent) > maxGroups {
 		in.Failf("%s: %d groups, at most %d are allowed: use several roles", groupPoliciesField, len(sent), maxGroups)
 	}

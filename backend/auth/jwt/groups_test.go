@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -60,9 +61,75 @@ func TestSomebodyInNoMappedGroupIsRefused(t *testing.T) {
 		t.Errorf("explain says %v", reason)
 	}
 
-	r.Must(backend.Write, "role/staff", params{"group_policies": params{}})
+	r.Must(backend.Write, "role/staff", params{"group_policies": params{}, "groups_claim": ""})
 	if plan := r.enter("staff", r.tokenIn("choir")); plan.Groups != nil || !slices.Equal(plan.Policies, []string{"base"}) {
 		t.Errorf("without a map: got %v and %v", plan.Policies, plan.Groups)
+	}
+}
+
+func TestRemovingTheLastGroupDoesNotOpenARole(t *testing.T) {
+	r := newGroupsRig(t)
+	refusal := regexp.MustCompile(`to close it, delete the role.* both group_policies and groups_claim admits everybody`)
+	for _, empty := range []any{params{}, "{}", "", nil} {
+		for _, change := range []params{{}, {"groups_claim": "groups"}, {"groups_claim": "teams"}} {
+			change["group_policies"] = empty
+			if _, err := r.Handle(backend.Write, "role/staff", change); err == nil || !refusal.MatchString(err.Error()) {
+				t.Errorf("%v: got %v, want %q", change, err, refusal)
+			}
+		}
+	}
+	if _, err := r.login("staff", r.tokenIn("choir")); err == nil {
+		t.Error("an outsider can log in after the refused writes")
+	}
+
+	// The refusal's advice closes the role, for its members and their tokens too.
+	plan := r.enter("staff", r.tokenIn("shop"))
+	r.Must(backend.Delete, "role/staff", nil)
+	if _, err := r.login("staff", r.tokenIn("shop")); err == nil {
+		t.Error("a member can log in at the deleted role")
+	}
+	token := &lease.Token{Role: "staff", Policies: plan.Policies, Groups: plan.Groups}
+	if _, err := r.Spec.Auth.Renew(t.Context(), &backend.LoginRenewal{Token: token, Store: r.Store}); err == nil {
+		t.Error("a token of the deleted role is renewed")
+	}
+}
+
+func TestOnlyTheWriteThatOpensARoleWarnsOfIt(t *testing.T) {
+	r := newGroupsRig(t)
+	warns := func(change params) bool {
+		resp := r.Must(backend.Write, "role/staff", change)
+		return resp != nil && strings.Contains(fmt.Sprint(resp.Warnings), "admits everybody")
+	}
+
+	if !warns(params{"group_policies": nil, "groups_claim": ""}) {
+		t.Error("clearing both fields does not warn")
+	}
+	for _, change := range []params{{"group_policies": nil, "groups_claim": ""}, {"groups_claim": "groups"}, {"group_policies": "{}"}} {
+		if warns(change) {
+			t.Errorf("%v warns at a role without a map", change)
+		}
+	}
+}
+
+func TestExplainKnowsTheLimitOnPolicies(t *testing.T) {
+	// With "base" and "default", the first 1,022 policies fill a token.
+	r := newGroupsRig(t)
+	byGroup := params{"extra": "one-more"}
+	var groups []string
+	for i := range lease.MaxTokenPolicies - 2 {
+		groups = append(groups, fmt.Sprint("g", i%8))
+		before, _ := byGroup[groups[i]].(string)
+		byGroup[groups[i]] = fmt.Sprint(before, ",p", i)
+	}
+	groups = groups[:8]
+	r.Must(backend.Write, "role/staff", params{"group_policies": byGroup})
+
+	if got := r.Must(backend.Write, "explain", params{"role": "staff", "jwt": r.tokenIn(groups)}).Data; got["accepted"] != true {
+		t.Errorf("at the limit: got the reason %v", got["reason"])
+	}
+	got := r.Must(backend.Write, "explain", params{"role": "staff", "jwt": r.tokenIn(append(groups, "extra"))}).Data
+	if got["accepted"] != false || got["reason"] != "the login would carry 1025 policies, at most 1024 are allowed" {
+		t.Errorf("above the limit: got %v and the reason %q", got["accepted"], got["reason"])
 	}
 }
 
@@ -77,7 +144,7 @@ func TestOnlyAWithdrawnPolicyRefusesARenewal(t *testing.T) {
 		{"the role loses its own policy", params{"token_policies": ""}, false},
 		{"a policy moves to the role", params{"group_policies": params{"shop": "read"}, "token_policies": "deploy"}, false},
 		{"the group loses a policy", params{"group_policies": params{"shop": "read", "billing": "deploy"}}, true},
-		{"the map is removed", params{"group_policies": nil}, true},
+		{"the map is removed", params{"group_policies": nil, "groups_claim": ""}, true},
 	} {
 		r := newGroupsRig(t)
 		plan := r.enter("staff", r.tokenIn("shop"))
@@ -106,6 +173,7 @@ func TestInvalidGroupPolicies(t *testing.T) {
 		"a group has no name":      {"group_policies": params{"": "read"}},
 		"needs groups_claim":       {"groups_claim": "", "group_policies": params{"ops": "read"}},
 		"send group_policies too":  {"groups_claim": "nickname"},
+		`{"shop": ["db-read"]}`:    {"group_policies": "shop=db-read"},
 	} {
 		if _, err := r.Handle(backend.Write, "role/staff", change); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", change, err, want)

@@ -39,6 +39,7 @@ type role struct {
 	tokenparams.Params
 
 	defaultType string // the type of a new role if none was sent
+	lostGroups  bool   // the write that is being applied has removed GroupPolicies
 }
 
 func (r *role) leeways() claims.Leeways {
@@ -75,12 +76,7 @@ func (r *role) Read(in *field.Reader) {
 			*to = in.LeewayAsWritten(name)
 		}
 	}
-	if in.Has(groupPoliciesField) {
-		r.GroupPolicies = readGroupPolicies(in)
-	} else if len(r.GroupPolicies) > 0 && r.GroupsClaim != claimBefore {
-		// Otherwise somebody who may not set the map could get its policies through a claim that they choose.
-		in.Failf("groups_claim decides who gets group_policies: to change it, send group_policies too")
-	}
+	r.readGroups(in, claimBefore)
 	r.browserRole.read(in)
 	r.Written = r.Written.Update(in)
 	r.Params.Read(in)
@@ -151,6 +147,9 @@ func (r *role) Warnings(mount *lease.Mount) []string {
 	warnings := append(r.LongLived(mount), r.ofBrowser()...)
 	if r.GroupsClaim != "" && len(r.GroupPolicies) == 0 {
 		warnings = append(warnings, "groups_claim: the claim is required at login, but grants no policies: map them in group_policies")
+	}
+	if r.lostGroups {
+		warnings = append(warnings, "group_policies was removed: the role now admits "+everybody)
 	}
 	return warnings
 }
