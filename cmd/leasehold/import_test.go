@@ -350,3 +350,20 @@ func BenchmarkImport(b *testing.B) {
 		runImport(old, startSide(b), 0, "-apply").says("secret/ | (created) values: created 10000\nauth/approle/role/99-109 | (created)")
 	}
 }
+
+func TestAnOverwriteDoesNotOpenARoleInSilence(t *testing.T) {
+	const role = `"role_type":"jwt","user_claim":"sub","bound_audiences":"leasehold"`
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/auth/sso {"type":"jwt"}
+		auth/sso/role/claim {` + role + `,"groups_claim":"groups"}
+		auth/sso/role/plain {` + role + `}`)
+	here.write(`sys/auth/sso {"type":"jwt"}
+		auth/sso/role/claim {` + role + `,"groups_claim":"groups","group_policies":{"ops":[]}}
+		auth/sso/role/plain {` + role + `,"groups_claim":"groups","group_policies":{"ops":[]}}`)
+
+	runImport(old, here.readOnly(), 0, "-overwrite").says(`auth/sso/role/claim | -overwrite fails
+		auth/sso/role/plain | then admits people of any group`)
+	runImport(old, here, 2, "-apply", "-overwrite").says(`auth/sso/role/claim | would not close the role
+		auth/sso/role/plain | now admits everybody`)
+	here.has("auth/sso/role/claim", `"ops"`)
+}

@@ -184,6 +184,7 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 		item.applies = want
 	}
 	warnOfSharedAccount(item, k, want, have, p.options.Overwrite)
+	warnOfLostGroups(item, want, have)
 	switch replaced := item.Status == Differs && p.options.Overwrite; {
 	case response == nil, replaced && (k.whole || slices.Contains(changed, k.account) || leadsElsewhere(item)):
 		item.askFor(secrets, want)
@@ -205,6 +206,17 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 		if item.Status == Same {
 			item.set(NotCompared, "it exists here")
 		}
+	}
+}
+
+// warnOfLostGroups says what -overwrite does to a role that admits only some groups here, but has no map at the old server.
+func warnOfLostGroups(item *Item, want, have values) {
+	switch {
+	case !have.has("group_policies") || want.has("group_policies"):
+	case want.has("groups_claim"):
+		item.warn("only the role here has group_policies, so -overwrite fails: without them it would admit people of any group")
+	default:
+		item.warn("only the role here has group_policies: -overwrite removes them, and the role then admits people of any group")
 	}
 }
 
