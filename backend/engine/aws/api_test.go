@@ -73,6 +73,7 @@ func TestConfigRoot(t *testing.T) {
 			{map[string]any{"region": "eu central"}, "region: "},
 			{map[string]any{"iam_endpoint": "ftp://x"}, "iam_endpoint: "},
 			{map[string]any{"sts_endpoint": "https://u:p@x"}, "sts_endpoint: contains a user"},
+			{map[string]any{"sts_endpoint": "https://u.invalid:12/p@x"}, "sts_endpoint: contains a user, a query"},
 			{map[string]any{"sts_endpoint": "https://x/?q=1"}, "sts_endpoint: contains a user, a query"},
 			{map[string]any{"sts_endpoint": "://"}, "sts_endpoint: is not a URL"},
 			{map[string]any{"max_retries": 11}, "max_retries: "},

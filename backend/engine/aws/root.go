@@ -237,7 +237,7 @@ func checkEndpoint(text string) error {
 		return errors.New("is not a URL: expected something like https://iam.example.com")
 	case u.Scheme != "https" && u.Scheme != "http", u.Hostname() == "":
 		return errors.New("is not a server URL: expected something like https://iam.example.com")
-	case u.User != nil, u.RawQuery != "", u.Fragment != "":
+	case strings.Contains(text, "@"), u.RawQuery != "", u.Fragment != "":
 		return errors.New("contains a user, a query or a fragment: leave them out")
 	}
 	return nil

@@ -69,13 +69,16 @@ func (c *connection) clientAddress() (*clientAddress, error) {
 
 var accountOption = regexp.MustCompile(`(?i)(^|[&;])(user|username|\w*password\d?)=`)
 
+// hostInPath matches a path with the rest of a password that has a / in it, and with the real host after that.
+var hostInPath = regexp.MustCompile(`@.*[:/]`)
+
 // hasAccount also looks at the options, which most drivers prefer to the part before the host.
 func hasAccount(u *url.URL) bool {
 	options, err := url.QueryUnescape(u.RawQuery)
 	if err != nil {
 		options = u.RawQuery
 	}
-	return u.User != nil || accountOption.MatchString(options)
+	return u.User != nil || hostInPath.MatchString(u.EscapedPath()) || accountOption.MatchString(options)
 }
 
 // adviceOnClientURL warns of a URL that programs may be able to use, but "connect" is not.

@@ -35,6 +35,7 @@ func TestInvalidClientURLs(t *testing.T) {
 	for address, want := range map[string]string{
 		"postgresql://{{username}}:{{password}}@db/app": "leave out the name and the password",
 		"postgresql://app:hunter2@db/app":               "leave out the name and the password",
+		"postgresql://app:12/hunter2@db/app":            "leave out the name and the password",
 		"postgresql://db/app?Password=hunter2":          "leave out the name and the password",
 		"postgresql://app:hunter2/x@db/app":             "write it as postgresql://",
 		"postgresql://db/app?a=b;password=hunter2%":     "leave out the name and the password",

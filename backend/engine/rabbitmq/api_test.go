@@ -41,6 +41,7 @@ func TestWrongInputIsRefused(t *testing.T) {
 		{conn, offline(params{"connection_uri": "amqps://broker.invalid"}), "address for AMQP"},
 		{conn, offline(params{"connection_uri": "broker.invalid:15672"}), "not the URL of a server"},
 		{conn, offline(params{"connection_uri": "http://u:p@broker.invalid"}), "contains an account"},
+		{conn, offline(params{"connection_uri": "http://u.invalid:12/p@ss@broker.invalid"}), "contains an account"},
 		{conn, offline(params{"connection_uri": "http://broker.invalid/#/queues"}), "fragment"},
 		{conn, offline(params{"connection_uri": "http://240.0.0.1"}), "calls to it are blocked"},
 		{conn, offline(params{"username": "a:b"}), "colon"},

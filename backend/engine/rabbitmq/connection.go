@@ -169,7 +169,7 @@ func checkURI(text string) error {
 		return errors.New("is an address for AMQP, and users are created through the management API: " + example)
 	case err != nil, field.CheckText(text) != nil, u.Scheme != "https" && u.Scheme != "http", u.Hostname() == "":
 		return errors.New("is not the URL of a server: " + example)
-	case u.User != nil:
+	case strings.Contains(text, "@"): // after a password with a / in it, the parser takes the @ for a part of the path
 		return errors.New("contains an account: send that as username and password")
 	case strings.ContainsAny(text, "?#"):
 		return errors.New("contains a query or a fragment: leave it out")

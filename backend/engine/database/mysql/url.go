@@ -16,6 +16,9 @@ const urlForm = "write it as {{username}}:{{password}}@tcp(host:3306)/?tls=true"
 
 var errURL = errors.New("cannot be read: " + urlForm)
 
+// accountAndAddress matches the end of an account, and the start of the address that follows it.
+var accountAndAddress = regexp.MustCompile(`@(tcp[46]?|unix)\(`)
+
 // Adopt implements dialect.URLParser.
 func (d Dialect) Adopt(c *dialect.Connection) error {
 	m := sqldb.URLScheme.FindStringSubmatch(c.URL)
@@ -27,7 +30,7 @@ func (d Dialect) Adopt(c *dialect.Connection) error {
 		return errors.New("begins with " + m[0] + ", but plugin_name is that of MySQL: change it, or " + urlForm)
 	case m != nil:
 		return errors.New("begins with " + m[0] + ", which this driver does not support: " + urlForm)
-	case end < 0:
+	case end < 0, accountAndAddress.MatchString(c.URL[end:]): // the last / is then a part of the password
 		return errors.New("has no / after the address: " + urlForm)
 	}
 	if at := strings.LastIndexByte(c.URL[:end], '@'); at >= 0 {

@@ -44,6 +44,23 @@ func cutAccount(text string) (scheme, account, rest string, found bool) {
 	return scheme + "://", rest[:max(at, 0)], rest[at+1:], at >= 0
 }
 
+// namedOption matches an option of a URL with a name like those of PostgreSQL. Its value may contain an @, as in user=app@server.
+var namedOption = regexp.MustCompile(`[?&][a-z][a-z_.]{3,}=[^&]*`)
+
+// splitsPassword reports whether a URL may have a password with a /, ? or # in it. Such a character ends the host, so that parts of the
+// password would be taken for the host and the database, which are looked up and shown.
+func splitsPassword(text string) bool {
+	_, rest, _ := strings.Cut(text, "://")
+	end := strings.IndexAny(rest, "/?#")
+	if end < 0 {
+		return false
+	}
+
+	_, afterUser, hasColon := strings.Cut(rest[:end], ":")
+	mayHavePassword := hasColon && !strings.HasPrefix(afterUser, "{{")
+	return mayHavePassword && strings.Contains(namedOption.ReplaceAllString(rest[end:], ""), "@")
+}
+
 // Adopt implements dialect.URLParser.
 func (d Dialect) Adopt(c *dialect.Connection) error {
 	m := sqldb.URLScheme.FindStringSubmatch(c.URL)
@@ -56,6 +73,9 @@ func (d Dialect) Adopt(c *dialect.Connection) error {
 		return errors.New("begins with " + m[0] + ", which is another driver's form: " + urlForm)
 	case m == nil && isURL(strings.TrimLeft(c.URL, " \t\"'")):
 		return errors.New("begins with white space or a quote: remove it")
+	case m != nil && splitsPassword(c.URL):
+		return errors.New("has an @ after a /, ? or #, so it is unclear where a password ends: write {{password}} in its place, " +
+			"and the password into that field; write any other @ as %40")
 	}
 	if scheme, account, rest, found := cutAccount(c.URL); found && m != nil {
 		account, err := c.AdoptAccount(account, url.PathUnescape)
