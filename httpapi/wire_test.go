@@ -45,7 +45,7 @@ func TestLeniency(t *testing.T) {
 			{"Go's durations", "", increment(`"1h30m"`), 200, "", "5400"},
 			{"less than a second is one", "", increment(`"500ms"`), 200, "", "1"},
 			{"days", "", increment(`"1d"`), 200, "", "86400"},
-			{"days and hours", "", increment(`"1d12h"`), 400, field("increment", `time: unknown unit "d" in duration "1d12h"`), ""},
+			{"days and hours", "", increment(`"1d12h"`), 200, "", "129600"},
 			{"nothing", "", increment(`""`), 200, "", "3600"},
 			{"null", "", increment("null"), 200, "", "3600"},
 			{"a fraction", "", increment("1.5"), 400, field("increment", `time: missing unit in duration "1.5"`), ""},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +19,9 @@ import (
 // applies to them and no overflow occurs (S4, no renewal exceeds the maximum TTL).
 const MaxDuration = math.MaxInt64 / time.Second * time.Second
 
-// ParseDuration reads a duration: whole seconds as a number or text, Go's syntax ("1h30m"), or whole days ("1d"). Nil and "" are
-// zero. A positive value below one second becomes one second, since zero nearly always means the default; other fractions of a
-// second are cut off. Negative values are errors. The error has Vault's text.
+// ParseDuration reads a duration: whole seconds as a number or text, Go's syntax ("1h30m"), whole days ("1d"), or whole days
+// followed by Go's syntax ("1d12h"). Nil and "" are zero. A positive value below one second becomes one second, since zero nearly
+// always means the default; other fractions of a second are cut off. Negative values are errors. The error has Vault's text.
 func ParseDuration(v any) (time.Duration, error) {
 	var d time.Duration
 	switch v := v.(type) {
@@ -87,8 +88,18 @@ func durationText(s string) (time.Duration, error) {
 		}
 		return times(n, 24*time.Hour), nil
 	}
+	if m := daysAndRest.FindStringSubmatch(s); m != nil {
+		n, _ := strconv.ParseInt(m[1], 10, 64) // too many digits give the largest number, which times limits
+		days := times(n, 24*time.Hour)
+		if rest, err := time.ParseDuration(m[2]); err == nil {
+			return days + min(rest, MaxDuration-days), nil
+		}
+	}
 	return time.ParseDuration(s)
 }
+
+// daysAndRest matches a duration such as 1d12h.
+var daysAndRest = regexp.MustCompile(`^(\d+)d(\d.*)$`)
 
 // maxExact is the limit up to which a float64 represents every whole number exactly.
 const maxExact = 1 << 53

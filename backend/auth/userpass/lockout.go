@@ -96,6 +96,11 @@ func readTime(to *time.Duration, name, value string) error {
 	if err != nil || d < MinLockout || d > MaxLockout {
 		return badOption(name, value, fmt.Sprintf("give a time from %v to %v, such as 15m", MinLockout, MaxLockout))
 	}
+
+	// An option is stored as it was written, and members of earlier releases cannot read days together with other units.
+	if _, rest, _ := strings.Cut(value, "d"); rest != "" {
+		return badOption(name, value, fmt.Sprintf("write it without days, as %v", d))
+	}
 	*to = d
 	return nil
 }

@@ -40,14 +40,14 @@ func (s *Seconds) Set(text string) error {
 	return nil
 }
 
-// parseDuration parses seconds, a Go duration, or whole days.
+// parseDuration parses seconds, a Go duration, or whole days that a Go duration may follow.
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if n, numeric := strconv.ParseInt(text, 10, 32); numeric == nil {
 		d, err = time.Duration(n)*time.Second, nil
-	} else if days, ok := strings.CutSuffix(text, "d"); ok {
+	} else if days, rest, ok := strings.Cut(text, "d"); ok {
 		if n, numeric := strconv.ParseInt(days, 10, 16); numeric == nil {
-			d, err = time.Duration(n)*24*time.Hour, nil
+			d, err = time.ParseDuration(fmt.Sprintf("%dh%s", n*24, rest))
 		}
 	}
 	if err != nil {
