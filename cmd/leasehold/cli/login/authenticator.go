@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (auth *Authenticator) LogIn(ctx, limited context.Context, c *client.Client,
 		err = errors.New("the response contains no token")
 	}
 	if err != nil {
-		return nil, refusedLogin(err, method)
+		return nil, refusedLogin(err, method, given)
 	}
 	auth.out.Warn(secret.Warnings)
 	return secret, nil
@@ -66,7 +67,7 @@ func loginMethodOf(typed string) (string, loginMethod, error) {
 }
 
 // refusedLogin adds to a refused login what else to try.
-func refusedLogin(err error, method loginMethod) error {
+func refusedLogin(err error, method loginMethod, given map[string]string) error {
 	err = kit.Failed(err, "authenticating")
 	switch client.CodeOf(err) {
 	case client.Invalid, client.Denied, client.NotFound:
@@ -75,9 +76,22 @@ func refusedLogin(err error, method loginMethod) error {
 			if check := kit.CheckLoginMount(err); check != "" {
 				f.Try = check + "; if it is, " + method.try
 			}
+			if name := credentialNamingAFile(given); name != "" {
+				f.Try = name + "=@FILE, with an @: the name of a file was sent instead of its content."
+			}
 		}
 	}
 	return err
+}
+
+// credentialNamingAFile returns the parameter whose value is the name of a file where a credential belongs; "" if there is none.
+func credentialNamingAFile(given map[string]string) string {
+	for _, name := range []string{"role_id", "secret_id", "jwt", "token", "password"} {
+		if file, err := os.Stat(given[name]); err == nil && !file.IsDir() {
+			return name
+		}
+	}
+	return ""
 }
 
 // requiredParameter returns a parameter that the login needs, from the arguments or from a prompt.

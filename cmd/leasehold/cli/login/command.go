@@ -100,7 +100,7 @@ func (auth *Authenticator) login(cmd *cobra.Command, c *client.Client, flags log
 	}
 	secret, err := method.login(auth, cmd.Context(), c, given)
 	if err != nil {
-		return refusedLogin(err, method)
+		return refusedLogin(err, method, given)
 	}
 	if secret.WrapInfo != nil {
 		if flags.noStore {
