@@ -82,7 +82,8 @@ func rereadSettings(cmd *cobra.Command, from *sources, running config.Config) (c
 }
 
 func validateCommand() *cobra.Command {
-	return &cobra.Command{
+	var flagged string
+	cmd := &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Check a configuration file",
 		Long: `Checks a configuration file together with the LEASEHOLD_ environment variables and the certificates
@@ -94,12 +95,20 @@ it checks the variables alone, as a container has them.`,
 			if len(args) == 0 {
 				return nil
 			}
+			if flagged != "" {
+				return kit.Usagef("Name the configuration file once: as an argument, or with -config.")
+			}
 			return kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).Validate(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if flagged != "" {
+				args = []string{flagged}
+			}
 			return errorForJournal(cmd.ErrOrStderr(), validate(cmd, args)) // the unit runs this before a reload
 		},
 	}
+	cmd.Flags().StringVar(&flagged, "config", "", "configuration file, instead of FILE")
+	return cmd
 }
 
 func validate(cmd *cobra.Command, args []string) error {
