@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -150,8 +151,8 @@ func encode(cmd fsm.Command) ([]byte, error) {
 		return nil, &lease.Error{Code: lease.Internal, Message: "the command cannot be encoded", Err: err}
 	}
 	if len(framed) > maxBatchBytes {
-		return nil, lease.Errorf(lease.TooLarge, "the request makes a log entry of %d bytes, at most %d are allowed",
-			len(framed), maxBatchBytes)
+		message := fmt.Sprintf("the request makes a log entry of %d bytes, at most %d are allowed", len(framed), maxBatchBytes)
+		return nil, &lease.Error{Code: lease.TooLarge, Message: message, Err: lease.ErrEntrySize}
 	}
 	return framed, nil
 }

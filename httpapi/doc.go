@@ -40,7 +40,7 @@
 //	trace, forwardedfor                     its span; the address of a client behind a proxy
 //	path, locate, names, pathhints          method and path; what they lead to; the spelling of names; hints for wrong paths
 //	ratelimiter, ratewait, batchlimits      rate limits
-//	body, bodybudget                        the body and the parameters; the memory for large ones
+//	body, bodybudget, sizes                 the body and the parameters; the memory for large ones; which field is too large
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets
 //	consistency, leaderless                 which node serves a request, and from which state
 //	authenticate, failures                  the token; the limit for failed attempts

@@ -98,7 +98,7 @@ func (it *batchItem) read() error {
 	c := &it.call
 	var err error
 	if c.params, err = jsoncodec.DecodeObject(it.text); err != nil {
-		return lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
+		return decodeError(err)
 	}
 	it.operation, _ = c.params["operation"].(string)
 	delete(c.params, "operation")

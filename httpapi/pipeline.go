@@ -209,7 +209,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		p.limits.awaitRule(c)
 		err = nil
 	default:
-		p.fail(c, err)
+		p.fail(c, withLargestField(err, c.params))
 	}
 
 	// A stream without an end is measured up to its beginning.

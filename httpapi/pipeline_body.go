@@ -188,7 +188,7 @@ func (q *request) bodyParams() error {
 
 	params, err := jsoncodec.DecodeObject(q.body)
 	if err != nil {
-		return lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
+		return decodeError(err)
 	}
 	q.params = params
 	q.isJSON = true

@@ -19,7 +19,10 @@ const (
 	maxNumber  = 64   // characters of one number
 )
 
-var errUnexpectedEnd = errors.New("unexpected EOF")
+var (
+	errUnexpectedEnd  = errors.New("unexpected EOF")
+	errTooManyStrings = fmt.Errorf("more than %d strings", MaxStrings)
+)
 
 // decoder decodes one JSON object from an untrusted source. In addition to invalid JSON, it refuses a name that appears
 // twice in an object, since parsers differ in which one they use, and any data after the object. Errors contain positions
@@ -29,7 +32,21 @@ type decoder struct {
 	at      int
 	depth   int
 	strings int
+
+	// These describe members of the outermost object, for a LimitError.
+	current        string // the one that is being read
+	largest        string // the one with the most strings so far
+	largestStrings int
 }
+
+// LimitError is the error for an object with too many strings or levels.
+type LimitError struct {
+	Limit  string // what an object may have, such as "32 levels"
+	Member string // the member of the outermost object that is to blame; "" if no single one is
+	text   string
+}
+
+func (e *LimitError) Error() string { return e.text }
 
 // DecodeObject returns the members of a JSON object; nil for an empty text and for null. Numbers are json.Number.
 func DecodeObject(data []byte) (map[string]any, error) {
@@ -45,6 +62,9 @@ func DecodeObject(data []byte) (map[string]any, error) {
 		return nil, d.notAnObject()
 	}
 	v, err := d.value()
+	if d.strings > MaxStrings {
+		return nil, d.tooManyStrings()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +74,15 @@ func DecodeObject(data []byte) (map[string]any, error) {
 	}
 	obj, _ := v.(map[string]any) // nil for null
 	return obj, nil
+}
+
+// tooManyStrings blames the member that has most of the strings, which need not be the one in which the limit was reached.
+func (d *decoder) tooManyStrings() error {
+	err := &LimitError{Limit: fmt.Sprintf("%d strings, names included", MaxStrings), text: errTooManyStrings.Error()}
+	if d.largestStrings > MaxStrings/2 {
+		err.Member = d.largest
+	}
+	return err
 }
 
 func (d *decoder) startsWith(word string) bool {
@@ -115,7 +144,8 @@ func (d *decoder) value() (any, error) {
 	case c == '{' || c == '[':
 		d.depth++
 		if d.depth > maxDepth {
-			return nil, fmt.Errorf("nested deeper than %d levels", maxDepth)
+			limit := fmt.Sprintf("%d levels", maxDepth)
+			return nil, &LimitError{Limit: limit, Member: d.current, text: "nested deeper than " + limit}
 		}
 		defer func() { d.depth-- }()
 		d.at++
@@ -166,7 +196,7 @@ func (d *decoder) object() (any, error) {
 		if !d.take(':') {
 			return nil, d.invalid()
 		}
-		if obj[name], err = d.value(); err != nil {
+		if obj[name], err = d.member(name); err != nil {
 			return nil, err
 		}
 		if d.take('}') {
@@ -176,6 +206,21 @@ func (d *decoder) object() (any, error) {
 			return nil, d.invalid()
 		}
 	}
+}
+
+// member reads the value of a member, and keeps track of those of the outermost object.
+func (d *decoder) member(name string) (any, error) {
+	if d.depth > 1 {
+		return d.value()
+	}
+
+	d.current = name
+	before := d.strings
+	v, err := d.value()
+	if n := d.strings - before; n > d.largestStrings {
+		d.largest, d.largestStrings = name, n
+	}
+	return v, err
 }
 
 func (d *decoder) list() (any, error) {
@@ -203,7 +248,7 @@ func (d *decoder) list() (any, error) {
 func (d *decoder) text() (string, error) {
 	d.strings++
 	if d.strings > MaxStrings {
-		return "", fmt.Errorf("more than %d strings", MaxStrings)
+		return "", errTooManyStrings
 	}
 	start, escaped := d.at, false
 	for d.at++; d.at < len(d.data); d.at++ {

@@ -3,6 +3,7 @@ package jsoncodec_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -10,6 +11,19 @@ import (
 
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 )
+
+func TestOnlyAMemberWithMostStringsIsBlamed(t *testing.T) {
+	list := func(n int) string { return "[" + strings.Repeat(`"",`, n-1) + `""]` }
+	for text, want := range map[string]string{
+		`{"a":{"inner":` + list(990) + `},"b":` + list(20) + `}`:              "a",
+		`{"a":` + list(400) + `,"b":` + list(400) + `,"c":` + list(400) + `}`: "",
+	} {
+		_, err := jsoncodec.DecodeObject([]byte(text))
+		if over, ok := errors.AsType[*jsoncodec.LimitError](err); !ok || over.Member != want {
+			t.Errorf("%.30s: got %#v, want a LimitError for %q", text, err, want)
+		}
+	}
+}
 
 func TestDecodeObject(t *testing.T) {
 	for in, want := range map[string]string{

@@ -42,6 +42,9 @@ type Error struct {
 	Hint      string    // what to do, if Message cannot say it because clients match its text; may be empty
 }
 
+// ErrEntrySize is the cause of the refusal of a command that does not fit into a log entry.
+var ErrEntrySize = errors.New("the command is too large for the log")
+
 // WithHint returns a copy of e with a hint.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	hinted := *e
