@@ -72,9 +72,10 @@ func (s *clockSync) run(ctx context.Context) error {
 func checkOffset(wallAhead time.Duration) error {
 	switch {
 	case wallAhead > warnOffset:
-		return fmt.Errorf("it is %v behind the voters' clocks", wallAhead.Round(time.Second))
+		return fmt.Errorf("it is %v behind the voters' clocks: if they are right, run %s", wallAhead.Round(time.Second), confirmCommand)
 	case wallAhead < -warnOffset:
-		return fmt.Errorf("it is %v ahead of the voters' clocks", -wallAhead.Round(time.Second))
+		return fmt.Errorf("it is %v ahead of the voters' clocks: if they are right, leases may have ended early, and it returns by itself "+
+			"in a hundred times that time", -wallAhead.Round(time.Second))
 	}
 	return nil
 }

@@ -88,6 +88,9 @@ const (
 	// shortDowntime is the longest downtime for which the responses of a majority are enough. For a longer one, the leader waits for
 	// the other members.
 	shortDowntime = time.Minute
+	// notableDowntime is the longest downtime that is logged without a warning. Clocks that are fast together cannot be told from a real
+	// outage, so only an operator can notice them.
+	notableDowntime = time.Hour
 	// longDowntime is the longest downtime that log time accepts without the agreement of all voters. It covers a weekend or a holiday
 	// without power, after which machines seldom start together.
 	longDowntime = 14 * 24 * time.Hour
@@ -293,6 +296,9 @@ func (s *clockSync) logDowntime(down downtime, voters int) {
 			"passed", down.passed, "in_doubt", down.doubt, "reason", down.reason, "if_the_clocks_are_right", confirmCommand)
 	case voters == 1 && down.passed > longDowntime:
 		s.log.Warn("cold start: log time advanced by more than 14 days, according to the clock of the only voter", "passed", down.passed)
+	case down.passed > notableDowntime:
+		s.log.Warn("cold start: log time advanced by more than an hour: if the outage was shorter, the clocks were wrong and leases ended early",
+			"passed", down.passed)
 	default:
 		s.log.Info("cold start: log time advanced by the time that has passed", "passed", down.passed)
 	}

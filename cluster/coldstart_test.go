@@ -341,6 +341,34 @@ func TestLogTimeFarOffIsTold(t *testing.T) {
 	})
 }
 
+// TestALongJumpIsAWarning: clocks that are fast together at boot look like a long outage, and end leases early.
+func TestALongJumpIsAWarning(t *testing.T) {
+	t.Parallel()
+	for jump, want := range map[time.Duration]string{
+		10 * time.Minute: `level=INFO msg="cold start: log time advanced by the time that has passed"`,
+		76 * time.Hour:   `level=WARN msg="cold start: log time advanced by more than an hour`,
+	} {
+		clustertest.Bubble(t, func(t *testing.T) {
+			var (
+				w    wallClocks
+				said lockedBuffer
+			)
+			c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+				w.configure(cfg)
+				cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
+			}})
+			mustPut(t, c.WaitLeader(), "p", "kept")
+			c.WaitApplied()
+
+			restartAll(c, func() { w.set(jump, three...) })
+			mustPut(t, c.WaitLeader(), "p", "kept too")
+			if !strings.Contains(said.String(), want) {
+				t.Errorf("after a jump of %v: got the log\n%s\nwant %s", jump, said.String(), want)
+			}
+		})
+	}
+}
+
 // lockedBuffer is a buffer that several goroutines can write to.
 type lockedBuffer struct {
 	mu  sync.Mutex // guards buf

@@ -172,6 +172,29 @@ func printClocks(out *kit.Output, s client.ClockStatus) error {
 		fmt.Fprintln(out.Stderr, "\nLeases are extended by the unconfirmed time. If the clocks are right, run this on a node: "+
 			"leasehold operator clock confirm")
 		fmt.Fprintln(out.Stderr, newerLeasesEndToo)
+	case isAheadOfClocks(s):
+		fmt.Fprintln(out.Stderr, logTimeIsAhead)
 	}
 	return nil
+}
+
+const logTimeIsAhead = `
+Log time is ahead of the clocks. If they are wrong, set them. If they are right, they were fast
+earlier, and leases may have ended early: their holders need new ones. Log time never goes back, so
+no command repairs this. It runs 1 % slower until the clocks have caught up, and new leases last
+their full TTL. See docs/operate/lost-majority.md, "When log time is ahead".`
+
+// isAheadOfClocks reports whether log time is more than a minute ahead of the clocks of a majority of the voters.
+func isAheadOfClocks(s client.ClockStatus) bool {
+	var voters, behind int
+	for _, m := range s.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if m.Answered && m.AheadMillis < -time.Minute.Milliseconds() {
+			behind++
+		}
+	}
+	return behind > voters/2
 }
