@@ -86,6 +86,8 @@ type Config struct {
 	Memory func() Memory
 	// Problems is the node's list of problems, to which the cluster adds its own. Nil: a new one.
 	Problems *health.Problems
+	// MinFreeSpace is the number of free bytes below which the disk is reported as low. 0: it depends on the size of the disk.
+	MinFreeSpace uint64
 	// CertificateEnds and LastBackup return the times for Health, zero for none. They must be quick, and may be nil.
 	CertificateEnds, LastBackup func() time.Time
 	// Setup returns what the members compare. It must be quick, and may be nil.

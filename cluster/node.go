@@ -162,6 +162,8 @@ func (n *Node) openStores() error {
 		Now:      n.awake.Now,
 		Log:      n.cfg.Log,
 		Problems: n.cfg.Problems,
+
+		MinFreeSpace: n.cfg.MinFreeSpace,
 	})
 	if err != nil {
 		return err

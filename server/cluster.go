@@ -93,6 +93,7 @@ func (n *Node) connectCluster(conf *cluster.Config, keys seal.StaticKeys) {
 	conf.Audit = nodeAudit{n}
 	conf.Setup = n.setup
 	conf.Problems = &n.problems
+	conf.MinFreeSpace = n.config.MinFreeSpace()
 	conf.CertificateEnds = n.certs.firstEnd
 	conf.LastBackup = n.lastBackup
 

@@ -21,7 +21,7 @@ func (n *Node) watchSpace(ctx context.Context) {
 
 	wasLow := make(map[string]bool) // by path
 	check := func(path string) error {
-		err := disk.CheckSpace(path)
+		err := disk.CheckSpace(path, n.config.MinFreeSpace())
 		if err != nil && !wasLow[path] {
 			n.log.Warn(health.DiskLow.Summary(), "err", err)
 		}

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -12,30 +13,32 @@ import (
 // space is the size of a file system and what is left of it, in bytes.
 type space struct{ free, size uint64 }
 
-// A file system is low on space if less than a tenth of it is free. A large one may be fuller: ampleSpace lasts a day for an audit log
-// of a hundred calls a second.
+// By default, a file system is low on space if less than a tenth of it is free. A large one may be fuller: ampleSpace lasts a day for
+// an audit log of a hundred calls a second.
 const (
 	lowDivisor = 10
 	ampleSpace = 20 << 30
 )
 
-// check returns an error if the file system is low on space, or has less than the given bytes free.
-func (s space) check(path string, needed uint64) error {
-	limit := max(needed, min(s.size/lowDivisor, ampleSpace))
+// check returns an error if the file system is low on space, or has less than the needed bytes free. minFree is the operator's
+// threshold, 0 for the default.
+func (s space) check(path string, minFree, needed uint64) error {
+	byDefault := min(s.size/lowDivisor, ampleSpace)
+	limit := max(needed, cmp.Or(minFree, byDefault))
 	if s.size == 0 || s.free >= limit {
 		return nil
 	}
-	return fmt.Errorf("the disk of %s has %d of %d MiB free", path, s.free>>20, s.size>>20)
+	return fmt.Errorf("the disk of %s has %d of %d MiB free; storage.min_free_space sets the threshold", path, s.free>>20, s.size>>20)
 }
 
 // CheckSpace returns an error if the file system that holds a file is low on space, and nil if it is not or cannot be measured. It
-// blocks while that file system hangs.
-func CheckSpace(path string) error {
+// blocks while that file system hangs. minFree is as in Config.
+func CheckSpace(path string, minFree uint64) error {
 	now, err := spaceOf(path)
 	if err != nil {
 		return nil
 	}
-	return now.check(path, 0)
+	return now.check(path, minFree, 0)
 }
 
 // Space returns the free and the total bytes of the data's file system as last measured, or zeros if they are unknown.
@@ -90,7 +93,7 @@ func (s *Stores) WatchProblems() {
 			return nil
 		}
 		free, size := s.Space()
-		return space{free, size}.check(s.dir, 2*uint64(s.ballast.size))
+		return space{free, size}.check(s.dir, s.minFree, 2*uint64(s.ballast.size))
 	})
 }
 

@@ -46,6 +46,7 @@ type Stores struct {
 	log         *slog.Logger
 	unrewritten error // from rewriteLog
 	problems    *health.Problems
+	minFree     uint64   // see Config
 	breaks      []uint64 // the ends of gaps and the placeholders that the log had at the start, in order
 	watched     *watchedSnapshots
 	files       *snapshotFiles // nil: the data is not on disk
@@ -65,6 +66,8 @@ type Config struct {
 	Log *slog.Logger
 	// Problems lists lasting failures of the disk. May be nil.
 	Problems *health.Problems
+	// MinFreeSpace is the number of free bytes below which the disk is reported as low. 0: it depends on the size of the disk.
+	MinFreeSpace uint64
 }
 
 // Memory returns stores whose data is lost with the process.
@@ -180,6 +183,7 @@ func Prepare(cfg Config) (*Stores, error) {
 	s.Log = cache
 	s.watched = &watchedSnapshots{SnapshotStore: s.Snapshots}
 	s.Snapshots, s.log, s.problems = s.watched, cfg.Log, cfg.Problems
+	s.minFree = cfg.MinFreeSpace
 	if err := s.setAsideDamaged(); err != nil {
 		s.Close()
 		return nil, err

@@ -40,6 +40,7 @@ func (c *Config) Validate() []Fault {
 	check.sources()
 	check.times()
 	check.memory()
+	check.freeSpace()
 	check.logs()
 	check.telemetry()
 	return check.faults

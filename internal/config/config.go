@@ -50,6 +50,7 @@ type Config struct {
 	ClusterTLS struct{ CAFile, CertFile, KeyFile string }
 	Storage    struct {
 		Path                              string
+		MinFreeSpace                      string // a size; "": it depends on the size of the disk
 		HeartbeatTimeout, ElectionTimeout time.Duration
 		LeaderLeaseTimeout, CommitTimeout time.Duration
 		FixedTimeouts                     bool // an operator has set one of the time-outs of elections

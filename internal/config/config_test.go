@@ -143,6 +143,8 @@ func TestEveryFault(t *testing.T) {
 		{"snapshot interval", func(c *Config) { c.Storage.SnapshotInterval = -1 }, "storage.snapshot_interval -1ns is too short",
 			"at least 5ms"},
 		{"threshold", func(c *Config) { c.Storage.SnapshotThreshold = 0 }, "storage.snapshot_threshold 0 is too small", "at least 1"},
+		{"free space without a unit", func(c *Config) { c.Storage.MinFreeSpace = "5" },
+			`storage.min_free_space "5" is less than`, "without a unit"},
 		{"no scheduled snapshot kept", func(c *Config) { c.Storage.SnapshotKeep = 0 },
 			"storage.snapshot_keep 0 is too small", "at least 1"},
 		{"scheduled all the time", func(c *Config) { c.Storage.SnapshotEvery = 999 * time.Millisecond },

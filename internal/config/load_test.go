@@ -71,6 +71,7 @@ storage "raft" {
   snapshot_dir = "/backup"
   snapshot_every = "2h"
   snapshot_keep = 40
+  min_free_space = "5GiB"
 }
 gossip {
   address = "0.0.0.0:3"
@@ -99,7 +100,8 @@ const everyJSON = `{
   "cluster_tls": {"ca_file": "/t/ca.pem", "cert_file": "/t/n1.pem", "key_file": "/t/n1-key.pem"},
   "storage": {"raft": {"path": "/data", "heartbeat_timeout": "600ms", "election_timeout": "700ms",
     "leader_lease_timeout": "550ms", "commit_timeout": "30ms", "snapshot_interval": 60, "snapshot_threshold": 10,
-    "trailing_logs": "20", "snapshot_max_size": 30, "snapshot_dir": "/backup", "snapshot_every": "2h", "snapshot_keep": 40}},
+    "trailing_logs": "20", "snapshot_max_size": 30, "snapshot_dir": "/backup", "snapshot_every": "2h", "snapshot_keep": 40,
+    "min_free_space": "5GiB"}},
   "gossip": {"address": "0.0.0.0:3", "advertise_addr": "n1.test:3", "key_file": "/k",
     "retry_join": ["n2.test:3", "n3.test:3"]},
   "seal": {"static": {"key_file": "/seal"}},
@@ -126,6 +128,7 @@ func every() Config {
 	c.Storage.SnapshotInterval, c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = time.Minute, 10, 20
 	c.Storage.SnapshotMaxSize, c.Storage.FixedTimeouts, c.Storage.SnapshotBudget = 30, true, 0
 	c.Storage.SnapshotDir, c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = "/backup", 2*time.Hour, 40
+	c.Storage.MinFreeSpace = "5GiB"
 	c.Gossip.Address, c.Gossip.AdvertiseAddr, c.Gossip.KeyFile = "0.0.0.0:3", "n1.test:3", "/k"
 	c.Gossip.RetryJoin, c.Seal.KeyFile = []string{"n2.test:3", "n3.test:3"}, "/seal"
 	c.Listener.Telemetry.UnauthenticatedMetricsAccess, c.Telemetry.MetricsPrefix = true, "lease"
@@ -154,6 +157,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_STORAGE__SNAPSHOT_INTERVAL=60", "LEASEHOLD_STORAGE__SNAPSHOT_THRESHOLD=10",
 		"LEASEHOLD_STORAGE__TRAILING_LOGS=20", "LEASEHOLD_STORAGE__SNAPSHOT_MAX_SIZE=30",
 		"LEASEHOLD_STORAGE__SNAPSHOT_DIR=/backup", "LEASEHOLD_STORAGE__SNAPSHOT_EVERY=2h", "LEASEHOLD_STORAGE__SNAPSHOT_KEEP=40",
+		"LEASEHOLD_STORAGE__MIN_FREE_SPACE=5GiB",
 		"LEASEHOLD_GOSSIP__ADDRESS=0.0.0.0:3", "LEASEHOLD_GOSSIP__ADVERTISE_ADDR=n1.test:3", "LEASEHOLD_GOSSIP__KEY_FILE=/k",
 		"LEASEHOLD_GOSSIP__RETRY_JOIN=n2.test:3, n3.test:3,", "LEASEHOLD_SEAL__KEY_FILE=/seal",
 		"LEASEHOLD_LISTENER__TELEMETRY__UNAUTHENTICATED_METRICS_ACCESS=true", "LEASEHOLD_TELEMETRY__METRICS_PREFIX=lease",

@@ -15,8 +15,14 @@ var MinMemoryLimit uint64 = 128 << 20
 
 var sizePattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kmgt])(i?)(b?)|b?)$`)
 
-// ParseMemoryLimit reads a size as Go, Docker, systemd or Kubernetes write it; "" is 0. Only "MB" and the like are powers of 1000.
+// ParseMemoryLimit reads the setting memory_limit; "" is 0.
 func ParseMemoryLimit(text string) (uint64, error) {
+	return parseSize(text, MinMemoryLimit)
+}
+
+// parseSize reads a size as Go, Docker, systemd or Kubernetes write it; "" is 0. Only "MB" and the like are powers of 1000. A size below
+// least is refused, since its unit was probably forgotten.
+func parseSize(text string, least uint64) (uint64, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -32,8 +38,8 @@ func ParseMemoryLimit(text string) (uint64, error) {
 		}
 		bytes *= math.Pow(base, float64(strings.Index("kmgt", unit)+1))
 	}
-	if bytes < float64(MinMemoryLimit) {
-		return 0, fmt.Errorf(`is less than the "%dMiB" that a node needs; a number without a unit means bytes`, MinMemoryLimit>>20)
+	if bytes < float64(least) {
+		return 0, fmt.Errorf(`is less than the "%dMiB" that a node needs; a number without a unit means bytes`, least>>20)
 	}
 	return uint64(min(bytes, 1<<62)), nil
 }

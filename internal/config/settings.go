@@ -72,6 +72,9 @@ var Settings = []Setting{
 		"PEM file of this node's certificate for the other nodes; empty: plain text, on loopback only"},
 	{"cluster_tls.key_file", func(c *Config) any { return &c.ClusterTLS.KeyFile }, "PEM file of its key"},
 	{"storage.path", func(c *Config) any { return &c.Storage.Path }, "directory of the raft log and snapshots"},
+	{"storage.min_free_space", func(c *Config) any { return &c.Storage.MinFreeSpace },
+		"free space below which the disk of the data or of an audit file is reported as low, such as 5GiB; " +
+			"empty: a tenth of the disk, at most 20GiB"},
 	{"storage.heartbeat_timeout", func(c *Config) any { return &c.Storage.HeartbeatTimeout }, "time without contact from the leader " +
 		"after which a node starts an election"},
 	{"storage.election_timeout", func(c *Config) any { return &c.Storage.ElectionTimeout }, "how long a candidate waits for votes"},

@@ -60,6 +60,7 @@ var sharingOf = map[string]sharing{
 	"cluster_tls.key_file":  notCopied,
 
 	"storage.path":                 notCopied,
+	"storage.min_free_space":       ifAllSame,
 	"storage.heartbeat_timeout":    shared,
 	"storage.election_timeout":     shared,
 	"storage.leader_lease_timeout": shared,
