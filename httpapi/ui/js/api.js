@@ -43,10 +43,11 @@ export function end() {
 
 // Failure is a missing response, or one with an unexpected status.
 export class Failure extends Error {
-  constructor(status, texts) {
+  constructor(status, texts, warning = "") {
     super(texts.join("; ") || `the server responded with ${status}`);
     this.status = status; // 0 if there was no response
     this.texts = texts;
+    this.warning = warning; // from the header of the response
   }
   // away means that a later retry may succeed, since the request itself was valid.
   get away() {
@@ -111,21 +112,30 @@ export async function call(method, path, { body, query, accept = [], signal, roo
     throw new Failure(response.status, ["the response did not come from Leasehold: is there a proxy between your browser and the node?"]);
   }
   if (!response.ok && !accept.includes(response.status)) {
-    throw new Failure(response.status, Array.isArray(object?.errors) ? object.errors : []);
+    throw new Failure(response.status, Array.isArray(object?.errors) ? object.errors : [], warningOf(response));
   }
   return { status: response.status, body: object, headers: response.headers };
 }
 
 // data returns the data of a response, or null after a 404, which means that nothing exists.
 export async function data(method, path, options = {}) {
-  const answer = await call(method, path, { ...options, accept: [404, ...(options.accept ?? [])] });
-  return answer.status === 404 ? none(answer) : answer.body?.data ?? answer.body;
+  return (await dataAndWarning(method, path, options)).found;
 }
+
+// dataAndWarning is data for a result that may be empty, and returns {found, warning}. The warning says what the server has not searched.
+export async function dataAndWarning(method, path, options = {}) {
+  const answer = await call(method, path, { ...options, accept: [404, ...(options.accept ?? [])] });
+  const found = answer.status === 404 ? none(answer) : answer.body?.data ?? answer.body;
+  return { found, warning: warningOf(answer) };
+}
+
+// warningOf returns the warnings in the header of a response, "" if there are none.
+export const warningOf = (answer) => answer.headers.get("X-Leasehold-Warning") ?? "";
 
 // A 404 with an error text means that the path or namespace does not exist; one without is an empty list.
 function none(answer) {
   const texts = answer.body?.errors ?? [];
-  if (texts.length) throw new Failure(404, texts);
+  if (texts.length) throw new Failure(404, texts, warningOf(answer));
   return null;
 }
 

@@ -1,8 +1,8 @@
 // Components that all views use.
 
 import { h, keep, unique } from "./dom.js";
-import { count, duration, now, parseTime, relative } from "./format.js";
-import { Failure } from "./api.js";
+import { count, duration, forShell, now, parseTime, relative } from "./format.js";
+import { current, Failure } from "./api.js";
 import { refresh } from "./live.js";
 
 // The browser caches logo as long as this version is served.
@@ -133,6 +133,17 @@ export const loading = (what = "Loading") =>
 
 export const empty = (title, text, ...more) =>
   h("div", { class: "state", key: "empty" }, h("p", { class: "state-title" }, title), text ? h("p", null, text) : null, more);
+
+// unsearched shows the server's warning beside an empty result, which would otherwise read as an all-clear for other namespaces.
+export const unsearched = (warning) =>
+  (warning ? h("div", { class: "notice warn", key: "unsearched", "data-unsearched": true }, icon("irrevocable"), h("p", { class: "breaks" }, warning)) : null);
+
+// commandLine returns a command for the namespace of this session. Without the flag, it would act on another mount of the same name.
+export function commandLine(name, ...args) {
+  const namespace = current()?.namespace;
+  const flag = namespace ? `-namespace=${forShell(namespace)}` : "";
+  return ["leasehold", name, flag, ...args].filter(Boolean).join(" ");
+}
 
 // trouble is shown instead of data after a failed request.
 export function trouble(fault, needs = "") {

@@ -1,6 +1,6 @@
 // What a revocation would end, before it happens.
 
-import { data, Failure } from "./api.js";
+import { dataAndWarning, Failure } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, parseTime, plural } from "./format.js";
 import { icon, lacks, when } from "./parts.js";
@@ -9,12 +9,12 @@ import * as who from "./who.js";
 const path = "sys/leases/preview"; // earlier versions do not know it, and revoke nothing instead
 const named = 3; // groups of a kind, and examples
 
-// look returns what revoking the leases that meet criteria would end: {found, reason}. found is null if that cannot be told, and
-// reason says why.
+// look returns what revoking the leases that meet criteria would end: {found, reason, warning}. found is null if that cannot be
+// told, and reason says why. warning is the server's, if it has found nothing.
 export async function look(criteria) {
   try {
-    const found = await data("POST", path, { body: criteria });
-    if (found) return { found, reason: "" };
+    const { found, warning } = await dataAndWarning("POST", path, { body: criteria });
+    if (found) return { found, reason: "", warning };
   } catch (fault) {
     if (!(fault instanceof Failure) || fault.status !== 403 && fault.status !== 404) throw fault;
     if (fault.status === 403) return { found: null, reason: lacks(path, "update", "sudo") };

@@ -1,10 +1,10 @@
 // Revocation, which cannot be undone. The dialogs show what would end, ask for a confirmation to type, and then show the progress
 // and the result.
 
-import { call, capabilities, data, encode, Failure } from "./api.js";
+import { call, capabilities, data, dataAndWarning, encode, Failure, warningOf } from "./api.js";
 import { h, keep } from "./dom.js";
 import { count, plural } from "./format.js";
-import { button, lacks, loading, meter, sentence } from "./parts.js";
+import { button, lacks, loading, meter, sentence, unsearched } from "./parts.js";
 import { open, typed } from "./dialogs.js";
 import { refresh } from "./live.js";
 import * as preview from "./preview.js";
@@ -22,7 +22,7 @@ export function prefix(path) {
   const plain = path.replace(/\/$/, "");
   return many(`${plain}/`, {
     title: "Revoke a prefix", where: "below", label: "To continue, type the prefix:", want: `${plain}/`, criteria: { prefix: plain }, older: true,
-    count: () => data("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 } }),
+    count: () => dataAndWarning("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 } }),
     send: (most) => (most ? call("PUT", limited, { body: { prefix: plain, at_most: most } }) : call("PUT", `sys/leases/revoke-prefix/${encode(plain)}`, { body: {} })),
   });
 }
@@ -30,13 +30,13 @@ export function prefix(path) {
 // found revokes all leases that a search finds. shown describes its criteria, and known how many leases are known to meet them.
 export function found(criteria, shown, known) {
   return many(shown, {
-    title: "Revoke what was found", where: "with", label: "To continue, type this word:", want: "revoke", criteria, count: async () => ({ total: known.n, more: known.more }),
+    title: "Revoke what was found", where: "with", label: "To continue, type this word:", want: "revoke", criteria, count: async () => ({ found: { total: known.n, more: known.more } }),
     send: (most) => call("PUT", limited, { body: { ...criteria, at_most: most || undefined } }),
   });
 }
 
 function many(shown, way) {
-  const state = { stage: "counting", ahead: null, before: 0, refused: "", unlimited: "", fault: null, refusal: null, job: null, rights: null, id: "", form: null };
+  const state = { stage: "counting", ahead: null, before: 0, refused: "", unlimited: "", fault: null, refusal: null, job: null, rights: null, id: "", warning: "", form: null };
   return open(way.title, (self) => {
     if (state.stage === "counting") {
       state.stage = "wait";
@@ -50,17 +50,20 @@ function many(shown, way) {
   }).then(refresh);
 }
 
-// lookAhead returns what a revocation would end: {total, more, stats, found, most, reason}. It may end at most so many; with most 0
-// there is no such limit, and reason says why. before is the number that was shown earlier, if there were more when it began.
+// lookAhead returns what a revocation would end: {total, more, stats, found, most, reason, warning}. It may end at most so many; with
+// most 0 there is no such limit, and reason says why. before is the number that was shown earlier, if there were more when it began.
 async function lookAhead(way, { before, unlimited }) {
-  const [{ found, reason }, stats, may] = await Promise.all([preview.look(way.criteria), way.count(), capabilities([limited])]);
-  if (!found) return { total: stats?.total ?? 0, more: stats?.more, stats, found, most: 0, reason };
+  const [previewed, counts, may] = await Promise.all([preview.look(way.criteria), way.count(), capabilities([limited])]);
+  const { found, reason } = previewed;
+  const stats = counts.found;
+  const warning = previewed.warning || counts.warning;
+  if (!found) return { total: stats?.total ?? 0, more: stats?.more, stats, found, most: 0, reason, warning };
   const total = found.leases;
   // Where leases are issued all the time, the number that is shown is outdated at once. So there is room for some more.
   const room = before ? Math.max(10, 2 * (total - before)) : 0;
   const lack = may(limited, "update", "sudo") ? "" : lacks(limited, "update", "sudo");
   const why = unlimited || lack || (total + room > counted ? "There are too many to limit their number." : "");
-  return { total, more: false, stats, found, most: why ? 0 : total + room, reason: why };
+  return { total, more: false, stats, found, most: why ? 0 : total + room, reason: why, warning };
 }
 
 function confirm({ self, state, shown, way }) {
@@ -80,7 +83,8 @@ function confirm({ self, state, shown, way }) {
 // nothing is shown if no living lease would end.
 function nothing({ self, state, shown, way }) {
   const { revoking = 0, irrevocable = 0 } = state.ahead.stats ?? {};
-  return h("div", { key: "nothing" }, h("p", null, `There are no leases ${way.where} `, h("code", null, shown), ": nothing is left to revoke."),
+  return h("div", { key: "nothing" }, h("p", null, `There are no leases ${way.where} `, h("code", null, shown), " in this namespace: nothing is left to revoke here."),
+    unsearched(state.ahead.warning),
     revoking + irrevocable ? h("p", { class: "hint" }, `${plural(revoking + irrevocable, "lease")} ended earlier, with credentials still to be destroyed. `,
       irrevocable ? h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable") : null) : null,
     h("div", { class: "dialog-actions" }, button("Close", { click: self.close })));
@@ -95,6 +99,7 @@ async function send(self, state, way) {
   try {
     const answer = await way.send(most);
     state.id = answer.headers.get(jobHeader) ?? "";
+    state.warning = warningOf(answer);
     if (!state.id) Object.assign(state, { stage: "done" });
     else await follow(self, state);
   } catch (fault) {
@@ -152,6 +157,7 @@ function done({ self, state, shown, way }) {
     job?.failed
       ? h("p", { class: "big" }, `${plural(job.failed, "lease")} could not be destroyed at the target yet.`)
       : h("p", { class: "big", role: "status", "data-done": true }, text),
+    unsearched(state.warning),
     job ? progress(job) : null,
     job?.failed ? h("p", null, "They are retried with increasing delays. ", h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable")) : null,
     h("div", { class: "dialog-actions" }, button("Close", { kind: "primary", click: self.close, key: "close" })));

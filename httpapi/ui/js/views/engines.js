@@ -5,7 +5,7 @@ import { call, capabilities, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { count, isDuration, parseTime, perSecond, plural } from "../format.js";
 import { ask } from "../dialogs.js";
-import { body, button, downFor, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
+import { body, button, commandLine, downFor, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
 import * as rates from "../rates.js";
 import { refresh } from "../live.js";
 import { href } from "../routes.js";
@@ -50,7 +50,7 @@ export const draw = (view) => [
 
 function content({ mounts, more, may, changes }) {
   if (!mounts) return empty("This node does not know", "It runs an earlier version, which does not report the state of its engines. Open the web UI of another node.");
-  if (!mounts.length) return empty("No engines yet", "An engine creates the credentials that are leased.", h("pre", null, h("code", null, "leasehold secrets enable database")));
+  if (!mounts.length) return empty("No engines yet", "An engine creates the credentials that are leased.", h("pre", null, h("code", null, commandLine("secrets enable", "database"))));
   return h("div", { class: "stack tight", key: "content" }, mounts.map((m) => engine(m, may, changes)),
     more ? h("p", { class: "hint" }, `and ${plural(more, "more engine")} without trouble`) : null);
 }

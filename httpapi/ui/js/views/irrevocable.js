@@ -1,9 +1,9 @@
 // Irrevocable leases, grouped by the error of their target, with the choice to retry or to force the revocation.
 
-import { call, capabilities, data } from "../api.js";
+import { call, capabilities, data, dataAndWarning } from "../api.js";
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
-import { body, button, downFor, empty, head, icon, lacks, sentence, toast, why } from "../parts.js";
+import { body, button, downFor, empty, head, icon, lacks, sentence, toast, unsearched, why } from "../parts.js";
 import { redraw, refresh } from "../live.js";
 import { href } from "../routes.js";
 import * as revoke from "../revoke.js";
@@ -22,8 +22,8 @@ const open = new Set(); // groups that are shown completely
 const busy = new Set(); // retries in progress
 
 export async function load(place, signal) {
-  const [list, mounts, stats] = await Promise.all([
-    data("GET", "sys/leases", { query: { type: "irrevocable", limit: page }, signal }),
+  const [{ found: list, warning }, mounts, stats] = await Promise.all([
+    dataAndWarning("GET", "sys/leases", { query: { type: "irrevocable", limit: page }, signal }),
     data("GET", "sys/internal/ui/mounts", { signal }).catch(() => null),
     counts(signal),
   ]);
@@ -32,7 +32,7 @@ export async function load(place, signal) {
   const force = await capabilities(groups.slice(0, most).map((g) => `${forcePath}/${g.leases[0]}`), signal);
   const mountOf = finder(mounts);
   for (const g of groups) g.path = list.mounts?.[g.mount]?.path || mountOf(g.leases[0]) || "";
-  return { list: list ?? { leases: [], total_count: 0 }, groups, force, stats };
+  return { list: list ?? { leases: [], total_count: 0 }, groups, force, stats, warning };
 }
 
 // counts returns the numbers of leases with the state of each engine, null if the token may not read them.
@@ -89,7 +89,7 @@ function lead(list) {
 
 // none is shown without irrevocable leases. That is no all-clear while others wait: a target that is down is not even tried.
 function none(stats) {
-  if (stats && !stats.revoking) return empty("Nothing is irrevocable", "Every lease that ended was destroyed at its target.");
+  if (stats && !stats.revoking) return empty("Nothing is irrevocable", "Every lease of this namespace that ended was destroyed at its target.");
   return empty("Nothing is irrevocable so far", stats
     ? `The credentials of ${plural(stats.revoking, "lease")} that ended are still to be destroyed.`
     : `Leases may still be waiting for their targets. ${lacks(statsPath, "read", "sudo")}`);
@@ -109,8 +109,8 @@ function blocked(stats) {
     h("a", { class: "button", href: href("engines") }, "See the engines"));
 }
 
-function content({ list, groups, force, stats, may }) {
-  if (!list.leases.length) return h("div", { class: "stack", key: "none" }, blocked(stats) ?? none(stats));
+function content({ list, groups, force, stats, warning, may }) {
+  if (!list.leases.length) return h("div", { class: "stack", key: "none" }, unsearched(warning), blocked(stats) ?? none(stats));
   const missing = may(retryPath, "update", "sudo") ? "" : lacks(retryPath, "update", "sudo");
   return h("div", { class: "stack", key: "content" }, blocked(stats),
     h("p", { class: "hint" }, "These leases are invalid, but their credentials may still work. Revocation is retried every hour. Fix the target, then try again here."),

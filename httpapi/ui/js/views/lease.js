@@ -1,9 +1,9 @@
 // A single lease: its properties and lifetime, how to renew and revoke it, and the equivalent commands.
 
-import { call, current, encode } from "../api.js";
+import { call, current, encode, warningOf } from "../api.js";
 import { h, keep } from "../dom.js";
 import { duration, exact, forShell, isDuration, last, now, parseTime, plural } from "../format.js";
-import { badge, body, button, copyable, downFor, empty, icon, lacks, panel, sentence, toast, when, why } from "../parts.js";
+import { badge, body, button, commandLine, copyable, downFor, empty, icon, lacks, panel, sentence, toast, unsearched, when, why } from "../parts.js";
 import * as charts from "../charts.js";
 import { redraw, refresh } from "../live.js";
 import { href } from "../routes.js";
@@ -22,10 +22,10 @@ export const events = (place) => ({ prefix: place.rest, types: "all" });
 const seen = new Set(); // leases that this page has shown: if one is unknown now, it has ended
 
 export async function load(place, signal) {
-  const [answer, past] = await Promise.all([
+  const [answer, { found: past, warning }] = await Promise.all([
     call("PUT", "sys/leases/lookup", { body: { lease_id: place.rest }, accept: [400], signal }), timeline.load(place.rest, signal),
   ]);
-  if (answer.status === 400) return { lease: null, past };
+  if (answer.status === 400) return { lease: null, past, warning: warningOf(answer) || warning };
   seen.add(place.rest);
   return { lease: answer.body.data, past };
 }
@@ -43,8 +43,8 @@ export function draw(view, place) {
   ];
 }
 
-function content({ lease, past, may }, place) {
-  if (!lease) return gone(place, past);
+function content({ lease, past, warning, may }, place) {
+  if (!lease) return h("div", { class: "stack", key: "gone" }, unsearched(warning), gone(place, past));
   return h("div", { class: "stack", key: place.rest }, ending(lease), life(lease),
     h("div", { class: "columns" }, panel("Facts", facts(lease)), panel("Change", actions(lease, may))), timeline.draw(past), panel("The same on the command line", same(place.rest)));
 }
@@ -187,7 +187,7 @@ function same(id) {
   const parameters = JSON.stringify(increment ? { lease_id: id, increment } : { lease_id: id });
   const curl = [`curl --request PUT --header "X-Vault-Token: $VAULT_TOKEN"`, namespace ? `--header ${forShell(`X-Vault-Namespace: ${namespace}`)}` : "",
     `--data ${forShell(parameters)}`, forShell(`${location.origin}/v1/sys/leases/${verb}`)].filter(Boolean).join(" \\\n  ");
-  const cli = [`leasehold lease ${verb}`, namespace ? `-namespace=${forShell(namespace)}` : "", increment ? `-increment=${increment}` : "", forShell(id)].filter(Boolean).join(" ");
+  const cli = commandLine(`lease ${verb}`, increment ? `-increment=${increment}` : "", forShell(id));
   return h("div", { class: "same" },
     h("div", { class: "segments", role: "group", "aria-label": "What to do" }, verbs.map(([name, word]) =>
       h("button", { type: "button", key: name, "aria-pressed": String(verb === name), on: { click: () => ((verb = name), redraw()) } }, word))),

@@ -1,9 +1,9 @@
 // Leases: a tree of prefixes with counts, and one level of it as a table with pages.
 
-import { data, encode } from "../api.js";
+import { dataAndWarning, encode } from "../api.js";
 import { h } from "../dom.js";
 import { count, parseTime, plural } from "../format.js";
-import { badge, body, button, empty, icon, lacks, when, why } from "../parts.js";
+import { badge, body, button, empty, icon, lacks, unsearched, when, why } from "../parts.js";
 import * as charts from "../charts.js";
 import { filterField, pager } from "../lists.js";
 import { href } from "../routes.js";
@@ -28,9 +28,9 @@ export async function load(place, signal, part) {
   const filter = place.query.filter ?? "";
   const after = place.query.after || (filter ? justBefore(filter) : "");
   const table = Promise.all([
-    data("GET", "sys/leases/stats", { query: { prefix, after, limit: page }, signal }),
-    data("GET", `sys/leases/lookup${place.rest ? `/${encode(place.rest)}` : ""}`, { query: { list: true, details: true, after, limit: page }, signal }),
-  ]).then(([stats, list]) => ({ stats, ...rows(stats, list, filter) }));
+    dataAndWarning("GET", "sys/leases/stats", { query: { prefix, after, limit: page }, signal }),
+    dataAndWarning("GET", `sys/leases/lookup${place.rest ? `/${encode(place.rest)}` : ""}`, { query: { list: true, details: true, after, limit: page }, signal }),
+  ]).then(([stats, list]) => ({ stats: stats.found, warning: stats.warning || list.warning, ...rows(stats.found, list.found, filter) }));
   table.then((found) => part({ ...found, branches: null }), () => {});
   const [found, branches] = await Promise.all([table, branch(place.rest, signal)]);
   return { ...found, branches };
@@ -75,7 +75,9 @@ function trail(place) {
 
 function content(found, place) {
   const { stats } = found;
-  return h("div", { class: "stack tight", key: "content" }, summary(stats, place, found.may), found.rows.length ? table(found, place) : nothing(stats, place), pager(place, found.rows.length, found.next));
+  return h("div", { class: "stack tight", key: "content" }, summary(stats, place, found.may),
+    found.rows.length ? table(found, place) : [unsearched(found.warning), nothing(stats, place)],
+    pager(place, found.rows.length, found.next));
 }
 
 function summary(stats, place, may) {

@@ -5,7 +5,7 @@ import { h } from "../dom.js";
 import { ask } from "../dialogs.js";
 import { count, parseTime, plural } from "../format.js";
 import { filterField, pager } from "../lists.js";
-import { body, button, copyable, empty, head, icon, lacks, panel, toast, when } from "../parts.js";
+import { body, button, commandLine, copyable, empty, head, icon, lacks, panel, toast, when } from "../parts.js";
 import { href } from "../routes.js";
 import * as who from "../who.js";
 
@@ -36,7 +36,7 @@ function content({ list, allowed }, place) {
   if (!list.locks.length) {
     return h("div", { class: "stack", key: "none" }, panel("No lock is in use", h("div", { class: "same" },
       h("p", null, "A name is shown here while it is held, blocked or waited for. With a mount of type lock at locks/:"),
-      copyable("Command line", "leasehold lock locks/nightly -- sleep 60"))));
+      copyable("Command line", commandLine("lock", "locks/nightly -- sleep 60")))));
   }
   return h("div", { class: "stack", key: "content" }, panel("In use", h("div", { class: "scroll" },
     h("table", { class: "cards locks" }, h("caption", { class: "hidden" }, "Locks in use"),

@@ -1,11 +1,11 @@
 // The page for people without an operator's rights: the credentials that they may take, and the leases of this sign-in. Only a
 // button issues anything.
 
-import { call, current, data, encode } from "../api.js";
+import { call, data, encode } from "../api.js";
 import { open } from "../dialogs.js";
 import { h } from "../dom.js";
 import { duration, forShell, parseTime } from "../format.js";
-import { body, button, copyable, empty, head, loading, panel, sentence, toast, when } from "../parts.js";
+import { body, button, commandLine, copyable, empty, head, loading, panel, sentence, toast, when } from "../parts.js";
 import { refresh } from "../live.js";
 import * as revoke from "../revoke.js";
 
@@ -52,9 +52,7 @@ function offer(o) {
 
 // connectLine names no address. The login in the terminal has needed one, which may be that of all nodes and not only of this one.
 function connectLine(path) {
-  const { namespace } = current();
-  const flags = namespace ? `-namespace=${forShell(namespace)}` : "";
-  return ["leasehold connect", flags, forShell(path)].filter(Boolean).join(" ");
+  return commandLine("connect", forShell(path));
 }
 
 // take leases a credential and shows it. Only the dialog has it, so it is gone when that closes.
@@ -89,7 +87,7 @@ function fields(values) {
 
 function leases({ leases: list, next }, may) {
   if (!list) return empty("No permission", "A policy of this token denies it the list of its own leases.");
-  const note = h("p", { class: "hint" }, "A login in a terminal has its own: ", h("code", null, "leasehold lease list -own"),
+  const note = h("p", { class: "hint" }, "A login in a terminal has its own: ", h("code", null, commandLine("lease list", "-own")),
     ". Logging out here ends none of them.");
   if (!list.length) return [empty("No leases", "A credential that you take appears here."), note];
   return [

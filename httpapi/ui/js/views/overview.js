@@ -3,7 +3,7 @@
 import { data } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, parseTime, perSecond, plural } from "../format.js";
-import { body, downFor, empty, head, icon, linked, panel, when } from "../parts.js";
+import { body, commandLine, downFor, empty, head, icon, linked, panel, when } from "../parts.js";
 import * as charts from "../charts.js";
 import * as rates from "../rates.js";
 import { href } from "../routes.js";
@@ -129,7 +129,7 @@ function member(n) {
 function children(stats) {
   if (!stats.total) {
     return empty("No leases yet", "Each login and each request for a credential creates one, and it appears here.",
-      h("pre", null, h("code", null, "leasehold secrets enable lease\nleasehold write lease/first ttl=10m")));
+      h("pre", null, h("code", null, commandLine("secrets enable", "lease"), "\n", commandLine("write", "lease/first ttl=10m"))));
   }
   const found = stats.children ?? [];
   const largest = [...found].sort((a, b) => b.total - a.total || (a.key < b.key ? -1 : 1)).slice(0, rows);

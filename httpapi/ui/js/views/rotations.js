@@ -1,7 +1,7 @@
 // Rotations: static roles and the engines' own accounts, with their next rotation, overlap and last error. No response that this
 // view requests contains a password.
 
-import { call, capabilities, encode, Failure } from "../api.js";
+import { call, capabilities, encode, Failure, warningOf } from "../api.js";
 import { h } from "../dom.js";
 import { ask, open } from "../dialogs.js";
 import { count, duration, now, parseTime, plural } from "../format.js";
@@ -123,7 +123,7 @@ async function rotate(a) {
       const answer = await call("POST", encode(a.rotate_path), { body: {} }).catch((fault) => {
         throw fault.status === 0 ? new Failure(0, [...fault.texts, "the rotation may still happen"]) : fault;
       });
-      warnings = [...(answer.body?.warnings ?? []), answer.headers.get("X-Leasehold-Warning")].filter(Boolean);
+      warnings = [...(answer.body?.warnings ?? []), warningOf(answer)].filter(Boolean);
       toast(`${a.path} is rotated.`);
     },
   });

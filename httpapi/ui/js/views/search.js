@@ -1,10 +1,10 @@
 // Leases found by who requested them, by role, label, end and so on, in one table. The criteria are in the address, so that a
 // search can be bookmarked, shared, and left with a step back.
 
-import { data, Failure } from "../api.js";
+import { dataAndWarning, Failure } from "../api.js";
 import { h } from "../dom.js";
 import { count, isDuration, parseTime } from "../format.js";
-import { badge, button, empty, icon, lacks, when } from "../parts.js";
+import { badge, button, empty, icon, lacks, unsearched, when } from "../parts.js";
 import * as preview from "../preview.js";
 import * as revoke from "../revoke.js";
 import { redraw } from "../live.js";
@@ -48,18 +48,20 @@ export async function load(place, signal) {
   const begin = performance.now();
   const rows = [];
   let pieces = 0;
+  let warning = "";
   try {
     do {
-      const found = await data("GET", "sys/leases/search", { query: { ...query, limit: page - rows.length }, signal });
-      rows.push(...(found?.leases ?? []));
-      query.after = found?.next ?? "";
+      const piece = await dataAndWarning("GET", "sys/leases/search", { query: { ...query, limit: page - rows.length }, signal });
+      rows.push(...(piece.found?.leases ?? []));
+      query.after = piece.found?.next ?? "";
+      warning ||= piece.warning;
       pieces++;
     } while (query.after && rows.length < page && performance.now() - begin < patience);
   } catch (fault) {
     if (fault instanceof Failure && fault.status === 404) return { rows: null };
     throw fault;
   }
-  const found = { rows, next: query.after, nearest: rows.length || query.after ? [] : await nearestNames(place) };
+  const found = { rows, warning, next: query.after, nearest: rows.length || query.after ? [] : await nearestNames(place) };
   kept = pieces > 1 ? { address, at: Date.now(), found } : { address: "", at: 0, found: null };
   return found;
 }
@@ -100,9 +102,9 @@ export function bar(place) {
 export const revokePath = "sys/leases/revoke-search";
 export const needs = "Leases are searched with read and sudo on sys/leases/search.";
 
-export function content({ rows, next, nearest }, place, may) {
+export function content({ rows, warning, next, nearest }, place, may) {
   if (!rows) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix, or search on another node.");
-  return h("div", { class: "stack tight", key: "found" }, rows.length ? ending(rows, next, place, may) : null,
+  return h("div", { class: "stack tight", key: "found" }, rows.length ? ending(rows, next, place, may) : unsearched(warning),
     rows.length ? table(rows, place) : next ? empty("Nothing found yet", "No index covers this search, so the leases are scanned in batches.")
       : place.query.after ? empty("Nothing more", "There are no more results on this page.") : empty("No match", "No lease here meets all of the filters.", suggestions(nearest, place)),
     pager(rows, next, place));

@@ -1,17 +1,17 @@
 // What happened to a lease, also after it is gone.
 
-import { data, encode, Failure } from "../api.js";
+import { dataAndWarning, encode, Failure } from "../api.js";
 import { h } from "../dom.js";
 import { parseTime, plural } from "../format.js";
 import { icon, panel, when } from "../parts.js";
 import * as who from "../who.js";
 
-// load returns what is known of a lease: null if nothing is, or if this node or token has no history.
+// load returns what is known of a lease as {found, warning}. found is null if nothing is, or if this node or token has no history.
 export async function load(id, signal) {
   try {
-    return await data("GET", `sys/leases/history/${encode(id)}`, { signal });
+    return await dataAndWarning("GET", `sys/leases/history/${encode(id)}`, { signal });
   } catch (fault) {
-    if (fault instanceof Failure && !fault.away) return null;
+    if (fault instanceof Failure && !fault.away) return { found: null, warning: fault.warning };
     throw fault;
   }
 }
