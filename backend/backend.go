@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"log/slog"
 	"net/netip"
 	"time"
 
@@ -126,6 +125,12 @@ type Store interface {
 // Version identifies one value of a key among all that it ever had.
 type Version string
 
+// MountLog is the server's log as an engine sees it.
+type MountLog interface {
+	// Warn logs a warning that names the mount and its namespace. args are further attributes, as for slog.
+	Warn(m *lease.Mount, message string, args ...any)
+}
+
 // Request is one call to a path of a mount.
 type Request struct {
 	Mount     *lease.Mount
@@ -149,7 +154,7 @@ type Request struct {
 	// Features is used through HasLevel. May be nil in tests.
 	Features interface{ FeatureLevel() uint32 }
 	// Log is the server's log, for failures that no caller is told of. May be nil in tests.
-	Log *slog.Logger
+	Log MountLog
 	// Passwords is used through PasswordPolicy and DrawPassword. May be nil in tests.
 	Passwords PasswordPolicies
 	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation, ReportCheck and LogWarning. They are set

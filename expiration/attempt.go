@@ -19,9 +19,10 @@ import (
 // Config and metrics.
 type attempt struct {
 	*run
-	lease        *lease.Lease // as it was claimed
-	mount        *lease.Mount // nil: it is gone
-	label        string       // the mount's label in metrics
+	lease        *lease.Lease    // as it was claimed
+	mount        *lease.Mount    // nil: it is gone
+	label        string          // the mount's label in metrics
+	name         lease.MountName // the mount's name in the server's log
 	claimTimeout time.Duration
 	earlierEnds  []chan struct{} // see expectEnds
 
@@ -33,6 +34,7 @@ type attempt struct {
 type attemptResult struct {
 	lease  *lease.Lease // as it was claimed
 	mount  *lease.Mount // nil: it is gone
+	name   lease.MountName
 	begun  lease.Time
 	health targetHealth
 	err    error
@@ -55,8 +57,15 @@ func (r *run) revoke(ctx context.Context, a attempt) (result attemptResult) {
 	r.State.Read(func(v *fsm.View) {
 		a.mount = v.Mount(l.MountID)
 		a.label = r.metrics.label(v, a.mount)
+
+		// A mount that is gone is named by its ID.
+		a.name = lease.MountName{Namespace: v.NamespacePath(l.Namespace), Path: l.MountID}
+		if a.mount != nil {
+			a.name.Path = a.mount.Path
+		}
 	})
 	result.mount = a.mount
+	result.name = a.name
 
 	ctx, span := r.Tracer.Root(ctx, "destroy")
 	defer func() { span.End(result.err != nil) }()
@@ -103,7 +112,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (result attemptResult) {
 func (a *attempt) destroy(ctx context.Context) (called bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			a.Log.Error("a backend panicked", "lease_id", a.lease.ID, "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
+			a.Log.Error("a backend panicked", append(a.logAttrs(), "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))...)
 			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(p))
 		}
 	}()

@@ -27,7 +27,7 @@ func (a *attempt) finish(ctx context.Context) {
 		// The command may have been committed after all. Then no later attempt would repeat the warning, so it is logged here.
 		if warning != "" {
 			a.Log.Warn("credential destroyed with a warning",
-				append(a.logAttrs(), "external_name", a.lease.ExternalName(), "warning", warning)...)
+				append(a.logAttrs(), "external_name", a.lease.ExternalName(), "warning", a.name.Qualify(warning))...)
 		}
 		return
 	}
@@ -35,7 +35,8 @@ func (a *attempt) finish(ctx context.Context) {
 	a.metrics.observeResult(*a, resultDestroyed, a.Now())
 	a.recordAttempt(ctx, audit.Revoked, nil, warning)
 	if warning != "" {
-		a.Log.Warn("lease revoked with a warning", append(a.logAttrs(), "external_name", a.lease.ExternalName(), "warning", warning)...)
+		a.Log.Warn("lease revoked with a warning",
+			append(a.logAttrs(), "external_name", a.lease.ExternalName(), "warning", a.name.Qualify(warning))...)
 		return
 	}
 	a.Log.Info("lease revoked", a.logAttrs()...)
@@ -101,7 +102,7 @@ func (a *attempt) reportFailure(ctx context.Context, res fsm.Result, cause error
 
 	after := res.Lease
 	text := lease.CauseText(cause)
-	attrs := append(a.logAttrs(), "err", text)
+	attrs := append(a.logAttrs(), "err", a.name.Qualify(text))
 	switch {
 	case abandoned:
 		a.recordAttempt(ctx, audit.Forgotten, nil, text)
@@ -140,11 +141,7 @@ func (a *attempt) logUncommitted(err error) {
 
 // logAttrs describes the attempt for the server's log.
 func (a *attempt) logAttrs() []any {
-	path := a.lease.MountID
-	if a.mount != nil {
-		path = a.mount.Path
-	}
-	return []any{"lease_id", a.lease.ID, "mount", path, "cause", a.lease.Ending.Cause, "attempt", a.lease.Ending.Attempts + 1}
+	return []any{"lease_id", a.lease.ID, a.name.LogAttr(), "cause", a.lease.Ending.Cause, "attempt", a.lease.Ending.Attempts + 1}
 }
 
 // retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it

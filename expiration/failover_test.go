@@ -216,7 +216,8 @@ func TestS16_ForceLetsGoAfterOneAttempt(t *testing.T) {
 		near(t, "the first was dropped", r.waitGone("a/creds/1", time.Minute), 0, 60*time.Millisecond)
 		near(t, "the second was dropped", r.waitGone("a/creds/2", time.Minute), 0, 60*time.Millisecond)
 		r.waitIdle() // the outcome is logged after it is recorded
-		want := `level=WARN msg="lease abandoned by force: its credential may still exist" lease_id=a/creds/1 mount=a/ cause=revoke-force attempt=1`
+		want := `level=WARN msg="lease abandoned by force: its credential may still exist" ` +
+			`lease_id=a/creds/1 mount=a/ namespace="" cause=revoke-force attempt=1`
 		if !strings.Contains(r.logs(), want) || !strings.Contains(r.logs(), "external_name=x:a/creds/1") {
 			t.Errorf("the log lacks %q with the external name:\n%s", want, r.logs())
 		}

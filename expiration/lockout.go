@@ -135,22 +135,26 @@ func (r *run) updateLockOuts(v *fsm.View) {
 func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (int, error) {
 	var mount *lease.Mount
 	var label string
+	var name lease.MountName
 	r.State.Read(func(v *fsm.View) {
 		mount = v.Mount(e.MountID)
 		label = r.metrics.label(v, mount)
+		if mount != nil {
+			name = v.MountName(mount)
+		}
 	})
 	if mount == nil || ctx.Err() != nil {
 		return 0, nil
 	}
 
 	endCall := r.metrics.beginBatchCall(label)
-	disabled, err := r.callDisabler(ctx, mount, claim)
+	disabled, err := r.callDisabler(ctx, mount, name, claim)
 	endCall(disabled)
 
-	attrs := append(endpointAttrs(mount, e), "disabled", disabled, "batch", len(claim.Leases))
+	attrs := append(endpointAttrs(name, e), "disabled", disabled, "batch", len(claim.Leases))
 	if err != nil && ctx.Err() == nil {
 		r.Log.Warn("lock-out failed: credentials or sessions that it missed work until they are destroyed",
-			append(attrs, "err", lease.CauseText(err))...)
+			append(attrs, "err", name.Qualify(lease.CauseText(err)))...)
 	} else if disabled > 0 {
 		r.Log.Info("credentials locked out", attrs...)
 	}
@@ -158,10 +162,10 @@ func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (
 }
 
 // callDisabler calls the mount's backend with a deadline. If the backend panics, only this batch fails.
-func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, claim fsm.Result) (disabled int, err error) {
+func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, name lease.MountName, claim fsm.Result) (disabled int, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			r.Log.Error("a backend panicked", "mount", mount.Path, "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
+			r.Log.Error("a backend panicked", name.LogAttr(), "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
 			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(p))
 		}
 	}()

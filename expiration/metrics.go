@@ -113,18 +113,10 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 // label returns a mount's value of the mount label: its path below the root namespace. Callers pass it through m.mounts.Bound only
 // when they use it, because the mount may be gone by then, and a series that m.mounts does not know would never be deleted.
 func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
-	if mount == nil {
+	if mount == nil || v.Namespace(mount.Namespace) == nil {
 		return telemetry.Other
 	}
-	if ns := v.Namespace(mount.Namespace); ns != nil {
-		return ns.Path + mount.Path
-	}
-
-	// If the namespace was deleted, the path alone would name another mount.
-	if mount.Namespace != "" {
-		return telemetry.Other
-	}
-	return mount.Path
+	return v.MountName(mount).String()
 }
 
 // beginCall records that the call of an attempt begins. endCall must be called when the target has responded.

@@ -204,7 +204,7 @@ func (r *run) sweep(ctx context.Context, sweep *command.Sweep) {
 
 		if swept && job.State != lease.JobSweeping {
 			r.Log.Info("revocation job swept", "job", job.ID, "selector", job.Selector.Kind.String(), "cause", job.Cause,
-				"total", job.Total, "done", job.Done, "left", job.Left())
+				"total", job.Total, "done", job.Done, "left", job.Left(), "namespace", r.State.NamespacePath(job.Selector.Namespace))
 		}
 	})
 }

@@ -89,8 +89,9 @@ func TestL5_AnOutageOfHalfAnHour(t *testing.T) {
 		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 2 || r.mount("a").Down != nil {
 			t.Errorf("%d reports, down %+v; want two, one of each change", len(reports), r.mount("a").Down)
 		}
-		for _, want := range []string{`level=WARN msg="a target does not respond: its revocations are paused" mount=a/ failures=5 err="connection refused" next_probe=`,
-			`level=INFO msg="a target responds again: its revocations resume" mount=a/`} {
+		for _, want := range []string{`level=WARN msg="a target does not respond: its revocations are paused" ` +
+			`mount=a/ namespace="" failures=5 err="connection refused" next_probe=`,
+			`level=INFO msg="a target responds again: its revocations resume" mount=a/ namespace=""`} {
 			if !strings.Contains(r.logs(), want) {
 				t.Errorf("the log lacks %q", want)
 			}

@@ -117,9 +117,9 @@ func TestL5_RetriesGrowThenGoHourly(t *testing.T) {
 			}
 		}
 		r.waitIdle() // the outcome is logged after it is recorded
-		for _, text := range []string{`msg="revocation failed" lease_id=a/creds/1 mount=a/ cause=expired attempt=1`,
-			`msg="lease is irrevocable" lease_id=a/creds/1 mount=a/ cause=expired attempt=6`,
-			`msg="lease revoked" lease_id=a/creds/1 mount=a/ cause=expired attempt=9`} {
+		for _, text := range []string{`msg="revocation failed" lease_id=a/creds/1 mount=a/ namespace="" cause=expired attempt=1`,
+			`msg="lease is irrevocable" lease_id=a/creds/1 mount=a/ namespace="" cause=expired attempt=6`,
+			`msg="lease revoked" lease_id=a/creds/1 mount=a/ namespace="" cause=expired attempt=9`} {
 			if !strings.Contains(r.logs(), text) {
 				t.Errorf("the log lacks %q:\n%s", text, r.logs())
 			}

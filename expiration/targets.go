@@ -117,22 +117,22 @@ func (r *run) noteAttempt(result attemptResult) {
 	t := r.target(e)
 	change := t.noteAttempt(r.Now(), result, r.Rand())
 
-	attrs := endpointAttrs(result.mount, e)
+	attrs := endpointAttrs(result.name, e)
 	switch change {
 	case breakerOpened:
 		r.Log.Warn("a target does not respond: its revocations are paused",
-			append(attrs, "failures", t.failures, "err", t.lastError, "next_probe", t.ProbeAt.Std())...)
+			append(attrs, "failures", t.failures, "err", result.name.Qualify(t.lastError), "next_probe", t.ProbeAt.Std())...)
 	case breakerClosed:
 		r.Log.Info("a target responds again: its revocations resume", attrs...)
 	}
 }
 
-// endpointAttrs describes an endpoint of m for the server's log.
-func endpointAttrs(m *lease.Mount, e lease.Endpoint) []any {
+// endpointAttrs describes an endpoint of a mount for the server's log.
+func endpointAttrs(name lease.MountName, e lease.Endpoint) []any {
 	if e.Connection == "" {
-		return []any{"mount", m.Path}
+		return []any{name.LogAttr()}
 	}
-	return []any{"mount", m.Path, "connection", e.Connection}
+	return []any{name.LogAttr(), "connection", e.Connection}
 }
 
 // retry makes leases due. If the proposal fails, the next plan contains the same step again.

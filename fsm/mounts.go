@@ -193,6 +193,11 @@ func (v *View) FrozenMounts(now lease.Time) []*lease.Mount {
 // Mounts returns a namespace's mounts by path.
 func (v *View) Mounts(namespace string) []*lease.Mount { return v.c.mounts.In(namespace) }
 
+// MountName returns the name of a mount in metrics, problems and the server's log.
+func (v *View) MountName(m *lease.Mount) lease.MountName {
+	return lease.MountName{Namespace: v.NamespacePath(m.Namespace), Path: m.Path}
+}
+
 // EachMount calls fn with the mounts of all namespaces, by UUID.
 func (v *View) EachMount(fn func(*lease.Mount)) { v.c.mounts.Each(fn) }
 

@@ -68,6 +68,21 @@ func (v *View) Namespace(id string) *Namespace {
 	return ns
 }
 
+// NamespacePath returns the path of the namespace with this ID, "" for the root namespace. If the namespace was deleted, the ID takes the
+// place of the path, so that nobody mistakes it for the root namespace.
+func (v *View) NamespacePath(id string) string {
+	if ns := v.Namespace(id); ns != nil {
+		return ns.Path
+	}
+	return id + "/"
+}
+
+// NamespacePath is View.NamespacePath for a caller outside of Read.
+func (s *State) NamespacePath(id string) (path string) {
+	s.Read(func(v *View) { path = v.NamespacePath(id) })
+	return path
+}
+
 // NamespaceByPath returns a namespace by its path, with or without the last slash, or nil.
 func (v *View) NamespaceByPath(path string) *Namespace { return v.c.mounts.NamespaceByPath(path) }
 

@@ -115,11 +115,14 @@ func (s *resource) inNamespace(texts []string) []string {
 // logRefusal logs the errors of which the client is told too little, or that an operator must see.
 func (p *pipeline) logRefusal(c *call, err error) {
 	if isFault(err) {
-		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
+		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(),
+			"namespace", c.ns.path, "err", err)
 	} else if why := c.loginRefusal(err); why != "" {
-		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", why)
+		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(),
+			"namespace", c.ns.path, "client", c.addr, "reason", why)
 	} else if message := targetMessage(err); message != "" {
-		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", message)
+		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(),
+			"namespace", c.ns.path, "err", suggest.InNamespace(message, c.ns.path))
 	}
 }
 

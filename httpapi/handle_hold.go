@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
@@ -80,7 +81,7 @@ func describeConnections(tried []*engines.Connection) *client.ConnectionTest {
 			test.Working++
 		default:
 			test.Failing = append(test.Failing,
-				client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: lease.ErrorText(c.Err)})
+				client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: suggest.InNamespace(lease.ErrorText(c.Err), c.Namespace)})
 		}
 	}
 	return test

@@ -23,7 +23,7 @@ func (h *engineHandlers) handleWithoutToken(c *call) (response, error) {
 		return response{}, err
 	}
 	if resp.Withheld != nil {
-		h.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(),
+		h.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "namespace", c.ns.path,
 			"client", c.addr, "reason", oneLine(resp.Withheld.Error(), maxReason))
 	}
 	return response{enveloped: true, data: orNull(resp.Data), warnings: resp.Warnings, mountType: c.mount.Type}, nil

@@ -219,8 +219,8 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	}
 	p.metrics.observe(c, took)
 	if p.log.Enabled(c.ctx, slog.LevelDebug) {
-		p.log.Debug("request", "request_id", c.id, "method", r.Method, "path", c.loggedPath(), "client", c.addr,
-			"forwarded", peer, "took", took, "err", c.loggedError(err))
+		p.log.Debug("request", "request_id", c.id, "method", r.Method, "path", c.loggedPath(), "namespace", c.ns.path,
+			"client", c.addr, "forwarded", peer, "took", took, "err", c.loggedError(err))
 	}
 }
 

@@ -166,7 +166,8 @@ func (a *aclCache) compileTexts(namespace string, names []string, texts []*fsm.P
 	for i, name := range names {
 		p, err := a.parse(name, texts[i])
 		if err != nil {
-			a.log.Error("a stored policy cannot be read: tokens that have it are denied everything", "policy", name, "err", err)
+			a.log.Error("a stored policy cannot be read: tokens that have it are denied everything",
+				"policy", name, "namespace", a.state.NamespacePath(namespace), "err", err)
 			if texts[i] != nil {
 				a.unreadable.Store(storedPolicy{namespace, name}, texts[i].Text)
 			}
@@ -190,7 +191,13 @@ func (a *aclCache) checkPolicies() error {
 			a.unreadable.CompareAndDelete(key, text)
 			continue
 		}
-		names = append(names, at.name)
+
+		// Other namespaces often have a policy of the same name.
+		if at.namespace == "" {
+			names = append(names, at.name)
+		} else {
+			names = append(names, at.name+" in the namespace "+a.state.NamespacePath(at.namespace))
+		}
 	}
 	if len(names) == 0 {
 		return nil

@@ -136,6 +136,10 @@ func TestPoliciesOfNamespacesAreKeptApart(t *testing.T) {
 	if !r.may(root, "root") || r.may(root, "team") || !r.may(team, "team") || r.may(team, "root") {
 		t.Error("a namespace's policy counts in another one")
 	}
+	r.write(id, "a", `path "x" { of_a_newer_version = true }`)
+	if r.may(team, "team") || fmt.Sprint(r.acls.checkPolicies()) != "a in the namespace team/" {
+		t.Errorf("unreadable policies: got %v, want the one of team/", r.acls.checkPolicies())
+	}
 	if !r.may(&lease.Token{Policies: []string{"default"}}, "auth/token/lookup-self") {
 		t.Error("the built-in default policy does not count where none was written")
 	}

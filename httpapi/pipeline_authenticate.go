@@ -259,7 +259,8 @@ func (a *authenticator) revokeIfUsedUp(c *call) {
 
 	if err := a.tokens.RevokeSpent(c.ctx, token.Hash); err != nil {
 		// The token cannot be used again, and it is removed when its lease expires.
-		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", token.Accessor, "err", err)
+		a.log.Warn("a used-up token was not revoked", "request_id", c.id, "accessor", token.Accessor,
+			"namespace", a.state.NamespacePath(token.Namespace), "err", err)
 	}
 }
 

@@ -52,3 +52,20 @@ func TestT24_TheTargetsWordsAreForTheLog(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLogNamesTheNamespaceOfAFailedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		var log bytes.Buffer
+		server := newServer(r.node, func(cfg *httpapi.Config) { cfg.Log = slog.New(slog.NewJSONHandler(&log, nil)) })
+		r.Enable("db", "fake", lease.MountConfig{})
+		r.EnableIn("shop/", "db", "fake")
+		failure := &lease.Error{Code: lease.Upstream, Message: "the service answered", Err: errors.New("no")}
+		r.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1, Err: failure})
+
+		ask(t, server.Handler(), "GET", "shop/db/creds/a", "root", "")
+		if want := `"path":"db/creds/a","namespace":"shop/"`; !strings.Contains(log.String(), want) {
+			t.Errorf("got the log %q, want %s", log.String(), want)
+		}
+	})
+}

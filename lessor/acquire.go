@@ -182,7 +182,8 @@ func (i *issue) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitGrace)
 	defer cancel()
 	if _, err := i.lessor.replica.Propose(ctx, &command.Leave{Id: i.grant.Id, Idempotency: i.grant.Idempotency}); err != nil {
-		i.lessor.log.Debug("a waiter that has left stays in the queue", "path", i.grant.Path, "err", err)
+		i.lessor.log.Debug("a waiter that has left stays in the queue",
+			i.lessor.replica.MountName(i.req.Mount).LogAttr(), "path", i.grant.Path, "err", err)
 	}
 }
 

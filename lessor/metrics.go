@@ -108,10 +108,10 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 	mounts := make(map[string]*mountMetrics)
 	labels := make(map[string]string) // by UUID
 	var paths []string
-	v.EachMount(func(m *lease.Mount) { paths = append(paths, mountLabel(v, m)) })
+	v.EachMount(func(m *lease.Mount) { paths = append(paths, v.MountName(m).String()) })
 	s.mounts.Retain(paths)
 	v.EachMount(func(m *lease.Mount) {
-		label := s.mounts.Bound(mountLabel(v, m))
+		label := s.mounts.Bound(v.MountName(m).String())
 		labels[m.ID] = label
 		mm := mounts[label]
 		if mm == nil {
@@ -141,13 +141,6 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 		}
 	}
 	return mounts
-}
-
-func mountLabel(v *fsm.View, m *lease.Mount) string {
-	if ns := v.Namespace(m.Namespace); ns != nil {
-		return ns.Path + m.Path
-	}
-	return m.Path
 }
 
 // vaultGauges are the gauges that also exist in Vault.

@@ -226,7 +226,7 @@ func (l *Lessor) shortenAtTarget(
 
 	// The renewal itself is committed, so it succeeds without the target.
 	case err != nil:
-		l.log.Warn("a target's limit could not be lowered", "mount", mount.Path, "err", lease.ErrorText(err))
+		l.log.Warn("a target's limit could not be lowered", l.replica.MountName(mount).LogAttr(), "err", lease.ErrorText(err))
 		return le, nil
 	}
 
@@ -326,7 +326,8 @@ func (l *Lessor) callRenew(
 func (l *Lessor) endRenewals(ctx context.Context, le *lease.Lease) *lease.Lease {
 	res, err := l.replica.Propose(ctx, &command.Renew{Id: le.ID, Namespace: le.Namespace, Final: true})
 	if err != nil {
-		l.log.Warn("a target's refusal could not be recorded", "mount_id", le.MountID, "err", err)
+		l.log.Warn("a target's refusal could not be recorded",
+			"mount_id", le.MountID, "lease_id", le.ID, "namespace", l.replica.State.NamespacePath(le.Namespace), "err", err)
 		return le
 	}
 	return res.Lease

@@ -295,7 +295,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, created *bac
 
 	if err := i.destroyNow(ctx, le, fence); err != nil {
 		i.lessor.log.Warn("a credential that was created again for an ended lease could not be destroyed at once",
-			"external_name", le.ExternalName(), "mount", i.req.Mount.Path, "err", lease.CauseText(err))
+			"external_name", le.ExternalName(), i.lessor.replica.MountName(i.req.Mount).LogAttr(), "err", lease.CauseText(err))
 	}
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", le.ID)
 }

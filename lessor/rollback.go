@@ -65,7 +65,7 @@ func (i *issue) proposeCleanup(ctx context.Context, cmd fsm.Command) error {
 	willBeContinued := i.req.Earlier.Continuable && errors.Is(err, lease.ErrNotLeader)
 	if !takenOver && !willBeContinued {
 		i.lessor.log.Warn("an unfinished issuance will be rolled back at its deadline",
-			"mount", i.req.Mount.Path, "role", i.plan.Role, "err", err)
+			i.lessor.replica.MountName(i.req.Mount).LogAttr(), "role", i.plan.Role, "err", err)
 	}
 	return err
 }
@@ -103,6 +103,7 @@ func (i *issue) endedDuringIssue() error {
 // that no client will ever receive them.
 func (l *Lessor) Discard(ctx context.Context, ids []string) {
 	var cmds []fsm.Command
+	var namespace string // that of the call, and so of all its leases
 	l.replica.Read(func(v *fsm.View) {
 		for _, id := range ids {
 			// An intent is left to its deadline, since its creator may still be at work.
@@ -110,6 +111,8 @@ func (l *Lessor) Discard(ctx context.Context, ids []string) {
 			if le == nil || le.Status != lease.Active {
 				continue
 			}
+
+			namespace = v.NamespacePath(le.Namespace)
 
 			var cmd fsm.Command
 			if le.IsLock() {
@@ -126,7 +129,7 @@ func (l *Lessor) Discard(ctx context.Context, ids []string) {
 
 	for _, res := range l.replica.ProposeAll(ctx, cmds) {
 		if res.Err != nil {
-			l.log.Warn("leases whose response was lost are left to expire", "first_lease_id", ids[0], "err", res.Err)
+			l.log.Warn("leases whose response was lost are left to expire", "first_lease_id", ids[0], "namespace", namespace, "err", res.Err)
 			return
 		}
 	}

@@ -16,7 +16,7 @@ func (l *Lessor) Tidy(ctx context.Context, ns string) (jobID uint64, started boo
 	if res.Repeated {
 		l.log.Warn("tidy operation on leases is already in progress", "job", res.Job.ID)
 	} else {
-		l.log.Info("tidying leases", "namespace", ns, "job", res.Job.ID)
+		l.log.Info("tidying leases", "namespace", l.replica.State.NamespacePath(ns), "job", res.Job.ID)
 	}
 	return res.Job.ID, !res.Repeated, nil
 }

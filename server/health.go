@@ -13,9 +13,9 @@ func (n *Node) watchProblems() {
 
 	n.problems.Watch(health.OldSealKey, n.core.Resealer.Stuck)
 	n.problems.WatchAll(health.DatabaseDiffers, n.core.Reconciler.Differences)
-	n.problems.Watch(health.OrphansRemain, n.core.Reconciler.Undestroyed)
-	n.problems.Watch(health.TargetWorkFails, n.core.Periodic.Failing)
-	n.problems.Watch(health.RotationOverdue, n.core.Periodic.Overdue)
+	n.problems.WatchEach(health.OrphansRemain, n.core.Reconciler.Undestroyed)
+	n.problems.WatchEach(health.TargetWorkFails, n.core.Periodic.Failing)
+	n.problems.WatchEach(health.RotationOverdue, n.core.Periodic.Overdue)
 
 	if n.schedule != nil {
 		n.problems.Watch(health.BackupFails, n.schedule.Failing)

@@ -77,7 +77,7 @@ var kinds = []description{
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},
 	{OldSealKey, "a replaced seal key can still decrypt some data"},
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
-	{DatabaseDiffers, "a database may have lost changes: finish any restore or replay there first, then run leasehold lease reconcile"},
+	{DatabaseDiffers, "a database may have lost changes: finish any restore or replay there first, then run the command in the detail"},
 	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
 	{TargetWorkFails, "periodic work at a target is failing, such as a rotation or a comparison of accounts"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},

@@ -78,6 +78,21 @@ func (p *Problems) Watch(kind Kind, run func() error) {
 	})
 }
 
+// WatchEach is Watch for a check that joins its errors with errors.Join. Each becomes a problem of its own, so that the limit on a
+// detail does not let one mount's failure hide another's, or cut off its command.
+func (p *Problems) WatchEach(kind Kind, run func() error) {
+	p.WatchAll(kind, func() []error {
+		switch err := run().(type) {
+		case nil:
+			return nil
+		case interface{ Unwrap() []error }:
+			return err.Unwrap()
+		default:
+			return []error{err}
+		}
+	})
+}
+
 // WatchAll is Watch for a check that returns an error for each of several problems.
 func (p *Problems) WatchAll(kind Kind, run func() []error) {
 	if p == nil {

@@ -63,3 +63,17 @@ func TestEveryKindIsDocumented(t *testing.T) {
 		}
 	}
 }
+
+func TestALongProblemDoesNotHideAnother(t *testing.T) {
+	var p health.Problems
+	var failure error
+	p.WatchEach(health.TargetWorkFails, func() error { return failure })
+	if got := p.List(); len(got) != 0 {
+		t.Errorf("without a failure: got %v, want no problem", got)
+	}
+
+	failure = errors.Join(errors.New("db/: "+strings.Repeat("long ", 100)), errors.New("shop/db/: refused"))
+	if got := p.List(); len(got) != 2 || got[1].Detail != "shop/db/: refused" {
+		t.Errorf("got %v, want a problem for each mount", got)
+	}
+}

@@ -118,7 +118,7 @@ func (r *Resealer) resealed(found []fsm.SealedValue) (cmds []*command.Reseal, er
 		plain, err := ring.Open(path, s.Value)
 		if err != nil {
 			r.log.Error("a sealed value cannot be opened, and is not resealed: write it again, or delete what it belongs to",
-				"path", path, "err", err)
+				append(r.logAttrs(s), "err", err)...)
 			continue
 		}
 		value, err := ring.Seal(path, plain)
@@ -133,6 +133,21 @@ func (r *Resealer) resealed(found []fsm.SealedValue) (cmds []*command.Reseal, er
 			&command.Resealed{Kind: uint32(s.Kind), Id: s.ID, Key: s.Key, Seen: []byte(seal.Mark(s.Value)), Value: value})
 	}
 	return cmds, nil
+}
+
+// logAttrs says where a value is stored. Its path has only IDs, so the mount that holds it is named too.
+func (r *Resealer) logAttrs(s fsm.SealedValue) []any {
+	var name lease.MountName
+	r.replica.Read(func(v *fsm.View) {
+		mountID := s.ID
+		if le := v.Lease(s.ID); le != nil {
+			mountID = le.MountID
+		}
+		if m := v.Mount(mountID); m != nil {
+			name = v.MountName(m)
+		}
+	})
+	return []any{"path", pathOf(s), name.LogAttr()}
 }
 
 func pathOf(s fsm.SealedValue) string {

@@ -52,7 +52,7 @@ func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 			return nil, err
 		}
 		for _, path := range paths {
-			c := &Connection{Namespace: m.namespacePath, Path: m.Path + path}
+			c := &Connection{Namespace: m.name.Namespace, Path: m.Path + path}
 			all = append(all, c)
 			tries.Go(func() error {
 				one, cancel := context.WithTimeout(ctx, tryTimeout)
@@ -73,17 +73,17 @@ func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 
 type namespacedMount struct {
 	*lease.Mount
-	namespacePath string
+	name lease.MountName
 }
 
 func (r *Router) allMounts() (all []namespacedMount) {
 	r.replica.Read(func(v *fsm.View) {
 		for _, m := range v.Mounts("") {
-			all = append(all, namespacedMount{m, ""})
+			all = append(all, namespacedMount{m, v.MountName(m)})
 		}
 		for _, ns := range v.Namespaces() {
 			for _, m := range v.Mounts(ns.ID) {
-				all = append(all, namespacedMount{m, ns.Path})
+				all = append(all, namespacedMount{m, v.MountName(m)})
 			}
 		}
 	})

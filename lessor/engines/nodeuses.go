@@ -18,7 +18,7 @@ func (r *Router) TenantNodeUses() (found []TenantMount) {
 		}
 		uses, err := b.NodeUses(r.barrier.Store(m.ID))
 		if len(uses) > 0 || err != nil {
-			found = append(found, TenantMount{Path: m.namespacePath + m.Path, Uses: uses, Err: err})
+			found = append(found, TenantMount{Path: m.name.String(), Uses: uses, Err: err})
 		}
 	}
 	return found

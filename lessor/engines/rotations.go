@@ -64,12 +64,13 @@ func (r *Router) reporter(ctx context.Context, m *lease.Mount, attempt int) func
 }
 
 func (l *RotationLog) record(ctx context.Context, m *lease.Mount, outcome backend.Rotation, attempt int) {
+	name := l.replica.MountName(m)
 	e := audit.Event{Kind: audit.Rotated, Cause: causeRequested, Path: m.Path + outcome.Path, Namespace: m.Namespace, Role: outcome.Role,
 		Mount: audit.Mount{Path: m.Path, Type: m.Type, Accessor: m.Accessor}, ExternalName: outcome.Account, Attempt: attempt}
 	if attempt > 0 {
 		e.Cause = causeScheduled
 		for _, text := range outcome.Warnings {
-			l.log.Warn("a scheduled rotation has a warning", "mount", m.Path, "path", outcome.Path, "warning", text)
+			l.log.Warn("a scheduled rotation has a warning", name.LogAttr(), "path", outcome.Path, "warning", name.Qualify(text))
 		}
 	}
 	label := "ok"
@@ -89,7 +90,7 @@ func (l *RotationLog) record(ctx context.Context, m *lease.Mount, outcome backen
 	_, err := l.replica.Propose(ctx, &command.NoteRotation{MountId: m.ID, Path: outcome.Path, Role: outcome.Role, Cause: e.Cause,
 		Failed: outcome.Err != nil, Error: e.Error})
 	if err != nil {
-		l.log.Warn("the event of a rotation may be lost", "mount", m.Path, "path", outcome.Path, "err", lease.CauseText(err))
+		l.log.Warn("the event of a rotation may be lost", name.LogAttr(), "path", outcome.Path, "err", lease.CauseText(err))
 	}
 }
 

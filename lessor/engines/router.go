@@ -231,7 +231,8 @@ func (r *Router) addWriteCallbacks(ctx context.Context, req *backend.Request) {
 	}
 
 	req.Warn = func(path, text string) {
-		r.rotations.log.Warn("a rotation has a warning", "mount", req.Mount.Path, "path", path, "warning", text)
+		name := r.replica.MountName(req.Mount)
+		r.rotations.log.Warn("a rotation has a warning", name.LogAttr(), "path", path, "warning", name.Qualify(text))
 	}
 }
 
@@ -282,9 +283,16 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 		Features:  r.replica,
 		Passwords: r,
 		Clock:     r.replica.Now,
-		Log:       r.rotations.log,
+		Log:       mountLog{r},
 		Live:      func(role string) int { return r.countLeases(mountID, role) },
 	}
+}
+
+// mountLog implements backend.MountLog. Engines know only the ID of their namespace, and operators only its path.
+type mountLog struct{ router *Router }
+
+func (l mountLog) Warn(m *lease.Mount, message string, args ...any) {
+	l.router.rotations.log.With(l.router.replica.MountName(m).LogAttr()).Warn(message, args...)
 }
 
 // LoginRole returns the role of a login, as far as the auth method can tell without logging in; "" if it cannot.

@@ -28,8 +28,9 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
 					round := r.Round(ctx, m, allowed)
 					round.Warn = func(path, text string) {
+						name := r.replica.MountName(m)
 						r.rotations.log.Warn("periodic work has a warning",
-							"work", task.Name, "mount", m.Path, "path", path, "warning", text)
+							"work", task.Name, name.LogAttr(), "path", path, "warning", name.Qualify(text))
 					}
 					return task.Run(ctx, round)
 				},

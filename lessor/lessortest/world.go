@@ -16,6 +16,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -124,6 +125,25 @@ func (w *World) Enable(path, mountType string, conf lease.MountConfig) *lease.Mo
 	m, err := w.Mounts.Enable(context.Background(), mounts.Request{Path: path, Type: mountType, Config: conf})
 	if err != nil {
 		w.t.Fatalf("enable %s at %s: %v", mountType, path, err)
+	}
+	return m
+}
+
+// EnableIn enables a mount in the namespace with a path such as "shop/eu/", which it creates if necessary.
+func (w *World) EnableIn(namespace, path, mountType string) *lease.Mount {
+	w.t.Helper()
+	id, walked := "", ""
+	for name := range strings.SplitSeq(strings.Trim(namespace, "/"), "/") {
+		if _, err := w.Namespaces.Put(context.Background(), id, name, nil); err != nil {
+			w.t.Fatalf("create the namespace %s%s: %v", walked, name, err)
+		}
+		walked += name + "/"
+		id = w.NamespaceID(walked)
+	}
+
+	m, err := w.Mounts.Enable(context.Background(), mounts.Request{Namespace: id, Path: path, Type: mountType})
+	if err != nil {
+		w.t.Fatalf("enable %s at %s%s: %v", mountType, namespace, path, err)
 	}
 	return m
 }

@@ -2,8 +2,6 @@ package periodic
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease"
@@ -16,11 +14,7 @@ func (l *Loop) Failing() error {
 	for _, text := range l.failures.Range {
 		found = append(found, text.(string))
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	slices.Sort(found)
-	return errors.New(strings.Join(found, "; "))
+	return lease.JoinProblems(found)
 }
 
 // noteOutcome records how a run ended.
@@ -29,7 +23,7 @@ func (l *Loop) noteOutcome(e *entry, err error) {
 		l.failures.Delete(e.key)
 		return
 	}
-	l.failures.Store(e.key, fmt.Sprintf("%s: %s: %s", e.path, e.job.Name, causeOf(err)))
+	l.failures.Store(e.key, e.name.Problem("", e.job.Name+": "+causeOf(err)))
 }
 
 // causeOf is lease.CauseText without the steps that both an error's message and its cause begin with. A problem has little room.

@@ -192,7 +192,8 @@ func (l *Loop) guard(name string, m *lease.Mount, work func() error) (err error)
 	defer func() {
 		if value := recover(); value != nil {
 			err = fmt.Errorf("panic: %s", backend.DescribePanic(value))
-			l.log.Error("periodic work panicked", "work", name, "mount", m.Path, "err", err, "stack", string(debug.Stack()))
+			l.log.Error("periodic work panicked", "work", name, l.replica.MountName(m).LogAttr(),
+				"err", err, "stack", string(debug.Stack()))
 		}
 	}()
 	return work()

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -83,11 +81,7 @@ func (l *Loop) Overdue() error {
 	for _, b := range l.overdue.Range {
 		found = append(found, b.(backlog).String())
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	slices.Sort(found)
-	return errors.New(strings.Join(found, "; "))
+	return lease.JoinProblems(found)
 }
 
 // publish tells readers which accounts are overdue, and for which others the last run has failed. held is why nothing may run.
@@ -98,15 +92,16 @@ func (t *timers) publish(now lease.Time, held error) {
 		case errors.Is(held, lease.ErrDrill), errors.Is(held, errGone):
 		case a.isOverdue(now):
 			overdue.add(a.due.Date, func() string {
+				name := t.name()
 				return fmt.Sprintf("%s%s was due at %s: %s",
-					t.mount.Path, a.path, a.due.Date.Std().Format(time.RFC3339), a.obstacle(now, held))
+					name, a.path, a.due.Date.Std().Format(time.RFC3339), name.Qualify(a.obstacle(now, held)))
 			})
 		case a.err != nil && held == nil:
-			failing.add(a.due.At, func() string { return fmt.Sprintf("%s%s: %s", t.mount.Path, a.path, causeOf(a.err)) })
+			failing.add(a.due.At, func() string { return t.name().Problem(a.path, causeOf(a.err)) })
 		}
 	}
 	if t.unlisted != nil && held == nil {
-		failing.add(0, func() string { return fmt.Sprintf("%s: rotations: %s", t.mount.Path, lease.CauseText(t.unlisted)) })
+		failing.add(0, func() string { return t.name().Problem("", "rotations: "+lease.CauseText(t.unlisted)) })
 	}
 	if overdue.count > 0 {
 		t.overdue.Store(t, overdue)

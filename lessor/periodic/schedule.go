@@ -36,7 +36,7 @@ type timersKey struct {
 // entry is a job at a mount.
 type entry struct {
 	key
-	path    string
+	name    lease.MountName
 	every   time.Duration
 	last    lease.Time // when the last run began, or the mount was found
 	next    lease.Time // when a run was asked for; 0: none was
@@ -113,7 +113,7 @@ func (s *schedule) track(m *lease.Mount, inherited, changed bool) {
 			e = &entry{key: k, last: s.replica.Now(), next: j.First(m, inherited)}
 			s.entries[k] = e
 		}
-		e.path = m.Path
+		e.name = s.replica.MountName(m)
 		if j.Every != nil {
 			e.every = j.Every(m)
 		}
@@ -205,10 +205,10 @@ func (s *schedule) finish(r result) {
 	case r.err != nil:
 		r.next = earlier(r.next, s.replica.Now().Add(retryAfter))
 		if !r.failing {
-			s.log.Warn("periodic work failed", "work", r.job.Name, "mount", r.path, "err", lease.CauseText(r.err))
+			s.log.Warn("periodic work failed", "work", r.job.Name, r.name.LogAttr(), "err", r.name.Qualify(lease.CauseText(r.err)))
 		}
 	case r.failing:
-		s.log.Info("periodic work succeeded again", "work", r.job.Name, "mount", r.path)
+		s.log.Info("periodic work succeeded again", "work", r.job.Name, r.name.LogAttr())
 	}
 	r.failing = r.err != nil
 	s.noteOutcome(r.entry, r.err)

@@ -73,6 +73,8 @@ type finishedRun struct {
 
 func (a *account) startsAt() lease.Time { return max(a.due.At, a.notBefore) }
 
+func (t *timers) name() lease.MountName { return t.replica.MountName(t.mount) }
+
 // run returns after all its runs have.
 func (t *timers) run(ctx context.Context) {
 	defer t.overdue.Delete(t)
@@ -242,9 +244,9 @@ func (t *timers) finish(run finishedRun) {
 		return
 	}
 	if run.err == nil && a.failures > 0 {
-		t.log.Info("a rotation succeeded again", "mount", t.mount.Path, "path", a.path)
+		t.log.Info("a rotation succeeded again", t.name().LogAttr(), "path", a.path)
 	} else if run.err != nil && a.failures == 0 {
-		t.log.Warn("a rotation failed", "mount", t.mount.Path, "path", a.path, "err", causeOf(run.err))
+		t.log.Warn("a rotation failed", t.name().LogAttr(), "path", a.path, "err", t.name().Qualify(causeOf(run.err)))
 	}
 	a.running, a.err = false, run.err
 	if run.err == nil {

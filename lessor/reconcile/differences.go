@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/periodic"
@@ -62,9 +61,10 @@ func (r *Reconciler) noteDifferences(m *lease.Mount) error {
 	}
 
 	var problems []error
-	for _, d := range r.withProgram(m, known) {
-		commands := strings.Join(d.Commands, ", or ")
-		problems = append(problems, fmt.Errorf("%s: %s. Finish any restore or replay first, then run: %s", m.Path, d.Text, commands))
+	name := r.replica.MountName(m)
+	for _, d := range withProgram(name, known) {
+		text := fmt.Sprintf("%s. Finish any restore or replay first, then run: %s", d.Text, strings.Join(d.Commands, ", or "))
+		problems = append(problems, errors.New(name.Problem("", text)))
 	}
 	r.differences.Store(m.ID, problems)
 	return nil
@@ -72,17 +72,10 @@ func (r *Reconciler) noteDifferences(m *lease.Mount) error {
 
 // withProgram completes the commands of differences, so that they can be pasted. Without its namespace, a command would act on another
 // mount of the same name.
-func (r *Reconciler) withProgram(m *lease.Mount, differences []backend.Difference) []backend.Difference {
-	program := "leasehold "
-	r.replica.Read(func(v *fsm.View) {
-		if ns := v.Namespace(m.Namespace); ns != nil && ns.Path != "" {
-			program = "VAULT_NAMESPACE=" + ns.Path + " " + program
-		}
-	})
-
+func withProgram(name lease.MountName, differences []backend.Difference) []backend.Difference {
 	for _, d := range differences {
 		for i, command := range d.Commands {
-			d.Commands[i] = program + command
+			d.Commands[i] = name.Qualify("leasehold " + command)
 		}
 	}
 	return differences
@@ -94,6 +87,7 @@ var errRestored = errors.New("the state was restored from a snapshot")
 // one with which the comparison began, and is not on hold.
 func (r *Reconciler) compareLostChanges(ctx context.Context, engine *backend.Spec, report *Report, fix bool, valid func() bool) error {
 	m := report.Mount
+	name := r.replica.MountName(m)
 	round := r.router.Round(ctx, m, func() error {
 		if !valid() {
 			return errRestored
@@ -101,14 +95,14 @@ func (r *Reconciler) compareLostChanges(ctx context.Context, engine *backend.Spe
 		return ctx.Err()
 	})
 	round.Warn = func(path, text string) {
-		r.log.Warn("a comparison has a warning", "mount", m.Path, "path", path, "warning", text)
+		r.log.Warn("a comparison has a warning", name.LogAttr(), "path", path, "warning", name.Qualify(text))
 	}
 
 	result, err := engine.LostChanges.Reconcile(ctx, round, fix)
 	if err != nil {
 		return lease.UpstreamError(err)
 	}
-	report.Differences = r.withProgram(m, result.Differences)
+	report.Differences = withProgram(name, result.Differences)
 	report.Warnings = result.Warnings
 
 	// Whoever has fixed something expects the problem to be gone when the command returns.

@@ -1,10 +1,9 @@
 package reconcile
 
 import (
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
+
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // recordFailures remembers whether a comparison left orphans that it tried to destroy.
@@ -29,12 +28,8 @@ func (r *Reconciler) Undestroyed() error {
 	var found []string
 	for _, m := range r.replica.Mounts() {
 		if failure, ok := failures[m.ID]; ok {
-			found = append(found, fmt.Sprintf("%s: %s", m.Path, failure))
+			found = append(found, r.replica.MountName(m).Problem("", failure.(string)))
 		}
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	slices.Sort(found)
-	return errors.New(strings.Join(found, "; "))
+	return lease.JoinProblems(found)
 }

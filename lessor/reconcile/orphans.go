@@ -64,6 +64,7 @@ func (r *Reconciler) highestFence() (seq uint64) {
 // destroyOrphan destroys one item at the target that belongs to no lease. This cluster generated its name and never uses a
 // name twice.
 func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backend.Item) {
+	mount := r.replica.MountName(report.Mount)
 	target, ok := r.backends.Target(report.Mount.Type)
 	err := errors.New("the backend has no target")
 	if ok {
@@ -75,16 +76,16 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		}
 		err = r.destroyFenced(ctx, target, orphan)
 		if text := orphan.Warning.Text; err == nil && text != "" {
-			r.log.Warn("the destruction of an orphan has a warning", "mount", report.Mount.Path, "name", it.ExternalName, "warning", text)
+			r.log.Warn("the destruction of an orphan has a warning", mount.LogAttr(), "name", it.ExternalName, "warning", mount.Qualify(text))
 		}
 	}
 	if err == nil {
 		report.Destroyed++
-		r.log.Warn("an orphan was destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "cause", string(lease.CauseOrphan))
+		r.log.Warn("an orphan was destroyed", mount.LogAttr(), "name", it.ExternalName, "cause", string(lease.CauseOrphan))
 		return
 	}
 	report.addFailure(err)
-	r.log.Warn("an orphan could not be destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "err", lease.CauseText(err))
+	r.log.Warn("an orphan could not be destroyed", mount.LogAttr(), "name", it.ExternalName, "err", mount.Qualify(lease.CauseText(err)))
 }
 
 // addFailure counts an orphan that could not be destroyed.
@@ -117,7 +118,8 @@ func (r *Reconciler) destroyFenced(ctx context.Context, target backend.Target, o
 	}
 	if res.Count > 0 {
 		r.log.Error("a target has seen a higher fencing index than the log has issued: "+
-			"the cluster's state was rolled back, so fencing indexes skip ahead", "mount", orphan.Mount.Path, "fencing_index", orphan.Fence)
+			"the cluster's state was rolled back, so fencing indexes skip ahead",
+			r.replica.MountName(orphan.Mount).LogAttr(), "fencing_index", orphan.Fence)
 	}
 	return destroy()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/lessor/periodic"
 )
 
@@ -67,15 +68,17 @@ func (r *Reconciler) reconcileAndLog(ctx context.Context, m *lease.Mount) {
 	if errors.Is(err, ErrNoInventory) || errors.Is(err, lease.ErrDrill) {
 		return
 	}
+
+	name := r.replica.MountName(m)
 	if err != nil {
-		r.log.Warn("a mount could not be compared with its target", "mount", m.Path, "err", lease.CauseText(err))
+		r.log.Warn("a mount could not be compared with its target", name.LogAttr(), "err", name.Qualify(lease.CauseText(err)))
 		return
 	}
 	if report.Orphaned > 0 && !fix {
-		r.log.Warn("orphans are kept after a restore from another cluster: once that cluster is gone, run 'leasehold lease reconcile -fix'",
-			"mount", m.Path, "orphans", report.Orphaned)
+		r.log.Warn("orphans are kept after a restore from another cluster: once that cluster is gone, run the command",
+			name.LogAttr(), "orphans", report.Orphaned, "command", name.Qualify("leasehold lease reconcile -fix "+suggest.Word(m.Path)))
 	} else if report.Orphaned > 0 || report.Missed > 0 {
-		r.log.Warn("a mount and its target differ", "mount", m.Path, "items", report.Items, "leases", report.Leases,
+		r.log.Warn("a mount and its target differ", name.LogAttr(), "items", report.Items, "leases", report.Leases,
 			"orphans", report.Orphaned, "young", report.Young, "destroyed", report.Destroyed, "failed", report.Failed, "missing",
 			report.Missed)
 	}

@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,7 +27,7 @@ func orphanAt(t *testing.T, w *lessortest.World, m *lease.Mount) string {
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: l.ExternalName(), Times: 1})
 	stop := w.Lead()
 	defer stop()
-	if _, err := w.Lessor.RevokePrefix(t.Context(), "", l.ID, lessor.PrefixOptions{Force: true}); err != nil {
+	if _, err := w.Lessor.RevokePrefix(t.Context(), m.Namespace, l.ID, lessor.PrefixOptions{Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	return l.ExternalName()
@@ -222,6 +223,22 @@ func TestAnOrphanThatRemainsIsAProblemUntilItIsDestroyed(t *testing.T) {
 	compare(true, true)
 	compare(false, true)
 	compare(true, false)
+}
+
+func TestTheProblemOfAnOrphanNamesItsNamespace(t *testing.T) {
+	w := lessortest.New(t)
+	w.Enable("db", "fake", lease.MountConfig{})
+	m := w.EnableIn("shop/", "db", "fake")
+	name := orphanAt(t, w, m)
+	w.Clock.Advance(10 * time.Minute)
+	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: name, Times: 1})
+
+	if _, err := w.Reconciler.Reconcile(t.Context(), m.Namespace, "db", true); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Reconciler.Undestroyed(); err == nil || !strings.HasPrefix(err.Error(), "shop/db/: 1 (") {
+		t.Errorf("got %v, want a problem of shop/db/", err)
+	}
 }
 
 func TestL16_AnOrphanThatRemainsAfterAPauseIsNoProblem(t *testing.T) {

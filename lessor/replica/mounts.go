@@ -17,6 +17,12 @@ func (r *Replica) Mounts() (all []*lease.Mount) {
 	return all
 }
 
+// MountName returns the name of a mount in problems and the server's log. It must not be called inside Read.
+func (r *Replica) MountName(m *lease.Mount) (name lease.MountName) {
+	r.Read(func(v *fsm.View) { name = v.MountName(m) })
+	return name
+}
+
 // TargetLeases yields the leases and intents of a mount that have an object at its target. It holds no lock while it yields.
 func (r *Replica) TargetLeases(m *lease.Mount) iter.Seq[*lease.Lease] {
 	return func(yield func(*lease.Lease) bool) {

@@ -147,7 +147,8 @@ func (w *Wrapping) openOnce(ctx context.Context, t *lease.Token) ([]byte, error)
 	payload, err := w.barrier.Open(seal.LeasePath(t.LeaseID, seal.LeaseData), []byte(res.Lease.Data))
 	if _, end := w.tokens.revoke(ctx, t.Hash, lease.CauseUnwrapped, false); end != nil {
 		// The token can no longer unwrap anything, and it is removed when its lease expires.
-		w.log.Warn("a used wrapping token was not revoked", "accessor", t.Accessor, "err", end)
+		w.log.Warn("a used wrapping token was not revoked",
+			"accessor", t.Accessor, "namespace", w.replica.State.NamespacePath(t.Namespace), "err", end)
 	}
 	return payload, err
 }
@@ -188,7 +189,8 @@ func (w *Wrapping) revokeUndelivered(ctx context.Context, t *lease.Token) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if _, err := w.tokens.revoke(ctx, t.Hash, lease.CauseAbandoned, false); err != nil {
-		w.log.Warn("an undelivered token was not revoked and is left to expire", "accessor", t.Accessor, "err", err)
+		w.log.Warn("an undelivered token was not revoked and is left to expire",
+			"accessor", t.Accessor, "namespace", w.replica.State.NamespacePath(t.Namespace), "err", err)
 	}
 }
 
@@ -209,6 +211,7 @@ func (w *Wrapping) RevokeUndelivered(ctx context.Context, ns, accessor, leaseID 
 	defer cancel()
 	_, err := w.replica.Propose(ctx, &command.Revoke{Ids: []string{leaseID}, Namespace: ns, Cause: string(lease.CauseAbandoned)})
 	if err != nil {
-		w.log.Warn("a lease whose response was lost is left to expire", "lease_id", leaseID, "err", err)
+		w.log.Warn("a lease whose response was lost is left to expire",
+			"lease_id", leaseID, "namespace", w.replica.State.NamespacePath(ns), "err", err)
 	}
 }

@@ -117,8 +117,8 @@ func (i *issuer) logSave(err error) {
 	i.saveFails = err != nil
 	i.mu.Unlock()
 	if first && i.mount.Log != nil {
-		i.mount.Log.Warn("the issuer's keys were not saved: the next leader may have older ones or none while the issuer is down",
-			"namespace", i.mount.Mount.Namespace, "mount", i.mount.Mount.Path, "err", err)
+		i.mount.Log.Warn(i.mount.Mount,
+			"the issuer's keys were not saved: the next leader may have older ones or none while the issuer is down", "err", err)
 	}
 }
 

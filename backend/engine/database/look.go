@@ -148,7 +148,7 @@ func (l *look) interpret(p *pool, id string, err error) (string, error) {
 	needsOperator := class.Login || dialect.NeedsOperator(p.dialect, err)
 	switch {
 	case class.WrongPassword:
-		return "", fmt.Errorf("%s: write its password, or write %sreset/%s to try again",
+		return "", fmt.Errorf(`%s: write its password, or try again with "leasehold write -f %sreset/%s"`,
 			dialect.Cause(p.dialect, err), l.Mount.Path, l.name)
 	case needsOperator && !refusesConnection(class, err): // it has refused the query
 		since := l.began.Std().UTC().Truncate(unidentifiedRun)
@@ -251,7 +251,8 @@ func (l *look) recordLogins(ctx context.Context, p *pool, server dialect.Replica
 		}
 	}
 	if counts != record.Logins && counts != (loginCounts{}) && !l.requested {
-		l.warn("the database's logins differ from the leases: finish any restore or replay first, then run leasehold lease reconcile")
+		l.warn("the database's logins differ from the leases: finish any restore or replay first, " +
+			"then run leasehold lease reconcile " + l.Mount.Path)
 	}
 	record.Logins = counts
 

@@ -147,7 +147,7 @@ func (c *comparison) run(ctx context.Context) error {
 
 	if c.withheld > 0 {
 		c.leaseErr = errors.Join(c.leaseErr, fmt.Errorf("the users of %s from before a restore or recovery are missing: "+
-			"revoke those that were revoked since, then write %srepair/%s", leases(c.withheld), c.Mount.Path, c.name))
+			`revoke those that were revoked since, then run "leasehold write -f %srepair/%s"`, leases(c.withheld), c.Mount.Path, c.name))
 	}
 
 	if err := errors.Join(c.listing.Err(), changeErr, c.leaseErr, c.pool.nodes.Unusable()); err != nil {

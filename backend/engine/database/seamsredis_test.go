@@ -36,7 +36,7 @@ func (s *statics) compareUsers() error {
 // wantRepairedRenewedAndRevoked takes a lease from before a restore, whose user a node lacks, through the rest of its life.
 func (s *statics) wantRepairedRenewedAndRevoked(l leased) {
 	s.t.Helper()
-	wantPart(s.t, fmt.Sprint(s.compareUsers()), "write db/repair/main")
+	wantPart(s.t, fmt.Sprint(s.compareUsers()), "leasehold write -f db/repair/main")
 	s.wantWorks(l.shown, false)
 	s.write("repair/main", nil)
 	_ = s.compareUsers() // a rule with a quote is reported for as long as its lease lives

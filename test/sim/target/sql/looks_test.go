@@ -347,7 +347,7 @@ func TestALookThatCannotLogInRaisesAProblem(t *testing.T) {
 				m.loseRevocation()
 				s.model.SetPassword(sql.OwnAccount, "unknown")
 				m.pass(100 * time.Second)
-				if problem := fmt.Sprint(m.Periodic.Failing()); !strings.Contains(problem, "sql/reset/main") {
+				if problem := fmt.Sprint(m.Periodic.Failing()); !strings.Contains(problem, "leasehold write -f sql/reset/main") {
 					t.Errorf("got the problem %q, want one with the remedy", problem)
 				}
 

@@ -399,8 +399,9 @@ func TestTheCommandsForAMountInANamespaceNameIt(t *testing.T) {
 		m.lose(func() { m.write("rotate-root/main", nil) })
 		m.pass(aLook)
 
-		const command = "VAULT_NAMESPACE=team/ leasehold write -f sql/rotate-root/main"
+		const command = "leasehold write -namespace=team -f sql/rotate-root/main"
 		m.wantProblem(command)
+		m.wantProblem("team/sql/: ")
 		report, err := m.Reconciler.Reconcile(t.Context(), ns, "sql/", false)
 		must(t, err)
 		if len(report.Differences) != 1 || report.Differences[0].Commands[0] != command {
