@@ -85,14 +85,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Credentials of {{ $labels.mount }} are destroyed {{ $value | humanizeDuration }} after their leases end
-          description: The target answers, but more leases end than it can handle, or than the mount's rate allows.
+          description: 'The target answers, but more leases end than it can handle, or than the mount''s rate allows. "leasehold lease search -status=ended {{ $labels.mount }}" lists those that wait. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
       - alert: LeaseholdEndsOverdue
         expr: leasehold_mount_overdue == 1 and on (job, instance) leasehold_is_leader == 1 and on (job, instance) leasehold_restore_held == 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: Leases of {{ $labels.mount }} have expired but are not being revoked
-          description: Their credentials may still work.
+          description: 'Their credentials may still work. "leasehold lease search {{ $labels.mount }}" lists the leases of the mount. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
       # Every node computes this from its state. A follower may be behind, so it counts only while no leader is scraped.
       - alert: LeaseholdNotDestroyed
         expr: max by (job, mount) (leasehold_mount_undestroyed_seconds unless on (job, instance) (leasehold_is_leader == 0 and on (job) leasehold_is_leader == 1)) > 120 unless on (job) leasehold_drill == 1
@@ -100,7 +100,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Ended leases of {{ $labels.mount }} are not being destroyed
-          description: Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.
+          description: 'Their credentials may still work. "leasehold lease search -status=ended {{ $labels.mount }}" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
       - alert: LeaseholdDatabaseDiffers
         expr: max by (job) (leasehold_problem{kind="database_differs"}) == 1
         for: 1m
@@ -114,21 +114,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The target of {{ $labels.mount }} is down
-          description: Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.
+          description: 'Credentials cannot be issued or destroyed there. "leasehold lease search -status=ended {{ $labels.mount }}" lists the leases that wait. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command. With that -namespace, "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.'
       - alert: LeaseholdRevocationsFail
         expr: sum by (job, mount) (rate(leasehold_revocations_total{result="failed"}[10m])) > 0 unless on (job, mount) max by (job, mount) (leasehold_backend_up) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Leases of {{ $labels.mount }} cannot be destroyed
-          description: The error of each is in its lookup and in the leader's log.
+          description: '"leasehold lease search -status=ended {{ $labels.mount }}" lists them. The error of each is in its lookup and in the leader''s log. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
       - alert: LeaseholdIrrevocable
         expr: max by (job) (vault_expire_num_irrevocable_leases) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} leases could not be destroyed"
-          description: They are retried every hour. GET sys/leases?type=irrevocable lists them with their errors; fix the cause, retry, or force them.
+          description: 'They are retried every hour, and may be in any namespace. The leader logs the mount and namespace of each failure. With that -namespace, "leasehold lease list -irrevocable" lists them with their errors; fix the cause, retry, or force them. Without it, the command covers only one namespace.'
       - alert: LeaseholdServerErrors
         expr: sum by (job) (rate(leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}[5m])) > 0.05 * sum by (job) (rate(leasehold_http_request_duration_seconds_count[5m]))
         for: 5m
@@ -169,6 +169,15 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
           description: It is the one of the setting {{ $labels.certificate }}. The date may be that of a CA in its chain, which leasehold operator members shows. Replace it, see docs/operate/tls.md.
+      # The last three days, and the time after them. The problem belongs to the node, and may be about its other certificate. So one that
+      # is renewed regularly is left out while it has a quarter of the time between its renewals left. Without renewals, that time is NaN.
+      - alert: LeaseholdCertificateExpiring
+        expr: (leasehold_certificate_expiration_timestamp_seconds > 0) - time() < 3 * 86400 and on (job, instance) leasehold_problem{kind="certificate_ends"} == 1 unless leasehold_certificate_expiration_timestamp_seconds - time() > (leasehold_certificate_expiration_timestamp_seconds - min_over_time(leasehold_certificate_expiration_timestamp_seconds[15d])) / changes(leasehold_certificate_expiration_timestamp_seconds[15d]) / 4
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired or is about to
+          description: Once it has expired, no new connection to that port succeeds, although the node still looks healthy over those that are open. The date may be that of a CA in its chain, which "leasehold operator members" shows. Replace it now; see docs/operate/tls.md.
       - alert: LeaseholdSnapshotsFail
         expr: sum by (job) (increase(leasehold_scheduled_snapshots_total{result="error"}[15m])) > 0 unless on (job) sum by (job) (increase(leasehold_scheduled_snapshots_total{result="ok"}[15m])) > 0
         for: 5m
@@ -199,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Log time is {{ $value }} s or more from the clocks of all nodes
-          description: Leases end by log time. It follows the clocks by 1 %; see docs/use/leases.md, "When all nodes were down".
+          description: 'Leases end by log time. It follows the clocks by 1 %. "leasehold operator clock" shows whether it is ahead or behind, and what to do; see docs/use/leases.md, "When all nodes were down".'
       - alert: LeaseholdClockUnconfirmed
         expr: max by (job) (leasehold_log_time_unconfirmed_seconds) > 0
         for: 5m

@@ -214,7 +214,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "Credentials of db/ are destroyed 4m 57s after their leases end"
-              description: "The target answers, but more leases end than it can handle, or than the mount's rate allows."
+              description: 'The target answers, but more leases end than it can handle, or than the mount''s rate allows. "leasehold lease search -status=ended db/" lists those that wait. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
   - name: "TargetSlow: a target was down until now"
     interval: 1m
     input_series:
@@ -239,7 +239,7 @@ tests:
           - exp_labels: {instance: "n1", job: "leasehold", mount: "db/", severity: "page"}
             exp_annotations:
               summary: "Leases of db/ have expired but are not being revoked"
-              description: "Their credentials may still work."
+              description: 'Their credentials may still work. "leasehold lease search db/" lists the leases of the mount. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
   - name: "EndsOverdue: a restored state is held"
     interval: 1m
     input_series:
@@ -284,7 +284,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "Ended leases of db/ are not being destroyed"
-              description: 'Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.'
+              description: 'Their credentials may still work. "leasehold lease search -status=ended db/" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
   - name: "NotDestroyed: there is no leader"
     interval: 1m
     input_series:
@@ -300,7 +300,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "Ended leases of db/ are not being destroyed"
-              description: 'Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.'
+              description: 'Their credentials may still work. "leasehold lease search -status=ended db/" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
   - name: "NotDestroyed: the leader keeps up, and a follower is cut off"
     interval: 1m
     input_series:
@@ -336,7 +336,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "The target of db/ is down"
-              description: 'Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.'
+              description: 'Credentials cannot be issued or destroyed there. "leasehold lease search -status=ended db/" lists the leases that wait. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command. With that -namespace, "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.'
   - name: "BackendDown: a target was down for a minute"
     interval: 1m
     input_series:
@@ -357,7 +357,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "Leases of db/ cannot be destroyed"
-              description: "The error of each is in its lookup and in the leader's log."
+              description: '"leasehold lease search -status=ended db/" lists them. The error of each is in its lookup and in the leader''s log. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
   - name: "RevocationsFail: the target is down"
     interval: 1m
     input_series:
@@ -379,7 +379,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "3 leases could not be destroyed"
-              description: "They are retried every hour. GET sys/leases?type=irrevocable lists them with their errors; fix the cause, retry, or force them."
+              description: 'They are retried every hour, and may be in any namespace. The leader logs the mount and namespace of each failure. With that -namespace, "leasehold lease list -irrevocable" lists them with their errors; fix the cause, retry, or force them. Without it, the command covers only one namespace.'
   - name: "Irrevocable: no lease is irrevocable"
     interval: 1m
     input_series:
@@ -586,7 +586,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "Log time is 120 s or more from the clocks of all nodes"
-              description: "Leases end by log time. It follows the clocks by 1 %; see docs/use/leases.md, \"When all nodes were down\"."
+              description: 'Leases end by log time. It follows the clocks by 1 %. "leasehold operator clock" shows whether it is ahead or behind, and what to do; see docs/use/leases.md, "When all nodes were down".'
   - name: "LogTimeOff: one clock is wrong"
     interval: 1m
     input_series:
@@ -703,6 +703,81 @@ tests:
     alert_rule_test:
       - eval_time: 2h
         alertname: LeaseholdCertificateEnds
+        exp_alerts: []
+  - name: "CertificateExpiring: the last three days begin after an hour, and the other port has no certificate"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "262800x120"}
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="cluster_tls"}', values: "0x120"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "1x120"}
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+      - eval_time: 65m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts:
+          - exp_labels: {certificate: "listener", instance: "n1", job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "The listener certificate of n1 has expired or is about to"
+              description: 'Once it has expired, no new connection to that port succeeds, although the node still looks healthy over those that are open. The date may be that of a CA in its chain, which "leasehold operator members" shows. Replace it now; see docs/operate/tls.md.'
+  - name: "CertificateExpiring: it goes on after the expiry, until the certificate is replaced"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "3600x120 31536000x20"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "1x120 0x20"}
+    alert_rule_test:
+      - eval_time: 110m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts:
+          - exp_labels: {certificate: "listener", instance: "n1", job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "The listener certificate of n1 has expired or is about to"
+              description: 'Once it has expired, no new connection to that port succeeds, although the node still looks healthy over those that are open. The date may be that of a CA in its chain, which "leasehold operator members" shows. Replace it now; see docs/operate/tls.md.'
+      - eval_time: 125m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+  - name: "CertificateExpiring: a certificate of an hour is renewed twice in time, and then no more"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "3600x39 6000x39 8400x80"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "0x128 1x31"}
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+      - eval_time: 75m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+      - eval_time: 125m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+      - eval_time: 135m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts:
+          - exp_labels: {certificate: "listener", instance: "n1", job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "The listener certificate of n1 has expired or is about to"
+              description: 'Once it has expired, no new connection to that port succeeds, although the node still looks healthy over those that are open. The date may be that of a CA in its chain, which "leasehold operator members" shows. Replace it now; see docs/operate/tls.md.'
+      - eval_time: 150m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts:
+          - exp_labels: {certificate: "listener", instance: "n1", job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "The listener certificate of n1 has expired or is about to"
+              description: 'Once it has expired, no new connection to that port succeeds, although the node still looks healthy over those that are open. The date may be that of a CA in its chain, which "leasehold operator members" shows. Replace it now; see docs/operate/tls.md.'
+  - name: "CertificateExpiring: one is renewed in time, while the problem is about the other, which has weeks left"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "3600x39 6000x39 8400x40"}
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="cluster_tls"}', values: "2000000x120"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "1x120"}
+    alert_rule_test:
+      - eval_time: 75m
+        alertname: LeaseholdCertificateExpiring
+        exp_alerts: []
+      - eval_time: 115m
+        alertname: LeaseholdCertificateExpiring
         exp_alerts: []
   - name: "BackupOld: the leader has no schedule"
     interval: 5m
