@@ -297,8 +297,8 @@ func (s *clockSync) logDowntime(down downtime, voters int) {
 	case voters == 1 && down.passed > longDowntime:
 		s.log.Warn("cold start: log time advanced by more than 14 days, according to the clock of the only voter", "passed", down.passed)
 	case down.passed > notableDowntime:
-		s.log.Warn("cold start: log time advanced by more than an hour: if the outage was shorter, the clocks were wrong and leases ended early",
-			"passed", down.passed)
+		s.log.Warn("cold start: log time advanced by more than an hour: "+
+			"if the outage was shorter, the clocks were wrong and leases ended early", "passed", down.passed)
 	default:
 		s.log.Info("cold start: log time advanced by the time that has passed", "passed", down.passed)
 	}

@@ -25,7 +25,8 @@ func TestTheLogNamesTheNamespaceOfAFailedRevocation(t *testing.T) {
 		intent.Grant.Namespace = theirs.Namespace
 		r.must(intent, &command.Activate{Id: id})
 		r.target("a/creds/2", time.Second)
-		r.backend.Inject(fake.Fault{Action: fake.Destroy, Name: intent.ExternalName, Times: 1, Err: errors.New("run leasehold database check")})
+		failure := errors.New("run leasehold database check")
+		r.backend.Inject(fake.Fault{Action: fake.Destroy, Name: intent.ExternalName, Times: 1, Err: failure})
 
 		r.lead(2, nil)
 		r.waitGone(id, time.Minute)

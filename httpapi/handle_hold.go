@@ -80,8 +80,9 @@ func describeConnections(tried []*engines.Connection) *client.ConnectionTest {
 		case c.Err == nil:
 			test.Working++
 		default:
+			cause := suggest.InNamespace(lease.ErrorText(c.Err), c.Namespace)
 			test.Failing = append(test.Failing,
-				client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: suggest.InNamespace(lease.ErrorText(c.Err), c.Namespace)})
+				client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: cause})
 		}
 	}
 	return test
