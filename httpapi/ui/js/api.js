@@ -129,8 +129,9 @@ export async function dataAndWarning(method, path, options = {}) {
   return { found, warning: warningOf(answer) };
 }
 
-// warningOf returns the warnings in the header of a response, "" if there are none.
-export const warningOf = (answer) => answer.headers.get("X-Leasehold-Warning") ?? "";
+// warningOf returns the warnings in the header of a response, and what it says that it has not covered; "" if there is neither.
+export const warningOf = (answer) =>
+  ["X-Leasehold-Warning", "X-Leasehold-Not-Covered"].map((name) => answer.headers.get(name)).filter(Boolean).join("; ");
 
 // A 404 with an error text means that the path or namespace does not exist; one without is an empty list.
 function none(answer) {

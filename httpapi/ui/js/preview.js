@@ -28,7 +28,7 @@ export function draw(found) {
   const several = mounts.length > 1;
   return h("div", { class: "preview", key: "preview" },
     h("dl", { class: "facts" },
-      groups("Engines", mounts, (g) => g.key), groups("Roles", roles, (g) => (several ? `${g.key} of ${g.mount}` : g.key)),
+      groups("Engines", mounts, (g) => below(g, g.key)), groups("Roles", roles, (g) => (several ? `${g.key} of ${below(g, g.mount)}` : g.key)),
       groups("Who", logins ?? owners, (g) => (logins ? who.login(g.key) : g.key) || "not known"), // earlier versions send no logins
       logins ? groups("Display names", owners, (g) => g.key || "not known") : null,
       oldest ? fact("Issued", oldest === newest ? when(parseTime(oldest)) : ["first ", when(parseTime(oldest)), ", last ", when(parseTime(newest))]) : null,
@@ -37,6 +37,9 @@ export function draw(found) {
     found.looked_at < found.leases ? h("p", { class: "hint" }, `There are so many that only ${count(found.looked_at)} of them were sampled for the details.`) : null,
     waiting.length ? h("div", { class: "notice warn" }, icon("irrevocable"), h("ul", { class: "down" }, waiting.map(waits))) : null);
 }
+
+// below returns the path of a mount with its namespace, if that is below this one: the leases of a token may be there.
+const below = (entry, path) => (entry.namespace ?? "") + path;
 
 const fact = (name, ...value) => h("div", { key: name, "data-preview": name }, h("dt", null, name), h("dd", { class: "breaks" }, value));
 
@@ -49,8 +52,9 @@ function groups(name, list, word) {
 
 // waits says why the credentials of a mount are not destroyed at the moment.
 function waits(m) {
-  const at = h("span", { class: "mono" }, m.path);
-  return h("li", { class: "breaks", key: m.path, "data-waiting": m.path }, m.frozen
+  const path = below(m, m.path);
+  const at = h("span", { class: "mono" }, path);
+  return h("li", { class: "breaks", key: path, "data-waiting": path }, m.frozen
     ? [h("strong", null, at, " is frozen"), m.frozen.reason ? `: ${m.frozen.reason}. ` : ". ", "Its credentials are destroyed when it is thawed."]
     : [h("strong", null, "The target of ", at, " is down"), m.target_down?.error ? [": ", h("span", { class: "mono" }, m.target_down.error), ". "] : ". ",
       "Its credentials are destroyed when it recovers."]);

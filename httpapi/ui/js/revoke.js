@@ -83,9 +83,10 @@ function confirm({ self, state, shown, way }) {
 // nothing is shown if no living lease would end.
 function nothing({ self, state, shown, way }) {
   const { revoking = 0, irrevocable = 0 } = state.ahead.stats ?? {};
+  const undestroyed = state.ahead.found?.undestroyed ?? revoking + irrevocable;
   return h("div", { key: "nothing" }, h("p", null, `There are no leases ${way.where} `, h("code", null, shown), " in this namespace: nothing is left to revoke here."),
     unsearched(state.ahead.warning),
-    revoking + irrevocable ? h("p", { class: "hint" }, `${plural(revoking + irrevocable, "lease")} ended earlier, with credentials still to be destroyed. `,
+    undestroyed ? h("p", { class: "hint" }, `${plural(undestroyed, "lease")} ended earlier, with credentials still to be destroyed. `,
       irrevocable ? h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable") : null) : null,
     h("div", { class: "dialog-actions" }, button("Close", { click: self.close })));
 }

@@ -17,32 +17,23 @@ func TestCommandsNameTheNamespace(t *testing.T) {
 	p.sees("leasehold lock -namespace=copied locks/nightly -- sleep 60")
 }
 
-// TestEmptyResultsShowTheWarning adds the header in the browser, so that the test does not depend on the words of the server.
-func TestEmptyResultsShowTheWarning(t *testing.T) {
+func TestEmptyResultsSayWhatWasNotSearched(t *testing.T) {
 	ask(t, 200, "POST", "sys/namespaces/unsearched", "{}")
+	ask(t, 200, "POST", "unsearched/sys/namespaces/eu", "{}")
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 404", "status of 400")
 	p.typeInto("#namespace", "unsearched")
 	p.logIn(cluster.Token)
-	js[bool](p, `(() => {
-		const send = window.fetch;
-		window.fetch = async (url, options) => {
-			const response = await send(url, options);
-			const headers = new Headers(response.headers);
-			headers.set("X-Leasehold-Warning", "look below " + new URL(url).pathname + ".");
-			return new Response(response.body, { status: response.status, headers });
-		};
-		return true;
-	})()`)
 
+	const below, elsewhere = "were not searched: choose one with -namespace, such as unsearched/eu", "use -namespace=unsearched/eu"
 	p.goTo("leases?role=nobody")
-	p.sees("No match", "look below /v1/sys/leases/search.")
+	p.sees("No match", below)
 	p.goTo("irrevocable")
-	p.sees("Nothing is irrevocable", "look below /v1/sys/leases.")
+	p.sees("Nothing is irrevocable", below)
 	p.goTo("lease/eu/db/creds/app/1")
-	p.sees("There is no such lease", "look below /v1/sys/leases/lookup.")
+	p.sees("There is no such lease", elsewhere)
 	p.goTo("leases/eu/db")
-	p.sees("No leases below this prefix", "look below /v1/sys/leases/stats.")
+	p.sees("No leases below this prefix", elsewhere)
 	p.press(".summary", "Revoke all …")
-	p.sees("in this namespace: nothing is left to revoke here", "look below /v1/sys/leases/preview.")
+	p.sees("in this namespace: nothing is left to revoke here", elsewhere)
 }
