@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} leases could not be destroyed"
-          description: 'They are retried every hour, and may be in any namespace. The leader logs the mount and namespace of each failure. With that -namespace, "leasehold lease list -irrevocable" lists them with their errors; fix the cause, retry, or force them. Without it, the command covers only one namespace.'
+          description: 'They are retried every hour, and may be in any namespace. "leasehold read sys/leases type=irrevocable include_child_namespaces=true" lists all with their errors, and a lookup of one prints the -namespace that it needs. Fix the cause, retry, or force them.'
       - alert: LeaseholdServerErrors
         expr: sum by (job) (rate(leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}[5m])) > 0.05 * sum by (job) (rate(leasehold_http_request_duration_seconds_count[5m]))
         for: 5m

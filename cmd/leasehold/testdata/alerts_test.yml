@@ -379,7 +379,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "3 leases could not be destroyed"
-              description: 'They are retried every hour, and may be in any namespace. The leader logs the mount and namespace of each failure. With that -namespace, "leasehold lease list -irrevocable" lists them with their errors; fix the cause, retry, or force them. Without it, the command covers only one namespace.'
+              description: 'They are retried every hour, and may be in any namespace. "leasehold read sys/leases type=irrevocable include_child_namespaces=true" lists all with their errors, and a lookup of one prints the -namespace that it needs. Fix the cause, retry, or force them.'
   - name: "Irrevocable: no lease is irrevocable"
     interval: 1m
     input_series:
