@@ -10,8 +10,8 @@ import (
 type RevocationPreview struct {
 	Leases   int `json:"leases"`    // with those that depend on tokens among them
 	LookedAt int `json:"looked_at"` // if it is less than Leases, the groups are estimated from so many leases
-	// Undestroyed counts other leases, which have ended and whose credentials still exist: those that match, and those that
-	// have ended with a token that matched.
+	// Undestroyed counts other leases, which have ended and whose credentials still exist: those that match and, if Leases is 0,
+	// those that matching tokens or their descendants may have left.
 	Undestroyed int `json:"undestroyed,omitempty"`
 
 	Mounts   []GroupStats  `json:"mounts"` // the largest first

@@ -210,8 +210,8 @@ const (
 	UseSpentHeader  = "X-Leasehold-Use-Spent"  // "true": the request has spent one of the token's num_uses
 	RequestIDHeader = "X-Leasehold-Request-Id" // identifies the request in the nodes' logs and audit devices
 
-	// OtherNamespaceHeader has the full path of a namespace, or "root", if the request has found nothing because the prefix, mount or
-	// lease that it names belongs there. WarningHeader says what to send instead.
+	// OtherNamespaceHeader has the full path of a namespace, or "root", if the request has found nothing because the prefix, mount,
+	// lease or token that it names belongs there. WarningHeader says what to send instead.
 	OtherNamespaceHeader = "X-Leasehold-Other-Namespace"
 	// NotCoveredHeader says, for people, what a result does not cover, such as the namespaces below. It may be repeated.
 	NotCoveredHeader = "X-Leasehold-Not-Covered"

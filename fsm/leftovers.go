@@ -1,96 +1,104 @@
 package fsm
 
 import (
-	"cmp"
+	"strings"
 
+	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// LeftoverSearch looks for leftovers: leases that have ended with a token, whose credentials are still to be destroyed, and that a
-// search for that token does not find. The revocation of a token reaches its leases in the namespaces below, and those of its
-// descendants, which have other names. The token is gone at once, so only the open job still leads to them.
-type LeftoverSearch struct {
-	Namespace string
-	lease.Criteria
-	Accessor string // of a token that no longer exists
-	Step     int    // how many jobs and leases one call looks at, at least 2; 0: as many as a search does
+// Leftover says whether an ended lease belongs to the tokens that a search describes, although that search does not find it. The
+// revocation of a token reaches its leases in the namespaces below, and those of its descendants, which have other names. The tokens
+// are gone at once, while their leases may wait for a target.
+type Leftover uint8
 
-	// The search continues with this lease of this job.
-	nextJob   uint64
-	nextLease string
+const (
+	NoLeftover Leftover = iota
+	// PossibleLeftover is a lease whose token is gone, and of which too little is known to tell.
+	PossibleLeftover
+	CertainLeftover
+)
+
+// MaySelectTokens reports whether criteria can match the lease of a token.
+func (v *View) MaySelectTokens(k *lease.Criteria) bool {
+	if m := v.Mount(k.MountID); m != nil && !strings.HasPrefix(m.Path, mounts.AuthPath) {
+		return false
+	}
+	return k.Label == "" && (k.Prefix == "" || lease.Within(k.Prefix, "auth"))
 }
 
-// Leftovers calls fn with the next leftovers of the tokens that a search describes, and reports whether there may be more. It looks at
-// a limited number of jobs and leases. A lease that several jobs count is passed once for each.
-func (v *View) Leftovers(s *LeftoverSearch, fn func(*lease.Lease)) (more bool) {
-	budget := cmp.Or(s.Step, searchBudget)
-
-	// enter spends the budget on a position, or saves it for the next call.
-	enter := func(job uint64, id string) bool {
-		if budget == 0 {
-			s.nextJob = job
-			s.nextLease = id
-			more = true
-			return false
-		}
-		budget--
-		return true
+// LeftoverOf judges an ended lease in or below the namespace of a search. Only the namespace, the criteria and the accessor of the
+// search count.
+func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
+	c := v.c
+	who := c.requester(l)
+	sameAccessor := s.Accessor == "" || s.Accessor == who.Accessor
+	if l.Namespace == s.Namespace && sameAccessor && c.matches(l, &s.Criteria) {
+		return NoLeftover
 	}
 
-	v.c.jobs.OpenFrom(s.nextJob, func(j *lease.Job) bool {
-		from := ""
-		if j.ID == s.nextJob {
-			from = s.nextLease
-		}
-		if !enter(j.ID, from) || j.Selector.Namespace != s.Namespace {
-			return !more
-		}
-
-		wholeJob := s.includes(j.Selector)
-		v.c.jobs.EachUnmatched(j.ID, from, func(id string) bool {
-			if !enter(j.ID, id) {
-				return false
+	// As long as the lease's token exists, so do those above it.
+	if t := c.tokens.Get(l.Owner); t != nil {
+		for ; t != nil && s.Accessor == ""; t = v.Parent(t) {
+			if t.Namespace == s.Namespace && c.matches(c.leases.Get(t.LeaseID).Lease, &s.Criteria) {
+				return CertainLeftover
 			}
-			l := v.c.leases.Get(id).Lease
-			if (wholeJob || s.names(v.c.requester(l))) && !s.finds(v.c, l) {
-				fn(l)
-			}
-			return true
-		})
-		return !more
-	})
-	return more
-}
-
-// includes reports whether the search would have found all that a job has selected.
-func (s *LeftoverSearch) includes(sel lease.Selector) bool {
-	if s.Accessor != "" {
-		return sel.Kind == lease.SelectToken && sel.Display == s.Accessor && s.Criteria == lease.Criteria{}
+		}
+		return NoLeftover
 	}
 
-	var selected lease.Criteria
-	switch sel.Kind {
-	case lease.SelectFound:
-		selected = *sel.Criteria
-	case lease.SelectPrefix:
-		selected.Prefix = sel.Value
-	case lease.SelectMount:
-		selected.MountID = sel.Value
-	case lease.SelectToken:
-		selected.Owner = sel.Value
+	// Afterwards the lease remembers its jobs, the name and accessor of its own token, and the login from which that descends.
+	if s.Accessor == "" && l.Ending != nil && c.endedByMatch(l.Ending, s) {
+		return CertainLeftover
 	}
-	return s.Criteria.Includes(selected)
-}
 
-// names reports whether the search is about a requester and nothing else, and this is that requester. Paths and roles are those of the
-// search's own namespace, so they say nothing about the leases of another.
-func (s *LeftoverSearch) names(who lease.Requester) bool {
 	asked := lease.Criteria{DisplayName: s.DisplayName, Login: s.Login}
-	return s.Criteria == asked && asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login}) &&
-		(s.Accessor == "" || s.Accessor == who.Accessor)
+	byRequester := s.Criteria == asked
+	switch {
+	case byRequester && sameAccessor && asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login}):
+		return CertainLeftover
+	case !c.mayDescendFrom(who.Login, &s.Criteria):
+		return NoLeftover
+	case byRequester && !lease.IsNameOfChild(who.DisplayName):
+		return NoLeftover // its token came from the login of somebody else
+	}
+	return PossibleLeftover
 }
 
-// finds reports whether an ordinary search with the same criteria finds a lease.
-func (s *LeftoverSearch) finds(c *core, l *lease.Lease) bool {
-	return l.Namespace == s.Namespace && c.matches(l, &s.Criteria) && (s.Accessor == "" || s.Accessor == c.requester(l).Accessor)
+// endedByMatch reports whether one of the jobs that count a lease has selected nothing that the search would not have found.
+func (c *core) endedByMatch(e *lease.Ending, s *Search) bool {
+	for _, id := range append([]uint64{e.Job}, e.OtherJobs...) {
+		j := c.jobs.Get(id)
+		if j == nil || j.Selector.Namespace != s.Namespace {
+			continue
+		}
+
+		selected := j.Selector.Criteria
+		switch j.Selector.Kind {
+		case lease.SelectPrefix:
+			selected = &lease.Criteria{Prefix: j.Selector.Value}
+		case lease.SelectMount:
+			selected = &lease.Criteria{MountID: j.Selector.Value}
+		}
+		if selected != nil && s.Criteria.Includes(*selected) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayDescendFrom reports whether a token of a login may be, or may descend from, one that meets the criteria.
+func (c *core) mayDescendFrom(login lease.Login, k *lease.Criteria) bool {
+	if !(lease.Criteria{Login: k.Login}).Includes(lease.Criteria{Login: login}) {
+		return false
+	}
+
+	path := k.Prefix
+	if m, ok := c.mounts.Get(k.MountID); ok {
+		path = strings.TrimSuffix(m.Path, "/")
+	}
+
+	// The token method also has the tokens that descend from logins.
+	method := strings.TrimSuffix(login.Auth, "/")
+	return lease.Within(path, "auth/token") || lease.Within(path, method) || lease.Within(method, path)
 }

@@ -27,6 +27,8 @@ type Search struct {
 	Accessor string       // of the requesting token
 	Status   lease.Status // in effect at Now; 0: any, without intents, which nobody has been given yet
 	Ended    bool         // instead of a Status: Revoking or Irrevocable
+	// Guests lets the login of the criteria also be one with the same path in a namespace above.
+	Guests bool
 
 	// Bounds of the times of issue and of expiry, both exclusive; 0: none. Leases that never end are not within any bounds.
 	IssuedAfter, IssuedBefore, ExpiresAfter, ExpiresBefore lease.Time
@@ -107,8 +109,11 @@ func (q *searching) compare(a, b Position) int {
 // wanted reports whether the lease of a record belongs to the results.
 func (q *searching) wanted(r *leases.Record) bool {
 	l := r.Lease
-	if l.Namespace != q.Namespace || !selfMatches(l, &q.Criteria) || !q.c.requesterMatches(r, &q.Criteria) ||
-		(q.Accessor != "" && q.c.requester(l).Accessor != q.Accessor) {
+	if l.Namespace != q.Namespace || !selfMatches(l, &q.Criteria) {
+		return false
+	}
+	byRequester := q.c.requesterMatches(r, &q.Criteria) || (q.Guests && r.Principal().Matches(q.DisplayName, q.Login))
+	if !byRequester || (q.Accessor != "" && q.c.requester(l).Accessor != q.Accessor) {
 		return false
 	}
 	if (q.IssuedAfter != 0 && l.IssueTime <= q.IssuedAfter) || (q.IssuedBefore != 0 && l.IssueTime >= q.IssuedBefore) {

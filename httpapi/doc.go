@@ -47,7 +47,8 @@
 //	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
 //	clientcert, proxycert                   the client's certificates
 //	responsebudget, audit                   the memory for responses; audit records
-//	query, coverage                         parameters of the query in a write; what an empty result does not cover
+//	query                                   parameters of the query in a write
+//	coverage, misdirected                   what an empty result does not cover; names that belong to another namespace
 //	confirm, retry                          around the handler: confirms a result without a log entry; repeats a refused write
 //
 // forward.go takes a request to the leader, with the help of forward_*.go:

@@ -57,7 +57,7 @@ func (p *pipeline) fail(c *call, err error) {
 		h[client.ErrorCodeHeader] = []string{string(f.code)}
 	}
 	if hint := p.hintOf(c, err); hint != "" {
-		h[client.HintHeader] = []string{suggest.InNamespace(hint, c.ns.path)}
+		h[client.HintHeader] = []string{suggest.InNamespace(hint, c.namespaceOfCommands())}
 	}
 	p.setIndex(h)
 	c.w.WriteHeader(f.status)
@@ -73,13 +73,19 @@ func (p *pipeline) fail(c *call, err error) {
 // hintOf returns what the caller can do about an error. If a name was not found because it is in another namespace, that comes first,
 // with the same warning as in a successful response.
 func (p *pipeline) hintOf(c *call, err error) string {
-	if code := lease.CodeOf(err); code == lease.Invalid || code == lease.NotFound {
+	if code := lease.CodeOf(err); code == lease.Invalid || code == lease.NotFound || errors.Is(err, lease.ErrBadToken) {
 		if other := p.locate.misdirection(c); other != nil {
 			other.setHeaders(c)
 			return other.advice
 		}
 	}
-	return p.locate.hint(c, err)
+
+	// Whoever has named the namespace in the path would take the paths of a hint for full ones too.
+	hint := p.locate.hint(c, err)
+	if c.mount != nil && c.path != c.fullPath && strings.Contains(hint, c.mount.Path) && !strings.Contains(hint, `"leasehold `) {
+		hint += " (in the namespace " + c.ns.path + ")"
+	}
+	return hint
 }
 
 // refuse records and logs an error, and returns what the client is told.
@@ -100,16 +106,25 @@ func (p *pipeline) refuse(c *call, err error) failure {
 
 // inNamespace returns texts of a response with -namespace in the commands that they suggest. Engines write those for their mount, and do
 // not know where that is.
-func (s *resource) inNamespace(texts []string) []string {
-	if s.ns.path == "" || len(texts) == 0 {
+func (c *call) inNamespace(texts []string) []string {
+	if len(texts) == 0 {
 		return texts
 	}
 
 	completed := make([]string, len(texts))
 	for i, text := range texts {
-		completed[i] = suggest.InNamespace(text, s.ns.path)
+		completed[i] = suggest.InNamespace(text, c.namespaceOfCommands())
 	}
 	return completed
+}
+
+// namespaceOfCommands returns the namespace for the commands that a response suggests. Whoever names the root namespace has another one
+// as the default, and so needs the flag for it too.
+func (c *call) namespaceOfCommands() string {
+	if c.ns.path == "" && strings.Trim(c.r.Header.Get(headerNamespace), "/") == "root" {
+		return "root"
+	}
+	return c.ns.path
 }
 
 // logRefusal logs the errors of which the client is told too little, or that an operator must see.

@@ -23,7 +23,7 @@ func (c *call) advise(text string) {
 		return
 	}
 	h := c.w.Header()
-	h[client.WarningHeader] = append(h[client.WarningHeader], suggest.InNamespace(text, c.ns.path))
+	h[client.WarningHeader] = append(h[client.WarningHeader], suggest.InNamespace(text, c.namespaceOfCommands()))
 }
 
 // adviseOnMount warns if the leases of a mount that was just written live for the system's TTL. Only roles of its own could prevent it.

@@ -70,6 +70,15 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 	c.tellNoneFound(p.Leases == 0)
 	c.tellCriteria(of)
 
+	// A preview that finds nothing is taken for the proof that a revocation is complete.
+	if p.Leases == 0 {
+		left, err := c.leftovers(h.lessor)
+		if err != nil {
+			return response{}, err
+		}
+		p.Undestroyed += left.Count()
+	}
+
 	out := client.RevocationPreview{Leases: p.Leases, LookedAt: p.LookedAt, Mounts: h.describeMountGroups(c, p.Mounts),
 		Roles: h.describeMountGroups(c, p.Roles), Owners: describeGroups(p.Owners), Logins: describeGroups(p.Logins),
 		Oldest: timeOrNil(p.Oldest), Newest: timeOrNil(p.Newest), Examples: p.Examples, NearestNames: c.previewableNames(p.NearestNames),

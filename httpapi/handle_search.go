@@ -116,9 +116,7 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 		return response{}, err
 	}
 	c.tellNoneFound(len(found.Leases) == 0 && found.Next == "")
-	if req.Status != lease.Pending && req.Status != lease.Active {
-		c.tellCriteria(req.Criteria)
-	}
+	c.tellCriteria(req.Criteria)
 
 	warnings := in.Warnings()
 	if found.Next != "" && len(found.Leases) < limit {

@@ -1,10 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
@@ -24,6 +20,8 @@ type callCoverage struct {
 	foundNone bool
 	// criteria describe the leases that the request is about, if tokens may be among them; otherwise nil.
 	criteria *lessor.Criteria
+	// leftovers are those of criteria; nil until they are needed.
+	leftovers *lessor.Leftovers
 	// hint is for the error of the request, which has none of its own; "" if there is none.
 	hint string
 }
@@ -39,6 +37,10 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	coverage := &c.handler.coverage
 	if coverage.criteria != nil {
 		p.explainLeftovers(c, resp, err)
+	}
+	if coverage.foundNone && coverage.criteria != nil && p.leases.lessor.HasGuests(c.ctx, c.ns.id, *coverage.criteria, c.basis.now) {
+		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
+			"revoke them in the namespace of that login, or leave -auth out")
 	}
 
 	unchanged := err == nil && c.item == nil && c.w.Header()[client.UnchangedHeader] != nil
@@ -112,10 +114,11 @@ func (c *call) maySeeNamespace(path string) bool {
 		return false
 	case relative == "":
 		return true
-	case strings.HasPrefix(path, c.ns.path) && c.mayUse("sys/namespaces", policy.List):
-		return true
 	}
-	return c.grant.acl.Reaches(relative)
+
+	parent := relative[:strings.LastIndexByte(strings.TrimSuffix(relative, "/"), '/')+1]
+	listed := c.grant.acl.Check(policy.Request{Path: parent + "sys/namespaces", Capability: policy.List})
+	return listed.Allowed || c.grant.acl.Reaches(relative)
 }
 
 // namespaceOfMount returns the namespace with an ID as the responses to a call name it: relative to its own. It returns "" for that
@@ -133,31 +136,47 @@ func (h *leaseHandlers) namespaceOfMount(c *call, id string) string {
 	return strings.TrimPrefix(ns.Path, c.ns.path)
 }
 
-// explainLeftovers says where credentials are left that have ended with the tokens that a request is about.
+// explainLeftovers says where credentials are left that may belong to the tokens that a request is about.
 func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 	coverage := &c.handler.coverage
 
-	// The leftovers of a revocation that has just ended something are its own work in progress, unless it has waited for them.
-	failure, _ := errors.AsType[*lease.Error](err)
-	failed := failure != nil && failure.ErrorCode == lease.CodeRevocationFailed
-	if !failed && (err != nil || !coverage.foundNone) {
+	// A revocation that has just begun has leftovers as a matter of course. If it fails and has a job, it has waited for them in vain.
+	waitedInVain := err != nil && c.w.Header()[client.JobHeader] != nil
+	if !waitedInVain && (err != nil || !coverage.foundNone) {
 		return
 	}
 
-	left := p.leases.lessor.Leftovers(c.ns.id, *coverage.criteria)
-	if len(left.IDs) == 0 {
+	left, unknown := c.leftovers(p.leases.lessor)
+	if unknown != nil {
+		c.tellNotCovered("there was no time to look for credentials that are still to be destroyed")
+		return
+	}
+	if left.Count() == 0 {
 		return
 	}
 
-	text := "credentials of tokens that have ended are still to be destroyed, and may work: " + c.whereToFind(left)
-	if failed {
-		coverage.hint = "fix the target: " + text
+	text := "credentials that may belong to these tokens or their descendants are still to be destroyed, and may work: " + c.whereToFind(left)
+	if waitedInVain {
+		coverage.hint = "fix or thaw the mount, in the right namespace: " + text
 		return
 	}
 	c.tellNotCovered(text)
 	if resp.hasBody() {
 		resp.warnings = append(resp.warnings, text)
 	}
+}
+
+// leftovers returns those of the call's criteria. They are looked for once.
+func (c *call) leftovers(l *lessor.Lessor) (lessor.Leftovers, error) {
+	coverage := &c.handler.coverage
+	if coverage.leftovers == nil {
+		left, err := l.Leftovers(c.ctx, c.ns.id, *coverage.criteria, c.basis.now)
+		if err != nil {
+			return left, err
+		}
+		coverage.leftovers = &left
+	}
+	return *coverage.leftovers, nil
 }
 
 // whereToFind names the commands that list leftovers.
@@ -167,7 +186,7 @@ func (c *call) whereToFind(left lessor.Leftovers) string {
 	var commands []string
 	for _, path := range left.Namespaces {
 		if len(commands) < maxCommands && c.maySeeNamespace(path) {
-			commands = append(commands, suggest.InNamespace(`"leasehold lease search -status=ended"`, path))
+			commands = append(commands, `"leasehold lease search `+suggest.Flag(path)+` -status=ended"`)
 		}
 	}
 
@@ -178,102 +197,4 @@ func (c *call) whereToFind(left lessor.Leftovers) string {
 		return "see " + strings.Join(commands, " and ")
 	}
 	return "see " + strings.Join(commands, " and ") + ", and other namespaces below this one"
-}
-
-// misdirected is a name in a request that belongs to another namespace than the request.
-type misdirected struct {
-	namespace string // its full path
-	advice    string
-}
-
-// setHeaders warns the caller of a result that is empty because of the name.
-func (m *misdirected) setHeaders(c *call) {
-	c.w.Header().Set(client.OtherNamespaceHeader, cmp.Or(strings.TrimSuffix(m.namespace, "/"), "root"))
-	c.advise(m.advice)
-}
-
-// misdirection returns the first name in a request that belongs to another namespace, if the caller may see that; otherwise nil.
-func (l *locator) misdirection(c *call) *misdirected {
-	if c.route == nil || c.mount != nil || c.caller.token == nil || c.grant.acl == nil {
-		return nil
-	}
-
-	for _, name := range c.namesOfLeasesAndMounts() {
-		var ns *fsm.Namespace
-		var rest string
-		l.state.Read(func(v *fsm.View) { ns, rest = name.locate(v, c.ns) })
-		if ns == nil || !c.maySeeNamespace(ns.Path) {
-			continue
-		}
-
-		advice := fmt.Sprintf("%q is in another namespace than this request: use %s, or the header %s",
-			oneLine(name.text, maxHint/3), suggest.Flag(ns.Path), headerNamespace)
-		switch rest {
-		case name.text:
-		case "":
-			advice += ", and a path within that namespace"
-		default:
-			advice += fmt.Sprintf(", and write %q", oneLine(rest, maxHint/3))
-		}
-		return &misdirected{namespace: ns.Path, advice: oneLine(advice, maxHint)}
-	}
-	return nil
-}
-
-// relativeName is the name of leases or of a mount, which is meant within the namespace of a request.
-type relativeName struct {
-	text    string
-	isLease bool // it must be the ID of a lease
-	isAuth  bool // it is the path of an auth method, which may lack auth/
-}
-
-// namesOfLeasesAndMounts returns those in the path and the parameters of a request for a row of the route table.
-func (c *call) namesOfLeasesAndMounts() (names []relativeName) {
-	path := c.route.path
-	switch {
-	case c.actsOnOneLease():
-		return []relativeName{{text: c.leaseID, isLease: true}}
-	case path == "sys/leases/history/{path}":
-		names = append(names, relativeName{text: c.captured, isLease: true})
-	case strings.HasPrefix(path, "sys/auth/{path}"):
-		names = append(names, relativeName{text: c.captured, isAuth: true})
-	case strings.HasPrefix(path, "sys/mounts/{path}"), strings.HasSuffix(path, "{prefix}"), path == "sys/locks/break/{path}":
-		names = append(names, relativeName{text: c.captured})
-	}
-
-	for _, parameter := range [...]string{"lease_id", "prefix", "mount", "auth", "from", "contains"} {
-		text, _ := c.params[parameter].(string)
-		if f := c.route.input.Find(parameter); f != nil && !f.InPath && text != "" {
-			names = append(names, relativeName{text: text, isLease: parameter == "lease_id", isAuth: parameter == "auth"})
-		}
-	}
-	return names
-}
-
-// locate returns the namespace to which a name belongs, and the name within it. It returns nil if that is, or may be, the namespace own.
-func (n relativeName) locate(v *fsm.View, own namespace) (ns *fsm.Namespace, rest string) {
-	path := strings.TrimLeft(n.text, "/")
-
-	// Alerts give full paths, so the name may also begin with the request's own namespace, or with one beside it.
-	for _, base := range [...]*fsm.Namespace{v.Namespace(own.id), v.Namespace("")} {
-		if ns, rest = v.NamespaceAt(base, path); base != nil && ns.ID != base.ID && !n.meetsMount(v, own.id) {
-			return ns, rest
-		}
-	}
-
-	// The ID of a lease ends in that of its namespace, unless that is the root. A prefix without such an end may be any path.
-	id, isID := lease.NamespaceOfID(path)
-	if isID && id != own.id && (id != "" || n.isLease) {
-		return v.Namespace(id), n.text
-	}
-	return nil, ""
-}
-
-// meetsMount reports whether a name lies in a mount of a namespace, or includes one.
-func (n relativeName) meetsMount(v *fsm.View, namespace string) bool {
-	path := strings.Trim(n.text, "/") + "/"
-	if n.isAuth {
-		path = authPrefix + strings.TrimPrefix(path, authPrefix)
-	}
-	return slices.ContainsFunc(v.Mounts(namespace), func(m *lease.Mount) bool { return overlaps(m.Path, path, true) })
 }

@@ -7,12 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -52,7 +48,6 @@ var requestsThatNameAMount = []struct {
 	{"GET", "sys/leases/search?status=ended&prefix=$mount", "", 200},
 	{"GET", "sys/leases/search?format=csv&prefix=/$mount", "", 200},
 	{"GET", "sys/leases/search?mount=$mount", "", 400},
-	{"GET", "sys/leases/search?auth=$mount", "", 400},
 	{"LIST", "sys/leases/lookup/$mount", "", 404},
 	{"GET", "sys/leases/stats?prefix=$mount", "", 200},
 	{"GET", "sys/leases/history?mount=$mount", "", 200},
@@ -60,11 +55,9 @@ var requestsThatNameAMount = []struct {
 	{"PUT", "sys/leases/retry", `{"mount":"$mount"}`, 400},
 	{"PUT", "sys/leases/reconcile", `{"mount":"$mount"}`, 400},
 	{"GET", "sys/locks?prefix=$mount", "", 200},
-	{"GET", "sys/rotations?contains=$mount", "", 200},
 	{"PUT", "sys/mounts/$mount/freeze", `{"reason":"a test"}`, 400},
 	{"PUT", "sys/mounts/$mount/thaw", "", 400},
 	{"DELETE", "sys/mounts/$mount", "", 204},
-	{"DELETE", "sys/auth/$mount", "", 204},
 }
 
 func TestANameInAnotherNamespaceKeepsItsStatusAndWarns(t *testing.T) {
@@ -118,6 +111,28 @@ func TestAMountThatIsNamedLikeANamespaceIsNotMisdirected(t *testing.T) {
 	})
 }
 
+// Teams name their mounts and auth methods after themselves, and their scripts remove them more than once.
+func TestOnlyWhatExistsElsewhereMakesAnAuthMethodOrAFullPathMisdirected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := crowdedRig(t)
+		for _, q := range []struct{ method, path, body, meant string }{
+			{"GET", "sys/leases/search?auth=shop/token", "", "shop"},
+			{"GET", "sys/leases/history?auth=shop/auth/token", "", "shop"},
+			{"DELETE", "sys/auth/shop/token", "", "shop"},
+			{"DELETE", "sys/auth/shop", "", ""},
+			{"DELETE", "sys/auth/shop/gone", "", ""},
+			{"DELETE", "shop/sys/mounts/shop", "", ""},
+			{"DELETE", "blog/sys/mounts/shop/gone", "", ""},
+			{"POST", "sys/mounts/shop/db", `{"type":"unknown"}`, ""},
+			{"GET", "shop/sys/rotations?contains=shop", "", ""},
+		} {
+			if meant := r.root(q.method, q.path, q.body).header.Get(client.OtherNamespaceHeader); meant != q.meant {
+				t.Errorf("%s %s: got the namespace %q, want %q", q.method, q.path, meant, q.meant)
+			}
+		}
+	})
+}
+
 func TestTheIDOfALeaseInAnotherNamespaceNamesIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, leases := crowdedRig(t)
@@ -141,6 +156,32 @@ func TestTheIDOfALeaseInAnotherNamespaceNamesIt(t *testing.T) {
 			}
 			want(t, "the lease afterwards", r.root("PUT", "sys/leases/lookup", body, inNamespace(c.of)), 200)
 		}
+	})
+}
+
+func TestT29_TheNamespaceOfATokenIsNamedToWhoMayAskThere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := crowdedRig(t)
+		auth := r.root("POST", "shop/eu/auth/token/create", `{"ttl":"1h","policies":["default"]}`).object("auth")
+		token, accessor := `{"token":"`+auth["client_token"].(string)+`"}`, `{"accessor":"`+auth["accessor"].(string)+`"}`
+
+		const here = `path "*" { capabilities = ["update", "sudo"] }` + "\n"
+		everywhere := r.policyToken("everywhere", here)
+		elsewhere := r.policyToken("elsewhere", here+`path "shop/*" { capabilities = ["list"] }`)
+		for path, body := range map[string]string{
+			"auth/token/lookup": token, "auth/token/revoke": token, "auth/token/revoke-orphan": token, "auth/token/renew": token,
+			"auth/token/lookup-accessor": accessor, "auth/token/revoke-accessor": accessor,
+			"sys/leases/revoke-search": accessor, "sys/leases/preview": accessor,
+		} {
+			for _, from := range []string{"", "blog"} {
+				for caller, meant := range map[string]string{everywhere: "shop/eu", elsewhere: ""} {
+					if got := r.call("PUT", path, caller, body, inNamespace(from)); got.header.Get(client.OtherNamespaceHeader) != meant {
+						t.Errorf("%s in %q: got %d %v, want the namespace %q", path, from, got.status, got.header, meant)
+					}
+				}
+			}
+		}
+		want(t, "the token afterwards", r.root("PUT", "shop/eu/auth/token/lookup", token), 200)
 	})
 }
 
@@ -173,6 +214,11 @@ func TestT29_AChildIsNamedOnlyToACallerWhoMaySeeIt(t *testing.T) {
 					}
 				}
 			}
+		}
+
+		lister := r.policyToken("lister", `path "sys/namespaces" { capabilities = ["list"] }`)
+		if got := notCovered(r.call("GET", "sys/leases/history", lister, "")); !strings.HasSuffix(got, "such as blog, shop") {
+			t.Errorf("who may list only the children is told %q", got)
 		}
 
 		// A tenant learns nothing of its siblings, whatever it may do.
@@ -216,117 +262,22 @@ func TestAnEmptyResultSaysThatNamespacesBelowWereNotSearched(t *testing.T) {
 	})
 }
 
-// TestACheckCoversWhatEndedWithAToken: a token's leases in a namespace below, and those of its children, end with it. The token is gone
-// at once, so no search for it finds them while they wait for their target.
-func TestACheckCoversWhatEndedWithAToken(t *testing.T) {
-	const byName = `"display_name":"token-carol"`
-	for name, revoke := range map[string][2]string{
-		"by search":   {"sys/leases/revoke-search", `{` + byName + `}`},
-		"by accessor": {"auth/token/revoke-accessor", `{"accessor":"$accessor"}`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				r, _, _ := crowdedRig(t)
-				r.policyToken("people", `path "shop/db/creds/app" { capabilities = ["read"] }
-path "auth/token/create" { capabilities = ["update"] }`)
-				arrive := func(parent, name string) (token, accessor string) {
-					auth := r.call("POST", "auth/token/create", parent, `{"ttl":"1h","policies":["people"],"display_name":"`+name+`"}`).object("auth")
-					token = auth["client_token"].(string)
-					want(t, "a lease of "+name, r.call("GET", "shop/db/creds/app", token, ""), 200)
-					return token, auth["accessor"].(string)
-				}
-				carol, accessor := arrive(lessortest.RootToken, "carol")
-				arrive(carol, "service")
-				arrive(lessortest.RootToken, "dave")
-
-				preview := r.root("PUT", "sys/leases/preview", `{`+byName+`}`)
-				if !strings.Contains(preview.text, `{"key":"db/","namespace":"shop/","total":2`) {
-					t.Errorf("the preview does not say that the mount is in shop: %s", preview.text)
-				}
-
-				heal := r.Fake.Inject(fake.Fault{Action: fake.Destroy})
-				r.root("PUT", revoke[0], strings.ReplaceAll(revoke[1], "$accessor", accessor))
-				r.Settle()
-
-				// A search for the name cannot know the child of a token that was revoked by something else. It does find her own lease.
-				checks := map[string]string{`{` + byName + `}`: "2"}
-				if name == "by accessor" {
-					checks = map[string]string{`{` + byName + `}`: "1", `{"accessor":"` + accessor + `"}`: "2"}
-				}
-				checks[`{"display_name":"token-dave"}`] = "<nil>"
-				checks[`{"prefix":"db"}`] = "<nil>"
-				for criteria, undestroyed := range checks {
-					if got := r.root("PUT", "sys/leases/preview", criteria); fmt.Sprint(got.data()["undestroyed"]) != undestroyed {
-						t.Errorf("the preview of %s: got %s, want %s undestroyed", criteria, got.text, undestroyed)
-					}
-				}
-
-				const where = `"leasehold lease search -namespace=shop -status=ended"`
-				if got := notCovered(r.root("GET", "sys/leases/search?status=ended&display_name=token-carol", "")); !strings.Contains(got, where) {
-					t.Errorf("the search says %q, want %s", got, where)
-				}
-
-				stop := r.Lead()
-				again := r.root("PUT", "sys/leases/revoke-search", `{`+byName+`,"sync":true}`)
-				stop()
-				if again.status != 400 || !strings.Contains(again.header.Get(client.HintHeader), where) {
-					t.Errorf("the repeated revocation: got %d %v, want 400 with %s", again.status, again.header, where)
-				}
-
-				heal()
-				r.Clock.Advance(time.Minute)
-				r.Settle()
-				if got := r.root("PUT", "sys/leases/preview", `{`+byName+`}`); got.data()["undestroyed"] != nil || got.body["warnings"] != nil {
-					t.Errorf("after the destruction, the preview is %s", got.text)
-				}
-				defer r.Lead()()
-				want(t, "the last revocation", r.root("PUT", "sys/leases/revoke-search", `{`+byName+`,"sync":true}`), 204)
-				if living := r.Fake.Living(); len(living) != 5 {
-					t.Errorf("%d credentials are left, want the neighbours' 4 and dave's", len(living))
-				}
-			})
-		})
-	}
-}
-
-// The search for leftovers takes several steps if others have many.
-func TestLeftoversAreFoundBehindThoseOfOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, _, _ := crowdedRig(t)
-		r.Fake.Inject(fake.Fault{Action: fake.Destroy})
-		for _, name := range []string{"dave", "carol"} {
-			token := r.root("POST", "auth/token/create", `{"ttl":"1h","display_name":"`+name+`"}`).object("auth")["client_token"].(string)
-			for range 3 {
-				want(t, "a lease", r.call("GET", "shop/db/creds/app", token, ""), 200)
-			}
-			want(t, "revoke", r.call("PUT", "auth/token/revoke-self", token, ""), 204)
-		}
-		r.Settle()
-
-		for step := 2; step < 10; step++ {
-			search := fsm.LeftoverSearch{Criteria: lease.Criteria{DisplayName: "token-carol"}, Step: step}
-			found := 0
-			for more := true; more; {
-				r.State.Read(func(v *fsm.View) { more = v.Leftovers(&search, func(*lease.Lease) { found++ }) })
-			}
-			if found != 3 {
-				t.Errorf("in steps of %d: got %d leftovers, want 3", step, found)
-			}
-		}
-	})
-}
-
 func TestSuggestedCommandsHaveTheNamespaceOfTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := crowdedRig(t)
 		for path, hint := range map[string]string{
 			"none/creds/app":         `"leasehold secrets enable"`,
 			"shop/eu/none/creds/app": `"leasehold secrets enable -namespace=shop/eu"`,
+			"shop/db/cred/app":       "db/creds/{path} (in the namespace shop/)",
 			"shop/sys/ha-status":     "only in the root namespace: use -namespace=root",
 		} {
 			if got := r.root("GET", path, "").header.Get(client.HintHeader); !strings.Contains(got, hint) {
 				t.Errorf("%s: got the hint %q, want %s", path, got, hint)
 			}
+		}
+
+		if hint := r.root("GET", "none/a", "", inNamespace("root")).header.Get(client.HintHeader); !strings.Contains(hint, "-namespace=root") {
+			t.Errorf("with the root namespace in the header: got the hint %q", hint)
 		}
 
 		got := r.root("PUT", "sys/policies/acl/typo", `{"policy":"path \"none/*\" { capabilities = [\"read\"] }"}`, inNamespace("blog"))

@@ -27,7 +27,7 @@ const (
 type Preview struct {
 	Leases      int // with those that depend on tokens
 	LookedAt    int // the groups are estimated from so many leases; they are exact if it is not less than Leases
-	Undestroyed int // other leases, which have ended and whose credentials are still to be destroyed; with the Leftovers
+	Undestroyed int // other leases, which have ended and whose credentials are still to be destroyed
 
 	Mounts, Roles, Owners []Group // the largest first; Owners by display name
 	Logins                []Group // by method and role

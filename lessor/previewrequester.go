@@ -17,7 +17,6 @@ func (l *Lessor) previewRequester(ctx context.Context, ns string, of Criteria, n
 			p.Undestroyed = len(ended.Leases)
 		}
 	}
-	p.Undestroyed += len(l.Leftovers(ns, of).IDs)
 
 	if p.Leases == 0 && of.DisplayName != "" {
 		p.NearestNames = l.nearestNames(ctx, ns, of, now)

@@ -135,7 +135,8 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		}
 		if unknownAccessor != "" {
 			return 0, lease.Errorf(lease.Invalid,
-				"accessor: no token has the accessor %q: its leases ended with it", lease.Printable(unknownAccessor))
+				"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it",
+				lease.Printable(unknownAccessor))
 		}
 	}
 
@@ -158,9 +159,23 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, err
 	}
 
+	// The leftovers are looked for first, while the tokens still show whose they are. A call that is continued after a failover has
+	// retried them before its last command.
+	var left Leftovers
+	if o.Sync {
+		if left, err = l.Leftovers(ctx, ns, search, l.replica.Now()); err != nil {
+			return 0, err
+		}
+	}
+	if o.Earlier.Done == nil {
+		if err := l.retryLeftovers(ctx, left.Certain); err != nil {
+			return 0, err
+		}
+	}
+
 	revoked, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
-	if err == nil && o.Sync {
-		err = l.waitForLeftovers(ctx, ns, search)
+	if err == nil {
+		err = l.waitForLeftovers(ctx, left.Certain)
 	}
 	return revoked.Job, err
 }

@@ -23,6 +23,7 @@ type SearchRequest struct {
 	Status                                                 lease.Status // in effect; 0 for any but Pending
 	Ended                                                  bool         // instead of a Status: Revoking or Irrevocable
 	IssuedAfter, IssuedBefore, ExpiresAfter, ExpiresBefore lease.Time
+	Guests                                                 bool // see fsm.Search
 	Order                                                  fsm.Order
 	Descending                                             bool
 	After                                                  string // SearchResult.Next of the page before; "" for the first
@@ -46,7 +47,7 @@ type SearchResult struct {
 // Search returns the next leases of a namespace that match, with their status at now. One call looks at a limited number of
 // leases, so a search that no index serves takes several. It works on any node whose state is fresh enough for the caller.
 func (l *Lessor) Search(ctx context.Context, ns string, req SearchRequest, now lease.Time) (*SearchResult, error) {
-	s := fsm.Search{Namespace: ns, Status: req.Status, Ended: req.Ended,
+	s := fsm.Search{Namespace: ns, Status: req.Status, Ended: req.Ended, Guests: req.Guests,
 		IssuedAfter: req.IssuedAfter, IssuedBefore: req.IssuedBefore,
 		ExpiresAfter: req.ExpiresAfter, ExpiresBefore: req.ExpiresBefore, Order: req.Order, Descending: req.Descending, Now: now}
 	if req.Order == fsm.ByEnd && (req.Ended || req.Status >= lease.Revoking) {
@@ -84,6 +85,20 @@ func (l *Lessor) Search(ctx context.Context, ns string, req SearchRequest, now l
 	}
 	out.Next = formatPosition(req.Order, s.After)
 	return out, nil
+}
+
+// HasGuests reports whether criteria that name a login would find active leases if that could also be a login in a namespace above.
+// Such leases show the same login as those that the criteria find. It is for criteria that have found none.
+func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now lease.Time) bool {
+	if ns == "" || of.Auth == "" {
+		return false
+	}
+
+	finds := func(guests bool) bool {
+		found, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Status: lease.Active, Guests: guests, Limit: 1}, now)
+		return err == nil && len(found.Leases) > 0
+	}
+	return finds(true) && !finds(false)
 }
 
 func describeFound(v *fsm.View, le *lease.Lease, now lease.Time) FoundLease {

@@ -17,6 +17,11 @@ type Requester struct {
 	Login
 }
 
+// IsNameOfChild reports whether a display name is that of a token which another token has created, and no login.
+func IsNameOfChild(displayName string) bool {
+	return displayName == "token" || strings.HasPrefix(displayName, "token-")
+}
+
 // Origin is a Requester with the address of its client.
 type Origin struct {
 	Requester

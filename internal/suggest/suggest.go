@@ -13,14 +13,15 @@ import (
 const (
 	// inNamespace matches the commands that act on what a namespace has. Those about the caller's own token and login are left out: a
 	// token may come from a namespace above the one in which it is used.
-	inNamespace = `(?:auth|database|kv|lease|policy|secrets)(?: [a-z][a-z-]*)?|token capabilities|` +
+	inNamespace = `(?:auth|database|kv|lease|policy|secrets) [a-z][a-z-]*|token capabilities|` +
 		`connect|delete|list|lock(?: list)?|path-help|read|run|write`
 	// inRoot matches commands that exist only in the root namespace, and so would fail where VAULT_NAMESPACE is set.
 	inRoot = `operator members|operator diagnose|quota list`
 )
 
-// command matches the name of a command, and the flag if it already follows.
-var command = regexp.MustCompile(`\bleasehold (?:` + inNamespace + `|(` + inRoot + `))\b( -namespace=)?`)
+// command matches the name of a command with what is around it. Texts also quote targets, where "leasehold" is the usual name of an
+// account, so a command must be introduced as one: by a quotation mark, a colon, "run" or "or".
+var command = regexp.MustCompile(`((?:^|["']|: |run |or )leasehold (?:` + inNamespace + `|(` + inRoot + `)))( -namespace=|[ "',;]|$)`)
 
 // InNamespace adds -namespace to each command in a text. namespace is a full path, such as "shop/eu/". If it is empty, the text is
 // returned unchanged, as is a command that already names a namespace.
@@ -29,15 +30,16 @@ func InNamespace(text, namespace string) string {
 		return text
 	}
 
-	return command.ReplaceAllStringFunc(text, func(name string) string {
-		groups := command.FindStringSubmatch(name)
-		switch rootOnly, hasFlag := groups[1] != "", groups[2] != ""; {
-		case hasFlag:
-			return name
+	return command.ReplaceAllStringFunc(text, func(match string) string {
+		groups := command.FindStringSubmatch(match)
+		name, rootOnly, next := groups[1], groups[2] != "", groups[3]
+		switch {
+		case next == " -namespace=":
+			return match
 		case rootOnly:
-			return name + " " + Flag("")
+			return name + " " + Flag("") + next
 		}
-		return name + " " + Flag(namespace)
+		return name + " " + Flag(namespace) + next
 	})
 }
 

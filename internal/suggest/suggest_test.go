@@ -19,6 +19,8 @@ func TestInNamespace(t *testing.T) {
 			"leasehold lease search -namespace=shop/eu db"},
 		{"the cluster is in the root namespace", "leasehold operator members", "shop", "leasehold operator members -namespace=root"},
 		{"a token may come from above", "leasehold token lookup", "shop", "leasehold token lookup"},
+		{"the error of a driver stays", "connect to `user=leasehold database=app`", "shop", "connect to `user=leasehold database=app`"},
+		{"the name of an account stays", "role leasehold read-only: leasehold list=", "shop", "role leasehold read-only: leasehold list="},
 		{"other words stay", "the account leasehold reads nothing", "shop", "the account leasehold reads nothing"},
 	} {
 		if got := suggest.InNamespace(c.text, c.namespace); got != c.want {

@@ -50,6 +50,7 @@ func TestALeakInACrowdedCluster(t *testing.T) {
 	// What the alert and the leaked response say leads nowhere without the namespace, and names it.
 	for _, command := range []string{
 		"lease revoke -sync -prefix shop/postgresql/", "lease search shop/postgresql/", "lease revoke -sync " + leaked[0].LeaseID,
+		"token revoke " + ofTeam,
 	} {
 		c.wantFailure("leasehold "+command, "-namespace=shop,")
 	}
@@ -70,10 +71,11 @@ func TestALeakInACrowdedCluster(t *testing.T) {
 
 	letIn()
 	c.retryUntilGone()
-	c.wantClean("after the revocation", checkOfLogin, true)
+	printed := c.wantClean("after the revocation", checkOfLogin, true)
 	c.wantWorking("after the revocation", false, leaked...)
 
-	// The client that has logged in above is not this namespace's. The revocation of the role reaches it.
+	// The client that has logged in above is not this namespace's, as the check says. The revocation of the role reaches it.
+	wantInOrder(t, printed, "leases of a login with the same name in a namespace above")
 	c.wantWorking("before the role is revoked", true, fromAbove)
 	c.wantClean("before the role is revoked", checkOfRole, false)
 	c.run(block("-sync -prefix"))

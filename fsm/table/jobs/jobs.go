@@ -73,11 +73,6 @@ func (t *Table) Descend(fn func(*lease.Job) bool) {
 // Open yields the jobs that have not finished, oldest first.
 func (t *Table) Open(yield func(*lease.Job) bool) { t.each(t.open, yield) }
 
-// OpenFrom is Open for the jobs from an ID on.
-func (t *Table) OpenFrom(first uint64, yield func(*lease.Job) bool) {
-	t.open.Ascend(first, func(id uint64) bool { return yield(t.Get(id)) })
-}
-
 // Sweeping yields the jobs that are still marking leases, oldest first.
 func (t *Table) Sweeping(yield func(*lease.Job) bool) { t.each(t.sweeping, yield) }
 

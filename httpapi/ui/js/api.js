@@ -44,7 +44,7 @@ export function end() {
 // Failure is a missing response, or one with an unexpected status.
 export class Failure extends Error {
   constructor(status, texts, warning = "") {
-    super(texts.join("; ") || `the server responded with ${status}`);
+    super([...texts, warning].filter(Boolean).join("; ") || `the server responded with ${status}`);
     this.status = status; // 0 if there was no response
     this.texts = texts;
     this.warning = warning; // from the header of the response

@@ -1,0 +1,189 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// people is a rig in which carol and dave log in at the root namespace, and lease from its mount db and from that of shop.
+type people struct {
+	*rig
+	tokens, accessors map[string]string
+}
+
+func newPeople(t *testing.T) *people {
+	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}})
+	if _, err := r.Proposer.Propose(t.Context(), &command.PutNode{Id: "n1", FeatureLevel: feature.Current}); err != nil {
+		t.Fatal(err)
+	}
+	want(t, "shop", r.root("POST", "sys/namespaces/shop", ""), 200)
+	for _, path := range []string{"sys/mounts/db", "shop/sys/mounts/db"} {
+		want(t, path, r.root("POST", path, `{"type":"fake"}`), 204)
+	}
+	want(t, "the method", r.root("POST", "sys/auth/staff", `{"type":"userpass"}`), 204)
+	r.policyToken("people", `path "db/creds/app" { capabilities = ["read"] }
+path "shop/db/creds/app" { capabilities = ["read"] }
+path "auth/token/create" { capabilities = ["update"] }`)
+
+	p := &people{rig: r, tokens: map[string]string{}, accessors: map[string]string{}}
+	for _, name := range []string{"carol", "dave"} {
+		r.root("POST", "auth/staff/users/"+name, `{"password":"correct horse","token_policies":"people","token_ttl":"1h"}`)
+		p.keep(name, r.call("POST", "auth/staff/login/"+name, "", `{"password":"correct horse"}`))
+	}
+	p.keep("child", r.call("POST", "auth/token/create", p.tokens["carol"], `{"display_name":"job","ttl":"1h"}`))
+	return p
+}
+
+func (p *people) keep(name string, got reply) {
+	want(p.t, "the token of "+name, got, 200)
+	p.tokens[name] = got.object("auth")["client_token"].(string)
+	p.accessors[name] = got.object("auth")["accessor"].(string)
+}
+
+// lease returns the ID of a new lease. namespace is the prefix of its path.
+func (p *people) lease(holder, namespace string) string {
+	got := p.call("GET", namespace+"db/creds/app", p.tokens[holder], "")
+	want(p.t, "a lease of "+holder, got, 200)
+	return got.str("lease_id")
+}
+
+// undestroyed returns that field of a preview, which must find no living lease.
+func (p *people) undestroyed(criteria string) string {
+	got := p.root("PUT", "sys/leases/preview", criteria)
+	if fmt.Sprint(got.data()["leases"]) != "0" {
+		p.t.Errorf("the preview of %s finds leases: %s", criteria, got.text)
+	}
+	if n := got.data()["undestroyed"]; n != nil {
+		return fmt.Sprint(n)
+	}
+	return "0"
+}
+
+// revokeAndWait makes a revocation with sync, while the leader does its duties.
+func (p *people) revokeAndWait(criteria string) reply {
+	defer p.LeadWithoutInterruption()()
+	return p.root("PUT", "sys/leases/revoke-search?sync=true", criteria)
+}
+
+const ofCarol = `{"auth":"staff","display_name":"staff-carol"}`
+
+// TestNoCheckIsCleanWhileALeftoverWorks tries each kind of lease that a search for carol does not find, with each way in which it may
+// have ended.
+func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
+	endings := map[string]func(p *people, namespace, id string){
+		"by the same search": func(p *people, _, _ string) { p.root("PUT", "sys/leases/revoke-search", ofCarol) },
+		"by her accessor": func(p *people, _, _ string) {
+			p.root("PUT", "auth/token/revoke-accessor", `{"accessor":"`+p.accessors["carol"]+`"}`)
+		},
+		"by a search for her accessor": func(p *people, _, _ string) {
+			p.root("PUT", "sys/leases/revoke-search", `{"accessor":"`+p.accessors["carol"]+`"}`)
+		},
+		"by a prefix":           func(p *people, _, _ string) { p.root("PUT", "sys/leases/revoke-prefix/auth/staff/login/carol", "") },
+		"by her token's expiry": func(p *people, _, _ string) { p.Clock.Advance(2 * time.Hour) },
+		"before her token": func(p *people, namespace, id string) {
+			p.root("PUT", namespace+"sys/leases/revoke/"+id, "")
+			p.Settle()
+			want(p.t, "the first revocation", p.revokeAndWait(ofCarol), 400)
+		},
+	}
+
+	for _, held := range []struct{ holder, namespace string }{{"carol", "shop/"}, {"child", ""}, {"child", "shop/"}} {
+		for how, end := range endings {
+			t.Run(fmt.Sprint(held, " ", how), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					p := newPeople(t)
+					id := p.lease(held.holder, held.namespace)
+					heal := p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+					end(p, held.namespace, id)
+					p.Settle()
+
+					checks := []string{ofCarol, `{"accessor":"` + p.accessors["carol"] + `"}`, `{"prefix":"auth/staff/login/carol"}`}
+					for _, criteria := range checks {
+						if got := p.undestroyed(criteria); got != "1" {
+							t.Errorf("the preview of %s: got %s undestroyed, want 1", criteria, got)
+						}
+					}
+
+					// A revocation fails if it knows that the lease is hers, and otherwise says that it may be.
+					where := `"leasehold lease search -namespace=` + map[string]string{"": "root", "shop/": "shop"}[held.namespace]
+					again := p.revokeAndWait(ofCarol)
+					known := held.holder == "carol" || how == "by the same search"
+					if (again.status == 400) != known || !strings.Contains(notCovered(again)+again.header.Get(client.HintHeader), where) {
+						t.Errorf("the repeated revocation: got %d %v, want %s", again.status, again.header, where)
+					}
+
+					// What it knows of, it also retries.
+					heal()
+					want(t, "the revocation after the outage", p.revokeAndWait(ofCarol), 204)
+					if known {
+						p.WantNoneLiving(t)
+					}
+
+					p.Clock.Advance(time.Minute)
+					p.Settle()
+					for _, criteria := range checks {
+						if got := p.undestroyed(criteria); got != "0" {
+							t.Errorf("after the outage, the preview of %s: got %s undestroyed, want 0", criteria, got)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestTheStuckLeasesOfOthersAreNoLeftovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		p.keep("service", p.root("POST", "auth/token/create", `{"display_name":"service","ttl":"1h","policies":["people"]}`))
+		p.keep("of dave", p.call("POST", "auth/token/create", p.tokens["dave"], `{"display_name":"job","ttl":"1h"}`))
+		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+
+		// The token of dave's child still exists, and the service descends from no login.
+		p.root("PUT", "shop/sys/leases/revoke/"+p.lease("of dave", "shop/"), "")
+		p.lease("service", "shop/")
+		want(t, "the service's end", p.call("PUT", "auth/token/revoke-self", p.tokens["service"], ""), 204)
+		p.Settle()
+
+		if got := p.revokeAndWait(ofCarol); got.status != 204 || strings.Contains(notCovered(got), "destroyed") {
+			t.Errorf("carol's revocation: got %d %v", got.status, got.header)
+		}
+		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`} {
+			if got := p.undestroyed(criteria); got != "0" {
+				t.Errorf("the preview of %s: got %s undestroyed, want 0", criteria, got)
+			}
+		}
+	})
+}
+
+func TestAMountInANamespaceBelowIsNamedWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		p.lease("carol", "shop/")
+		want(t, "freeze", p.root("PUT", "shop/sys/mounts/db/freeze", `{"reason":"a test"}`), 204)
+
+		preview := p.root("PUT", "sys/leases/preview", ofCarol)
+		for _, part := range []string{`{"key":"db/","namespace":"shop/","total":1`, `"waiting":[{"path":"db/","namespace":"shop/"`} {
+			if !strings.Contains(preview.text, part) {
+				t.Errorf("the preview lacks %s: %s", part, preview.text)
+			}
+		}
+
+		for range 2 {
+			if got := p.revokeAndWait(ofCarol); got.status != 409 || !strings.Contains(got.header.Get(client.HintHeader), "-namespace=shop") {
+				t.Errorf("got %d %s with the hint %q, want 409 and the namespace", got.status, got.text, got.header.Get(client.HintHeader))
+			}
+		}
+	})
+}
