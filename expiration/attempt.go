@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
@@ -19,10 +20,10 @@ import (
 // Config and metrics.
 type attempt struct {
 	*run
-	lease        *lease.Lease    // as it was claimed
-	mount        *lease.Mount    // nil: it is gone
-	label        string          // the mount's label in metrics
-	name         lease.MountName // the mount's name in the server's log
+	lease        *lease.Lease   // as it was claimed
+	mount        *lease.Mount   // nil: it is gone
+	label        string         // the mount's label in metrics
+	name         mountname.Name // the mount's name in the server's log
 	claimTimeout time.Duration
 	earlierEnds  []chan struct{} // see expectEnds
 
@@ -34,7 +35,7 @@ type attempt struct {
 type attemptResult struct {
 	lease  *lease.Lease // as it was claimed
 	mount  *lease.Mount // nil: it is gone
-	name   lease.MountName
+	name   mountname.Name
 	begun  lease.Time
 	health targetHealth
 	err    error
@@ -59,7 +60,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (result attemptResult) {
 		a.label = r.metrics.label(v, a.mount)
 
 		// A mount that is gone is named by its ID.
-		a.name = lease.MountName{Namespace: v.NamespacePath(l.Namespace), Path: l.MountID}
+		a.name = mountname.Name{Namespace: v.NamespacePath(l.Namespace), Path: l.MountID}
 		if a.mount != nil {
 			a.name.Path = a.mount.Path
 		}

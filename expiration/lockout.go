@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 const (
@@ -135,7 +136,7 @@ func (r *run) updateLockOuts(v *fsm.View) {
 func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (int, error) {
 	var mount *lease.Mount
 	var label string
-	var name lease.MountName
+	var name mountname.Name
 	r.State.Read(func(v *fsm.View) {
 		mount = v.Mount(e.MountID)
 		label = r.metrics.label(v, mount)
@@ -162,7 +163,7 @@ func (r *run) disable(ctx context.Context, e lease.Endpoint, claim fsm.Result) (
 }
 
 // callDisabler calls the mount's backend with a deadline. If the backend panics, only this batch fails.
-func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, name lease.MountName, claim fsm.Result) (disabled int, err error) {
+func (r *run) callDisabler(ctx context.Context, mount *lease.Mount, name mountname.Name, claim fsm.Result) (disabled int, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.Log.Error("a backend panicked", name.LogAttr(), "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // takeOver begins a leadership.
@@ -128,7 +129,7 @@ func (r *run) noteAttempt(result attemptResult) {
 }
 
 // endpointAttrs describes an endpoint of a mount for the server's log.
-func endpointAttrs(name lease.MountName, e lease.Endpoint) []any {
+func endpointAttrs(name mountname.Name, e lease.Endpoint) []any {
 	if e.Connection == "" {
 		return []any{name.LogAttr()}
 	}

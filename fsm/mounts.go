@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 func (c *core) applyEnableMount(r *Result, m *command.EnableMount) {
@@ -194,8 +195,8 @@ func (v *View) FrozenMounts(now lease.Time) []*lease.Mount {
 func (v *View) Mounts(namespace string) []*lease.Mount { return v.c.mounts.In(namespace) }
 
 // MountName returns the name of a mount in metrics, problems and the server's log.
-func (v *View) MountName(m *lease.Mount) lease.MountName {
-	return lease.MountName{Namespace: v.NamespacePath(m.Namespace), Path: m.Path}
+func (v *View) MountName(m *lease.Mount) mountname.Name {
+	return mountname.Name{Namespace: v.NamespacePath(m.Namespace), Path: m.Path}
 }
 
 // EachMount calls fn with the mounts of all namespaces, by UUID.

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -137,7 +138,7 @@ func (r *Resealer) resealed(found []fsm.SealedValue) (cmds []*command.Reseal, er
 
 // logAttrs says where a value is stored. Its path has only IDs, so the mount that holds it is named too.
 func (r *Resealer) logAttrs(s fsm.SealedValue) []any {
-	var name lease.MountName
+	var name mountname.Name
 	r.replica.Read(func(v *fsm.View) {
 		mountID := s.ID
 		if le := v.Lease(s.ID); le != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 const (
@@ -73,7 +74,7 @@ func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 
 type namespacedMount struct {
 	*lease.Mount
-	name lease.MountName
+	name mountname.Name
 }
 
 func (r *Router) allMounts() (all []namespacedMount) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // Failing returns an error that names each job whose last run at a mount failed, or nil. Work that is held back, as by a freeze,
@@ -14,7 +15,7 @@ func (l *Loop) Failing() error {
 	for _, text := range l.failures.Range {
 		found = append(found, text.(string))
 	}
-	return lease.JoinProblems(found)
+	return mountname.JoinProblems(found)
 }
 
 // noteOutcome records how a run ended.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 func TestTheCauseOfAFailureIsNotRepeated(t *testing.T) {
@@ -20,7 +21,7 @@ func TestTheCauseOfAFailureIsNotRepeated(t *testing.T) {
 }
 
 func TestTheCauseOfAFailedJobIsNotRepeated(t *testing.T) {
-	l, e := new(Loop), &entry{key: key{job: &Job{Name: "repair"}}, name: lease.MountName{Path: "db/"}}
+	l, e := new(Loop), &entry{key: key{job: &Job{Name: "repair"}}, name: mountname.Name{Path: "db/"}}
 	l.noteOutcome(e, &lease.Error{Message: "no account", Err: errors.New("no account")})
 	if got, _ := l.failures.Load(e.key); got != "db/: repair: no account" {
 		t.Errorf("got %q, want the cause once", got)

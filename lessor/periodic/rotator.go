@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // OverdueAfter is how long after its date a rotation that has not been committed counts as overdue.
@@ -81,7 +82,7 @@ func (l *Loop) Overdue() error {
 	for _, b := range l.overdue.Range {
 		found = append(found, b.(backlog).String())
 	}
-	return lease.JoinProblems(found)
+	return mountname.JoinProblems(found)
 }
 
 // publish tells readers which accounts are overdue, and for which others the last run has failed. held is why nothing may run.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // schedule is what one leadership knows about the jobs at all mounts. Only the loop's goroutine uses it.
@@ -36,7 +37,7 @@ type timersKey struct {
 // entry is a job at a mount.
 type entry struct {
 	key
-	name    lease.MountName
+	name    mountname.Name
 	every   time.Duration
 	last    lease.Time // when the last run began, or the mount was found
 	next    lease.Time // when a run was asked for; 0: none was

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
 
@@ -73,7 +74,7 @@ type finishedRun struct {
 
 func (a *account) startsAt() lease.Time { return max(a.due.At, a.notBefore) }
 
-func (t *timers) name() lease.MountName { return t.replica.MountName(t.mount) }
+func (t *timers) name() mountname.Name { return t.replica.MountName(t.mount) }
 
 // run returns after all its runs have.
 func (t *timers) run(ctx context.Context) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/periodic"
 )
@@ -72,7 +73,7 @@ func (r *Reconciler) noteDifferences(m *lease.Mount) error {
 
 // withProgram completes the commands of differences, so that they can be pasted. Without its namespace, a command would act on another
 // mount of the same name.
-func withProgram(name lease.MountName, differences []backend.Difference) []backend.Difference {
+func withProgram(name mountname.Name, differences []backend.Difference) []backend.Difference {
 	for _, d := range differences {
 		for i, command := range d.Commands {
 			d.Commands[i] = name.Qualify("leasehold " + command)

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // recordFailures remembers whether a comparison left orphans that it tried to destroy.
@@ -31,5 +31,5 @@ func (r *Reconciler) Undestroyed() error {
 			found = append(found, r.replica.MountName(m).Problem("", failure.(string)))
 		}
 	}
-	return lease.JoinProblems(found)
+	return mountname.JoinProblems(found)
 }

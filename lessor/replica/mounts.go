@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // leasesPerRead is the number of leases visited under one read lock.
@@ -18,7 +19,7 @@ func (r *Replica) Mounts() (all []*lease.Mount) {
 }
 
 // MountName returns the name of a mount in problems and the server's log. It must not be called inside Read.
-func (r *Replica) MountName(m *lease.Mount) (name lease.MountName) {
+func (r *Replica) MountName(m *lease.Mount) (name mountname.Name) {
 	r.Read(func(v *fsm.View) { name = v.MountName(m) })
 	return name
 }

@@ -74,6 +74,7 @@ var allowedImports = map[string][]string{
 	"internal/seal":           {"internal/textfile"},
 	"internal/simnet":         {},
 	"internal/sleep":          {},
+	"internal/mountname":      {},
 	"internal/suggest":        {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {"internal/dial"},
@@ -204,7 +205,7 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 	"backend/field", "internal/dial"}
 
 // importedByAll are leaf packages that every package may import.
-var importedByAll = []string{"internal/backoff", "internal/feature", "internal/sleep", "internal/suggest"}
+var importedByAll = []string{"internal/backoff", "internal/feature", "internal/mountname", "internal/sleep", "internal/suggest"}
 
 // commandImports returns what every group of commands may import, and more. No group imports another.
 func commandImports(more ...string) []string {

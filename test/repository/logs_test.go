@@ -35,7 +35,7 @@ func TestLogLinesNameTheNamespace(t *testing.T) {
 				return err
 			}
 			for _, found := range linesWithoutNamespace(t, name, nil, keys) {
-				t.Errorf(`%s is logged without "namespace": add it, or use lease.MountName.LogAttr`, found)
+				t.Errorf(`%s is logged without "namespace": add it, or use mountname.Name.LogAttr`, found)
 			}
 			return nil
 		})

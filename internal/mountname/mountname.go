@@ -1,4 +1,5 @@
-package lease
+// Package mountname names mounts for operators, who see all namespaces.
+package mountname
 
 import (
 	"errors"
@@ -8,27 +9,27 @@ import (
 	"github.com/leasehold/leasehold/internal/suggest"
 )
 
-// MountName names a mount for a reader who sees the whole cluster: in metrics, problems and the server's log. The path alone is not
+// Name names a mount for a reader who sees the whole cluster: in metrics, problems and the server's log. The path alone is not
 // enough there, because other namespaces often have a mount of the same name.
-type MountName struct {
+type Name struct {
 	Namespace string // the path of its namespace, such as "shop/eu/"; "" for the root namespace
 	Path      string // within the namespace
 }
 
 // String returns the mount's path below the root namespace, such as "shop/eu/postgresql/".
-func (n MountName) String() string { return n.Namespace + n.Path }
+func (n Name) String() string { return n.Namespace + n.Path }
 
 // LogAttr returns the attributes mount and namespace of a log line.
-func (n MountName) LogAttr() slog.Attr {
+func (n Name) LogAttr() slog.Attr {
 	// The attributes of a group without a name are written as if they stood alone.
 	return slog.Group("", "mount", n.Path, "namespace", n.Namespace)
 }
 
 // Qualify adds the mount's namespace to the commands in a text about the mount. Engines write them relative to the namespace.
-func (n MountName) Qualify(text string) string { return suggest.InNamespace(text, n.Namespace) }
+func (n Name) Qualify(text string) string { return suggest.InNamespace(text, n.Namespace) }
 
 // Problem returns the detail of a problem at a path in the mount, or of the mount itself if path is "".
-func (n MountName) Problem(path, text string) string {
+func (n Name) Problem(path, text string) string {
 	return n.String() + path + ": " + n.Qualify(text)
 }
 
