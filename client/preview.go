@@ -11,7 +11,7 @@ type RevocationPreview struct {
 	Leases   int `json:"leases"`    // with those that depend on tokens among them
 	LookedAt int `json:"looked_at"` // if it is less than Leases, the groups are estimated from so many leases
 	// Undestroyed counts other leases, which have ended and whose credentials still exist: those that match and, if Leases is 0,
-	// those that matching tokens or their descendants may have left.
+	// those that a revocation of matching tokens has left.
 	Undestroyed int `json:"undestroyed,omitempty"`
 
 	Mounts   []GroupStats  `json:"mounts"` // the largest first

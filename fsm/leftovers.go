@@ -14,8 +14,10 @@ type Leftover uint8
 
 const (
 	NoLeftover Leftover = iota
-	// PossibleLeftover is a lease whose token is gone, and of which too little is known to tell.
+	// PossibleLeftover is a lease whose token is gone, and whose requester fits. That is a guess: the lease does not record the namespace
+	// of its login, nor whose child its token was. So it is only ever mentioned.
 	PossibleLeftover
+	// CertainLeftover is a lease of a matching token that still exists, or one that a revocation of matching tokens has ended.
 	CertainLeftover
 )
 
@@ -47,22 +49,15 @@ func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
 		return NoLeftover
 	}
 
-	// Afterwards the lease remembers its jobs, the name and accessor of its own token, and the login from which that descends.
-	if s.Accessor == "" && l.Ending != nil && c.endedByMatch(l.Ending, s) {
-		return CertainLeftover
-	}
-
-	asked := lease.Criteria{DisplayName: s.DisplayName, Login: s.Login}
-	byRequester := s.Criteria == asked
+	// Afterwards the lease remembers its jobs, and who has requested it.
+	ofAccessor := s.Accessor != "" && sameAccessor && s.Criteria == lease.Criteria{}
 	switch {
-	case byRequester && sameAccessor && asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login}):
+	case ofAccessor, s.Accessor == "" && l.Ending != nil && c.endedByMatch(l.Ending, s):
 		return CertainLeftover
-	case !c.mayDescendFrom(who.Login, &s.Criteria):
-		return NoLeftover
-	case byRequester && !lease.IsNameOfChild(who.DisplayName):
-		return NoLeftover // its token came from the login of somebody else
+	case c.requesterFits(who, s):
+		return PossibleLeftover
 	}
-	return PossibleLeftover
+	return NoLeftover
 }
 
 // endedByMatch reports whether one of the jobs that count a lease has selected nothing that the search would not have found.
@@ -87,9 +82,21 @@ func (c *core) endedByMatch(e *lease.Ending, s *Search) bool {
 	return false
 }
 
-// mayDescendFrom reports whether a token of a login may be, or may descend from, one that meets the criteria.
-func (c *core) mayDescendFrom(login lease.Login, k *lease.Criteria) bool {
-	if !(lease.Criteria{Login: k.Login}).Includes(lease.Criteria{Login: login}) {
+// requesterFits reports whether the requester of a lease may have been a token that a search describes, or a descendant of one.
+func (c *core) requesterFits(who lease.Requester, s *Search) bool {
+	// A lease says nothing about the other criteria of its token.
+	k := s.Criteria
+	if k != (lease.Criteria{DisplayName: k.DisplayName, Login: k.Login, Prefix: k.Prefix, MountID: k.MountID}) {
+		return false
+	}
+
+	// A child keeps the login of its parent, but has its own name and accessor.
+	asked := lease.Criteria{Login: k.Login}
+	isChild := lease.IsNameOfChild(who.DisplayName)
+	if !isChild {
+		asked.DisplayName = k.DisplayName
+	}
+	if !asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login}) || (s.Accessor != "" && !isChild) {
 		return false
 	}
 
@@ -97,8 +104,6 @@ func (c *core) mayDescendFrom(login lease.Login, k *lease.Criteria) bool {
 	if m, ok := c.mounts.Get(k.MountID); ok {
 		path = strings.TrimSuffix(m.Path, "/")
 	}
-
-	// The token method also has the tokens that descend from logins.
-	method := strings.TrimSuffix(login.Auth, "/")
-	return lease.Within(path, "auth/token") || lease.Within(path, method) || lease.Within(method, path)
+	method := strings.TrimSuffix(who.Login.Auth, "/")
+	return lease.Within(path, method) || lease.Within(method, path) || (isChild && lease.Within(path, "auth/token"))
 }

@@ -310,6 +310,7 @@ func (c *call) revoked(job uint64, waited bool, err error) (response, error) {
 		return response{}, err
 	}
 
+	c.tellWaited(waited)
 	resp := accepted(job)
 	if waited {
 		resp.status = http.StatusNoContent

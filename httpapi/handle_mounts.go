@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
@@ -225,6 +226,7 @@ func (h *mountHandlers) disableMount(c *call) (response, error) {
 		c.tellUnchanged()
 	}
 	job, err := h.mounts.Disable(c.ctx, c.ns.id, c.mountPath())
+	c.tellCriteria(lessor.Criteria{Prefix: strings.Trim(c.mountPath(), "/")})
 	return c.revoked(job, true, err)
 }
 

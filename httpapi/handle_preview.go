@@ -76,7 +76,7 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 		if err != nil {
 			return response{}, err
 		}
-		p.Undestroyed += left.Count()
+		p.Undestroyed += len(left.Certain)
 	}
 
 	out := client.RevocationPreview{Leases: p.Leases, LookedAt: p.LookedAt, Mounts: h.describeMountGroups(c, p.Mounts),

@@ -76,6 +76,11 @@ func (a *authorizer) checkAccess(c *call) error {
 	case acl.Root():
 	case needsRule:
 		err = a.checkPolicies(c)
+		if err != nil && c.syncFromQuery {
+			// A rule that does not allow sync must not keep the credentials alive, so the query is ignored with a warning.
+			delete(c.params, "sync")
+			err = a.checkPolicies(c)
+		}
 	case !c.help:
 		// The route is for any token, unless a rule denies it.
 		path := c.policyPrefix() + c.path

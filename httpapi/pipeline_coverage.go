@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
@@ -18,6 +19,8 @@ import (
 type callCoverage struct {
 	// foundNone means that the request has searched its namespace, and has found nothing.
 	foundNone bool
+	// waited means that the request succeeds only when the credentials that it has ended are destroyed.
+	waited bool
 	// criteria describe the leases that the request is about, if tokens may be among them; otherwise nil.
 	criteria *lessor.Criteria
 	// leftovers are those of criteria; nil until they are needed.
@@ -31,6 +34,9 @@ func (c *call) tellNoneFound(none bool) { c.handler.coverage.foundNone = none }
 
 // tellCriteria records which leases a request is about.
 func (c *call) tellCriteria(of lessor.Criteria) { c.handler.coverage.criteria = &of }
+
+// tellWaited records whether a revocation has waited for its result.
+func (c *call) tellWaited(waited bool) { c.handler.coverage.waited = waited }
 
 // explainCoverage adds to the result of a handler what it does not cover.
 func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
@@ -140,9 +146,10 @@ func (h *leaseHandlers) namespaceOfMount(c *call, id string) string {
 func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 	coverage := &c.handler.coverage
 
-	// A revocation that has just begun has leftovers as a matter of course. If it fails and has a job, it has waited for them in vain.
+	// Only a result that reads as an all-clear needs the note. If a revocation fails and has a job, it has waited in vain.
 	waitedInVain := err != nil && c.w.Header()[client.JobHeader] != nil
-	if !waitedInVain && (err != nil || !coverage.foundNone) {
+	allClear := err == nil && (coverage.foundNone || coverage.waited)
+	if !waitedInVain && !allClear {
 		return
 	}
 
@@ -151,13 +158,18 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 		c.tellNotCovered("there was no time to look for credentials that are still to be destroyed")
 		return
 	}
-	if left.Count() == 0 {
+
+	// A guess about a namespace that the caller may not see would tell it who has logged in there.
+	places := slices.DeleteFunc(slices.Clone(left.Places), func(place lessor.LeftoverPlace) bool {
+		return !place.Certain && !c.maySeeNamespace(place.Namespace)
+	})
+	if len(places) == 0 {
 		return
 	}
 
-	text := "credentials that may belong to these tokens or their descendants are still to be destroyed, and may work: " + c.whereToFind(left)
+	text := "credentials that may belong to these tokens or their descendants are still to be destroyed, and may work: " + c.whereToFind(places)
 	if waitedInVain {
-		coverage.hint = "fix or thaw the mount, in the right namespace: " + text
+		coverage.hint = "fix or thaw the mount, and retry, in the right namespace: " + text
 		return
 	}
 	c.tellNotCovered(text)
@@ -180,20 +192,20 @@ func (c *call) leftovers(l *lessor.Lessor) (lessor.Leftovers, error) {
 }
 
 // whereToFind names the commands that list leftovers.
-func (c *call) whereToFind(left lessor.Leftovers) string {
+func (c *call) whereToFind(places []lessor.LeftoverPlace) string {
 	const maxCommands = 3
 
 	var commands []string
-	for _, path := range left.Namespaces {
-		if len(commands) < maxCommands && c.maySeeNamespace(path) {
-			commands = append(commands, `"leasehold lease search `+suggest.Flag(path)+` -status=ended"`)
+	for _, place := range places {
+		if len(commands) < maxCommands && c.maySeeNamespace(place.Namespace) {
+			commands = append(commands, `"leasehold lease search `+suggest.Flag(place.Namespace)+` -status=ended"`)
 		}
 	}
 
 	switch len(commands) {
 	case 0:
 		return "they are in namespaces below this one"
-	case len(left.Namespaces):
+	case len(places):
 		return "see " + strings.Join(commands, " and ")
 	}
 	return "see " + strings.Join(commands, " and ") + ", and other namespaces below this one"

@@ -58,16 +58,29 @@ func (p *people) lease(holder, namespace string) string {
 	return got.str("lease_id")
 }
 
-// undestroyed returns that field of a preview, which must find no living lease.
-func (p *people) undestroyed(criteria string) string {
-	got := p.root("PUT", "sys/leases/preview", criteria)
+// finding is what a preview that finds no living lease says about ended ones.
+type finding string
+
+const (
+	clean     finding = "clean"
+	mentioned finding = "mentioned"
+	counted   finding = "counted"
+)
+
+// check returns the finding of a preview, which must find no living lease.
+func (p *people) check(token, criteria string) finding {
+	got := p.call("PUT", "sys/leases/preview", token, criteria)
 	if fmt.Sprint(got.data()["leases"]) != "0" {
 		p.t.Errorf("the preview of %s finds leases: %s", criteria, got.text)
 	}
-	if n := got.data()["undestroyed"]; n != nil {
-		return fmt.Sprint(n)
+
+	switch {
+	case got.data()["undestroyed"] != nil:
+		return counted
+	case strings.Contains(got.text, "still to be destroyed"):
+		return mentioned
 	}
-	return "0"
+	return clean
 }
 
 // revokeAndWait makes a revocation with sync, while the leader does its duties.
@@ -110,31 +123,29 @@ func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
 
 					checks := []string{ofCarol, `{"accessor":"` + p.accessors["carol"] + `"}`, `{"prefix":"auth/staff/login/carol"}`}
 					for _, criteria := range checks {
-						if got := p.undestroyed(criteria); got != "1" {
-							t.Errorf("the preview of %s: got %s undestroyed, want 1", criteria, got)
+						if p.check(lessortest.RootToken, criteria) == clean {
+							t.Errorf("the preview of %s is clean", criteria)
 						}
+					}
+					known := how == "by the same search"
+					if got := p.check(lessortest.RootToken, ofCarol); (got == counted) != known {
+						t.Errorf("her lease is %s", got)
 					}
 
 					// A revocation fails if it knows that the lease is hers, and otherwise says that it may be.
 					where := `"leasehold lease search -namespace=` + map[string]string{"": "root", "shop/": "shop"}[held.namespace]
 					again := p.revokeAndWait(ofCarol)
-					known := held.holder == "carol" || how == "by the same search"
 					if (again.status == 400) != known || !strings.Contains(notCovered(again)+again.header.Get(client.HintHeader), where) {
 						t.Errorf("the repeated revocation: got %d %v, want %s", again.status, again.header, where)
 					}
 
-					// What it knows of, it also retries.
 					heal()
-					want(t, "the revocation after the outage", p.revokeAndWait(ofCarol), 204)
-					if known {
-						p.WantNoneLiving(t)
-					}
-
 					p.Clock.Advance(time.Minute)
 					p.Settle()
+					want(t, "the revocation after the outage", p.revokeAndWait(ofCarol), 204)
 					for _, criteria := range checks {
-						if got := p.undestroyed(criteria); got != "0" {
-							t.Errorf("after the outage, the preview of %s: got %s undestroyed, want 0", criteria, got)
+						if got := p.check(lessortest.RootToken, criteria); got != clean {
+							t.Errorf("after the outage, the preview of %s: got %s, want clean", criteria, got)
 						}
 					}
 				})
@@ -159,12 +170,74 @@ func TestTheStuckLeasesOfOthersAreNoLeftovers(t *testing.T) {
 		if got := p.revokeAndWait(ofCarol); got.status != 204 || strings.Contains(notCovered(got), "destroyed") {
 			t.Errorf("carol's revocation: got %d %v", got.status, got.header)
 		}
-		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`} {
-			if got := p.undestroyed(criteria); got != "0" {
-				t.Errorf("the preview of %s: got %s undestroyed, want 0", criteria, got)
+		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`, `{"role":"other"}`, `{"address":"203.0.113.9"}`} {
+			if got := p.check(lessortest.RootToken, criteria); got != clean {
+				t.Errorf("the preview of %s: got %s, want clean", criteria, got)
 			}
 		}
 	})
+}
+
+// TestANeighboursLoginOfTheSameNameIsOnlyMentioned has another carol, who logs in at shop's own method. Once her token is gone, nothing
+// tells her lease from one of the root namespace's carol.
+func TestANeighboursLoginOfTheSameNameIsOnlyMentioned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		want(t, "shop's method", p.root("POST", "shop/sys/auth/staff", `{"type":"userpass"}`), 204)
+		p.root("PUT", "shop/sys/policies/acl/people", policyBody(`path "db/creds/app" { capabilities = ["read"] }`))
+		p.root("POST", "shop/auth/staff/users/carol", `{"password":"correct horse","token_policies":"people","token_ttl":"1h"}`)
+		p.keep("namesake", p.call("POST", "shop/auth/staff/login/carol", "", `{"password":"correct horse"}`))
+
+		p.lease("namesake", "shop/")
+		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+		want(t, "her logout", p.call("PUT", "shop/auth/token/revoke-self", p.tokens["namesake"], ""), 204)
+		p.Settle()
+
+		attempts := len(p.Fake.Calls(fake.Destroy))
+		want(t, "the revocation in the root namespace", p.revokeAndWait(ofCarol), 204)
+		if more := len(p.Fake.Calls(fake.Destroy)) - attempts; more != 0 {
+			t.Errorf("it has caused %d attempts at the neighbour's lease", more)
+		}
+
+		outsider := p.policyToken("previews", `path "sys/leases/preview" { capabilities = ["update", "sudo"] }`)
+		for token, expected := range map[string]finding{lessortest.RootToken: mentioned, outsider: clean} {
+			if got := p.check(token, ofCarol); got != expected {
+				t.Errorf("got %s, want %s", got, expected)
+			}
+		}
+	})
+}
+
+func TestNoRepeatedRevocationIsSilentAboutLeftovers(t *testing.T) {
+	revocations := []struct{ method, path, body string }{
+		{"PUT", "sys/leases/revoke-search?sync=true", ofCarol},
+		{"PUT", "sys/leases/revoke-prefix/auth/staff/login", `{"sync":true}`},
+		{"DELETE", "sys/auth/staff", ""},
+	}
+
+	for i, first := range revocations {
+		for _, second := range revocations[i:] {
+			t.Run(first.path+" then "+second.path, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					p := newPeople(t)
+					p.lease("carol", "shop/")
+					p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+					defer p.LeadWithoutInterruption()()
+
+					want(t, "the first", p.root(first.method, first.path, first.body), 400)
+					synctest.Wait()
+
+					got := p.root(second.method, second.path, second.body)
+					if !strings.Contains(notCovered(got)+got.header.Get(client.HintHeader), "-namespace=shop -status=ended") {
+						t.Errorf("the second: got %d %v, want the place of the lease", got.status, got.header)
+					}
+					if second == first && second.method == "PUT" && got.status != 400 {
+						t.Errorf("the same again: got %d, want 400", got.status)
+					}
+				})
+			})
+		}
+	}
 }
 
 func TestAMountInANamespaceBelowIsNamedWithIt(t *testing.T) {

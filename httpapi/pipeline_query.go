@@ -21,6 +21,7 @@ func (c *call) addSync() error {
 	}
 
 	delete(c.params, "sync") // the body may have null
+	c.syncFromQuery = true
 	return c.addQuery(map[string][]string{"sync": values})
 }
 

@@ -69,6 +69,22 @@ func TestPoliciesAndTheAuditLogSeeSyncInTheQuery(t *testing.T) {
 	})
 }
 
+func TestSyncInTheQueryIsIgnoredIfTheRuleRefusesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		token := r.policyToken("hasty", `path "sys/leases/revoke-prefix/*" {
+  capabilities = ["update", "sudo"]
+  denied_parameters = { sync = [] }
+}`)
+
+		want(t, "in the body", r.call("POST", "sys/leases/revoke-prefix/db", token, `{"sync":true}`), 403)
+		got := r.call("POST", "sys/leases/revoke-prefix/db?sync=true", token, "")
+		if got.status != 202 || !strings.Contains(got.header.Get(client.WarningHeader), "ignored: sync") {
+			t.Errorf("in the query: got %d %v, want 202 and a warning", got.status, got.header)
+		}
+	})
+}
+
 func TestIgnoredParametersOfAQueryAreNamedInTheHeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -35,6 +35,8 @@ type request struct {
 	// streamed is the body of a request whose handler reads it as a stream; nil for all others.
 	streamed *streamedBody
 	params   map[string]any
+	// syncFromQuery means that params has got sync from the query of a write.
+	syncFromQuery bool
 	// wrapTTL is the TTL of the wrapping token for the response; 0 if it is not wrapped.
 	wrapTTL time.Duration
 }

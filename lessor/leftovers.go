@@ -4,24 +4,26 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/revocation"
 )
 
-// leftoverPage is how many ended leases are judged under one lock, and retried with one command.
+// leftoverPage is how many ended leases are judged under one lock.
 const leftoverPage = 1000
 
 // Leftovers are ended leases whose credentials may still work, and that a search does not find although a revocation with the same
 // criteria covers them: see fsm.Leftover.
 type Leftovers struct {
-	Certain    []*lease.Lease
-	Possible   int
-	Namespaces []string // the full paths of the namespaces of both kinds, sorted
+	Certain []string // their IDs
+	Places  []LeftoverPlace
 }
 
-// Count returns how many there are of both kinds.
-func (left Leftovers) Count() int { return len(left.Certain) + left.Possible }
+// LeftoverPlace is a namespace that has leftovers.
+type LeftoverPlace struct {
+	Namespace string // its full path
+	Certain   bool   // false if all of them are only possible
+}
 
 // Leftovers returns those of the tokens that criteria describe. Invalid criteria have none.
 func (l *Lessor) Leftovers(ctx context.Context, ns string, of Criteria, now lease.Time) (left Leftovers, err error) {
@@ -36,19 +38,20 @@ func (l *Lessor) Leftovers(ctx context.Context, ns string, of Criteria, now leas
 	})
 
 	for _, in := range namespaces {
-		before := left.Count()
-		if err := l.addLeftovers(ctx, &left, &search, in.ID, now); err != nil {
+		certain, possible, err := l.leftoversIn(ctx, &search, in.ID, now)
+		if err != nil {
 			return Leftovers{}, err
 		}
-		if left.Count() > before {
-			left.Namespaces = append(left.Namespaces, in.Path)
+		if len(certain) > 0 || possible {
+			left.Certain = append(left.Certain, certain...)
+			left.Places = append(left.Places, LeftoverPlace{Namespace: in.Path, Certain: len(certain) > 0})
 		}
 	}
 	return left, nil
 }
 
-// addLeftovers judges the ended leases of one namespace.
-func (l *Lessor) addLeftovers(ctx context.Context, left *Leftovers, search *fsm.Search, ns string, now lease.Time) error {
+// leftoversIn judges the ended leases of one namespace.
+func (l *Lessor) leftoversIn(ctx context.Context, search *fsm.Search, ns string, now lease.Time) (certain []string, possible bool, err error) {
 	// Most namespaces have no ended lease, which their counters tell without a search.
 	var n lease.Tally
 	l.replica.Read(func(v *fsm.View) { n = v.Stats(ns, "", now, "", 0).Tally })
@@ -57,7 +60,7 @@ func (l *Lessor) addLeftovers(ctx context.Context, left *Leftovers, search *fsm.
 	for after := ""; more; more = after != "" {
 		page, err := l.Search(ctx, ns, SearchRequest{Ended: true, After: after, Limit: leftoverPage}, now)
 		if err != nil {
-			return err
+			return nil, false, err
 		}
 		after = page.Next
 
@@ -69,47 +72,32 @@ func (l *Lessor) addLeftovers(ctx context.Context, left *Leftovers, search *fsm.
 				}
 				switch v.LeftoverOf(search, le) {
 				case fsm.CertainLeftover:
-					left.Certain = append(left.Certain, le)
+					certain = append(certain, le.ID)
 				case fsm.PossibleLeftover:
-					left.Possible++
+					possible = true
 				}
 			}
 		})
 	}
-	return nil
+	return certain, possible, nil
 }
 
-// retryLeftovers has the destruction of leftovers tried again now, as a revocation does with the ended leases
-// that it finds itself.
-func (l *Lessor) retryLeftovers(ctx context.Context, certain []*lease.Lease) error {
-	var retries []*command.RetryRevocations
-	for _, le := range certain {
-		last := len(retries) - 1
-		if last < 0 || retries[last].Namespace != le.Namespace || len(retries[last].Ids) == leftoverPage {
-			retries = append(retries, &command.RetryRevocations{Namespace: le.Namespace})
-			last++
-		}
-		retries[last].Ids = append(retries[last].Ids, le.ID)
+// openJobAndWait is openJob for a caller who waits until all that the criteria cover is destroyed. It also waits for the certain leftovers,
+// and fails if an attempt at one has failed. Otherwise a revocation that has just failed would succeed when it is repeated, since its
+// tokens are gone by then.
+func (l *Lessor) openJobAndWait(ctx context.Context, earlier replica.Progress, cmd fsm.Command, ns string, of Criteria) (Revoked, error) {
+	// They are looked for first, while the tokens still show whose they are.
+	left, err := l.Leftovers(ctx, ns, of, l.replica.Now())
+	if err != nil {
+		return Revoked{}, err
 	}
-	for _, cmd := range retries {
-		if _, err := l.replica.Propose(ctx, cmd); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
-// waitForLeftovers waits until leftovers are gone, and fails with the first attempt that fails after they were found.
-// Without it, a revocation that has just failed would succeed when it is repeated, since its tokens are gone by then.
-func (l *Lessor) waitForLeftovers(ctx context.Context, certain []*lease.Lease) error {
-	for _, le := range certain {
-		failures := 0
-		if le.Ending != nil {
-			failures = le.Ending.Attempts
+	revoked, err := l.openJob(ctx, earlier, cmd, true)
+	for _, id := range left.Certain {
+		if err != nil {
+			break
 		}
-		if err := revocation.WaitForLease(ctx, l.replica, le.ID, failures); err != nil {
-			return err
-		}
+		err = revocation.WaitForLease(ctx, l.replica, id, 0)
 	}
-	return nil
+	return revoked, err
 }

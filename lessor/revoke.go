@@ -159,23 +159,11 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, err
 	}
 
-	// The leftovers are looked for first, while the tokens still show whose they are. A call that is continued after a failover has
-	// retried them before its last command.
-	var left Leftovers
+	var revoked Revoked
 	if o.Sync {
-		if left, err = l.Leftovers(ctx, ns, search, l.replica.Now()); err != nil {
-			return 0, err
-		}
-	}
-	if o.Earlier.Done == nil {
-		if err := l.retryLeftovers(ctx, left.Certain); err != nil {
-			return 0, err
-		}
-	}
-
-	revoked, err := l.openJob(ctx, o.Earlier, cmd, o.Sync)
-	if err == nil {
-		err = l.waitForLeftovers(ctx, left.Certain)
+		revoked, err = l.openJobAndWait(ctx, o.Earlier, cmd, ns, search)
+	} else {
+		revoked, err = l.openJob(ctx, o.Earlier, cmd, false)
 	}
 	return revoked.Job, err
 }
@@ -213,7 +201,10 @@ func (l *Lessor) RevokePrefix(ctx context.Context, ns, prefix string, o PrefixOp
 		Cause:    string(cause),
 		Force:    o.Force,
 	}
-	return l.openJob(ctx, o.Earlier, cmd, o.Sync || o.Force)
+	if o.Sync && !o.Force {
+		return l.openJobAndWait(ctx, o.Earlier, cmd, ns, Criteria{Prefix: prefix})
+	}
+	return l.openJob(ctx, o.Earlier, cmd, o.Force)
 }
 
 // openJob proposes a command that opens a revocation job. With wait, it returns when the job is done or has failed.
