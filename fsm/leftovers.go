@@ -14,8 +14,8 @@ type Leftover uint8
 
 const (
 	NoLeftover Leftover = iota
-	// PossibleLeftover is a lease whose token is gone, and whose requester fits. That is a guess: the lease does not record the namespace
-	// of its login, nor whose child its token was. So it is only ever mentioned.
+	// PossibleLeftover is any lease whose token is gone, unless it was provably somebody else's. A lease records too little of its token
+	// to tell more, so it is only ever mentioned.
 	PossibleLeftover
 	// CertainLeftover is a lease of a matching token that still exists, or one that a revocation of matching tokens has ended.
 	CertainLeftover
@@ -54,10 +54,10 @@ func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
 	switch {
 	case ofAccessor, s.Accessor == "" && l.Ending != nil && c.endedByMatch(l.Ending, s):
 		return CertainLeftover
-	case c.requesterFits(who, s):
-		return PossibleLeftover
+	case isStranger(who, s):
+		return NoLeftover
 	}
-	return NoLeftover
+	return PossibleLeftover
 }
 
 // endedByMatch reports whether one of the jobs that count a lease has selected nothing that the search would not have found.
@@ -82,28 +82,15 @@ func (c *core) endedByMatch(e *lease.Ending, s *Search) bool {
 	return false
 }
 
-// requesterFits reports whether the requester of a lease may have been a token that a search describes, or a descendant of one.
-func (c *core) requesterFits(who lease.Requester, s *Search) bool {
-	// A lease says nothing about the other criteria of its token.
-	k := s.Criteria
-	if k != (lease.Criteria{DisplayName: k.DisplayName, Login: k.Login, Prefix: k.Prefix, MountID: k.MountID}) {
-		return false
-	}
-
+// isStranger reports whether a token that is gone was neither one that a search describes, nor a descendant of one.
+func isStranger(who lease.Requester, s *Search) bool {
 	// A child keeps the login of its parent, but has its own name and accessor.
-	asked := lease.Criteria{Login: k.Login}
-	isChild := lease.IsNameOfChild(who.DisplayName)
-	if !isChild {
-		asked.DisplayName = k.DisplayName
+	asked := lease.Criteria{Login: s.Login}
+	if !lease.IsNameOfChild(who.DisplayName) {
+		if s.Owner != "" || (s.Accessor != "" && s.Accessor != who.Accessor) {
+			return true
+		}
+		asked.DisplayName = s.DisplayName
 	}
-	if !asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login}) || (s.Accessor != "" && !isChild) {
-		return false
-	}
-
-	path := k.Prefix
-	if m, ok := c.mounts.Get(k.MountID); ok {
-		path = strings.TrimSuffix(m.Path, "/")
-	}
-	method := strings.TrimSuffix(who.Login.Auth, "/")
-	return lease.Within(path, method) || lease.Within(method, path) || (isChild && lease.Within(path, "auth/token"))
+	return !asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login})
 }

@@ -262,6 +262,9 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 	}
 
 	r, err := h.lessor.RevokeLease(c.ctx, c.earlier(), c.caller.token.Hash, c.ns.id, c.leaseID, sync)
+	if strings.HasPrefix(c.leaseID, authPrefix) {
+		c.tellCriteria(lessor.Criteria{Prefix: c.leaseID})
+	}
 	c.tellRevoked(r, err)
 	return c.revoked(r.Job, sync, err)
 }

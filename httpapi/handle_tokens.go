@@ -322,6 +322,7 @@ func (h *tokenHandlers) revokeByBearer(c *call, orphanChildren bool) (response, 
 	if !ok {
 		c.handler.nothingProposed = true
 		c.tellNoneRevoked()
+		c.tellCriteria(lessor.Criteria{Prefix: "auth"}) // it may have been any token
 		return noContent, nil
 	}
 	return h.revoke(c, d.token.Hash, orphanChildren)

@@ -46,7 +46,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	}
 	if coverage.foundNone && coverage.criteria != nil && p.leases.lessor.HasGuests(c.ctx, c.ns.id, *coverage.criteria, c.basis.now) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
-			"revoke them in the namespace of that login, or leave -auth out")
+			"revoke them in the namespace of that login")
 	}
 
 	unchanged := err == nil && c.item == nil && c.w.Header()[client.UnchangedHeader] != nil
@@ -159,9 +159,9 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 		return
 	}
 
-	// A guess about a namespace that the caller may not see would tell it who has logged in there.
+	// What is said of a hidden namespace does not depend on the criteria, or the caller could ask who has logged in there.
 	places := slices.DeleteFunc(slices.Clone(left.Places), func(place lessor.LeftoverPlace) bool {
-		return !place.Certain && !c.maySeeNamespace(place.Namespace)
+		return !place.HasLeftovers && c.maySeeNamespace(place.Namespace)
 	})
 	if len(places) == 0 {
 		return
@@ -169,7 +169,7 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 
 	text := "credentials that may belong to these tokens or their descendants are still to be destroyed, and may work: " + c.whereToFind(places)
 	if waitedInVain {
-		coverage.hint = "fix or thaw the mount, and retry, in the right namespace: " + text
+		coverage.hint = "fix or thaw the mount, and retry its revocations, in the right namespace: " + text
 		return
 	}
 	c.tellNotCovered(text)

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -56,6 +58,12 @@ func (p *people) lease(holder, namespace string) string {
 	got := p.call("GET", namespace+"db/creds/app", p.tokens[holder], "")
 	want(p.t, "a lease of "+holder, got, 200)
 	return got.str("lease_id")
+}
+
+// leaseOfToken returns the ID of the lease that is the token itself.
+func (p *people) leaseOfToken(holder string) (id string) {
+	p.State.Read(func(v *fsm.View) { id = v.TokenByAccessor(p.accessors[holder]).LeaseID })
+	return id
 }
 
 // finding is what a preview that finds no living lease says about ended ones.
@@ -121,7 +129,8 @@ func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
 					end(p, held.namespace, id)
 					p.Settle()
 
-					checks := []string{ofCarol, `{"accessor":"` + p.accessors["carol"] + `"}`, `{"prefix":"auth/staff/login/carol"}`}
+					checks := []string{ofCarol, `{"accessor":"` + p.accessors["carol"] + `"}`, `{"prefix":"auth/staff/login/carol"}`,
+						`{"address":"192.0.2.0/24","display_name":"staff-carol"}`}
 					for _, criteria := range checks {
 						if p.check(lessortest.RootToken, criteria) == clean {
 							t.Errorf("the preview of %s is clean", criteria)
@@ -170,7 +179,7 @@ func TestTheStuckLeasesOfOthersAreNoLeftovers(t *testing.T) {
 		if got := p.revokeAndWait(ofCarol); got.status != 204 || strings.Contains(notCovered(got), "destroyed") {
 			t.Errorf("carol's revocation: got %d %v", got.status, got.header)
 		}
-		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`, `{"role":"other"}`, `{"address":"203.0.113.9"}`} {
+		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`} {
 			if got := p.check(lessortest.RootToken, criteria); got != clean {
 				t.Errorf("the preview of %s: got %s, want clean", criteria, got)
 			}
@@ -199,11 +208,14 @@ func TestANeighboursLoginOfTheSameNameIsOnlyMentioned(t *testing.T) {
 			t.Errorf("it has caused %d attempts at the neighbour's lease", more)
 		}
 
+		// Who cannot see shop learns that something is stuck there, whichever name it asks for.
+		const ofNobody = `{"auth":"staff","display_name":"staff-nobody"}`
 		outsider := p.policyToken("previews", `path "sys/leases/preview" { capabilities = ["update", "sudo"] }`)
-		for token, expected := range map[string]finding{lessortest.RootToken: mentioned, outsider: clean} {
-			if got := p.check(token, ofCarol); got != expected {
-				t.Errorf("got %s, want %s", got, expected)
-			}
+		got := []finding{
+			p.check(lessortest.RootToken, ofCarol), p.check(lessortest.RootToken, ofNobody), p.check(outsider, ofCarol), p.check(outsider, ofNobody),
+		}
+		if expected := []finding{mentioned, clean, mentioned, mentioned}; !slices.Equal(got, expected) {
+			t.Errorf("got %s, want %s", got, expected)
 		}
 	})
 }
@@ -238,6 +250,38 @@ func TestNoRepeatedRevocationIsSilentAboutLeftovers(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestATokenThatIsGoneIsNoAllClear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		p.lease("carol", "shop/")
+		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+		id := p.leaseOfToken("carol")
+		p.root("PUT", "auth/token/revoke-accessor", `{"accessor":"`+p.accessors["carol"]+`"}`)
+		p.Settle()
+
+		for path, body := range map[string]string{
+			"auth/token/revoke":          `{"token":"` + p.tokens["carol"] + `"}`,
+			"auth/token/revoke-accessor": `{"accessor":"` + p.accessors["carol"] + `"}`,
+			"sys/leases/revoke":          fmt.Sprintf(`{"lease_id":%q,"sync":true}`, id),
+		} {
+			if got := p.root("PUT", path, body); !strings.Contains(notCovered(got), "-namespace=shop -status=ended") {
+				t.Errorf("%s: got %d %v, want the place of the lease", path, got.status, got.header)
+			}
+		}
+	})
+}
+
+func TestAWaitingRevocationCoversAJobThatHasNotBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		p.lease("carol", "shop/")
+		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+
+		want(t, "without waiting", p.root("PUT", "sys/leases/revoke-search", ofCarol), 202)
+		want(t, "with waiting", p.revokeAndWait(ofCarol), 400)
+	})
 }
 
 func TestAMountInANamespaceBelowIsNamedWithIt(t *testing.T) {

@@ -49,7 +49,10 @@ func (c *call) warnOfIgnoredQuery() {
 	}
 
 	text := "these parameters of the query were ignored: " + someNames(ignored)
-	if c.op.sendsData() && !c.route.queryOnWrite {
+	switch {
+	case c.syncFromQuery && c.params["sync"] == nil:
+		text += ": the token's policies do not allow sync"
+	case c.op.sendsData() && !c.route.queryOnWrite:
 		text += ": a write takes its parameters from the body"
 	}
 	c.advise(text)

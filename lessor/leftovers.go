@@ -19,10 +19,10 @@ type Leftovers struct {
 	Places  []LeftoverPlace
 }
 
-// LeftoverPlace is a namespace that has leftovers.
+// LeftoverPlace is a namespace that has ended leases.
 type LeftoverPlace struct {
-	Namespace string // its full path
-	Certain   bool   // false if all of them are only possible
+	Namespace    string // its full path
+	HasLeftovers bool   // false if none of them is even a possible one
 }
 
 // Leftovers returns those of the tokens that criteria describe. Invalid criteria have none.
@@ -32,32 +32,34 @@ func (l *Lessor) Leftovers(ctx context.Context, ns string, of Criteria, now leas
 	l.replica.Read(func(v *fsm.View) {
 		var invalid error
 		search.Criteria, search.Accessor, invalid = l.resolve(v, ns, of)
-		if own := v.Namespace(ns); own != nil && invalid == nil && !of.OneLease && v.MaySelectTokens(&search.Criteria) {
+		if own := v.Namespace(ns); own != nil && invalid == nil && v.MaySelectTokens(&search.Criteria) {
 			namespaces = append([]*fsm.Namespace{own}, v.NamespacesBelow(ns)...)
 		}
 	})
 
 	for _, in := range namespaces {
+		// Most namespaces have no ended lease, which their counters tell without a search.
+		var n lease.Tally
+		l.replica.Read(func(v *fsm.View) { n = v.Stats(in.ID, "", now, "", 0).Tally })
+		if n[lease.Revoking]+n[lease.Irrevocable] == 0 {
+			continue
+		}
+
 		certain, possible, err := l.leftoversIn(ctx, &search, in.ID, now)
 		if err != nil {
 			return Leftovers{}, err
 		}
-		if len(certain) > 0 || possible {
-			left.Certain = append(left.Certain, certain...)
-			left.Places = append(left.Places, LeftoverPlace{Namespace: in.Path, Certain: len(certain) > 0})
-		}
+		left.Certain = append(left.Certain, certain...)
+		left.Places = append(left.Places, LeftoverPlace{Namespace: in.Path, HasLeftovers: len(certain) > 0 || possible})
 	}
 	return left, nil
 }
 
 // leftoversIn judges the ended leases of one namespace.
-func (l *Lessor) leftoversIn(ctx context.Context, search *fsm.Search, ns string, now lease.Time) (certain []string, possible bool, err error) {
-	// Most namespaces have no ended lease, which their counters tell without a search.
-	var n lease.Tally
-	l.replica.Read(func(v *fsm.View) { n = v.Stats(ns, "", now, "", 0).Tally })
-	more := n[lease.Revoking]+n[lease.Irrevocable] > 0
-
-	for after := ""; more; more = after != "" {
+func (l *Lessor) leftoversIn(
+	ctx context.Context, search *fsm.Search, ns string, now lease.Time,
+) (certain []string, possible bool, err error) {
+	for after, more := "", true; more; more = after != "" {
 		page, err := l.Search(ctx, ns, SearchRequest{Ended: true, After: after, Limit: leftoverPage}, now)
 		if err != nil {
 			return nil, false, err
@@ -86,18 +88,24 @@ func (l *Lessor) leftoversIn(ctx context.Context, search *fsm.Search, ns string,
 // and fails if an attempt at one has failed. Otherwise a revocation that has just failed would succeed when it is repeated, since its
 // tokens are gone by then.
 func (l *Lessor) openJobAndWait(ctx context.Context, earlier replica.Progress, cmd fsm.Command, ns string, of Criteria) (Revoked, error) {
-	// They are looked for first, while the tokens still show whose they are.
-	left, err := l.Leftovers(ctx, ns, of, l.replica.Now())
+	// Some show whose they are only while their tokens exist, and others only once an earlier job has got to them.
+	before, err := l.Leftovers(ctx, ns, of, l.replica.Now())
 	if err != nil {
 		return Revoked{}, err
 	}
-
 	revoked, err := l.openJob(ctx, earlier, cmd, true)
-	for _, id := range left.Certain {
-		if err != nil {
-			break
-		}
-		err = revocation.WaitForLease(ctx, l.replica, id, 0)
+	if err != nil {
+		return revoked, err
 	}
-	return revoked, err
+	after, err := l.Leftovers(ctx, ns, of, l.replica.Now())
+	if err != nil {
+		return revoked, err
+	}
+
+	for _, id := range append(before.Certain, after.Certain...) {
+		if err := revocation.WaitForLease(ctx, l.replica, id, 0); err != nil {
+			return revoked, err
+		}
+	}
+	return revoked, nil
 }

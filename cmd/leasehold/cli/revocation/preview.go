@@ -28,7 +28,7 @@ func Preview(ctx context.Context, c *client.Client, out *kit.Output, which clien
 	fmt.Fprintln(out.Stdout, describePreview(p)+". Nothing was revoked.")
 	if p.Undestroyed > 0 {
 		fmt.Fprintf(out.Stdout, "Already ended, with credentials still to be destroyed: %s. "+
-			"Revoking them by force forgets those that cannot be destroyed.\n", kit.Thousands(p.Undestroyed))
+			"They may work until their target is fixed, and force only forgets them.\n", kit.Thousands(p.Undestroyed))
 	}
 	if p.Leases == 0 {
 		printNearestNames(ctx, c, out, which, p)
