@@ -81,7 +81,7 @@ func (n *seamTenant) fill(text string) string {
 }
 
 // newSeamWorld populates seamHome, seamOthers and further namespaces.
-func newSeamWorld(t *testing.T, further ...string) *seamWorld {
+func newSeamWorld(t testing.TB, further ...string) *seamWorld {
 	w := &seamWorld{
 		rig: newRigWith(t, lessortest.Options{
 			Backends: []backend.Backend{approle.New(), kv.New(), lock.New(), jwt.New(jwt.Options{Dialer: dialtest.New(t)})},

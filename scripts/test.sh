@@ -60,23 +60,24 @@ formatted() {
   [[ -z "$files" ]] || { echo "not formatted: $files"; return 1; }
 }
 
-all_tags=integration,system,release,faults,manual
+all_tags=integration,system,release,faults,manual,locktime
 
 # files_of TAG PACKAGE: lists the files that a package has with this tag, apart from tests.
 files_of() { list_paths -tags="$1" -f '{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' "$2"; }
 
-# on_all_code LINTER...: some files replace others: the clock for fault tests, and the checks of fsm under the race detector. They are
-# passed by name, because other tags would have the linter analyze every dependency again.
+# on_all_code LINTER...: some files replace others: the clock for fault tests, and the reads of fsm under the race detector and in
+# a benchmark. They are passed by name, because other tags would have the linter analyze every dependency again.
 on_all_code() {
   in_both_modules "$@" -tags="$all_tags" ./... &&
     "$@" -tags="$all_tags" $(files_of faultclock ./cmd/leasehold) &&
+    "$@" -tags="$all_tags" $(files_of "" ./fsm) &&
     "$@" -tags="$all_tags" $(files_of race ./fsm) ./fsm/show_race_test.go
 }
 
 # Documented commands pass one tag or none. The tag release comes only with system.
 compiles_with_each_tag() {
   local tag
-  for tag in "" integration system system,release faults manual; do
+  for tag in "" integration system system,release faults manual locktime; do
     in_both_modules quick_go list -tags="$tag" -test -export ./... >/dev/null || return
   done
 }
