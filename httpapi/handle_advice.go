@@ -24,13 +24,14 @@ func (h *policyHandlers) adviseOnRules(c *call, p *policy.Policy) {
 		return
 	}
 
+	folders := h.foldersOf(c)
 	given := 0
 	for _, r := range p.Rules {
 		isPlain := !strings.Contains(r.Path, "{{") && !strings.ContainsAny(strings.TrimSuffix(r.Path, "*"), "+*")
 		if !isPlain || r.Capabilities.Has(policy.Deny) || given == maxAdvice {
 			continue
 		}
-		if fault := h.faultOfRule(c, r); fault != "" {
+		if fault := h.faultOfRule(c, folders, r); fault != "" {
 			c.advise(oneLine(fmt.Sprintf("path %q on line %d: %s", r.Path, r.Line, fault), maxHint))
 			given++
 		}
@@ -43,35 +44,22 @@ func (c *call) mayUse(path string, capability policy.Capability) bool {
 }
 
 // faultOfRule returns why a rule, whose only wildcard is at its end, grants nothing; "" if it may grant something.
-func (h *policyHandlers) faultOfRule(c *call, r policy.Rule) string {
+func (h *policyHandlers) faultOfRule(c *call, folders folderList, r policy.Rule) string {
 	path, isPrefix := strings.CutSuffix(r.Path, "*")
 	if rest, ok := strings.CutPrefix(r.Path, "v1/"); ok {
 		return "a rule has the path after /v1/: write " + rest
 	}
 
 	var mount *lease.Mount
-	var others []string // paths that this function knows nothing about
-	h.state.Read(func(v *fsm.View) {
-		mount = v.MountOf(c.ns.id, path)
-		for _, m := range v.Mounts(c.ns.id) {
-			others = append(others, m.Path)
-		}
-		if home := v.Namespace(c.ns.id); home != nil {
-			for _, below := range v.NamespacesBelow(c.ns.id) {
-				others = append(others, strings.TrimPrefix(below.Path, home.Path))
-			}
-		}
-	})
+	h.state.Read(func(v *fsm.View) { mount = v.MountOf(c.ns.id, path) })
 
-	// Policies for Vault often have rules for its last two.
-	others = append(others, "sys/", "cubbyhole/", "identity/")
 	isAuth := strings.HasPrefix(path, "auth/")
 	switch {
 	case isAuth && !c.mayUse("sys/auth", policy.Read):
 		return ""
 	case mount != nil:
 		return faultInMount(mount, c.engines.Routes(mount), strings.TrimPrefix(path+"/", mount.Path), r)
-	case slices.ContainsFunc(others, func(other string) bool { return overlaps(other, path, isPrefix) }):
+	case folders.overlap(path, isPrefix):
 		return ""
 	case !isAuth && !c.mayUse("sys/namespaces", policy.List): // silence for some paths would reveal the namespaces
 		return ""
@@ -81,9 +69,47 @@ func (h *policyHandlers) faultOfRule(c *call, r policy.Rule) string {
 	return `no secrets engine is enabled there: compare the path with "leasehold secrets list"`
 }
 
-// overlaps reports whether a rule's path can match something below a folder.
-func overlaps(folder, path string, isPrefix bool) bool {
-	return strings.HasPrefix(path+"/", folder) || (isPrefix && strings.HasPrefix(folder, path))
+// folderList has the paths of a namespace below which a rule may grant something, sorted. Each ends in a slash.
+type folderList []string
+
+// foldersOf returns the mounts of a call's namespace, the namespaces below it, and the paths of the system.
+func (h *policyHandlers) foldersOf(c *call) folderList {
+	var mounts []*lease.Mount
+	var below []*fsm.Namespace
+	h.state.Read(func(v *fsm.View) {
+		mounts = v.Mounts(c.ns.id)
+		below = v.NamespacesBelow(c.ns.id)
+	})
+
+	// Policies for Vault often have rules for the last two.
+	folders := folderList{"sys/", "cubbyhole/", "identity/"}
+	for _, m := range mounts {
+		folders = append(folders, m.Path)
+	}
+	for _, ns := range below {
+		folders = append(folders, strings.TrimPrefix(ns.Path, c.ns.path))
+	}
+	slices.Sort(folders)
+	return folders
+}
+
+// overlap reports whether a rule's path can match something below one of the folders. It searches them, because a policy may have
+// thousands of rules.
+func (folders folderList) overlap(path string, isPrefix bool) bool {
+	if next, _ := slices.BinarySearch(folders, path); isPrefix && next < len(folders) && strings.HasPrefix(folders[next], path) {
+		return true
+	}
+
+	path += "/"
+	for end := range len(path) {
+		if path[end] != '/' {
+			continue
+		}
+		if _, found := slices.BinarySearch(folders, path[:end+1]); found {
+			return true
+		}
+	}
+	return false
 }
 
 // capabilitiesFor has the capabilities of which an operation needs one.

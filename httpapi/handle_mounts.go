@@ -310,7 +310,7 @@ func tunedNumber(in *field.Reader, name string) *int {
 }
 
 // reaches reports whether the token's policies allow anything at a path or below it.
-func (c *call) reaches(p string) bool { return c.grant.acl.Reaches(c.policyPrefix() + p) }
+func (c *call) reaches(p string) bool { return c.grant.reaches(c.policyPrefix() + p) }
 
 // visibleMount is the public information about a mount.
 type visibleMount struct {

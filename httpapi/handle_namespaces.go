@@ -68,16 +68,17 @@ type deletion struct {
 // childNamespaces returns the direct children of the call's namespace, by the last segment of their path with its slash.
 // For a scan it returns all namespaces below, by their relative path.
 func (h *namespaceHandlers) childNamespaces(c *call) (keys []string, info map[string]any) {
+	var below []*fsm.Namespace
+	h.state.Read(func(v *fsm.View) { below = v.NamespacesBelow(c.ns.id) })
+
 	info = make(map[string]any)
-	h.state.Read(func(v *fsm.View) {
-		for _, ns := range v.NamespacesBelow(c.ns.id) {
-			key := strings.TrimPrefix(ns.Path, c.ns.path)
-			if c.op == opScan || strings.Count(key, "/") == 1 {
-				keys = append(keys, key)
-				info[key] = describeNamespace(ns)
-			}
+	for _, ns := range below {
+		key := strings.TrimPrefix(ns.Path, c.ns.path)
+		if c.op == opScan || strings.Count(key, "/") == 1 {
+			keys = append(keys, key)
+			info[key] = describeNamespace(ns)
 		}
-	})
+	}
 	return keys, info
 }
 

@@ -40,6 +40,7 @@ func (a *authorizer) authorize(c *call) error {
 	}
 
 	c.grant.acl = a.acls.get(c.caller.token)
+	c.grant.reacher = nil
 	switch {
 	case c.caller.token.Wrapping():
 		// Policies do not apply to a wrapping token. The authenticator has checked that it is used to unwrap.

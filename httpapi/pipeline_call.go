@@ -133,6 +133,17 @@ type callGrant struct {
 	acl *policy.ACL
 	// createOnly means that the policies allow this write to a mount only if it creates something.
 	createOnly bool
+	// reacher belongs to acl, and is nil until it is needed.
+	reacher *policy.Reacher
+}
+
+// reaches reports whether the policies allow anything at or below a path of the token's namespace. All such questions of a call share
+// one limit on their work.
+func (g *callGrant) reaches(path string) bool {
+	if g.reacher == nil {
+		g.reacher = g.acl.Reacher()
+	}
+	return g.reacher.Reaches(path)
 }
 
 // callAudit is what the audit devices have of a call. The auditor sets and reads it; only unrecorded is set by the step that refuses

@@ -124,7 +124,7 @@ func (c *call) maySeeNamespace(path string) bool {
 
 	parent := relative[:strings.LastIndexByte(strings.TrimSuffix(relative, "/"), '/')+1]
 	listed := c.grant.acl.Check(policy.Request{Path: parent + "sys/namespaces", Capability: policy.List})
-	return listed.Allowed || c.grant.acl.Reaches(relative)
+	return listed.Allowed || c.grant.reaches(relative)
 }
 
 // namespaceOfMount returns the namespace with an ID as the responses to a call name it: relative to its own. It returns "" for that

@@ -24,7 +24,7 @@ func TestT29_HintsNameOnlyWhatTheCallerReaches(t *testing.T) {
 		hint := func(path, token string) string { return r.call("POST", path, token, "").header.Get(client.HintHeader) }
 
 		for _, path := range []string{"our/a", "apps/role/a"} {
-			if got := hint(path, token); !strings.HasSuffix(got, "or use one of: ours/") {
+			if got := hint(path, token); !strings.HasPrefix(got, "no secrets engine is enabled there") || strings.Contains(got, "theirs") {
 				t.Errorf("%s: got the hint %q", path, got)
 			}
 		}
@@ -35,7 +35,7 @@ func TestT29_HintsNameOnlyWhatTheCallerReaches(t *testing.T) {
 				}
 			}
 		}
-		if got := hint("our/a", "root"); !strings.Contains(got, "theirs/") {
+		if got := hint("apps/role/a", "root"); !strings.HasSuffix(got, "the path is auth/apps/role/a") {
 			t.Errorf("the root token gets the hint %q", got)
 		}
 	})

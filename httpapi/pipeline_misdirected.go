@@ -165,5 +165,7 @@ func (n relativeName) meetsMount(v *fsm.View, namespace string) bool {
 	if n.isAuth {
 		path = authPrefix + strings.TrimPrefix(path, authPrefix)
 	}
-	return slices.ContainsFunc(v.Mounts(namespace), func(m *lease.Mount) bool { return overlaps(m.Path, path, true) })
+	return slices.ContainsFunc(v.Mounts(namespace), func(m *lease.Mount) bool {
+		return strings.HasPrefix(path, m.Path) || strings.HasPrefix(m.Path, path)
+	})
 }

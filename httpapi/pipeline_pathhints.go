@@ -154,37 +154,22 @@ func describePaths(m *lease.Mount, pathInMount string, routes []backend.Route) s
 	return "similar paths that exist: " + someNames(similar)
 }
 
-// hintOfMissingMount names the mounts that the caller may have meant, of those that its policies reach (T29).
+// hintOfMissingMount says what the caller may have meant by a path without a mount. It lists no mounts: to find those that the caller may
+// know of, the policies would have to be evaluated for each (T29).
 func (l *locator) hintOfMissingMount(c *call) string {
 	if rest, ok := strings.CutPrefix(c.path, "v1/"); ok {
 		return "the client adds v1/ itself: the path is " + rest
 	}
+	if strings.HasPrefix(c.path, authPrefix) {
+		return `no auth method is enabled there: "leasehold auth list" shows those that are, and "leasehold auth enable" adds one`
+	}
 
-	var engines, methods []string
-	l.state.Read(func(v *fsm.View) {
-		for _, m := range v.Mounts(c.ns.id) {
-			switch {
-			case !c.grant.acl.Root() && !c.reaches(strings.TrimSuffix(m.Path, "/")):
-			case strings.HasPrefix(m.Path, "auth/"):
-				methods = append(methods, m.Path)
-			default:
-				engines = append(engines, m.Path)
-			}
-		}
-	})
-
-	if slices.ContainsFunc(methods, func(path string) bool { return strings.HasPrefix("auth/"+c.path+"/", path) }) {
+	var method *lease.Mount
+	l.state.Read(func(v *fsm.View) { method = v.MountOf(c.ns.id, authPrefix+c.path) })
+	if method != nil && c.reaches(method.Path) {
 		return "auth methods are below auth/: the path is auth/" + c.path
 	}
-
-	hint, known := `no secrets engine is enabled there: enable one with "leasehold secrets enable"`, engines
-	if strings.HasPrefix(c.path, "auth/") {
-		hint, known = `no auth method is enabled there: enable one with "leasehold auth enable"`, methods
-	}
-	if len(known) > 0 {
-		hint += ", or use one of: " + someNames(known)
-	}
-	return hint
+	return `no secrets engine is enabled there: "leasehold secrets list" shows those that are, and "leasehold secrets enable" adds one`
 }
 
 func someNames(names []string) string {

@@ -9,23 +9,49 @@ import (
 // match it.
 const unusedSegment = "\xff"
 
-// reachBudget limits the work of one call of Reaches, roughly in bytes of paths: some 50,000 ordinary paths, or a tenth of
-// a second with the longest possible patterns.
-const reachBudget = 4 << 20
+// These limit the work of a search, roughly in bytes of paths.
+const (
+	// reachBudget is for all folders of one Reacher together: some 50,000 ordinary paths, or a tenth of a second with the longest
+	// possible patterns.
+	reachBudget = 4 << 20
+	// folderBudget is what each folder gets even when that is used up: some 200 ordinary paths.
+	folderBudget = 16 << 10
+)
 
 // Reaches reports whether there is a path, folder itself or below it, on which anything is granted, that is, for which
 // Capabilities returns something other than deny. A slash at the end of folder does not matter; "" is everything. It
 // usually costs a few searches. Only patterns with "+" that grant something below folder and are all overruled by others
 // cost more; if there are tens of thousands of them, folder is reported as out of reach.
-func (a *ACL) Reaches(folder string) bool {
+func (a *ACL) Reaches(folder string) bool { return a.Reacher().Reaches(folder) }
+
+// Reacher is ACL.Reaches for many folders, such as all mounts of a namespace. They share the limit on work, so that a costly policy is
+// not paid for once for each. It is for one goroutine.
+type Reacher struct {
+	a    *ACL
+	left int // the rest of reachBudget
+
+	// For an ACL with templates, these are set at the first use.
+	filled *ACL // the rules whose templates have values
+	depth  int  // as in reach
+}
+
+// Reacher returns a Reacher with its full budget.
+func (a *ACL) Reacher() *Reacher { return &Reacher{a: a, left: reachBudget} }
+
+// Reaches is ACL.Reaches.
+func (m *Reacher) Reaches(folder string) bool {
+	a := m.a
 	if a.Root() {
 		return true
 	}
 	if a.Len() == 0 {
 		return false
 	}
+
+	r := reach{a: a, depth: a.depth, left: max(m.left, folderBudget)}
+	defer func() { m.left = min(m.left, r.left) }()
+
 	folder = strings.TrimSuffix(strings.TrimLeft(folder, "/"), "/")
-	r := reach{a: a, depth: a.depth, left: reachBudget}
 	if r.anyGranted(folder) {
 		return true
 	}
@@ -33,20 +59,30 @@ func (a *ACL) Reaches(folder string) bool {
 		folder += "/"
 	}
 	if a.Templated() {
-		return r.withTemplates(folder)
+		m.fillTemplates()
+		r.depth = m.depth
+		return r.withTemplates(m.filled, folder)
 	}
 	return a.literalBelow(folder) || r.grantedBelow(folder+unusedSegment) || r.plusBelow(a.segments, folder)
 }
 
+// fillTemplates compiles the rules whose templates have values, unless that has been done.
+func (m *Reacher) fillTemplates() {
+	if m.filled != nil {
+		return
+	}
+
+	complete, incomplete := m.a.filled()
+	m.filled = NewACL(&Policy{Rules: complete})
+	m.depth = max(m.a.depth, m.filled.depth)
+	for i := range incomplete {
+		m.depth = max(m.depth, 1+strings.Count(incomplete[i].Path, "/"))
+	}
+}
+
 // withTemplates tries the paths of the rules with and without templates. A rule that lacks a value can take away what any other
 // grants, so no pattern is taken at its word.
-func (r *reach) withTemplates(folder string) bool {
-	complete, incomplete := r.a.filled()
-	filled := NewACL(&Policy{Rules: complete})
-	r.depth = max(r.depth, filled.depth)
-	for i := range incomplete {
-		r.depth = max(r.depth, 1+strings.Count(incomplete[i].Path, "/"))
-	}
+func (r *reach) withTemplates(filled *ACL, folder string) bool {
 	for _, list := range [][]string{filled.literals(), r.a.literals()} {
 		for i, _ := slices.BinarySearch(list, folder); i < len(list) && strings.HasPrefix(list[i], folder) && r.left > 0; i++ {
 			if r.anyGranted(list[i]) || r.grantedBelow(list[i]+unusedSegment) {
@@ -83,7 +119,7 @@ func grantingLiterals(rules map[string]*rule) []string {
 type reach struct {
 	a     *ACL
 	depth int // number of segments of the longest pattern with a "+" or a gap
-	left  int // the rest of reachBudget
+	left  int // the rest of its budget
 }
 
 // anyGranted reports whether anything is granted on a path or on listing it.

@@ -139,3 +139,27 @@ func TestReachesIsBounded(t *testing.T) {
 		t.Errorf("it allocated %d MiB, want at most 64; trying all paths takes gigabytes", mb)
 	}
 }
+
+func TestManyFoldersShareOneBound(t *testing.T) {
+	rules := []policy.Rule{{Path: "a/*", Capabilities: policy.Deny}, {Path: "b/c/creds", Capabilities: policy.Read}}
+	for i := range 1000 {
+		rules = append(rules, policy.Rule{Path: strings.Repeat("+/", 1000) + fmt.Sprint(i) + "*", Capabilities: policy.Read})
+	}
+	reacher := policy.NewACL(&policy.Policy{Rules: rules}).Reacher()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for i := range 100 {
+		if reacher.Reaches(fmt.Sprint("a/", i)) {
+			t.Fatal("got reached, want not: all of it is denied")
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 64 {
+		t.Errorf("it allocated %d MiB, want at most the 64 of one folder", mb)
+	}
+
+	if !reacher.Reaches("b/c") {
+		t.Error("an ordinary rule is no longer found once the bound is used up")
+	}
+}
