@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -119,6 +121,24 @@ func (v *View) EachSecret(hash string, limit int, fn func(*lease.Lease)) int {
 		limit--
 	}
 	return count
+}
+
+// SecretsAfter is EachSecret for a walk in steps. It continues with the secrets that are newer than the given ones, which an earlier step
+// has visited in this order, and reports whether there are more. If none of those is left, it begins with the oldest again.
+func (v *View) SecretsAfter(hash string, visited []*lease.Lease, limit int, fn func(*lease.Lease)) (more bool) {
+	r, _ := v.c.leases.Secrets(hash)
+	for _, l := range slices.Backward(visited) {
+		if last := v.c.leases.Get(l.ID); last != nil && last.Lease.Owner == hash && last.Lease.Ending == nil {
+			r = last.NextSecret()
+			break
+		}
+	}
+
+	for ; r != nil && limit > 0; r = r.NextSecret() {
+		fn(r.Lease)
+		limit--
+	}
+	return r != nil
 }
 
 // Spread calls fn with about n of the leases below the path of a search, evenly spread over the order of IDs. It calls fn with

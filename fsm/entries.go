@@ -38,7 +38,12 @@ func (v *View) EntryVersion(mountID, key string) []byte {
 
 // Entries calls fn with the keys of a mount's values that begin with prefix, sorted.
 func (v *View) Entries(mountID, prefix string, fn func(key string) bool) {
-	v.c.entries.Keys(mountID, prefix, v.c.now, fn)
+	v.EntriesFrom(mountID, prefix, "", fn)
+}
+
+// EntriesFrom is Entries from the key prefix+from on.
+func (v *View) EntriesFrom(mountID, prefix, from string, fn func(key string) bool) {
+	v.c.entries.Keys(mountID, prefix, from, v.c.now, fn)
 }
 
 // EntryLevel lists one level of the keys of a mount's values below prefix, which is left out. A key with others below it ends in

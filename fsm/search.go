@@ -195,7 +195,8 @@ func (q *searching) byIssue() {
 	})
 }
 
-// byEnd goes through the leases that end, in steps, since the index returns them so.
+// byEnd goes through the next leases that end. It asks the index once, because that compares all leases that end in the same second,
+// and a tenant can have any number of those.
 func (q *searching) byEnd() {
 	from, until := Position{Key: int64(q.ExpiresAfter)}, lease.Time(math.MaxInt64)
 	if q.ExpiresBefore != 0 {
@@ -207,27 +208,24 @@ func (q *searching) byEnd() {
 	if q.After != (Position{}) {
 		from = q.After
 	}
+
 	size := min(searchStep, q.budget)
-	for {
-		var step []*lease.Lease
-		if q.Descending {
-			step = q.c.leases.Due().EndsBefore(lease.Time(from.Key), from.ID, size)
-		} else {
-			step = q.c.leases.Due().EndsAfter(lease.Time(from.Key), from.ID, size)
-		}
-		for _, l := range step {
-			if (!q.Descending && l.ExpireTime >= until) || (q.Descending && l.ExpireTime <= q.ExpiresAfter) || !q.visit(q.c.leases.Get(l.ID)) {
-				return
-			}
-		}
-		if len(step) < size {
+	var step []*lease.Lease
+	if q.Descending {
+		step = q.c.leases.Due().EndsBefore(lease.Time(from.Key), from.ID, size)
+	} else {
+		step = q.c.leases.Due().EndsAfter(lease.Time(from.Key), from.ID, size)
+	}
+
+	for _, l := range step {
+		if (!q.Descending && l.ExpireTime >= until) || (q.Descending && l.ExpireTime <= q.ExpiresAfter) || !q.visit(q.c.leases.Get(l.ID)) {
 			return
 		}
-		from = q.position(step[len(step)-1])
 	}
+	q.found.More = len(step) == size
 }
 
-// searchStep is the number of leases that byEnd reads at once.
+// searchStep is the number of leases that byEnd reads.
 const searchStep = 1024
 
 // byID goes through the leases below the narrowest path that contains all results.

@@ -18,6 +18,11 @@ func (v *View) Ascend(namespace, from string, fn func(*lease.Lease) bool) {
 // Irrevocable calls fn with the irrevocable leases of all namespaces, by (ExpireTime, ID).
 func (v *View) Irrevocable(fn func(*lease.Lease) bool) { v.c.leases.Irrevocable(fn) }
 
+// IrrevocableFrom is Irrevocable from the position of a lease on, which need not be irrevocable any more.
+func (v *View) IrrevocableFrom(first *lease.Lease, fn func(*lease.Lease) bool) {
+	v.c.leases.IrrevocableFrom(first, fn)
+}
+
 // Counts returns the number of all leases by stored status.
 func (v *View) Counts() Tally { return v.c.leases.Counts() }
 

@@ -19,42 +19,70 @@ type IrrevocableLease struct {
 	Reason   string       // the error without the lease's own names
 }
 
+// irrevocableStep is how many leases Irrevocable looks at under one lock.
+const irrevocableStep = 2000
+
 // Irrevocable returns the first limit (zero for all) irrevocable leases of a namespace, sorted by expiry and then by ID,
-// and their total number. With children it includes the namespaces below.
+// and their total number. With children it includes the namespaces below. It reads the state in steps, so it is not one point in time.
 func (l *Lessor) Irrevocable(ns string, children bool, limit int) (list []IrrevocableLease, total int) {
+	w := &irrevocableWalk{next: &lease.Lease{}}
 	l.replica.Read(func(v *fsm.View) {
-		in, all := scope(v, ns, children)
-		total, _ = countIrrevocable(v, in, all)
-		want := total
-		if limit > 0 {
-			want = min(want, limit)
-		}
-		if want == 0 {
-			return
-		}
-		accessors := make(map[string]string)
-		list = make([]IrrevocableLease, 0, want)
-		v.Irrevocable(func(le *lease.Lease) bool {
-			if !in[le.Namespace] {
-				return true
-			}
-			accessor, ok := accessors[le.MountID]
-			if !ok {
-				accessor = NoAccessor
-				if m := v.Mount(le.MountID); m != nil {
-					accessor = m.Accessor
-				}
-				accessors[le.MountID] = accessor
-			}
-			entry := IrrevocableLease{LeaseID: le.ID, Accessor: accessor, From: v.Requester(le)}
-			if le.Ending != nil {
-				entry.Error, entry.Reason = le.Ending.Error, reason(le)
-			}
-			list = append(list, entry)
-			return len(list) < want
-		})
+		var all bool
+		w.namespaces, all = scope(v, ns, children)
+		total, _ = countIrrevocable(v, w.namespaces, all)
 	})
-	return list, total
+
+	w.want = total
+	if limit > 0 {
+		w.want = min(total, limit)
+	}
+	for w.next != nil && len(w.list) < w.want {
+		l.replica.Read(w.step)
+	}
+
+	// Some leases may have been destroyed since they were counted. The total must not promise more than a higher limit would list.
+	if len(w.list) < w.want {
+		total = len(w.list)
+	}
+	for i, le := range w.leases {
+		if le.Ending != nil {
+			w.list[i].Error = le.Ending.Error
+			w.list[i].Reason = reason(le)
+		}
+	}
+	return w.list, total
+}
+
+// irrevocableWalk is one call of Irrevocable.
+type irrevocableWalk struct {
+	namespaces map[string]bool // by ID
+	want       int
+	next       *lease.Lease // where the next step begins; nil at the end
+
+	list   []IrrevocableLease // without their errors, which need no lock
+	leases []*lease.Lease     // in the same order
+}
+
+func (w *irrevocableWalk) step(v *fsm.View) {
+	from, left := w.next, irrevocableStep
+	w.next = nil
+	v.IrrevocableFrom(from, func(le *lease.Lease) bool {
+		if left == 0 {
+			w.next = le
+			return false
+		}
+		left--
+
+		if w.namespaces[le.Namespace] {
+			entry := IrrevocableLease{LeaseID: le.ID, Accessor: NoAccessor, From: v.Requester(le)}
+			if m := v.Mount(le.MountID); m != nil {
+				entry.Accessor = m.Accessor
+			}
+			w.list = append(w.list, entry)
+			w.leases = append(w.leases, le)
+		}
+		return len(w.list) < w.want
+	})
 }
 
 // CountIrrevocable returns the number of irrevocable leases of a namespace, in total and by the accessor of their mount.

@@ -2,7 +2,6 @@ package lessor
 
 import (
 	"context"
-	"math"
 	"slices"
 	"strings"
 
@@ -22,6 +21,9 @@ func (l *Lessor) Own(ctx context.Context, ns string, token *lease.Token, after s
 			return nil, &lease.Error{Code: lease.Unavailable, Message: "the token has too many leases to list them in time", Err: err}
 		}
 		l.replica.Read(w.step)
+		if len(w.found) > 2*limit {
+			w.trim()
+		}
 	}
 	w.trim()
 
@@ -30,11 +32,13 @@ func (l *Lessor) Own(ctx context.Context, ns string, token *lease.Token, after s
 		w.found = w.found[:limit]
 		page.Next = w.found[limit-1].ID
 	}
-	l.replica.Read(func(v *fsm.View) {
-		for _, le := range w.found {
-			page.Leases = append(page.Leases, describeFound(v, endingWithTokens(v, le), now))
-		}
-	})
+	for some := range slices.Chunk(w.found, ownStep) {
+		l.replica.Read(func(v *fsm.View) {
+			for _, le := range some {
+				page.Leases = append(page.Leases, describeFound(v, endingWithTokens(v, le), now))
+			}
+		})
+	}
 	return page, nil
 }
 
@@ -59,6 +63,8 @@ type ownWalk struct {
 
 	tokens []branch // whose dependents are still to be visited
 	found  []*lease.Lease
+	// visited has the secrets of the last token that the step before has seen, if it has more.
+	visited []*lease.Lease
 }
 
 // step visits the next tokens. A branch continues after the last child that it has visited, so tokens may come and go between steps.
@@ -67,7 +73,17 @@ func (w *ownWalk) step(v *fsm.View) {
 		last := len(w.tokens) - 1
 		current := w.tokens[last]
 		if current.after == "" {
-			left -= v.EachSecret(current.token, math.MaxInt, func(le *lease.Lease) { w.add(v, le) })
+			var secrets []*lease.Lease
+			more := v.SecretsAfter(current.token, w.visited, ownStep, func(le *lease.Lease) { secrets = append(secrets, le) })
+			for _, le := range secrets {
+				w.add(v, le)
+			}
+			if more {
+				w.visited = secrets
+				return
+			}
+			w.visited = nil
+			left -= len(secrets)
 		}
 
 		// The children of a token that was revoked without them are orphans, even while the index still has them.
@@ -93,14 +109,14 @@ func (w *ownWalk) add(v *fsm.View, le *lease.Lease) {
 	if le.Namespace != w.ns || le.ID <= w.after || v.EffectiveStatus(le, w.now) != lease.Active {
 		return
 	}
-	if len(w.found) > 2*w.limit {
-		w.trim()
-	}
 	w.found = append(w.found, le)
 }
 
 // trim keeps the leases of the page, and one more to show that there is a next page.
 func (w *ownWalk) trim() {
 	slices.SortFunc(w.found, func(a, b *lease.Lease) int { return strings.Compare(a.ID, b.ID) })
+
+	// A walk begins again with a token's secrets if all of a step have ended since.
+	w.found = slices.CompactFunc(w.found, func(a, b *lease.Lease) bool { return a.ID == b.ID })
 	w.found = w.found[:min(len(w.found), w.limit+1)]
 }

@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,8 @@ const (
 	// maxSearchSteps is how many times one search may look at the state. Each time, it looks at several thousand leases, or at
 	// all that an index finds.
 	maxSearchSteps = 40
+	// maxStepsByEnd replaces it in the order of expiry, whose steps are shorter.
+	maxStepsByEnd = 8 * maxSearchSteps
 )
 
 // SearchRequest is a search for leases. The times are exclusive bounds; 0 means none.
@@ -62,12 +65,21 @@ func (l *Lessor) Search(ctx context.Context, ns string, req SearchRequest, now l
 	if err != nil {
 		return nil, err
 	}
+
+	steps := maxSearchSteps
+	if req.Order == fsm.ByEnd {
+		steps = maxStepsByEnd
+	}
+
 	out := &SearchResult{Leases: []FoundLease{}}
-	for range maxSearchSteps {
+	for range steps {
 		if err := ctx.Err(); err != nil {
 			return nil, &lease.Error{Code: lease.Unavailable, Message: "the search timed out: ask for fewer leases", Err: err}
 		}
 		s.Limit = min(req.Limit-len(out.Leases), searchPage)
+
+		// A long result is moved when it grows, which must not happen under the lock.
+		out.Leases = slices.Grow(out.Leases, s.Limit)
 		var found fsm.Found
 		l.replica.Read(func(v *fsm.View) {
 			found = v.Search(&s)

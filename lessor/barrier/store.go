@@ -34,22 +34,42 @@ func (s *store) Get(key string) ([]byte, bool, error) {
 	return value, err == nil, err
 }
 
+// keysPerRead is how many keys a list reads under one lock. A tenant can store any number of them.
+const keysPerRead = 2000
+
 // List returns the sorted keys below prefix, without the prefix.
 func (s *store) List(prefix string) ([]string, error) {
 	var keys []string
-	s.barrier.replica.Read(func(v *fsm.View) {
-		v.Entries(s.mountID, prefix, func(key string) bool {
-			keys = append(keys, key[len(prefix):])
-			return true
+	for from := ""; ; {
+		full := len(keys) + keysPerRead
+		s.barrier.replica.Read(func(v *fsm.View) {
+			v.EntriesFrom(s.mountID, prefix, from, func(key string) bool {
+				keys = append(keys, key[len(prefix):])
+				return len(keys) < full
+			})
 		})
-	})
-	return keys, nil
+		if len(keys) < full {
+			return keys, nil
+		}
+
+		// This is the smallest string that sorts after the last key.
+		from = keys[full-1] + "\x00"
+	}
 }
 
 // Level returns one level of the keys below prefix.
 func (s *store) Level(prefix, after string, limit int) (keys []string, more bool, err error) {
-	s.barrier.replica.Read(func(v *fsm.View) { keys, more = v.EntryLevel(s.mountID, prefix, after, limit) })
-	return keys, more, nil
+	for {
+		var step []string
+		s.barrier.replica.Read(func(v *fsm.View) {
+			step, more = v.EntryLevel(s.mountID, prefix, after, min(limit-len(keys), keysPerRead))
+		})
+		keys = append(keys, step...)
+		if !more || len(keys) >= limit {
+			return keys, more, nil
+		}
+		after = keys[len(keys)-1]
+	}
 }
 
 // GetVersioned returns the value of key with its version. The version is the sealed form of the value, which is unique.

@@ -127,10 +127,11 @@ func (t *Table) unindex(key string, e entry) {
 	}
 }
 
-// Keys calls fn with the keys of a mount that begin with prefix, sorted, while it returns true.
-func (t *Table) Keys(mountID, prefix string, now lease.Time, fn func(key string) bool) {
-	table.Prefixed(t.byKey, table.Key(mountID, prefix))(func(key string, e entry) bool {
-		return e.expired(now) || fn(key[len(mountID)+1:])
+// Keys calls fn with the keys of a mount that begin with prefix, sorted, from prefix+from on, while it returns true.
+func (t *Table) Keys(mountID, prefix, from string, now lease.Time, fn func(key string) bool) {
+	base := table.Key(mountID, prefix)
+	t.byKey.Ascend(base+from, func(key string, e entry) bool {
+		return strings.HasPrefix(key, base) && (e.expired(now) || fn(key[len(mountID)+1:]))
 	})
 }
 

@@ -211,6 +211,11 @@ func isClaimed(l *lease.Lease) bool { return l.Ending != nil && l.Ending.Claim !
 // Irrevocable calls fn with the irrevocable leases, by (ExpireTime, ID), while it returns true.
 func (t *Table) Irrevocable(fn func(*lease.Lease) bool) { t.irrevocable.Scan(fn) }
 
+// IrrevocableFrom is Irrevocable from the position of a lease on, which need not be irrevocable any more.
+func (t *Table) IrrevocableFrom(first *lease.Lease, fn func(*lease.Lease) bool) {
+	t.irrevocable.Ascend(first, fn)
+}
+
 // Claimed returns the IDs of the leases for which an attempt is running, sorted.
 func (t *Table) Claimed() []string { return slices.Sorted(maps.Keys(t.claimed)) }
 
