@@ -25,6 +25,8 @@
 //   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
 //   - Neither does a lease whose target throttles (backend.Throttled), and it closes no breaker either. The endpoint pauses, for ten
 //     seconds at most, and gets fewer calls at a time until they succeed again. Leases that are revoked by force do not wait for that.
+//   - At an endpoint, credentials that were handed out go before the clean-ups of unfinished issuances, and first attempts before
+//     retries. The others keep a share.
 //   - When many leases wait at a backend.Disabler, their credentials are disabled in batches first. A batch has its own claim and
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
@@ -40,6 +42,7 @@
 //
 //	plan.go           Plan, with its expiries, claims and sweeps
 //	planattempts.go   which leases of a mount get an attempt, and which is the probe
+//	order.go          the order of first attempts, retries and clean-ups at an endpoint
 //	planlockout.go    which leases are disabled in a batch
 //	plantarget.go     reports of outages, and retries after them
 //

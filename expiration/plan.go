@@ -38,6 +38,7 @@ type InProgress struct {
 	Expiring, Claiming, Ticking bool // such a command is outstanding
 	Retrying, Reporting         bool // such a command is outstanding
 
+	Streaks map[lease.Endpoint]Streaks // whose turn it is among the leases of an endpoint
 	Targets map[lease.Endpoint]*Target // what is known about targets
 	Rates   map[string]*Rate           // by mount UUID
 

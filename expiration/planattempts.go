@@ -123,7 +123,7 @@ func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit i
 	return all
 }
 
-// attemptsAt returns up to limit leases of an endpoint for attempts, those that have waited longest first.
+// attemptsAt returns up to limit leases of an endpoint for attempts, in the order of their turns.
 func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
 	if limit <= 0 {
 		return nil
@@ -142,8 +142,7 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 
 	room := min(limit, busy.throttleAt(e).room(now, busy.Calls[e]))
 	if !busy.isOpen(e) {
-		leases = append(leases, due(now, v, busy, e, room)...)
-		slices.SortFunc(leases, byDue)
+		leases = mergeByDue(leases, due(now, v, busy, e, room))
 		return leases[:min(len(leases), limit)]
 	}
 
@@ -156,32 +155,6 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 		}
 	}
 	return leases
-}
-
-func byDue(a, b *lease.Lease) int {
-	return cmp.Or(cmp.Compare(a.Due(), b.Due()), cmp.Compare(a.ID, b.ID))
-}
-
-// due returns up to limit leases of an endpoint that are due for an attempt and not revoked by force, those that have waited longest
-// first.
-func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
-	if limit <= 0 {
-		return nil
-	}
-
-	var found []*lease.Lease
-	scanned := 0
-	v.Attempts(e, 0, "", func(l *lease.Lease) bool {
-		if l.Ending.NextAttempt > now {
-			return false
-		}
-		if !busy.has(l) {
-			found = append(found, l)
-		}
-		scanned++
-		return len(found) < limit && scanned < maxScan
-	})
-	return found
 }
 
 // probe returns the lease for the next probe of a target that does not respond, nil for none.
@@ -200,10 +173,15 @@ func probe(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *T
 		return nil
 	}
 
-	if oldest := due(now, v, busy, e, 1); len(oldest) > 0 {
-		return oldest[0]
+	// The others take turns, whatever their queue: any of them may be the one that shows that the target works.
+	var oldest *lease.Lease
+	for _, q := range [...]fsm.Queue{fsm.FirstAttempts, fsm.Retries, fsm.CleanUps} {
+		heads := dueIn(now, v, busy, q, e, 1)
+		if len(heads) > 0 && (oldest == nil || byDue(heads[0], oldest) < 0) {
+			oldest = heads[0]
+		}
 	}
-	return nil
+	return oldest
 }
 
 // untried returns a lease that was never tried, of the path whose turn it is. It takes the one that became due last, since the earlier
@@ -211,19 +189,23 @@ func probe(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *T
 func untried(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, t *Target) *lease.Lease {
 	var best *lease.Lease
 	bestRank := math.MaxInt
-	scanned := 0
-	v.LatestAttempts(e, now, func(l *lease.Lease) bool {
-		if l.Ending.Attempts == 0 && !busy.has(l) {
-			if rank := t.probeRank(l); rank < bestRank {
-				best = l
-				bestRank = rank
-			}
-		}
-		scanned++
 
-		// No lease can be better than one of rank 0.
-		return bestRank > 0 && scanned < maxScan
-	})
+	// Each queue has a scan of its own, so that no number of clean-ups hides a credential that was handed out.
+	for _, q := range [...]fsm.Queue{fsm.FirstAttempts, fsm.CleanUps} {
+		scanned := 0
+		v.LatestAttempts(q, e, now, func(l *lease.Lease) bool {
+			if l.Ending.Attempts == 0 && !busy.has(l) {
+				if rank := t.probeRank(l); rank < bestRank {
+					best = l
+					bestRank = rank
+				}
+			}
+			scanned++
+
+			// No lease can be better than one of rank 0.
+			return bestRank > 0 && scanned < maxScan
+		})
+	}
 	return best
 }
 

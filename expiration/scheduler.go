@@ -131,6 +131,7 @@ func (s *Scheduler) newRun() *run {
 			Calls:      map[lease.Endpoint]int{},
 			Turns:      map[lease.Endpoint]uint64{},
 			Sweeps:     map[uint64]int{},
+			Streaks:    map[lease.Endpoint]Streaks{},
 			Targets:    map[lease.Endpoint]*Target{},
 			Rates:      map[string]*Rate{},
 			LockOuts:   map[lease.Endpoint]*LockOut{},

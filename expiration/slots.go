@@ -120,6 +120,7 @@ func (r *run) forgetTurns(v *fsm.View) {
 	for e := range r.busy.Turns {
 		if waitingIn(v.MountCounts(e.MountID)) == 0 {
 			delete(r.busy.Turns, e)
+			delete(r.busy.Streaks, e)
 		}
 	}
 }

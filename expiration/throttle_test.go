@@ -131,7 +131,7 @@ func TestTheLeaderFindsTheRateOfATarget(t *testing.T) {
 	})
 }
 
-func TestLeasesThatAreAlwaysThrottledDelayAnotherByASecondEach(t *testing.T) {
+func TestLeasesThatAreAlwaysThrottledDelayAnotherByOnePause(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.endSoon("a/busy", 50)
 		r.leadWith(func(leaseID string) error {
@@ -143,7 +143,7 @@ func TestLeasesThatAreAlwaysThrottledDelayAnotherByASecondEach(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		r.target("a/idle/1", time.Second)
-		r.waitGone("a/idle/1", 51*time.Second)
+		r.waitGone("a/idle/1", 2100*time.Millisecond)
 	})
 }
 

@@ -37,6 +37,7 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 		for _, c := range claims {
 			if l := granted[c.ID]; l != nil {
 				r.beginAttempt(c)
+				r.noteTurn(l)
 				r.startWorker(ctx, l, timeout)
 			} else {
 				r.release(c.ID, c.Endpoint)

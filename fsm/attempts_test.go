@@ -62,7 +62,7 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 				return len(*list) < 3
 			}
 		}
-		v.LatestAttempts(lease.Endpoint{MountID: targetMnt}, w.now, into(&latest))
+		v.LatestAttempts(fsm.Retries, lease.Endpoint{MountID: targetMnt}, w.now, into(&latest))
 		v.Forced(lease.Endpoint{MountID: targetMnt}, w.now, into(&forced))
 		v.Ended(targetMnt, w.now, into(&ended))
 		if got := append(v.AttemptMounts(w.now), v.EndedMounts(w.now)...); !slices.Equal(got, []string{targetMnt, targetMnt}) {

@@ -43,7 +43,7 @@ func TestReadersBesideApply(t *testing.T) {
 				v.Due(m, v.Now(), func(*lease.Lease) bool { return true })
 				for _, e := range v.AttemptEndpoints(m) {
 					v.Attempts(e, v.Now(), "", func(*lease.Lease) bool { return true })
-					v.LatestAttempts(e, v.Now(), func(*lease.Lease) bool { return true })
+					v.LatestAttempts(fsm.Retries, e, v.Now(), func(*lease.Lease) bool { return true })
 				}
 			}
 			v.OwnedBy(rootHash, func(*lease.Lease) bool { return true })

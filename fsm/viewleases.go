@@ -52,7 +52,7 @@ func (v *View) Ended(mountID string, now lease.Time, fn func(*lease.Lease) bool)
 
 // AttemptMounts returns the UUIDs of mounts with leases that are due for an attempt at now, sorted, without frozen mounts.
 func (v *View) AttemptMounts(now lease.Time) []string {
-	ids := v.c.leases.Due().Mounts(now, dueindex.Attempts, dueindex.Forced)
+	ids := v.c.leases.Due().Mounts(now, FirstAttempts, Retries, CleanUps, dueindex.Forced)
 	return slices.DeleteFunc(ids, func(id string) bool { return v.c.mounts.IsFrozen(id, now) })
 }
 
@@ -65,12 +65,30 @@ func (v *View) AttemptEndpoints(mountID string) []lease.Endpoint {
 // of (NextAttempt, ID). It begins behind the position (from, after), at which no lease need exist. While an attempt is running, the
 // lease's position is the time when the claim times out. Leases of frozen mounts are included.
 func (v *View) Attempts(e lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Ascend(dueindex.Attempts, e, from, after, fn)
+	v.c.leases.Due().AscendUnforced(e, from, after, fn)
 }
 
-// LatestAttempts calls fn with those leases of Attempts that are due at now, in reverse order.
-func (v *View) LatestAttempts(e lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
-	v.c.leases.Due().Descend(dueindex.Attempts, e, now, fn)
+// Queue is a part of the leases of View.Attempts.
+type Queue = dueindex.Place
+
+// The queues of an endpoint. Each lease of View.Attempts is in exactly one.
+const (
+	FirstAttempts = dueindex.FirstAttempts // credentials that were handed out, and at which no attempt has failed
+	Retries       = dueindex.Retries       // the other credentials that were handed out
+	CleanUps      = dueindex.CleanUps      // what unfinished issuances may have created
+)
+
+// QueueOf returns the queue of an ended lease. For one that is revoked by force, it is none of those above.
+func QueueOf(l *lease.Lease) Queue { return dueindex.PlaceOf(l) }
+
+// DueAttempts calls fn with the leases of one queue of an endpoint that are due at now, by (NextAttempt, ID).
+func (v *View) DueAttempts(q Queue, e lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Scan(q, e, now, fn)
+}
+
+// LatestAttempts is DueAttempts in reverse order.
+func (v *View) LatestAttempts(q Queue, e lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) {
+	v.c.leases.Due().Descend(q, e, now, fn)
 }
 
 // Forced calls fn with an endpoint's leases that are revoked by force and due for their attempt at now, by (NextAttempt, ID). Leases
@@ -104,7 +122,15 @@ func (v *View) Due(mountID string, now lease.Time, fn func(*lease.Lease) bool) {
 		if !index.Scan(dueindex.Forced, e, now, fn) {
 			return
 		}
-		if !index.Scan(dueindex.Attempts, e, now, fn) {
+
+		index.AscendUnforced(e, 0, "", func(l *lease.Lease) bool {
+			if l.Due() > now {
+				return false
+			}
+			more = fn(l)
+			return more
+		})
+		if !more {
 			return
 		}
 	}

@@ -37,7 +37,7 @@ func (x *Index) Check(entries map[string]*Entry, thawed func(mountID string, due
 		for key, s := range sets.all {
 			s.Scan(func(e item) bool {
 				held++
-				if x.inBucket(e.Entry) || Place(place) != placeOf(e.Lease) || e.key != e.Lease.Due() || keyOf(e.Lease) != key ||
+				if x.inBucket(e.Entry) || Place(place) != PlaceOf(e.Lease) || e.key != e.Lease.Due() || keyOf(e.Lease) != key ||
 					entries[e.Lease.ID] != e.Entry {
 					fail("%s: a stranger in set %d of %s", e.Lease.ID, place, key)
 				}

@@ -5,8 +5,8 @@
 // time passes, so a new leader finds the sets ready and need not scan all leases.
 //
 // Leases that are being revoked are in a set of their lease.Endpoint, ordered by their next attempt, so that many leases that wait
-// for a server delay neither the ends of others nor the attempts at other servers. Leases that are revoked by force need only one
-// attempt, whatever its result, and are in a second set of their endpoint.
+// for a server delay neither the ends of others nor the attempts at other servers. An endpoint has one set each for first attempts,
+// retries, clean-ups and revocations by force, so that the leader finds the next lease of each kind however many of the others wait.
 //
 // Changes need the caller's lock. Any number of goroutines may read at the same time as long as nothing changes.
 package dueindex

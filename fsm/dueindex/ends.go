@@ -108,8 +108,8 @@ func (x *Index) endsInSets(from *lease.Lease, limit int, descending bool, order 
 // false.
 func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 	more := true
-	for _, place := range [...]Place{Attempts, Forced} {
-		for _, s := range x.sets[place].all {
+	for _, sets := range x.sets[FirstAttempts:] {
+		for _, s := range sets.all {
 			s.Scan(func(e item) bool {
 				more = more && fn(e.Lease)
 				return more

@@ -44,9 +44,11 @@ func (e *Entry) Neighbours() (n int) {
 type Place uint8
 
 const (
-	Ends     Place = iota // near or past their end, but not ended yet
-	Attempts              // being revoked, and not by force
-	Forced                // being revoked by force
+	Ends          Place = iota // near or past their end, but not ended yet
+	FirstAttempts              // being revoked, and no attempt has failed yet
+	Retries                    // being revoked, and an attempt has failed
+	CleanUps                   // left by an issuance that did not finish, whether or not an attempt has failed
+	Forced                     // being revoked by force, whatever else holds
 )
 
 // drainAhead is how many seconds before its time a bucket is moved to the sets of ends, so that a second in which very many
@@ -69,15 +71,19 @@ func less(a, b item) bool {
 	return a.Lease.ID < b.Lease.ID
 }
 
-// placeOf returns the set to which a lease's status assigns an entry.
-func placeOf(l *lease.Lease) Place {
+// PlaceOf returns the kind of set to which a lease's status assigns it.
+func PlaceOf(l *lease.Lease) Place {
 	switch e := l.Ending; {
 	case e == nil:
 		return Ends
 	case e.Force:
 		return Forced
+	case e.Cause.Unfinished():
+		return CleanUps
+	case e.Attempts > 0:
+		return Retries
 	}
-	return Attempts
+	return FirstAttempts
 }
 
 // keyOf returns which set of its place a lease belongs to. Ending a lease calls no target, so there the connection does not matter.
@@ -96,7 +102,7 @@ func (x *Index) Add(e *Entry) {
 	}
 
 	// Only an end that is not near yet goes into a bucket.
-	place := placeOf(e.Lease)
+	place := PlaceOf(e.Lease)
 	second := due.Second()
 	if place != Ends || second <= x.horizon {
 		x.sets[place].add(keyOf(e.Lease), item{due, e})
@@ -128,7 +134,7 @@ func (x *Index) Replace(e *Entry, l *lease.Lease) {
 
 // keepsPosition reports whether e is still in the right position when its lease becomes l.
 func (x *Index) keepsPosition(e *Entry, l *lease.Lease) bool {
-	if placeOf(e.Lease) != placeOf(l) {
+	if PlaceOf(e.Lease) != PlaceOf(l) {
 		return false
 	}
 
@@ -153,7 +159,7 @@ func (x *Index) Remove(e *Entry) {
 	if x.inBucket(e) {
 		x.unlink(e)
 	} else {
-		x.sets[placeOf(e.Lease)].remove(keyOf(e.Lease), item{due, e})
+		x.sets[PlaceOf(e.Lease)].remove(keyOf(e.Lease), item{due, e})
 	}
 }
 
@@ -234,7 +240,7 @@ func (x *Index) Next(thawed func(mountID string, due lease.Time) lease.Time) lea
 		first, _ := s.Min()
 		consider(first.key)
 	}
-	for _, sets := range x.sets[Attempts:] {
+	for _, sets := range x.sets[FirstAttempts:] {
 		for endpoint, s := range sets.all {
 			first, _ := s.Min()
 			consider(thawed(endpoint.MountID, first.key))
@@ -260,7 +266,7 @@ func (x *Index) Mounts(now lease.Time, places ...Place) []string {
 // Endpoints returns the endpoints of a mount with leases whose credentials are to be destroyed, due or not, sorted.
 func (x *Index) Endpoints(mountID string) []lease.Endpoint {
 	var found []lease.Endpoint
-	for _, sets := range x.sets[Attempts:] {
+	for _, sets := range x.sets[FirstAttempts:] {
 		for _, s := range sets[mountID] {
 			found = append(found, lease.Endpoint{MountID: mountID, Connection: s.connection})
 		}

@@ -3,6 +3,7 @@ package dueindex_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,7 +41,10 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 				x.Replace(e, &next)
 			case what < 6:
 				next := *e.Lease
-				next.Ending = &lease.Ending{NextAttempt: soon(), Force: chance.IntN(2) == 0}
+				next.Ending = &lease.Ending{NextAttempt: soon(), Force: chance.IntN(4) == 0, Attempts: chance.IntN(2)}
+				if chance.IntN(3) == 0 {
+					next.Ending.Cause = lease.CauseAbandoned
+				}
 				x.Replace(e, &next)
 			default:
 				now = now.Add(time.Duration(chance.Int64N(int64(time.Second))))
@@ -59,7 +63,7 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 				due++
 			}
 		}
-		for _, place := range []dueindex.Place{dueindex.Ends, dueindex.Attempts, dueindex.Forced} {
+		for place := dueindex.Ends; place <= dueindex.Forced; place++ {
 			for _, mount := range x.Mounts(now, place) {
 				last := lease.Time(0)
 				x.Scan(place, lease.Endpoint{MountID: mount}, now, func(l *lease.Lease) bool {
@@ -75,5 +79,38 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 		if due != found {
 			t.Errorf("seed %d: %d leases are due and %d are found", seed, due, found)
 		}
+	}
+}
+
+func TestTheSetsOfAnEndpointAreWalkedAsOneFromAnyPosition(t *testing.T) {
+	x := dueindex.New()
+	chance := rand.New(rand.NewPCG(1, 1))
+	var want []*lease.Lease
+	for i := range 400 {
+		// Several leases are due at each time, so their IDs decide the order too.
+		ending := &lease.Ending{NextAttempt: lease.Time(1 + i/5), Attempts: chance.IntN(2), Force: chance.IntN(10) == 0}
+		if chance.IntN(3) == 0 {
+			ending.Cause = lease.CauseAbandoned
+		}
+
+		l := &lease.Lease{ID: fmt.Sprintf("a/%03d", i), Source: &lease.Source{MountID: "a"}, Ending: ending}
+		x.Add(&dueindex.Entry{Lease: l})
+		if !ending.Force {
+			want = append(want, l)
+		}
+	}
+
+	var from lease.Time
+	var after string
+	for i, next := range want {
+		var got []*lease.Lease
+		x.AscendUnforced(lease.Endpoint{MountID: "a"}, from, after, func(l *lease.Lease) bool {
+			got = append(got, l)
+			return true
+		})
+		if !slices.Equal(got, want[i:]) {
+			t.Fatalf("after %q: got %d leases, want the last %d in order", after, len(got), len(want)-i)
+		}
+		from, after = next.Due(), next.ID
 	}
 }

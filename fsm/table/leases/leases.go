@@ -236,6 +236,7 @@ type Due interface {
 	Endpoints(mountID string) []lease.Endpoint
 	Scan(place dueindex.Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool) bool
 	Ascend(place dueindex.Place, key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool)
+	AscendUnforced(key lease.Endpoint, from lease.Time, after string, fn func(*lease.Lease) bool)
 	Descend(place dueindex.Place, key lease.Endpoint, now lease.Time, fn func(*lease.Lease) bool)
 	EachAttempt(fn func(*lease.Lease) bool)
 	EachEnded(now lease.Time, fn func(*lease.Lease) bool)

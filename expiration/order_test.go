@@ -1,0 +1,138 @@
+package expiration_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// abandon leaves the clean-ups of n refused issuances below a path.
+func (r *rig) abandon(path string, n int) {
+	for i := range n {
+		r.must(reserve(id(path, i), time.Hour), &command.Revoke{Ids: []string{id(path, i)}, Cause: string(lease.CauseAbandoned)})
+	}
+}
+
+// revokeNew issues a credential and revokes it.
+func (r *rig) revokeNew(leaseID string) {
+	r.target(leaseID, time.Hour)
+	r.must(&command.Revoke{Ids: []string{leaseID}, Cause: string(lease.CauseExpired)})
+}
+
+// refuseBusy is a target that returns err for the roles whose names begin with "busy".
+func refuseBusy(err error) func(leaseID string) error {
+	return func(leaseID string) error {
+		time.Sleep(20 * time.Millisecond)
+		if strings.HasPrefix(leaseID, "a/busy") {
+			return err
+		}
+		return nil
+	}
+}
+
+func TestARevocationWaitsForOnePauseBehindAnyNumberOfThrottledCleanUps(t *testing.T) {
+	for _, cleanUps := range []int{150, 5000} {
+		t.Run(fmt.Sprint(cleanUps), func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.abandon("a/busy1", cleanUps/2)
+				r.abandon("a/busy2", cleanUps/2)
+				r.endSoon("a/busy3", 10)
+				r.leadWith(refuseBusy(errThrottled))
+				time.Sleep(20 * time.Second)
+
+				// The revocations arrive at all stages of a pause, and outnumber a streak.
+				var slowest time.Duration
+				for i := range 40 {
+					time.Sleep(5*time.Second + time.Duration(i)*25*time.Millisecond)
+					r.revokeNew(id("a/fine", i))
+					slowest = max(slowest, r.waitGone(id("a/fine", i), 1100*time.Millisecond))
+				}
+				t.Logf("the slowest revocation behind %d clean-ups took %s", cleanUps, slowest)
+
+				if got := r.leases(); got != cleanUps+10 {
+					t.Errorf("%d leases are left, want all %d that were throttled", got, cleanUps+10)
+				}
+			})
+		})
+	}
+}
+
+func TestARetryGoesBeforeThrottledCleanUps(t *testing.T) {
+	bubble(t, func(r *rig) {
+		var failed atomic.Bool
+		r.abandon("a/busy", 150)
+		r.leadWith(func(leaseID string) error {
+			if leaseID == "a/fine/1" && !failed.Swap(true) {
+				return errors.New("connection reset")
+			}
+			return refuseBusy(errThrottled)(leaseID)
+		})
+		time.Sleep(12 * time.Second)
+
+		// The rig's jitter halves the pause before the retry.
+		r.revokeNew("a/fine/1")
+		r.waitGone("a/fine/1", lease.DefaultRevokeBackoff/2+2100*time.Millisecond)
+	})
+}
+
+func TestAFirstAttemptWaitsForThePauseThatACleanUpWasGiven(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.abandon("a/busy", 150)
+		r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, 5*time.Second)))
+		time.Sleep(time.Second)
+
+		r.revokeNew("a/fine/1")
+		near(t, "the credential went", r.waitGone("a/fine/1", time.Minute), 4*time.Second, 50*time.Millisecond)
+	})
+}
+
+// First attempts arrive faster than the pauses let them through, and each leaves a retry.
+func TestRetriesAndCleanUpsKeepAShare(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.abandon("a/cleanup", 2)
+		r.endSoon("a/busy", 2500)
+		time.Sleep(time.Second)
+
+		// The clean-ups fail at first, so that they have to compete with both other queues.
+		var ready atomic.Bool
+		r.leadWith(func(leaseID string) error {
+			if ready.Load() && strings.HasPrefix(leaseID, "a/cleanup") {
+				return nil
+			}
+			return errThrottled
+		})
+		time.Sleep(time.Second)
+		ready.Store(true)
+
+		r.waitGone(id("a/cleanup", 0), 40*time.Minute)
+		r.waitGone(id("a/cleanup", 1), 20*time.Minute)
+		first, last := r.lease(id("a/busy", 0)), r.lease(id("a/busy", 2499))
+		if first.Ending.Attempts < 2 || last.Ending.Attempts > 0 {
+			t.Errorf("the first lease has had %d attempts and the last %d, want a retry while first attempts still wait",
+				first.Ending.Attempts, last.Ending.Attempts)
+		}
+	})
+}
+
+func TestNoNumberOfCleanUpsHidesACredentialFromTheProbes(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.abandon("a/busy1", 20)
+		r.leadWith(refuseBusy(errors.New("down")))
+		time.Sleep(time.Second)
+		if r.mount("a").Down == nil {
+			t.Fatal("the breaker is not open")
+		}
+
+		r.revokeNew("a/fine/1")
+		time.Sleep(time.Millisecond)
+		r.abandon("a/busy2", 2500)
+		r.waitGone("a/fine/1", 10*time.Second)
+	})
+}
