@@ -127,7 +127,7 @@ func TestNoNumberOfCleanUpsHidesACredentialFromTheProbes(t *testing.T) {
 		r.leadWith(refuseBusy(errors.New("down")))
 		time.Sleep(time.Second)
 		if r.mount("a").Down == nil {
-			t.Fatal("the breaker is not open")
+			r.t.Fatal("the breaker is not open")
 		}
 
 		r.revokeNew("a/fine/1")

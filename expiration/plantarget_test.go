@@ -63,7 +63,7 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 			expiration.InProgress{Mounts: map[string]int{"a": 15}}, false, "a1", true},
 		{"by force all are tried", expiration.Target{Open: true, ProbeAt: soon}, expiration.InProgress{}, true,
 			"a0 a1 a2 a3 a4", false},
-		{"closed, those that wait longest", expiration.Target{}, expiration.InProgress{}, false, "a0 a1 a2 a3 a4", false},
+		{"closed, first attempts and then retries", expiration.Target{}, expiration.InProgress{}, false, "a2 a3 a4 a0 a1", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
