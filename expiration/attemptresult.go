@@ -77,13 +77,18 @@ func (a *attempt) failCommand(cause error) *command.Fail {
 		retryAfter = 0
 	}
 
+	text := lease.CauseText(cause)
+	if backend.IsThrottled(cause) {
+		text = lease.CutError(lease.ThrottledPrefix + text)
+	}
+
 	var waitsKnown bool
 	a.State.Read(func(v *fsm.View) { waitsKnown = v.FeatureLevel() >= feature.LockWaits })
 
 	return &command.Fail{
 		Id:         a.lease.ID,
 		Claim:      a.lease.Ending.Claim,
-		Error:      lease.CauseText(cause),
+		Error:      text,
 		RetryAfter: int64(retryAfter),
 		Permanent:  backend.IsPermanent(cause) && !a.retryAtOnce,
 		Waiting:    waiting && waitsKnown,

@@ -61,5 +61,5 @@
 //	slots.go          how the endpoints of a mount share its revoke_concurrency
 //	rate.go           how much of a mount's revoke_rate is used
 //	target.go         the circuit breaker of one endpoint; targets.go keeps all of them up to date
-//	throttle.go       the pace at an endpoint whose target throttles
+//	throttle.go       the pace at an endpoint whose target throttles; throttleproblem.go reports it if that lasts
 package expiration

@@ -19,10 +19,11 @@ import (
 // the loop calls it to process the task's result.
 type run struct {
 	Config
-	metrics *metrics
-	busy    InProgress
-	tasks   sync.WaitGroup
-	done    chan func()
+	metrics   *metrics
+	throttled *throttleWatch
+	busy      InProgress
+	tasks     sync.WaitGroup
+	done      chan func()
 
 	quickCalls []call // the running calls that are not slow yet, the oldest first
 	lastTurn   uint64 // the highest value in busy.Turns so far

@@ -60,8 +60,9 @@ type Config struct {
 
 // Scheduler does the timed work of a leader. The same value can be used for one leadership after another.
 type Scheduler struct {
-	cfg     Config
-	metrics *metrics
+	cfg       Config
+	metrics   *metrics
+	throttled throttleWatch
 }
 
 // New returns a Scheduler.
@@ -89,6 +90,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	r := s.newRun()
 	r.takeOver()
+	defer s.throttled.reset()
 
 	// These run from the last to the first. The audit events that are held back are written, and then the tasks are cancelled and
 	// waited for.
@@ -122,9 +124,10 @@ func (s *Scheduler) newRun() *run {
 	maxTasks := s.cfg.Workers + MaxSlow + MaxSweeps + MaxBatches + singleProposals
 
 	return &run{
-		Config:  s.cfg,
-		metrics: s.metrics,
-		done:    make(chan func(), maxTasks),
+		Config:    s.cfg,
+		metrics:   s.metrics,
+		throttled: &s.throttled,
+		done:      make(chan func(), maxTasks),
 		busy: InProgress{
 			Leases:     map[string]bool{},
 			Mounts:     map[string]int{},

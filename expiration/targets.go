@@ -115,6 +115,11 @@ func (r *run) noteAttempt(result attemptResult) {
 		return
 	}
 
+	if result.health == healthThrottled {
+		now := r.Now()
+		r.State.Read(func(v *fsm.View) { r.throttled.note(v, result.lease, now) })
+	}
+
 	t := r.target(e)
 	change := t.noteAttempt(r.Now(), result, r.Rand())
 

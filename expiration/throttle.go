@@ -14,8 +14,6 @@ const (
 	// firstThrottlePause is the pause of an endpoint whose target throttles without saying for how long. It doubles while nothing gets
 	// through, up to pausePerAttempt.
 	firstThrottlePause = 100 * time.Millisecond
-	// longestThrottlePause limits the pause that a target can request for the whole endpoint.
-	longestThrottlePause = 10 * time.Second
 	// pausePerAttempt is how long one throttled attempt may hold up the others. The target may throttle only some roles or tenants, and
 	// the credentials of the rest must not wait long for those. So a longer pause is followed by more attempts at once.
 	pausePerAttempt = time.Second
@@ -41,7 +39,7 @@ func (th *throttle) noteAttempt(now lease.Time, result attemptResult) {
 	}
 
 	// Attempts that are throttled together make one pause.
-	pause := min(backend.RequestedPause(result.err), longestThrottlePause)
+	pause := min(backend.RequestedPause(result.err), lease.MaxEndpointPause)
 	if now >= th.until {
 		pause = max(pause, backoff.Delay(firstThrottlePause, pausePerAttempt, th.pauses))
 		th.pauses++

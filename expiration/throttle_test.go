@@ -61,7 +61,7 @@ func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
 
 		time.Sleep(5 * time.Minute)
 		l := r.lease(id("a/creds", 0))
-		if l.Status != lease.Revoking || l.Ending.Error != "too many requests" || calls.Load() < 55 || calls.Load() > 65 {
+		if l.Status != lease.Revoking || l.Ending.Error != "throttled: too many requests" || calls.Load() < 55 || calls.Load() > 65 {
 			t.Errorf("got %s with %+v after %d calls, want a lease that says why it waits, and a call about every 5 s",
 				l.Status, l.Ending, calls.Load())
 		}

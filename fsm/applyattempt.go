@@ -118,6 +118,9 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 
 	l := c.afterFailure(rec.Lease, m)
 	c.jobs.CountFailure(l, c.now)
+	if l.Ending.WasThrottled() {
+		c.host.throttled.note(l.Endpoint(), c.now)
+	}
 
 	event := journal.RevokeFailed
 	becameIrrevocable := l.Status == lease.Irrevocable && rec.Lease.Status != lease.Irrevocable

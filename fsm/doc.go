@@ -149,6 +149,7 @@
 //	requestedretries.go  retries that users requested at a target that is down
 //	activity.go          counts of what it has applied
 //	warnings.go          the warnings of recent revocations
+//	throttled.go         the endpoints that have just throttled an attempt
 //
 // Beside the tables, the packages below fsm are command (the messages of the log and of snapshots), journal, and the data structures
 // of the indexes: dueindex, expiry, hashindex, ordered and prefixtree.

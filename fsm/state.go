@@ -10,10 +10,11 @@ import (
 
 // State is the replicated state and everything derived from it. The package comment describes which calls may run concurrently.
 type State struct {
-	mu       sync.RWMutex // guards core, activity and warnings
-	core     *core
-	activity activities
-	warnings recentWarnings
+	mu        sync.RWMutex // guards core, activity, warnings and throttled
+	core      *core
+	activity  activities
+	warnings  recentWarnings
+	throttled throttledEndpoints
 
 	unpacked *unpacked // of the restore that is about to be applied; used by Apply only
 
@@ -34,6 +35,7 @@ type State struct {
 // New returns the empty state.
 func New() *State {
 	s := &State{
+		throttled: make(throttledEndpoints),
 		activity:  activities{mounts: make(map[string]*Activity)},
 		wakeUps:   make(chan struct{}, 1),
 		toCompare: make(newest[*Snapshot], 1),

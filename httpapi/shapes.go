@@ -55,6 +55,7 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 	if e := l.Ending; e != nil {
 		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error
 		look.NextAttempt = timeOrNil(e.NextAttempt)
+		look.Throttled = f.Throttled
 		if f.Mount != nil {
 			look.Frozen, look.TargetDown = describeFrozen(f.Mount, now), describeDown(f.Mount.DownAt(l.Connection))
 		}

@@ -18,6 +18,7 @@ type LookupResult struct {
 	NamespacePath   string
 	From            lease.Origin // who requested it
 	TokenEnd        lease.Time   // the latest end of its token, if that is before the end of an active lease; otherwise zero
+	Throttled       bool         // its revocation waits because the target throttles
 }
 
 // Lookup returns a lease and its status at now. It works on any node whose state is fresh enough for the caller. A pending
@@ -43,6 +44,9 @@ func (l *Lessor) Lookup(ns, id string, now lease.Time) (*LookupResult, error) {
 		}
 		if end := v.TokenEnd(le); found.EffectiveStatus == lease.Active && end < le.ExpireTime {
 			found.TokenEnd = end
+		}
+		if le.Ending != nil {
+			found.Throttled = v.Throttled(le, now)
 		}
 		if namespace := v.Namespace(ns); namespace != nil {
 			found.NamespacePath = namespace.Path

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/expiration"
+	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -22,6 +23,8 @@ func (n *Node) registerDuties() {
 		Metrics:  n.metrics,
 		Tracer:   n.tracer,
 	})
+
+	n.problems.WatchEach(health.TargetWorkFails, scheduler.Throttled)
 
 	n.cluster.Register(scheduler.Run)
 	n.cluster.Register(n.core.Periodic.Run)

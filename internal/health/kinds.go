@@ -79,7 +79,7 @@ var kinds = []description{
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
 	{DatabaseDiffers, "a database may have lost changes: finish any restore or replay there first, then run the command in the detail"},
 	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
-	{TargetWorkFails, "periodic work at a target is failing, such as a rotation or a comparison of accounts"},
+	{TargetWorkFails, "work at a target keeps failing, such as a rotation, a comparison of accounts or a throttled revocation"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},
 	{LogTimeOff, "log time, which expires leases, is far from the clocks: see leasehold operator clock"},
 }

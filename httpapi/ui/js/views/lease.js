@@ -81,9 +81,10 @@ function ending(lease) {
 const words = (error) => error.replace(/^out of retries: /, "");
 
 // next says when the credential is tried again, or what has to happen first.
-function next({ frozen, target_down: down, next_attempt: at }) {
+function next({ frozen, target_down: down, throttled, next_attempt: at }) {
   if (frozen) return ["Its mount is frozen", frozen.reason ? `: ${frozen.reason}` : "", ". Nothing is destroyed until it is thawed."];
   if (down) return ["Its target ", downFor(down), ". The revocation is retried when the target recovers."];
+  if (throttled) return "Its target limits the rate of calls, so the revocation waits for its turn.";
   return at ? ["Next attempt ", when(parseTime(at), { alone: true, coming: true }), "."] : null;
 }
 
