@@ -123,16 +123,13 @@ func TestRetriesAndCleanUpsKeepAShare(t *testing.T) {
 
 func TestNoNumberOfCleanUpsHidesACredentialFromTheProbes(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.abandon("a/busy1", 20)
-		r.leadWith(refuseBusy(errors.New("down")))
-		time.Sleep(time.Second)
-		if r.mount("a").Down == nil {
-			r.t.Fatal("the breaker is not open")
-		}
-
 		r.revokeNew("a/fine/1")
 		time.Sleep(time.Millisecond)
-		r.abandon("a/busy2", 2500)
-		r.waitGone("a/fine/1", 10*time.Second)
+		r.abandon("a/busy", 2500)
+
+		// The leader takes over an open breaker, so it makes nothing but probes.
+		r.must(&command.SetMountHealth{Epoch: 1, Id: "a", Error: "down"})
+		r.leadWith(refuseBusy(errThrottled))
+		r.waitGone("a/fine/1", 2*time.Second)
 	})
 }
