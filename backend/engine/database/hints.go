@@ -85,35 +85,29 @@ func (r *role) adviceOnConnection(req *backend.Request, name string, c *connecti
 	return nil
 }
 
-// adviceOnAllowedRoles returns advice for a connection that does not allow its own roles.
+// adviceOnAllowedRoles returns advice for a connection that does not allow its own roles. It only counts them, since its caller may have
+// no right to list roles (T29).
 func (c *connection) adviceOnAllowedRoles(store backend.Store, name string) []string {
 	if len(c.AllowedRoles) == 0 {
 		return []string{`allowed_roles is empty, so no role can use this connection: list their names, or "*" for all`}
 	}
 
-	var shutOut []string
+	shutOut := 0
 	names, _ := roles.Names(store) // advice is no reason to fail
 	for _, role := range names {
 		if c.allows(role) {
 			continue
 		}
 		if r, _ := roles.Get(store, role); r != nil && r.Connection == name {
-			shutOut = append(shutOut, role)
+			shutOut++
 		}
 	}
-	if len(shutOut) == 0 {
+
+	switch shutOut {
+	case 0:
 		return nil
+	case 1:
+		return []string{"a role names this connection in db_name, and issues nothing until you add it to allowed_roles"}
 	}
-
-	advice := fmt.Sprintf("the role %q names this connection, and issues nothing until you add it to allowed_roles", shutOut[0])
-
-	// Advice may travel in a header, so it names only the first few of the others.
-	const maxNamed = 5
-	switch others := shutOut[1:]; {
-	case len(others) > maxNamed:
-		advice += fmt.Sprintf("; the same holds for %d more, such as %q", len(others), others[:maxNamed])
-	case len(others) > 0:
-		advice += fmt.Sprintf("; the same holds for %q", others)
-	}
-	return []string{advice}
+	return []string{fmt.Sprintf("%d roles name this connection in db_name, and issue nothing until you add them to allowed_roles", shutOut)}
 }
