@@ -112,6 +112,14 @@ func TestT4_ARetryByIDStaysInItsNamespace(t *testing.T) {
 	if n, _, _ := w.Mounts.Retry(t.Context(), team.ID, mounts.RetryRequest{LeaseID: l.ID}); n != 0 {
 		t.Error("a namespace has retried a lease of the root namespace")
 	}
+
+	// The log refuses that retry too. Only the refusal of a frozen mount shows whether the lease was looked at.
+	if err := w.Mounts.Freeze(t.Context(), "", "db", "a secret reason", time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	if n, warnings, err := w.Mounts.Retry(t.Context(), team.ID, mounts.RetryRequest{LeaseID: l.ID}); n != 0 || warnings != nil || err != nil {
+		t.Errorf("at a frozen mount: got %d, %q, %v; want the same as for a lease that does not exist", n, warnings, err)
+	}
 }
 
 func TestRetryByIDAndByError(t *testing.T) {
