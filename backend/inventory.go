@@ -13,6 +13,24 @@ type InventoryRequest struct {
 	Store Store
 	// Mark is contained in every external name that this cluster makes (see Mark).
 	Mark string
+	// Part is the Path of the only InventoryPart to list. "" means all.
+	Part string
+}
+
+// InventoryPart is a part of a mount's target that can fail while the others work.
+type InventoryPart struct {
+	Path string // of its settings within the mount, such as "config/main"
+	Role string // set if the part has the objects of a role, and not those of the connection at Path
+	// Server is the same for parts that must not be listed at the same time.
+	Server string
+}
+
+// Holds reports whether the object of a lease is known to belong to the part.
+func (p InventoryPart) Holds(le *lease.Lease) bool {
+	if p.Role != "" {
+		return le.Role == p.Role
+	}
+	return le.Connection == p.Path
 }
 
 // Item is one object at a target.

@@ -50,6 +50,9 @@ type Spec struct {
 	// Inventory is used to find orphans: objects at the Target without a lease, and leases whose object is gone. It calls fn with
 	// every item whose name contains r.Mark, in any order, until fn returns an error. It changes nothing at the target.
 	Inventory func(ctx context.Context, r *InventoryRequest, fn func(Item) error) error
+	// InventoryParts returns the parts whose inventories together are that of a mount. They may overlap: the first part that lists an
+	// item is the one through which it is destroyed. It contacts nothing. Nil: the target is listed as a whole.
+	InventoryParts func(Store) ([]InventoryPart, error)
 	// HasItem reports whether inventories list the object of a lease with this Internal. Nil: they list all. They cannot list
 	// credentials that only expire, for example.
 	HasItem func(internal []byte) bool

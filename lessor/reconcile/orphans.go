@@ -29,7 +29,13 @@ func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, orphans 
 	names := slices.Sorted(maps.Keys(orphans))
 	now := r.replica.Now()
 	earlier := min(now, lease.At(r.wall())).Std() // one clock that is ahead must not make an orphan old
-	since := r.seen.update(report.Mount.ID, names, now)
+
+	// A partial comparison would forget the age of the orphans that it cannot see.
+	since := r.seen.lookUp(report.Mount.ID, names, now)
+	if !report.IsPartial() {
+		r.seen.replace(report.Mount.ID, since)
+	}
+
 	report.Orphaned = len(names)
 	for _, name := range names {
 		if len(report.Orphans) < MaxReported {
@@ -131,8 +137,8 @@ type firstSeen struct {
 	at map[string]map[string]lease.Time
 }
 
-// update replaces the records of a mount by those of its current orphans, and returns when each was first seen.
-func (s *firstSeen) update(mountID string, names []string, now lease.Time) map[string]lease.Time {
+// lookUp returns when each of the orphans of a mount was first seen, which is now for a new one.
+func (s *firstSeen) lookUp(mountID string, names []string, now lease.Time) map[string]lease.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old, next := s.at[mountID], make(map[string]lease.Time, len(names))
@@ -142,6 +148,13 @@ func (s *firstSeen) update(mountID string, names []string, now lease.Time) map[s
 			next[name] = old[name]
 		}
 	}
+	return next
+}
+
+// replace sets the records of a mount to those of its current orphans.
+func (s *firstSeen) replace(mountID string, next map[string]lease.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.at == nil {
 		s.at = make(map[string]map[string]lease.Time)
 	}
@@ -149,7 +162,6 @@ func (s *firstSeen) update(mountID string, names []string, now lease.Time) map[s
 	if len(next) == 0 {
 		delete(s.at, mountID)
 	}
-	return next
 }
 
 // forget removes the records of the mounts for which gone is true.

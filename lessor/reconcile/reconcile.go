@@ -94,7 +94,21 @@ type Report struct {
 	// are complete.
 	Differences []backend.Difference
 	Warnings    []string
+
+	// Failures are the parts of the target that could not be listed. The first is the error of the comparison.
+	Failures []PartFailure
+	// Unseen counts the leases whose items were not found, and may be in one of those parts. They are not Missing.
+	Unseen int
 }
+
+// PartFailure says why a part of a target could not be listed.
+type PartFailure struct {
+	Path string // of its settings within the mount
+	Err  error
+}
+
+// IsPartial reports whether a part of the target could not be listed.
+func (r *Report) IsPartial() bool { return len(r.Failures) > 0 }
 
 // ErrNoInventory is returned for mounts whose backend cannot list the items at its target.
 var ErrNoInventory = lease.Errorf(lease.Unsupported, "the engine of this mount cannot list the credentials at its target")
@@ -102,6 +116,9 @@ var ErrNoInventory = lease.Errorf(lease.Unsupported, "the engine of this mount c
 // Reconcile compares the leases of a mount with the inventory of its target. With fix it destroys items that belong to no
 // lease, if they carry this cluster's mark and are older than the deadline of an intent. It must run on the leader, because
 // only the leader's state includes all committed intents. It is for an operator's request, so it also covers backend.LostChanges.
+//
+// If parts of the target cannot be listed, it returns an error together with a partial report. It has then destroyed no orphan, and
+// recorded nothing that a complete comparison would.
 func (r *Reconciler) Reconcile(ctx context.Context, ns, path string, fix bool) (*Report, error) {
 	m := r.mountCovering(ns, path)
 	if m == nil {
@@ -179,8 +196,14 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	large := &largeInventoryLock{slot: r.large}
 	defer large.unlock()
 	orphans, err := r.findOrphans(ctx, engine, report, large, begun)
-	if err != nil {
+	switch {
+	case report.IsPartial() && err != nil:
+		return nil, withRepairs(report.Failures[0].Err, report)
+	case err != nil:
 		return nil, withRepairs(err, report)
+	case report.IsPartial():
+		r.handleOrphans(ctx, report, orphans, false, valid)
+		return report, withRepairs(report.Failures[0].Err, report)
 	}
 
 	watch := awake.Start(ctx)
@@ -199,14 +222,15 @@ func (r *Reconciler) findOrphans(
 	ctx context.Context, engine *backend.Spec, report *Report, large *largeInventoryLock, begun lease.Time,
 ) (map[string]backend.Item, error) {
 	m := report.Mount
-	items, err := r.inventory(ctx, engine, m, large)
+	first, err := r.readInventory(ctx, engine, report, large)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
+	items := first.items
 	report.Items = len(items)
 
 	// The leases are read after the inventory: an intent is always in the log before its item exists.
-	if err := r.matchLeases(ctx, report, items, begun); err != nil {
+	if err := r.matchLeases(ctx, report, first, begun); err != nil {
 		return nil, err
 	}
 	unmatched := len(items)
@@ -219,11 +243,11 @@ func (r *Reconciler) findOrphans(
 	}
 
 	// Some leases may have been destroyed between the two reads.
-	again, err := r.inventory(ctx, engine, m, large)
+	again, err := r.readInventory(ctx, engine, report, large)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
-	maps.DeleteFunc(items, func(name string, _ backend.Item) bool { _, there := again[name]; return !there })
+	maps.DeleteFunc(items, func(name string, _ backend.Item) bool { _, there := again.items[name]; return !there })
 	return items, nil
 }
 
@@ -237,9 +261,10 @@ func (r *Reconciler) recordClean(ctx context.Context, m *lease.Mount, begun uint
 	return err
 }
 
-// matchLeases removes the items of the mount's leases from items, so that orphans remain, and records the leases that have
+// matchLeases removes the items of the mount's leases from inv, so that orphans remain, and records the leases that have
 // none.
-func (r *Reconciler) matchLeases(ctx context.Context, report *Report, items map[string]backend.Item, begun lease.Time) error {
+func (r *Reconciler) matchLeases(ctx context.Context, report *Report, inv *inventory, begun lease.Time) error {
+	items := inv.items
 	engine := r.backends.OfType(report.Mount.Type)
 	for le := range r.replica.TargetLeases(report.Mount) {
 		if err := ctx.Err(); err != nil {
@@ -252,6 +277,10 @@ func (r *Reconciler) matchLeases(ctx context.Context, report *Report, items map[
 		}
 		if le.Status != lease.Active || le.IssueTime > begun || !r.barrier.HasItem(engine, le) {
 			continue // it is being created or destroyed
+		}
+		if report.IsPartial() && !inv.covers(le) {
+			report.Unseen++
+			continue
 		}
 		if le.IssueTime.Add(settleTime) > begun {
 			report.Unlisted++

@@ -70,16 +70,23 @@ func (r *Reconciler) reconcileAndLog(ctx context.Context, m *lease.Mount) {
 	}
 
 	name := r.replica.MountName(m)
-	if err != nil {
+	partial := report != nil && report.IsPartial()
+	if partial {
+		for _, f := range report.Failures {
+			r.log.Warn("a mount could not be compared with its target", name.LogAttr(), "path", f.Path,
+				"err", name.Qualify(lease.CauseText(f.Err)))
+		}
+	} else if err != nil {
 		r.log.Warn("a mount could not be compared with its target", name.LogAttr(), "err", name.Qualify(lease.CauseText(err)))
 		return
 	}
+
 	if report.Orphaned > 0 && !fix {
 		r.log.Warn("orphans are kept after a restore from another cluster: once that cluster is gone, run the command",
 			name.LogAttr(), "orphans", report.Orphaned, "command", name.Qualify("leasehold lease reconcile -fix "+suggest.Word(m.Path)))
 	} else if report.Orphaned > 0 || report.Missed > 0 {
 		r.log.Warn("a mount and its target differ", name.LogAttr(), "items", report.Items, "leases", report.Leases,
 			"orphans", report.Orphaned, "young", report.Young, "destroyed", report.Destroyed, "failed", report.Failed, "missing",
-			report.Missed)
+			report.Missed, "partial", partial)
 	}
 }

@@ -88,7 +88,8 @@ func (b *Backend) Close() error {
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "database", API: b, Exists: b.Exists,
-		Target: b, Limits: b.Limits, Inventory: b.Inventory, Accounts: b, Probe: b.probe, Close: b.Close,
+		Target: b, Limits: b.Limits, Inventory: b.Inventory, InventoryParts: b.inventoryParts,
+		Accounts: b, Probe: b.probe, Close: b.Close,
 		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: nodeFiles,
 		Roles: roles.Names, Offer: offerRole,
 		Tasks: []backend.Task{

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -272,11 +273,26 @@ func (data *leaseData) checkPlugin(p *pool) error {
 // inventoryPage is the number of names per query.
 const inventoryPage = 500
 
-// Inventory lists the logins whose names contain the mark, at the servers of all connections.
-func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
-	names, err := connections.Names(r.Store)
-	if err != nil {
-		return err
+// inventoryParts returns a part for each connection. One that cannot be read fails when it is listed.
+func (b *Backend) inventoryParts(store backend.Store) ([]backend.InventoryPart, error) {
+	names, err := connections.Names(store)
+	parts := make([]backend.InventoryPart, len(names))
+	for i, name := range names {
+		parts[i].Path = connections.Prefix + name
+		if c, _, err := b.dialects.loadConnection(store, name); err == nil && c.dialect() != nil {
+			parts[i].Server = c.hosts()[0]
+		}
+	}
+	return parts, err
+}
+
+// Inventory lists the logins whose names contain the mark, at the servers of all connections or of the one in r.Part.
+func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) (err error) {
+	names := []string{strings.TrimPrefix(r.Part, connections.Prefix)}
+	if r.Part == "" {
+		if names, err = connections.Names(r.Store); err != nil {
+			return err
+		}
 	}
 
 	// Two connections may lead to the same server, and each login is reported only once.
@@ -323,7 +339,10 @@ func (b *Backend) listLogins(ctx context.Context, r *backend.InventoryRequest, n
 
 	after := ""
 	for {
-		page, err := p.Names(ctx, mark, after, inventoryPage)
+		// A server that stops responding must not use up the time of the other connections.
+		limited, cancel := context.WithTimeout(ctx, compareTimeout)
+		page, err := p.Names(limited, mark, after, inventoryPage)
+		cancel()
 		if err != nil {
 			failure := p.conn.failure(fmt.Sprintf("list the logins of connection %q", name), err)
 

@@ -38,39 +38,63 @@ type page struct {
 	more  bool
 }
 
-// Inventory asks the services of all roles in turn for the objects that they created for this cluster. It is either complete or
-// an error. If a role has no inventory_url, the error is Unsupported, because its objects would seem to be gone. This also
-// applies to a deleted role that may still have leases.
+// Inventory asks the services of all roles in turn, or that of the role in r.Part, for the objects that they created for this cluster.
+// It is either complete or an error.
 func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
 	cfg, err := loadConfig(r.Store)
 	if err != nil {
 		return err
 	}
-	names, err := everyRole(r.Store)
-	if err != nil {
-		return err
-	}
-	roles := make([]*role, len(names))
-	for i, name := range names {
-		roles[i], err = latestRole(r.Store, name)
-		switch {
-		case err != nil:
+	parts := []backend.InventoryPart{{Role: strings.TrimPrefix(r.Part, roles.Prefix)}}
+	if r.Part == "" {
+		if parts, err = inventoryParts(r.Store); err != nil {
 			return err
-		case roles[i] != nil && roles[i].InventoryURL == "":
-			return lease.Errorf(lease.Unsupported, "inventory_url: role %q has none, so the mount's credentials cannot be "+
-				"listed: set one on every role. For a deleted role that may have leases, create it with one and delete it again", name)
 		}
 	}
+
 	seen := map[string]bool{}
-	for i, name := range names {
-		if roles[i] == nil {
-			continue // the record of the deleted role has just expired
+	for _, part := range parts {
+		role, err := listableRole(r.Store, part.Role)
+		if err != nil {
+			return err
 		}
-		if err := b.inventoryOf(ctx, cfg, r.Mark, name, roles[i], seen, fn); err != nil {
+		if role == nil {
+			continue
+		}
+		if err := b.inventoryOf(ctx, cfg, r.Mark, part.Role, role, seen, fn); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// inventoryParts returns a part for each role, including deleted ones that may still have leases.
+func inventoryParts(store backend.Store) (parts []backend.InventoryPart, err error) {
+	names, err := everyRole(store)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		r, err := listableRole(store, name)
+		if err != nil {
+			return nil, err
+		}
+		if r != nil {
+			parts = append(parts, backend.InventoryPart{Path: roles.Prefix + name, Role: name, Server: r.InventoryURL})
+		}
+	}
+	return parts, nil
+}
+
+// listableRole returns nil if the record of a deleted role has just expired. If the role has no inventory_url, the error is Unsupported,
+// because its objects would seem to be gone.
+func listableRole(store backend.Store, name string) (*role, error) {
+	r, err := latestRole(store, name)
+	if err == nil && r != nil && r.InventoryURL == "" {
+		return nil, lease.Errorf(lease.Unsupported, "inventory_url: role %q has none, so the mount's credentials cannot be "+
+			"listed: set one on every role. For a deleted role that may have leases, create it with one and delete it again", name)
+	}
+	return r, err
 }
 
 // everyRole returns the names of all roles, including deleted ones.

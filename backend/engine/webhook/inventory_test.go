@@ -219,6 +219,34 @@ func TestInventoryOfAllRolesOrNone(t *testing.T) {
 	listed("a deleted role with it")
 }
 
+func TestInventoryOfOneRole(t *testing.T) {
+	m := listing(t, func(body string, _ *http.Request) string {
+		if strings.Contains(body, `"role":"ci"`) {
+			return "broken"
+		}
+		return `{"items":[{"external_name":"lh-c1-a"}]}`
+	})
+	role, err := m.handle(backend.Read, "roles/ci", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.write("roles/other", roleAt(strings.TrimSuffix(role.Data["revoke_url"].(string), "/revoke")))
+
+	parts, err := m.engine.Spec().InventoryParts(m.store)
+	if err != nil || len(parts) != 2 || parts[1].Role != "other" {
+		t.Fatalf("got %+v, %v; want the roles ci and other", parts, err)
+	}
+	var items []backend.Item
+	err = m.engine.Inventory(t.Context(), &backend.InventoryRequest{Store: m.store, Mark: "lh-c1", Part: parts[1].Path},
+		func(item backend.Item) error {
+			items = append(items, item)
+			return nil
+		})
+	if err != nil || len(items) != 1 || items[0].Role != "other" {
+		t.Errorf("got %+v, %v; want the item of the role that works", items, err)
+	}
+}
+
 // It is no failure if a service closes an idle connection between two calls.
 func TestInventoryOverAStaleConnection(t *testing.T) {
 	var mu sync.Mutex // guards the variables below

@@ -61,7 +61,8 @@ func (b *Backend) Close() error {
 // Spec declares the engine.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "webhook", API: b, Target: b, Fenced: true, Limits: b.Limits, Inventory: b.Inventory, Probe: b.Probe, Close: b.Close,
+		Type: "webhook", API: b, Target: b, Fenced: true, Limits: b.Limits, Inventory: b.Inventory, InventoryParts: inventoryParts,
+		Probe: b.Probe, Close: b.Close,
 		Roles: roles.Names,
 	}
 }

@@ -341,9 +341,14 @@ func TestAServerThatIsDownDoesNotKeepAnotherFromBeingFixed(t *testing.T) {
 		m.write("config/down", other.Connection())
 		other.Stop("other", false)
 		l := m.loseRevocation()
+		m.issue()
 
-		_, err := m.Reconciler.Reconcile(t.Context(), "", "sql/", true)
+		report, err := m.Reconciler.Reconcile(t.Context(), "", "sql/", true)
 		lessortest.WantError(t, err, lease.Upstream, "1 of the logins were fixed")
+		if report == nil || len(report.Failures) != 1 || report.Failures[0].Path != "config/down" || report.Unseen != 0 {
+			t.Fatalf("got %+v, want a report that names config/down, and has seen the lease of the other connection", report)
+		}
+		wantDifferences(t, report, "ended_login "+l.user+" fixed")
 		s.wantLogin(l.user, l.password, false)
 		m.wantProblem()
 	})

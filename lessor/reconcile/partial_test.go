@@ -1,0 +1,146 @@
+package reconcile_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// partedTarget divides the fake target into a part for each role.
+type partedTarget struct {
+	ageless bool // it does not say when an item was created
+
+	mu     sync.Mutex // guards faults
+	faults map[string]func(context.Context) error
+}
+
+func down(context.Context) error { return errors.New("it is down") }
+
+func hangs(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func divide(w *lessortest.World, roles ...string) *partedTarget {
+	target := &partedTarget{faults: map[string]func(context.Context) error{}}
+	engine := w.Backends.OfType("fake")
+	engine.InventoryParts = func(backend.Store) (parts []backend.InventoryPart, _ error) {
+		for _, role := range roles {
+			parts = append(parts, backend.InventoryPart{Path: "roles/" + role, Role: role, Server: role})
+		}
+		return parts, nil
+	}
+
+	engine.Inventory = func(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
+		role := strings.TrimPrefix(r.Part, "roles/")
+		target.mu.Lock()
+		fault := target.faults[role]
+		target.mu.Unlock()
+		if fault != nil {
+			return fault(ctx)
+		}
+		return w.Fake.Inventory(ctx, r, func(it backend.Item) error {
+			if it.Role != role {
+				return nil
+			}
+			if target.ageless {
+				it.Created = time.Time{}
+			}
+			return fn(it)
+		})
+	}
+	return target
+}
+
+func (p *partedTarget) set(role string, fault func(context.Context) error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults[role] = fault
+}
+
+func TestAPartialComparisonShowsTheRestAndChangesNothing(t *testing.T) {
+	for _, order := range [][]string{{"a", "b"}, {"b", "a"}} {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			w := lessortest.New(t)
+			m := w.Enable("db", "fake", lease.MountConfig{})
+			orphan := orphanAt(t, w, m)
+			missing := w.Issue(m, "creds/a", w.Root(), nil).Lease
+			w.Fake.Remove(missing.ExternalName())
+			w.Issue(m, "creds/b", w.Root(), nil)
+			w.RestoreElsewhere(t, false)
+			release(t, w)
+			w.Clock.Advance(10 * time.Minute)
+			divide(w, order...).set("b", down)
+
+			r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+			lessortest.WantError(t, err, lease.Upstream, "it is down")
+			if r == nil || len(r.Failures) != 1 || r.Failures[0].Path != "roles/b" {
+				t.Fatalf("got %+v, want a report that names roles/b", r)
+			}
+			if !slices.Equal(r.Orphans, []string{orphan}) || !slices.Equal(r.Missing, []string{missing.ID}) || r.Unseen != 1 {
+				t.Errorf("got %+v, want the orphan and the missing lease of a, and the lease of b as unseen", r)
+			}
+			if r.Young != 0 || !w.Lives(orphan) {
+				t.Errorf("got %+v, want an old orphan that is left alone", r)
+			}
+			w.State.Read(func(v *fsm.View) {
+				if !v.AwaitsReconcile(m.ID) {
+					t.Error("the scheduled comparisons were resumed")
+				}
+			})
+		})
+	}
+}
+
+func TestAPartialComparisonKeepsTheAgeOfOrphansThatItCannotSee(t *testing.T) {
+	w := lessortest.New(t)
+	orphan := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{}))
+	target := divide(w, "a", "b")
+	target.ageless = true
+	if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", false); err != nil {
+		t.Fatal(err)
+	}
+
+	w.Clock.Advance(time.Hour)
+	target.set("a", down)
+	if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", false); err == nil {
+		t.Fatal("got no error")
+	}
+
+	target.set("a", nil)
+	if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || w.Lives(orphan) {
+		t.Errorf("got %+v, %v; want the orphan destroyed", r, err)
+	}
+}
+
+func TestPartsThatHangDelayAFailureOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lessortest.New(t)
+		orphan := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{}))
+		target := divide(w, "first", "second", "third", "a")
+		target.set("first", down)
+		target.set("second", hangs)
+		target.set("third", hangs)
+
+		began := time.Now()
+		r, err := w.Reconciler.Reconcile(t.Context(), "", "db", false)
+		lessortest.WantError(t, err, lease.Upstream, "it is down")
+		if r == nil || len(r.Failures) != 3 || !slices.Equal(r.Orphans, []string{orphan}) {
+			t.Errorf("got %+v, want three failures and the orphan", r)
+		}
+		if took := time.Since(began); took > 15*time.Second {
+			t.Errorf("it took %s, want at most 15s", took)
+		}
+	})
+}
