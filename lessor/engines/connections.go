@@ -38,38 +38,50 @@ type Connection struct {
 func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, tryAllTimeout)
 	defer cancel()
-	var tries errgroup.Group
-	tries.SetLimit(maxTries)
-	defer tries.Wait() // each Connection has its own error
+
+	// The mounts take turns, so that one with many connections that hang does not use up the time of the others.
 	var all []*Connection
+	var turns [][]func() error
 	for _, m := range r.allMounts() {
 		b := r.backends.Of(m.Mount)
 		if b == nil || b.Accounts == nil {
 			continue
 		}
-		store := r.barrier.Store(m.ID)
-		paths, err := b.Accounts.Connections(store)
+		paths, err := b.Accounts.Connections(r.barrier.Store(m.ID))
 		if err != nil {
 			return nil, err
 		}
-		for _, path := range paths {
+		for i, path := range paths {
 			c := &Connection{Namespace: m.name.Namespace, Path: m.Path + path}
 			all = append(all, c)
-			tries.Go(func() error {
-				one, cancel := context.WithTimeout(ctx, tryTimeout)
-				defer cancel()
-				return r.backends.Calls().Observe(one, m.ID, backend.CallCheck, func(one context.Context) error {
-					err := b.Accounts.TryConnection(one, store, path)
-					if c.Tested = err == nil || ctx.Err() == nil; !c.Tested {
-						return errUntested
-					}
-					c.Err = err
-					return err
-				})
-			})
+			if i == len(turns) {
+				turns = append(turns, nil)
+			}
+			turns[i] = append(turns[i], func() error { return r.tryConnection(ctx, b, m.ID, path, c) })
 		}
 	}
+
+	var tries errgroup.Group
+	tries.SetLimit(maxTries)
+	for _, try := range slices.Concat(turns...) {
+		tries.Go(try)
+	}
+	_ = tries.Wait() // each Connection has its own error
 	return all, nil
+}
+
+// tryConnection tests the connection at a path within a mount, and stores the result in c.
+func (r *Router) tryConnection(ctx context.Context, b *backend.Spec, mountID, path string, c *Connection) error {
+	one, cancel := context.WithTimeout(ctx, tryTimeout)
+	defer cancel()
+	return r.backends.Calls().Observe(one, mountID, backend.CallCheck, func(one context.Context) error {
+		err := b.Accounts.TryConnection(one, r.barrier.Store(mountID), path)
+		if c.Tested = err == nil || ctx.Err() == nil; !c.Tested {
+			return errUntested
+		}
+		c.Err = err
+		return err
+	})
 }
 
 type namespacedMount struct {
