@@ -53,6 +53,8 @@ type Error struct {
 	RequestID  string        // identifies the request in the nodes' logs and audit devices; "" if the server sent none
 	ErrorCode  ErrorCode     // identifies the specific error; "" if the server sent none
 	Hint       string        // the server's advice on what to do, for people; "" if it sent none
+
+	partial []byte // the whole body, if it has data beside the errors
 }
 
 // Error puts the server's own messages first, because readers look for them.
@@ -187,6 +189,9 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 		for i, text := range e.Errors {
 			e.Errors[i] = withoutOwnQuery(text, query)
 		}
+		if decoded.Data != nil {
+			e.partial = body
+		}
 	} else if left := deletedSecret(status, body); left != nil {
 		e.Left = left
 		e.Errors = left.Warnings
@@ -197,6 +202,20 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 		e.Code = Uncertain
 	}
 	return e
+}
+
+// partialResult returns the result that the server has sent beside an error, nil if there is none.
+func partialResult[T any](err error) *Envelope[T] {
+	e, ok := errors.AsType[*Error](err)
+	if !ok || e.partial == nil {
+		return nil
+	}
+
+	envelope := &Envelope[T]{RequestID: e.RequestID, raw: e.partial}
+	if (&response{body: e.partial}).decode(envelope) != nil {
+		return nil
+	}
+	return envelope
 }
 
 // withoutAgentHint drops the second message about a bad token, which is meant for Vault's agent. Programs then see the same error from

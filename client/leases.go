@@ -239,9 +239,14 @@ func (c *Client) RetryRevocations(ctx context.Context, which RetryRequest) (*Env
 }
 
 // Reconcile compares the leases of a mount with the secrets at its target. A mount whose engine cannot list them
-// gives an *Error of code Unsupported.
+// gives an *Error of code Unsupported. If some connections of the mount fail, it returns what was found at the others together with the
+// error; see Reconciliation.NotCompared.
 func (c *Client) Reconcile(ctx context.Context, in ReconcileRequest) (*Envelope[Reconciliation], error) {
-	return call[Reconciliation](ctx, c, request{method: http.MethodPost, path: "sys/leases/reconcile", body: in})
+	found, err := call[Reconciliation](ctx, c, request{method: http.MethodPost, path: "sys/leases/reconcile", body: in})
+	if err != nil {
+		return partialResult[Reconciliation](err), err
+	}
+	return found, nil
 }
 
 // Jobs lists the revocation jobs, newest first.

@@ -70,6 +70,9 @@ type Auth struct {
 // ErrorBody is the body of every response with a status of 400 and above. Errors is never null.
 type ErrorBody struct {
 	Errors []string `json:"errors"`
+	// Data and Warnings are what a call that spans connections or mounts could find, although some of them have failed.
+	Data     any      `json:"data,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // LeaseRequest is the body of lookup, renew and revoke, as this client sends it. The server also accepts other forms

@@ -243,6 +243,8 @@ type ConnectionTest struct {
 	Working  int                 `json:"working"`
 	Untested int                 `json:"untested"` // for lack of time
 	Failing  []FailingConnection `json:"failing"`
+	// UntestedPaths names the Untested ones, each with its namespace in front. Servers before 0.8.0 only count them.
+	UntestedPaths []string `json:"untested_paths,omitempty"`
 }
 
 // FailingConnection is a connection with which the node could not log in.

@@ -27,6 +27,15 @@ type Reconciliation struct {
 	Differences     []Difference `json:"differences"`
 	DifferenceCount int          `json:"difference_count"`
 	Fixed           int          `json:"fixed"` // how many of those were fixed, with Fix
+	// NotCompared is set only in the partial result that comes with an error. The other fields then cover the rest of the target.
+	NotCompared []NotCompared `json:"not_compared,omitempty"`
+	Unseen      int           `json:"unseen,omitempty"` // leases whose secret was not found, and may be in what was not compared
+}
+
+// NotCompared is a connection, or the service of a webhook's role, whose secrets could not be listed.
+type NotCompared struct {
+	Path  string `json:"path"` // of its settings, such as "database/config/main"
+	Error string `json:"error"`
 }
 
 // Difference is something that an SQL database has, and should not have by the leases, static roles and connections of its mount.

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/suggest"
@@ -65,7 +64,7 @@ func (p *pipeline) fail(c *call, err error) {
 	if c.r.Method == http.MethodHead {
 		return
 	}
-	if _, err := c.w.Write(jsoncodec.AppendErrors(nil, f.texts)); err != nil {
+	if _, err := c.w.Write(errorBody(c, err, f)); err != nil {
 		p.log.Debug("the response could not be written", "request_id", c.id, "err", err)
 	}
 }

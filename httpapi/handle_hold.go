@@ -77,6 +77,7 @@ func describeConnections(tried []*engines.Connection) *client.ConnectionTest {
 		switch {
 		case !c.Tested:
 			test.Untested++
+			test.UntestedPaths = append(test.UntestedPaths, c.Namespace+c.Path)
 		case c.Err == nil:
 			test.Working++
 		default:

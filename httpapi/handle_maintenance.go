@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/mounts"
@@ -69,21 +70,32 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 		return response{}, lease.Errorf(lease.Invalid, "mount must be specified: say which mount to compare with its target")
 	}
 	r, err := h.reconciler.Reconcile(c.ctx, c.ns.id, mount, fix)
-	if err != nil {
+	if err != nil && (r == nil || !r.IsPartial()) {
 		return response{}, err
 	}
+	return describeReconciliation(c, r, fix, in.Warnings()).orPartial(err)
+}
+
+// describeReconciliation returns the response for a report.
+func describeReconciliation(c *call, r *reconcile.Report, fix bool, warnings []string) response {
 	data := client.Reconciliation{
 		Mount: r.Mount.Path, Items: r.Items, Leases: r.Leases, Orphans: emptyIfNil(r.Orphans), OrphanCount: r.Orphaned,
 		Young: r.Young, Destroyed: r.Destroyed, Failed: r.Failed, Missing: emptyIfNil(r.Missing), MissingCount: r.Missed, Error: r.Error,
 		Differences: shownDifferences(r.Differences), DifferenceCount: len(r.Differences), Fixed: r.Fixed(),
-		OtherMounts: r.OtherMounts,
+		OtherMounts: r.OtherMounts, Unseen: r.Unseen,
+	}
+	for _, f := range r.Failures {
+		cause := suggest.InNamespace(lease.ErrorText(f.Err), c.ns.path)
+		data.NotCompared = append(data.NotCompared, client.NotCompared{Path: r.Mount.Path + f.Path, Error: cause})
 	}
 
-	warnings := append(in.Warnings(), r.Warnings...)
+	warnings = append(warnings, r.Warnings...)
 	if r.Orphaned > len(r.Orphans) || r.Missed > len(r.Missing) || data.DifferenceCount > len(data.Differences) {
 		warnings = append(warnings, "only the first "+strconv.Itoa(reconcile.MaxReported)+" names of each kind are listed")
 	}
-	if fix && r.Young > 0 {
+	if fix && r.IsPartial() && r.Orphaned > r.Destroyed {
+		warnings = append(warnings, "orphans are destroyed only once the whole mount can be compared")
+	} else if fix && r.Young > 0 {
 		warnings = append(warnings, strconv.Itoa(r.Young)+" of the orphans may belong to an issuance that is in progress: "+
 			"call again in two minutes")
 	}
@@ -91,7 +103,7 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 		warnings = append(warnings, "the target does not list the credentials of "+strconv.Itoa(r.Unlisted)+" of the newest leases, "+
 			"which do not count as missing yet: call again in five minutes")
 	}
-	return response{data: data, warnings: warnings, mountType: systemType}, nil
+	return response{data: data, warnings: warnings, mountType: systemType}
 }
 
 // shownDifferences returns at most reconcile.MaxReported differences of each kind, and prefers those that are not fixed.

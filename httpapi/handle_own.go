@@ -83,17 +83,21 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 	}
 
 	list := client.Offers{Credentials: []client.Offer{}}
+	var unread []string
+	var firstErr error
 	for _, m := range mounts {
 		if list.More || !c.reaches(below+m.Path) {
 			continue
 		}
 		for offer, err := range h.engines.Offers(m, wanted) {
-			if err != nil {
-				return response{}, err
-			}
-			if len(list.Credentials) == maxOffers {
+			if len(list.Credentials)+len(unread) == maxOffers {
 				list.More = true
 				break
+			}
+			if err != nil {
+				firstErr = cmp.Or(firstErr, err)
+				unread = append(unread, below+cmp.Or(offer.Path, m.Path)+" could not be read")
+				continue
 			}
 			if tokenEnd != 0 {
 				offer.MaxTTL = min(offer.MaxTTL, tokenEnd.Sub(c.basis.now))
@@ -104,7 +108,9 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 			})
 		}
 	}
-	return response{data: list, warnings: in.Warnings(), mountType: systemType}, nil
+
+	found := response{data: list, warnings: append(in.Warnings(), unread...), mountType: systemType}
+	return found.orPartial(firstErr)
 }
 
 // mayRevokeOwn reports whether the caller could revoke a lease that it takes at a path. Like the client, it tries the ID in the

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -114,6 +115,48 @@ func TestT29_OnlyUsableCredentialsAreOffered(t *testing.T) {
 				t.Errorf("%s: got %s", path, got)
 			}
 		}
+	}
+}
+
+// offersRig has the mount db with the roles a and b, in the root namespace and in team.
+func offersRig(t *testing.T) *rig {
+	r := newRigWith(t, lessortest.Options{Backends: all.List(dialtest.New(t))})
+	want(t, "the namespace", r.root("POST", "sys/namespaces/team", ""), 200)
+	for _, ns := range []string{"", "team/"} {
+		want(t, "the mount", r.root("POST", ns+"sys/mounts/db", `{"type":"database"}`), 204)
+		r.root("POST", ns+"db/config/main", `{"plugin_name":"postgresql-database-plugin","verify_connection":false,
+			"connection_url":"postgresql://a:b@db.example.com/app","allowed_roles":"*"}`)
+		for _, role := range []string{"a", "b"} {
+			body := `{"db_name":"main","max_ttl":"1h","creation_statements":"CREATE ROLE \"{{name}}\" PASSWORD '{{password}}'"}`
+			want(t, "the role", r.root("POST", ns+"db/roles/"+role, body), 204)
+		}
+	}
+	return r
+}
+
+func TestOffersInAChildNamespaceFollowTheRulesForItsPaths(t *testing.T) {
+	r := offersRig(t)
+	token := r.defaultHolder("", `path "db/creds/a" { capabilities = ["read"] }
+		path "team/db/creds/b" { capabilities = ["read"] }`)
+
+	got := fmt.Sprint(r.call("GET", "team/sys/internal/ui/credentials", token, "").data()["credentials"])
+	if !strings.Contains(got, "path:db/creds/b") || strings.Contains(got, "path:db/creds/a") {
+		t.Errorf("got %s, want only the role b", got)
+	}
+}
+
+func TestARoleThatCannotBeReadHidesNoOtherOffer(t *testing.T) {
+	r := offersRig(t)
+	var mountID string
+	r.State.Read(func(v *fsm.View) { mountID = v.MountOf("", "db/").ID })
+	if err := r.Barrier.Store(mountID).Put(t.Context(), "roles/a", []byte("damaged")); err != nil {
+		t.Fatal(err)
+	}
+
+	response := r.root("GET", "sys/internal/ui/credentials", "")
+	want(t, "the offers", response, 500)
+	if got := fmt.Sprint(response.data()["credentials"]); !strings.Contains(got, "path:db/creds/b") {
+		t.Errorf("got %s, want the role b", got)
 	}
 }
 

@@ -43,18 +43,19 @@ database engines.`,
   leasehold database check postgresql/config/main`,
 	}
 	cmd.RunE = conn.WithArgs(kit.Args{Max: 2}, func(cmd *cobra.Command, c *client.Client, args []string) error {
-		which, err := connectionsToCheck(cmd.Context(), c, args)
+		which, unlisted, err := connectionsToCheck(cmd.Context(), c, args)
 		if err != nil {
 			return err
 		}
-		if len(which) == 0 {
+		if len(which) == 0 && len(unlisted) == 0 {
 			return out.NotFound("the connections of database engines")
 		}
+
 		var results []checkedConnection
 		for _, one := range which {
 			result := checkedConnection{Connection: one.mount + "/config/" + one.name, Problems: []string{}}
 			switch response, err := c.Write(cmd.Context(), one.mount+"/check/"+one.name, nil); {
-			case err != nil && len(which) == 1:
+			case err != nil && len(which) == 1 && len(unlisted) == 0:
 				return kit.Failed(err, "checking %s", result.Connection)
 			case err != nil: // the others are still checked
 				result.Problems = append(result.Problems, err.Error())
@@ -65,28 +66,50 @@ database engines.`,
 			}
 			results = append(results, result)
 		}
+		if len(unlisted) > 0 {
+			return printPartialChecks(out, results, unlisted)
+		}
 		return printChecks(out, results)
 	})
 	return cmd
 }
 
+// unlistedMount is a mount whose connections could not be listed.
+type unlistedMount struct {
+	path string
+	err  error
+}
+
+// printPartialChecks prints the results, names the mounts that are missing from them, and fails with the error of the first.
+func printPartialChecks(out *kit.Output, results []checkedConnection, unlisted []unlistedMount) error {
+	if len(results) > 0 {
+		_ = printChecks(out, results) // the command fails in any case
+	}
+	for _, m := range unlisted[1:] {
+		fmt.Fprintf(out.Stderr, "Not checked: the connections of %s: %s\n", m.path, m.err)
+	}
+	return kit.Failed(unlisted[0].err, "listing the connections of %s", unlisted[0].path)
+}
+
 type databaseConnection struct{ mount, name string }
 
-// connectionsToCheck returns the connections that the arguments select.
-func connectionsToCheck(ctx context.Context, c *client.Client, args []string) (which []databaseConnection, err error) {
+// connectionsToCheck returns the connections that the arguments select, and the mounts at which it could not find out.
+func connectionsToCheck(
+	ctx context.Context, c *client.Client, args []string,
+) (which []databaseConnection, unlisted []unlistedMount, err error) {
 	var mounts []string
 	switch len(args) {
 	case 2:
-		return []databaseConnection{{kit.CleanPath(args[0]), kit.CleanPath(args[1])}}, nil
+		return []databaseConnection{{kit.CleanPath(args[0]), kit.CleanPath(args[1])}}, nil, nil
 	case 1:
 		if mount, name, ok := strings.Cut(kit.CleanPath(args[0]), "/config/"); ok {
-			return []databaseConnection{{mount, name}}, nil
+			return []databaseConnection{{mount, name}}, nil, nil
 		}
 		mounts = []string{kit.CleanPath(args[0])}
 	default:
 		all, err := c.Mounts(ctx)
 		if err != nil {
-			return nil, kit.Failed(err, "listing the engines")
+			return nil, nil, kit.Failed(err, "listing the engines")
 		}
 		for path, m := range all.Data {
 			if m.Type == "database" {
@@ -101,13 +124,14 @@ func connectionsToCheck(ctx context.Context, c *client.Client, args []string) (w
 			continue
 		}
 		if err != nil {
-			return nil, kit.Failed(err, "listing the connections of %s", mount)
+			unlisted = append(unlisted, unlistedMount{mount, err})
+			continue
 		}
 		for _, name := range list.Data.Keys {
 			which = append(which, databaseConnection{mount, name})
 		}
 	}
-	return which, nil
+	return which, unlisted, nil
 }
 
 func printChecks(out *kit.Output, results []checkedConnection) (err error) {

@@ -24,7 +24,10 @@ inventory_url.
 At PostgreSQL, MySQL and MariaDB it also finds what a failover or a restore has lost: logins of
 ended leases, expiries that are too early, and static passwords that are refused. -fix ends those
 logins at once, and lengthens the expiries that have not passed. For the rest, it names the command.
-Finish any restore or replay of the database before you use -fix.`,
+Finish any restore or replay of the database before you use -fix.
+
+If a connection fails, the command fails too, but shows what it found at the others, and names each
+one that it could not compare. -fix then repairs their logins, but destroys no other orphans.`,
 		Example: `  leasehold lease reconcile hooks
   leasehold lease reconcile -fix hooks
   leasehold lease reconcile -field=orphan_count db`,
@@ -33,6 +36,9 @@ Finish any restore or replay of the database before you use -fix.`,
 	cmd.RunE = conn.AtPath(kit.OneArg("which mount?"), func(cmd *cobra.Command, c *client.Client, mount string) error {
 		found, err := c.Reconcile(cmd.Context(), client.ReconcileRequest{Mount: mount + "/", Fix: fix})
 		if err != nil {
+			if found != nil {
+				printPartial(out, found, fix)
+			}
 			return reconcileFailed(err, mount)
 		}
 		if found.WrapInfo != nil || out.Field != "" {
@@ -46,6 +52,22 @@ Finish any restore or replay of the database before you use -fix.`,
 		return nil
 	})
 	return out.FieldFlag(cmd)
+}
+
+// printPartial prints what a failed comparison has found. It prints no single field, which would pass for that of the whole mount.
+func printPartial(out *kit.Output, found *client.Envelope[client.Reconciliation], fixed bool) {
+	switch {
+	case out.Field != "":
+	case out.Format() != kit.FormatTable:
+		_ = out.JSON(found.Raw()) // the comparison's own error is the one to report
+	default:
+		out.Warn(found.Warnings)
+		printReconciliation(out, &found.Data, fixed)
+	}
+
+	for _, part := range found.Data.NotCompared {
+		fmt.Fprintf(out.Stderr, "Not compared: %s: %s\n", part.Path, part.Error)
+	}
 }
 
 // reconcileFailed adds a hint to the error of an engine that cannot list its secrets: which engines can.
@@ -74,6 +96,9 @@ func printReconciliation(out *kit.Output, r *client.Reconciliation, fixed bool) 
 		add("orphans that could not be destroyed", r.Failed)
 	}
 	add("missing: leases with nothing at the target", r.MissingCount)
+	if len(r.NotCompared) > 0 {
+		add("unseen: leases that could not be compared", r.Unseen)
+	}
 	if r.DifferenceCount > 0 {
 		add("changes that the database may have lost", r.DifferenceCount)
 	}

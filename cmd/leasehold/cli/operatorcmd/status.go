@@ -99,6 +99,9 @@ func (s *status) connectionRows(add func(string, any)) {
 	for _, c := range test.Failing {
 		add("Failing Connection", c.Namespace+c.Path+": "+c.Error)
 	}
+	for _, path := range test.UntestedPaths {
+		add("Untested Connection", path)
+	}
 }
 
 // rows returns the status in the order and the wording of Vault's CLI.
