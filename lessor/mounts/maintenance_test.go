@@ -117,7 +117,8 @@ func TestT4_ARetryByIDStaysInItsNamespace(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "db", "a secret reason", time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if n, warnings, err := w.Mounts.Retry(t.Context(), team.ID, mounts.RetryRequest{LeaseID: l.ID}); n != 0 || warnings != nil || err != nil {
+	n, warnings, err := w.Mounts.Retry(t.Context(), team.ID, mounts.RetryRequest{LeaseID: l.ID})
+	if n != 0 || warnings != nil || err != nil {
 		t.Errorf("at a frozen mount: got %d, %q, %v; want the same as for a lease that does not exist", n, warnings, err)
 	}
 }
