@@ -20,6 +20,9 @@ const (
 	itemBytes    = 160       // length of the response that is expected per item
 )
 
+// rolesPath is where the API has the roles. Their keys in the store begin differently.
+const rolesPath = "roles/"
+
 // inventoryQuery is the body of an inventory call.
 type inventoryQuery struct {
 	Action string         `json:"action"`
@@ -45,7 +48,7 @@ func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn
 	if err != nil {
 		return err
 	}
-	parts := []backend.InventoryPart{{Role: strings.TrimPrefix(r.Part, roles.Prefix)}}
+	parts := []backend.InventoryPart{{Role: strings.TrimPrefix(r.Part, rolesPath)}}
 	if r.Part == "" {
 		if parts, err = inventoryParts(r.Store); err != nil {
 			return err
@@ -80,7 +83,7 @@ func inventoryParts(store backend.Store) (parts []backend.InventoryPart, err err
 			return nil, err
 		}
 		if r != nil {
-			parts = append(parts, backend.InventoryPart{Path: roles.Prefix + name, Role: name, Server: r.InventoryURL})
+			parts = append(parts, backend.InventoryPart{Path: rolesPath + name, Role: name, Server: r.InventoryURL})
 		}
 	}
 	return parts, nil

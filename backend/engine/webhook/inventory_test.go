@@ -233,7 +233,7 @@ func TestInventoryOfOneRole(t *testing.T) {
 	m.write("roles/other", roleAt(strings.TrimSuffix(role.Data["revoke_url"].(string), "/revoke")))
 
 	parts, err := m.engine.Spec().InventoryParts(m.store)
-	if err != nil || len(parts) != 2 || parts[1].Role != "other" {
+	if err != nil || len(parts) != 2 || parts[1].Role != "other" || parts[1].Path != "roles/other" {
 		t.Fatalf("got %+v, %v; want the roles ci and other", parts, err)
 	}
 	var items []backend.Item
