@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/mountname"
 )
 
 // throttledTooLong is how long a target may throttle the revocation of one credential before that is a problem. Such a lease never
@@ -86,5 +87,5 @@ func (s *Scheduler) Throttled() error {
 
 	var details []string
 	s.cfg.State.Read(func(v *fsm.View) { details = s.throttled.problems(v, now) })
-	return lease.JoinProblems(details)
+	return mountname.JoinProblems(details)
 }
