@@ -28,7 +28,8 @@ const (
 	retryAfter = 5 * time.Second
 	// minPause is the least time between the beginnings of two runs that a job can ask for.
 	minPause = 100 * time.Millisecond
-	// MaxRuns is the number of mounts at which one job runs at a time, so that a target that hangs does not delay the others.
+	// MaxRuns is the number of mounts of a namespace at which one job runs at a time. So a target that hangs does not delay the other
+	// mounts, and no number of them delays another namespace.
 	MaxRuns = 16
 )
 
@@ -97,7 +98,7 @@ func (l *Loop) takeChanged() map[string]bool {
 
 // Run is a duty of the leader, and must not run twice at once. It returns after all its runs have.
 func (l *Loop) Run(ctx context.Context) error {
-	s := &schedule{Loop: l, entries: make(map[key]*entry), running: make(map[*Job]int), done: make(chan result),
+	s := &schedule{Loop: l, entries: make(map[key]*entry), pools: make(map[poolKey]*pool), done: make(chan result),
 		timers: make(map[timersKey]*timers)}
 	defer s.forget(func(string) bool { return true })
 	defer l.failures.Clear()
@@ -115,7 +116,7 @@ func (l *Loop) Run(ctx context.Context) error {
 		case <-l.wake:
 			s.noteChanges(ctx)
 		case r := <-s.done:
-			s.finish(r)
+			s.finish(ctx, r)
 		}
 	}
 	return nil

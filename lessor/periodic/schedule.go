@@ -1,10 +1,8 @@
 package periodic
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -19,7 +17,8 @@ type schedule struct {
 	entries map[key]*entry
 	timers  map[timersKey]*timers
 	lineage string
-	running map[*Job]int
+	planned queue // the entries that wait for a time
+	pools   map[poolKey]*pool
 	runs    sync.WaitGroup
 	done    chan result
 }
@@ -34,9 +33,22 @@ type timersKey struct {
 	mountID string
 }
 
-// entry is a job at a mount.
+type poolKey struct {
+	job       *Job
+	namespace string
+}
+
+// pool limits the runs of a job in a namespace. It exists while it has runs.
+type pool struct {
+	running int
+	waiting queue // the entries that are due, and wait for one of the runs to end
+}
+
+// entry is a job at a mount. Unless it is running or has no time to run at, it is in one queue.
 type entry struct {
 	key
+	position
+	pool    poolKey
 	name    mountname.Name
 	every   time.Duration
 	last    lease.Time // when the last run began, or the mount was found
@@ -78,6 +90,7 @@ func (s *schedule) scan(ctx context.Context, inherited bool) {
 	s.lineage = lineage
 	for k, e := range s.entries {
 		if !exists[k.mountID] && !e.running {
+			e.leaveQueue()
 			delete(s.entries, k)
 			s.failures.Delete(k)
 		}
@@ -111,15 +124,23 @@ func (s *schedule) track(m *lease.Mount, inherited, changed bool) {
 		k := key{j, m.ID}
 		e := s.entries[k]
 		if e == nil {
-			e = &entry{key: k, last: s.replica.Now(), next: j.First(m, inherited)}
+			e = &entry{key: k, pool: poolKey{j, m.Namespace}, last: s.replica.Now(), next: j.First(m, inherited)}
 			s.entries[k] = e
+			s.plan(e)
 		}
+
+		wasDueAt := e.dueAt()
 		e.name = s.replica.MountName(m)
 		if j.Every != nil {
 			e.every = j.Every(m)
 		}
 		if changed && j.OnChange {
 			e.next = earlier(e.next, s.replica.Now())
+		}
+
+		// A change, such as a thaw, may also allow what was held back.
+		if changed || e.dueAt() != wasDueAt {
+			s.plan(e)
 		}
 	}
 }
@@ -154,47 +175,76 @@ func (s *schedule) forget(gone func(mountID string) bool) {
 	}
 }
 
-// startDue starts what is due and allowed, longest waiting first. It returns the time until there may be more.
-func (s *schedule) startDue(ctx context.Context) time.Duration {
-	now, pause := s.replica.Now(), scanEvery
-	var due []*entry
-	for _, e := range s.entries {
-		switch at := e.dueAt(); {
-		case at == 0 || e.running:
-		case at <= now:
-			due = append(due, e)
-		default:
-			pause = min(pause, at.Sub(now))
-		}
+// plan queues an entry for the time at which it is due. One that is running is planned when it ends.
+func (s *schedule) plan(e *entry) {
+	e.leaveQueue()
+	if at := e.dueAt(); at != 0 && !e.running {
+		s.planned.add(e, at)
 	}
-	slices.SortFunc(due, func(a, b *entry) int { return cmp.Compare(a.dueAt(), b.dueAt()) })
-	for _, e := range due {
-		if s.running[e.job] >= MaxRuns {
-			continue
-		}
-		lineage := s.lineage
-		m, err := s.check(e.job, e.mountID, lineage)
-		if err != nil {
-			s.failures.Delete(e.key)
-			pause = min(pause, recheckEvery)
-			continue
-		}
-		e.last, e.next, e.running = now, 0, true
-		s.running[e.job]++
-		s.runs.Go(func() {
-			nextRun, err := s.run(ctx, e.job, m, lineage)
-			select {
-			case s.done <- result{e, nextRun, err}:
-			case <-ctx.Done():
-			}
-		})
-	}
-	return pause
 }
 
-// finish records the end of a run. Only the first of a series of failures is logged.
-func (s *schedule) finish(r result) {
-	s.running[r.job]--
+// startDue starts what is due and allowed, longest waiting first. It returns the time until there may be more.
+func (s *schedule) startDue(ctx context.Context) time.Duration {
+	now := s.replica.Now()
+	for len(s.planned) > 0 && s.planned[0].at <= now {
+		s.start(ctx, s.planned[0], now)
+	}
+
+	if len(s.planned) == 0 {
+		return scanEvery
+	}
+	return min(scanEvery, s.planned[0].at.Sub(now))
+}
+
+// start takes an entry that is due out of its queue, and runs it. If it cannot run now, it goes to the queue of what it waits for.
+func (s *schedule) start(ctx context.Context, e *entry, now lease.Time) {
+	e.leaveQueue()
+	p := s.pools[e.pool]
+	if p != nil && p.running >= MaxRuns {
+		p.waiting.add(e, e.dueAt())
+		return
+	}
+
+	lineage := s.lineage
+	m, err := s.check(e.job, e.mountID, lineage)
+	if err != nil {
+		s.failures.Delete(e.key)
+		s.planned.add(e, now.Add(recheckEvery))
+		return
+	}
+
+	if p == nil {
+		p = new(pool)
+		s.pools[e.pool] = p
+	}
+	p.running++
+	e.last, e.next, e.running = now, 0, true
+	s.runs.Go(func() {
+		nextRun, err := s.run(ctx, e.job, m, lineage)
+		select {
+		case s.done <- result{e, nextRun, err}:
+		case <-ctx.Done():
+		}
+	})
+}
+
+// finish ends a run, and gives its place to the entry that has waited longest for one.
+func (s *schedule) finish(ctx context.Context, r result) {
+	s.record(r)
+	s.plan(r.entry)
+
+	p := s.pools[r.pool]
+	p.running--
+	for p.running < MaxRuns && len(p.waiting) > 0 && ctx.Err() == nil {
+		s.start(ctx, p.waiting[0], s.replica.Now())
+	}
+	if p.running == 0 {
+		delete(s.pools, r.pool)
+	}
+}
+
+// record notes the outcome of a run, and when the next one is due. Only the first of a series of failures is logged.
+func (s *schedule) record(r result) {
 	if r.nextRun != 0 {
 		r.nextRun = max(r.nextRun, r.last.Add(minPause))
 	}
