@@ -8,6 +8,9 @@
 #   scripts/bench.sh freeze [ROUNDS]      only the freeze of a leader, with the early detector on and off in turns; 7 rounds
 #   scripts/bench.sh idle [SECONDS]       only the CPU time and the traffic of an idle cluster; 30 seconds. It counts all traffic
 #                                         on loopback, so nothing else may use that
+#   scripts/bench.sh connections [WAIT [SECONDS]]
+#                                         only the CPU time of two idle single nodes with 1,000 database mounts, one of them with
+#                                         a connection to PostgreSQL in each; measured for 60 seconds, after a wait of 600
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -85,6 +88,7 @@ case "${1:-}" in
   scale) scale "${2:-1000000}" "${3:-100}"; exit ;;
   freeze) freeze "${2:-7}"; exit ;;
   idle) idle "${2:-30}"; exit ;;
+  connections) scripts/bench-connections.sh "${@:2}"; exit ;;
 esac
 head "authorization, and a whole lookup request without the network: 1,000 policies of 100 rules each"
 go test -run=NONE -bench='Authorize|LookupOfAThousandPolicies' -benchtime=1s ./httpapi | grep Benchmark
