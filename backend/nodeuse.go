@@ -3,18 +3,25 @@ package backend
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // NodeUse says that a setting of a mount uses something that belongs to the nodes: a credential, a file, a socket or a variable. All
 // namespaces share the nodes, so such a use is for the root namespace to grant. SECURITY.md lists the uses.
+//
+// Which and Where may have values from the nodes' variables and files, so only the root namespace is shown them.
 type NodeUse struct {
 	Path    string // of the setting, within the mount
-	What    string // such as "the nodes' AWS credentials"
+	What    string // a fixed text, such as "the nodes' AWS credentials" or "the nodes' socket"
+	Which   string // the name that follows What, such as the socket's path; may be ""
 	Where   string // with whom it is used: a host, an account at a host, or the like
-	Instead string // how to do without it, such as "send access_key and secret_key"
+	Instead string // a fixed text that says how to do without it, such as "send access_key and secret_key"
 }
+
+// Describe returns What with Which.
+func (u NodeUse) Describe() string { return strings.TrimSpace(u.What + " " + u.Which) }
 
 // IsFromTenant reports whether the request is for a mount in a namespace, and has no token of the root namespace.
 func (r *Request) IsFromTenant() bool {
@@ -36,10 +43,10 @@ func (r *Request) AdmitNodeUses(before, after []NodeUse) (advice []string, err e
 			continue
 		}
 		if r.IsFromTenant() {
-			return nil, NeedsRootNamespace("%s would use %s with %s, which needs a token of the root namespace: %s",
-				use.Path, use.What, use.Where, use.Instead)
+			return nil, NeedsRootNamespace("%s would make a new use of %s, which needs a token of the root namespace: %s",
+				use.Path, use.What, use.Instead)
 		}
-		advice = append(advice, fmt.Sprintf("this mount of a namespace now uses %s with %s", use.What, use.Where))
+		advice = append(advice, fmt.Sprintf("this mount of a namespace now uses %s with %s", use.Describe(), use.Where))
 	}
 	return advice, nil
 }

@@ -63,6 +63,8 @@ type Spec struct {
 	Accounts Accounts
 	// NodeUses is set if the settings of a mount can use something of the nodes. Writes of them call Request.AdmitNodeUses.
 	NodeUses func(Store) ([]NodeUse, error)
+	// FindDefect returns what is wrong with the stored settings of a mount, for "operator diagnose"; nil if nothing is. It may be nil.
+	FindDefect func(Store) *Defect
 	// NodeFiles returns the files of the node that a mount can read by default. No new audit device may write to them. It may be nil.
 	NodeFiles func() []string
 	// Probe tests whether the Target responds again at a connection, which is named as for NoteContactAt. It changes nothing, and its

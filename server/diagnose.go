@@ -19,6 +19,9 @@ func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 		Starts: make(map[string]diagnose.Start), Backups: make(map[string]diagnose.Backup),
 		MayUpload: n.cluster.AnyMemberMaySet(config.BucketSetting), NodeUses: n.describeNodeUses(),
 	}
+	for _, defect := range n.core.Router.Defects() {
+		facts.Defects = append(facts.Defects, diagnose.Defect(defect))
+	}
 	n.state.Read(func(v *fsm.View) {
 		origin, change := v.Origin(), v.Cluster().SealChange
 		facts.Held, facts.Drill, facts.SealKeyChanges = origin.Held, origin.Drill, change != nil && change.Finished == 0
@@ -56,7 +59,7 @@ func (n *Node) describeNodeUses() (all []diagnose.NodeUse) {
 			all = append(all, diagnose.NodeUse{Path: mount.Path, Unknown: mount.Err.Error()})
 		}
 		for _, use := range mount.Uses {
-			all = append(all, diagnose.NodeUse{Path: mount.Path + use.Path, What: use.What, Where: use.Where})
+			all = append(all, diagnose.NodeUse{Path: mount.Path + use.Path, What: use.Describe(), Where: use.Where})
 		}
 	}
 	return all

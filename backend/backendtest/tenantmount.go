@@ -77,7 +77,7 @@ func (m *TenantMount) WantUses(want ...string) {
 	uses, err := m.Spec.NodeUses(m.Store)
 	var got []string
 	for _, use := range uses {
-		got = append(got, fmt.Sprintf("%s: %s with %s", use.Path, use.What, use.Where))
+		got = append(got, fmt.Sprintf("%s: %s with %s", use.Path, use.Describe(), use.Where))
 	}
 	if err != nil || !slices.Equal(got, want) {
 		m.Errorf("got the uses %q, %v, want %q", got, err, want)

@@ -27,6 +27,13 @@ type Facts struct {
 	MayUpload      bool // a member was set to upload when it last responded, or that is not known yet
 
 	NodeUses []NodeUse
+	Defects  []Defect
+}
+
+// Defect is a stored setting that an operator must deal with.
+type Defect struct {
+	Path         string // begins with the namespace's
+	What, Remedy string
 }
 
 // NodeUse is a setting in a namespace that uses something of the nodes.
@@ -48,6 +55,9 @@ func Judge(f Facts) client.Diagnosis {
 	}
 	for _, use := range f.NodeUses {
 		r.addNodeUse(use)
+	}
+	for _, defect := range f.Defects {
+		r.other.add(warning, "", defect.Path+" "+defect.What, defect.Remedy)
 	}
 	return client.Diagnosis{
 		NodeLoss: r.nodeLoss.verdict(), Restart: r.restart.verdict(), Recovery: r.recovery.verdict(),

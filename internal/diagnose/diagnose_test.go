@@ -135,3 +135,11 @@ func TestBackupReaders(t *testing.T) {
 		}
 	}
 }
+
+func TestADefectOfAMountNeedsAnOperator(t *testing.T) {
+	f := sound()
+	f.Defects = []diagnose.Defect{{Path: "team/aws/config/root", What: "has half a key", Remedy: "write it again"}}
+	if _, found := f.judge(t); found != "team/aws/config/root has half a key\n" {
+		t.Errorf("got the findings %q, want the defect", found)
+	}
+}

@@ -12,6 +12,8 @@
 //     proves nothing about a recently created user. Nor does it if config/root now points at another account.
 //   - The rotation of the root credentials stores a new key before it is used and deletes the old one last. Calls in progress
 //     switch to the new key by themselves.
+//   - The nodes' identity signs a call only if both parts of the key are empty, never in a rotation, and in an issuance only for a role
+//     that is approved for it (see identity.go).
 //   - STS credentials cannot be revoked: their leases end when they expire, are not renewable, and a revocation does nothing at
 //     AWS.
 //   - Every call ends with its context, and after callTimeout at the latest. The size of responses is limited.
@@ -73,7 +75,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Type: "aws", API: b,
 		Roles:  roles.Names,
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, HasItem: b.HasItem, Accounts: b, Probe: b.probe, Close: b.Close,
-		Rotators: []backend.Rotator{b.rootRotator()}, NodeUses: nodeUses,
+		Rotators: []backend.Rotator{b.rootRotator()}, NodeUses: nodeUses, FindDefect: findDefect,
 	}
 }
 

@@ -104,8 +104,13 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// get returns the client for a config. It does not connect.
-func (c *clients) get(ctx context.Context, r *root) (*client, error) {
+// get returns the client for a config, unless the config has no identity for the purpose. It does not connect.
+func (c *clients) get(ctx context.Context, r *root, p purpose) (*client, error) {
+	signer, err := r.identityFor(p)
+	if err != nil {
+		return nil, err
+	}
+
 	own := *r
 	own.Rotation, own.NameTemplate, own.KeySince = nil, "", time.Time{} // they do not affect the client
 	text, err := field.FormatJSON(&own)
@@ -116,9 +121,9 @@ func (c *clients) get(ctx context.Context, r *root) (*client, error) {
 	if found := c.find(key); found != nil {
 		return found, nil
 	}
-	made, err := c.newClient(ctx, r)
+	made, err := c.newClient(ctx, r, signer)
 	if err != nil {
-		return nil, err
+		return nil, newFailure("a call", err, r.secrets())
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,13 +147,13 @@ func (c *clients) find(key [sha256.Size]byte) *client {
 
 // newClient makes a client with the config's key, or with the default credentials of the node: the environment, the shared files,
 // the role of the container or of the machine.
-func (c *clients) newClient(ctx context.Context, r *root) (*client, error) {
+func (c *clients) newClient(ctx context.Context, r *root, signer identity) (*client, error) {
 	retryer := newRetryer(r.MaxRetries)
 	conf := awssdk.Config{
 		Region: r.Region, HTTPClient: c.http, Retryer: func() awssdk.Retryer { return retryer },
 		Credentials: credentials.NewStaticCredentialsProvider(r.AccessKey, r.SecretKey, ""),
 	}
-	if r.AccessKey == "" {
+	if signer == theNodes {
 		options := []func(*config.LoadOptions) error{config.WithRetryer(conf.Retryer)}
 		if r.Region != "" {
 			options = append(options, config.WithRegion(r.Region))

@@ -16,7 +16,7 @@ import (
 
 // nodeUses returns the use of the nodes' credentials, if the config has no key.
 func (r *root) nodeUses() []backend.NodeUse {
-	if r.AccessKey != "" {
+	if !r.isKeyless() {
 		return nil
 	}
 
@@ -107,4 +107,16 @@ func (r *role) checkApproved(name string, conf *root) error {
 			"a token of the root namespace must write it again, with all of its fields", name)
 	}
 	return nil
+}
+
+// roleToApprove returns the role by which an issuance may use the nodes' credentials. One that is repeated carries out the role as it was
+// at first. An active lease no longer has that role, but if it was issued after the mount got those credentials, the role was approved.
+func (k *leaseData) roleToApprove(in *backend.Intent) *role {
+	switch {
+	case !in.Living:
+		return k.Role
+	case k.Planned.IsZero():
+		return new(role)
+	}
+	return &role{NodeUseSince: lease.At(k.Planned)}
 }

@@ -57,13 +57,9 @@ func (r *rootRotation) abandoned() string {
 
 // rotateRoot replaces the mount's access key by a new one and deletes the old one.
 func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
-	s, err := b.open(ctx, req.Store)
+	s, err := b.open(ctx, req.Store, forRotation)
 	if err != nil {
 		return nil, callerError(err)
-	}
-	if s.root.AccessKey == "" {
-		return nil, lease.Errorf(lease.Invalid, "config/root has no access_key: there is nothing to rotate, the nodes have "+
-			"their own credentials")
 	}
 	outcome := backend.Rotation{Path: rootKey}
 	if outcome.Account, err = s.rotate(ctx, req); err != nil {
@@ -127,7 +123,7 @@ func (b *Backend) probe(ctx context.Context, _ string, store backend.Store, path
 
 // TryConnection makes the one call to AWS that needs no permission.
 func (b *Backend) TryConnection(ctx context.Context, store backend.Store, _ string) error {
-	s, err := b.open(ctx, store)
+	s, err := b.open(ctx, store, forUpkeep)
 	if err == nil {
 		_, err = callSTS(ctx, s, "GetCallerIdentity", (*sts.Client).GetCallerIdentity, &sts.GetCallerIdentityInput{})
 	}
@@ -204,6 +200,7 @@ func (u *user) resume(ctx context.Context, rot *rootRotation, now time.Time) err
 	for _, key := range keys {
 		id, made := awssdk.ToString(key.AccessKeyId), awssdk.ToTime(key.CreateDate)
 		switch {
+		case id == "": // it must not be taken for the candidate of a rotation that has none
 		case id == rot.AccessKey:
 			return nil
 		case rot.AccessKey != "" || id == u.root.AccessKey || slices.Contains(rot.Known, id):
@@ -228,7 +225,7 @@ func (u *user) makeCandidate(ctx context.Context, now time.Time) error {
 	}
 	out, err := callIAM(ctx, u.session, "CreateAccessKey", (*iam.Client).CreateAccessKey,
 		&iam.CreateAccessKeyInput{UserName: orNil(u.name, nil)}, withoutRepeats)
-	if err == nil && (out.AccessKey == nil || awssdk.ToString(out.AccessKey.SecretAccessKey) == "") {
+	if err == nil && !isWholeKey(out.AccessKey) {
 		err = errNoKey
 	}
 	if denied(err) {

@@ -24,6 +24,7 @@ const (
 type session struct {
 	b       *Backend
 	store   backend.Store
+	purpose purpose
 	root    *root
 	version backend.Version
 	client  *client
@@ -32,8 +33,8 @@ type session struct {
 }
 
 // open returns a session. It does not connect.
-func (b *Backend) open(ctx context.Context, store backend.Store) (*session, error) {
-	s := &session{b: b, store: store}
+func (b *Backend) open(ctx context.Context, store backend.Store, p purpose) (*session, error) {
+	s := &session{b: b, store: store, purpose: p}
 	if _, err := s.load(ctx); err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (b *Backend) open(ctx context.Context, store backend.Store) (*session, erro
 func (s *session) with(ctx context.Context, accessKey, secretKey string) (*session, error) {
 	r := *s.root
 	r.AccessKey, r.SecretKey, r.Rotation, r.KeySince = accessKey, secretKey, nil, time.Time{}
-	c, err := s.b.clients.get(ctx, &r)
+	c, err := s.b.clients.get(ctx, &r, forRotation)
 	if err != nil {
 		return nil, err
 	}
@@ -57,9 +58,9 @@ func (s *session) load(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	c, err := s.b.clients.get(ctx, r)
+	c, err := s.b.clients.get(ctx, r, s.purpose)
 	if err != nil {
-		return false, newFailure("a call", err, r.secrets())
+		return false, err
 	}
 	changed = s.root == nil || s.root.AccessKey != r.AccessKey || s.root.SecretKey != r.SecretKey
 	s.root, s.version, s.client = r, version, c

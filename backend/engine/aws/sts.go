@@ -45,7 +45,7 @@ func (s *session) createSTS(ctx context.Context, in *backend.Intent, k *leaseDat
 	if left <= 0 {
 		return nil, &lease.Error{Code: lease.Upstream, Message: "AWS returned credentials that have already expired"}
 	}
-	internal, err := (&leaseData{Type: k.Type}).encode()
+	internal, err := (&leaseData{Type: k.Type, Planned: k.Planned}).encode()
 	if err != nil {
 		return nil, err
 	}

@@ -20,16 +20,9 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	s, err := b.open(ctx, in.Request.Store)
+	s, err := b.open(ctx, in.Request.Store, forIssuance(in.Role, k.roleToApprove(in)))
 	if err != nil {
 		return nil, callerError(err)
-	}
-
-	// An issuance that is repeated carries out the role as it was at first.
-	if !in.Living {
-		if err := k.Role.checkApproved(in.Role, s.root); err != nil {
-			return nil, err
-		}
 	}
 
 	var made *backend.Created
@@ -62,7 +55,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s, err := b.open(ctx, d.Store)
+	s, err := b.open(ctx, d.Store, forUpkeep)
 	if err != nil {
 		return destroyError(err)
 	}
@@ -86,7 +79,7 @@ const inventoryPage = 500
 // Inventory lists the IAM users of the mount's account whose names contain the mark. If config/root was never written, there are
 // none. STS credentials are not included, since AWS does not list them.
 func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
-	s, err := b.open(ctx, r.Store)
+	s, err := b.open(ctx, r.Store, forUpkeep)
 	switch {
 	case errors.Is(err, errNoRoot):
 		return nil

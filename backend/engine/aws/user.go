@@ -199,10 +199,15 @@ func (u *user) makeKey(ctx context.Context) (key *types.AccessKey, err error) {
 		}
 		return err
 	})
-	if err == nil && (key == nil || awssdk.ToString(key.SecretAccessKey) == "") {
+	if err == nil && !isWholeKey(key) {
 		err = errNoKey
 	}
 	return key, err
+}
+
+// isWholeKey reports whether a response has both parts of a key.
+func isWholeKey(key *types.AccessKey) bool {
+	return key != nil && awssdk.ToString(key.AccessKeyId) != "" && awssdk.ToString(key.SecretAccessKey) != ""
 }
 
 var errNoKey = &failure{action: "iam:CreateAccessKey", reason: "iam:CreateAccessKey returned no key",

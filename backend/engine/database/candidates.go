@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -113,7 +115,8 @@ func (c *connection) irreplaceablePasswords() *rotatedPasswords {
 //	has none otherwise                   what was set aside is dropped         nothing changes
 //
 // If the verification fails, the write is refused, and nothing is stored.
-func (c *connection) settlePasswords(in *field.Reader, before *connection, ping func() error) (advice []string, err error) {
+func (c *connection) settlePasswords(req *backend.Request, in *field.Reader, before *connection,
+	ping func() error) (advice []string, err error) {
 	verify := in.Bool("verify_connection", true)
 	if err := in.Err(); err != nil {
 		return nil, err
@@ -143,7 +146,7 @@ func (c *connection) settlePasswords(in *field.Reader, before *connection, ping 
 	switch {
 	case verify:
 		c.SetAside = nil
-		return nil, c.verifyError(ping(), hasPassword && hasRotatedForAccount)
+		return nil, c.verifyError(req, ping(), hasPassword && hasRotatedForAccount)
 
 	case hasRotatedForAccount:
 		return []string{"the password that rotate-root generated is kept, and the one that you wrote is used if the server refuses it. " +
@@ -152,7 +155,7 @@ func (c *connection) settlePasswords(in *field.Reader, before *connection, ping 
 	case hasPassword && c.SetAside != nil:
 		return []string{fmt.Sprintf("the password that rotate-root generated is kept for %s, "+
 			"and is used again if the connection points there. "+
-			"To use it at another address, write that address without a password", field.CleanText(c.SetAside.Account))}, nil
+			"To use it at another address, write that address without a password", shownOfFormer(req, c.SetAside.Account, "the former account"))}, nil
 	}
 	return nil, nil
 }
@@ -188,17 +191,20 @@ func (c *connection) ping(ctx context.Context, dialer dial.Dialer) error {
 }
 
 // verifyError describes an error of ping, if any. replacesRotated says that c has a written password instead of a rotated one.
-func (c *connection) verifyError(err error, replacesRotated bool) error {
+func (c *connection) verifyError(req *backend.Request, err error, replacesRotated bool) error {
 	if err == nil {
 		return nil
 	}
 
 	class := c.dialect().Classify(err)
 	text := backend.Scrub(fromTokens.Replace(err.Error()), c.secrets())
+	if c.isHiddenFrom(req) { // the driver's text names the server, the account and the database
+		text = dialect.Cause(c.dialect(), err)
+	}
 	if replacesRotated && class.Login {
 		text += "; rotate-root has changed the account's password: leave the password out to keep that one"
 	}
-	if class.Remedy != "" {
+	if !strings.Contains(text, class.Remedy) {
 		text += "; " + class.Remedy
 	}
 

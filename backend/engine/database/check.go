@@ -24,7 +24,7 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 	err = c.ping(ctx, b.dialer)
 	reportCheck(ctx, req, name, d, err)
 	if err != nil {
-		return nil, c.verifyError(err, false)
+		return nil, c.verifyError(req, err, false)
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	problems := append(c.examine(ctx, b.dialer, req, name), c.unsafeRoles(req.Store, name)...)

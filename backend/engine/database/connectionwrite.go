@@ -76,18 +76,18 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	} else {
 		setOption(c, announcedKey, []string(nil))
 	}
-	w.moveWarnings, err = checkMove(w.in, w.req, w.name, oldAddress, c.address())
+	w.moveWarnings, err = w.checkMove(&before, oldAddress)
 	if err != nil {
 		return err
 	}
 
 	// This is the first step that contacts the server.
-	w.passwordAdvice, err = c.settlePasswords(w.in, &before, func() error { return w.ping(ctx) })
+	w.passwordAdvice, err = c.settlePasswords(w.req, w.in, &before, func() error { return w.ping(ctx) })
 	if err != nil {
 		return err
 	}
 
-	w.staticRoleAdvice = c.staticMoveAdvice(w.req.Store, w.name, oldAddress)
+	w.staticRoleAdvice = c.staticMoveAdvice(w.req, w.name, &before, oldAddress)
 	return w.guard.checkConnection(ctx, w.name, &before, c)
 }
 

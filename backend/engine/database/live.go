@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -71,19 +70,23 @@ func deleteRole(ctx context.Context, req *backend.Request, name string) (*backen
 
 // checkMove returns an error if a connection would lead to another server while leases need it, unless it is forced. The logins
 // do not exist there, so they would count as gone. was is the former server, "" if the connection is new.
-func checkMove(in *field.Reader, req *backend.Request, name, was, now string) (warnings []string, err error) {
+func (w *connectionWrite) checkMove(before *connection, was string) (warnings []string, err error) {
+	in, req, name := w.in, w.req, w.name
 	force := in.Bool("force", false)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
+
+	shownWas := before.shownAddress(req)
 	if was == "" {
 		left, _, err := req.Store.Get(deletedServerPrefix + name)
 		if err != nil {
 			return nil, err
 		}
 		was = string(left)
+		shownWas = shownOfFormer(req, was, "its former server")
 	}
-	if was == "" || was == now {
+	if was == "" || was == w.conn.address() {
 		return nil, nil
 	}
 	n, err := liveOn(req, name)
@@ -93,11 +96,11 @@ func checkMove(in *field.Reader, req *backend.Request, name, was, now string) (w
 	if !force {
 		return nil, lease.Errorf(lease.Conflict, "connection %q is needed to end %s, and would change from %s to %s: revoke them first, "+
 			"or write it with force=true if their logins also exist there; any that do not would be considered revoked",
-			name, leases(n), field.CleanText(was), field.CleanText(now))
+			name, leases(n), shownWas, w.conn.shownAddress(req))
 	}
 	return []string{fmt.Sprintf("connection %q has %s, which did not end. When one ends, its login is dropped at %s: "+
 		"a login that remains at %s is not dropped, and has no lease",
-		name, leases(n), field.CleanText(now), field.CleanText(was))}, nil
+		name, leases(n), w.conn.shownAddress(req), shownWas)}, nil
 }
 
 // checkDelete returns an error if leases or static roles need the connection, unless the deletion is forced: without its account
@@ -138,7 +141,7 @@ func (b *Backend) deleteConnection(ctx context.Context, req *backend.Request, na
 		}
 		warnings = []string{fmt.Sprintf("%s cannot be ended until config/%s is written again: their logins remain at %s. "+
 			"Write it again, or end the logins by hand and revoke the leases with sys/leases/revoke-force",
-			leases(n), name, field.CleanText(c.address()))}
+			leases(n), name, c.shownAddress(req))}
 	}
 	if err := req.Store.Delete(ctx, connections.Prefix+name); err != nil {
 		return nil, err

@@ -26,11 +26,42 @@ func (c *connection) nodeUses(name string) (uses []backend.NodeUse) {
 	for _, b := range borrowed {
 		for _, server := range servers {
 			uses = append(uses, backend.NodeUse{
-				Path: connections.Prefix + name, What: field.CleanText(b.What), Where: user + " at " + field.CleanText(server), Instead: b.Instead,
+				Path: connections.Prefix + name, What: b.What, Which: field.CleanText(b.Which),
+				Where: user + " at " + field.CleanText(server), Instead: b.Instead,
 			})
 		}
 	}
 	return uses
+}
+
+// hiddenServer stands for an address that the caller must not see.
+const hiddenServer = "the server in the nodes' settings"
+
+// isHiddenFrom reports whether a response must not name the server, the account or the database of a connection, because they may be
+// values of the nodes' variables or files. A tenant may use what it was granted, but is not shown it.
+func (c *connection) isHiddenFrom(req *backend.Request) bool {
+	d, ok := c.dialect().(dialect.NodeUser)
+	if !ok || !req.IsFromTenant() {
+		return false
+	}
+	return slices.ContainsFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Completes })
+}
+
+// shownAddress returns the connection's address for a response.
+func (c *connection) shownAddress(req *backend.Request) string {
+	if c.isHiddenFrom(req) {
+		return hiddenServer
+	}
+	return field.CleanText(c.address())
+}
+
+// shownOfFormer returns the server or account of settings that are gone, for a response. Nothing tells any more whether it was a value
+// of the nodes, so a tenant gets the description instead.
+func shownOfFormer(req *backend.Request, value, description string) string {
+	if req.IsFromTenant() {
+		return description
+	}
+	return field.CleanText(value)
 }
 
 // admitNodeUses decides on a write that replaces the connection before, which is empty if there was none.

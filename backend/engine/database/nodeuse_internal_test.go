@@ -1,6 +1,7 @@
 package database
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -210,4 +211,78 @@ func TestT33_AGrantMustConfirmWhatATenantHasChosen(t *testing.T) {
 	}
 	grant["password"] = "p"
 	m.RootWrites("config/main", grant)
+}
+
+// tenantSees returns all that the response to a tenant's request says.
+func tenantSees(m *backendtest.TenantMount, op backend.Operation, path string, params map[string]any) string {
+	req := m.Request(op, path, params)
+	req.Token = &lease.Token{Namespace: m.Mount.Namespace}
+	resp, err := m.Spec.Handle(m.Context(), req)
+	return fmt.Sprintf("%+v %v", resp, err)
+}
+
+func TestT33_ARefusalShowsNoValueOfTheNodes(t *testing.T) {
+	for _, c := range []struct{ variable, value, url string }{
+		{"PGHOST", "private.invalid", "user={{username}}"},
+		{"PGHOST", "/run/private", "user={{username}}"},
+		{"PGUSER", "private", "host=db.example.com"},
+		{"PGSERVICE", "private", "user={{username}}"},
+		{"PGAPPNAME", "any", "service=main"},
+	} {
+		t.Run(c.variable, func(t *testing.T) {
+			m, pki := newTenantMount(t)
+			pki.WriteFile("services", []byte("[main]\nhost=private.invalid\nuser=private\n[private]\nhost=private.invalid\n"))
+			t.Setenv("PGSERVICEFILE", pki.Path("services"))
+			t.Setenv(c.variable, c.value)
+
+			m.TenantMayNot("config/main", connectionTo(c.url))
+			if got := tenantSees(m, backend.Write, "config/main", connectionTo(c.url)); strings.Contains(got, "private") {
+				t.Errorf("the tenant is told %s", got)
+			}
+			if advice := m.RootWrites("config/main", connectionTo(c.url)); !strings.Contains(advice, "private") {
+				t.Errorf("the root namespace is told only %q", advice)
+			}
+		})
+	}
+}
+
+func TestT33_AGrantedConnectionShowsNoValueOfTheNodes(t *testing.T) {
+	m, _ := newTenantMount(t)
+	t.Setenv("PGHOST", filepath.Join(t.TempDir(), "private")) // nothing listens there
+	t.Setenv("PGDATABASE", "private")
+	m.RootWrites("config/main", connectionTo("user={{username}}"))
+
+	for _, step := range []struct {
+		op     backend.Operation
+		path   string
+		params map[string]any
+		want   string
+	}{
+		{backend.Read, "config/main", nil, "connection_url"},
+		{backend.Write, "config/main", map[string]any{"allowed_roles": "*"}, "error verifying connection"},
+		{backend.Write, "check/main", nil, "error verifying connection"},
+	} {
+		if got := tenantSees(m, step.op, step.path, step.params); strings.Contains(got, "private") || !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %s, want %q without a value of the nodes", step.path, got, step.want)
+		}
+	}
+
+	// A move is refused while there are leases, also after the connection has been deleted.
+	for _, op := range []backend.Operation{backend.Write, backend.Delete, backend.Write} {
+		params := connectionTo(tenantURL)
+		if op == backend.Delete {
+			params = map[string]any{"force": true}
+		}
+		req := m.Request(op, "config/main", params)
+		req.Token = &lease.Token{Namespace: m.Mount.Namespace}
+		req.Live = func(string) int { return 1 }
+		if err := m.Store.Put(t.Context(), roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
+			t.Fatal(err)
+		}
+
+		resp, err := m.Spec.Handle(t.Context(), req)
+		if got := fmt.Sprintf("%+v %v", resp, err); strings.Contains(got, "private") || !strings.Contains(got, "1 lease") {
+			t.Errorf("operation %d: got %s, want the lease without a value of the nodes", op, got)
+		}
+	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
-	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -212,16 +211,16 @@ func checkNoStaticRoles(store backend.Store, connection string) error {
 
 // staticMoveAdvice warns if a connection with static roles no longer leads to oldAddress. The roles are not rotated unasked: the server
 // may just have a new name, and clients would keep the old passwords until their ttl ends.
-func (c *connection) staticMoveAdvice(store backend.Store, name, oldAddress string) []string {
+func (c *connection) staticMoveAdvice(req *backend.Request, name string, before *connection, oldAddress string) []string {
 	// Redis nodes need no warning, since checkStaticUsers gives them the passwords anyway.
 	moved := oldAddress != "" && oldAddress != c.address()
 	if !moved || c.strategy().polled {
 		return nil
 	}
-	if checkNoStaticRoles(store, name) == nil {
+	if checkNoStaticRoles(req.Store, name) == nil {
 		return nil
 	}
 
 	return []string{fmt.Sprintf("the static roles of this connection have the passwords of %s, which stay valid there: unless %s has "+
-		"the same ones, write rotate-role for each", field.CleanText(oldAddress), field.CleanText(c.address()))}
+		"the same ones, write rotate-role for each", before.shownAddress(req), c.shownAddress(req))}
 }

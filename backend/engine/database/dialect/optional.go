@@ -38,7 +38,11 @@ type NodeUser interface {
 }
 
 // Borrowed is something of the node, with the texts of a backend.NodeUse.
-type Borrowed struct{ What, Instead string }
+type Borrowed struct {
+	What, Which, Instead string
+	// Completes means that it can supply the server, the account or the database, which the URL then does not show.
+	Completes bool
+}
 
 // DefaultCertificate is the Borrowed.What that Connection.NoDefaultCertificate prevents.
 const DefaultCertificate = "the nodes' default client certificate"

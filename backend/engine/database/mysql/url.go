@@ -98,5 +98,5 @@ func (d Dialect) TakesFromNode(c *dialect.Connection) []dialect.Borrowed {
 	if err != nil || strings.HasPrefix(config.Net, "tcp") {
 		return nil
 	}
-	return []dialect.Borrowed{{What: "the nodes' socket " + config.Addr, Instead: "write the address as tcp(host:3306)"}}
+	return []dialect.Borrowed{{What: "the nodes' socket", Which: config.Addr, Instead: "write the address as tcp(host:3306)"}}
 }

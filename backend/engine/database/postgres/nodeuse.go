@@ -52,17 +52,18 @@ func (d Dialect) TakesFromNode(c *dialect.Connection) (taken []dialect.Borrowed)
 	const sendContent = "leave it out, and send a certificate and its key as tls_certificate and private_key"
 	for _, option := range []string{"sslcert", "sslkey"} {
 		if named[option] != "" {
-			taken = append(taken, dialect.Borrowed{What: "the nodes' file " + named[option], Instead: option + ": " + sendContent})
+			taken = append(taken, dialect.Borrowed{What: "the nodes' file", Which: named[option], Instead: option + ": " + sendContent})
 		}
 	}
 	for _, option := range []string{"passfile", "servicefile"} {
 		if named[option] != "" && named[option] != os.DevNull {
-			taken = append(taken, dialect.Borrowed{What: "the nodes' file " + named[option], Instead: "leave out " + option})
+			taken = append(taken, dialect.Borrowed{What: "the nodes' file", Which: named[option], Instead: "leave out " + option})
 		}
 	}
 	if service := cmp.Or(named["service"], os.Getenv("PGSERVICE")); service != "" {
 		taken = append(taken, dialect.Borrowed{
-			What: "the service " + service + " of the nodes' service file", Instead: "leave out service, and have PGSERVICE unset on the nodes",
+			What: "the nodes' service", Which: service, Completes: true,
+			Instead: "leave out service, and have PGSERVICE unset on the nodes",
 		})
 	}
 
@@ -76,7 +77,7 @@ func (d Dialect) TakesFromNode(c *dialect.Connection) (taken []dialect.Borrowed)
 	}
 	for _, server := range serversOf(config) {
 		if network, socket := pgconn.NetworkAddress(server.Host, server.Port); network == "unix" {
-			taken = append(taken, dialect.Borrowed{What: "the nodes' socket " + socket, Instead: "name a host in connection_url"})
+			taken = append(taken, dialect.Borrowed{What: "the nodes' socket", Which: socket, Instead: "name a host in connection_url"})
 		}
 	}
 	return append(taken, d.takenVariables(c, config)...)
@@ -130,7 +131,9 @@ func (d Dialect) takenVariables(c *dialect.Connection, config *pgx.ConnConfig) (
 	} {
 		fromVariable := v.value != "" && strings.Contains(os.Getenv(v.variable), v.value)
 		if fromVariable && !strings.Contains(written, v.value) {
-			taken = append(taken, dialect.Borrowed{What: "the nodes' variable " + v.variable, Instead: "set " + v.option + " in connection_url"})
+			taken = append(taken, dialect.Borrowed{
+				What: "the nodes' variable " + v.variable, Completes: true, Instead: "set " + v.option + " in connection_url",
+			})
 		}
 	}
 	return taken

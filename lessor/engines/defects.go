@@ -1,0 +1,17 @@
+package engines
+
+import "github.com/leasehold/leasehold/backend"
+
+// Defects returns what engines find wrong with the settings of mounts, in all namespaces. Each path begins with the namespace's.
+func (r *Router) Defects() (found []backend.Defect) {
+	for _, m := range r.allMounts() {
+		b := r.backends.Of(m.Mount)
+		if b == nil || b.FindDefect == nil {
+			continue
+		}
+		if defect := b.FindDefect(r.barrier.Store(m.ID)); defect != nil {
+			found = append(found, backend.Defect{Path: m.name.String() + defect.Path, What: defect.What, Remedy: defect.Remedy})
+		}
+	}
+	return found
+}
