@@ -40,11 +40,13 @@ const hiddenServer = "the server in the nodes' settings"
 // isHiddenFrom reports whether a response must not name the server, the account or the database of a connection, because they may be
 // values of the nodes' variables or files. A tenant may use what it was granted, but is not shown it.
 func (c *connection) isHiddenFrom(req *backend.Request) bool {
+	return req.IsFromTenant() && c.isCompletedByNode()
+}
+
+// isCompletedByNode reports whether the nodes' variables or files may supply the server, the account or the database.
+func (c *connection) isCompletedByNode() bool {
 	d, ok := c.dialect().(dialect.NodeUser)
-	if !ok || !req.IsFromTenant() {
-		return false
-	}
-	return slices.ContainsFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Completes })
+	return ok && slices.ContainsFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Completes })
 }
 
 // shownAddress returns the connection's address for a response.

@@ -41,18 +41,29 @@ const (
 type sqlConnection struct {
 	name string
 	*connection
+	version  backend.Version
+	hostList []string // the result of hosts, which is costly: it has the driver parse the URL and read files
 }
 
 // sqlConnectionsByHost groups the connections to SQL servers by their first host and port. It skips those that cannot be read.
 func (b *Backend) sqlConnectionsByHost(store backend.Store) ([][]sqlConnection, error) {
+	return b.groupByHost(store, sqlConnection.hosts)
+}
+
+// groupByHost is sqlConnectionsByHost with the function that finds the hosts of a connection.
+func (b *Backend) groupByHost(store backend.Store, hostsOf func(sqlConnection) []string) ([][]sqlConnection, error) {
 	names, err := connections.Names(store)
 	byHost := map[string][]sqlConnection{}
 	for _, name := range names {
-		c, _, err := b.dialects.loadConnection(store, name)
-		if err == nil && c.dialect() != nil && !c.distributed() {
-			host := c.hosts()[0]
-			byHost[host] = append(byHost[host], sqlConnection{name, c})
+		loaded, version, err := b.dialects.loadConnection(store, name)
+		if err != nil || loaded.dialect() == nil || loaded.distributed() {
+			continue
 		}
+
+		c := sqlConnection{name: name, connection: loaded, version: version}
+		c.hostList = hostsOf(c)
+		host := c.hostList[0]
+		byHost[host] = append(byHost[host], c)
 	}
 
 	var groups [][]sqlConnection
@@ -87,7 +98,12 @@ func (b *Backend) watchServers(ctx context.Context, r *backend.Round) (next leas
 	if !canLook(r.Request) {
 		return 0, nil
 	}
-	groups, err := b.sqlConnectionsByHost(r.Store)
+	groups, err := b.groupByHost(r.Store, func(c sqlConnection) []string {
+		if w := b.watches.of(poolKey{r.Mount.ID, c.name}); w.idleVersion == c.version {
+			return w.hosts
+		}
+		return c.hosts()
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -97,9 +113,7 @@ func (b *Backend) watchServers(ctx context.Context, r *backend.Round) (next leas
 	for _, c := range slices.Concat(groups...) {
 		listed[c.name] = true
 	}
-	b.forgetWatches(func(key poolKey) bool {
-		return key.mount == r.Mount.ID && !listed[key.name] && !b.isSQL(r.Store, key.name)
-	})
+	b.forgetWatches(r.Mount.ID, func(name string) bool { return !listed[name] && !b.isSQL(r.Store, name) })
 
 	due := make([]lease.Time, len(groups))
 	err = repeatUntilAllReturn(ctx, len(groups), func(i int) (err error) {
@@ -153,7 +167,16 @@ func (b *Backend) updateWatch(r *backend.Round, c sqlConnection) (*watch, error)
 	frozen := r.MayDestroy() != nil && r.Allowed() == nil
 
 	w := b.watches.of(poolKey{r.Mount.ID, c.name})
-	w.update(c.hosts(), inUse, frozen, r.CurrentTime())
+	w.update(c.hostList, inUse, frozen, r.CurrentTime())
+
+	// The hosts of an idle connection are not looked up again, unless they can change without a write.
+	switch {
+	case w.isWatched():
+		w.idleVersion = ""
+	case w.idleVersion != c.version && c.hostList[0] != "" && !c.isCompletedByNode():
+		w.idleVersion = c.version
+	}
+
 	if frozen || !inUse {
 		b.watches.releaseSession(w)
 		b.pools.closeIdle(w.key)
@@ -233,16 +256,24 @@ func (b *Backend) keepSession(ctx context.Context, store backend.Store, w *watch
 	})
 }
 
-// forgetWatches stops watching some connections, and closes their idle sessions.
-func (b *Backend) forgetWatches(gone func(poolKey) bool) {
-	for _, key := range b.watches.remove(gone) {
-		b.pools.closeIdle(key)
+// forgetWatches stops watching some connections of a mount, and closes their idle sessions.
+func (b *Backend) forgetWatches(mountID string, gone func(name string) bool) {
+	for _, name := range b.watches.names(mountID) {
+		if gone(name) {
+			key := poolKey{mountID, name}
+			b.watches.remove(key)
+			b.pools.closeIdle(key)
+		}
 	}
 }
 
 // forgetMounts implements backend.Task.Forget.
 func (b *Backend) forgetMounts(gone func(mountID string) bool) {
-	b.forgetWatches(func(key poolKey) bool { return gone(key.mount) })
+	for _, id := range b.watches.mounts() {
+		if gone(id) {
+			b.forgetWatches(id, func(string) bool { return true })
+		}
+	}
 }
 
 // repeatUntilAllReturn makes n calls concurrently, and returns their last errors. While one hangs, no other round can begin, so it

@@ -1,10 +1,12 @@
 package database
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -14,9 +16,9 @@ const maxKeptSessions = 4
 
 // watches is what the leader keeps in memory about the connections to SQL servers. It is safe for concurrent use.
 type watches struct {
-	mu   sync.Mutex // guards the fields below, and keptAt of each watch
-	all  map[poolKey]*watch
-	kept map[string]int // sessions by host and port
+	mu   sync.Mutex                   // guards the fields below, and keptAt of each watch
+	all  map[string]map[string]*watch // by mount ID and name, so that a round deals only with its own mount
+	kept map[string]int               // sessions by host and port
 }
 
 // watch decides whether a connection gets looks. It does while it has leases, and otherwise until a look has succeeded that began at
@@ -28,6 +30,7 @@ type watch struct {
 
 	// Only the task uses the fields below, one round at a time.
 	hosts       []string
+	idleVersion backend.Version // of the connection for which hosts stay valid; "": they must be looked up
 	hasLeases   bool
 	frozen      bool
 	quietAfter  lease.Time // never: no look is owed
@@ -38,18 +41,18 @@ type watch struct {
 }
 
 func newWatches() *watches {
-	return &watches{all: map[poolKey]*watch{}, kept: map[string]int{}}
+	return &watches{all: map[string]map[string]*watch{}, kept: map[string]int{}}
 }
 
 // of returns the watch of a connection. If this leader knows nothing of it yet, the former one may just have written there.
 func (ws *watches) of(key poolKey) *watch {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	w := ws.all[key]
+	w := ws.find(key)
 	if w == nil {
 		w = &watch{key: key}
 		w.written.Store(true)
-		ws.all[key] = w
+		ws.put(w)
 	}
 	return w
 }
@@ -61,32 +64,51 @@ func (ws *watches) noteWrite(key poolKey) { ws.of(key).written.Store(true) }
 func (ws *watches) noteCreation(key poolKey) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if earlier := ws.all[key]; earlier != nil {
+	if earlier := ws.find(key); earlier != nil {
 		ws.release(earlier)
 	}
-	ws.all[key] = &watch{key: key}
+	ws.put(&watch{key: key})
 }
 
-// remove deletes some watches, and returns their keys.
-func (ws *watches) remove(gone func(poolKey) bool) (keys []poolKey) {
-	ws.mu.Lock()
-	all := make([]poolKey, 0, len(ws.all))
-	for key := range ws.all {
-		all = append(all, key)
+// find returns nil if a connection has no watch. ws.mu must be held.
+func (ws *watches) find(key poolKey) *watch { return ws.all[key.mount][key.name] }
+
+// put adds or replaces a watch. ws.mu must be held.
+func (ws *watches) put(w *watch) {
+	if ws.all[w.key.mount] == nil {
+		ws.all[w.key.mount] = map[string]*watch{}
 	}
-	ws.mu.Unlock()
+	ws.all[w.key.mount][w.key.name] = w
+}
 
-	keys = slices.DeleteFunc(all, func(key poolKey) bool { return !gone(key) })
-
+// mounts returns the IDs of the mounts that have watches.
+func (ws *watches) mounts() []string {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	for _, key := range keys {
-		if w := ws.all[key]; w != nil {
-			ws.release(w)
-			delete(ws.all, key)
-		}
+	return slices.Collect(maps.Keys(ws.all))
+}
+
+// names returns the connections of a mount that have watches.
+func (ws *watches) names(mountID string) []string {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return slices.Collect(maps.Keys(ws.all[mountID]))
+}
+
+// remove deletes the watch of a connection, if it has one.
+func (ws *watches) remove(key poolKey) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	w := ws.find(key)
+	if w == nil {
+		return
 	}
-	return keys
+
+	ws.release(w)
+	delete(ws.all[key.mount], key.name)
+	if len(ws.all[key.mount]) == 0 {
+		delete(ws.all, key.mount)
+	}
 }
 
 // claimSession reports whether a connection may keep a session at each of its hosts. Those that claimed first keep theirs.
@@ -96,7 +118,7 @@ func (ws *watches) claimSession(w *watch) bool {
 	ws.release(w)
 
 	isFull := func(host string) bool { return ws.kept[host] >= maxKeptSessions }
-	if ws.all[w.key] != w || slices.ContainsFunc(w.hosts, isFull) {
+	if ws.find(w.key) != w || slices.ContainsFunc(w.hosts, isFull) {
 		return false
 	}
 	w.keptAt = w.hosts
@@ -110,7 +132,7 @@ func (ws *watches) claimSession(w *watch) bool {
 func (ws *watches) keepsSession(key poolKey) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	w := ws.all[key]
+	w := ws.find(key)
 	return w != nil && w.keptAt != nil
 }
 

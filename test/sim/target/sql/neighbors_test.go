@@ -1,0 +1,67 @@
+package sql_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/test/sim/target/sql"
+)
+
+// Each of the team's connections has a host of its own, which accepts connections and says nothing.
+func TestHangingConnectionsDelayNoLookOfAnotherTeam(t *testing.T) {
+	const connections = 100
+	for name, mounts := range map[string]int{"in one mount": 1, "in a mount each": connections} {
+		t.Run(name, func(t *testing.T) {
+			withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+				m := newWatched(t, s)
+				m.issue()
+				m.pass(time.Second)
+
+				var team []*lease.Mount
+				for i := range mounts {
+					team = append(team, m.EnableIn("team/", fmt.Sprint("db", i), "database"))
+				}
+				for i := range connections {
+					m.addHangingConnection(team[i%mounts], i)
+				}
+
+				// A new leader looks at every connection. The model's call "run" is a part of each look.
+				began := time.Now()
+				calls := m.callsDuring(func() {
+					m.newLeader()
+					m.pass(21 * time.Second)
+				})
+
+				var looks []time.Duration
+				for _, call := range calls {
+					if call.What == "run" {
+						looks = append(looks, call.At.Sub(began))
+					}
+				}
+				if want := []time.Duration{0, 10 * time.Second, 20 * time.Second}; !slices.Equal(looks, want) {
+					t.Errorf("the other team's server got looks after %v, want %v", looks, want)
+				}
+			})
+		})
+	}
+}
+
+func (m *watched) addHangingConnection(to *lease.Mount, number int) {
+	host := fmt.Sprint("silent", number)
+	address := host + ".test:5432"
+	listener, err := m.s.env.Net.Host(host).Listen(address)
+	must(m.t, err)
+	m.t.Cleanup(func() { listener.Close() })
+
+	req := m.Request(to, backend.Write, "config/"+host)
+	req.Params = map[string]any{
+		"plugin_name": "postgresql-database-plugin", "connection_url": "postgresql://{{username}}:{{password}}@" + address + "/app",
+		"username": "keeper", "password": "secret", "verify_connection": false,
+	}
+	_, err = m.Router.Handle(m.t.Context(), req)
+	must(m.t, err)
+}
