@@ -4,7 +4,7 @@
 # Two clusters of one node run at the same time, so that both meet the same load of the machine. Each has 1,000 database mounts and
 # no lease. In one of them, each mount has a connection to a PostgreSQL server that this script starts. It needs curl and Debian's
 # postgresql. LEASEHOLD_CLUSTER_PORTS are the first two digits of its ports.
-# Writing the connections takes a minute or two, before the wait begins.
+# Writing the connections takes a few minutes, before the wait begins.
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

@@ -155,7 +155,8 @@ func (c *connection) settlePasswords(req *backend.Request, in *field.Reader, bef
 	case hasPassword && c.SetAside != nil:
 		return []string{fmt.Sprintf("the password that rotate-root generated is kept for %s, "+
 			"and is used again if the connection points there. "+
-			"To use it at another address, write that address without a password", shownOfFormer(req, c.SetAside.Account, "the former account"))}, nil
+			"To use it at another address, write that address without a password",
+			shownOfFormer(req, c.SetAside.Account, "the former account"))}, nil
 	}
 	return nil, nil
 }
