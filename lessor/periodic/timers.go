@@ -82,10 +82,21 @@ func (t *timers) run(ctx context.Context) {
 	defer t.failures.Delete(t)
 	defer t.troubles.Delete(timersKey{t.rotator, t.mount.ID})
 	defer t.runs.Wait()
+
+	// A ticker keeps its phase whatever happens in between. So the mounts that the loop has found together go on waking the process
+	// together, which costs far less than a wake-up for each.
+	recheck := time.NewTicker(recheckEvery)
+	defer recheck.Stop()
+
 	for ctx.Err() == nil {
+		wake := recheck.C
+		if pause := t.step(ctx); pause < recheckEvery {
+			wake = time.After(pause)
+		}
+
 		select {
 		case <-ctx.Done():
-		case <-time.After(t.step(ctx)):
+		case <-wake:
 		case <-t.changed:
 			t.stale = true
 		case run := <-t.done:
