@@ -2,50 +2,72 @@ package expiration
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxStreak is how many attempts in a row may go ahead of leases that are less urgent. The turn of those may cost everybody a pause, so
-// their share is small.
-const maxStreak = 32
+// These say how long more urgent attempts may go ahead of a lease. Its turn may cost everybody a pause of up to lease.MaxEndpointPause,
+// so the share is one of time, and not of attempts. It is smaller for a lease that has just caused such a pause.
+const (
+	maxStreak                = 3 * time.Second
+	maxStreakBeforeThrottled = time.Minute
+)
 
 // Streaks decides which of an endpoint's due leases is next. Credentials that were handed out go before clean-ups, and among them those
 // that were never tried go first. A client whose requests are refused can leave any number of clean-ups, and a lease that has failed is
 // likely to fail again, so neither may hold up a credential that somebody can use.
 //
-// After maxStreak first attempts, one of the other leases has a turn. Among those turns, a clean-up has one after maxStreak retries.
+// When first attempts have gone ahead for long enough, one of the other leases has a turn. The same holds between retries and clean-ups.
 // So nothing starves, and a revocation that comes alone never waits for the share of the others.
 type Streaks struct {
-	firstAttempts int // since the last retry or clean-up
-	retries       int // since the last clean-up
+	// Each is when its streak began, or 0.
+	firstAttempts lease.Time // ended by a retry or a clean-up
+	retries       lease.Time // ended by a clean-up
 }
 
-// note counts an attempt at a lease of a queue.
-func (s *Streaks) note(q fsm.Queue) {
-	switch q {
+// note records an attempt at a lease.
+func (s *Streaks) note(now lease.Time, l *lease.Lease) {
+	switch fsm.QueueOf(l) {
 	case fsm.FirstAttempts:
-		s.firstAttempts++
+		s.firstAttempts = cmp.Or(s.firstAttempts, now)
 	case fsm.Retries:
 		s.firstAttempts = 0
-		s.retries++
+		s.retries = cmp.Or(s.retries, now)
 	case fsm.CleanUps:
 		*s = Streaks{}
 	}
 }
 
-// order returns the queues, beginning with the one whose turn it is.
-func (s Streaks) order() [3]fsm.Queue {
-	second, third := fsm.Retries, fsm.CleanUps
-	if s.retries >= maxStreak {
-		second, third = third, second
+// notePause records that an attempt at a lease has paused its endpoint. The pause belongs to that lease's turn, and not to the streak of
+// those that it keeps waiting. Otherwise a long pause would be followed by the next such turn at once.
+func (s *Streaks) notePause(until lease.Time, l *lease.Lease) {
+	switch fsm.QueueOf(l) {
+	case fsm.Retries:
+		s.firstAttempts = until
+	case fsm.CleanUps:
+		*s = Streaks{firstAttempts: until, retries: until}
+	}
+}
+
+// whoseTurn returns the list whose first lease is next: urgent, unless it is empty or its streak has lasted too long.
+func whoseTurn(now, streakBegan lease.Time, urgent, other *[]*lease.Lease) *[]*lease.Lease {
+	switch {
+	case len(*urgent) == 0:
+		return other
+	case len(*other) == 0 || streakBegan == 0:
+		return urgent
 	}
 
-	if s.firstAttempts >= maxStreak {
-		return [...]fsm.Queue{second, third, fsm.FirstAttempts}
+	limit := maxStreak
+	if (*other)[0].Ending.WasThrottled() {
+		limit = maxStreakBeforeThrottled
 	}
-	return [...]fsm.Queue{fsm.FirstAttempts, second, third}
+	if now.Sub(streakBegan) >= limit {
+		return other
+	}
+	return urgent
 }
 
 // due returns up to limit leases of an endpoint that are due for an attempt and not revoked by force, in the order of their turns.
@@ -54,25 +76,20 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit 
 		return nil
 	}
 
+	firstAttempts := dueIn(now, v, busy, fsm.FirstAttempts, e, limit)
+	retries := dueIn(now, v, busy, fsm.Retries, e, limit)
+	cleanUps := dueIn(now, v, busy, fsm.CleanUps, e, limit)
 	streaks := busy.Streaks[e]
-	waiting := map[fsm.Queue][]*lease.Lease{}
-	total := 0
-	for _, q := range streaks.order() {
-		waiting[q] = dueIn(now, v, busy, q, e, limit)
-		total += len(waiting[q])
-	}
 
-	// Each turn goes to the first queue in the order that still has a lease.
 	var found []*lease.Lease
-	for range min(total, limit) {
-		for _, q := range streaks.order() {
-			if leases := waiting[q]; len(leases) > 0 {
-				found = append(found, leases[0])
-				waiting[q] = leases[1:]
-				streaks.note(q)
-				break
-			}
-		}
+	for range min(len(firstAttempts)+len(retries)+len(cleanUps), limit) {
+		others := whoseTurn(now, streaks.retries, &retries, &cleanUps)
+		list := whoseTurn(now, streaks.firstAttempts, &firstAttempts, others)
+
+		next := (*list)[0]
+		*list = (*list)[1:]
+		found = append(found, next)
+		streaks.note(now, next)
 	}
 	return found
 }
@@ -112,9 +129,16 @@ func byDue(a, b *lease.Lease) int {
 	return cmp.Or(cmp.Compare(a.Due(), b.Due()), cmp.Compare(a.ID, b.ID))
 }
 
-// noteTurn counts the attempt that begins at a lease in the streaks of its endpoint.
+// noteTurn records the attempt that begins at a lease in the streaks of its endpoint.
 func (r *run) noteTurn(l *lease.Lease) {
 	streaks := r.busy.Streaks[l.Endpoint()]
-	streaks.note(fsm.QueueOf(l))
+	streaks.note(r.Now(), l)
+	r.busy.Streaks[l.Endpoint()] = streaks
+}
+
+// notePausedTurn records the pause that an attempt has caused in the streaks of its endpoint.
+func (r *run) notePausedTurn(until lease.Time, l *lease.Lease) {
+	streaks := r.busy.Streaks[l.Endpoint()]
+	streaks.notePause(until, l)
 	r.busy.Streaks[l.Endpoint()] = streaks
 }

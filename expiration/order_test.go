@@ -47,7 +47,7 @@ func TestARevocationWaitsForOnePauseBehindAnyNumberOfThrottledCleanUps(t *testin
 				r.leadWith(refuseBusy(errThrottled))
 				time.Sleep(20 * time.Second)
 
-				// The revocations arrive at all stages of a pause, and outnumber a streak.
+				// The revocations arrive at all stages of a pause, and outlast a streak.
 				var slowest time.Duration
 				for i := range 40 {
 					time.Sleep(5*time.Second + time.Duration(i)*25*time.Millisecond)
@@ -117,6 +117,43 @@ func TestRetriesAndCleanUpsKeepAShare(t *testing.T) {
 		if first.Ending.Attempts < 2 || last.Ending.Attempts > 0 {
 			t.Errorf("the first lease has had %d attempts and the last %d, want a retry while first attempts still wait",
 				first.Ending.Attempts, last.Ending.Attempts)
+		}
+	})
+}
+
+func TestTheShareOfThrottledLeasesDoesNotStallABurst(t *testing.T) {
+	for name, leave := range map[string]func(r *rig){
+		"a retry":   func(r *rig) { r.endSoon("a/busy", 1) },
+		"clean-ups": func(r *rig) { r.abandon("a/busy", 1000) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				leave(r)
+				throttled := r.leases()
+				time.Sleep(time.Millisecond)
+				r.endSoon("a/fine", 3000)
+
+				// The burst alone takes some 5 s, and each turn of the others pauses it for 10 s.
+				r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, 10*time.Second)))
+				time.Sleep(45 * time.Second)
+				if got := r.leases(); got != throttled {
+					t.Errorf("%d leases are left, want only the %d that are throttled", got, throttled)
+				}
+			})
+		})
+	}
+}
+
+func TestAHealthyRolesCleanUpsGetPastThrottledRetries(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.endSoon("a/busy", 10)
+		r.leadWith(refuseBusy(errThrottled))
+		time.Sleep(time.Minute)
+
+		r.abandon("a/fine", 10)
+		time.Sleep(time.Minute)
+		if got := r.leases(); got != 10 {
+			t.Errorf("%d leases are left, want only the 10 that are throttled", got)
 		}
 	})
 }

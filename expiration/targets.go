@@ -122,6 +122,9 @@ func (r *run) noteAttempt(result attemptResult) {
 
 	t := r.target(e)
 	change := t.noteAttempt(r.Now(), result, r.Rand())
+	if result.health == healthThrottled {
+		r.notePausedTurn(t.throttle.until, result.lease)
+	}
 
 	attrs := endpointAttrs(result.name, e)
 	switch change {
