@@ -19,6 +19,9 @@ const (
 	maxServersAtOnce = 16
 )
 
+// reportReserve is the part of a request's time that no inventory may use up, so that what was found can still be reported.
+const reportReserve = 3 * time.Second
+
 var errNoTimeLeft = lease.Errorf(lease.Upstream, "it was not listed within the %s that are left after a failure", remainingTimeout)
 
 // largeInventoryLock ensures that only one comparison at a time holds a large inventory: a million items need hundreds of
@@ -78,6 +81,12 @@ func (r *Reconciler) readInventory(
 	if err != nil {
 		return nil, err
 	}
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-reportReserve))
+		defer cancel()
+	}
+
 	failed := map[string]bool{}
 	for _, f := range report.Failures {
 		failed[f.Path] = true

@@ -144,3 +144,21 @@ func TestPartsThatHangDelayAFailureOnlyBriefly(t *testing.T) {
 		}
 	})
 }
+
+func TestAPartThatHangsUntilTheDeadlineHidesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lessortest.New(t)
+		m := w.Enable("db", "fake", lease.MountConfig{})
+		orphanAt(t, w, m)
+		w.Issue(m, "creds/a", w.Root(), nil)
+		divide(w, "a", "b").set("b", hangs)
+
+		// What the search for lost changes, which has waited for the same server, has left of the request's 90 s.
+		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+		defer cancel()
+		r, err := w.Reconciler.Reconcile(ctx, "", "db", false)
+		if r == nil || r.Items == 0 {
+			t.Errorf("got %+v, %v; want what was found at a", r, err)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +27,7 @@ type Connection struct {
 	out       *Output                  // has the format, which is checked before a command connects
 	needsSudo func(*http.Request) bool // reports whether the API requires sudo for a request
 	coverage  *coverage
+	timeout   time.Duration // of a request, unless the user has set one; 0 is the client's default
 }
 
 // NewConnection returns a connection whose flags are set by Register. needsSudo is only called for -output-policy.
@@ -64,7 +66,19 @@ func (conn *Connection) Connect() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.Timeout = cmp.Or(config.Timeout, conn.timeout)
 	return conn.ClientOf(config)
+}
+
+// slowTimeout is longer than the server works on a request that has to wait for several targets.
+const slowTimeout = 100 * time.Second
+
+// Slow makes a command wait for the server's response even if targets hang, since that names them.
+func (conn *Connection) Slow(run RunE) RunE {
+	return func(cmd *cobra.Command, args []string) error {
+		conn.timeout = slowTimeout
+		return run(cmd, args)
+	}
 }
 
 // RunE is the type of the field of cobra.Command with that name.

@@ -51,6 +51,7 @@ one that it could not compare. -fix then repairs their logins, but destroys no o
 		printReconciliation(out, &found.Data, fix)
 		return nil
 	})
+	cmd.RunE = conn.Slow(cmd.RunE)
 	return out.FieldFlag(cmd)
 }
 
