@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,6 +28,21 @@ const (
 	tenantLeases = 100_000
 	policyBytes  = 255 << 10
 )
+
+// longestRead is how long a read has held the lock of any state since it was last reset, in nanoseconds.
+var longestRead atomic.Int64
+
+func init() {
+	fsm.AroundRead = func(read func()) {
+		begin := time.Now()
+		read()
+
+		took := int64(time.Since(begin))
+		for longest := longestRead.Load(); took > longest && !longestRead.CompareAndSwap(longest, took); {
+			longest = longestRead.Load()
+		}
+	}
+}
 
 // BenchmarkALargeTenant measures what the calls of a namespace with the most of everything cost its neighbours. It makes each call of
 // the route table that a tenant can make five times, from the same state, and takes the median of how long it has held the state's lock
@@ -160,12 +176,12 @@ func (w *seamWorld) costOf(r *seamRoute, token string) routeCost {
 	var locks, calls []time.Duration
 	for range 5 {
 		trial := w.inTenant(r)
-		fsm.TakeLongestRead()
+		longestRead.Store(0)
 
 		begin := time.Now()
 		trial.send(token)
 		calls = append(calls, time.Since(begin))
-		locks = append(locks, fsm.TakeLongestRead())
+		locks = append(locks, time.Duration(longestRead.Load()))
 	}
 
 	slices.Sort(locks)
