@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// These say how long more urgent attempts may go ahead of a lease. Its turn may cost everybody a pause of up to lease.MaxEndpointPause,
-// so the share is one of time, and not of attempts. It is smaller for a lease that has just caused such a pause.
 const (
-	maxStreak                = 3 * time.Second
-	maxStreakBeforeThrottled = time.Minute
+	// maxStreak is how long more urgent attempts may go ahead of a lease. Its turn may cost everybody a pause, so the share is one of time,
+	// and not of attempts.
+	maxStreak = 3 * time.Second
+	// pauseShare says that the pauses which a target requests in such turns may take one part in so many of the time.
+	pauseShare = 5
 )
 
 // Streaks decides which of an endpoint's due leases is next. Credentials that were handed out go before clean-ups, and among them those
@@ -40,31 +42,22 @@ func (s *Streaks) note(now lease.Time, l *lease.Lease) {
 	}
 }
 
-// notePause records that an attempt at a lease has paused its endpoint. The pause belongs to that lease's turn, and not to the streak of
-// those that it keeps waiting. Otherwise a long pause would be followed by the next such turn at once.
-func (s *Streaks) notePause(until lease.Time, l *lease.Lease) {
+// notePause records that an attempt at a lease has paused its endpoint. The streak of those that it keeps waiting counts only from later
+// on, or a long pause would be followed by the next such turn at once.
+func (s *Streaks) notePause(until lease.Time, requested time.Duration, l *lease.Lease) {
+	from := until.Add((pauseShare - 1) * min(requested, lease.MaxEndpointPause))
 	switch fsm.QueueOf(l) {
 	case fsm.Retries:
-		s.firstAttempts = until
+		s.firstAttempts = from
 	case fsm.CleanUps:
-		*s = Streaks{firstAttempts: until, retries: until}
+		*s = Streaks{firstAttempts: from, retries: from}
 	}
 }
 
 // whoseTurn returns the list whose first lease is next: urgent, unless it is empty or its streak has lasted too long.
 func whoseTurn(now, streakBegan lease.Time, urgent, other *[]*lease.Lease) *[]*lease.Lease {
-	switch {
-	case len(*urgent) == 0:
-		return other
-	case len(*other) == 0 || streakBegan == 0:
-		return urgent
-	}
-
-	limit := maxStreak
-	if (*other)[0].Ending.WasThrottled() {
-		limit = maxStreakBeforeThrottled
-	}
-	if now.Sub(streakBegan) >= limit {
+	tooLong := streakBegan != 0 && now.Sub(streakBegan) >= maxStreak
+	if len(*urgent) == 0 || (tooLong && len(*other) > 0) {
 		return other
 	}
 	return urgent
@@ -137,8 +130,9 @@ func (r *run) noteTurn(l *lease.Lease) {
 }
 
 // notePausedTurn records the pause that an attempt has caused in the streaks of its endpoint.
-func (r *run) notePausedTurn(until lease.Time, l *lease.Lease) {
-	streaks := r.busy.Streaks[l.Endpoint()]
-	streaks.notePause(until, l)
-	r.busy.Streaks[l.Endpoint()] = streaks
+func (r *run) notePausedTurn(until lease.Time, result attemptResult) {
+	e := result.lease.Endpoint()
+	streaks := r.busy.Streaks[e]
+	streaks.notePause(until, backend.RequestedPause(result.err), result.lease)
+	r.busy.Streaks[e] = streaks
 }

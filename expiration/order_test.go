@@ -133,9 +133,9 @@ func TestTheShareOfThrottledLeasesDoesNotStallABurst(t *testing.T) {
 				time.Sleep(time.Millisecond)
 				r.endSoon("a/fine", 3000)
 
-				// The burst alone takes some 5 s, and each turn of the others pauses it for 10 s.
+				// The burst alone takes some 5 s, and each throttled attempt pauses it for 10 s.
 				r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, 10*time.Second)))
-				time.Sleep(45 * time.Second)
+				time.Sleep(30 * time.Second)
 				if got := r.leases(); got != throttled {
 					t.Errorf("%d leases are left, want only the %d that are throttled", got, throttled)
 				}
@@ -155,6 +155,24 @@ func TestAHealthyRolesCleanUpsGetPastThrottledRetries(t *testing.T) {
 		if got := r.leases(); got != 10 {
 			t.Errorf("%d leases are left, want only the 10 that are throttled", got)
 		}
+	})
+}
+
+func TestARetryGetsPastAStreamOfThrottledFirstAttempts(t *testing.T) {
+	bubble(t, func(r *rig) {
+		for i := range 600 {
+			r.target(id("a/busy", i), time.Second+time.Duration(i)*900*time.Millisecond)
+		}
+		r.target("a/fine/1", 10*time.Second)
+
+		var failed atomic.Bool
+		r.leadWith(func(leaseID string) error {
+			if leaseID == "a/fine/1" && !failed.Swap(true) {
+				return errors.New("connection reset")
+			}
+			return refuseBusy(errThrottled)(leaseID)
+		})
+		r.waitGone("a/fine/1", 2*time.Minute)
 	})
 }
 

@@ -123,7 +123,7 @@ func (r *run) noteAttempt(result attemptResult) {
 	t := r.target(e)
 	change := t.noteAttempt(r.Now(), result, r.Rand())
 	if result.health == healthThrottled {
-		r.notePausedTurn(t.throttle.until, result.lease)
+		r.notePausedTurn(t.throttle.until, result)
 	}
 
 	attrs := endpointAttrs(result.name, e)
