@@ -7,14 +7,14 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Leftover says whether an ended lease belongs to the tokens that a search describes, although that search does not find it. The
+// Leftover says whether an ended lease belongs to the tokens that a search describes, whether or not that search finds it. The
 // revocation of a token reaches its leases in the namespaces below, and those of its descendants, which have other names. The tokens
 // are gone at once, while their leases may wait for a target.
 type Leftover uint8
 
 const (
 	NoLeftover Leftover = iota
-	// PossibleLeftover is any lease whose token is gone, unless it was provably somebody else's. A lease records too little of its token
+	// PossibleLeftover is any other lease, unless it was provably somebody else's. A lease records too little of its token
 	// to tell more, so it is only ever mentioned.
 	PossibleLeftover
 	// CertainLeftover is a lease of a matching token that still exists, or one that a revocation of matching tokens has ended.
@@ -35,8 +35,10 @@ func (v *View) LeftoverOf(s *Search, l *lease.Lease) Leftover {
 	c := v.c
 	who := c.requester(l)
 	sameAccessor := s.Accessor == "" || s.Accessor == who.Accessor
+
+	// A preview counts a lease that matches, and a revocation waits for it. Other requests may not even have looked for it.
 	if l.Namespace == s.Namespace && sameAccessor && c.matches(l, &s.Criteria) {
-		return NoLeftover
+		return PossibleLeftover
 	}
 
 	// As long as the lease's token exists, so do those above it.

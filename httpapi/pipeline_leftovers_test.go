@@ -255,6 +255,7 @@ func TestNoRepeatedRevocationIsSilentAboutLeftovers(t *testing.T) {
 func TestATokenThatIsGoneIsNoAllClear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t)
+		p.lease("carol", "")
 		p.lease("carol", "shop/")
 		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
 		id := p.leaseOfToken("carol")
@@ -266,8 +267,9 @@ func TestATokenThatIsGoneIsNoAllClear(t *testing.T) {
 			"auth/token/revoke-accessor": `{"accessor":"` + p.accessors["carol"] + `"}`,
 			"sys/leases/revoke":          fmt.Sprintf(`{"lease_id":%q,"sync":true}`, id),
 		} {
-			if got := p.root("PUT", path, body); !strings.Contains(notCovered(got), "-namespace=shop -status=ended") {
-				t.Errorf("%s: got %d %v, want the place of the lease", path, got.status, got.header)
+			got := p.root("PUT", path, body)
+			if note := notCovered(got); !strings.Contains(note, "-namespace=root -status") || !strings.Contains(note, "-namespace=shop -status") {
+				t.Errorf("%s: got %d %v, want the places of both leases", path, got.status, got.header)
 			}
 		}
 	})
