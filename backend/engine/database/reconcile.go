@@ -57,7 +57,7 @@ func (b *Backend) Reconcile(ctx context.Context, round *backend.Round, fix bool)
 	}
 
 	r := &reconciliation{Round: round, engine: b}
-	looks := r.lookAtAll(ctx, groups, true)
+	looks := r.lookInTime(ctx, groups)
 	for _, l := range looks {
 		if l.err != nil {
 			result.Warnings = append(result.Warnings, fmt.Sprintf("connection %q was not fully compared: %s", l.name, lease.ErrorText(l.err)))
@@ -79,6 +79,17 @@ func (b *Backend) Reconcile(ctx context.Context, round *backend.Round, fix bool)
 	accounts, err := b.accountDifferences(round.Request, func(*staticRole) bool { return true })
 	result.Differences = append(result.Differences, accounts...)
 	return result, err
+}
+
+// lookInTime takes the first looks. They leave a third of the request's time for the repairs and the inventory: at a host that hangs, they
+// also wait for those of other mounts, and would keep the healthy connections from being reported.
+func (r *reconciliation) lookInTime(ctx context.Context, groups [][]sqlConnection) []requestedLook {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*2/3)
+		defer cancel()
+	}
+	return r.lookAtAll(ctx, groups, true)
 }
 
 // lookAtAll takes a look at each connection, one at a time for each host.

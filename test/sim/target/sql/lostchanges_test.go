@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -366,6 +367,24 @@ func TestOneConnectionThatHangsDoesNotKeepAnotherAtItsHostFromBeingFixed(t *test
 		wantDifferences(t, report, "ended_login "+back.user+" fixed")
 		if len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], `"first" was not fully compared`) {
 			t.Errorf("got the warnings %q, want one for the connection that hangs", report.Warnings)
+		}
+	})
+}
+
+func TestLooksThatHangLeaveTimeForTheInventory(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		m := newWatched(t, s)
+		m.write("config/first", s.model.Connection())
+		m.issue()
+
+		defer s.env.Gate.Inject(target.Fault{Only: func(c target.Call) bool { return c.What == "run" }, Hang: true})()
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+
+		report, err := m.Reconciler.Reconcile(ctx, "", "sql/", false)
+		must(t, err)
+		if report.Items != 1 || len(report.Warnings) != 2 {
+			t.Errorf("got %+v, want the login, and a warning for each connection", report)
 		}
 	})
 }
