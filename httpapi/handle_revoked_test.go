@@ -92,7 +92,8 @@ func TestT29_ARevocationBeyondTheOwnScopeSaysWhy(t *testing.T) {
 
 		// The refusal of the path must not send the caller to a form that cannot work either.
 		denied := r.call("PUT", "sys/leases/revoke/"+others, plain, "")
-		if hint := denied.header.Get(client.HintHeader); denied.status != 403 || !strings.HasPrefix(hint, "for a lease of another token, add a rule") {
+		hint := denied.header.Get(client.HintHeader)
+		if denied.status != 403 || !strings.HasPrefix(hint, "for a lease of another token, add a rule") {
 			t.Errorf("with the ID in the path: got %d with the hint %q", denied.status, hint)
 		}
 

@@ -78,7 +78,8 @@ leasehold write $MOUNT/config/main plugin_name=$PLUGIN allowed_roles=app,shop co
 leasehold write -f $MOUNT/rotate-root/main
 leasehold write $MOUNT/roles/app db_name=main default_ttl=1h creation_statements="$CREATION"
 leasehold write $MOUNT/static-roles/shop db_name=main username=shop rotation_period=24h`,
-		"VAULT_NAMESPACE="+r.namespace, "MOUNT="+r.name, "PLUGIN="+r.server.plugin, "CREATION="+r.server.creation, "URL="+r.server.URL(nodeAddress+":"+r.server.port()))
+		"VAULT_NAMESPACE="+r.namespace, "MOUNT="+r.name, "PLUGIN="+r.server.plugin,
+		"CREATION="+r.server.creation, "URL="+r.server.URL(nodeAddress+":"+r.server.port()))
 }
 
 // workUntilAccident takes the backup, and makes changes before and after the recovery point.
@@ -174,7 +175,8 @@ func (r *restore) repair() {
 		r.server.Exec(r.t, statement)
 		r.follow("config/main password=")
 	} else {
-		findings = append(findings, `has lost a rotate-root(?s:.*)`+suggest.InNamespace("leasehold write -f "+r.name+"/rotate-root/main", r.namespace))
+		remedy := suggest.InNamespace("leasehold write -f "+r.name+"/rotate-root/main", r.namespace)
+		findings = append(findings, `has lost a rotate-root(?s:.*)`+remedy)
 	}
 	r.follow("# only lists", findings...)
 	harness.Eventually(r.t, "the problem is raised", r.hasProblem)
