@@ -27,6 +27,10 @@ type Streaks struct {
 	// Each is when its streak began, or 0.
 	firstAttempts lease.Time // ended by a retry or a clean-up
 	retries       lease.Time // ended by a clean-up
+
+	// retriesFrom is the earliest time from which the next streak of retries counts. It begins only with a retry, or the clean-ups would
+	// get every turn that the first attempts leave.
+	retriesFrom lease.Time
 }
 
 // note records an attempt at a lease.
@@ -36,7 +40,7 @@ func (s *Streaks) note(now lease.Time, l *lease.Lease) {
 		s.firstAttempts = cmp.Or(s.firstAttempts, now)
 	case fsm.Retries:
 		s.firstAttempts = 0
-		s.retries = cmp.Or(s.retries, now)
+		s.retries = cmp.Or(s.retries, max(now, s.retriesFrom))
 	case fsm.CleanUps:
 		*s = Streaks{}
 	}
@@ -50,7 +54,7 @@ func (s *Streaks) notePause(until lease.Time, requested time.Duration, l *lease.
 	case fsm.Retries:
 		s.firstAttempts = from
 	case fsm.CleanUps:
-		*s = Streaks{firstAttempts: from, retries: from}
+		*s = Streaks{firstAttempts: from, retriesFrom: from}
 	}
 }
 

@@ -158,8 +158,9 @@ func TestAHealthyRolesCleanUpsGetPastThrottledRetries(t *testing.T) {
 	})
 }
 
-func TestARetryGetsPastAStreamOfThrottledFirstAttempts(t *testing.T) {
+func TestARetryGetsPastAStreamOfThrottledFirstAttemptsAndCleanUps(t *testing.T) {
 	bubble(t, func(r *rig) {
+		r.abandon("a/busy-refused", 20)
 		for i := range 600 {
 			r.target(id("a/busy", i), time.Second+time.Duration(i)*900*time.Millisecond)
 		}
@@ -172,7 +173,7 @@ func TestARetryGetsPastAStreamOfThrottledFirstAttempts(t *testing.T) {
 			}
 			return refuseBusy(errThrottled)(leaseID)
 		})
-		r.waitGone("a/fine/1", 2*time.Minute)
+		r.waitGone("a/fine/1", 3*time.Minute)
 	})
 }
 
