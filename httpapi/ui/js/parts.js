@@ -138,7 +138,7 @@ export const empty = (title, text, ...more) =>
 export const unsearched = (warning) =>
   (warning ? h("div", { class: "notice warn", key: "unsearched", "data-unsearched": true }, icon("irrevocable"), h("p", { class: "breaks" }, warning)) : null);
 
-// commandLine returns a command for the namespace of this session. Without the flag, it would act on another mount of the same name.
+// commandLine returns a command for the namespace that the page shows. Without the flag, it would act on another mount of the same name.
 export function commandLine(name, ...args) {
   const namespace = current()?.namespace;
   const flag = namespace ? `-namespace=${forShell(namespace)}` : "";
