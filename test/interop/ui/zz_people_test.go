@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -214,15 +215,36 @@ func (o *office) openTerminal(p *person, connect string) {
 	p.terminal.Env = append(p.terminal.Env, "HOME="+home, "PGSSLROOTCERT="+home+"/ca.pem", "TERM=dumb", "PSQL_PAGER=cat", "SHELL=/bin/sh",
 		"BROWSER=curl --silent --location --output /dev/null", "COMMANDS=leasehold login -method=oidc -port="+port+" </dev/null && exec "+connect)
 
-	if p.keyboard, err = p.terminal.StdinPipe(); err == nil {
-		err = p.terminal.Start()
-	}
-	if err != nil {
+	if p.keyboard, err = p.terminal.StdinPipe(); err != nil {
 		o.t.Fatal(err)
 	}
-	o.t.Cleanup(func() {
-		_ = p.terminal.Process.Kill() // it may have ended
-		_ = p.terminal.Wait()
+	startTerminal(o.t, p.terminal)
+}
+
+// startTerminal starts a terminal, and hangs up at the end of the test. It then waits for the programs inside, because psql writes its
+// history when it exits, which must not happen while its home is being removed.
+func startTerminal(t *testing.T, terminal *exec.Cmd) {
+	// All of them inherit one end of this pipe, so the other one sees when the last has exited.
+	running, inherited, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inherited.Close()
+
+	terminal.ExtraFiles = []*os.File{inherited}
+	if err := terminal.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() {
+		defer running.Close()
+		_ = terminal.Process.Kill() // it may have ended
+		_ = terminal.Wait()
+
+		_ = running.SetReadDeadline(time.Now().Add(time.Minute)) // a pipe supports that
+		if _, err := io.Copy(io.Discard, running); err != nil {
+			t.Errorf("a program has outlived its terminal: %v", err)
+		}
 	})
 }
 
