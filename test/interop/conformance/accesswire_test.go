@@ -129,7 +129,9 @@ func TestTheDefaultPolicy(t *testing.T) {
 		ask("PUT", "auth/token/renew-self", nil).want(200)
 		ask("POST", "sys/capabilities-self", `{"path":"sys/mounts"}`).want(200).wantGet("data.capabilities", "[deny]")
 		ask("GET", "sys/internal/ui/resultant-acl", nil).want(200).wantGet("data.root", false)
-		ask("PUT", "sys/leases/revoke", `{"lease_id":"a/b"}`).wantErrorWith(400, "lease not found")
+		ask("PUT", "sys/leases/revoke", `{"lease_id":"a/b"}`).wantError(400, "lease not found",
+			"nothing was revoked: the token's policies reach only its own leases and those of its descendants, "+
+				"so this lease has either ended or belongs to another token, and may still be valid")
 		ask("GET", "sys/leases/own", nil).want(200).wantGet("data.leases", "[]")
 		ask("GET", "sys/internal/ui/credentials", nil).want(200).wantGet("data.credentials", "[]")
 		wrapped := send(t, request{node: node, method: "PUT", path: "/v1/sys/wrapping/wrap", body: `{"a":1}`, token: token,

@@ -210,8 +210,8 @@ func (r *reply) want(status int) *reply {
 // badToken stands for the two errors of a request without a valid token.
 const badToken = "permission denied; invalid token"
 
-// wantError fails the test unless the response contains exactly this one error, or an empty list for "".
-func (r *reply) wantError(status int, text string) *reply {
+// wantError fails the test unless the response contains exactly this error and its details, or an empty list for "".
+func (r *reply) wantError(status int, text string, details ...any) *reply {
 	r.t.Helper()
 	r.want(status)
 	want := []any{}
@@ -222,6 +222,7 @@ func (r *reply) wantError(status int, text string) *reply {
 	default:
 		want = append(want, text)
 	}
+	want = append(want, details...)
 	if got, _ := json.Marshal(r.object["errors"]); string(got) != string(mustJSON(want)) {
 		r.t.Fatalf("%s: got errors %s, want %s", r.asked, got, mustJSON(want))
 	}
