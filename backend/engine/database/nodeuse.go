@@ -16,7 +16,7 @@ func (c *connection) nodeUses(name string) (uses []backend.NodeUse) {
 	if !ok {
 		return nil
 	}
-	borrowed := d.TakesFromNode(c.settings())
+	borrowed := slices.DeleteFunc(d.TakesFromNode(c.settings()), func(b dialect.Borrowed) bool { return b.Harmless })
 	if len(borrowed) == 0 {
 		return nil
 	}

@@ -246,6 +246,29 @@ func TestT33_ARefusalShowsNoValueOfTheNodes(t *testing.T) {
 	}
 }
 
+func TestT33_TheNodesPortNeedsNoGrantAndIsNotShown(t *testing.T) {
+	m, _ := newTenantMount(t)
+	t.Setenv("PGPORT", "6543")
+	if got := tenantSees(m, backend.Write, "config/main", connectionTo(tenantURL)); strings.Contains(got, "root namespace") {
+		t.Fatalf("the tenant is told %s", got)
+	}
+	m.WantUses()
+	if err := m.Store.Put(t.Context(), roles.Prefix+"app", []byte(`{"connection":"main"}`)); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, namespace := range []string{m.Mount.Namespace, ""} {
+		req := m.Request(backend.Write, "config/main", connectionTo("postgresql://{{username}}:{{password}}@other.example.com/app"))
+		req.Token = &lease.Token{Namespace: namespace}
+		req.Live = func(string) int { return 1 }
+
+		_, err := m.Spec.Handle(t.Context(), req)
+		if got := fmt.Sprint(err); !strings.Contains(got, "1 lease") || strings.Contains(got, "6543") != (namespace == "") {
+			t.Errorf("in the namespace %q: got %s, want a refusal that shows the port only to the root namespace", namespace, got)
+		}
+	}
+}
+
 func TestT33_AGrantedConnectionShowsNoValueOfTheNodes(t *testing.T) {
 	m, _ := newTenantMount(t)
 	t.Setenv("PGHOST", filepath.Join(t.TempDir(), "private")) // nothing listens there

@@ -42,6 +42,8 @@ type Borrowed struct {
 	What, Which, Instead string
 	// Completes means that it can supply the server, the account or the database, which the URL then does not show.
 	Completes bool
+	// Harmless means that a tenant needs no grant for it, since the URL could name any other value.
+	Harmless bool
 }
 
 // DefaultCertificate is the Borrowed.What that Connection.NoDefaultCertificate prevents.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -136,8 +137,15 @@ func (d Dialect) takenVariables(c *dialect.Connection, config *pgx.ConnConfig) (
 			})
 		}
 	}
+
+	if port := os.Getenv("PGPORT"); port != defaultPort && port == strconv.Itoa(int(config.Port)) && !strings.Contains(written, port) {
+		taken = append(taken, dialect.Borrowed{What: "the nodes' variable PGPORT", Completes: true, Harmless: true})
+	}
 	return taken
 }
+
+// defaultPort is the driver's, if neither the URL nor PGPORT names one.
+const defaultPort = "5432"
 
 // disguise is put before the name of an option, so that the driver takes it for a setting of the server.
 const disguise = "leasehold_disguised_"
