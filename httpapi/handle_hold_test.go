@@ -1,15 +1,21 @@
 package httpapi_test
 
 import (
+	"context"
 	"crypto/tls"
+	"encoding/json"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
@@ -68,4 +74,37 @@ func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+// hangingAccounts gives each mount more connections than can be tested in time.
+type hangingAccounts struct{}
+
+func (hangingAccounts) Connections(backend.Store) (paths []string, err error) {
+	for i := range 100 {
+		paths = append(paths, fmt.Sprint("config/c", i))
+	}
+	return paths, nil
+}
+
+func (hangingAccounts) TryConnection(ctx context.Context, _ backend.Store, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestAHoldNamesTheConnectionsThatWereNotTested(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Backends.OfType("fake").Accounts = hangingAccounts{}
+		r.EnableIn("shop/", "db", "fake")
+		r.RestoreElsewhere(t, false)
+
+		var status struct{ Data client.HoldStatus }
+		if err := json.Unmarshal([]byte(r.root("GET", "sys/storage/raft/hold", "").text), &status); err != nil {
+			t.Fatal(err)
+		}
+		test := status.Data.Connections
+		if len(test.UntestedPaths) != test.Untested || !slices.Contains(test.UntestedPaths, "shop/db/config/c99") {
+			t.Errorf("got %q, want %d paths with their namespace", test.UntestedPaths, test.Untested)
+		}
+	})
 }

@@ -1,9 +1,12 @@
 package reconcile_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
 // partedTarget divides the fake target into a part for each role.
@@ -159,6 +163,36 @@ func TestAPartThatHangsUntilTheDeadlineHidesNothing(t *testing.T) {
 		r, err := w.Reconciler.Reconcile(ctx, "", "db", false)
 		if r == nil || r.Items == 0 {
 			t.Errorf("got %+v, %v; want what was found at a", r, err)
+		}
+	})
+}
+
+func TestAScheduledComparisonLogsEachPartThatFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		w := lessortest.NewWith(t, lessortest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+		m := w.EnableIn("shop/", "db", "fake")
+		if err := w.Mounts.Tune(t.Context(), m.Namespace, "db", mounts.TuneRequest{Config: everyHour}); err != nil {
+			t.Fatal(err)
+		}
+		orphan := orphanAt(t, w, m)
+		target := divide(w, "a", "b", "c")
+		target.set("b", down)
+		target.set("c", down)
+
+		lead(t, w)(time.Hour + time.Minute)
+
+		for _, line := range []string{
+			`could not be compared.* mount=db/ namespace=shop/ path=roles/b .*it is down`,
+			`could not be compared.* mount=db/ namespace=shop/ path=roles/c .*it is down`,
+			`its target differ" mount=db/ namespace=shop/ .* orphans=1 .* destroyed=0 .* partial=true`,
+		} {
+			if !regexp.MustCompile(line).MatchString(log.String()) {
+				t.Errorf("no line matches %s:\n%s", line, &log)
+			}
+		}
+		if !w.Lives(orphan) {
+			t.Error("a partial comparison has destroyed the orphan")
 		}
 	})
 }
