@@ -88,11 +88,15 @@ func (c *core) endedByMatch(e *lease.Ending, s *Search) bool {
 func isStranger(who lease.Requester, s *Search) bool {
 	// A child keeps the login of its parent, but has its own name and accessor.
 	asked := lease.Criteria{Login: s.Login}
-	if !lease.IsNameOfChild(who.DisplayName) {
+	switch {
+	case !lease.IsNameOfChild(who.DisplayName):
 		if s.Owner != "" || (s.Accessor != "" && s.Accessor != who.Accessor) {
 			return true
 		}
 		asked.DisplayName = s.DisplayName
+
+	case s.Login.Auth == mounts.TokenPath: // a token role is no login, and is not passed on
+		asked.Login.Role = ""
 	}
 	return !asked.Includes(lease.Criteria{DisplayName: who.DisplayName, Login: who.Login})
 }

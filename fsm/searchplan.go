@@ -3,6 +3,7 @@ package fsm
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -61,7 +62,7 @@ const quicker = 8
 func (q *searching) amongEnded(quick func(*lease.Lease) bool) source {
 	n := q.c.leases.Counts()
 	return source{count: (n[lease.Revoking] + n[lease.Irrevocable]) / quicker, each: func(fn func(*lease.Lease) bool) {
-		q.c.leases.Due().EachAttempt(func(l *lease.Lease) bool { return !quick(l) || fn(l) })
+		q.c.eachEnding(func(l *lease.Lease) bool { return !quick(l) || fn(l) })
 	}}
 }
 
@@ -174,7 +175,7 @@ func (q *searching) fromRevoking() source {
 		found = append(found, l)
 		return len(found) <= q.budget
 	}
-	c.leases.Due().EachAttempt(func(l *lease.Lease) bool { return l.Status != lease.Revoking || add(l) })
+	c.eachEnding(func(l *lease.Lease) bool { return l.Status != lease.Revoking || add(l) })
 	c.leases.Due().EachEnded(q.Now, func(l *lease.Lease) bool {
 		return add(l) && (l.Kind != lease.OfToken || c.eachDependent(l.Owner, add))
 	})
@@ -183,6 +184,25 @@ func (q *searching) fromRevoking() source {
 			fn(l)
 		}
 	}}
+}
+
+// eachEnding calls fn with the leases whose credentials are to be destroyed, some of them twice, until it returns false.
+func (c *core) eachEnding(fn func(*lease.Lease) bool) {
+	more := true
+	c.leases.Due().EachAttempt(func(l *lease.Lease) bool {
+		more = fn(l)
+		return more
+	})
+
+	// Those that a pause has suspended are never due, so only their jobs lead to them.
+	for job := range c.jobs.WithSuspended() {
+		c.jobs.EachUnmatched(job, "", func(id string) bool {
+			if l := c.leases.Get(id).Lease; more && jobs.IsSuspended(l) {
+				more = fn(l)
+			}
+			return more
+		})
+	}
 }
 
 // eachDependent calls fn with the leases of a token's secrets and of all tokens below it, until it returns false.

@@ -306,3 +306,59 @@ func TestAMountInANamespaceBelowIsNamedWithIt(t *testing.T) {
 		}
 	})
 }
+
+func TestAPausedJobIsNoAllClear(t *testing.T) {
+	for _, held := range []struct{ holder, namespace string }{{"carol", ""}, {"carol", "shop/"}, {"child", ""}} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPeople(t)
+			id := p.lease(held.holder, held.namespace)
+			p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+			first := p.revokeAndWait(ofCarol)
+			want(t, "the first revocation", first, 400)
+			p.Settle()
+			want(t, "the pause", p.root("PUT", "sys/leases/jobs/"+first.header.Get(client.JobHeader), `{"paused":true}`), 200)
+			p.Clock.Advance(10 * time.Minute)
+			p.Settle()
+
+			for _, query := range []string{"status=ended", "status=revoking", "accessor=" + p.accessors[held.holder]} {
+				if !strings.Contains(p.root("GET", held.namespace+"sys/leases/search?"+query, "").text, id) {
+					t.Errorf("%v: a search with %s does not find the lease", held, query)
+				}
+			}
+			if got := p.check(lessortest.RootToken, ofCarol); got != counted {
+				t.Errorf("%v: the preview is %s", held, got)
+			}
+			if got := p.revokeAndWait(ofCarol); got.status < 400 {
+				t.Errorf("%v: the repeated revocation gets %d", held, got.status)
+			}
+		})
+	}
+}
+
+func TestNoCheckIsCleanBeforeAJobHasBegun(t *testing.T) {
+	for _, held := range []struct{ holder, namespace string }{{"carol", ""}, {"carol", "shop/"}, {"child", ""}} {
+		p := newPeople(t)
+		p.lease(held.holder, held.namespace)
+		p.root("PUT", "sys/leases/revoke-search", ofCarol)
+		if p.check(lessortest.RootToken, `{"prefix":"auth/staff/login/carol"}`) == clean {
+			t.Errorf("%v: the preview is clean", held)
+		}
+	}
+}
+
+func TestTheChildOfATokenRolesTokenIsNoStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeople(t)
+		p.root("POST", "auth/token/roles/contractor", `{"allowed_policies":"people","orphan":true}`)
+		p.keep("erin", p.root("POST", "auth/token/create/contractor", `{"display_name":"erin","ttl":"1h","policies":["people"]}`))
+		p.keep("of erin", p.call("POST", "auth/token/create", p.tokens["erin"], `{"display_name":"job","ttl":"1h"}`))
+		p.lease("of erin", "")
+		p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+		p.root("PUT", "auth/token/revoke-accessor", `{"accessor":"`+p.accessors["erin"]+`"}`)
+		p.Settle()
+
+		if p.check(lessortest.RootToken, `{"auth":"token/contractor"}`) == clean {
+			t.Error("the preview is clean")
+		}
+	})
+}

@@ -38,10 +38,13 @@ func (l *Lessor) Leftovers(ctx context.Context, ns string, of Criteria, now leas
 	})
 
 	for _, in := range namespaces {
-		// Most namespaces have no ended lease, which their counters tell without a search.
-		var n lease.Tally
-		l.replica.Read(func(v *fsm.View) { n = v.Stats(in.ID, "", now, "", 0).Tally })
-		if n[lease.Revoking]+n[lease.Irrevocable] == 0 {
+		// Most namespaces have no ended lease, which their counters tell without a search. They lag only while a job is marking leases.
+		var mayHaveEnded bool
+		l.replica.Read(func(v *fsm.View) {
+			n := v.Stats(in.ID, "", now, "", 0).Tally
+			mayHaveEnded = n[lease.Revoking]+n[lease.Irrevocable] > 0 || v.SweepingTokenJobs(in.ID) > 0
+		})
+		if !mayHaveEnded {
 			continue
 		}
 

@@ -104,7 +104,7 @@ func (x *Index) endsInSets(from *lease.Lease, limit int, descending bool, order 
 	return found
 }
 
-// EachAttempt calls fn with the leases whose credentials are to be destroyed, due or not, in no particular order, until it returns
+// EachAttempt calls fn with the leases that have a time for their next attempt, due or not, in no particular order, until it returns
 // false.
 func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 	more := true

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -152,6 +153,9 @@ func (t *Table) EachUnmatched(job uint64, from string, fn func(id string) bool) 
 		ids.Ascend(from, fn)
 	}
 }
+
+// WithSuspended yields the IDs of the jobs that count a suspended lease, in no particular order.
+func (t *Table) WithSuspended() iter.Seq[uint64] { return maps.Keys(t.suspended) }
 
 // AddLease indexes a lease under the jobs that count it.
 func (t *Table) AddLease(l *lease.Lease) {
