@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"context"
+	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -12,17 +14,18 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// These limit the listing of the remaining parts after one has failed. The comparison fails in any case, and its caller should hear
-// that before it gives up, however many parts hang.
 const (
-	remainingTimeout = 15 * time.Second
 	maxServersAtOnce = 16
+
+	// remainingTimeout limits the listing of the other parts after one has failed. The comparison fails in any case, and its caller
+	// should hear that before it gives up, however many parts hang.
+	remainingTimeout = 15 * time.Second
+	// stepReserve is the time that a reading of the inventory leaves of its request for each later step: the second reading, and the
+	// report. So a part that hangs until the end hides nothing of the others.
+	stepReserve = 3 * time.Second
 )
 
-// reportReserve is the part of a request's time that no inventory may use up, so that what was found can still be reported.
-const reportReserve = 3 * time.Second
-
-var errNoTimeLeft = lease.Errorf(lease.Upstream, "it was not listed within the %s that are left after a failure", remainingTimeout)
+var errNoTimeLeft = lease.Errorf(lease.Upstream, "it was not listed in the time that was left")
 
 // largeInventoryLock ensures that only one comparison at a time holds a large inventory: a million items need hundreds of
 // megabytes.
@@ -57,59 +60,70 @@ type inventory struct {
 	engine  *backend.Spec
 	request backend.InventoryRequest
 
-	mu     sync.Mutex // guards the fields below while parts are listed
-	large  *largeInventoryLock
-	items  map[string]backend.Item // by name
-	listed []backend.InventoryPart // those that were listed to their end
+	mu      sync.Mutex // guards the fields below while parts are listed
+	large   *largeInventoryLock
+	items   map[string]backend.Item // by name
+	sources map[string]int          // by name, the index of the part that an item is from, unless that is 0
+	listed  []backend.InventoryPart // those that were listed to their end
 }
 
-// readInventory lists the parts of the target that are not in report.Failures, and adds those that fail. It returns an error only if
-// the target fails as a whole.
+// readInventory lists the parts of the target that are not in report.Failures, and adds those that fail. It stops when only reserve is
+// left of the time of ctx. It returns an error only if the target fails as a whole.
 func (r *Reconciler) readInventory(
-	ctx context.Context, engine *backend.Spec, report *Report, large *largeInventoryLock,
+	ctx context.Context, engine *backend.Spec, report *Report, large *largeInventoryLock, reserve time.Duration,
 ) (*inventory, error) {
 	m := report.Mount
 	inv := &inventory{
-		calls: r.backends.Calls(), engine: engine, large: large, items: map[string]backend.Item{},
+		calls: r.backends.Calls(), engine: engine, large: large, items: map[string]backend.Item{}, sources: map[string]int{},
 		request: backend.InventoryRequest{Mount: m, Store: r.barrier.Store(m.ID), Mark: backend.Mark(r.replica.ShortClusterID())},
 	}
 	if engine.InventoryParts == nil {
-		return inv, inv.list(ctx, backend.InventoryPart{})
+		return inv, inv.list(ctx, backend.InventoryPart{}, 0)
 	}
 
 	parts, err := engine.InventoryParts(inv.request.Store)
 	if err != nil {
 		return nil, err
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-reportReserve))
-		defer cancel()
-	}
-
 	failed := map[string]bool{}
 	for _, f := range report.Failures {
 		failed[f.Path] = true
 	}
 	parts = slices.DeleteFunc(parts, func(p backend.InventoryPart) bool { return failed[p.Path] })
 
-	// As long as orphans may be destroyed, the order matters: it decides through which part that is done.
-	for len(parts) > 0 && !report.IsPartial() {
-		if err := inv.list(ctx, parts[0]); err != nil {
-			report.Failures = append(report.Failures, PartFailure{parts[0].Path, lease.UpstreamError(err)})
-		}
-		parts = parts[1:]
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-reserve))
+		defer cancel()
 	}
-	report.Failures = append(report.Failures, inv.listRemaining(ctx, parts)...)
+	errs := inv.listParts(ctx, parts, report.IsPartial())
+
+	// The first failure becomes the error of the comparison, so those that only follow from others come last.
+	var late []PartFailure
+	for i, err := range errs {
+		if errors.Is(err, errNoTimeLeft) {
+			late = append(late, PartFailure{parts[i].Path, err})
+		} else if err != nil {
+			report.Failures = append(report.Failures, PartFailure{parts[i].Path, lease.UpstreamError(err)})
+		}
+	}
+	report.Failures = append(report.Failures, late...)
 	return inv, nil
 }
 
-// listRemaining lists parts at several servers at once, and returns the failures in the order of the parts.
-func (inv *inventory) listRemaining(ctx context.Context, parts []backend.InventoryPart) (failures []PartFailure) {
+// listParts lists the servers at the same time, so that none waits for another, and the parts of each one after the other. It returns
+// an error for each part. hasFailed says that an earlier reading has had a failure.
+func (inv *inventory) listParts(ctx context.Context, parts []backend.InventoryPart, hasFailed bool) []error {
 	// A deadline would count against a healthy server whose turn came late. A cancellation does not.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer time.AfterFunc(remainingTimeout, cancel).Stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	timer := time.AfterFunc(math.MaxInt64, func() { cancel(errNoTimeLeft) })
+	defer timer.Stop()
+	noteFailure := sync.OnceFunc(func() { timer.Reset(remainingTimeout) })
+	if hasFailed {
+		noteFailure()
+	}
 
 	var servers []string
 	partsAt := map[string][]int{}
@@ -126,39 +140,35 @@ func (inv *inventory) listRemaining(ctx context.Context, parts []backend.Invento
 	for _, server := range servers {
 		group.Go(func() error {
 			for _, i := range partsAt[server] {
-				errs[i] = inv.listInTime(ctx, parts[i])
+				if errs[i] = inv.listInTime(ctx, parts[i], i); errs[i] != nil {
+					noteFailure()
+				}
 			}
 			return nil
 		})
 	}
 	_ = group.Wait() // each part has its own error
-
-	for i, err := range errs {
-		if err != nil {
-			failures = append(failures, PartFailure{parts[i].Path, lease.UpstreamError(err)})
-		}
-	}
-	return failures
+	return errs
 }
 
-// listInTime is list, but does not blame the part if ctx ends.
-func (inv *inventory) listInTime(ctx context.Context, part backend.InventoryPart) error {
+// listInTime is list, but does not blame a part that had no time, or was cut off because of another.
+func (inv *inventory) listInTime(ctx context.Context, part backend.InventoryPart, index int) error {
 	if ctx.Err() != nil {
 		return errNoTimeLeft
 	}
-	err := inv.list(ctx, part)
-	if err != nil && ctx.Err() != nil {
+	err := inv.list(ctx, part, index)
+	if err != nil && errors.Is(context.Cause(ctx), errNoTimeLeft) {
 		return errNoTimeLeft
 	}
 	return err
 }
 
 // list adds the items of one part. Each part is a call of its own, so that its result counts for its own connection.
-func (inv *inventory) list(ctx context.Context, part backend.InventoryPart) error {
+func (inv *inventory) list(ctx context.Context, part backend.InventoryPart, index int) error {
 	request := inv.request
 	request.Part = part.Path
 	err := inv.calls.Observe(ctx, request.Mount.ID, backend.CallList, func(ctx context.Context) error {
-		return inv.engine.Inventory(ctx, &request, func(it backend.Item) error { return inv.add(ctx, it) })
+		return inv.engine.Inventory(ctx, &request, func(it backend.Item) error { return inv.add(ctx, it, index) })
 	})
 	if err != nil {
 		return err
@@ -170,22 +180,29 @@ func (inv *inventory) list(ctx context.Context, part backend.InventoryPart) erro
 	return nil
 }
 
-func (inv *inventory) add(ctx context.Context, it backend.Item) error {
+// add records an item of the part with an index. If several parts have it, the first one counts, whichever has responded sooner: that
+// decides through which part an orphan is destroyed.
+func (inv *inventory) add(ctx context.Context, it backend.Item, index int) error {
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
-	if _, there := inv.items[it.ExternalName]; there {
-		return nil
-	}
 
-	if len(inv.items) >= maxInventory {
+	switch _, known := inv.items[it.ExternalName]; {
+	case known && inv.sources[it.ExternalName] <= index:
+		return nil
+	case known:
+		delete(inv.sources, it.ExternalName)
+	case len(inv.items) >= maxInventory:
 		return lease.Errorf(lease.TooLarge, "the target holds more than %d credentials of this cluster", maxInventory)
-	}
-	if len(inv.items) >= largeInventory {
+	case len(inv.items) >= largeInventory:
 		if err := inv.large.lock(ctx); err != nil {
 			return err
 		}
 	}
+
 	inv.items[it.ExternalName] = it
+	if index > 0 {
+		inv.sources[it.ExternalName] = index
+	}
 	return nil
 }
 

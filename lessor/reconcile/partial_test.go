@@ -150,19 +150,46 @@ func TestPartsThatHangDelayAFailureOnlyBriefly(t *testing.T) {
 }
 
 func TestAPartThatHangsUntilTheDeadlineHidesNothing(t *testing.T) {
+	for _, order := range [][]string{{"a", "b"}, {"b", "a"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := lessortest.New(t)
+			m := w.Enable("db", "fake", lease.MountConfig{})
+			orphan := orphanAt(t, w, m)
+			w.Issue(m, "creds/a", w.Root(), nil)
+			divide(w, order...).set("b", hangs)
+
+			// What the search for lost changes, which has waited for the same server, has left of the request's 90 s.
+			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+			defer cancel()
+			r, err := w.Reconciler.Reconcile(ctx, "", "db", false)
+			if r == nil || r.Items != 2 || !slices.Equal(r.Orphans, []string{orphan}) || len(r.Failures) != 1 {
+				t.Errorf("%q: got %+v, %v; want what is at a, and only b as a failure", order, r, err)
+			}
+		})
+	}
+}
+
+func TestAnOrphanIsDestroyedThroughTheFirstPartThatHasIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := lessortest.New(t)
-		m := w.Enable("db", "fake", lease.MountConfig{})
-		orphanAt(t, w, m)
-		w.Issue(m, "creds/a", w.Root(), nil)
-		divide(w, "a", "b").set("b", hangs)
+		orphan := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{}))
+		w.Clock.Advance(time.Hour)
+		divide(w, "empty", "slow", "quick")
 
-		// What the search for lost changes, which has waited for the same server, has left of the request's 90 s.
-		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
-		defer cancel()
-		r, err := w.Reconciler.Reconcile(ctx, "", "db", false)
-		if r == nil || r.Items == 0 {
-			t.Errorf("got %+v, %v; want what was found at a", r, err)
+		// Only the item of the slow part is old enough to be destroyed.
+		w.Backends.OfType("fake").Inventory = func(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
+			switch r.Part {
+			case "roles/slow":
+				time.Sleep(time.Second)
+				return w.Fake.Inventory(ctx, r, fn)
+			case "roles/quick":
+				return fn(backend.Item{ExternalName: orphan})
+			}
+			return nil
+		}
+
+		if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || w.Lives(orphan) {
+			t.Errorf("got %+v, %v; want the orphan destroyed", r, err)
 		}
 	})
 }

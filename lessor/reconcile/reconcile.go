@@ -222,7 +222,7 @@ func (r *Reconciler) findOrphans(
 	ctx context.Context, engine *backend.Spec, report *Report, large *largeInventoryLock, begun lease.Time,
 ) (map[string]backend.Item, error) {
 	m := report.Mount
-	first, err := r.readInventory(ctx, engine, report, large)
+	first, err := r.readInventory(ctx, engine, report, large, 2*stepReserve)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
@@ -243,7 +243,7 @@ func (r *Reconciler) findOrphans(
 	}
 
 	// Some leases may have been destroyed between the two reads.
-	again, err := r.readInventory(ctx, engine, report, large)
+	again, err := r.readInventory(ctx, engine, report, large, stepReserve)
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}

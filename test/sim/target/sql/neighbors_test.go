@@ -1,13 +1,16 @@
 package sql_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/test/sim/target"
 	"github.com/leasehold/leasehold/test/sim/target/sql"
 )
 
@@ -64,4 +67,27 @@ func (m *watched) addHangingConnection(to *lease.Mount, number int) {
 	}
 	_, err = m.Router.Handle(m.t.Context(), req)
 	must(m.t, err)
+}
+
+// Another server lets Leasehold log in, but never responds to the query for its users. The request has the API's 90 s.
+func TestAServerWhoseListHangsHidesNoOther(t *testing.T) {
+	withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
+		other := sql.New(s.env, sql.Options{Name: "other", Flavour: s.flavour})
+		defer other.Close()
+		m := newWatched(t, s)
+		m.write("config/billing1", other.Connection())
+		m.write("config/billing2", other.Connection())
+		m.issue()
+		m.pass(time.Second)
+
+		lists := func(c target.Call) bool { return strings.HasPrefix(c.What, "list") }
+		defer s.env.Gate.Inject(target.Fault{Hosts: []string{"other"}, Only: lists, Hang: true})()
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+
+		report, err := m.Reconciler.Reconcile(ctx, "", "sql/", false)
+		if report == nil || report.Items != 1 || len(report.Failures) != 2 {
+			t.Errorf("got %+v, %v; want the login at the healthy server, and two failures", report, err)
+		}
+	})
 }
