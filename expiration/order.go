@@ -2,6 +2,7 @@ package expiration
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -73,7 +74,10 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit 
 		return nil
 	}
 
-	firstAttempts := dueIn(now, v, busy, fsm.FirstAttempts, e, limit)
+	firstAttempts := pastThrottledPaths(now, v, busy, e, limit)
+	if len(firstAttempts) == 0 {
+		firstAttempts = dueIn(now, v, busy, fsm.FirstAttempts, e, limit)
+	}
 	retries := dueIn(now, v, busy, fsm.Retries, e, limit)
 	cleanUps := dueIn(now, v, busy, fsm.CleanUps, e, limit)
 	streaks := busy.Streaks[e]
@@ -103,6 +107,28 @@ func dueIn(now lease.Time, v *fsm.View, busy *InProgress, q fsm.Queue, e lease.E
 		return len(found) < limit && scanned < maxScan
 	})
 	return found
+}
+
+// pastThrottledPaths returns up to limit first attempts of the paths that were not throttled lately; none if no path was. It looks among
+// the leases that became due last, because a throttled role may have any number of older ones.
+func pastThrottledPaths(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint, limit int) []*lease.Lease {
+	throttled := busy.throttleAt(e).throttledPaths(now)
+	if len(throttled) == 0 {
+		return nil
+	}
+
+	var found []*lease.Lease
+	scanned := 0
+	v.LatestAttempts(fsm.FirstAttempts, e, now, func(l *lease.Lease) bool {
+		if !busy.has(l) && !slices.Contains(throttled, l.Path()) {
+			found = append(found, l)
+		}
+		scanned++
+		return scanned < maxScan
+	})
+
+	slices.Reverse(found)
+	return found[:min(len(found), limit)]
 }
 
 // mergeByDue merges two lists and keeps the order of each. Of their next leases, the one that has waited longer goes first.

@@ -189,3 +189,44 @@ func TestNoNumberOfCleanUpsHidesACredentialFromTheProbes(t *testing.T) {
 		r.waitGone("a/fine/1", 2*time.Second)
 	})
 }
+
+func TestARevocationGetsPastTheBacklogOfThrottledRoles(t *testing.T) {
+	for _, tt := range []struct{ retryAfter, within time.Duration }{{0, 2100 * time.Millisecond}, {2 * time.Second, 4100 * time.Millisecond}} {
+		t.Run(fmt.Sprint(tt.retryAfter), func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				for i := range 2500 {
+					r.revokeNew(id("a/busy1", i))
+					r.revokeNew(id("a/busy2", i))
+				}
+				r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, tt.retryAfter)))
+				time.Sleep(20 * time.Second)
+
+				for i := range 40 {
+					time.Sleep(2*time.Second + time.Duration(i)*25*time.Millisecond)
+					r.revokeNew(id("a/fine", i))
+					r.waitGone(id("a/fine", i), tt.within)
+				}
+			})
+		})
+	}
+}
+
+func TestARoleThatWasThrottledOnceDoesNotWaitForAnothersBacklog(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.revokeNew("a/busy/1")
+		time.Sleep(time.Millisecond)
+		r.revokeNew("a/busy/2")
+		r.must(&command.TuneMount{Id: "a", Config: &command.MountConfig{RevokeConcurrency: 1}})
+		time.Sleep(time.Millisecond)
+		r.endSoon("a/fine", 1000)
+
+		r.leadWith(func(leaseID string) error {
+			time.Sleep(100 * time.Millisecond)
+			if leaseID == "a/busy/1" {
+				return errThrottled
+			}
+			return nil
+		})
+		r.waitGone("a/busy/2", 5*time.Second)
+	})
+}

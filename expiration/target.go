@@ -196,5 +196,5 @@ func (t *Target) beginProbe(id string, now lease.Time) {
 
 // idle reports whether t holds nothing worth keeping.
 func (t *Target) idle() bool {
-	return !t.Open && !t.Recovering && t.failures == 0 && t.throttle == throttle{}
+	return !t.Open && !t.Recovering && t.failures == 0 && t.throttle.until == 0
 }

@@ -3,9 +3,11 @@ package expiration
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -28,6 +30,11 @@ type throttle struct {
 	until  lease.Time // no attempt begins before this
 	window int        // how many attempts may run at once; 0: as many as the mount allows
 	pauses int        // since the last attempt that was not throttled
+
+	// paths are those of the leases whose first attempts were throttled lately. Until pathsUntil, the first attempts of other paths go
+	// before theirs, since the target may throttle only some roles.
+	paths      []string
+	pathsUntil lease.Time
 }
 
 // noteAttempt updates th after an attempt.
@@ -48,6 +55,27 @@ func (th *throttle) noteAttempt(now lease.Time, result attemptResult) {
 
 	halved := cmp.Or(th.window, concurrency) / 2
 	th.window = max(halved, int(pause/pausePerAttempt), 1)
+
+	if fsm.QueueOf(result.lease) == fsm.FirstAttempts {
+		th.notePath(now, result.lease.Path())
+	}
+}
+
+// notePath lets other paths go first for one streak after the pause. Then all have their turn again, so none starves.
+func (th *throttle) notePath(now lease.Time, path string) {
+	th.paths = th.throttledPaths(now)
+	if len(th.paths) < maxFailedPaths && !slices.Contains(th.paths, path) {
+		th.paths = append(th.paths, path)
+	}
+	th.pathsUntil = th.until.Add(maxStreak)
+}
+
+// throttledPaths returns the paths whose first attempts wait for those of others at now.
+func (th throttle) throttledPaths(now lease.Time) []string {
+	if now >= th.pathsUntil {
+		return nil
+	}
+	return th.paths
 }
 
 // speedUp allows one more attempt at a time. It does not end a pause, since the attempt that got through may have begun before it.
