@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
@@ -73,6 +75,7 @@ func newFailure(action string, err error, secrets []string) *failure {
 
 	var api smithy.APIError
 	var send *smithyhttp.RequestSendError
+	var profile config.SharedConfigProfileNotExistError
 	var garbled *smithy.DeserializationError
 	message := ""
 	switch {
@@ -88,6 +91,10 @@ func newFailure(action string, err error, secrets []string) *failure {
 		f.reason = fmt.Sprintf("AWS, or a proxy in front of it, responded with status %d to %s", f.status, action)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		f.reason = "AWS did not respond to " + action + " in time"
+	case isProxyFailure(err): // its text has the address from the nodes' variables, and a tenant can look up a lease's error
+		f.reason = "no connection to the nodes' proxy for " + action
+	case errors.As(err, &profile):
+		f.reason = "the AWS profile that the nodes' settings name does not exist"
 	case errors.As(err, &send):
 		f.reason, message = "no connection to AWS for "+action, withoutURL(send.Err).Error()
 	case errors.As(err, &garbled):
@@ -102,6 +109,11 @@ func newFailure(action string, err error, secrets []string) *failure {
 	}
 	f.text = strings.ToValidUTF8(cut(f.text, backend.MaxErrorText), "")
 	return f
+}
+
+func isProxyFailure(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "proxyconnect"
 }
 
 // explanation is the part of a failure that its reason does not contain.
