@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -152,11 +153,17 @@ func (inv *inventory) listParts(ctx context.Context, parts []backend.InventoryPa
 }
 
 // listInTime is list, but does not blame a part that had no time, or was cut off because of another.
-func (inv *inventory) listInTime(ctx context.Context, part backend.InventoryPart, index int) error {
+func (inv *inventory) listInTime(ctx context.Context, part backend.InventoryPart, index int) (err error) {
+	defer func() { // the recovery of the request or the job does not reach this goroutine
+		if fault := recover(); fault != nil {
+			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(fault))
+		}
+	}()
+
 	if ctx.Err() != nil {
 		return errNoTimeLeft
 	}
-	err := inv.list(ctx, part, index)
+	err = inv.list(ctx, part, index)
 	if err != nil && errors.Is(context.Cause(ctx), errNoTimeLeft) {
 		return errNoTimeLeft
 	}

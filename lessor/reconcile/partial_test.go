@@ -223,3 +223,14 @@ func TestAScheduledComparisonLogsEachPartThatFails(t *testing.T) {
 		}
 	})
 }
+
+func TestAPanicFailsOnlyItsPart(t *testing.T) {
+	w := lessortest.New(t)
+	orphan := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{}))
+	divide(w, "b", "a").set("b", func(context.Context) error { panic("a bug") })
+
+	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", false)
+	if err == nil || r == nil || len(r.Failures) != 1 || !slices.Equal(r.Orphans, []string{orphan}) {
+		t.Errorf("got %+v, %v; want one failure and the orphan", r, err)
+	}
+}

@@ -129,7 +129,13 @@ func (r *reconciliation) lookAtHost(ctx context.Context, list []sqlConnection, t
 	return looks
 }
 
-func (r *reconciliation) takeLook(ctx context.Context, c sqlConnection, l *look) error {
+func (r *reconciliation) takeLook(ctx context.Context, c sqlConnection, l *look) (err error) {
+	defer func() { // the caller's own recovery does not reach this goroutine
+		if fault := recover(); fault != nil {
+			err = fmt.Errorf("the backend panicked: %s", backend.DescribePanic(fault))
+		}
+	}()
+
 	return r.engine.turns.Do(ctx, "", c.hosts()[0], func() error {
 		// An operator need not wait for the pause that follows a wrong password.
 		r.engine.pools.forgetRefusal(l.key())
