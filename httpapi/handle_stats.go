@@ -46,6 +46,10 @@ func (h *leaseHandlers) leaseStats(c *call) (response, error) {
 	}
 	out := h.describeAll(found)
 	c.tellNoneFound(out.Total == 0)
+	if prefix != "" {
+		c.tellCriteria(lessor.Criteria{Prefix: prefix})
+	}
+
 	out.Children = make([]client.ChildStats, len(found.Children))
 	if mounts {
 		out.Mounts = h.mountStats(c)

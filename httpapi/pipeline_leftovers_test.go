@@ -362,3 +362,26 @@ func TestTheChildOfATokenRolesTokenIsNoStranger(t *testing.T) {
 		}
 	})
 }
+
+func TestStatisticsOfRevokedTokensMentionTheirLeftovers(t *testing.T) {
+	p := newPeople(t)
+	p.lease("carol", "")
+	p.Fake.Inject(fake.Fault{Action: fake.Destroy})
+	p.root("PUT", "sys/leases/revoke-prefix/auth/staff", "")
+	p.Settle()
+
+	if got := p.root("GET", "sys/leases/stats?prefix=auth/staff/", ""); !strings.Contains(got.text, "still to be destroyed") {
+		t.Errorf("got %s, want a warning", got.text)
+	}
+}
+
+// The guide to removing a person relies on this search.
+func TestAChildThatWasOrphanedIsFoundByItsLogin(t *testing.T) {
+	p := newPeople(t)
+	want(t, "the revocation", p.root("PUT", "auth/token/revoke-orphan", `{"token":"`+p.tokens["carol"]+`"}`), 204)
+	p.Settle()
+
+	if got := p.root("GET", "sys/leases/search?auth=staff&prefix=auth/token", ""); !strings.Contains(got.text, p.leaseOfToken("child")) {
+		t.Errorf("got %s, want the child", got.text)
+	}
+}

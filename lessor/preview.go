@@ -72,7 +72,9 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 		l.replica.Read(func(v *fsm.View) { p.group(v, some) })
 	}
 	l.replica.Read(p.finish)
-	l.previewRequester(ctx, ns, of, now, p.out)
+	if err := l.previewRequester(ctx, ns, of, now, p.out); err != nil {
+		return nil, err
+	}
 	return p.out, nil
 }
 

@@ -9,17 +9,33 @@ import (
 )
 
 // previewRequester adds to a preview what somebody must know who has revoked a requester's leases, and takes "no leases" for the proof.
-func (l *Lessor) previewRequester(ctx context.Context, ns string, of Criteria, now lease.Time, p *Preview) {
+func (l *Lessor) previewRequester(ctx context.Context, ns string, of Criteria, now lease.Time, p *Preview) error {
 	// A credential works until it is destroyed, even if its lease has ended. For a prefix or a mount alone, counters know how many do.
 	counted := of == Criteria{Prefix: of.Prefix, OneLease: of.OneLease} || of == Criteria{Mount: of.Mount}
 	if !counted {
-		if ended, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Ended: true, Limit: previewSample}, now); err == nil {
-			p.Undestroyed = len(ended.Leases)
+		var err error
+		if p.Undestroyed, err = l.countEnded(ctx, ns, of, now); err != nil {
+			return err
 		}
 	}
 
 	if p.Leases == 0 && of.DisplayName != "" {
 		p.NearestNames = l.nearestNames(ctx, ns, of, now)
+	}
+	return nil
+}
+
+// countEnded returns how many ended leases the first page that has any contains. So it is 0 only if there is none at all.
+func (l *Lessor) countEnded(ctx context.Context, ns string, of Criteria, now lease.Time) (int, error) {
+	for after := ""; ; {
+		page, err := l.Search(ctx, ns, SearchRequest{Criteria: of, Ended: true, After: after, Limit: previewSample}, now)
+		if err != nil {
+			return 0, err
+		}
+		if len(page.Leases) > 0 || page.Next == "" {
+			return len(page.Leases), nil
+		}
+		after = page.Next
 	}
 }
 

@@ -135,7 +135,8 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		}
 		if unknownAccessor != "" {
 			return 0, lease.Errorf(lease.Invalid,
-				"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it",
+				"accessor: no token has the accessor %q in this namespace or above it: if it has ended, its leases ended with it, "+
+					"and a preview shows whether their credentials are still to be destroyed",
 				lease.Printable(unknownAccessor))
 		}
 	}
