@@ -191,20 +191,20 @@ func TestNoNumberOfCleanUpsHidesACredentialFromTheProbes(t *testing.T) {
 }
 
 func TestARevocationGetsPastTheBacklogOfThrottledRoles(t *testing.T) {
-	for _, tt := range []struct{ retryAfter, within time.Duration }{{0, 2100 * time.Millisecond}, {2 * time.Second, 4100 * time.Millisecond}} {
-		t.Run(fmt.Sprint(tt.retryAfter), func(t *testing.T) {
+	for _, retryAfter := range []time.Duration{0, 2 * time.Second, 10 * time.Second} {
+		t.Run(fmt.Sprint(retryAfter), func(t *testing.T) {
 			bubble(t, func(r *rig) {
-				for i := range 2500 {
-					r.revokeNew(id("a/busy1", i))
-					r.revokeNew(id("a/busy2", i))
+				for i := range 5000 {
+					r.revokeNew(id(fmt.Sprint("a/busy", i%5), i))
+					time.Sleep(time.Microsecond)
 				}
-				r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, tt.retryAfter)))
-				time.Sleep(20 * time.Second)
+				r.leadWith(refuseBusy(backend.RetryAfter(errThrottled, retryAfter)))
+				time.Sleep(2 * time.Minute)
 
 				for i := range 40 {
 					time.Sleep(2*time.Second + time.Duration(i)*25*time.Millisecond)
 					r.revokeNew(id("a/fine", i))
-					r.waitGone(id("a/fine", i), tt.within)
+					r.waitGone(id("a/fine", i), max(retryAfter, 2*time.Second)+100*time.Millisecond)
 				}
 			})
 		})
@@ -228,5 +228,24 @@ func TestARoleThatWasThrottledOnceDoesNotWaitForAnothersBacklog(t *testing.T) {
 			return nil
 		})
 		r.waitGone("a/busy/2", 5*time.Second)
+	})
+}
+
+func TestARoleGoesFirstAgainOnceItGetsThrough(t *testing.T) {
+	bubble(t, func(r *rig) {
+		var throttled atomic.Bool
+		r.endSoon("a/busy", 1000)
+		r.leadWith(func(leaseID string) error {
+			if leaseID == "a/fine/1" && !throttled.Swap(true) {
+				return errThrottled
+			}
+			return refuseBusy(errThrottled)(leaseID)
+		})
+		time.Sleep(2 * time.Second)
+		r.revokeNew("a/fine/1")
+		r.waitGone("a/fine/1", 5*time.Minute)
+
+		r.revokeNew("a/fine/2")
+		r.waitGone("a/fine/2", 1100*time.Millisecond)
 	})
 }

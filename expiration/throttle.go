@@ -31,8 +31,8 @@ type throttle struct {
 	window int        // how many attempts may run at once; 0: as many as the mount allows
 	pauses int        // since the last attempt that was not throttled
 
-	// paths are those of the leases whose first attempts were throttled lately. Until pathsUntil, the first attempts of other paths go
-	// before theirs, since the target may throttle only some roles.
+	// paths are those of the leases whose first attempts were throttled, unless one has got through since. Until pathsUntil, the first
+	// attempts of other paths go before theirs, since the target may throttle only some roles.
 	paths      []string
 	pathsUntil lease.Time
 }
@@ -42,6 +42,7 @@ func (th *throttle) noteAttempt(now lease.Time, result attemptResult) {
 	concurrency := result.mount.Config.WithDefaults().RevokeConcurrency
 	if result.health != healthThrottled {
 		th.speedUp(concurrency)
+		th.paths = slices.DeleteFunc(th.paths, func(path string) bool { return path == result.lease.Path() })
 		return
 	}
 
@@ -56,16 +57,15 @@ func (th *throttle) noteAttempt(now lease.Time, result attemptResult) {
 	halved := cmp.Or(th.window, concurrency) / 2
 	th.window = max(halved, int(pause/pausePerAttempt), 1)
 
-	if fsm.QueueOf(result.lease) == fsm.FirstAttempts {
-		th.notePath(now, result.lease.Path())
-	}
+	th.notePath(now, result.lease)
 }
 
-// notePath lets other paths go first for one streak after the pause. Then all have their turn again, so none starves.
-func (th *throttle) notePath(now lease.Time, path string) {
+// notePath lets other paths go first for one streak after the pause that a lease has caused. If they use all of it, the paths are
+// forgotten, so none starves.
+func (th *throttle) notePath(now lease.Time, l *lease.Lease) {
 	th.paths = th.throttledPaths(now)
-	if len(th.paths) < maxFailedPaths && !slices.Contains(th.paths, path) {
-		th.paths = append(th.paths, path)
+	if fsm.QueueOf(l) == fsm.FirstAttempts && len(th.paths) < maxFailedPaths && !slices.Contains(th.paths, l.Path()) {
+		th.paths = append(th.paths, l.Path())
 	}
 	th.pathsUntil = th.until.Add(maxStreak)
 }
