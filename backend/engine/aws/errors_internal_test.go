@@ -16,8 +16,10 @@ import (
 
 func TestT33_AFailureShowsNoValueOfTheNodes(t *testing.T) {
 	client := http.Client{Transport: &http.Transport{
-		Proxy:       http.ProxyURL(&url.URL{Scheme: "http", Host: "private.invalid:3128"}),
-		DialContext: func(_ context.Context, _, addr string) (net.Conn, error) { return nil, errors.New("no route to " + addr) },
+		Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: "private.invalid:3128"}),
+		DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+			return nil, errors.New("no route to " + addr)
+		},
 	}}
 	_, ofProxy := client.Get("https://iam.invalid")
 
