@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 func (c *core) applyPutEntry(r *Result, m *command.PutEntry) {
@@ -20,7 +21,13 @@ func (c *core) applySwapEntry(r *Result, m *command.SwapEntry) {
 	if r.Err == nil {
 		before, _, _ := c.entries.Get(m.MountId, m.Key, c.now)
 		r.Replaced = &Swapped{m.MountId, m.Key, before}
-		r.Err = c.entries.Swap(m, c.now)
+
+		// The mark of a value stands for all of it.
+		seen := m.Seen
+		if c.level >= feature.SwapsByMark && len(seen) > 0 && string(seen) == seal.Mark(before) {
+			seen = before
+		}
+		r.Err = c.entries.Swap(m, seen, c.now)
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // levelKeys are keys whose order is surprising because of the slash: '-' and '.' sort before it, '0' after it.
@@ -208,6 +210,24 @@ func TestAMountThatIsEmptiedStoresAConnectionFromLevelTen(t *testing.T) {
 	w.sweep(job, 10)
 	if stores(true) {
 		t.Error("a connection was stored for a mount that is gone")
+	}
+	w.check()
+}
+
+func TestAMarkStandsForItsValueFromLevelFourteen(t *testing.T) {
+	w := newWorld(t)
+	first, second := bytes.Repeat([]byte("1"), 100), bytes.Repeat([]byte("2"), 100)
+	swaps := func() bool {
+		return w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Seen: []byte(seal.Mark(first)), Value: second}).Err == nil
+	}
+
+	w.must(&command.SetFeatureLevel{Level: 13}, &command.PutEntry{MountId: targetMnt, Key: "config", Value: first})
+	if swaps() {
+		t.Error("it was accepted at level 13")
+	}
+	w.must(&command.SetFeatureLevel{Level: 14})
+	if once, twice := swaps(), swaps(); !once || twice {
+		t.Errorf("it was accepted once: %t, and twice: %t", once, twice)
 	}
 	w.check()
 }

@@ -13,6 +13,9 @@ func LevelOf(cmd Command) uint32 {
 	if m, ok := cmd.(*InCall); ok {
 		return max(LevelOf(m.Command), feature.FinishedCalls)
 	}
+	if m, ok := cmd.(*command.PutQuota); ok && m.PathEnd != "" {
+		return feature.QuotaPaths
+	}
 	if m, ok := cmd.(*command.CreateToken); ok && m.Token.GetGroups() != nil {
 		return feature.GroupPolicies
 	}

@@ -188,6 +188,6 @@ func TestARateLimitOnSysHoldsBelowIt(t *testing.T) {
 		want(t, "the second", r.root("GET", "sys/auth", ""), 429)
 		want(t, "another path", r.root("GET", "auth/token/lookup-self", ""), 200)
 		want(t, "health", r.call("GET", "sys/health", "", ""), 200)
-		says(t, "read it", r.root("GET", "sys/quotas/rate-limit/sys", ""), 200, `"path":"sys"`)
+		says(t, "read it", r.root("GET", "sys/quotas/rate-limit/sys", ""), 200, `"path":"sys/"`)
 	})
 }

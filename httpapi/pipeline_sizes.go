@@ -41,7 +41,7 @@ func withLargestField(err error, params map[string]any) error {
 	}
 
 	// A small request is refused because of what is stored already, and none of its fields is to blame.
-	detail := "the limit is for all that is stored at this path, and a change can count both the old and the new value"
+	detail := "the limit is for all that is stored at this path"
 	if size >= minBlamedSize {
 		detail = fmt.Sprintf("the largest field of the request is %.64q, with %d bytes as JSON: %s", field.CleanText(largest), size, detail)
 	}

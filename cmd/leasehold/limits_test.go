@@ -228,24 +228,23 @@ func Test95KiBOfDataCanBeWrapped(t *testing.T) {
 	}
 }
 
-func TestARoleOf127KiBCanBeChanged(t *testing.T) {
+func TestARoleOf250KiBCanBeChanged(t *testing.T) {
 	s := startSide(t)
 	s.write(`sys/auth/jwt {"type":"jwt"}
 		auth/jwt/role/staff {"role_type":"jwt","user_claim":"sub","bound_audiences":"leasehold","groups_claim":"groups"}`)
 	setGroups := func(size int) {
-		const perGroup = 256 // bytes of JSON
+		const perGroup = 512 // bytes of JSON
 		groups := entries(size/perGroup, perGroup-len(`"":[],`), []string{})
 		if status, text := s.put("auth/jwt/role/staff", object{"group_policies": groups}); status >= 300 {
 			t.Fatalf("%d bytes of groups: got %d %s", size, status, text)
 		}
 	}
 
-	setGroups(127 << 10)
+	setGroups(250 << 10)
 	s.write(`auth/jwt/role/staff {"token_ttl":"1h"}`)
 
-	setGroups(128 << 10)
-	status, text := s.put("auth/jwt/role/staff", object{"token_ttl": "2h"})
-	if status != 413 || !strings.Contains(text, "the old and the new value") || strings.Contains(text, "token_ttl") {
+	status, text := s.put("auth/jwt/role/staff", object{"bound_claims": entries(10, 1000, "a")})
+	if status != 413 || !strings.Contains(text, "all that is stored at this path") || strings.Contains(text, "bound_claims") {
 		t.Errorf("got %d %s, want 413 that blames what is stored", status, text)
 	}
 }

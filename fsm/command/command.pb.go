@@ -3408,6 +3408,7 @@ type PutQuota struct {
 	Additive       bool                   `protobuf:"varint,16,opt,name=additive,proto3" json:"additive,omitempty"`                                 // holds besides the rule that would count without it
 	Seq            uint64                 `protobuf:"varint,17,opt,name=seq,proto3" json:"seq,omitempty"`                                           // in a snapshot: number of the command that wrote it
 	Pressure       uint32                 `protobuf:"varint,18,opt,name=pressure,proto3" json:"pressure,omitempty"`                                 // in a snapshot: how full it was when it was last noted
+	PathEnd        string                 `protobuf:"bytes,19,opt,name=path_end,json=pathEnd,proto3" json:"path_end,omitempty"`                     // what was written behind path, such as "/" or "/*"; since feature level 14
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3566,6 +3567,13 @@ func (x *PutQuota) GetPressure() uint32 {
 		return x.Pressure
 	}
 	return 0
+}
+
+func (x *PutQuota) GetPathEnd() string {
+	if x != nil {
+		return x.PathEnd
+	}
+	return ""
 }
 
 type DeleteQuota struct {
@@ -5140,7 +5148,7 @@ type SwapEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MountId       string                 `protobuf:"bytes,1,opt,name=mount_id,json=mountId,proto3" json:"mount_id,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Seen          []byte                 `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`                                         // the sealed value that the author saw; empty: there was none
+	Seen          []byte                 `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`                                         // the sealed value that the author saw, or since feature level 14 its mark; empty: there was none
 	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`                                       // empty: delete
 	Ttl           int64                  `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`                                          // as in PutEntry
 	ForConnection bool                   `protobuf:"varint,6,opt,name=for_connection,json=forConnection,proto3" json:"for_connection,omitempty"` // also accepted while the mount or its namespace is being emptied; since feature level 10
@@ -9245,7 +9253,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04rate\x18\x04 \x01(\rR\x04rate\"?\n" +
 	"\vKeepHistory\x12\x1a\n" +
 	"\bduration\x18\x01 \x01(\x03R\bduration\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xfa\x03\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x95\x04\n" +
 	"\bPutQuota\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -9266,7 +9274,8 @@ const file_command_proto_rawDesc = "" +
 	"\acluster\x18\x0f \x01(\bR\acluster\x12\x1a\n" +
 	"\badditive\x18\x10 \x01(\bR\badditive\x12\x10\n" +
 	"\x03seq\x18\x11 \x01(\x04R\x03seq\x12\x1a\n" +
-	"\bpressure\x18\x12 \x01(\rR\bpressure\"5\n" +
+	"\bpressure\x18\x12 \x01(\rR\bpressure\x12\x19\n" +
+	"\bpath_end\x18\x13 \x01(\tR\apathEnd\"5\n" +
 	"\vDeleteQuota\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\xc9\x02\n" +

@@ -7,7 +7,7 @@ package feature
 
 // Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
 // does.
-const Current = 13
+const Current = 14
 
 // The feature levels, with what each brought.
 const (
@@ -89,4 +89,13 @@ const (
 
 	GroupPolicies = 13 // a role may grant policies by group, which an older leader would ignore, and a token keeps what they granted
 	ClientURLs    = 13 // a connection may have a client_url, which an older leader would drop when it rotates the password
+
+	// Level 14: no commands.
+
+	SwapsByMark    = 14 // a conditional write names the value that it replaces by its mark, so that its entry has room for a long one
+	LongCAs        = 14 // a connection may have a bundle of CA certificates with which an older leader could not connect
+	ShownAliases   = 14 // a mount may read back by an alias; an older member would show its type, and Terraform would replace it
+	LocalSecretIDs = 14 // an AppRole role keeps local_secret_ids, which an older leader would drop
+	AccountsInURLs = 14 // a connection keeps that its account was written in its URL, which an older leader would drop
+	QuotaPaths     = 14 // a quota keeps how the end of its path was written
 )

@@ -1,12 +1,14 @@
 package barrier
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -89,6 +91,11 @@ func (s *store) GetVersioned(key string) ([]byte, backend.Version, error) {
 
 // CompareAndSwap seals value and stores it if the current version is still seen. A nil value deletes the key.
 func (s *store) CompareAndSwap(ctx context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
+	// With all of the old value in it, a log entry would have only half of its room for the new one.
+	if s.barrier.replica.FeatureLevel() >= feature.SwapsByMark {
+		seen = backend.Version(cmp.Or(seal.Mark([]byte(seen)), string(seen)))
+	}
+
 	cmd := &command.SwapEntry{MountId: s.mountID, Key: key, Seen: []byte(seen), Ttl: int64(ttl), ForConnection: isForConnection(ctx)}
 	if value != nil {
 		blob, err := s.barrier.Seal(seal.MountPath(s.mountID, key), value)

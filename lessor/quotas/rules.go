@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -66,16 +67,36 @@ func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
 		return lease.Invalidf("the path %s: use plain text", err)
 	}
 	var err error
-	s.replica.Read(func(v *fsm.View) { err = place(v, &q, path) })
+	var end string
+	s.replica.Read(func(v *fsm.View) {
+		q.PathEnd = ""
+		err = place(v, &q, path)
+		end = pathEnd(path, Path(v, &q))
+	})
 	if err != nil {
 		return err
 	}
+
+	// Terraform replaces a quota whose path does not read back as it was written. That is no reason to refuse one during an upgrade.
+	if end != "" && s.replica.AwaitLevel(ctx, feature.QuotaPaths) == nil {
+		q.PathEnd = end
+	}
+
 	cmd := fsm.QuotaRecord(&q)
 	if err := s.replica.CheckLevel(cmd); err != nil {
 		return err
 	}
 	_, err = s.replica.Propose(ctx, cmd)
 	return err
+}
+
+// pathEnd returns the slash or the wildcard that a path was written with, and that its stored form lacks.
+func pathEnd(written, stored string) string {
+	end, _ := strings.CutPrefix(strings.TrimLeft(written, "/"), stored)
+	if end != "/" && end != "/*" && end != "*" {
+		return ""
+	}
+	return end
 }
 
 // place finds the namespace and the mount of a path.
@@ -122,7 +143,7 @@ func Path(v *fsm.View, q *fsm.Quota) string {
 	if m := v.Mount(q.MountID); m != nil {
 		path += m.Path
 	}
-	return path + q.Path
+	return path + q.Path + q.PathEnd
 }
 
 // Delete removes a quota. An unknown one is not an error.

@@ -79,19 +79,19 @@ func newEntry(value []byte, ttl time.Duration, now lease.Time) (entry, *lease.Er
 	return entry{value: value, expires: now.Add(ttl)}, nil
 }
 
-// Swap is Put unless the value was changed since the caller read it: of all callers who saw the same version, only the first
+// Swap is Put unless the value is no longer the version seen: of all callers who saw the same version, only the first
 // succeeds. An empty value deletes the entry.
-func (t *Table) Swap(m *command.SwapEntry, now lease.Time) *lease.Error {
+func (t *Table) Swap(m *command.SwapEntry, seen []byte, now lease.Time) *lease.Error {
 	e, err := newEntry(m.Value, time.Duration(m.Ttl), now)
 	key := table.Key(m.MountId, m.Key)
 	old, there := t.byKey.Get(key)
 	if there && old.expired(now) {
 		old, there = entry{}, false
 	}
-	switch same := bytes.Equal(old.value, m.Seen) || (old.mark != "" && seal.Mark(m.Seen) == old.mark); {
+	switch same := bytes.Equal(old.value, seen) || (old.mark != "" && seal.Mark(seen) == old.mark); {
 	case err != nil:
 		return err
-	case there != (len(m.Seen) > 0) || !same:
+	case there != (len(seen) > 0) || !same:
 		return lease.ErrChanged
 	case len(m.Value) == 0:
 		t.remove(key)

@@ -25,6 +25,7 @@ type Quota struct {
 	Namespace   string // ID
 	MountID     string // "": the whole namespace, or a path outside of all mounts
 	Path        string // below the mount, without slashes at its ends. Ends in * if it matches all that begin with it: RateLimit only
+	PathEnd     string // what was written behind Path, such as "/" or "/*"; it has no effect
 	Role        string // of logins at the mount
 	Inheritable bool   // namespaces below use it too
 
@@ -88,7 +89,7 @@ func Record(q *Quota) *command.PutQuota {
 	return &command.PutQuota{Kind: uint32(q.Kind), Name: q.Name, Namespace: q.Namespace, MountId: q.MountID, Path: q.Path, Role: q.Role,
 		Inheritable: q.Inheritable, MaxLeases: uint64(max(q.MaxLeases, 0)), IncludeSecrets: q.IncludeSecrets,
 		Rate: q.Rate, SecondaryRate: q.SecondaryRate, Interval: int64(q.Interval), BlockInterval: int64(q.BlockInterval),
-		GroupBy: q.GroupBy, Cluster: q.Cluster, Additive: q.Additive, Seq: q.Seq, Pressure: uint32(q.Pressure)}
+		GroupBy: q.GroupBy, Cluster: q.Cluster, Additive: q.Additive, Seq: q.Seq, Pressure: uint32(q.Pressure), PathEnd: q.PathEnd}
 }
 
 // FromRecord undoes Record.
@@ -98,7 +99,7 @@ func FromRecord(m *command.PutQuota) *Quota {
 		below += "/"
 	}
 	return &Quota{below: below, Kind: Kind(min(m.Kind, math.MaxUint8)), Name: m.Name,
-		Namespace: m.Namespace, MountID: m.MountId, Path: m.Path, Role: m.Role,
+		Namespace: m.Namespace, MountID: m.MountId, Path: m.Path, PathEnd: m.PathEnd, Role: m.Role,
 		Inheritable: m.Inheritable, MaxLeases: int(min(m.MaxLeases, math.MaxInt32)), IncludeSecrets: m.IncludeSecrets,
 		Rate: m.Rate, SecondaryRate: m.SecondaryRate, Interval: time.Duration(m.Interval), BlockInterval: time.Duration(m.BlockInterval),
 		GroupBy: m.GroupBy, Cluster: m.Cluster, Additive: m.Additive, Seq: m.Seq, Pressure: Pressure(min(m.Pressure, uint32(Full)))}
