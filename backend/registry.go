@@ -145,6 +145,29 @@ func (r Registry) Resolve(name string, options map[string]string) (string, map[s
 	return name, options
 }
 
+// aliasOption has the ShownAlias by which a mount was enabled.
+const aliasOption = ConfigOption + "type"
+
+// ResolveShown is Resolve for a name that is the ShownAlias of an engine. Otherwise the type is "".
+func (r Registry) ResolveShown(name string, options map[string]string) (string, map[string]string) {
+	for _, engine := range r.byType {
+		if name != "" && engine.ShownAlias == name {
+			all := map[string]string{aliasOption: name}
+			maps.Copy(all, options)
+			return engine.Type, all
+		}
+	}
+	return "", nil
+}
+
+// ShownType returns the type of a mount as reads of it return it.
+func (r Registry) ShownType(m *lease.Mount) string {
+	if s := r.byType[m.Type]; s != nil && s.ShownAlias != "" && m.Options[aliasOption] == s.ShownAlias {
+		return s.ShownAlias
+	}
+	return m.Type
+}
+
 // Close closes the backends that keep connections.
 func (r Registry) Close() (err error) {
 	for _, s := range r.byType {

@@ -19,6 +19,9 @@ type Spec struct {
 	// Aliases are other names by which a mount can be enabled. It then gets Type and Options.
 	Aliases []string
 	Options map[string]string
+	// ShownAlias is one of the Aliases that reads of a mount return as its type, with its options as they were sent. Terraform replaces a
+	// mount whose type differs, with all that it stores, and knows only some aliases. It needs feature.ShownAliases.
+	ShownAlias string
 	// Variants serve the mounts that have their Options, in place of this Spec. Each is documented under its first alias. They
 	// share Target, Tasks, Rotators, CheckOptions and ChangeOptions with this Spec.
 	Variants []*Spec
@@ -45,8 +48,9 @@ type Spec struct {
 	Limits func(store Store, role string) (*RoleLimits, error)
 	// Roles is set if reading creds/NAME leases a credential of the role NAME. It returns the names, sorted. It needs Limits.
 	Roles func(Store) ([]string, error)
-	// Offer reports whether one of the Roles can issue, and where its credentials are used, if that is known. Nil: all can.
-	Offer func(store Store, role string) (clientURL string, usable bool, err error)
+	// Offers returns a function for one pass over the Roles of a mount. It reports whether a role can issue, and where its credentials
+	// are used, if that is known. Nil: all can.
+	Offers func(Store) func(role string) (clientURL string, usable bool, err error)
 	// Inventory is used to find orphans: objects at the Target without a lease, and leases whose object is gone. It calls fn with
 	// every item whose name contains r.Mark, in any order, until fn returns an error. It changes nothing at the target.
 	Inventory func(ctx context.Context, r *InventoryRequest, fn func(Item) error) error

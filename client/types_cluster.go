@@ -100,6 +100,9 @@ type MountConfig struct {
 	MaxLeaseTTL     int64  `json:"max_lease_ttl"`        // seconds
 	TokenType       string `json:"token_type,omitempty"` // for auth methods
 
+	// Options are those of Mount. Only the read of a mount's tune path has them.
+	Options map[string]string `json:"options,omitempty"`
+
 	// As in MountConfigInput.
 	ListingVisibility         string   `json:"listing_visibility,omitempty"`
 	AuditNonHMACRequestKeys   []string `json:"audit_non_hmac_request_keys,omitempty"`

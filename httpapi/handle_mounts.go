@@ -76,7 +76,7 @@ func (h *mountHandlers) listMounts(c *call) (response, error) {
 	list := make(map[string]client.Mount)
 	for _, m := range h.mountsOf(c) {
 		if !isAuth(m) {
-			list[m.Path] = h.targets.describeMount(m, c.basis.now)
+			list[m.Path] = h.describe(c, m)
 		}
 	}
 	return response{data: list, topLevel: true, mountType: systemType}, nil
@@ -140,7 +140,14 @@ func (h *mountHandlers) readMount(c *call) (response, error) {
 	if m == nil {
 		return response{}, c.mountNotFound()
 	}
-	return response{data: h.targets.describeMount(m, c.basis.now), topLevel: true, mountType: systemType}, nil
+	return response{data: h.describe(c, m), topLevel: true, mountType: systemType}, nil
+}
+
+// describe returns a mount as sys/mounts shows it.
+func (h *mountHandlers) describe(c *call, m *lease.Mount) client.Mount {
+	shown := h.targets.describeMount(m, c.basis.now)
+	shown.Type = h.mounts.ShownType(m)
+	return shown
 }
 
 // enableMount serves sys/mounts/:path with POST.
@@ -176,6 +183,10 @@ func (h *mountHandlers) enableMount(c *call) (response, error) {
 		return response{}, err
 	}
 	h.adviseOnMount(c, made)
+	if h.mounts.LostAlias(made, req.Type) {
+		c.advise("this mount reads back as " + made.Type + ", because the cluster's feature level is too low: " +
+			"give it that type in Terraform, or each apply replaces it and deletes its values")
+	}
 	return noContentOrWarnings(slices.Concat(warnings, config.Warnings(), in.Warnings())), nil
 }
 
@@ -238,6 +249,7 @@ func (h *mountHandlers) readTune(c *call) (response, error) {
 	}
 	config := describeConfig(m, m.Config.WithDefaults())
 	config.Description = m.Description
+	config.Options = optionsOf(m)
 	return response{data: config, topLevel: true, mountType: systemType}, nil
 }
 

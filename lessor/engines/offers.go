@@ -28,6 +28,11 @@ func (r *Router) Offers(mount *lease.Mount, wanted func(path string) bool) iter.
 			return
 		}
 
+		describe := func(string) (clientURL string, usable bool, err error) { return "", true, nil }
+		if b.Offers != nil {
+			describe = b.Offers(store)
+		}
+
 		for _, name := range names {
 			offer := Offer{Path: mount.Path + "creds/" + name, MaxTTL: mount.Config.WithDefaults().MaxTTL}
 			if !wanted(offer.Path) {
@@ -39,8 +44,8 @@ func (r *Router) Offers(mount *lease.Mount, wanted func(path string) bool) iter.
 			}
 
 			usable := true
-			if err == nil && b.Offer != nil {
-				offer.ClientURL, usable, err = b.Offer(store, name)
+			if err == nil {
+				offer.ClientURL, usable, err = describe(name)
 			}
 			if (usable || err != nil) && !yield(offer, err) {
 				return

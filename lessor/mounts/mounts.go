@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/keylock"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -67,7 +68,7 @@ func (t *Table) Enable(ctx context.Context, req Request) (*lease.Mount, error) {
 	if req.Type == "" {
 		return nil, lease.Invalidf("backend type must be specified as a string")
 	}
-	req.Type, req.Options = t.backends.Resolve(req.Type, req.Options)
+	req.Type, req.Options = t.resolveType(ctx, req)
 	if err := t.checkType(req.Type, req.Auth); err != nil {
 		return nil, err
 	}
@@ -91,6 +92,24 @@ func (t *Table) Enable(ctx context.Context, req Request) (*lease.Mount, error) {
 		return nil, err
 	}
 	return res.Mount, nil
+}
+
+// resolveType returns the type and the options to store for a request. Until all members would show an alias, it is one like the others.
+func (t *Table) resolveType(ctx context.Context, req Request) (string, map[string]string) {
+	mountType, options := t.backends.ResolveShown(req.Type, req.Options)
+	if mountType == "" || t.replica.AwaitLevel(ctx, feature.ShownAliases) != nil {
+		return t.backends.Resolve(req.Type, req.Options)
+	}
+	return mountType, options
+}
+
+// ShownType returns the type of a mount as reads of it return it.
+func (t *Table) ShownType(m *lease.Mount) string { return t.backends.ShownType(m) }
+
+// LostAlias reports whether a mount was enabled by a name that it would have kept at a higher feature level.
+func (t *Table) LostAlias(m *lease.Mount, name string) bool {
+	mountType, _ := t.backends.ResolveShown(name, nil)
+	return mountType != "" && t.ShownType(m) != name
 }
 
 // checkType refuses types that do not exist or are of the wrong kind.

@@ -108,15 +108,23 @@ func (c *connection) describeLogin(name, password string) map[string]any {
 	return data
 }
 
-// offerRole implements backend.Spec.Offer.
-func offerRole(store backend.Store, name string) (clientURL string, usable bool, err error) {
-	r, err := roles.Get(store, name)
-	if r == nil || err != nil {
-		return "", false, err
+// offerRoles implements backend.Spec.Offers. It reads each connection once, however many roles it has.
+func offerRoles(store backend.Store) func(string) (clientURL string, usable bool, err error) {
+	known := map[string]*connection{}
+	return func(name string) (string, bool, error) {
+		r, err := roles.Get(store, name)
+		if r == nil || err != nil {
+			return "", false, err
+		}
+
+		c := known[r.Connection]
+		if c == nil {
+			if c, err = connections.Get(store, r.Connection); c == nil || err != nil {
+				return "", false, err
+			}
+			c.CA = "" // a pass over many connections must not hold all their bundles
+			known[r.Connection] = c
+		}
+		return strings.TrimSpace(c.ClientURL), c.allows(name), nil
 	}
-	c, err := connections.Get(store, r.Connection)
-	if c == nil || err != nil {
-		return "", false, err
-	}
-	return strings.TrimSpace(c.ClientURL), c.allows(name), nil
 }

@@ -91,7 +91,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, InventoryParts: b.inventoryParts,
 		Accounts: b, Probe: b.probe, Close: b.Close,
 		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: nodeFiles,
-		Roles: roles.Names, Offer: offerRole,
+		Roles: roles.Names, Offers: offerRoles,
 		Tasks: []backend.Task{
 			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true, Run: b.compareNodes},
 			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, DespiteFreeze: true,

@@ -48,7 +48,7 @@ func New() *Backend { return &Backend{routes, newVersioned()} }
 // Spec declares the engine.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "kv", Aliases: []string{"kv-v1", "generic"}, Options: map[string]string{versionOption: "1"},
+		Type: "kv", Aliases: []string{"kv-v1", "generic"}, ShownAlias: "generic", Options: map[string]string{versionOption: "1"},
 		CheckOptions: b.CheckMount, ChangeOptions: b.ChangeOptions, API: b, Exists: b.Exists,
 		Variants: []*backend.Spec{{
 			Type: "kv", Aliases: []string{"kv-v2"}, Options: map[string]string{versionOption: "2"},

@@ -103,3 +103,11 @@ func warnOfFixedFlags(item *Item, here values) {
 		}
 	}
 }
+
+// warnOfOtherTypeName warns if a mount here has the same engine as at the old server, but reads back by another name of it.
+func warnOfOtherTypeName(m *mount, here values) {
+	if old := typeOf(m.item.old); here != nil && old != typeOf(here) {
+		m.item.warn("its type reads back as %s here, and as %s at the old server: change it in Terraform, which would replace the mount",
+			typeOf(here), old)
+	}
+}

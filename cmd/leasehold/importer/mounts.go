@@ -242,6 +242,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 	}
 	item.warnOfUncompared(table, want, have)
 	warnOfFixedFlags(item, here)
+	warnOfOtherTypeName(m, here)
 	changed := differences(table, want, have, nil)
 	oldDefault, oldMax := ttlsOf(want)
 	defaultHere, maxHere := ttlsOf(have)
@@ -281,6 +282,7 @@ func (p *Plan) enable(ctx context.Context, m *mount, path string, settings value
 		return fmt.Errorf("it was written, but could not be read back: %w", err)
 	}
 	m.accessorHere = created.text("accessor")
+	warnOfOtherTypeName(m, created)
 	return nil
 }
 
