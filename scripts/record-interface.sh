@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Records the interface of the last release in scripts/upgrade-from: package client, routes, commands, settings, metrics and the
-# fields of log commands. The tests compare every later build with this record. Run it after adding a release to that file.
+# Records the interface of the last release in scripts/upgrade-from: package client, routes, commands, settings, metrics, and the
+# fields of log commands and of what engines store. The tests compare every later build with this record. Run it after adding a release
+# to that file.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w"
@@ -21,6 +22,7 @@ go -C "$source" tool -modfile=scripts/tools.mod apidiff -w "$record/client.expor
 
 [[ -e "$source/fsm/releasedfields_test.go" ]] || cp fsm/releasedfields_test.go "$source/fsm"
 go -C "$source" test -mod=mod -run '^TestT30_EveryNewFieldHasItsLevel$' ./fsm -record-fields="$PWD/fsm/testdata/golden/released-fields"
+go test -run '^TestT30_EveryNewStoredFieldHasItsLevel$' ./backend/all -record-stored-fields="$source"
 
 released=cmd/leasehold/testdata/released
 rm -rf "$released"

@@ -52,7 +52,7 @@ func TestTwoPartialUpdatesAtOnceLoseNothing(t *testing.T) {
 			first, second, want := o.twoUpdates(t, issuer)
 			p := o.prepare(t)
 			p.update(t, o.needs[0])
-			other := prepared{others[i], p.store, p.now}
+			other := prepared{others[i], p.store, p.now, p.level}
 			p.store = &overtaken{p.store, func() { other.update(t, first) }}
 			if got := p.update(t, second); !reflect.DeepEqual(got, want) {
 				t.Errorf("after %v and %v at once:\n got %v\nwant %v", first, second, got, want)

@@ -1,6 +1,7 @@
 package all_test
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/json"
@@ -21,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -31,7 +33,7 @@ import (
 var notReadBack = []string{
 	"password", "private_key", // secrets
 	"force", // about one call
-	"local_secret_ids", "ocsp_enabled", "ocsp_fail_open", "ocsp_query_all_servers", "ocsp_ca_certificates",
+	"ocsp_enabled", "ocsp_fail_open", "ocsp_query_all_servers", "ocsp_ca_certificates",
 	"ocsp_servers_override", // refused unless they are empty
 }
 
@@ -63,6 +65,8 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 			{"verify_connection": false, "tls_certificate": certificate, "private_key": key},
 			{"verify_connection": false, "plugin_name": "redis-database-plugin", "connection_url": "", "host": "localhost", "tls": true,
 				"username": "a", "password": "a", "persistence": "aclfile"},
+			{"verify_connection": false, "plugin_name": "redis-database-plugin", "connection_url": "redis://boss:secret@localhost/0"},
+			{"verify_connection": false, "plugin_name": "mysql-database-plugin", "connection_url": "boss:secret@tcp(localhost)/App"},
 			{"verify_connection": false, "username": "a", "password": "a", "rotation_schedule": weekly, paused: true}},
 		"database static-roles/b": {{"db_name": "a", "username": "b", "skip_import_rotation": true, "rotation_period": "1h"},
 			{"db_name": "a", "usernames": "b,c", "overlap": "5s", "skip_import_rotation": true, "rotation_schedule": weekly, paused: true}},
@@ -110,11 +114,12 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 	texts := []any{"a", "Mixed-Case", issuer, issuer + "/", "http://localhost/Hook/", authority, authority + "\n", "/leased/", "eu-west-1",
 		"service", "default", "jwt", "oidc", "glob", "query", "serviceaccount_name", "password", "scram-sha-256", "iam_user",
 		"postgresql-database-plugin", "postgresql://{{username}}:{{password}}@localhost:5432/App?sslmode=disable", `{"Statement":[]}`,
-		"postgresql://boss:{{password}}@localhost/App", "postgres://boss@localhost/App",
+		"postgresql://boss:{{password}}@localhost/App", "postgres://boss@localhost/App", "boss:{{password}}@tcp(localhost)/App",
 		"{{random 20}}-{{.Mark}}", "v-{{random 20}}", "arn:aws:iam::aws:policy/Boundary", "arn:aws:iam::123456789012:mfa/a"}
 	for _, params := range needs {
 		for _, name := range slices.Sorted(maps.Keys(params)) {
-			if text, ok := params[name].(string); ok && text != "" && !strings.Contains(text, "PRIVATE KEY") {
+			if text, ok := params[name].(string); ok && text != "" && !strings.Contains(text, "PRIVATE KEY") &&
+				!strings.Contains(text, ":secret@") {
 				texts = append(texts, text)
 			}
 		}
@@ -124,7 +129,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 		list("arn:aws:iam::123456789012:role/B"), list("DB2.example:5432", "db1:5432")}
 	return map[field.Kind][]any{
 		field.Text: texts, field.Strings: lists, field.Set: lists,
-		field.Texts:    {list(publicKey), list(`CREATE ROLE "{{name}}"`, "SELECT 1, 2")},
+		field.Texts:    {list(publicKey), list(publicKey + "\n"), list(`CREATE ROLE "{{name}}"`, "SELECT 1, 2")},
 		field.Bool:     {true, false},
 		field.Int:      {json.Number("3"), json.Number("4096"), json.Number("-1")},
 		field.Duration: {json.Number("90"), json.Number("3600")},
@@ -179,10 +184,25 @@ type prepared struct {
 	object
 	store backend.Store
 	now   lease.Time
+	level fixedLevel
 }
 
-func (o object) prepare(t reporter) prepared {
-	p := prepared{o, backendtest.NewStore(), 1}
+// fixedLevel is a cluster whose feature level does not rise.
+type fixedLevel uint32
+
+func (l fixedLevel) FeatureLevel() uint32 { return uint32(l) }
+
+func (l fixedLevel) await(_ context.Context, needs uint32) error {
+	if needs > uint32(l) {
+		return lease.Errorf(lease.Unavailable, "it needs feature level %d", needs)
+	}
+	return nil
+}
+
+func (o object) prepare(t reporter) prepared { return o.prepareAt(t, feature.Current) }
+
+func (o object) prepareAt(t reporter, level uint32) prepared {
+	p := prepared{o, backendtest.NewStore(), 1, fixedLevel(level)}
 	for _, w := range fixtures[o.engine.Type] {
 		if _, err := p.handle(t, backend.Write, w.Path, decode(t, w.Params).(map[string]any)); err != nil {
 			t.Fatal(err)
@@ -193,7 +213,8 @@ func (o object) prepare(t reporter) prepared {
 
 func (p prepared) handle(t reporter, op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
 	return p.engine.Handle(t.Context(), &backend.Request{Mount: &lease.Mount{ID: "m", Path: "m/", Type: p.engine.Type},
-		Operation: op, Path: path, Params: params, Store: p.store, Random: rand.NewChaCha8([32]byte{}), Now: p.now})
+		Operation: op, Path: path, Params: params, Store: p.store, Random: rand.NewChaCha8([32]byte{}), Now: p.now,
+		Features: p.level, AwaitLevel: p.level.await})
 }
 
 // roundTrip writes a field and compares what is read. It returns false if the write is refused.

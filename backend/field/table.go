@@ -60,6 +60,8 @@ type Field struct {
 	WriteOnly bool
 	// Optional means that responses contain the field only if it is set.
 	Optional bool
+	// ShownEmpty means that responses contain the field also if it is empty, although Vault's and those before 0.8.0 do not.
+	ShownEmpty bool
 	// Nullable means that the field may be null in responses.
 	Nullable bool
 	// ShownAs is the Kind in responses, if it differs: a Duration may be shown as Text.

@@ -1,6 +1,9 @@
 package field
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // maxPadding limits by how many bytes a text in Written is longer than its normal form.
 const maxPadding = 1 << 10
@@ -41,4 +44,16 @@ func (r *Reader) AsWritten(name string) string {
 		return ""
 	}
 	return text
+}
+
+// TextsOfFiles is Texts that keeps the line end of each, as the content of a file has it. Terraform takes its loss for a change.
+func (r *Reader) TextsOfFiles(name string) []string {
+	texts := slices.Clone(r.Texts(name))
+	written, _ := ParseTexts(r.Raw(name)) // Texts reports the error
+	for i := range min(len(texts), len(written)) {
+		if written[i] == texts[i]+"\n" || written[i] == texts[i]+"\r\n" {
+			texts[i] = written[i]
+		}
+	}
+	return texts
 }

@@ -22,6 +22,8 @@ type Collection[T any] struct {
 	Defaults func() *T
 	// Unreadable returns the error for a value that cannot be decoded. Nil: a plain one.
 	Unreadable func(name string, err error) error
+	// LongText returns the field of a value that may be longer than MaxInline. Nil: it has none.
+	LongText func(*T) *string
 }
 
 // maxTries limits the attempts at an update. Each one that fails means that another update has succeeded.
@@ -57,7 +59,7 @@ func (c Collection[T]) GetVersioned(store backend.Store, name string) (*T, backe
 		return nil, "", nil
 	}
 	v := c.defaults()
-	if err := decode(data, v); err != nil {
+	if err := c.decode(data, v); err != nil {
 		if c.Unreadable != nil {
 			return nil, "", c.Unreadable(name, err)
 		}
@@ -90,7 +92,7 @@ func (c Collection[T]) Exists(store backend.Store, name string) (bool, error) {
 // Holds reports whether exactly v is stored.
 func (c Collection[T]) Holds(store backend.Store, name string, v *T) bool {
 	current, _, err := store.Get(c.Prefix + name)
-	data, formatErr := format(v, c.describe(name))
+	data, formatErr := c.encode(v, name)
 	return err == nil && formatErr == nil && bytes.Equal(current, data)
 }
 
@@ -124,7 +126,7 @@ func (c Collection[T]) Update(ctx context.Context, store backend.Store, name str
 		if err := change(v, exists); err != nil {
 			return nil, err
 		}
-		return format(v, c.describe(name))
+		return c.encode(v, name)
 	})
 }
 
@@ -161,7 +163,7 @@ func (c Collection[T]) swap(ctx context.Context, store backend.Store, name strin
 
 // Put writes a value that does not depend on the one that it replaces.
 func (c Collection[T]) Put(ctx context.Context, store backend.Store, name string, v *T) error {
-	data, err := format(v, c.describe(name))
+	data, err := c.encode(v, name)
 	if err != nil {
 		return err
 	}
@@ -171,7 +173,7 @@ func (c Collection[T]) Put(ctx context.Context, store backend.Store, name string
 // Replace writes a value that was read at version seen, for a change that cannot be repeated. The error has the code Conflict if
 // that version is no longer the current one.
 func (c Collection[T]) Replace(ctx context.Context, store backend.Store, name string, seen backend.Version, v *T) error {
-	data, err := format(v, c.describe(name))
+	data, err := c.encode(v, name)
 	if err != nil {
 		return err
 	}

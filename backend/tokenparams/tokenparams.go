@@ -148,6 +148,12 @@ func (r *reader) sent(name string) (string, bool) {
 	}
 	short := strings.TrimPrefix(name, prefix)
 	under := slices.Contains(f.Aliases, short) && r.Sent(short)
+
+	// The read of a token role has 0 for an old name that was not used. Writing that back does not use it either.
+	if under && r.Sent(name) && fmt.Sprint(r.Raw(short)) == "0" && fmt.Sprint(r.Raw(name)) != "0" {
+		under = false
+	}
+
 	var shown []string // a new slice, since a concurrent reader may use the old one
 	for _, name := range r.params.Old {
 		if name != short {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -44,6 +45,11 @@ func (b *Backend) change(ctx context.Context, r *request, absent ifAbsent, param
 		next, former = ro, ro.RoleID
 		if err := r.edit(ro, exists, absent, params); err != nil {
 			return err
+		}
+		if ro.LocalSecretIDs {
+			if err := r.RequireLevel(ctx, feature.LocalSecretIDs); err != nil {
+				return err
+			}
 		}
 		if key, err = makeKey(ctx, r); err != nil || ro.RoleID == former {
 			return err

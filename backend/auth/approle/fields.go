@@ -13,7 +13,7 @@ var (
 	idOfRole     = field.Trimmed("role_id", "The ID that identifies the role in a login.")
 	roleIDFields = field.NewTable(nameField, idOfRole).Named("ApproleRoleID")
 	localField   = field.NewTable(field.Field{Name: "local_secret_ids", Kind: field.Bool,
-		Help: "Always false: all nodes have all secret IDs."}).Named("ApproleLocal")
+		Help: "As it was written. It has no effect with one cluster."}).Named("ApproleLocal")
 	loginFields  = field.NewTable(field.Trimmed("role_id", "The ID of the role that logs in."), idField).Named("ApproleLogin")
 	accessorList = field.Paging.With(nameField)
 
@@ -27,7 +27,7 @@ var (
 		boundCIDRs,
 		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins that a new secret_id allows; 0: no limit."},
 		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long a new secret_id is valid; 0: forever."},
-		field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Not supported: all nodes have all secret IDs."},
+		field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Accepted and returned, but has no effect with one cluster."},
 	)...).Named("ApproleRole")
 
 	newSecretID = field.NewTable(nameField,

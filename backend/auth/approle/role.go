@@ -30,6 +30,9 @@ type role struct {
 	SecretIDNumUses int                `json:"secret_id_num_uses,omitempty"`    // of a new secret_id; 0: unlimited
 	SecretIDTTL     time.Duration      `json:"secret_id_ttl,omitempty"`         // of a new secret_id; 0: no limit
 	Token           tokenparams.Params `json:"token"`
+
+	// LocalSecretIDs has no effect: it keeps secret IDs from other clusters, and there is only one.
+	LocalSecretIDs bool `json:"local_secret_ids,omitempty"`
 }
 
 // newRole returns a role with the defaults and a random role_id.
@@ -58,9 +61,7 @@ func (r *role) read(in *field.Reader) {
 	if in.Has("role_id") {
 		r.RoleID, r.WrittenID = readID(in, "role_id"), in.AsWritten("role_id")
 	}
-	if in.Bool("local_secret_ids", false) {
-		in.Failf("local_secret_ids: every secret_id is replicated to all nodes: leave it out or send false")
-	}
+	field.Update(in, "local_secret_ids", &r.LocalSecretIDs)
 	r.Token.Read(in)
 	if !r.BindSecretID && len(r.BoundCIDRs) == 0 && len(r.Token.BoundCIDRs) == 0 {
 		in.Failf("at least one constraint should be enabled on the role")
@@ -100,7 +101,7 @@ func (r *role) shown() map[string]any {
 		"secret_id_bound_cidrs": shownList(r.BoundCIDRs),
 		"secret_id_num_uses":    r.SecretIDNumUses,
 		"secret_id_ttl":         seconds(r.SecretIDTTL),
-		"local_secret_ids":      false,
+		"local_secret_ids":      r.LocalSecretIDs,
 	}
 	maps.Copy(data, r.Token.Data())
 	return data
@@ -146,13 +147,13 @@ func (b *Backend) writeRole(ctx context.Context, r *request) (*backend.Response,
 	return backend.Done(warnings), nil
 }
 
-// readLocal serves role/<name>/local-secret-ids. The answer is always false: all secret_ids are replicated to every node.
+// readLocal serves role/<name>/local-secret-ids.
 func readLocal(_ context.Context, r *request) (*backend.Response, error) {
 	ro, err := roles.Get(r.Store, r.name)
 	if ro == nil || err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: map[string]any{"local_secret_ids": false}}, nil
+	return &backend.Response{Data: map[string]any{"local_secret_ids": ro.LocalSecretIDs}}, nil
 }
 
 // writeRoleID gives a role a custom role_id.

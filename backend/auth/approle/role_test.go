@@ -106,7 +106,6 @@ func TestRefusedRoles(t *testing.T) {
 		{"ci", params{"secret_id_num_uses": 1<<30 + 1}, "secret_id_num_uses is too large: give at most 1073741824"},
 		{"ci", params{"secret_id_ttl": "-1"},
 			`Field validation failed: error converting input for field "secret_id_ttl": cannot provide negative`},
-		{"ci", params{"local_secret_ids": true}, "local_secret_ids: every secret_id is replicated to all nodes"},
 		{"ci", params{"role_id": " "}, "missing role_id"},
 		{"ci", params{"role_id": long}, "role_id: 4097 bytes long, at most 4096"},
 		{"ci", params{"role_id": "a\x00b"}, "role_id: contains the control character U+0000: use plain text"},

@@ -95,7 +95,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	in := b.reader(req)
 	c := &config{
 		DiscoveryURL: in.String("oidc_discovery_url"), DiscoveryCA: in.String("oidc_discovery_ca_pem"),
-		KeysURL: in.String("jwks_url"), KeysCA: in.String("jwks_ca_pem"), PublicKeys: in.Texts("jwt_validation_pubkeys"),
+		KeysURL: in.String("jwks_url"), KeysCA: in.String("jwks_ca_pem"), PublicKeys: in.TextsOfFiles("jwt_validation_pubkeys"),
 		BoundIssuer: in.String("bound_issuer"), Algorithms: in.Strings("jwt_supported_algs"), DefaultRole: in.String("default_role"),
 		browserConfig: readBrowserConfig(in), Written: field.Written{}.Update(in),
 	}
@@ -158,11 +158,15 @@ func (c *config) check(in *field.Reader) {
 	if sources != 1 {
 		in.Failf("exactly one of 'jwt_validation_pubkeys', 'jwks_url' or 'oidc_discovery_url' must be set")
 	}
-	for _, u := range []struct{ name, url, ca string }{
-		{"oidc_discovery_url", c.DiscoveryURL, c.DiscoveryCA}, {"jwks_url", c.KeysURL, c.KeysCA},
+	for _, u := range []struct{ name, url, caName, ca string }{
+		{"oidc_discovery_url", c.DiscoveryURL, "oidc_discovery_ca_pem", c.DiscoveryCA}, {"jwks_url", c.KeysURL, "jwks_ca_pem", c.KeysCA},
 	} {
-		if len(u.url) > maxURL || len(u.ca) > maxPEM {
-			in.Failf("%s: at most %d bytes are allowed, and %d of its certificates", u.name, maxURL, maxPEM)
+		if len(u.url) > maxURL {
+			in.Failf("%s: at most %d bytes are allowed", u.name, maxURL)
+		}
+		if len(u.ca) > maxPEM {
+			in.Failf("%s: %d bytes long, at most %d are allowed: send only the issuer's CA, or nothing to trust the system's roots",
+				u.caName, len(u.ca), maxPEM)
 		}
 		if u.url == "" {
 			continue

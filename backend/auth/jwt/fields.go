@@ -48,7 +48,7 @@ var (
 			Help: "string, or glob, which lets * in bound_claims match any text."},
 		field.Field{Name: "claim_mappings", Kind: field.Map, Help: "The claims to copy into the token's metadata, with their names there."},
 		field.Trimmed("groups_claim", "A claim that must be a list of groups."),
-		field.Field{Name: groupPoliciesField, Kind: field.Object, Optional: true, CanReplace: "token_policies",
+		field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
 			Help: "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused."},
 		leeway("expiration_leeway", "The lifetime of tokens without the claim exp; 0: 150s."),
 		leeway("not_before_leeway", "How long before its expiry a token without the claim nbf becomes valid; 0: 150s."),

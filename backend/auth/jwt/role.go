@@ -165,9 +165,12 @@ func (r *role) Data(string) map[string]any {
 		"expiration_leeway": int64(r.ExpirationLeeway / time.Second), "not_before_leeway": int64(r.NotBeforeLeeway / time.Second),
 		"clock_skew_leeway": int64(r.ClockSkewLeeway / time.Second),
 	})
-	if len(r.GroupPolicies) > 0 {
-		data[groupPoliciesField] = map[string][]string(r.GroupPolicies)
-	}
+
+	// An empty map is shown too, or Terraform would not notice that the role has lost it, and admits everybody.
+	groups := map[string][]string{}
+	maps.Copy(groups, r.GroupPolicies)
+	data[groupPoliciesField] = groups
+
 	maps.Copy(data, r.browserRole.data())
 	return r.Written.Show(data)
 }

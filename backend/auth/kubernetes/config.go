@@ -58,7 +58,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	in := configFields.Read(req.Params)
 	c := &config{
 		Host: in.String("kubernetes_host"), CA: in.String("kubernetes_ca_cert"), Reviewer: in.String("token_reviewer_jwt"),
-		NoLocal: in.Bool("disable_local_ca_jwt", false), PublicKeys: in.Texts("pem_keys"), Issuer: in.String("issuer"),
+		NoLocal: in.Bool("disable_local_ca_jwt", false), PublicKeys: in.TextsOfFiles("pem_keys"), Issuer: in.String("issuer"),
 		CheckIss: !in.Bool("disable_iss_validation", true), Written: field.Written{}.Update(in),
 	}
 	if c.Host == "" {

@@ -77,13 +77,14 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	must(t, err)
 	want := map[string]any{
 		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"},
-		"password_policy": "", "verify_connection": true,
+		"password_policy": "", "verify_connection": true, "client_url": "",
 		"root_credentials_rotate_statements": []string{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`},
 		"disable_automated_rotation":         false,
 		"skip_static_role_import_rotation":   false,
 		"connection_details": map[string]any{
 			"connection_url": m.srv.URL(m.srv.Addr), "username": usualAccount, "max_open_connections": 7,
-			"max_idle_connections": 7, "max_connection_lifetime": "5s",
+			"max_idle_connections": 0, "max_connection_lifetime": "5s", "max_connection_idle_time": "0s",
+			"client_url": "", "replicas": []string{}, "plain_usernames": false,
 		},
 	}
 	if !reflect.DeepEqual(resp.Data, want) {
@@ -108,11 +109,11 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	}
 }
 
-// If the URL contains the account, as in many examples, it is moved to the fields username and password.
+// If the URL contains the account, as in many examples, a read shows its name there, and never its password.
 func TestAccountInTheURL(t *testing.T) {
 	tests := []struct{ kind, url, username, password, shown, err string }{
 		{"postgres", "postgresql://bob:p%40ss-canary@h:5432/db?sslmode=disable", "", "",
-			"postgresql://{{username}}:{{password}}@h:5432/db?sslmode=disable", ""},
+			"postgresql://bob:{{password}}@h:5432/db?sslmode=disable", ""},
 		{"postgres", "postgres://bob:{{ password }}@h/db", "", "x-canary", "postgres://bob:{{ password }}@h/db", ""},
 		{"postgres", "postgres://bob@h/db", "", "", "postgres://bob@h/db", ""},
 		{"postgres", "host=h user={{username}} password={{password}} dbname=d", "bob", "x-canary",
@@ -122,7 +123,7 @@ func TestAccountInTheURL(t *testing.T) {
 		{"postgres", "postgres://{{user}}@h/db", "bob", "", "", "other than {{username}} and {{password}}"},
 		{"postgres", "mysql://x-canary", "", "", "", "write it as postgresql://"},
 		{"postgres", "", "", "", "", "write it as postgresql://"},
-		{"mariadb", "bob:p@ss/canary@tcp(h:3306)/", "", "", "{{username}}:{{password}}@tcp(h:3306)/", ""},
+		{"mariadb", "bob:p@ss/canary@tcp(h:3306)/", "", "", "bob:{{password}}@tcp(h:3306)/", ""},
 		{"mariadb", "{{username}}:{{password}}@tcp(h:3306)/db?tls=true", "bob", "x-canary",
 			"{{username}}:{{password}}@tcp(h:3306)/db?tls=true", ""},
 		{"mariadb", "x-canary", "bob", "", "", "write it as {{username}}"},
@@ -144,8 +145,8 @@ func TestAccountInTheURL(t *testing.T) {
 		resp, err := m.do(backend.Read, "config/main", nil)
 		must(t, err)
 		details := resp.Data["connection_details"].(map[string]any)
-		if details["connection_url"] != test.shown || details["username"] != "bob" {
-			t.Errorf("%s: got %v, want %s of bob", test.url, details, test.shown)
+		if details["connection_url"] != test.shown || details["username"] != test.username {
+			t.Errorf("%s: got %v, want %s and the username %q", test.url, details, test.shown, test.username)
 		}
 		if text, _ := json.Marshal(resp.Data); strings.Contains(string(text), "canary") {
 			t.Errorf("%s: the password is shown: %s", test.url, text)
@@ -195,6 +196,7 @@ func TestRolesAreChecked(t *testing.T) {
 	must(t, err)
 	want := map[string]any{
 		"db_name": "main", "credential_type": "password", "default_ttl": int64(3600), "max_ttl": int64(86400),
+		"max_holders": 0, "reassign_owned_to": "",
 		"creation_statements": []string{`CREATE USER '{{name}}'@'%' IDENTIFIED BY 'it\'s{{password}}'`,
 			"GRANT SELECT, INSERT ON a.* TO '{{name}}'@'%'"},
 		"revocation_statements": []string{}, "renew_statements": []string{}, "rollback_statements": []string{},
@@ -212,7 +214,7 @@ func TestRolesAreChecked(t *testing.T) {
 func TestIdleConnectionsAsWritten(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, map[string]any{"max_connection_idle_time": "30s"})
-	for sent, want := range map[any]any{json.Number("-1"): -1, json.Number("0"): 0, json.Number("9"): 9, nil: 4} {
+	for sent, want := range map[any]any{json.Number("-1"): -1, json.Number("0"): 0, json.Number("9"): 9, nil: 0} {
 		m.write("config/main", map[string]any{"max_idle_connections": sent})
 		resp, err := m.do(backend.Read, "config/main", nil)
 		must(t, err)

@@ -34,7 +34,10 @@ const skipImportField = "skip_static_role_import_rotation"
 const scramSHA256 = "scram-sha-256"
 
 // connections have the same path in a mount as in its store.
-var connections = stored.Collection[connection]{Prefix: "config/", Noun: "connection"}
+var connections = stored.Collection[connection]{
+	Prefix: "config/", Noun: "connection",
+	LongText: func(c *connection) *string { return &c.CA },
+}
 
 // connection has the address of a server and the account that manages the logins there.
 type connection struct {
@@ -181,6 +184,9 @@ func (c *connection) level() uint32 {
 	}
 	if c.ClientURL != "" {
 		level = max(level, feature.ClientURLs)
+	}
+	if len(c.CA) > stored.MaxInline {
+		level = max(level, feature.LongCAs)
 	}
 	return level
 }

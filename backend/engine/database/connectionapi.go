@@ -24,38 +24,41 @@ func (b *Backend) readConnection(_ context.Context, req *backend.Request, name s
 		return nil, err
 	}
 
-	details := map[string]any{
-		"connection_url": c.URL, "username": c.Username, "max_open_connections": c.maxOpen(),
-		"max_idle_connections": c.maxIdle(), "max_connection_lifetime": c.MaxLifetime.String(),
-	}
+	// Terraform sees the loss of a field only at the top level, so client_url is there too.
+	return &backend.Response{Data: c.Schedule.ShowRoot(map[string]any{
+		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles), "client_url": c.ClientURL,
+		"connection_details": c.details(), "password_policy": c.PasswordPolicy, "verify_connection": !c.Sent.Unverified,
+		"root_credentials_rotate_statements": notNil(c.Rotation), skipImportField: c.SkipImportRotation,
+	})}, nil
+}
 
-	// A read returns the value that was written, not the one in effect.
+// details returns the connection_details of a read. They have the values that were written, not those in effect.
+func (c *connection) details() map[string]any {
+	details := map[string]any{
+		"connection_url": c.URL, "username": c.Username, "client_url": c.ClientURL, "replicas": notNil(c.Replicas),
+		"plain_usernames": c.PlainNames, "max_open_connections": c.maxOpen(), "max_idle_connections": c.MaxIdle,
+		"max_connection_lifetime": c.MaxLifetime.String(), "max_connection_idle_time": c.IdleTime.String(),
+	}
 	if c.SentIdle != nil {
 		details["max_idle_connections"] = *c.SentIdle
 	}
 
-	if len(c.Replicas) > 0 {
-		details["replicas"] = c.Replicas
-	}
-	if c.IdleTime != 0 {
-		details["max_connection_idle_time"] = c.IdleTime.String()
-	}
+	// As in Vault, these appear only if they are set.
 	for name, value := range map[string]string{
-		"username_template": c.NameTemplate, "password_authentication": c.Authentication, "client_url": c.ClientURL,
+		"username_template": c.NameTemplate, "password_authentication": c.Authentication,
 		"tls_ca": c.CA, "tls_certificate": c.Certificate, "tls_server_name": c.ServerName,
 	} {
 		if value != "" {
 			details[name] = value
 		}
 	}
-	c.showOptions(details)
-	maps.Copy(details, c.Sent.Details)
 
-	return &backend.Response{Data: c.Schedule.ShowRoot(map[string]any{
-		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
-		"connection_details": details, "password_policy": c.PasswordPolicy, "verify_connection": !c.Sent.Unverified,
-		"root_credentials_rotate_statements": notNil(c.Rotation), skipImportField: c.SkipImportRotation,
-	})}, nil
+	if c.Sent.AccountInURL {
+		details["username"] = ""
+	}
+	maps.Copy(details, c.Sent.Details)
+	c.showOptions(details)
+	return details
 }
 
 func notNil(list []string) []string {
@@ -108,11 +111,11 @@ func (c *connection) read(in *field.Reader) error {
 	c.readOptions(in)
 	c.Sent.read(in, c.dialect(), c.dialects.options)
 
-	switch method := in.String("password_authentication"); method {
-	case "":
-	case "password":
+	switch method := in.String("password_authentication"); {
+	case !in.Has("password_authentication"):
+	case method == "", method == "password":
 		c.Authentication = ""
-	case scramSHA256:
+	case method == scramSHA256:
 		c.Authentication = scramSHA256
 	default:
 		in.Failf("password_authentication: %q is not known: send password or scram-sha-256", field.CleanText(method))

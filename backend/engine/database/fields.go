@@ -18,7 +18,7 @@ var (
 		field.Field{Name: "revocation_statements", Kind: field.Texts, Help: "The statements that drop a user."},
 		field.Field{Name: "renew_statements", Kind: field.Texts, Help: "The statements that extend a user."},
 		field.Field{Name: "rollback_statements", Kind: field.Texts, Help: "The statements that clean up after a failed creation."},
-		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a user's " +
+		field.Field{Name: "reassign_owned_to", ShownEmpty: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a user's " +
 			"objects when its lease ends."},
 		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of users."},
 		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
@@ -46,14 +46,14 @@ var commonFields = []field.Field{
 	nameField, forceField,
 	{Name: "plugin_name", Kind: field.Text, Help: "The type of database, such as postgresql-database-plugin."},
 	{Name: "connection_url", Kind: field.Text, Help: "The URL of the server."},
-	{Name: "client_url", Optional: true, Kind: field.Text, CanReplace: "connection_url", // both say where passwords go
+	{Name: "client_url", ShownEmpty: true, Kind: field.Text, CanReplace: "connection_url", // both say where passwords go
 		Help: "The URL at which clients reach the database, without an account."},
 	{Name: "username", Kind: field.Text, Help: "The account that creates and drops users."},
 	{Name: "password", Kind: field.Text, Help: "The password of the account."},
 	{Name: "allowed_roles", Globs: true, Kind: field.Strings, Help: "The roles that can use the connection; * matches any text."},
 	{Name: "verify_connection", Null: true, Kind: field.Bool, Help: "Whether to test the connection before it is stored."},
 	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for user names."},
-	{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether user names have only a-z, 0-9 and _."},
+	{Name: "plain_usernames", ShownEmpty: true, Kind: field.Bool, Help: "Whether user names have only a-z, 0-9 and _."},
 	{Name: "password_authentication", Optional: true, Kind: field.Text,
 		Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
 	{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
@@ -64,10 +64,10 @@ var commonFields = []field.Field{
 	{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},
 	{Name: "max_open_connections", Kind: field.Int, Help: "The maximum number of open connections."},
 	{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
-	{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text,
+	{Name: "max_connection_idle_time", ShownEmpty: true, Kind: field.Duration, ShownAs: field.Text,
 		Help: "How long an idle connection stays open."},
 	{Name: "max_connection_lifetime", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum age of a connection."},
-	{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Additional servers at which sessions are ended, as host:port."},
+	{Name: "replicas", ShownEmpty: true, Kind: field.Strings, Help: "Additional servers at which sessions are ended, as host:port."},
 	{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
 	{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
 	{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
@@ -82,7 +82,8 @@ func (reg *registry) connectionTables() (written, shown *field.Table) {
 	details := written.Pick("connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections",
 		"max_connection_lifetime", "max_connection_idle_time", "username_template", "plain_usernames", "password_authentication",
 		"tls_ca", "tls_certificate", "tls_server_name", "replicas", "client_url")
-	shown = field.NewTable(written.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection", skipImportField)...)
+	shown = field.NewTable(written.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection", skipImportField,
+		"client_url")...)
 	var options []field.Field
 	for _, o := range reg.options {
 		options = append(options, o.Field)

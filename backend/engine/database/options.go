@@ -3,6 +3,7 @@ package database
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -55,21 +56,32 @@ func (c *connection) readOptions(in *field.Reader) {
 			setOption(c, o.Key, in.Int(o.Name, 0))
 		case o.Kind == field.Strings:
 			setOption(c, o.Key, in.Strings(o.Name))
+		case o.IsUnset(in.String(o.Name)):
+			setOption(c, o.Key, "")
 		default:
 			setOption(c, o.Key, in.String(o.Name))
 		}
 	}
 }
 
-// showOptions adds the options to the details of a connection. The flags are in asSent.
+// showOptions adds the options that are set to the details of a connection, and the others of its own dialect unless details has them.
 func (c *connection) showOptions(details map[string]any) {
+	var own []dialect.Option
+	if d, ok := c.dialect().(dialect.Configurable); ok {
+		own, _ = d.Options()
+	}
+
 	for _, o := range c.dialects.options {
+		_, shown := details[o.Name]
+		isOwn := slices.ContainsFunc(own, func(other dialect.Option) bool { return other.Key == o.Key })
 		switch {
-		case c.Options[o.Key] == nil, o.WriteOnly, o.Kind == field.Bool:
+		case o.WriteOnly, c.Options[o.Key] == nil && (shown || !isOwn):
+		case o.Kind == field.Bool:
+			details[o.Name] = option[bool](c, o.Key)
 		case o.Kind == field.Int:
 			details[o.Name] = option[int](c, o.Key)
 		case o.Kind == field.Strings:
-			details[o.Name] = option[[]string](c, o.Key)
+			details[o.Name] = notNil(option[[]string](c, o.Key))
 		default:
 			details[o.Name] = option[string](c, o.Key)
 		}

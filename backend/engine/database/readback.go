@@ -2,9 +2,13 @@ package database
 
 import (
 	"maps"
+	"net/url"
+	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // asSent has the settings of a connection that are stored in another form, mean the same as none, or have no effect. Reads return
@@ -12,6 +16,8 @@ import (
 type asSent struct {
 	Details    map[string]any `json:"details,omitempty"`    // replace those of connection_details; never changed in place
 	Unverified bool           `json:"unverified,omitempty"` // by the last write
+	// AccountInURL means that the account was written in connection_url and not as username. Details then has a URL that names it.
+	AccountInURL bool `json:"account_in_url,omitempty"`
 }
 
 // read applies the fields that were sent for a connection of a dialect, which may be nil. options are those of all dialects.
@@ -33,6 +39,8 @@ func (s *asSent) read(in *field.Reader, d dialect.Dialect, options []dialect.Opt
 	for _, o := range options {
 		if o.Kind == field.Bool {
 			keep(o.Name, in.Bool(o.Name, false), true)
+		} else if o.Unset != "" {
+			keep(o.Name, o.Unset, o.IsUnset(in.String(o.Name)))
 		}
 	}
 	for _, name := range []string{"max_connection_lifetime", "max_connection_idle_time"} {
@@ -40,15 +48,44 @@ func (s *asSent) read(in *field.Reader, d dialect.Dialect, options []dialect.Opt
 		keep(name, text, text != "" && len(text) <= maxDurationText)
 	}
 	keep("max_open_connections", 0, in.Int("max_open_connections", 0) == 0)
-	if method := in.String("password_authentication"); method != "" {
-		keep("password_authentication", method, method != scramSHA256)
-	}
+	method := in.String("password_authentication")
+	keep("password_authentication", method, method != "" && method != scramSHA256)
 	if in.Has("username") { // it replaces an account in the earlier URL
 		delete(details, "connection_url")
 	}
-	url := in.String("connection_url")
-	keep("connection_url", url, namesOnlyUser(d, url))
+	address := in.String("connection_url")
+	keep("connection_url", address, namesOnlyUser(d, address))
 	s.Details, s.Unverified = details, !in.Bool("verify_connection", true)
+	if in.Has("username") || in.Has("connection_url") {
+		s.AccountInURL = false
+	}
+}
+
+// keepAccountInURL lets reads show an account in the URL if it was written only there, since Terraform would take a username for a change.
+// It follows adoptURL, which has moved the account to its fields.
+func (c *connection) keepAccountInURL(req *backend.Request, in *field.Reader) {
+	parser, ok := c.dialect().(dialect.URLParser)
+	if !ok || in.String("username") != "" || !req.HasLevel(feature.AccountsInURLs) {
+		return
+	}
+	sent := &dialect.Connection{URL: in.String("connection_url")}
+	if sent.URL == "" || parser.Adopt(sent) != nil || sent.Username == "" {
+		return
+	}
+
+	// The URL must lead to the same account when it is written back, and dialects differ in whether they unescape it.
+	for _, name := range []string{url.QueryEscape(c.Username), c.Username} {
+		shown := strings.Replace(c.URL, "{{username}}", name, 1)
+		again := &dialect.Connection{URL: shown}
+		if parser.Adopt(again) == nil && again.Username == c.Username && again.Password == "" && again.URL == c.URL {
+			c.Sent.Details = maps.Clone(c.Sent.Details)
+			if c.Sent.Details["connection_url"] == nil {
+				c.Sent.Details["connection_url"] = shown
+			}
+			c.Sent.AccountInURL = true
+			return
+		}
+	}
 }
 
 const maxDurationText = 64 // bytes

@@ -51,20 +51,14 @@ func readRole(_ context.Context, req *backend.Request, name string) (*backend.Re
 		return nil, err
 	}
 	data := map[string]any{
-		"db_name": r.Connection, "credential_type": "password",
+		"db_name": r.Connection, "credential_type": "password", "reassign_owned_to": r.Owner, "max_holders": r.MaxHolders,
 		"default_ttl": int64(r.DefaultTTL / time.Second), "max_ttl": int64(r.MaxTTL / time.Second),
 	}
 	for _, s := range r.statements() {
 		data[s.Field()] = notNil(*s.texts)
 	}
-	if r.Owner != "" {
-		data["reassign_owned_to"] = r.Owner
-	}
 	if r.PasswordPolicy != "" {
 		data["credential_config"] = map[string]string{"password_policy": r.PasswordPolicy}
-	}
-	if r.MaxHolders > 0 {
-		data["max_holders"] = r.MaxHolders
 	}
 	return &backend.Response{Data: data}, nil
 }

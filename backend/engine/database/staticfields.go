@@ -29,9 +29,9 @@ var (
 	staticRoleFields = field.NewTable(append(scheduleFields(), nameField,
 		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that changes the password."},
 		field.Field{Name: "username", Kind: field.Text, Help: "The account, which must exist. It cannot be changed."},
-		field.Field{Name: "usernames", Optional: true, OldFormOf: []string{"username"}, Kind: field.Strings,
+		field.Field{Name: "usernames", ShownEmpty: true, OldFormOf: []string{"username"}, Kind: field.Strings,
 			Help: "Two accounts that alternate, instead of username."},
-		field.Field{Name: "overlap", Optional: true, Kind: field.Duration, Help: "How long the old password works after a rotation."},
+		field.Field{Name: "overlap", ShownEmpty: true, Kind: field.Duration, Help: "How long the old password works after a rotation."},
 		field.Field{Name: "rotation_statements", Kind: field.Texts, Help: "The statements that change the password."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
 		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "password_policy: the policy for new passwords."},
@@ -42,7 +42,7 @@ var (
 	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
 		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),
 		lastRotationField,
-		field.Field{Name: "usernames", Optional: true, Kind: field.Strings, Help: "The two accounts that alternate."},
+		field.Field{Name: "usernames", Kind: field.Strings, Help: "The two accounts that alternate."},
 		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text,
 			Help: "When the old password is due to stop working, in RFC 3339."},
 	)...).Named("DatabaseStaticRole")
@@ -72,22 +72,21 @@ func (r *staticRole) data() map[string]any {
 		"username":            r.Usernames[0],
 		"rotation_statements": notNil(r.Statements),
 		"credential_type":     "password",
+		"usernames":           []string{},
+		"overlap":             int64(r.Overlap / time.Second),
 		"last_vault_rotation": r.Rotated.Std().Format(time.RFC3339Nano),
 	})
 	if !r.Schedule.IsSet() {
 		data["rotation_period"] = 0
+	}
+	if r.twoAccounts() {
+		data["usernames"] = r.Usernames
 	}
 	data[pausedField] = r.Schedule.Paused
 
 	// The remaining fields appear only in a role that uses them.
 	if r.Schedule.Paused {
 		data["paused"] = true
-	}
-	if r.twoAccounts() {
-		data["usernames"] = r.Usernames
-	}
-	if r.hasOverlap() {
-		data["overlap"] = int64(r.Overlap / time.Second)
 	}
 	if r.Former != nil {
 		data["overlap_ends"] = r.Former.Until.Std().Format(time.RFC3339Nano)

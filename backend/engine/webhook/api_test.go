@@ -88,7 +88,7 @@ func TestRoleIsMergedAndNeverShowsTheSecret(t *testing.T) {
 	m.write("roles/aa", map[string]any{"revoke_url": "https://a.test/r", "secret": signingKey})
 	resp, err := m.handle(backend.Read, "roles/ci", nil)
 	want := map[string]any{
-		"issue_url": "", "renew_url": "", "revoke_url": "https://a.test/r", "inventory_url": "", "default_ttl": int64(3600),
+		"issue_url": "", "renew_url": "", "revoke_url": "https://a.test/r", "inventory_url": "", "default_ttl": int64(3600), "max_holders": 0,
 		"max_ttl": int64(86400), "renewable": false, "params": map[string]any{"a": json.Number("1")},
 	}
 	if err != nil || !reflect.DeepEqual(resp.Data, want) {

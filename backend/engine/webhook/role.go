@@ -74,9 +74,7 @@ func readRole(_ context.Context, req *backend.Request, name string) (*backend.Re
 		"max_ttl":       int64(r.MaxTTL / time.Second),
 		"renewable":     r.Renewable,
 		"params":        params,
-	}
-	if r.MaxHolders > 0 {
-		data["max_holders"] = r.MaxHolders
+		"max_holders":   r.MaxHolders,
 	}
 	return &backend.Response{Data: data}, nil
 }

@@ -152,7 +152,7 @@ func (api API) refusal(mountType string, fields values) string {
 func addOmitted(table *field.Table, want, have values) {
 	for name := range have {
 		f := table.Find(name)
-		omitted := f.Optional || name == "token_bound_cidrs" || strings.HasSuffix(name, "_in_identity_templates")
+		omitted := f.Optional || f.ShownEmpty || name == "token_bound_cidrs" || strings.HasSuffix(name, "_in_identity_templates")
 		if _, shown := want[name]; omitted && !shown && !isFilledIn(name) {
 			want[name] = nil
 		}

@@ -1,8 +1,6 @@
 package dialect
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -13,8 +11,9 @@ import (
 
 // Limits of a connection.
 const (
-	MaxText        = 4 << 10  // bytes of a URL, a username or a password
-	MaxPEM         = 64 << 10 // bytes of one PEM field
+	MaxText        = 4 << 10   // bytes of a URL, a username or a password
+	MaxPEM         = 64 << 10  // bytes of a client certificate, or of its key
+	MaxCA          = 224 << 10 // bytes of the trusted certificates; the rest of a log entry is for the other settings
 	ConnectTimeout = 10 * time.Second
 )
 
@@ -40,42 +39,6 @@ type Connection struct {
 	Announced []string // what Nodes.Announced last returned
 
 	LoggedIn func() // may be nil; a Server that reports ErrorClass.WrongPassword calls it for each new connection that is accepted
-}
-
-// TLS has the certificates of a connection, in PEM.
-type TLS struct {
-	CA          string
-	Certificate string
-	Key         string
-	ServerName  string
-}
-
-// Config returns the settings for a server at host; nil if there are none.
-func (t TLS) Config(host string) (*tls.Config, error) {
-	if t.CA == "" && t.Certificate == "" && t.ServerName == "" {
-		return nil, nil
-	}
-	if max(len(t.CA), len(t.Certificate), len(t.Key)) > MaxPEM {
-		return nil, fmt.Errorf("tls_ca, tls_certificate, private_key: each may have at most %d bytes of PEM", MaxPEM)
-	}
-	if t.ServerName != "" {
-		host = t.ServerName
-	}
-	config := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
-	if t.CA != "" {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-			return nil, errors.New("tls_ca: contains no certificate: send one or more in PEM")
-		}
-	}
-	if t.Certificate != "" {
-		pair, err := tls.X509KeyPair([]byte(t.Certificate), []byte(t.Key))
-		if err != nil {
-			return nil, errors.New("tls_certificate and private_key are not a matching certificate and key: send both in PEM")
-		}
-		config.Certificates = []tls.Certificate{pair}
-	}
-	return config, nil
 }
 
 // SplitAddress splits an entry of Connection.Replicas.

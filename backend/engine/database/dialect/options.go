@@ -17,7 +17,12 @@ type Option struct {
 	field.Field
 	// Key is its name in Options. It is stored, and must differ from the keys of all other dialects.
 	Key string
+	// Unset is a text that means the same as none, and is read back as it was sent; "" if there is none.
+	Unset string
 }
+
+// IsUnset reports whether a text is the option's Unset.
+func (o Option) IsUnset(text string) bool { return o.Unset != "" && text == o.Unset }
 
 // Options has the values of a connection's options by Key. Empty values are left out.
 type Options map[string]json.RawMessage

@@ -34,7 +34,9 @@ var options = []dialect.Option{
 	option("persistence", "persistence", field.Text, "how nodes save their users: none, aclfile or rewrite."),
 	option("tls", "tls", field.Bool, "whether to use TLS."),
 	option("insecure_tls", "insecure", field.Bool, "whether to accept any certificate."),
-	option("ca_cert", "ca", field.Text, "trusted CA certificates, in PEM."),
+	{Key: "ca", Unset: "0", Field: field.Field{ // Terraform's provider sends that text by default
+		Name: "ca_cert", Optional: true, Kind: field.Text, Help: "Redis: trusted CA certificates, in PEM.",
+	}},
 }
 
 func option(name, key string, kind field.Kind, help string) dialect.Option {
@@ -172,7 +174,14 @@ func networks(list []string) (prefixes []netip.Prefix, err error) {
 // tlsConfig refuses certificates without TLS: the password would be sent in clear although the connection looks protected.
 func (s *settings) tlsConfig() (*tls.Config, error) {
 	with := s.conn.TLS
-	with.CA = strings.TrimSpace(s.CA + "\n" + with.CA)
+	with.CA = strings.TrimSpace(with.CA)
+	if s.CA != "" {
+		// Only tls_ca waits for the feature level that a longer bundle needs.
+		if with.CA = strings.TrimSpace(s.CA + "\n" + with.CA); len(with.CA) > dialect.MaxPEM {
+			return nil, fmt.Errorf("ca_cert: may have at most %d bytes of PEM: send a longer bundle as tls_ca, and clear ca_cert", dialect.MaxPEM)
+		}
+	}
+
 	config, err := with.Config("")
 	switch on := s.TLS || strings.HasPrefix(s.conn.URL, "rediss:") || strings.HasPrefix(s.conn.URL, "valkeys:"); {
 	case err != nil:

@@ -1,0 +1,84 @@
+package dialect
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+
+	lru "github.com/hashicorp/golang-lru"
+)
+
+// TLS has the certificates of a connection, in PEM.
+type TLS struct {
+	CA          string
+	Certificate string
+	Key         string
+	ServerName  string
+}
+
+// maxParsed is the number of different bundles, and of key pairs, that stay parsed. Connections with a large bundle mostly share it.
+const maxParsed = 64
+
+// Even finding a connection's address has its driver read the settings, and a bundle takes milliseconds to parse. The constructor fails
+// only for a size below 1.
+var (
+	parsedRoots, _ = lru.New(maxParsed) // *x509.CertPool by its PEM
+	parsedPairs, _ = lru.New(maxParsed) // tls.Certificate by the PEM of both parts
+)
+
+// Config returns the settings for a server at host; nil if there are none. The caller may change them, but not their certificates.
+func (t TLS) Config(host string) (config *tls.Config, err error) {
+	if t.CA == "" && t.Certificate == "" && t.ServerName == "" {
+		return nil, nil
+	}
+	if len(t.CA) > MaxCA {
+		return nil, fmt.Errorf("tls_ca: may have at most %d bytes of PEM", MaxCA)
+	}
+	if max(len(t.Certificate), len(t.Key)) > MaxPEM {
+		return nil, fmt.Errorf("tls_certificate, private_key: each may have at most %d bytes of PEM", MaxPEM)
+	}
+
+	config = &tls.Config{ServerName: cmp.Or(t.ServerName, host), MinVersion: tls.VersionTLS12}
+	if t.CA != "" {
+		if config.RootCAs, err = rootsOf(t.CA); err != nil {
+			return nil, err
+		}
+	}
+	if t.Certificate != "" {
+		pair, err := pairOf(t.Certificate, t.Key)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}
+
+func rootsOf(bundle string) (*x509.CertPool, error) {
+	if roots, known := parsedRoots.Get(bundle); known {
+		return roots.(*x509.CertPool), nil
+	}
+
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(bundle)) {
+		return nil, errors.New("tls_ca: contains no certificate: send one or more in PEM")
+	}
+	parsedRoots.Add(bundle, roots)
+	return roots, nil
+}
+
+func pairOf(certificate, key string) (tls.Certificate, error) {
+	both := [2]string{certificate, key}
+	if pair, known := parsedPairs.Get(both); known {
+		return pair.(tls.Certificate), nil
+	}
+
+	pair, err := tls.X509KeyPair([]byte(certificate), []byte(key))
+	if err != nil {
+		return pair, errors.New("tls_certificate and private_key are not a matching certificate and key: send both in PEM")
+	}
+	parsedPairs.Add(both, pair)
+	return pair, nil
+}
