@@ -45,6 +45,7 @@
 //	consistency, leaderless                 which node serves a request, and from which state
 //	authenticate, failures                  the token; the limit for failed attempts
 //	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
+//	writeback                               empty fields that a program has read and sends again, which its rule need not allow
 //	clientcert, proxycert                   the client's certificates
 //	responsebudget, audit                   the memory for responses; audit records
 //	query                                   parameters of the query in a write

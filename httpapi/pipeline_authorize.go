@@ -82,6 +82,9 @@ func (a *authorizer) checkAccess(c *call) error {
 			delete(c.params, "sync")
 			err = a.checkPolicies(c)
 		}
+		if err != nil && a.allowsWriteBack(c) {
+			err = nil
+		}
 	case !c.help:
 		// The route is for any token, unless a rule denies it.
 		path := c.policyPrefix() + c.path

@@ -367,3 +367,13 @@ func TestAnOverwriteDoesNotOpenARoleInSilence(t *testing.T) {
 		auth/sso/role/plain | now admits everybody`)
 	here.has("auth/sso/role/claim", `"ops"`)
 }
+
+func TestAGenericMountKeepsItsTypeInAnImport(t *testing.T) {
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/mounts/new {"type":"generic"}
+		sys/mounts/both {"type":"generic"}`)
+	here.write(`sys/mounts/both {"type":"kv"}`)
+
+	runImport(old, here, 0, "-apply").says(`both/ | reads back as kv here, and as generic at the old server`)
+	here.has("sys/mounts/new", `"type":"generic"`)
+}
