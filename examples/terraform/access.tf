@@ -1,0 +1,70 @@
+resource "vault_policy" "readonly" {
+  namespace = local.namespace
+  name      = "db-readonly"
+  policy    = <<-END
+    path "${vault_mount.postgresql.path}/creds/readonly" { capabilities = ["read"] }
+  END
+}
+
+resource "vault_policy" "migrate" {
+  namespace = local.namespace
+  name      = "db-migrate"
+  policy    = <<-END
+    path "${vault_mount.postgresql.path}/creds/migrate" { capabilities = ["read"] }
+  END
+}
+
+# The application logs in with AppRole. Its secret ID is not created here, since it would be in Terraform's state.
+resource "vault_auth_backend" "approle" {
+  namespace = local.namespace
+  type      = "approle"
+}
+
+resource "vault_approle_auth_backend_role" "app" {
+  namespace      = local.namespace
+  backend        = vault_auth_backend.approle.path
+  role_name      = "app"
+  token_policies = [vault_policy.readonly.name]
+  token_period   = 3600
+}
+
+# People log in with single sign-on.
+resource "vault_jwt_auth_backend" "oidc" {
+  namespace          = local.namespace
+  path               = "oidc"
+  type               = "oidc"
+  oidc_discovery_url = var.issuer
+  oidc_client_id     = var.client_id
+  oidc_client_secret = var.client_secret
+  default_role       = "staff"
+}
+
+locals {
+  group_policies = {
+    (var.team)        = [vault_policy.readonly.name]
+    "${var.team}-dba" = [vault_policy.readonly.name, vault_policy.migrate.name]
+  }
+}
+
+# One write creates the role with its groups, since a role without them admits everybody at the provider. A plan compares only the
+# fields that are listed here, so the empty ones are listed too.
+resource "vault_generic_endpoint" "staff" {
+  namespace            = local.namespace
+  path                 = "auth/${vault_jwt_auth_backend.oidc.path}/role/staff"
+  ignore_absent_fields = true
+
+  data_json = jsonencode({
+    role_type             = "oidc"
+    user_claim            = "email"
+    oidc_scopes           = ["email", "profile", "groups"]
+    allowed_redirect_uris = ["http://localhost:8250/oidc/callback", "${var.leasehold_url}/ui/vault/auth/oidc/oidc/callback"]
+    token_policies        = []
+    token_ttl             = 28800
+    token_max_ttl         = 28800
+
+    # bound_claims keeps others out even if group_policies is lost or misspelt.
+    groups_claim   = "groups"
+    group_policies = local.group_policies
+    bound_claims   = { groups = keys(local.group_policies) }
+  })
+}

@@ -1,0 +1,62 @@
+variable "team" {
+  description = "The name of the team's namespace."
+  type        = string
+  default     = "shop"
+}
+
+variable "max_leases" {
+  description = "How many leases and tokens the team may have at a time."
+  type        = number
+  default     = 2000
+}
+
+variable "database" {
+  description = "The database as the nodes reach it, such as db.example.com:5432/app?sslmode=verify-full."
+  type        = string
+}
+
+variable "database_for_clients" {
+  description = "The same, as people and applications reach it. By default, it does not differ."
+  type        = string
+  default     = null
+}
+
+variable "database_ca" {
+  description = "The certificates that the nodes trust for the database, in PEM. By default, those of their system."
+  type        = string
+  default     = null
+}
+
+variable "database_account" {
+  description = "The database's account with which Leasehold creates users. Each team needs its own."
+  type        = string
+  default     = "leasehold"
+}
+
+variable "database_password" {
+  description = "The password of that account."
+  type        = string
+  sensitive   = true
+}
+
+variable "issuer" {
+  description = "The address of the OpenID Connect provider, such as https://id.example.com/realms/acme."
+  type        = string
+}
+
+variable "client_id" {
+  description = "Leasehold's client at that provider."
+  type        = string
+  default     = "leasehold"
+}
+
+variable "client_secret" {
+  description = "The secret of that client."
+  type        = string
+  sensitive   = true
+}
+
+variable "leasehold_url" {
+  description = "The address of Leasehold in people's browsers, such as https://leasehold.example.com:8200."
+  type        = string
+}
