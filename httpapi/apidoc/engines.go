@@ -221,7 +221,7 @@ func (s *schemas) output(t *field.Table) object {
 			return schema
 		}
 		properties[f.Name] = describe(f.Help)
-		if !f.Optional {
+		if !f.Optional && !f.ShownEmpty {
 			required = append(required, f.Name)
 		}
 		if f.AliasesShown {

@@ -42,7 +42,7 @@ var (
 	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
 		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),
 		lastRotationField,
-		field.Field{Name: "usernames", Kind: field.Strings, Help: "The two accounts that alternate."},
+		field.Field{Name: "usernames", ShownEmpty: true, Kind: field.Strings, Help: "The two accounts that alternate."},
 		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text,
 			Help: "When the old password is due to stop working, in RFC 3339."},
 	)...).Named("DatabaseStaticRole")
