@@ -31,10 +31,10 @@ func (c *crowd) retryUntilGone() {
 eventually eval 'leasehold lease retry -mount=postgresql && test -z "$(leasehold lease search -status=ended -field=id)"')`)
 }
 
-// TestALeakInACrowdedCluster follows "Who leased this?" for clients that have the same login in every namespace.
+// TestALeakInACrowdedCluster follows "Revoke access" for clients that have the same login in every namespace.
 func TestALeakInACrowdedCluster(t *testing.T) {
 	t.Parallel()
-	const page = "operate/who-leased-this.md"
+	const page = "operate/revoke-access.md"
 	block := func(text string) string { return step{page: page, block: text}.find(t).commands() }
 	checkOfLogin, checkOfRole, _ := strings.Cut(block("-preview -prefix"), "\n")
 
@@ -85,14 +85,14 @@ func TestALeakInACrowdedCluster(t *testing.T) {
 	c.wantNeighboursUnharmed()
 }
 
-// TestARemovalInACrowdedCluster follows "Remove a person" for somebody who has users in the team's two mounts, and a child token with
+// TestARemovalInACrowdedCluster follows "Revoke access" for somebody who has users in the team's two mounts, and a child token with
 // another one. A person of the same name logs in at the sibling.
 func TestARemovalInACrowdedCluster(t *testing.T) {
 	t.Parallel()
-	const page = "operate/remove-a-person.md"
+	const page = "operate/revoke-access.md"
 	const search = " -search -auth=oidc -display-name=oidc-carol"
 	const check = "leasehold lease revoke -preview" + search
-	revoke := step{page: page, block: "revoke -sync"}.find(t).text
+	revoke := step{page: page, block: "revoke -sync -search"}.find(t).text
 
 	for _, home := range []string{"root", team} {
 		t.Run("logs in at "+home, func(t *testing.T) {
@@ -114,13 +114,14 @@ func TestARemovalInACrowdedCluster(t *testing.T) {
 			c.chooseNamespace(page, home)
 
 			token, users := arrive()
-			wantInOrder(t, c.run(step{page: page, block: "lease search"}.find(t).text), `auth/oidc/\S+ +active .* oidc-carol`)
+			wantInOrder(t, c.run(step{page: page, block: "lease search -auth=oidc"}.find(t).text), `auth/oidc/\S+ +active .* oidc-carol`)
 			mount := strings.TrimPrefix(teamMount, namespacesOfCrowd[home])
 			wantInOrder(t, c.wantClean("before the revocation", check, false), `end 5 leases`, `2 +mount +`+mount+`/`, `token-job`)
 			wantInOrder(t, c.run(revoke), "Success!")
 			c.wantWorking("after the revocation", false, users...)
 			c.wantClean("after the revocation", check, true)
-			c.run("eventually eval '" + strings.TrimSpace(step{page: page, block: "lease history"}.find(t).text) + " | grep auth/oidc/'")
+			history := step{page: page, block: "lease history -auth=oidc"}.find(t).text
+			c.run("eventually eval '" + strings.TrimSpace(history) + " | grep auth/oidc/'")
 			c.wantFailure("VAULT_TOKEN="+token+" leasehold token lookup", "permission denied")
 
 			// While the database refuses Leasehold, neither a repeated revocation nor the check says that all is well.
@@ -156,7 +157,7 @@ func TestPeopleInACrowdedCluster(t *testing.T) {
 	t.Parallel()
 	const query = " -- -XAtc 'SELECT current_user'"
 	rules := step{page: "use/people.md", block: `path "shop/sys/leases/renew"`}.find(t).text
-	whoRanIt := step{page: "operate/who-leased-this.md", block: "-username="}.find(t).text
+	whoRanIt := step{page: "operate/revoke-access.md", block: "-username="}.find(t).text
 
 	c := newCrowd(t)
 	c.enableLogins("oidc", "staff")

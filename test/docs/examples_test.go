@@ -61,12 +61,9 @@ token=$(leasehold login -token-only -method=kubernetes role=builds jwt=@pod)
 lease() { VAULT_TOKEN=$token leasehold read -format=json postgresql/creds/readonly | jq -r .lease_id; }
 export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 		with: []string{"leasehold lease watch", "interrupted leasehold lease watch", "database/creds/app/0YC32hl…", "$MY_LEASE"}},
-	{page: "operate/who-leased-this.md", block: "lease stats"},
-	{page: "operate/who-leased-this.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
-	{page: "operate/who-leased-this.md", block: "-sort=expire_time", prints: `postgresql/creds/readonly/`},
-	{page: "operate/who-leased-this.md", block: "-irrevocable"},
-	{page: "operate/who-leased-this.md", block: "lease revoke -search"},
-	{page: "operate/who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
+	{page: "operate/revoke-access.md", block: "lease stats"},
+	{page: "operate/revoke-access.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
+	{page: "operate/revoke-access.md", block: "lease revoke -search"},
 	// Go builds its pprof tool at the first use, which takes too long here.
 	{page: "reference/configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},
 	{page: "operate/audit.md", block: "audit verify audit.log*", prints: `records 1 to \d+ form`,
@@ -88,7 +85,7 @@ echo 'path "slots/*" { capabilities = ["read"] }' | leasehold policy write -ns=o
 	{page: "operate/backup.md", block: "snapshot restore backup.snap", prints: `Held`},
 	{page: "operate/backup.md", block: "release -extend", prints: `Released the hold`,
 		before: "leasehold operator raft snapshot save held.snap; leasehold operator raft snapshot restore held.snap"},
-	{page: "operate/quotas.md", block: "-rate logins"},
+	{page: "operate/namespaces.md", block: "-rate logins"},
 	{page: "engines/password-policies.md", block: "strict/generate", prints: `password +\S{24}\n`},
 }
 

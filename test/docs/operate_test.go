@@ -38,7 +38,7 @@ arrive() {
 
 func TestRemoveAPersonGuide(t *testing.T) {
 	t.Parallel()
-	const page = "operate/remove-a-person.md"
+	const page = "operate/revoke-access.md"
 	sh, postgres := postgresShell(t)
 	issuer := jwttest.New(t)
 	arrive := func(name string) {
@@ -59,7 +59,8 @@ func TestRemoveAPersonGuide(t *testing.T) {
 		t.Errorf("the database has the users %q, want only dave's", users)
 	}
 	sh.wantQuotedError(page, "VAULT_TOKEN=$token leasehold token lookup", "")
-	sh.wantQuotedError(page, "leasehold lease revoke -preview -search -auth=userpass", `no auth method at "userpass": give its path`)
+	refusal := sh.run("if leasehold lease revoke -preview -search -auth=userpass; then false; fi")
+	wantInOrder(t, refusal, `no auth method at "userpass": give its path`)
 
 	// A token that dave has created has another display name, so no search for his name finds its lease.
 	arrive("dave")
@@ -88,7 +89,7 @@ echo '{"role_type": "jwt", "user_claim": "project_path", "bound_audiences": "htt
 
 func TestBesideVaultGuide(t *testing.T) {
 	t.Parallel()
-	const page = "operate/beside-vault.md"
+	const page = "operate/moving.md"
 	sh, _ := postgresShell(t)
 	gitlab := jwttest.New(t)
 	jwtFor := func(server string) string {

@@ -17,7 +17,7 @@ func removalPolicy(t *testing.T) string {
 
 func removalPage(t *testing.T) []byte {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(cluster.Root, "docs/operate/remove-a-person.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Root, "docs/operate/revoke-access.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func removalPage(t *testing.T) []byte {
 // removalCommands returns the manual's commands that preview and revoke what a person holds.
 func removalCommands(t *testing.T) []string {
 	t.Helper()
-	commands := regexp.MustCompile(`(?m)^leasehold lease revoke -(preview|sync) .*$`).FindAllString(string(removalPage(t)), 2)
+	commands := regexp.MustCompile(`(?m)^leasehold lease revoke -(preview|sync) .*carol$`).FindAllString(string(removalPage(t)), 2)
 	if len(commands) != 2 {
 		t.Fatalf("the page has the commands %q, want a preview and a revocation", commands)
 	}
