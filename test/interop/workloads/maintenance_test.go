@@ -15,10 +15,7 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-const (
-	caPage      = "operate/kubernetes-ca.md"
-	fingerprint = `\b([0-9a-f]{8})\b`
-)
+const fingerprint = `\b([0-9a-f]{8})\b`
 
 // TestMaintenanceOfPods has the procedures and faults for which TestPods has no time. The faults come last, so that they meet a cluster
 // whose pods, certificates and keys have all been replaced.
@@ -93,7 +90,7 @@ func (o *operator) rotateAuditLog(t *testing.T) {
 
 // addCA is a step of its own, since clients need the new file before the next one.
 func (o *operator) addCA(t *testing.T) {
-	o.shell(t, block(t, caPage, "test -f pods-ca"))
+	o.follow(t, "test -f pods-ca")
 	o.follow(t, updateSecret)
 	o.awaitTrust(t, 2)
 }
@@ -124,15 +121,15 @@ func (o *operator) awaitTrust(t *testing.T, count int) {
 }
 
 func (o *operator) replaceCA(t *testing.T) {
-	o.shell(t, block(t, caPage, "leasehold cluster renew -dir=keys"))
+	o.follow(t, "leasehold cluster renew -dir=keys -ca=")
 	o.follow(t, updateSecret)
 	o.awaitCertificates(t, func(pod string) []byte { return o.secrets[keysSecret][pod+".pem"] })
 	o.removeOldCA(t)
 }
 
 func (o *operator) replaceIssuer(t *testing.T) {
-	o.shell(t, block(t, caPage, "leasehold cluster renew -dir=keys"))
-	o.shell(t, block(t, caPage, "kubectl -n leasehold delete secret"))
+	o.follow(t, "leasehold cluster renew -dir=keys -ca=")
+	o.follow(t, "kubectl -n leasehold delete secret")
 	o.follow(t, updateSecret)
 	o.awaitCertificates(t, func(pod string) []byte { return o.secrets[pod+"-tls"]["tls.crt"] })
 	o.removeOldCA(t)
@@ -140,7 +137,7 @@ func (o *operator) replaceIssuer(t *testing.T) {
 
 func (o *operator) removeOldCA(t *testing.T) {
 	want := read(t, o.home+"/pods-ca/ca.pem")
-	o.shell(t, block(t, caPage, "leasehold tls ca remove keys/"))
+	o.follow(t, "leasehold tls ca remove keys/")
 	o.follow(t, updateSecret)
 	o.awaitTrust(t, 1)
 	if !bytes.Equal(o.secrets[keysSecret]["ca.pem"], want) {
