@@ -26,8 +26,8 @@ var examples = []step{
 		// so that nothing can call the real AWS
 		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"},
 		after: `leasehold write aws/config/root access_key=$KEY_ID secret_key=$KEY_SECRET iam_endpoint=$AWS sts_endpoint=$AWS`},
-	{page: "engines/aws.md", block: "config/rotate-root"},
 	{page: "engines/aws.md", block: "read aws/creds/deploy", prints: `access_key +AKIA`},
+	{page: "engines/aws.md", block: "config/rotate-root"},
 
 	{page: "operate/rotate.md", block: "secret=@new-secret",
 		before: `leasehold secrets enable -path=hooks webhook; echo 'another correct horse battery staple' >new-secret
@@ -45,11 +45,15 @@ leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inv
 touch index; echo 01 >number
 ca() { openssl ca -config ca.cnf -cert clients.pem -keyfile clients-key.pem "$@"; }
 ca -revoke web-1.pem; ca -gencrl -out clients.crl`},
-	{page: "auth/kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse, inUse},
-		with: []string{"https://10.0.0.1:6443", "$KUBE kubernetes_ca_cert=@kube.pem token_reviewer_jwt=@reviewer"}},
+	{page: "use/pods.md", block: "auth enable kubernetes", refusals: []string{inUse},
+		with: []string{
+			"https://kubernetes.default.svc", "$KUBE kubernetes_ca_cert=@kube.pem token_reviewer_jwt=@reviewer",
+			"database/creds/shop", "postgresql/creds/readonly", "account_names=shop", "account_names=billing",
+		}},
 	{page: "auth/kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"},
 		prints: `"client_token"`},
-	{page: "auth/jwt.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"},
+	{page: "use/ci.md", block: "policy write deploy", with: []string{"database/creds/deploy", "postgresql/creds/readonly"}},
+	{page: "use/ci.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"},
 		refusals: []string{inUse}},
 	{page: "auth/jwt.md", block: "login -explain", prints: `(?s)accepted +false.*it is "refs/heads/dev"`},
 
@@ -94,11 +98,10 @@ const managementURL = "https://rabbitmq.example.com:15671"
 var rabbitMQ = []step{
 	{page: "engines/rabbitmq.md", block: "api/users/leasehold",
 		with: []string{managementURL, "$BROKER", "-u admin", "-u " + rabbittest.User + ":" + rabbittest.Password}},
-	{page: "engines/rabbitmq.md", block: "secrets enable", with: []string{managementURL, "$BROKER"},
-		refusals: []string{inUse, "leave the password out"}},
+	{page: "engines/rabbitmq.md", block: "secrets enable", with: []string{managementURL, "$BROKER"}, refusals: []string{inUse}},
 	{page: "engines/rabbitmq.md", block: "write rabbitmq/roles/orders", prints: `ready +true`},
 	{page: "engines/rabbitmq.md", block: "read rabbitmq/creds/orders", prints: `username +root-orders-lh-[0-9a-f]{8}-\w{24}\n`},
 	{page: "engines/rabbitmq.md", block: "leasehold run", prints: `root-orders-\S+ received two apples`,
 		with: []string{"./orders amqps://rabbitmq.example.com", "$PROGRAM amqp://$AMQP"}},
-	{page: "engines/rabbitmq.md", block: "lease reconcile"},
+	{page: "engines/rabbitmq.md", block: "config/rotate-root"},
 }

@@ -170,10 +170,8 @@ func (r *restore) repair() {
 	}
 	if r.markPoint == nil {
 		r.followToFailure("# only lists", "the database refuses the connection's account")
-		statements := strings.Split(r.commands("ALTER ROLE leasehold"), "\n")
-		statement, _, _ := strings.Cut(statements[r.server.alterLine], ";")
-		r.server.Exec(r.t, statement)
-		r.follow("config/main password=")
+		r.server.Exec(r.t, r.server.alterAccount+" 'second'")
+		r.shell("leasehold write " + r.name + "/config/main password=second; leasehold write -f " + r.name + "/rotate-root/main")
 	} else {
 		remedy := suggest.InNamespace("leasehold write -f "+r.name+"/rotate-root/main", r.namespace)
 		findings = append(findings, `has lost a rotate-root(?s:.*)`+remedy)

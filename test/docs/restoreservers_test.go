@@ -22,12 +22,13 @@ var nodeSession = regexp.MustCompile(`(connection received: host=|Connect\t\w+@)
 // restoredServer is a server that is set up as the manual says, with the table items and the account shop in the database app.
 type restoredServer struct {
 	*dbtest.Server
-	plugin    string
-	creation  string // the statements of a role
-	clients   string // shell commands that point the page's programs at the server
-	dataDir   string // as the page names it
-	log       string // the file that names the address of each new session
-	alterLine int    // its line in the page's block that sets a password
+	plugin   string
+	creation string // the statements of a role
+	clients  string // shell commands that point the page's programs at the server
+	dataDir  string // as the page names it
+	log      string // the file that names the address of each new session
+
+	alterAccount string // the statement that sets the password of Leasehold's account, without the password
 }
 
 func (s *restoredServer) port() string {
@@ -52,6 +53,8 @@ func startPostgresToRestore(t *testing.T) *restoredServer {
 		creation: `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}' IN ROLE app_reader`,
 		dataDir:  "/var/lib/postgresql/15/main",
 		log:      "server.log",
+
+		alterAccount: "ALTER ROLE leasehold PASSWORD",
 	}
 	s.clients = fmt.Sprintf(`export PGHOST=127.0.0.1 PGPORT=%s PGUSER=%s PGPASSWORD=%s PGDATABASE=postgres
 sudo() { "${@:3}"; }
@@ -72,12 +75,13 @@ func startMySQLToRestore(t *testing.T) *restoredServer {
 	options := []string{"--bind-address=0.0.0.0", "--log-bin=binlog", "--server-id=1", "--general-log", "--general-log-file=../general.log"}
 	gtids := dbtest.ByFlavour([]string{"--gtid-strict-mode=ON"}, []string{"--gtid-mode=ON", "--enforce-gtid-consistency=ON"})
 	s := &restoredServer{
-		Server:    dbtest.StartMariaDBWith(t, append(options, gtids...)...),
-		plugin:    "mysql-database-plugin",
-		creation:  "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON app.* TO '{{name}}'@'%'",
-		dataDir:   "/var/lib/mysql",
-		log:       "general.log",
-		alterLine: 1,
+		Server:   dbtest.StartMariaDBWith(t, append(options, gtids...)...),
+		plugin:   "mysql-database-plugin",
+		creation: "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON app.* TO '{{name}}'@'%'",
+		dataDir:  "/var/lib/mysql",
+		log:      "general.log",
+
+		alterAccount: "ALTER USER 'leasehold'@'%' IDENTIFIED BY",
 	}
 	s.clients = fmt.Sprintf(`export MYSQL_PWD=%s
 client() { command "$1" --no-defaults --default-character-set=utf8mb4 -h127.0.0.1 -P%s -u%s "${@:2}"; }
