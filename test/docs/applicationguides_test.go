@@ -81,6 +81,9 @@ func TestPythonGuide(t *testing.T) {
 func followServiceGuide(t *testing.T, page, address string, with ...string) {
 	t.Helper()
 	sh, postgres := postgresShell(t)
+	policy, role, ids := appRoleSteps(t)
+	sh.run(policy + role + ids)
+
 	sh.run(`user=none; has_new_user() { local name; name=$(curl ` + address + `) && test "$name" != "$user"; }`)
 	awaitNewUser := func() { sh.run("eventually has_new_user; user=$(curl " + address + ")") }
 

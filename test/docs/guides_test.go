@@ -36,6 +36,13 @@ func TestAppRoleGuide(t *testing.T) {
 	sh.run("leasehold login -token-only -method=approle role_id=@role-id secret_id=@secret-id") // the new one works
 }
 
+// appRoleSteps returns the commands of steps 1 to 3 of the AppRole guide, to which other guides send their readers.
+func appRoleSteps(t *testing.T) (policy, role, ids string) {
+	t.Helper()
+	commands := func(block string) string { return step{page: "use/approle.md", block: block}.find(t).text }
+	return commands("policy write shop"), commands("auth enable"), commands("role-id > role-id")
+}
+
 // A local issuer stands in for STS, with the claims that AWS documents.
 func TestAWSMachinesGuide(t *testing.T) {
 	t.Parallel()

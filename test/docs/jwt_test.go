@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
-// TestJWTPage runs the blocks of docs/auth/jwt.md, and logs in with the roles that they create and with tokens like those of the
-// platforms. The only change is the platforms' host names, which are replaced by issuers on this machine.
+// TestJWTPage logs in with the roles of docs/use/ci.md and with tokens like those of the platforms, and runs the block of docs/auth/jwt.md.
+// The only change is the platforms' host names, which are replaced by issuers on this machine.
 func TestJWTPage(t *testing.T) {
 	github, gitlab := jwttest.New(t), jwttest.New(t)
 	here := strings.NewReplacer("https://token.actions.githubusercontent.com", github.URL, "https://gitlab.example.com", gitlab.URL)
@@ -32,10 +32,12 @@ func TestJWTPage(t *testing.T) {
 		}
 	}
 	blocks := document{"docs/auth/jwt.md", read(t, "docs/auth/jwt.md")}.blocks(t)
-	if len(blocks) != 3 {
-		t.Fatalf("%d blocks, want 3: one for each platform, and the last one ends their tokens", len(blocks))
+	if len(blocks) != 1 {
+		t.Fatalf("%d blocks, want only the one that ends the tokens", len(blocks))
 	}
-	run(t, dir, prelude+here.Replace(blocks[0].text)+here.Replace(blocks[1].text))
+	for path := range jobs {
+		run(t, dir, prelude+here.Replace(step{page: "use/ci.md", block: "auth/" + path + "/config"}.find(t).text))
+	}
 	tokens := map[string]string{}
 	for path := range jobs {
 		tokens[path] = strings.TrimSpace(run(t, dir, "leasehold login -token-only -method=jwt -path="+path+" role=deploy jwt=@"+path))
@@ -48,7 +50,7 @@ func TestJWTPage(t *testing.T) {
 		"it is not signed by any key of the issuer") {
 		t.Errorf("a token of another issuer is explained by\n%s", out)
 	}
-	run(t, dir, prelude+blocks[2].text)
+	run(t, dir, prelude+blocks[0].text)
 	run(t, dir, "! leasehold token lookup", "VAULT_TOKEN="+tokens["github"])
 	run(t, dir, prelude+"leasehold auth disable github && leasehold auth disable gitlab")
 }

@@ -19,8 +19,13 @@ const locksPage = "docs/use/locks.md"
 func TestLocksPage(t *testing.T) {
 	address := "http://" + startDevelopmentServer(t) // the page lists all locks, so other pages must not have any here
 	dir := t.TempDir()
-	openShell(t, dir, "VAULT_ADDR="+address, "VAULT_TOKEN=dev").
-		follow(guide{page: "use/locks.md", with: []string{"sleep 60", "true"}}) // TestCronRecipe covers the wait
+	sh := openShell(t, dir, "VAULT_ADDR="+address, "VAULT_TOKEN=dev")
+	sh.follow(guide{page: "use/locks.md", with: []string{"sleep 60", "true"}}) // TestCronRecipe covers the wait
+
+	// The reader has followed the AppRole guide for an application before, so its auth method is enabled.
+	policy, role, ids := appRoleSteps(t)
+	sh.run(policy + role)
+	sh.run(strings.ReplaceAll(role+ids, "shop", "cron"))
 
 	cron := step{page: "use/locks.md", block: "#!/bin/sh"}.find(t).text
 	cron = regexp.MustCompile(`https://\S+`).ReplaceAllString(cron, address)
@@ -30,7 +35,7 @@ func TestLocksPage(t *testing.T) {
 	}
 
 	wantExcerpts(t, locksPage, "go", "lock-go/main.go")
-	out := run(t, dir, prelude+`VAULT_TOKEN=$(leasehold token create -policy=holder -field=token) "$PROGRAM"`,
+	out := run(t, dir, prelude+`VAULT_TOKEN=$(leasehold token create -policy=cron -field=token) "$PROGRAM"`,
 		"PROGRAM="+goExample(t, "lock-go").Path, "VAULT_ADDR="+address, "VAULT_TOKEN=dev")
 	wantInOrder(t, out, `writing the report with the token \d{16}\n`, `the leader is at 10.0.0.7:9000\n`, `nobody leads\n`)
 }

@@ -73,11 +73,12 @@ type database struct {
 	env []string // environment of the programs
 }
 
-// newDatabase sets up the engine, and grants access with the commands of a page below docs/.
+// newDatabase sets up the engine, and grants access with the AppRole guide's commands and those of a page below docs/.
 func newDatabase(t *testing.T, page string) *database {
 	t.Helper()
 	d := &database{Server: dbtest.StartPostgres(t)}
-	access := step{page: page, block: "export ROLE_ID"}.find(t).text
+	policy, role, files := appRoleSteps(t)
+	access := policy + role + files + step{page: page, block: "export ROLE_ID"}.find(t).text
 	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "ACCESS=" + access}
 	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable postgresql; leasehold auth disable approle") })
 	ids := run(t, t.TempDir(), `set -e
@@ -91,9 +92,9 @@ func newDatabase(t *testing.T, page string) *database {
 			eval "$ACCESS"
 		} > log 2>&1 || { cat log; exit 1; }
 		echo $ROLE_ID $SECRET_ID`, env...)
-	role, secret, _ := strings.Cut(strings.TrimSpace(ids), " ")
+	roleID, secretID, _ := strings.Cut(strings.TrimSpace(ids), " ")
 	_, address, _ := strings.Cut(d.URL(d.Addr), "@")
-	d.env = append(cluster.Env(), "ROLE_ID="+role, "SECRET_ID="+secret, "DATABASE_URL=postgresql://"+address, "LISTEN=127.0.0.1:8590")
+	d.env = append(cluster.Env(), "ROLE_ID="+roleID, "SECRET_ID="+secretID, "DATABASE_URL=postgresql://"+address, "LISTEN=127.0.0.1:8590")
 	return d
 }
 

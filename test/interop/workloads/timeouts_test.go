@@ -11,7 +11,7 @@ func TestTokensOutliveTheJobs(t *testing.T) {
 	for _, platform := range []string{"github", "gitlab"} {
 		timeout := regexp.MustCompile(`timeout(?:-minutes)?: (\d+)`).FindSubmatch(read(t, root+"/packaging/ci/"+platform+".yml"))
 		ttl := regexp.MustCompile(`(?s)auth/` + platform + `/role/deploy .*?"token_ttl": "(\w+)"`).
-			FindSubmatch(read(t, root+"/docs/auth/jwt.md"))
+			FindSubmatch(read(t, root+"/docs/use/ci.md"))
 		if timeout == nil || ttl == nil {
 			t.Fatalf("%s: found the timeout %q and the token_ttl %q", platform, timeout, ttl)
 		}
