@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -52,16 +53,20 @@ func TestConfigurationPage(t *testing.T) {
 	}
 }
 
-// TestConfigurationExample: the server accepts the configuration file on the page.
+// TestConfigurationExample: the file on the page is the one that "cluster create" writes, and the server accepts it.
 func TestConfigurationExample(t *testing.T) {
 	m := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(read(t, "docs/reference/configuration.md"))
 	if m == nil {
 		t.Fatal("the page has no example")
 	}
 	dir := t.TempDir()
-	run(t, dir, "head -c 32 /dev/urandom | base64 > seal.key && chmod 600 seal.key && leasehold operator gossip generate > gossip.key && "+
-		"leasehold tls ca create -out=tls/ca && leasehold tls cert create -ca=tls/ca.pem -ca-key=tls/ca-key.pem -node=n1 -out=tls/n1")
-	text := strings.NewReplacer("/etc/leasehold", dir, "/var/lib/leasehold", filepath.Join(dir, "data"),
+	run(t, dir, "leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3")
+	written := run(t, dir, "grep -v '^ *#' cluster/n1/leasehold.hcl")
+	if !slices.Equal(strings.Fields(m[1]), strings.Fields(written)) {
+		t.Errorf("the page shows:\n%s\nbut cluster create writes:\n%s", m[1], written)
+	}
+
+	text := strings.NewReplacer("/etc/leasehold", filepath.Join(dir, "cluster", "n1"), "/var/lib/leasehold", filepath.Join(dir, "data"),
 		"/var/backups/leasehold", filepath.Join(dir, "backups")).Replace(m[1])
 	file := filepath.Join(dir, "leasehold.hcl")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
