@@ -2,7 +2,7 @@
 # creates the keys in .compose, starts the nodes and prints how to connect. See docs/start/compose.md.
 #
 # Variables, in the environment or in .env: N1_PORT to N5_PORT publish other ports; GO_IMAGE is the image that compiles.
-# Profiles: "extra" has nodes 4 and 5 (docs/operate/members.md), "database" a PostgreSQL to lease logins of (docs/engines/postgresql.md).
+# Profiles: "extra" has nodes 4 and 5 (docs/operate/members.md), "database" a PostgreSQL to lease users of (docs/start/compose.md).
 #
 # Clients and nodes use TLS. Each node has its own certificate in .compose/n<i>, signed by .compose/ca.pem. No node gets the CA's key.
 
@@ -29,6 +29,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 40s # more than drain_time and 25 s
   networks: [cluster]
+  extra_hosts: ["host.docker.internal:host-gateway"] # for a database on the host; only Docker Desktop has this name by itself
 
 x-environment: &environment
   LEASEHOLD_BOOTSTRAP_EXPECT: "3"

@@ -11,6 +11,7 @@
 #   scripts/cluster.sh wipe            stop all nodes and delete everything
 #
 # The example service that "make demo" adds is stopped and started again with the nodes: by down, wipe and up.
+# The server of scripts/postgres.sh is stopped by down, and deleted by wipe.
 #
 # Node i listens on 127.0.0.1: 82i0 API, 82i1 other nodes, 82i2 gossip. Everything lives below
 # ${LEASEHOLD_CLUSTER_DIR:-.cluster}, relative to the repository's root. Each verb may be repeated,
@@ -150,6 +151,9 @@ nodes() { local i; for i in {1..9}; do [[ ! -f "$dir/n$i/config.hcl" ]] || echo 
 # example_service VERB: does nothing unless the demo has added the service to this cluster.
 example_service() { [[ ! -d "$dir/service" ]] || scripts/example-service.sh "$1"; }
 
+# database VERB: does nothing unless the tutorial has added a PostgreSQL to this cluster.
+database() { [[ ! -d "$dir/postgres" ]] || scripts/postgres.sh "$1"; }
+
 leads() { [[ "$(health "$1")" == 200 ]]; }
 any_leads() { local i; for i in $(nodes); do leads "$i" && return 0; done; return 1; }
 
@@ -232,10 +236,12 @@ main() {
     down)
       for i in $(nodes); do end_node TERM "$i"; done
       example_service stop
+      database stop
       ;;
     wipe)
       for i in $(nodes); do end_node KILL "$i"; done
       example_service wipe
+      database wipe
       # Deletes only what this script has created, because the directory may contain other files.
       rm -rf "$dir"/n[1-9] "$dir/seal.key" "$dir/root-token" "$dir/ports"
       [[ ! -f "$dir/.gitignore" || "$(<"$dir/.gitignore")" != "$ignore_all" ]] || rm "$dir/.gitignore"

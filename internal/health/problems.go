@@ -4,7 +4,7 @@
 // operator members", the web UI and the metric leasehold_problem, and leaves all of them when the condition ends.
 //
 // A component that tries something repeatedly passes each outcome to Report. A component that knows its state at any time is
-// asked through Watch. To add a kind, give it a summary in kinds.go and a row in docs/operate/monitor.md.
+// asked through Watch. To add a kind, give it a summary in kinds.go and a row in docs/operate/on-call.md.
 package health
 
 import (

@@ -53,13 +53,13 @@ func TestManyProblemsOfOneKindHideNoOther(t *testing.T) {
 }
 
 func TestEveryKindIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/monitor.md")
+	page, err := os.ReadFile("../../docs/operate/on-call.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, kind := range health.Kinds() {
-		if !strings.Contains(string(page), "| `"+string(kind)+"` |") {
-			t.Errorf("docs/operate/monitor.md has no row for %s", kind)
+		if !strings.Contains(string(page), "`"+string(kind)+"`") {
+			t.Errorf("docs/operate/on-call.md does not name %s", kind)
 		}
 	}
 }

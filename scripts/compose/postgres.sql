@@ -1,5 +1,5 @@
 -- Makes Leasehold's account, with the rights that docs/engines/postgresql.md says and no more, in the database of
--- docker-compose.yml's profile "database". psql runs it when the volume is new.
+-- docker-compose.yml's profile "database", and in that of scripts/postgres.sh. psql runs it when the database is new.
 \set password `cat "$ACCOUNT_PASSWORD_FILE"`
 
 CREATE TABLE items (id int PRIMARY KEY, name text NOT NULL);

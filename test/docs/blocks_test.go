@@ -42,23 +42,38 @@ func run(t *testing.T, dir, shell string, env ...string) string {
 }
 
 // TestTutorial runs the blocks of docs/start/tutorial.md in one shell, in the root directory of the repository, because later blocks
-// use the variables of earlier ones. They also start a service and kill a node of this package's cluster.
+// use the variables of earlier ones. They also start a PostgreSQL and kill a node of this package's cluster.
 func TestTutorial(t *testing.T) {
 	sh := openShell(t, cluster.Root)
-	log := filepath.Join(t.TempDir(), "receiver.log")
+	t.Cleanup(func() { run(t, cluster.Root, "scripts/postgres.sh wipe") })
+
 	sh.follow(guide{
 		page: strings.TrimPrefix(tutorial, "docs/"),
-		// This package's cluster has other ports, and any of its nodes may lead.
-		with: []string{"/tmp/receiver.log", log, "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
+		// This package's cluster has another directory and other ports, and any of its nodes may lead.
+		with: []string{"@.cluster/", "@" + cluster.Dir + "/", "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
 		before: map[string]func(){
 			// The script waits for a leader, but not for the others to follow it.
 			"cluster.sh status\n": func() {
 				sh.run(`roles() { scripts/cluster.sh status | awk '{print $2}' | sort | xargs; }
 eventually eval 'test "$(roles)" = "follower follower leader"'`)
 			},
-			"grep -o 'POST": func() { sh.run("eventually grep /revoke " + log) },
+			// The session ends a moment before the user is dropped.
+			"leasehold lease renew \"$lease\"": func() { sh.run(`eventually eval '! leasehold lease lookup "$lease"'`) },
 		},
 	})
+
+	const users = `scripts/postgres.sh psql -Atc "` + leasedUsers + `"`
+	if left := sh.run(users); left != "" {
+		t.Errorf("the tutorial leaves the users %q, want none", left)
+	}
+
+	// The page offers an outage, after which the data must still be there.
+	sh.run("scripts/postgres.sh stop; scripts/postgres.sh start; scripts/postgres.sh psql -c 'TABLE items'")
+
+	files := sh.run("readlink -n " + cluster.Dir + "/postgres/data; scripts/postgres.sh wipe")
+	if _, err := os.Stat(files); err == nil {
+		t.Errorf("%s is left after a wipe", files)
+	}
 }
 
 // receiver is the service of docs/engines/webhook.md, at the address that the page uses.
@@ -139,7 +154,6 @@ var withOwnTest = []string{
 	"docs/engines/mysql.md",
 	"docs/engines/redis.md",
 	"docs/engines/webhook.md",
-	"docs/operate/database-outage.md",
 	"docs/operate/moving.md",
 	"docs/operate/revoke-access.md",
 	"docs/operate/role-does-not-work.md",

@@ -10,7 +10,7 @@ import (
 
 func TestAnOutageInACrowdedCluster(t *testing.T) {
 	t.Parallel()
-	const page = "operate/database-outage.md"
+	const page = "operate/targets.md"
 	c := newCrowd(t)
 	kept := c.lease("$operator", teamMount)
 	ended := c.lease("$operator", teamMount)

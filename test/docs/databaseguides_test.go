@@ -158,7 +158,7 @@ func TestRoleDoesNotWorkGuide(t *testing.T) {
 func TestDatabaseOutageGuide(t *testing.T) {
 	t.Parallel()
 	const (
-		page  = "operate/database-outage.md"
+		page  = "operate/targets.md"
 		check = "leasehold database check postgresql main"
 	)
 	sh, postgres := postgresShell(t)
@@ -206,9 +206,9 @@ leasehold lease revoke -sync "$(jq -r .lease_id lost.json)" >/dev/null; jq -r .d
 	url := "postgresql://{{username}}:{{password}}@" + dbtest.StartProxy(t, postgres.Addr).Addr + "/app?sslmode=disable"
 	sh.run("leasehold write postgresql/config/main connection_url='" + url + "' force=true; " + check)
 
-	admin("ALTER ROLE leasehold PASSWORD 'another'")
+	admin("ALTER ROLE leasehold PASSWORD 'a-new-password'")
 	sh.wantExplained(page, check, "password authentication failed")
-	sh.run("leasehold write postgresql/config/main password=another; leasehold write -f postgresql/rotate-root/main; " + check)
+	sh.run(step{page: "engines/database.md", block: "password=a-new-password"}.find(t).text + check)
 
 	if err := postgres.Restart(true); err != nil {
 		t.Fatal(err)
@@ -219,10 +219,4 @@ leasehold lease revoke -sync "$(jq -r .lease_id lost.json)" >/dev/null; jq -r .d
 func TestMySQLPage(t *testing.T) {
 	t.Parallel()
 	developmentShell(t).setUpMySQL()
-}
-
-func TestTargetsPage(t *testing.T) {
-	t.Parallel()
-	sh, _ := postgresShell(t)
-	sh.follow(guide{page: "operate/targets.md"})
 }

@@ -4,13 +4,15 @@ import "github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 
 const inUse = "already in use"
 
+var atTheExamplesDatabase = []string{
+	"db.example.com:5432/app?sslmode=verify-full", "$PGHOST:$PGPORT/$PGDATABASE?sslmode=disable", "change-me-by-rotate-root", "first",
+}
+
 // examples are the blocks that need a target, an issuer, TLS or a cluster of their own, and the blocks that prepare them.
 var examples = []step{
 	{page: "engines/postgresql.md", block: "default_ttl=1h max_ttl=24h", refusals: []string{inUse}},
-	// Repeated, the first call has the password from before the rotation, and must not replace the one that works.
-	{page: "engines/postgresql.md", block: "sslmode=verify-full", refusals: []string{"password authentication failed"},
-		with: []string{"db.example.com:5432/app?sslmode=verify-full", "$PGHOST:$PGPORT/$PGDATABASE?sslmode=disable",
-			"change-me-by-rotate-root", "first"}},
+	{page: "engines/postgresql.md", block: "sslmode=verify-full", with: atTheExamplesDatabase},
+	{page: "engines/postgresql.md", block: "postgresql/rotate-root/main"},
 	{page: "engines/postgresql.md", block: "policy write", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
 	{page: "engines/postgresql.md", block: "APP_TOKEN leasehold read", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
 	{page: "engines/postgresql.md", block: "leasehold run", prints: `v-token-readonly`,
@@ -18,7 +20,7 @@ var examples = []step{
 	{page: "engines/database.md", block: "database check", prints: `Success!`},
 	{page: "engines/static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
 	{page: "engines/static-roles.md", block: "rotate-role/shop"},
-	{page: "operate/targets.md", block: "lease reconcile"},
+	{page: "operate/targets.md", block: "lease reconcile -fix"},
 	{page: "reference/cli.md", block: "-env=PGUSER", prints: `v-\S+readonly`,
 		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 

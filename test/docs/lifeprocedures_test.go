@@ -162,17 +162,17 @@ func (l *life) rotateSealKey() {
 }
 
 func (l *life) rotateKeyFile(old string) {
-	l.do("", l.block("rotate.md", "seal-key generate"))
+	l.do("", l.block("seal-key.md", "seal-key generate"))
 	key := l.sh("leasehold operator seal-key generate new.key 2>/dev/null")
 	for _, node := range l.members {
-		l.do(node, l.block("rotate.md", "systemctl reload"))
+		l.do(node, l.block("seal-key.md", "systemctl reload"))
 	}
 	l.sh(`eventually eval '[[ $(leasehold operator seal-key status | grep -c "%s, %s") == %d ]]'`, old, key, len(l.members))
-	l.do("", l.block("rotate.md", "seal-key use", "4e5f6071", key))
+	l.do("", l.block("seal-key.md", "seal-key use", "4e5f6071", key))
 	l.pause()
-	l.do("", l.block("rotate.md", "seal-key finish"))
+	l.do("", l.block("seal-key.md", "seal-key finish"))
 	for _, node := range l.members {
-		l.do(node, l.block("rotate.md", "systemctl restart", "0a1b2c3d", old))
+		l.do(node, l.block("seal-key.md", "systemctl restart", "0a1b2c3d", old))
 		l.awaitMembers()
 	}
 	if node := pick(l, l.members); l.forgets() { // to update the directory, from which a node then gets its files again
@@ -180,7 +180,7 @@ func (l *life) rotateKeyFile(old string) {
 		l.checkRestartFails(node, func() { l.sh("cp new.key %s/etc/leasehold/seal.key", node) })
 	}
 	l.pause()
-	l.do("", l.block("rotate.md", "cluster/*/seal.key", "0a1b2c3d", old))
+	l.do("", l.block("seal-key.md", "cluster/*/seal.key", "0a1b2c3d", old))
 	l.sh("rm new.key")
 }
 

@@ -81,10 +81,10 @@ const vaultSetUp = `mkdir bin cluster; leasehold tls ca create -out=cluster/ca
 printf '#!/bin/sh\nunset BAO_ADDR BAO_CACERT BAO_NAMESPACE BAO_TOKEN\nexec leasehold "$@"\n' >bin/vault; chmod +x bin/vault
 export PATH=$PWD/bin:$PATH VAULT_ADDR=http://%s JWT_FOR_VAULT=%s JWT_FOR_LEASEHOLD=%s
 vault namespace create admin; export VAULT_NAMESPACE=admin
-vault auth enable -path=gitlab -default-lease-ttl=1h jwt
-vault write auth/gitlab/config oidc_discovery_url=%s
+vault auth enable -path=builds -default-lease-ttl=1h jwt
+vault write auth/builds/config oidc_discovery_url=%s
 echo '{"role_type": "jwt", "user_claim": "project_path", "bound_audiences": "https://vault.example.com:8200",
-  "bound_claims": {"project_id": "22"}}' | vault write auth/gitlab/role/deploy -
+  "bound_claims": {"project_id": "22"}}' | vault write auth/builds/role/release -
 `
 
 func TestBesideVaultGuide(t *testing.T) {
@@ -104,7 +104,7 @@ func TestBesideVaultGuide(t *testing.T) {
 		sh.wantQuotedError(page, "BAO_NAMESPACE= leasehold token lookup", "namespace not found")
 		sh.wantQuotedError(page, "leasehold write -f pki/issue/web", `no policy has a rule for "pki/issue/web"`)
 		sh.wantQuotedError(page, "BAO_TOKEN=dev leasehold write -f pki/issue/web", `no handler for route "pki/issue/web"`)
-		sh.wantQuotedError(page, "leasehold login -token-only -method=jwt -path=gitlab role=deploy jwt=$JWT_FOR_VAULT", "")
+		sh.wantQuotedError(page, "leasehold login -token-only -method=jwt -path=builds role=release jwt=$JWT_FOR_VAULT", "")
 	}
 	sh.follow(guide{
 		page: page,

@@ -39,17 +39,17 @@ var replaceKeys = []step{
 	{page: "operate/rotate.md", block: "generate-root", on: []string{"n1"}, with: []string{"ca.pem", "ca.pem | tee root.out"},
 		after: `export VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' root.out); leasehold token lookup`},
 
-	{page: "operate/rotate.md", block: "seal-key generate",
+	{page: "operate/seal-key.md", block: "seal-key generate",
 		after: `export MY_NEW=$(leasehold operator seal-key generate new.key) MY_OLD=$(leasehold operator seal-key status -format=json | jq -r .key)`},
-	{page: "operate/rotate.md", block: "systemctl reload", on: threeNodes,
+	{page: "operate/seal-key.md", block: "systemctl reload", on: threeNodes,
 		after: `eventually eval '[[ $(leasehold operator seal-key status | grep -c "$MY_OLD, $MY_NEW") == 3 ]]'
 if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
-	{page: "operate/rotate.md", block: "seal-key use", with: []string{"4e5f6071", "$MY_NEW"},
+	{page: "operate/seal-key.md", block: "seal-key use", with: []string{"4e5f6071", "$MY_NEW"},
 		after: `if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
-	{page: "operate/rotate.md", block: "seal-key finish", prints: `state +finished`},
-	{page: "operate/rotate.md", block: "systemctl restart", on: threeNodes, with: []string{"0a1b2c3d", "$MY_OLD"},
+	{page: "operate/seal-key.md", block: "seal-key finish", prints: `state +finished`},
+	{page: "operate/seal-key.md", block: "systemctl restart", on: threeNodes, with: []string{"0a1b2c3d", "$MY_OLD"},
 		after: `for n in n1 n2 n3; do cmp new.key $n/etc/leasehold/seal.key; done`},
-	{page: "operate/rotate.md", block: "cluster/*/seal.key", with: []string{"0a1b2c3d", "$MY_OLD"}, after: `cmp new.key cluster/n3/seal.key`},
+	{page: "operate/seal-key.md", block: "cluster/*/seal.key", with: []string{"0a1b2c3d", "$MY_OLD"}, after: `cmp new.key cluster/n3/seal.key`},
 
 	{page: "operate/members.md", block: "gossip install", with: []string{"0a1b2c3d", "$MY_OLD"}, refusals: []string{"no member has this key"},
 		before: `eventually voters 3; export MY_OLD=$(leasehold operator gossip list -format=json | jq -r '.keys[0].fingerprint')`,

@@ -183,7 +183,7 @@ func (a *actor) stepDown() {
 	a.write(asRoot(""), "sys/step-down", nil)
 }
 
-// replaceSealKey follows docs/operate/rotate.md, and stops where a step fails.
+// replaceSealKey follows docs/operate/seal-key.md, and stops where a step fails.
 func (a *actor) replaceSealKey() {
 	a.sealKey <- struct{}{}
 	defer func() { <-a.sealKey }()

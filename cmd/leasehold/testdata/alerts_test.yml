@@ -464,7 +464,7 @@ tests:
           - exp_labels: {instance: "n1", job: "leasehold", kind: "audit_fails", severity: "warning"}
             exp_annotations:
               summary: "n1 has the problem audit_fails"
-              description: 'Run "leasehold operator members" for the details; docs/operate/monitor.md says what to do.'
+              description: 'Run "leasehold operator members" for the details; docs/operate/on-call.md says what to do.'
   - name: "TwoClusters: the lost nodes return, and are stopped again"
     interval: 1m
     input_series:

@@ -1,4 +1,6 @@
-# Alert rules for Prometheus. The tests cause every series named here to occur on a node (cmd/leasehold/alertseries_test.go), and
+# Alert rules for Prometheus. docs/operate/on-call.md says what to do about each.
+#
+# The tests cause every series named here to occur on a node (cmd/leasehold/alertseries_test.go), and
 # check that each rule fires when it should and only then: cmd/leasehold/testdata/alerts_test.yml, for "promtool test rules".
 groups:
   - name: leasehold
@@ -51,7 +53,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}"
-          description: Run "leasehold operator members" for the details; docs/operate/monitor.md says what to do.
+          description: Run "leasehold operator members" for the details; docs/operate/on-call.md says what to do.
       - alert: LeaseholdPeerLags
         expr: leasehold_peer_lag_entries > 10000
         for: 2m
