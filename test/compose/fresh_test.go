@@ -33,7 +33,7 @@ func TestFreshClone(t *testing.T) {
 		"leasehold secrets enable", "# the engine is enabled already:")
 	for _, script := range []string{blocks[1][1], freeze.Replace(blocks[1][1])} {
 		out := c.run("bash", "-euo", "pipefail", "-c", script)
-		if !regexp.MustCompile(`(?s)lease_id +reports/nightly/.*lease_duration +10m.* no answer `).MatchString(out) {
+		if !regexp.MustCompile(`(?s)lease_id +cron/nightly-report/.*lease_duration +10m.* no answer `).MatchString(out) {
 			t.Errorf("got no renewed lease, followed by a member that does not answer:\n%s", out)
 		}
 		s.awaitServing(0, 1, 2)

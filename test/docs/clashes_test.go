@@ -13,7 +13,7 @@ var alternativePages = map[string][]string{
 	// Each of these is a way to a first database user.
 	"mount postgresql": {"README.md", "docs/start/tutorial.md", "docs/start/compose.md", "docs/engines/postgresql.md"},
 	// Both show the same failover of the compose cluster.
-	"mount reports": {"README.md", "docs/start/compose.md"},
+	"mount cron": {"README.md", "docs/start/compose.md"},
 }
 
 var (

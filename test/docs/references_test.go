@@ -58,7 +58,7 @@ func TestReferencesToTheManual(t *testing.T) {
 func TestABrokenReferenceIsFound(t *testing.T) {
 	for text, want := range map[string]int{
 		`see DIR/README.md.`:                      0,
-		`see DIR/README.md#start`:                 0,
+		`see DIR/README.md#guides`:                0,
 		`see "Reference" in DIR/README.md`:        0,
 		`https://example.com/DIR/gone.md`:         0,
 		`see DIR/gone.md.`:                        1,
