@@ -158,6 +158,31 @@ func TestAURLMayOverrideTheNodesDefaults(t *testing.T) {
 	}
 }
 
+// The driver parses no URL at such a node, unless the URL leads it to a service that exists.
+func TestT33_FilesAreCheckedAtANodeThatLacksItsService(t *testing.T) {
+	for name, form := range map[string]struct{ start, separator string }{
+		"URL": {tenantURL + "?", "&"}, "keywords": {"host=db.example.com user={{username}} ", " "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, pki := newTenantMount(t)
+			t.Setenv("PGSERVICE", "main")
+			pki.WriteFile("services", []byte("[main]\nsslmode=require\n[other]\nsslmode=require\n"))
+			pki.WriteFile("large", make([]byte, 5<<20))
+			granted := form.start + "servicefile=" + pki.Path("services")
+			m.RootWrites("config/main", connectionTo(granted))
+
+			m.TenantMay("config/main", connectionTo(granted))
+			m.TenantMayNot("config/main", connectionTo(granted+form.separator+"passfile="+pki.Path("node.pem")))
+			m.TenantMayNot("config/main", connectionTo(granted+form.separator+"service=other"))
+
+			_, err := m.Handle(backend.Write, "config/main", connectionTo(granted+form.separator+"passfile="+pki.Path("large")))
+			if err == nil || !strings.Contains(err.Error(), "must name a regular file of at most 4 MiB") {
+				t.Errorf("with a large file: got %v", err)
+			}
+		})
+	}
+}
+
 func TestT33_AGrantedCertificateStaysWithItsServerAndAccount(t *testing.T) {
 	m, pki := newTenantMount(t)
 	url := tenantURL + "?sslcert=" + pki.Path("node.pem") + "&sslkey=" + pki.Path("node-key.pem")

@@ -187,11 +187,11 @@ func namedOptions(text string, options []string) (map[string]string, error) {
 		return nil, nil
 	}
 
-	config, err := pgconn.ParseConfig(withoutNodeFiles(disguised))
-	if err != nil && os.Getenv("PGSERVICE") != "" && isNodesServiceMissing() {
-		// PGSERVICE names a service that the node's own service file lacks, so the driver cannot parse a URL without its servicefile.
-		// No options are found then. TakesFromNode still reports PGSERVICE, so the root namespace has to grant every URL on such a node.
-		return nil, nil
+	// The service in PGSERVICE may be only in the URL's own servicefile, or the URL may name another. The disguise hides both options.
+	disguised = withoutNodeFiles(disguised)
+	config, err := pgconn.ParseConfig(disguised)
+	if err != nil && os.Getenv("PGSERVICE") != "" {
+		config, err = parseWithEmptyService(disguised)
 	}
 	if err != nil {
 		return nil, urlError(err)
@@ -205,19 +205,38 @@ func namedOptions(text string, options []string) (map[string]string, error) {
 	return named, nil
 }
 
-// isNodesServiceMissing reports whether the driver fails even for an empty URL, as it does if it cannot find the service in PGSERVICE.
-func isNodesServiceMissing() bool {
-	_, err := pgconn.ParseConfig(withoutNodeFiles(""))
-	return err != nil
+// parseWithEmptyService parses a URL with a service that has no settings, in the place of the one in PGSERVICE. The driver has no option to
+// ignore that variable, and takes a service only from a file. A pipe serves as that file, since the node may have nowhere to write one.
+func parseWithEmptyService(text string) (*pgconn.Config, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+
+	_, err = w.WriteString("[empty]\n")
+	w.Close()
+	if err != nil {
+		return nil, err
+	}
+	return pgconn.ParseConfig(withDefaults(text, "service=empty", fmt.Sprintf("servicefile=/dev/fd/%d", r.Fd())))
 }
 
 // withoutNodeFiles returns a URL with which the driver does not read the node's default certificate files in the place of disguised
 // options. Those files need not be valid if the original URL replaces them.
 func withoutNodeFiles(text string) string {
 	if isURL(text) {
-		return strings.Replace(text, "?", "?sslrootcert=&sslcert=&sslkey=&sslcertmode=allow&", 1)
+		return withDefaults(text, "sslrootcert=", "sslcert=", "sslkey=", "sslcertmode=allow")
 	}
-	return "sslrootcert='' sslcert='' sslkey='' sslcertmode=allow " + text
+	return withDefaults(text, "sslrootcert=''", "sslcert=''", "sslkey=''", "sslcertmode=allow")
+}
+
+// withDefaults puts options before those of a URL. One that begins with a scheme and has no options stays as it is.
+func withDefaults(text string, options ...string) string {
+	if isURL(text) {
+		return strings.Replace(text, "?", "?"+strings.Join(options, "&")+"&", 1)
+	}
+	return strings.Join(options, " ") + " " + text
 }
 
 // checkFiles refuses a URL with a file that the driver would never finish reading, such as a pipe or /dev/zero.
