@@ -131,6 +131,21 @@ func TestHalfAppliedStatementsEndTheSessionsOfTheFormerAccount(t *testing.T) {
 	}
 }
 
+func TestTheSessionsOfAFormerAccountThatWasDroppedEndWithTheOverlap(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	former := s.open(shown{username: s.a, password: firstPassword})
+	current := s.open(s.create(s.pair()))
+	s.srv.Exec(t, "DROP USER "+s.a)
+
+	s.after(10 * time.Minute)
+	if former() {
+		t.Error("the former account's session is open after the overlap")
+	}
+	if !current() {
+		t.Error("the current account's session was ended")
+	}
+}
+
 func TestStatementsThatChangeNothingLeaveNoRole(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	wantError(t, s.try("static-roles/app", s.role(fields{"rotation_statements": setAt("gone")})), lease.Upstream, "error 1396")

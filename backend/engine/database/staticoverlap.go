@@ -129,9 +129,8 @@ func (s *staticRun) closeFormerAccount(ctx context.Context) error {
 	switch {
 	case set.ok:
 
-	// An account that has been dropped has no password to replace. Sessions that may have survived it are not ended.
+	// An account that has been dropped has no password to replace. Its sessions survive it, and MySQL still shows their user.
 	case set.absent:
-		return nil
 
 	// The change has had no effect, so the sessions are left to the retry.
 	case change.Effect == dialect.NoEffect:
