@@ -122,7 +122,7 @@ func (a *abandonedSessions) killUntilFewerThan(ctx context.Context, c *conn, lim
 	return errStuck
 }
 
-// refresh returns the abandoned sessions that the server of c still has, and forgets the others.
+// refresh returns the abandoned sessions that the server of c still has, and forgets those that are gone.
 func (a *abandonedSessions) refresh(ctx context.Context, c *conn) (remaining []process, err error) {
 	// The lock is not held during the query. A session that is added meanwhile is not in this copy, and so is not forgotten.
 	unseen := a.snapshot()
@@ -144,8 +144,11 @@ func (a *abandonedSessions) refresh(ctx context.Context, c *conn) (remaining []p
 		return nil, err
 	}
 
-	// If the server has refused the list, this also forgets sessions that are still there.
-	a.forget(unseen)
+	// If the server has refused the list, the sessions may still be there, and the pool's next connection looks again. This one is not
+	// held back, since a server that always refuses would then get no more calls.
+	if err == nil {
+		a.forget(unseen)
+	}
 	return remaining, nil
 }
 

@@ -125,7 +125,7 @@ func (k *sessionKiller) look(ctx context.Context, c *sql.Conn) (wait bool, err e
 	}
 
 	// The list itself decides about all sessions but the busy ones.
-	busy, wait, err := k.triage(ctx, c, own, suspects, previous)
+	busy, overdue, wait, err := k.triage(ctx, c, own, suspects, previous)
 	if err != nil {
 		return false, err
 	}
@@ -141,16 +141,23 @@ func (k *sessionKiller) look(ctx context.Context, c *sql.Conn) (wait bool, err e
 		}
 	}
 
+	// A connection that cannot be killed may still log in as the user. It may as well be anybody's, so it does not fail the call.
+	for _, p := range overdue {
+		if kill(ctx, c, p.id) != nil {
+			unknown = append(unknown, p)
+		}
+	}
+
 	// The unknown ones are left to watch, so sweep does not wait for them.
 	k.at.watched.note(time.Now(), listed, unknown)
 	k.keepUnattributed(unknown, previous)
 	return wait || len(users) > 0, nil
 }
 
-// triage deals with the sessions that are idle, killed already or logging in, and returns the busy ones that need attribution. wait is
-// as in look. previous has the candidates of the previous look.
+// triage deals with the sessions that are idle, killed already or logging in. It returns the busy ones that need attribution, and those
+// whose time to log in is up. wait is as in look. previous has the candidates of the previous look.
 func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, suspects []process,
-	previous map[uint64]bool) (busy []process, wait bool, err error) {
+	previous map[uint64]bool) (busy, overdue []process, wait bool, err error) {
 	for _, p := range suspects {
 		showsUser := p.user == k.name
 		belongsToUser := k.killed[p.id] || (showsUser && p.idle())
@@ -160,7 +167,7 @@ func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, su
 		switch {
 		case belongsToUser:
 			if err := k.kill(ctx, c, p); err != nil {
-				return nil, false, err
+				return nil, nil, false, err
 			}
 			wait = true
 
@@ -176,12 +183,11 @@ func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, su
 			k.candidates[p.id] = true
 			wait = true
 
-		// Its time is up. The error is ignored: without the right to KILL, nothing more can be done.
 		default:
-			_ = kill(ctx, c, p.id)
+			overdue = append(overdue, p)
 		}
 	}
-	return busy, wait, nil
+	return busy, overdue, wait, nil
 }
 
 // keepUnattributed keeps the unknown sessions as candidates, and sets k.left to the one to report: the first that is known to be inside
@@ -194,7 +200,8 @@ func (k *sessionKiller) keepUnattributed(unknown []process, previous map[uint64]
 		k.candidates[p.id] = true
 
 		if k.left == nil || !k.left.inProgram {
-			k.left = &unattributed{id: p.id, inProgram: k.definers.shownBy(p)}
+			loggingIn := p.user == notLoggedIn
+			k.left = &unattributed{id: p.id, loggingIn: loggingIn, inProgram: !loggingIn && k.definers.shownBy(p)}
 		}
 	}
 }

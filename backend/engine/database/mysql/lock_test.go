@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,8 @@ func TestLocks(t *testing.T) {
 		"a pooled connection gets its own timeout back":        pooledTimeout,
 		"statements that outlast a kill are bounded":           unkillableStatements,
 		"sessions end if SHOW PROCESSLIST is empty":            emptyProcessList,
+		"a refused process list loses no abandoned session":    refusedProcessList,
+		"a login in progress that outlasts a kill is reported": unkillableLogin,
 		"only a server without locks is used without the lock": lockErrors,
 	} {
 		t.Run(name, func(t *testing.T) { run(fixture{t, srv}) })
@@ -113,6 +116,67 @@ func unkillableStatements(f fixture) {
 	}
 	f.must(holder.Rollback())
 	f.must(server.Ping(f.call()))
+}
+
+func refusedProcessList(f fixture) {
+	f.srv.Exec(f, "CREATE TABLE waited AS SELECT 1 AS n")
+	holder, err := f.srv.DB(f).Begin()
+	f.must(err)
+	defer holder.Rollback()
+	_, err = holder.Exec("UPDATE waited SET n = 2")
+	f.must(err)
+
+	var refusing atomic.Bool
+	server := f.open(rewritingDialer{dialtest.New(f), func(query []byte) []byte {
+		if refusing.Load() && string(query) == "SHOW PROCESSLIST" {
+			return []byte("SIGNAL SQLSTATE 'HY000'")
+		}
+		return query
+	}}, f.srv.URL(f.srv.Addr))
+	waiting := func() bool {
+		return len(f.srv.Column(f, "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'UPDATE test.waited%'")) > 0
+	}
+
+	// The pool has one connection, so the ping gets its own only after the session has been abandoned.
+	l := f.login("waiting", "UPDATE test.waited SET n = 3; "+createUser)
+	ctx, cancel := context.WithCancel(f.Context())
+	defer cancel()
+	go server.Create(ctx, l)
+	for limit := f.call(); !waiting(); time.Sleep(10 * time.Millisecond) {
+		f.must(limit.Err())
+	}
+	refusing.Store(true)
+	cancel()
+	f.must(server.Ping(f.call()))
+
+	// A role's statements may change their session, so each of these creations makes the pool open a new connection.
+	refusing.Store(false)
+	for limit := f.call(); waiting(); time.Sleep(100 * time.Millisecond) {
+		f.must(limit.Err())
+		_, _ = server.Create(limit, f.login("other", "SET @changed = 1; "+createUser+"; DO nothing()"))
+	}
+}
+
+// Until the client has sent its name and password, nothing tells whose connection it is.
+func unkillableLogin(f fixture) {
+	f.srv.Exec(f, "CREATE USER weak IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS, SELECT ON *.* TO weak", "CREATE USER slow",
+		"SET GLOBAL connect_timeout = 60")
+	c := &dialect.Connection{URL: f.srv.URL(f.srv.Addr), Username: "weak", Passwords: []string{"p"}, MaxOpen: 1, MaxIdle: 1}
+	server, err := mysql.Dialect{}.Open(dialtest.New(f), c)
+	f.must(err)
+	defer server.Close()
+
+	client, err := net.Dial("tcp", f.srv.Addr)
+	f.must(err)
+	defer client.Close()
+	_, err = client.Read(make([]byte, 1))
+	f.must(err)
+
+	err = server.Drop(f.call(), &dialect.Login{Name: "slow"})
+	if left, ok := errors.AsType[*dialect.Unattributed](err); !ok || !strings.Contains(left.Text, "still logging in") {
+		f.Errorf("got %v, want a warning about the connection", err)
+	}
+	f.wantUser("slow", false)
 }
 
 // So it is in MySQL with performance_schema_show_processlist and without performance_schema.

@@ -32,11 +32,18 @@ type unattributed struct {
 	replica string // the address of the replica that has the session; "" at the primary
 	// inProgram means that the session shows a known definer. Otherwise it is only busy, and the scan may have missed definers.
 	inProgram bool
+	// loggingIn means that it is a connection that has not logged in yet, and that could not be killed.
+	loggingIn bool
 	// atDrop has the sessions that the primary had when the login was dropped.
 	atDrop dialect.OlderSessions
 }
 
 func (u *unattributed) text() string {
+	if u.loggingIn {
+		return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it is still logging in, "+
+			"and it could not be ended. If it is the revoked user's, run KILL %[1]d. To avoid this, "+
+			"grant the connection's account CONNECTION ADMIN (MySQL: CONNECTION_ADMIN)", u.id, u.where())
+	}
 	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
 		"If it is the revoked user's, run KILL %[1]d. To avoid this, set performance_schema=ON, "+
 		"and grant the connection's account SELECT ON performance_schema.threads", u.id, u.where())
