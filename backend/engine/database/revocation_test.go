@@ -151,6 +151,40 @@ func TestRevocationOfAMemberOfTheAccount(t *testing.T) {
 	m.srv.Exec(t, `DROP ROLE "the Owner"`)
 }
 
+// A deferred trigger runs at the commit, after all checks, and with the rights of the account.
+func TestALoginThatATriggerEnablesAtTheCommitIsDisabledAndReported(t *testing.T) {
+	for name, c := range map[string]struct{ statement, suffix string }{
+		"kept":    {statement: `ALTER ROLE "{{name}}" NOLOGIN`},
+		"left":    {statement: "SELECT 1"},
+		"renamed": {statement: `ALTER ROLE "{{name}}" RENAME TO "{{name}}_old"`, suffix: "_old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMount(t, "postgres")
+			m.connect(m.srv.Addr, nil)
+			m.srv.Exec(t, "CREATE SCHEMA journal", "CREATE TABLE journal.ended (name text)",
+				"GRANT ALL ON SCHEMA journal TO PUBLIC", "GRANT ALL ON journal.ended TO PUBLIC")
+			defer m.srv.Exec(t, "DROP SCHEMA journal CASCADE")
+			m.role("app", map[string]any{
+				"creation_statements":   `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
+				"revocation_statements": "INSERT INTO journal.ended VALUES ('{{name}}'); " + c.statement,
+			})
+
+			l := m.issue("app")
+			l.run(`CREATE FUNCTION journal.enable() RETURNS trigger LANGUAGE plpgsql AS
+				$$ BEGIN ALTER ROLE "`+l.name+c.suffix+`" LOGIN; RETURN NULL; END $$`,
+				"CREATE CONSTRAINT TRIGGER enable AFTER INSERT ON journal.ended INITIALLY DEFERRED "+
+					"FOR EACH ROW EXECUTE FUNCTION journal.enable()")
+
+			err := l.destroy(t.Context())
+			if !backend.IsPermanent(err) || !strings.Contains(lease.CutError(err.Error()), "look for a deferred trigger") {
+				t.Errorf("got %v, want a permanent error that names the cause", err)
+			}
+			l.name += c.suffix
+			l.wantRefused()
+		})
+	}
+}
+
 // On MySQL and MariaDB, a login that still exists after the role's own statements is dropped.
 func TestRevocationsOfUsers(t *testing.T) {
 	m := newMount(t, "mariadb")

@@ -24,6 +24,7 @@ import (
 //	they fail for good, or fail a check       they are rolled back, and Leasehold releases and drops the login; sqldb.DropError
 //	                                          decides whether their error still matters then
 //	they disable it, but fail a check         they are rolled back, and the drop fails: a login that they mean to keep is not dropped
+//	it can log in after their commit          it is disabled again, and the drop fails: code that they have set off has enabled it
 //
 // The statements run before Leasehold hands over any object in this database, and no check keeps them from dropping objects. So
 // "DROP OWNED BY ...; DROP ROLE ..." destroys the login's tables, even if the role has reassign_owned_to.
@@ -64,7 +65,7 @@ func (s *server) dropWithStatements(ctx context.Context, l *dialect.Login, oid s
 }
 
 // runRevocation runs the role's statements in one transaction, and reports whether they settle what becomes of the login: they have
-// dropped it, or they mean to keep it disabled, even if they had to be rolled back.
+// dropped it, or they mean to keep it disabled, even if they had to be rolled back. It also reports true with an error of confirmDisabled.
 func (s *server) runRevocation(ctx context.Context, l *dialect.Login, oid string) (settled bool, err error) {
 	statements, renderErr := sqldb.Statements(l).Render(l.Values())
 	if err := errors.Join(l.Faulty, renderErr); err != nil {
@@ -76,12 +77,47 @@ func (s *server) runRevocation(ctx context.Context, l *dialect.Login, oid string
 		return r.transaction(ctx, conn, leaves)
 	})
 
+	if err == nil {
+		if err := s.confirmDisabled(ctx, l.Name, oid); err != nil {
+			return true, err
+		}
+	}
+
 	if l.KeepOwner && r.kept && err == nil {
 		l.Kept = "its role's revocation_statements keep it"
 	}
 
 	dropped := r.gone && err == nil
 	return dropped || r.kept, err
+}
+
+// errEnabledAtCommit is the error for a login that could log in after the commit of its role's statements.
+var errEnabledAtCommit = &dialect.OperatorError{Err: errors.New("it could log in after its revocation_statements, " +
+	"and was disabled again: look for a deferred trigger on a table that they write to")}
+
+// confirmDisabled returns an error if a login can log in after the commit of the role's statements, and then disables it again. A deferred
+// trigger runs at the commit, after every check within the transaction. The login may have been renamed, or created anew.
+func (s *server) confirmDisabled(ctx context.Context, name, oid string) error {
+	var results []*pgconn.Result
+	err := s.session(ctx, func(conn *pgconn.PgConn) (err error) {
+		results, err = query(ctx, conn, "SELECT rolname FROM pg_catalog.pg_roles WHERE rolcanlogin AND "+
+			"(oid = "+syntax.QuoteText(oid)+" OR rolname = "+syntax.QuoteText(name)+")")
+		return err
+	})
+	if err != nil || len(results[0].Rows) == 0 {
+		return err
+	}
+
+	for _, enabled := range firstColumn(results[0]) {
+		login, err := s.disableForDrop(ctx, enabled)
+		if err == nil && login.exists() {
+			err = s.endAllSessions(ctx, enabled, login)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return errEnabledAtCommit
 }
 
 // revocation runs a role's statements for one login.
