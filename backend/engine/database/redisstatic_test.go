@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -151,5 +152,29 @@ func TestAFreezePutsPasswordsBackAndTheNextLeaderEndsThoseOfTheFile(t *testing.T
 			held = append(held, s.after(0))
 			check(false)
 		})
+	}
+}
+
+func TestSessionsOfAFormerAccountThatARepairCannotEndAreReportedAndEndedLater(t *testing.T) {
+	s := newStatics(t, "redis")
+	node := s.nodes[1]
+	node.Do("CONFIG", "REWRITE")
+	s.create(s.pair())
+	s.after(10 * time.Minute)
+	must(t, s.checkNodes())
+
+	node.Restart()
+	node.Do("ACL", "SETUSER", dbtest.RedisUser, "-client|kill")
+	former := shown{username: s.a, password: firstPassword}
+	session := s.open(former)
+	for range 2 {
+		wantPart(t, fmt.Sprint(s.checkNodes()), node.Addr)
+	}
+	s.wantWorks(former, false)
+
+	node.Do("ACL", "SETUSER", dbtest.RedisUser, "+client|kill")
+	must(t, s.checkNodes())
+	if session() {
+		t.Error("the former account's session is open after the repair")
 	}
 }

@@ -178,8 +178,8 @@ func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
 	}
 
-	// The password works at all nodes that respond. An error then counts only if one of those may still have passwords to remove.
-	// Any other is dropped. It usually comes from a node that is down, but may be a failure to end a former account's sessions.
+	// The password works at all nodes that respond. An error then counts only if one of those may still have passwords to remove or
+	// sessions to end. Any other is dropped. It usually comes from a node that is down, which the round reports by itself.
 	if err == nil || frozen {
 		return nil
 	}

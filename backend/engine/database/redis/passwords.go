@@ -92,7 +92,8 @@ func (m member) setPasswords(ctx context.Context, f *fence, p dialect.Passwords)
 }
 
 // Unsettled returns those of the users that may have further passwords at a node that responds. No login can show that. So it is assumed,
-// unless this Deployment has last set their passwords with Only, and has seen no sign since that the node has read its file.
+// unless this Deployment has last set their passwords with Only, and has seen no sign since that the node has read its file. A user also
+// counts if its connections could not be closed since then.
 func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[string]bool {
 	members, _ := d.nodes(ctx, maxAge)
 
@@ -152,7 +153,8 @@ func (u *users) isExclusive(name string) bool {
 	return ok && loads == u.loads
 }
 
-// EndSessions closes a user's connections at all nodes that have the user.
+// EndSessions closes a user's connections at all nodes that have the user. Where that fails, the user is unsettled, so that a repair tries
+// again.
 func (d *Deployment) EndSessions(ctx context.Context, username string) error {
 	return d.everywhere(ctx, func(m member) error {
 		// CLIENT KILL fails for a user that does not exist.
@@ -160,6 +162,9 @@ func (d *Deployment) EndSessions(ctx context.Context, username string) error {
 			return nil
 		}
 		_, err := m.do(ctx, command{"CLIENT", "KILL", "USER", username})
+		if err != nil {
+			m.users.forgetExclusive(username)
+		}
 		return err
 	})
 }
