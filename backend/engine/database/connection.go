@@ -163,15 +163,8 @@ func (c *connection) dialect() dialect.Dialect { return c.dialects.byPlugin[c.Pl
 
 // settings returns what a dialect gets to know about the connection.
 func (c *connection) settings() *dialect.Connection {
-	// The password from before all rotations is meant for the nodes of a distributed dialect. It may still be stored after a change of the
-	// plugin, so it is left out for the others.
-	passwords := c.passwords()
-	if c.distributed() {
-		passwords = c.knownPasswords()
-	}
-
 	return &dialect.Connection{
-		URL: c.URL, Username: c.Username, Password: c.Password, Passwords: passwords,
+		URL: c.URL, Username: c.Username, Password: c.Password, Passwords: c.knownPasswords(),
 		Hashed: c.hashed(), Replicas: c.Replicas,
 		TLS:     dialect.TLS{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName},
 		MaxOpen: c.maxOpen(), MaxIdle: c.maxIdle(), IdleTime: c.idleTime(), MaxLifetime: c.MaxLifetime,

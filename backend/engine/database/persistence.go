@@ -32,9 +32,9 @@ func (c *connection) persistence() dialect.Persistence {
 }
 
 // knownPasswords returns the passwords with which the account may log in: those of passwords, and then the one that an operator wrote,
-// which a Redis node may still have.
+// which a Redis node may still have. That one may still be stored after a change of the plugin, so it is left out for other servers.
 func (c *connection) knownPasswords() []string {
-	if written := c.writtenPassword(); written != "" && !slices.Contains(c.passwords(), written) {
+	if written := c.writtenPassword(); c.distributed() && written != "" && !slices.Contains(c.passwords(), written) {
 		return append(c.passwords(), written)
 	}
 	return c.passwords()

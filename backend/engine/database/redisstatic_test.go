@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/engine/database"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
@@ -177,4 +178,21 @@ func TestSessionsOfAFormerAccountThatARepairCannotEndAreReportedAndEndedLater(t 
 	if session() {
 		t.Error("the former account's session is open after the repair")
 	}
+}
+
+// The SQL server has the password that was written for Redis, so a login succeeds only if that password is sent.
+func TestAPasswordWrittenForRedisIsNotTriedAfterAChangeOfThePlugin(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.write("config/main", fields{"persistence": "rewrite"})
+	for range database.MaxCandidates + 1 {
+		s.write("rotate-root/main", nil)
+	}
+
+	srv := server(t, "postgres")
+	srv.Exec(t, "CREATE ROLE "+s.a+" LOGIN PASSWORD '"+dbtest.RedisPassword+"'")
+	defer srv.Exec(t, "DROP ROLE "+s.a)
+	s.write("config/main", fields{
+		"plugin_name": plugins["postgres"], "connection_url": srv.URL(srv.Addr), "username": s.a, "verify_connection": false,
+	})
+	wantPart(t, fmt.Sprint(s.engine.TryConnection(t.Context(), s.round().Store, "config/main")), "28P01")
 }
