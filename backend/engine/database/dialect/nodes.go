@@ -37,7 +37,8 @@ type Nodes interface {
 	// some node could not be asked.
 	Refusals(ctx context.Context, list []Credential) (refusals []error, err error)
 	// Unsettled returns those of the accounts that may have further passwords at a node that responds. That is so if their passwords were
-	// last set without Passwords.Only, or if the node may have restarted since they were set with it.
+	// last set without Passwords.Only, or if the node may have restarted since they were set with it. It also returns
+	// those whose sessions EndSessions has failed to end at such a node since then.
 	Unsettled(ctx context.Context, usernames []string) map[string]bool
 	// SetPasswords changes an account on all nodes that respond and have it. It fails if any node was left out. It calls leads before it
 	// changes a node, one call at a time. leads must fail on a deposed leader, whose late change must not replace that of a later one.
