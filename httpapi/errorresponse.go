@@ -71,9 +71,13 @@ func (p *pipeline) fail(c *call, err error) {
 	}
 }
 
-// hintOf returns what the caller can do about an error. If a name was not found because it is in another namespace, that comes first,
-// with the same warning as in a successful response.
+// hintOf returns what the caller can do about an error.
 func (p *pipeline) hintOf(c *call, err error) string {
+	if hint := c.hintOfShape(err); hint != "" {
+		return hint
+	}
+
+	// A name that was not found because it is in another namespace gets the same warning as in a successful response.
 	if code := lease.CodeOf(err); code == lease.Invalid || code == lease.NotFound || errors.Is(err, lease.ErrBadToken) {
 		if other := p.locate.misdirection(c); other != nil {
 			other.setHeaders(c)

@@ -248,9 +248,10 @@ func (q *request) identify() {
 			q.entryNode = node
 		}
 	} else {
-		// Later steps trust these headers, so a client must not be able to set them.
+		// Later steps trust these headers, so a client must not be able to set them. headerGuessedToken stays for the sake of its hint,
+		// which may come from the leader.
 		for name := range h {
-			if strings.HasPrefix(name, internalPrefix) && name != headerConsistency {
+			if strings.HasPrefix(name, internalPrefix) && name != headerConsistency && name != headerGuessedToken {
 				delete(h, name)
 			}
 		}

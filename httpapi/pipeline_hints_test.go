@@ -28,12 +28,15 @@ func TestT29_HintsNameOnlyWhatTheCallerReaches(t *testing.T) {
 				t.Errorf("%s: got the hint %q", path, got)
 			}
 		}
-		for _, caller := range []string{token, "unknown", ""} {
+		for _, caller := range []string{token, "unknown"} {
 			for _, path := range []string{"their/a", "auth/apps/roles/a", "auth/apps/role"} {
 				if got := hint(path, caller); got != "" {
 					t.Errorf("%s, which the caller may not use: got the hint %q", path, got)
 				}
 			}
+		}
+		if existing, absent := hint("auth/apps/role", ""), hint("their/a", ""); existing != absent {
+			t.Errorf("without a token: got the hint %q for a mount, and %q for none", existing, absent)
 		}
 		if got := hint("apps/role/a", "root"); !strings.HasSuffix(got, "the path is auth/apps/role/a") {
 			t.Errorf("the root token gets the hint %q", got)

@@ -165,9 +165,6 @@ func describePaths(m *lease.Mount, pathInMount string, routes []backend.Route) s
 // hintOfMissingMount says what the caller may have meant by a path without a mount. It lists no mounts: to find those that the caller may
 // know of, the policies would have to be evaluated for each (T29).
 func (l *locator) hintOfMissingMount(c *call) string {
-	if rest, ok := strings.CutPrefix(c.path, "v1/"); ok {
-		return "the client adds v1/ itself: the path is " + rest
-	}
 	if strings.HasPrefix(c.path, authPrefix) {
 		return `no auth method is enabled there: "leasehold auth list" shows those that are, and "leasehold auth enable" adds one`
 	}

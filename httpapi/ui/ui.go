@@ -18,11 +18,15 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 )
 
 // prefix is the path of the web interface.
 const prefix = "/ui/"
+
+// hintOfAPIPath is the hint for a client of the API that was given the address of the web interface.
+const hintOfAPIPath = "leave /ui out of the address: it is for browsers, and /v1/ comes directly after the host and port"
 
 // sources are the page's files. They are served unchanged, except for indexFile and mainModule.
 //
@@ -207,6 +211,11 @@ func setHeaders(h http.Header) {
 
 // serveFile sends the file of a path below /ui/, or 304 if the client has it already.
 func serveFile(w http.ResponseWriter, r *http.Request, name string) {
+	// No file has such a path, so one of the errors below follows.
+	if strings.Contains(r.URL.Path, "/v1/") {
+		w.Header().Set(client.HintHeader, hintOfAPIPath)
+	}
+
 	if !allowMethod(w, r) {
 		return
 	}

@@ -1,0 +1,118 @@
+package httpapi_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+func TestAWrongPrefixGetsAHint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withUI, withoutUI := uiServer(t, true), uiServer(t, false)
+		for _, c := range []struct {
+			server       http.Handler
+			method, path string
+			status       int
+			hint         string
+		}{
+			{withUI, "PUT", "/sys/leases/renew", 404, "put /v1/"},
+			{withUI, "GET", "/postgresql/creds/x", 404, "put /v1/"},
+			{withUI, "GET", "/V1/sys/health", 404, "put /v1/"},
+			{withUI, "GET", "/api/v1/sys/health", 404, "put /v1/"},
+			{withUI, "GET", "/ui/v1/sys/health", 404, "leave /ui out"},
+			{withUI, "PUT", "/ui//v1/sys/leases/renew", 405, "leave /ui out"},
+			{withoutUI, "GET", "/ui/v1/sys/health", 404, "put /v1/"},
+		} {
+			for _, token := range []string{lessortest.RootToken, "unknown", ""} {
+				got := fetch(c.server, c.method, c.path, "X-Vault-Token", token)
+				if hint := got.Header().Get(client.HintHeader); got.Code != c.status || !strings.HasPrefix(hint, c.hint) {
+					t.Errorf("%s with %q: got %d and the hint %q, want %d and %q", c.path, token, got.Code, hint, c.status, c.hint)
+				}
+			}
+		}
+	})
+}
+
+func TestADoubledPrefixGetsOneHintWithAnyToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		limited := p.policyToken("limited", `path "db/*" { capabilities = ["read"] }`)
+
+		hints := map[string]bool{}
+		for token, status := range map[string]int{lessortest.RootToken: 404, limited: 403, "unknown": 403, "": 403} {
+			for _, got := range []reply{p.call("PUT", "v1/sys/leases/renew", token, ""), p.via("PUT", "v1/sys/leases/renew", token, "")} {
+				want(t, token, got, status)
+				hints[got.header.Get(client.HintHeader)] = true
+			}
+		}
+		for hint := range hints {
+			if len(hints) != 1 || !strings.HasPrefix(hint, "leave v1/ out") {
+				t.Errorf("got the hint %q, one of %d", hint, len(hints))
+			}
+		}
+	})
+}
+
+func TestT2_AMisplacedTokenGetsAHintWhateverItsValidity(t *testing.T) {
+	const missing, misnamed, otherForm = "missing or empty", "named exactly", "Authorization: Bearer"
+
+	// SECRET stands for a token. An empty hint means that there is none.
+	cases := []struct {
+		path    string
+		headers map[string]string
+		hint    string
+	}{
+		{"sys/leases/renew", nil, missing},
+		{"sys/leases/renew", map[string]string{"X-Vault-Token": ""}, missing},
+		{"sys/leases/renew", map[string]string{"Authorization": "Bearer"}, missing},
+		{"sys/leases/renew", map[string]string{"Authorization": "Token SECRET"}, otherForm},
+		{"sys/leases/renew", map[string]string{"Authorization": "Basic SECRET"}, otherForm},
+		{"sys/leases/renew", map[string]string{"Authorization": "bearer SECRET"}, otherForm},
+		{"sys/leases/renew", map[string]string{"Authorization": "SECRET"}, otherForm},
+		{"sys/leases/renew", map[string]string{"Vault-Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X-Auth-Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X-Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X-Leasehold-Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X_Vault_Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X-Bao-Token": "SECRET"}, misnamed},
+		{"sys/leases/renew", map[string]string{"X-Vault-Token": "Bearer SECRET"}, "without the word Bearer"},
+		{"sys/leases/renew?token=SECRET", nil, "in the URL"},
+		{"db/creds/x", nil, missing},
+		{"absent/creds/x", nil, missing},
+		{"sys/leases/renew", map[string]string{"X-Vault-Request": "true", "User-Agent": "curl/8.5.0"}, missing},
+		{"sys/leases/renew", map[string]string{"X-Vault-Request": "true"}, ""},
+		{"sys/leases/renew", map[string]string{"X-Vault-Token": "unknown", "X-Token": "SECRET"}, ""},
+		{"auth/absent/login", nil, ""},
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		for _, c := range cases {
+			responses := map[string]bool{}
+			for _, token := range []string{lessortest.RootToken, "unknown"} {
+				path := strings.ReplaceAll(c.path, "SECRET", token)
+				setHeaders := func(r *http.Request) {
+					for name, value := range c.headers {
+						r.Header.Set(name, strings.ReplaceAll(value, "SECRET", token))
+					}
+				}
+
+				for _, got := range []reply{p.call("PUT", path, "", "", setHeaders), p.via("PUT", path, "", "", setHeaders)} {
+					want(t, path, got, 403, "permission denied", "invalid token")
+					hint := strings.Join(got.header.Values(client.HintHeader), "\n")
+					if !strings.Contains(hint, c.hint) || (hint == "") != (c.hint == "") {
+						t.Errorf("%s with %v: got the hint %q, want %q", c.path, c.headers, hint, c.hint)
+					}
+					responses[got.text+hint] = true
+				}
+			}
+			if len(responses) != 1 {
+				t.Errorf("%s with %v: got different responses: %v", c.path, c.headers, responses)
+			}
+		}
+	})
+}
