@@ -109,10 +109,17 @@ func describeKept(m *lease.Mount, shown *client.MountConfig) {
 	}
 }
 
+// withoutSettings returns a copy of options without those that begin with backend.ConfigOption. They store settings, which a client may
+// change only through their own parameters, where they are checked.
+func withoutSettings(options map[string]string) map[string]string {
+	options = maps.Clone(options)
+	maps.DeleteFunc(options, func(name, _ string) bool { return strings.HasPrefix(name, backend.ConfigOption) })
+	return options
+}
+
 // optionsOf returns the options of a mount, without those that begin with backend.ConfigOption; nil if there are none.
 func optionsOf(m *lease.Mount) map[string]string {
-	options := maps.Clone(m.Options)
-	maps.DeleteFunc(options, func(name, _ string) bool { return strings.HasPrefix(name, backend.ConfigOption) })
+	options := withoutSettings(m.Options)
 	if len(options) == 0 {
 		return nil
 	}

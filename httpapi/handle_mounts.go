@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
@@ -163,7 +164,7 @@ func (h *mountHandlers) enableMount(c *call) (response, error) {
 
 	// Some settings are stored as options, so they are added to a copy of those that were sent.
 	in := c.reader()
-	options := maps.Clone(in.StringMap("options"))
+	options := withoutSettings(in.StringMap("options"))
 	if options == nil {
 		options = make(map[string]string)
 	}
@@ -278,7 +279,7 @@ func (h *mountHandlers) tuneMount(c *call) (response, error) {
 	in := c.reader()
 	set := make(map[string]string)
 	req := mounts.TuneRequest{
-		Options: in.StringMap("options"), SetOptions: set, Config: tunedConfig(c.reader()),
+		Options: withoutSettings(in.StringMap("options")), SetOptions: set, Config: tunedConfig(c.reader()),
 	}
 	readLockout(in, set)
 	warnings := readKept(in, set)
@@ -365,14 +366,18 @@ func (h *mountHandlers) visibleMounts(c *call) (response, error) {
 		return h.listPublicMounts(c, list)
 	}
 
-	// A token sees every auth method, but only the secrets engines in which its policies allow something.
+	// A token sees the mounts in which its policies allow something. It also sees the auth methods that it could learn of anyway, from
+	// sys/auth or without a token.
+	listsAuth := c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + "sys/auth", Capability: policy.Read}).Allowed
 	for _, m := range h.mountsOf(c) {
 		e := (visibleMount{m.Type, m.Description, optionsOf(m)})
 		switch {
-		case isAuth(m):
+		case !isAuth(m):
+			if c.reaches(m.Path) {
+				list.Secret[m.Path] = e
+			}
+		case listsAuth, settingOf(m, keptVisibility) == visibleWithoutLogin, c.reaches(m.Path):
 			list.Auth[strings.TrimPrefix(m.Path, "auth/")] = e
-		case c.reaches(m.Path):
-			list.Secret[m.Path] = e
 		}
 	}
 	return response{data: list, mountType: systemType}, nil

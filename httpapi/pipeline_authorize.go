@@ -224,10 +224,10 @@ var errOutOfScope = &lease.Error{
 }
 
 // tunesAuthMethod reports whether the request reads or changes the settings of an auth method on the path for secrets engines, as Vault's
-// client does. It then requires sudo, like the same request below sys/auth. The rule that counts is still the one for the path that was
-// sent.
+// client does. It then requires sudo, like the same request below sys/auth. Only the rule for the path that was sent can allow it, but
+// one for sys/auth can deny it.
 func (s *resource) tunesAuthMethod() bool {
-	return s.route.path == "sys/mounts/{path}/tune" && s.isAboutAuthMethod()
+	return s.route != nil && s.route.path == "sys/mounts/{path}/tune" && s.isAboutAuthMethod()
 }
 
 // createOrUpdate returns the capability for a write to a mount: create or update, depending on whether the resource exists,
@@ -253,6 +253,15 @@ func (a *authorizer) createOrUpdate(c *call) (policy.Capability, error) {
 // decide checks the call's path against the policies, and returns the decision with the path that a refusal should name. For an old alias
 // the rules for both names apply: either can grant and either can deny.
 func (a *authorizer) decide(c *call, request policy.Request, prefix string) (policy.Decision, string) {
+	// A rule that denies tuning an auth method below sys/auth holds on the other path too. A wide rule such as that for sys/* does not
+	// count here, because a more specific one for the path that was sent overrides it.
+	if c.tunesAuthMethod() {
+		request.Path = prefix + "sys/" + c.captured + "/tune"
+		if d := c.grant.acl.Check(request); d.Refusal == policy.DeniedByRule && strings.Contains(d.Rule, "sys/auth") {
+			return d, request.Path
+		}
+	}
+
 	requested, canonical := c.policyPaths(prefix)
 
 	request.Path = requested
