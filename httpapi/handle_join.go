@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -195,11 +196,11 @@ func validPort(port string) bool {
 	return err == nil && n > 0
 }
 
-// check refuses link-local addresses, where clouds provide credentials, multicast, broadcast and unspecified ones, and loopback ones unless
-// the caller is local. It accepts all others, including private ones and this machine's own on other interfaces.
+// check refuses the addresses that outgoing.Forbidden does, such as those where clouds provide credentials, and loopback ones unless the
+// caller is local. It accepts all others, including private ones and this machine's own on other interfaces.
 func (q leaderQuery) check(ip netip.Addr) error {
 	ip = ip.WithZone("").Unmap()
-	if ip.IsGlobalUnicast() || (q.local && ip.IsLoopback()) {
+	if outgoing.Forbidden(ip) == "" && (q.local || !ip.IsLoopback()) {
 		return nil
 	}
 	return fmt.Errorf("%s is not a valid address for another node", ip)

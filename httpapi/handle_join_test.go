@@ -178,6 +178,7 @@ func TestT16_JoinAddresses(t *testing.T) {
 		"127.0.0.1:8200": "local", "[::1]:8200": "local", "[::ffff:127.0.0.1]:1": "local",
 		"169.254.169.254:80": "nobody", "[::ffff:169.254.169.254]:80": "nobody", "[fe80::1%eth0]:1": "nobody", "0.0.0.0:1": "nobody",
 		"[::]:1": "nobody", "224.0.0.1:1": "nobody", "255.255.255.255:1": "nobody", "[ff02::1]:1": "nobody",
+		"[fd00:ec2::254]:80": "nobody", "100.100.100.200:80": "nobody", "168.63.129.16:80": "nobody", "[64:ff9b::a9fe:a9fe]:80": "nobody",
 	} {
 		for _, local := range []bool{true, false} {
 			err := httpapi.CheckJoinAddress(local, addr)
