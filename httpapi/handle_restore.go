@@ -222,11 +222,12 @@ func (h *snapshotHandlers) savePrevious() (string, error) {
 	}
 
 	file, err := snapshot.SavePrevious(h.previousDir, key.ID(), h.now(), func(w io.Writer) error {
-		write, _, err := h.take()
+		taken, err := h.take()
 		if err != nil {
 			return err
 		}
-		return write(w)
+		defer taken.Close()
+		return taken.write(w)
 	})
 	if err != nil {
 		return "", &lease.Error{Code: lease.Unavailable, Err: err,

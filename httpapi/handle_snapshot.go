@@ -72,9 +72,15 @@ func (h *snapshotHandlers) routes() []route {
 	}
 }
 
-// take takes a snapshot, and returns its ID and a function that writes its archive. Only that function closes the snapshot, so the caller
-// should call it, unless there is an error.
-func (h *snapshotHandlers) take() (write func(io.Writer) error, id string, err error) {
+// openSnapshot is a snapshot that has been taken, and must be closed.
+type openSnapshot struct {
+	io.Closer
+	id    string
+	write func(io.Writer) error // writes its archive
+}
+
+// take takes a snapshot.
+func (h *snapshotHandlers) take() (*openSnapshot, error) {
 	// If the keyring changes meanwhile, KeyringOf calls the function again, so that snapshot, seal key and keyring belong together.
 	var meta snapshot.Meta
 	var body io.ReadCloser
@@ -84,29 +90,33 @@ func (h *snapshotHandlers) take() (write func(io.Writer) error, id string, err e
 		meta, body, err = h.node.Snapshot()
 		return body, err
 	})
+	if err != nil {
+		return nil, err
+	}
 
-	return func(w io.Writer) error {
-		defer body.Close()
+	write := func(w io.Writer) error {
 		cluster := clusterIn(h.state)
 		of := snapshot.Cluster{ID: cluster.ID, Name: cluster.Name, Drill: h.state.IsDrill(), SealKey: key}
 		return snapshot.Write(w, meta, body, of, ring, h.now())
-	}, meta.ID, err
+	}
+	return &openSnapshot{Closer: body, id: meta.ID, write: write}, nil
 }
 
 // snapshot serves sys/storage/raft/snapshot.
-func (h *snapshotHandlers) snapshot(*call) (response, error) {
-	write, id, err := h.take()
+func (h *snapshotHandlers) snapshot(c *call) (response, error) {
+	taken, err := h.take()
 	if err != nil {
 		return response{}, err
 	}
 
-	// If the pipeline refuses this response, because it cannot be audited or is to be wrapped, write is not called and the snapshot is not
-	// closed.
+	// The stream never starts if the pipeline refuses this response, because it cannot be audited or is to be wrapped.
+	c.atEnd(func() { taken.Close() })
+
 	return response{stream: func(w http.ResponseWriter) error {
 		w.Header().Set("Content-Type", "application/gzip")
-		w.Header().Set("Content-Disposition", `attachment; filename="raft-`+id+`.snap"`)
+		w.Header().Set("Content-Disposition", `attachment; filename="raft-`+taken.id+`.snap"`)
 
-		if err := write(w); err != nil {
+		if err := taken.write(w); err != nil {
 			h.log.Error("the snapshot was not sent completely", "err", err)
 			// This breaks the connection, so that the client notices that the snapshot is incomplete.
 			panic(http.ErrAbortHandler)

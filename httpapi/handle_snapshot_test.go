@@ -44,7 +44,40 @@ func (n *node) Snapshot() (snapshot.Meta, io.ReadCloser, error) {
 	if err := sn.Write(&buf); err != nil {
 		return snapshot.Meta{}, nil, err
 	}
-	return snapshot.Meta{ID: "1-2-3", Index: sn.Index(), Term: n.Term(), Size: int64(buf.Len())}, io.NopCloser(&buf), nil
+
+	n.countSnapshots(1)
+	return snapshot.Meta{ID: "1-2-3", Index: sn.Index(), Term: n.Term(), Size: int64(buf.Len())}, countedSnapshot{&buf, n}, nil
+}
+
+// countSnapshots changes the number of open snapshots, and returns it.
+func (n *node) countSnapshots(change int) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.snapshots += change
+	return n.snapshots
+}
+
+// countedSnapshot tells its node when it is closed.
+type countedSnapshot struct {
+	io.Reader
+	node *node
+}
+
+func (s countedSnapshot) Close() error {
+	s.node.countSnapshots(-1)
+	return nil
+}
+
+func TestASnapshotIsClosedWhetherOrNotItIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for wrapTTL, status := range map[string]int{"": 200, "1m": 400} {
+			want(t, "snapshot", r.root("GET", restorePath, "", header("X-Vault-Wrap-TTL", wrapTTL)), status)
+		}
+		if open := r.node.countSnapshots(0); open != 0 {
+			t.Errorf("%d snapshots are open, want none", open)
+		}
+	})
 }
 
 // saved returns the archive that a rig's leader sends.

@@ -56,6 +56,7 @@ type node struct {
 	restored  []string
 	refuses   error // the error of a restore; nil if it succeeds
 	onReading func()
+	snapshots int // the number of snapshots that are open
 	sealKeys  []barrier.SealKeyMember
 	confirmed []string
 
