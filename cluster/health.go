@@ -58,7 +58,7 @@ func (n *Node) Health() Health {
 // build on it. The age of the state is left out: a node with an old state still counts for the majority, and after an outage every node has
 // one.
 func (n *Node) healthy() bool {
-	sealed := n.cfg.Sealed != nil && n.cfg.Sealed()
+	sealed := n.sealed()
 	return !sealed && !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
 }
 
@@ -127,3 +127,6 @@ func (n *Node) checkStates() error {
 	}
 	return fmt.Errorf("at the last comparison: %s", strings.Join(differing, ", "))
 }
+
+// sealed reports whether this node lacks the seal key that its state needs.
+func (n *Node) sealed() bool { return n.cfg.Sealed != nil && n.cfg.Sealed() }

@@ -16,7 +16,7 @@ const storeMetricsInterval = 10 * time.Second
 // Metrics that Vault has too, with its names.
 var (
 	descActive   = prometheus.NewDesc("core_active", "1 on the node that leads and serves as the leader, else 0.", nil, nil)
-	descUnsealed = prometheus.NewDesc("core_unsealed", "Always 1: a running node has its seal key.", nil, nil)
+	descUnsealed = prometheus.NewDesc("core_unsealed", "0 while this node lacks the seal key that the cluster uses, else 1.", nil, nil)
 )
 
 // Metrics of this node and, on the leader, of the other members.
@@ -76,7 +76,7 @@ func (n vaultMetrics) Describe(c chan<- *prometheus.Desc) { c <- descActive; c <
 // Collect implements prometheus.Collector.
 func (n vaultMetrics) Collect(c chan<- prometheus.Metric) {
 	c <- gauge(descActive, boolean(n.Ready()))
-	c <- gauge(descUnsealed, 1)
+	c <- gauge(descUnsealed, boolean(!n.sealed()))
 }
 
 // nodeMetrics are the gauges that only Leasehold has.
