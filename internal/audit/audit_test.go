@@ -270,6 +270,7 @@ func TestOptions(t *testing.T) {
 		{"socket", "address=127.0.0.1:1 socket_type=sctp", "socket_type"},
 		{"socket", "address=127.0.0.1:1 write_timeout=1h", "write_timeout"},
 		{"socket", "address=127.0.0.1:1 write_timeout=0", "write_timeout"},
+		{"socket", "address=" + filepath.Join(dir, "none") + " socket_type=unix write_timeout=18446744075", "write_timeout"},
 		{"socket", "address=" + filepath.Join(dir, "none") + " socket_type=unix", "sanity check failed"},
 	} {
 		d := audit.Device{ID: "u", Path: "x/", Type: c.kind, Options: map[string]string{}}

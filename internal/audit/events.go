@@ -11,7 +11,7 @@ const (
 	eventBatch     = 256
 	firstRetry     = 200 * time.Millisecond // the first pause after no device accepted the events
 	longRetry      = 5 * time.Second        // the longest such pause
-	alarmPause     = 10 * time.Second       // the least time between two alarms, of whatever kind
+	alarmPause     = 10 * time.Second       // the least time between two alarms of one kind
 	eventCloseWait = 5 * time.Second
 )
 
@@ -21,10 +21,12 @@ type events struct {
 
 	mu         sync.Mutex // guards the fields below
 	queue      []Event
-	lost       uint64    // the number of events lost since the start of the node
-	unreported int       // the number of lost events that no event of the kind Lost has reported yet
-	alarmed    time.Time // time of the last alarm
+	lost       uint64 // the number of events lost since the start of the node
+	unreported int    // the number of lost events that no event of the kind Lost has reported yet
 	closed     bool
+
+	// Each kind of alarm has its own pause, so that the one about queued events cannot hide a loss.
+	lastLostAlarm, lastQueuedAlarm time.Time
 
 	wake  chan struct{}
 	stop  chan struct{}
@@ -60,7 +62,7 @@ func (e *events) add(list []Event, now time.Time) {
 			lost := len(list) - i
 			e.lost += uint64(lost)
 			e.unreported += lost
-			e.alarm(now, "audit events are lost: no audit device accepts them, and the queue is full")
+			e.alarm(&e.lastLostAlarm, now, "audit events are lost: no audit device accepts them, and the queue is full")
 			return
 		}
 
@@ -69,12 +71,12 @@ func (e *events) add(list []Event, now time.Time) {
 	}
 }
 
-// alarm logs an error, but not too often. The caller holds e.mu.
-func (e *events) alarm(now time.Time, text string) {
-	if now.Sub(e.alarmed) < alarmPause {
+// alarm logs an error, but not too often: last is when it was last logged. The caller holds e.mu.
+func (e *events) alarm(last *time.Time, now time.Time, text string) {
+	if now.Sub(*last) < alarmPause {
 		return
 	}
-	e.alarmed = now
+	*last = now
 	e.log.cfg.Log.Error(text, "pending", len(e.queue), "lost", e.lost)
 }
 
@@ -169,7 +171,7 @@ func (e *events) step() stepResult {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !done {
-		e.alarm(now, "audit events are queued: no audit device accepts them")
+		e.alarm(&e.lastQueuedAlarm, now, "audit events are queued: no audit device accepts them")
 		return stepFailed
 	}
 

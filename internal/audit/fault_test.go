@@ -241,6 +241,23 @@ func TestS26_EventsWaitForADevice(t *testing.T) {
 	})
 }
 
+func TestALossIsLoggedRightAfterTheAlarmAboutQueuedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, 20*time.Second, "a/")
+		sinks[0].set(errors.New("no space"))
+		r.Record(audit.Event{})
+		synctest.Wait()
+
+		r.Record(make([]audit.Event, audit.MaxEvents)...)
+		r.Close()
+		for _, alarm := range []string{"audit events are queued", "audit events are lost"} {
+			if !strings.Contains(r.serverLog.String(), alarm) {
+				t.Errorf("%q is not in the server's log: %s", alarm, r.serverLog.String())
+			}
+		}
+	})
+}
+
 // TestDevicesComeAndGo checks that a disabled device gets no more records, and that nothing fails without devices.
 func TestDevicesComeAndGo(t *testing.T) {
 	r := newRig(t)

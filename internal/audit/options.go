@@ -221,9 +221,8 @@ func (s *settings) parseSocket(options map[string]string) error {
 
 // parseDuration is time.ParseDuration, except that it takes an integer for a number of seconds.
 func parseDuration(text string) (time.Duration, error) {
-	seconds, err := strconv.Atoi(text)
-	if err != nil {
-		return time.ParseDuration(text)
+	if _, err := strconv.Atoi(text); err == nil {
+		text += "s"
 	}
-	return time.Duration(seconds) * time.Second, nil
+	return time.ParseDuration(text)
 }
