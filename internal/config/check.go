@@ -24,6 +24,15 @@ func (c *checker) fault(key, format string, args ...any) {
 	c.faults = append(c.faults, Fault{key, fmt.Sprintf(format, args...)})
 }
 
+// quotable returns an address as a fault may quote it. One with a user or a query may contain a password. It is hidden as a whole, because
+// the parts of a faulty address cannot be told apart.
+func quotable(address string) string {
+	if strings.ContainsAny(address, "@?") {
+		return redacted
+	}
+	return address
+}
+
 // Validate checks the values of all settings, and returns all faults at once.
 func (c *Config) Validate() []Fault {
 	check := &checker{Config: c}
@@ -150,11 +159,11 @@ func (c *checker) advertised() {
 				"give the URL of this node, such as \"http://10.0.0.1:8200\"", c.Listener.Address)
 		}
 	case err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https"):
-		c.fault("api_addr", "%q is not a URL: expected something like \"http://10.0.0.1:8200\"", c.APIAddr)
+		c.fault("api_addr", "%q is not a URL: expected something like \"http://10.0.0.1:8200\"", quotable(c.APIAddr))
 	case c.Listener.TLSCertFile != "" && u.Scheme == "http":
-		c.fault("api_addr", "%q is plain http, and the API speaks TLS: write https://", c.APIAddr)
+		c.fault("api_addr", "%q is plain http, and the API speaks TLS: write https://", quotable(c.APIAddr))
 	case unspecified(u.Hostname()):
-		c.fault("api_addr", "%q cannot be reached by others: give this node's own address", c.APIAddr)
+		c.fault("api_addr", "%q cannot be reached by others: give this node's own address", quotable(c.APIAddr))
 	}
 
 	switch host, ok := SplitAddr(c.ClusterAddr); {
@@ -164,7 +173,7 @@ func (c *checker) advertised() {
 				"give its own address, such as \"10.0.0.1:8201\"", c.Listener.ClusterAddress)
 		}
 	case !ok:
-		c.fault("cluster_addr", "%q is not an address: write host:port, such as \"10.0.0.1:8201\"", c.ClusterAddr)
+		c.fault("cluster_addr", "%q is not an address: write host:port, such as \"10.0.0.1:8201\"", quotable(c.ClusterAddr))
 	case unspecified(host):
 		c.fault("cluster_addr", "%q cannot be reached by others: give this node's own address", c.ClusterAddr)
 	}
@@ -184,7 +193,7 @@ func (c *checker) gossip() {
 	}
 	for _, addr := range c.Gossip.RetryJoin {
 		if host, ok := SplitAddr(addr); !ok || unspecified(host) {
-			c.fault("gossip.retry_join", "names %q, which is not an address: write host:port, such as \"10.0.0.2:8301\"", addr)
+			c.fault("gossip.retry_join", "names %q, which is not an address: write host:port, such as \"10.0.0.2:8301\"", quotable(addr))
 			return
 		}
 	}

@@ -309,3 +309,20 @@ func TestProxiesForCertificatesAreNotBelievedAboutAddresses(t *testing.T) {
 		t.Errorf("without it: got %v, want none", got)
 	}
 }
+
+func TestFaultsQuoteNoPassword(t *testing.T) {
+	for key, set := range map[string]func(*Config, string){
+		"telemetry.otlp_endpoint": func(c *Config, text string) { c.Telemetry.OTLPEndpoint = text },
+		"api_addr":                func(c *Config, text string) { tlsOn(c); c.APIAddr = text },
+		"cluster_addr":            func(c *Config, text string) { c.ClusterAddr = text },
+		"issuer_proxy.hosts":      func(c *Config, text string) { c.IssuerProxy.Hosts = []string{text} },
+	} {
+		for _, text := range []string{"http://me:hunter2@a.test:4318", "me:hunter2@a.test:4318", "http://a.test:4318?key=hunter2"} {
+			c := validConfig()
+			set(&c, text)
+			if faults := fmt.Sprint(c.Validate()); !strings.Contains(faults, key) || strings.Contains(faults, "hunter2") {
+				t.Errorf("%s = %q: got %s, want a fault without the password", key, text, faults)
+			}
+		}
+	}
+}

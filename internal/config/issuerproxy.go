@@ -34,7 +34,7 @@ func (c *checker) issuerProxy() {
 
 	for _, text := range p.Hosts {
 		if _, err := outgoing.ProxiedHost(text); err != nil {
-			c.fault(hosts, "names %q, which %s", text, err)
+			c.fault(hosts, "names %q, which %s", quotable(text), err)
 		}
 	}
 }

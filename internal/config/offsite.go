@@ -119,7 +119,8 @@ func (c *checker) bucket() {
 	case u.Bucket == "":
 		c.fault(block+"aws_s3_bucket", "is missing: name the bucket for the uploads")
 	case strings.ContainsAny(u.Bucket, "/: "):
-		c.fault(block+"aws_s3_bucket", "%q is not the name of a bucket: leave out s3://, and put a folder into path_prefix", u.Bucket)
+		c.fault(block+"aws_s3_bucket", "%q is not the name of a bucket: leave out s3://, and put a folder into path_prefix",
+			quotable(u.Bucket))
 	}
 
 	c.keyPair(block+"aws_access_key_id", block+"aws_secret_access_key", u.Access)

@@ -14,7 +14,7 @@ func (c *checker) telemetry() {
 	}
 	if e := c.Telemetry.OTLPEndpoint; e != "" && !collectorURL(e) {
 		c.fault("telemetry.otlp_endpoint", "%q is not a collector URL: expected something like \"http://127.0.0.1:4318\"; "+
-			"put an API key, if it needs one, in the variable OTEL_EXPORTER_OTLP_HEADERS", e)
+			"put an API key, if it needs one, in the variable OTEL_EXPORTER_OTLP_HEADERS", quotable(e))
 	}
 }
 
