@@ -308,15 +308,8 @@ func hexRune(s string, digits int) (char rune, ok bool) {
 		return 0, false
 	}
 
-	const lowerCaseBit = 0x20
-	for _, c := range []byte(s[:digits]) {
-		digit := strings.IndexByte("0123456789abcdef", c|lowerCaseBit)
-		if digit < 0 {
-			return 0, false
-		}
-		char = char<<4 | rune(digit)
-	}
-	return char, true
+	n, err := strconv.ParseUint(s[:digits], 16, 32)
+	return rune(n), err == nil
 }
 
 // heredoc reads <<WORD up to a line that contains only WORD. With <<-WORD the common indentation is removed.

@@ -298,3 +298,10 @@ func TestRootAllowsAllAndNoTextMakesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestControlBytesAreNoHexDigits(t *testing.T) {
+	mustParse(t, `path "\u004a\u004A" { capabilities = ["read"] }`)
+	if _, err := policy.Parse("test", "path \"\\u00\x14\x11\" { capabilities = [\"read\"] }"); err == nil {
+		t.Error("an escape with control bytes for digits was accepted")
+	}
+}
