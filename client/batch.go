@@ -86,12 +86,12 @@ func (c *Client) Batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 // batch carries out at most MaxBatch items: in one request if it can, in halves if that is too large, and one by one if batches are
 // refused. After an error, it returns the results of the items before those that have failed.
 func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
+	// The server refuses a batch that asks for wrapping, and a result has no place for a wrapping token.
+	c = c.WithWrapTTL(0)
 	if c.shared.isRefused(c.token) {
 		return c.oneByOne(ctx, items), nil
 	}
 
-	// The server does not wrap the response to a batch, and refuses one that asks for it.
-	c = c.WithWrapTTL(0)
 	results, err := c.sendBatch(ctx, items)
 	if refusesBatches(err) {
 		return c.oneByOne(ctx, items), nil
@@ -213,6 +213,13 @@ func (c *Client) single(ctx context.Context, item BatchItem) BatchResult {
 		}
 		if len(item.Parameters) > 0 || CodeOf(err) == Unsupported {
 			secret, err = leased(ctx, c, request{method: http.MethodPost, path: item.Path, body: item.Parameters})
+		}
+
+		// The read of a lock, for example, only shows its state. A write is not tried then, since at other paths it would replace data.
+		if err == nil && len(item.Parameters) == 0 && secret.LeaseID == "" && secret.Auth == nil {
+			err = &Error{StatusCode: http.StatusBadRequest, Code: Invalid, Errors: []string{
+				fmt.Sprintf("path: %q has issued no lease: if that takes a write, give the item a parameter such as ttl", item.Path),
+			}}
 		}
 	case BatchRenew, BatchLookup, BatchRevoke:
 		secret, err = call[map[string]any](ctx, c,

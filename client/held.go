@@ -130,10 +130,14 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		}
 
-		// If a token's revocation of itself is denied, the token is taken to be gone already, although it may only lack the rule. A lease
-		// that its token may not revoke ends when the Keeper revokes the token.
-		endsWithToken := h.token != nil && h.token.own
-		if CodeOf(err) == Denied && (h.isToken() || endsWithToken) {
+		// A token that the server no longer accepts is gone already.
+		if h.isToken() && refusesToken(err) {
+			return nil
+		}
+
+		// A lease that its token may not revoke ends when the Keeper revokes the token.
+		endsWithToken := !h.isToken() && h.token != nil && h.token.own
+		if endsWithToken && CodeOf(err) == Denied {
 			return nil
 		}
 
@@ -231,13 +235,16 @@ func (h *held) name() string {
 
 // confirmGone looks a token up, and reports whether the server no longer accepts it. It records that in gone.
 func (h *held) confirmGone(ctx context.Context) bool {
-	_, err := h.c.lookUpSoon(ctx)
-
-	// A proxy's 403 says nothing about the token, and neither does one for the lack of a rule.
-	if CodeOf(err) == Denied && finalRefusal(err) && !deniedToValidToken(err) {
+	if _, err := h.c.lookUpSoon(ctx); refusesToken(err) {
 		h.gone.Store(true)
 	}
 	return h.gone.Load()
+}
+
+// refusesToken reports whether err shows that the server does not accept the token. A proxy's 403 says nothing about the token, and neither
+// does one for the lack of a rule.
+func refusesToken(err error) bool {
+	return CodeOf(err) == Denied && finalRefusal(err) && !deniedToValidToken(err)
 }
 
 // deniedToValidToken reports whether a 403 is for the lack of a rule, as in a namespace below the token's. The server gives its reason

@@ -217,7 +217,7 @@ func (k *Keeper) Err() error {
 // valid until it expires. A failure to revoke a credential that was already replaced goes to OnError instead.
 //
 // A token from Login needs the rule for auth/token/revoke-self, which the default policy has. Without it the token stays valid, and Stop
-// does not report that.
+// returns an error. With Vault it returns none, because Vault refuses such a token in the same way as one that has ended.
 func (k *Keeper) Stop() error {
 	k.end()
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -38,8 +39,13 @@ func (c *Client) PreviewRevocation(ctx context.Context, which Search) (*Envelope
 }
 
 // RevokeAtMost revokes like RevokeSearch, on the condition that it ends at most limit leases, those that depend on tokens included.
-// Otherwise it ends none and returns an error. A limit of 0 means no limit.
+// Otherwise it ends none and returns an error. A limit below 1 is an error too.
 func (c *Client) RevokeAtMost(ctx context.Context, which Search, limit int, how Revocation) (job string, err error) {
+	// The server takes 0 for no limit, which is the opposite of what a caller means who has counted no leases.
+	if limit < 1 {
+		return "", fmt.Errorf("nothing was revoked: the limit is %d, and must be at least 1", limit)
+	}
+
 	done, err := c.RevokeFound(ctx, which, limit, how)
 	return done.Job, err
 }

@@ -53,10 +53,12 @@ func (c *Client) AllLeases(ctx context.Context, which Search, how SearchOptions)
 // RevokeSearch revokes every lease that matches, and what tokens among them have leased. All are invalid when it returns,
 // unless it returns an error. It returns the ID of the revocation job. At least one criterion is needed.
 func (c *Client) RevokeSearch(ctx context.Context, which Search, how Revocation) (job string, err error) {
-	return c.RevokeAtMost(ctx, which, 0, how)
+	done, err := c.RevokeFound(ctx, which, 0, how)
+	return done.Job, err
 }
 
-// RevokeFound revokes like RevokeAtMost. Revoked.Leases is 0 if the server knows that no lease matched. An atMost of 0 is no limit.
+// RevokeFound revokes like RevokeSearch if atMost is 0, and otherwise like RevokeAtMost. Revoked.Leases is 0 if the server knows that no
+// lease matched.
 func (c *Client) RevokeFound(ctx context.Context, which Search, atMost int, how Revocation) (Revoked, error) {
 	if which == (Search{}) {
 		return Revoked{}, fmt.Errorf("a search without criteria finds every lease: say which to revoke")

@@ -1,0 +1,74 @@
+package withserver_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+func TestStopReportsATokenThatMayNotRevokeItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		login := c.machine("1h", "1h")
+		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
+
+		err := c.keep("", client.KeeperConfig{Login: login}).Stop()
+		if client.CodeOf(err) != client.Denied || !strings.Contains(err.Error(), "the token with the accessor") {
+			t.Errorf("got %v, want a denial that names the token", err)
+		}
+	})
+}
+
+func TestRevokeAtMostNeedsALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		root := c.client(lessortest.RootToken)
+		if _, err := fetch(t.Context(), root); err != nil {
+			t.Fatal(err)
+		}
+
+		for _, limit := range []int{0, -1} {
+			if _, err := root.RevokeAtMost(t.Context(), client.Search{Prefix: "db"}, limit, client.Queued); err == nil {
+				t.Errorf("the limit %d was accepted", limit)
+			}
+		}
+		c.wantMade(1, 1)
+
+		if _, err := root.RevokeSearch(t.Context(), client.Search{Prefix: "db"}, client.Queued); err != nil {
+			t.Errorf("without a limit: %v", err)
+		}
+	})
+}
+
+// Reading a lock only shows its state, which must not pass for having taken it. The second round is sent one by one from the start.
+func TestItemsThatAreSentOneByOneSucceedOnlyWithALease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		c.must("sys/mounts/mutex", map[string]any{"type": "lock"})
+		c.must("sys/policies/acl/single", map[string]any{"policy": `
+			path "mutex/*"          { capabilities = ["read", "create", "update"] }
+			path "db/creds/app"     { capabilities = ["read"] }
+			path "sys/leases/batch" { capabilities = ["deny"] }`})
+		token := c.must("auth/token/create", map[string]any{"policies": []string{"single"}}).Auth.ClientToken
+
+		wrapping := c.client(token).WithWrapTTL(time.Minute)
+		for range 2 {
+			results, err := wrapping.Batch(t.Context(), []client.BatchItem{
+				{Operation: client.BatchIssue, Path: "mutex/a"}, {Operation: client.BatchIssue, Path: "db/creds/app"},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if client.CodeOf(results[0].Err()) != client.Invalid {
+				t.Errorf("the lock: got %+v, want a refusal", results[0])
+			}
+			if results[1].LeaseID == "" {
+				t.Errorf("the credential: got %+v, want a lease", results[1])
+			}
+		}
+	})
+}
