@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
@@ -97,11 +98,11 @@ func (h *holder) attempt(ctx context.Context, it holding) error {
 	return errTokenEnded
 }
 
-// checkDenial sets h.denial if err may mean that a token from -method has ended. The server refuses such a token in the same way as a
+// checkDenial sets h.denial if err may mean that a token from -method has ended. A server may refuse such a token in the same way as a
 // request that a policy forbids. To tell the two apart, the token revokes itself, which only a valid one can do; it is of no use either
 // way.
 func (h *holder) checkDenial(err error) {
-	if h.shared.method != "" && client.CodeOf(err) == client.Denied && h.revokeToken() == client.Denied {
+	if h.shared.method != "" && client.CodeOf(err) == client.Denied && h.revokeToken() {
 		h.denial = err
 	}
 }
@@ -145,19 +146,25 @@ func (h *holder) dropToken() {
 	}
 }
 
-// revokeToken revokes the token from -method. It returns the code of the error; 0 if there is none.
-func (h *holder) revokeToken() client.Code {
+// revokeToken revokes the token from -method. It reports whether the token had ended already.
+func (h *holder) revokeToken() (hadEnded bool) {
 	h.loggedIn = nil
 
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultStopTimeout)
 	defer cancel()
 
-	// A refusal gets no note, because it usually means that the token is gone already. A token that may not revoke itself is refused too.
+	// The server names a missing rule only to a token that it accepts.
 	err := h.c.RevokeSelf(ctx)
-	if err != nil && client.CodeOf(err) != client.Denied {
-		h.reportFailure(fmt.Errorf("the token was not revoked, and will expire on its own: %w", err))
+	hadEnded = client.CodeOf(err) == client.Denied && !kit.LacksRule(err)
+	if err != nil && !hadEnded {
+		h.reportTokenLeft(err)
 	}
-	return client.CodeOf(err)
+	return hadEnded
+}
+
+// reportTokenLeft prints a note that the token from -method is still valid. err is the failure of its revocation.
+func (h *holder) reportTokenLeft(err error) {
+	h.reportFailure(fmt.Errorf("the token was not revoked, and will expire on its own, with any lease that it still has: %w", err))
 }
 
 // limit returns the context for a call that does not wait at the server. It ends with the wait, but not before shortestCall.
