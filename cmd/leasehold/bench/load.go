@@ -15,7 +15,7 @@ type sample struct {
 	each   []time.Duration // the latencies of the successful calls, sorted
 	failed int             // the number of failed calls
 	cpu    time.Duration   // processor time of the nodes, if it is measured
-	first  string          // the message of the first failure; of the last one if the sample comes from a poller
+	first  string          // the message of the first failure
 }
 
 // add includes the results of another load.

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,7 +179,7 @@ func (p *poller) count(w *worker, err error) {
 		return
 	}
 	p.result.failed++
-	p.result.first = err.Error()
+	p.result.first = cmp.Or(p.result.first, err.Error())
 }
 
 // receive reads the available data. When the response is complete, it continues with the next request.

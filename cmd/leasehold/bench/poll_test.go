@@ -50,6 +50,9 @@ func TestLoadCountsResponses(t *testing.T) {
 	if got, want := s.failed, clients*each/2; got != want {
 		t.Errorf("%d responses counted as failed, want %d", got, want)
 	}
+	if !strings.HasPrefix(s.first, "status 400") {
+		t.Errorf("the first failure is %q, want the refusal", s.first)
+	}
 	mu.Lock()
 	defer mu.Unlock()
 	if got, want := seen["t PUT /v1/x"], clients*each; got != want {
