@@ -73,7 +73,7 @@ cluster_tls {
 storage "raft" {
   path = "{{.Data}}"
 
-  # The leader saves snapshots in snapshot_dir: see "Back up" in the documents.
+  # The leader saves snapshots in snapshot_dir: see docs/operate/backup.md.
 {{- if eq nil (index .Shared "storage.snapshot_dir")}}
   #snapshot_dir = "/var/backups/leasehold"
 {{- end}}
