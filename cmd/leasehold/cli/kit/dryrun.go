@@ -154,8 +154,7 @@ func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'",
 // doubleQuoteEscaper escapes text for the double quotes of a shell.
 var doubleQuoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`")
 
-// policyFor returns a policy rule for a request, in the format of Vault's CLI. Methods other than GET and DELETE get create and update.
-// That is wrong for PATCH, which needs the capability patch.
+// policyFor returns a policy rule for a request, in the format of Vault's CLI.
 func (conn *Connection) policyFor(r *http.Request) string {
 	path := strings.Trim(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
 
@@ -163,6 +162,8 @@ func (conn *Connection) policyFor(r *http.Request) string {
 	switch list := r.URL.Query().Get("list"); {
 	case r.Method == http.MethodDelete:
 		capabilities = []string{"delete"}
+	case r.Method == http.MethodPatch:
+		capabilities = []string{"patch"}
 	case r.Method == http.MethodGet && list == "true":
 		capabilities = []string{"list"}
 	case r.Method == http.MethodGet:

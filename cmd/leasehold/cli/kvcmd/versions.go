@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/url"
 	"strconv"
 
@@ -70,7 +71,8 @@ func kvPatchCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra
 		Short: "Change individual fields of a key",
 		Long: `Writes a new version of a key: a copy of the latest one with some fields changed. Give the fields as
 for "kv put"; null in a JSON object removes a field. Without the "patch" capability, it reads the
-latest version and writes it back, unless -method selects a method.`,
+latest version and writes it back, unless -method selects a method. As in Vault, a patch merges a
+nested object, whereas reading and writing replaces it as a whole.`,
 		Example: `  leasehold kv patch -mount=secret app/db password=@password.txt
   echo '{"old": null}' | leasehold kv patch secret/app/db -`,
 	}
@@ -142,10 +144,20 @@ func readVersion(ctx context.Context, c *client.Client, out *kit.Output, path st
 
 	data, ok := secret.Data["data"].(map[string]any)
 	number, known := numberOf(secret)
-	if !ok || !known {
+	if !known {
 		return nil, 0, kit.Local(errors.New("the response is not from kv version 2"), "reading "+path, "")
 	}
-	return data, number, nil
+	if ok {
+		return data, number, nil
+	}
+
+	// Only the metadata is left of a version that is deleted or destroyed.
+	if metadata, _ := secret.Data["metadata"].(map[string]any); metadata["destroyed"] == true {
+		return nil, 0, kit.Local(fmt.Errorf("version %d is destroyed", number), "reading "+path,
+			`"leasehold kv metadata get KEY" shows which versions are left.`)
+	}
+	return nil, 0, kit.Local(fmt.Errorf("version %d is deleted", number), "reading "+path,
+		fmt.Sprintf(`"leasehold kv undelete -versions=%d KEY" restores it.`, number))
 }
 
 // numberOf returns the number of the version in a response, and whether the response has one.
