@@ -48,7 +48,7 @@ same order. Requests are independent: one that is refused does not stop the othe
 const maxLine = 1 << 20
 
 // sendBatches reads requests from standard input, sends them in batches of size, and prints the results of each batch before it reads on.
-// If sending a batch fails, none of its results are printed, even if a part of it was carried out.
+// If sending a batch fails, the results that it has got until then are still printed, since their leases exist.
 func sendBatches(cmd *cobra.Command, c *client.Client, out *kit.Output, in *kit.Input, size int) error {
 	lines := bufio.NewScanner(charset.NewReader(in.Stdin))
 	lines.Split(scanLines)
@@ -64,15 +64,15 @@ func sendBatches(cmd *cobra.Command, c *client.Client, out *kit.Output, in *kit.
 			}
 		}
 
-		if err := part.send(cmd, c); err != nil {
-			return kit.Failed(err, "sending a batch after %d lines were processed", total)
-		}
-
+		failure := part.send(cmd, c)
 		n, err := part.print(out.Stdout)
 		if err != nil {
 			return err
 		}
 		total, refused = total+len(part.results), refused+n
+		if failure != nil {
+			return kit.Failed(failure, "sending a batch after %d lines were processed", total)
+		}
 	}
 
 	// An error of the input is reported only now, after the lines before it have been carried out.
@@ -132,7 +132,7 @@ func (p *batchPart) refuse(reason string) {
 	p.results = append(p.results, client.BatchResult{Status: http.StatusBadRequest, Errors: []string{reason}})
 }
 
-// send sends the items, and puts each result in its place.
+// send sends the items, and puts each result in its place. After a failure, it drops the places from the first item without a result on.
 func (p *batchPart) send(cmd *cobra.Command, c *client.Client) error {
 	if len(p.items) == 0 {
 		return nil
@@ -141,6 +141,10 @@ func (p *batchPart) send(cmd *cobra.Command, c *client.Client) error {
 	results, err := c.Batch(cmd.Context(), p.items)
 	for i, r := range results {
 		p.results[p.positions[i]] = r
+	}
+
+	if len(results) < len(p.items) {
+		p.results = p.results[:p.positions[len(results)]]
 	}
 	return err
 }

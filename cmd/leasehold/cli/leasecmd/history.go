@@ -30,7 +30,7 @@ API's response.`,
 
 	flags := cmd.Flags()
 	flags.StringVar(&filter.Prefix, "prefix", "", "list leases below this prefix")
-	requesterFlags(flags, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
+	requesterFlags(cmd, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
 	usernameFlag(flags, &username)
 	flags.IntVar(&page.Limit, "limit", 100, "list at most this many")
 	flags.StringVar(&page.After, "after", "", "continue a list: the value of next from the previous page")

@@ -61,7 +61,7 @@ is left at the target.`,
 	cmd.Flags().BoolVar(&flags.search, "search", false, "revoke every lease that matches the search flags")
 	revocation.PreviewFlag(cmd, &flags.preview)
 	cmd.Flags().IntVar(&flags.atMost, "at-most", 0, "with -prefix or -search: revoke nothing if more than this many leases match")
-	criteriaFlags(cmd.Flags(), &flags.criteria)
+	criteriaFlags(cmd, &flags.criteria)
 
 	cmd.RunE = revokeRunE(conn, out, confirm, &flags)
 	return cmd
@@ -229,12 +229,13 @@ func revokeSearch(
 }
 
 // explainNoLease says that a revocation found no lease with this ID, and guesses why. An ID without a slash is probably only the last
-// segment of one, as "list sys/leases/lookup/PREFIX" shows it. Any other may be a prefix.
+// segment of one, as "list sys/leases/lookup/PREFIX" shows it, or the name of a database user. Any other may be a prefix.
 func explainNoLease(out *kit.Output, id string) {
 	fmt.Fprintf(out.Stderr, "Nothing was revoked: there is no lease with the ID %s.\n", id)
 	if !strings.Contains(id, "/") {
 		fmt.Fprintf(out.Stderr,
 			"An ID begins with the path that issued the lease. If \"lease list PREFIX\" showed this name, it is PREFIX/%s.\n", id)
+		fmt.Fprintf(out.Stderr, "If it is the name of a database user, find its lease with: leasehold lease search -username=%s\n", id)
 	} else {
 		fmt.Fprintln(out.Stderr, "To revoke all leases below a path, add -prefix.")
 	}

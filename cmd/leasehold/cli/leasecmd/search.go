@@ -16,21 +16,53 @@ import (
 )
 
 // criteriaFlags adds the flags that select leases, except the prefix, which is an argument.
-func criteriaFlags(flags *pflag.FlagSet, s *client.Search) {
-	requesterFlags(flags, &s.Auth, &s.DisplayName, &s.Accessor, &s.Address, &s.Mount, &s.Role)
-	flags.StringVar(&s.Label, "label", "", "with this label, as key:value")
+func criteriaFlags(cmd *cobra.Command, s *client.Search) {
+	requesterFlags(cmd, &s.Auth, &s.DisplayName, &s.Accessor, &s.Address, &s.Mount, &s.Role)
+	cmd.Flags().StringVar(&s.Label, "label", "", "with this label, as key:value")
 }
 
-// requesterFlags adds the flags that select leases by who requested them and where. Their -address hides the global flag of that name, so
-// these commands take the node's address only from the environment.
-func requesterFlags(flags *pflag.FlagSet, auth, displayName, accessor, address, mount, role *string) {
+// requesterFlags adds the flags that select leases by who requested them and where.
+func requesterFlags(cmd *cobra.Command, auth, displayName, accessor, address, mount, role *string) {
+	flags := cmd.Flags()
 	flags.StringVar(auth, "auth", "", "from this login: an auth method, or method and role (kubernetes/builds)")
 	flags.StringVar(displayName, "display-name", "", "requested by tokens with this display name")
 	flags.StringVar(accessor, "accessor", "", "requested by the token with this accessor")
-	flags.StringVar(address, "address", "", "requested from this IP address or network")
+	flags.Var(&addressValue{cmd: cmd, requester: address}, "address",
+		"requested from this IP address or network; a URL names the node, as in other commands")
 	flags.StringVar(mount, "mount", "", "issued by the engine or auth method at this path")
 	flags.StringVar(role, "role", "", "of this role")
 }
+
+// addressValue is the value of an -address that selects leases. That flag hides the global one of the same name, so it passes a URL, which
+// cannot be a requester's address, on to that.
+type addressValue struct {
+	cmd       *cobra.Command
+	requester *string // gets every value that is not a URL
+	selects   bool    // requester was set, if only to ""
+	node      string  // the URL, if one was given
+}
+
+// Set implements pflag.Value.
+func (a *addressValue) Set(value string) error {
+	if strings.Contains(value, "://") {
+		a.node = value
+		return a.cmd.Root().PersistentFlags().Set("address", value)
+	}
+
+	*a.requester, a.selects = value, true
+	return nil
+}
+
+// String implements pflag.Value. The requester's address takes precedence, so that refuseEmptyCriteria sees an empty one.
+func (a *addressValue) String() string {
+	if a.selects {
+		return *a.requester
+	}
+	return a.node
+}
+
+// Type implements pflag.Value.
+func (a *addressValue) Type() string { return "string" }
 
 // usernameFlag adds the flag that finds a lease by the name of its user. Revocations do not have it.
 func usernameFlag(flags *pflag.FlagSet, username *string) {
@@ -78,7 +110,7 @@ line.
 	}
 
 	flags := cmd.Flags()
-	criteriaFlags(flags, &which)
+	criteriaFlags(cmd, &which)
 	usernameFlag(flags, &how.Username)
 	flags.StringVar(&how.Status, "status", "", "active, pending, revoking or irrevocable; \"ended\" matches the last two")
 	flags.StringVar(&how.ExpiresBefore, "expires-before", "", "ending before this time")
@@ -161,8 +193,8 @@ func printFound(out *kit.Output, found []client.FoundLease) error {
 		return printFoundField(out, found)
 	}
 	if out.Format() != kit.FormatTable {
-		// An empty result is meant to be printed as an empty list. But Concat returns nil for it, so it is printed as null.
-		return out.Value(slices.Concat([]client.FoundLease{}, found))
+		// A nil slice would be printed as null, and not as an empty list.
+		return out.Value(append([]client.FoundLease{}, found...))
 	}
 	if len(found) == 0 {
 		fmt.Fprintln(out.Stderr, "No lease was found.")

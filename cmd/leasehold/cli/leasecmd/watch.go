@@ -37,7 +37,7 @@ resume later. A token sees the leases that it may list, and those that it reques
 	flags.Var(&ahead, "ahead", "how long before its expiry a lease is reported as expiring: 15m, 1h (default 10m)")
 	flags.StringVar(&filter.After, "after", "", "continue after the event with this id")
 	flags.StringVar(&since, "since", "", "start with the events since this time: 1h, 2026-01-31T12:00:00Z")
-	requesterFlags(flags, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
+	requesterFlags(cmd, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var err error

@@ -70,7 +70,7 @@ func printUnwrapped(out *kit.Output, secret *client.Secret) error {
 		return out.Secret(secret.Raw())
 	}
 
-	var keys []string
+	keys := make([]string, 0, len(listed))
 	for _, key := range listed {
 		name, ok := key.(string)
 		if !ok {
