@@ -135,12 +135,12 @@ terminal. It has an engine at demo/.`,
 	root.SetVersionTemplate(options.build().String() + "\n")
 	root.SetUsageTemplate(inheritedFlags.ReplaceAllLiteralString(root.UsageTemplate(), globalFlagsLine))
 
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		// For an unknown command its flags are unknown as well. The error must name the command first.
 		if at, name := kit.FirstArgument(root, args); name != "" && at.HasSubCommands() {
 			return kit.Group(at, []string{name})
 		}
-		return kit.Usagef("%s", kit.Sentence(err.Error()))
+		return kit.FlagError(cmd, err)
 	})
 
 	root.AddGroup(

@@ -166,7 +166,7 @@ func (rep *Reporter) explain(f *Failure) (what, why, try string, code int) {
 // refusal returns the first line of the message about an error response. It says whether the request or the server is at fault.
 func refusal(e *client.Error) string {
 	if e.ErrorCode == client.CodeAlreadyInitialized {
-		return "the cluster is already initialized. Vault's wording follows, for programs that match it."
+		return "the cluster is already initialized."
 	}
 	if e.StatusCode >= http.StatusInternalServerError {
 		return "the server could not carry out the request."

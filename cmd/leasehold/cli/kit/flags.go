@@ -1,9 +1,13 @@
 package kit
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
 // LongFlags gives each long flag with one dash the two dashes that the parser needs. It reads the line as the parser
@@ -114,4 +118,27 @@ func lookupFlag(cmd *cobra.Command, name string) (known, takesValue bool) {
 
 	// A flag that has a value for when none is given, as a boolean has, does not take the next argument.
 	return flag != nil, flag != nil && flag.NoOptDefVal == ""
+}
+
+// FlagError returns the usage error for an error of the parser. If cmd has a flag that resembles an unknown one, it suggests that.
+func FlagError(cmd *cobra.Command, err error) error {
+	message := Sentence(err.Error())
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return Usagef("%s", message)
+	}
+
+	var names []string
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			names = append(names, flag.Name)
+		}
+	})
+
+	// Short names get fewer edits, since two would turn almost any of them into another.
+	name := unknown.GetSpecifiedName()
+	if near := spelling.Nearest(name, names, min(len(name)/2, 2)); near != "" {
+		message += "\nDid you mean -" + near + "?"
+	}
+	return Usagef("%s", message)
 }

@@ -200,6 +200,12 @@ func (rep *Reporter) specificHint(e *client.Error) string {
 		return "the same address with https://, as in: export VAULT_ADDR=https://" + target.Host
 	}
 
+	// An address that was copied from the browser has the path of the web UI, below which no path of the API exists.
+	noSuchPath := e.Code == client.NotFound || e.Code == client.Unsupported
+	if target, err := url.Parse(e.URL); err == nil && noSuchPath && strings.HasPrefix(target.Path, "/ui/") {
+		return "the address without the path of the web UI, as in: export VAULT_ADDR=" + target.Scheme + "://" + target.Host
+	}
+
 	// The server's own advice takes precedence over the table.
 	if e.Hint != "" {
 		return e.Hint + "."
@@ -243,7 +249,7 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 		return at + " did not respond in time.", "\"leasehold status\" to see whether the cluster has a leader; " +
 			"VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
 	}
-	return "no valid response from " + at + ".", other
+	return "no valid response from " + at + ".", other + " Or this is the port between the nodes, usually 8201, and not the API's."
 }
 
 // plainAddress returns an address, or a list of them, with http instead of https.

@@ -1,7 +1,9 @@
 package operatorcmd
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +13,7 @@ import (
 )
 
 // The commands of this file send the same requests as those of Vault and OpenBao. A Leasehold node has no such paths,
-// because it holds its key for as long as it runs; the server's refusal is shown.
+// because it holds its key for as long as it runs.
 
 // refusedSeal returns the failure for one of these requests. instead is the advice if the server does not have the path.
 func refusedSeal(err error, doing, instead string) error {
@@ -50,9 +52,9 @@ func unsealCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.
 	cmd := &cobra.Command{
 		Use:   "unseal [KEY]",
 		Short: "Unseal the server (Vault and OpenBao only)",
-		Long: `Gives a Vault or OpenBao server a share of its unseal key. A Leasehold node reads its key from a
-file and needs no unsealing. - reads the share from standard input; without an argument you are
-prompted for it, without echo.`,
+		Long: `Gives a Vault or OpenBao server a share of its unseal key. A Leasehold node gets its key by itself
+and needs no unsealing. - reads the share from standard input; without an argument you are prompted
+for it, without echo.`,
 		Example: "  leasehold operator unseal\n  leasehold operator unseal -reset",
 	}
 
@@ -60,12 +62,20 @@ prompted for it, without echo.`,
 	cmd.Flags().BoolVar(&migrate, "migrate", false, "the share is for a migration of the seal")
 
 	cmd.RunE = conn.WithArgs(kit.Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		// The server is identified first, so that nobody is asked for a key that does not exist. A dry run shows only its first request.
+		c = c.WithToken("")
+		if !conn.IsDryRun() && isLeasehold(cmd.Context(), c) {
+			fmt.Fprintf(out.Stderr, "%s unsealing: there is nothing to unseal: a Leasehold node gets its seal key by itself.\n\n"+
+				"Try: \"leasehold status\" shows whether the node is ready.\n", out.Paint(out.Stderr, kit.Red, "Error"))
+			return kit.ExitCode(kit.ExitServer)
+		}
+
 		body, err := unsealBody(cmd, in, args, reset, migrate)
 		if err != nil {
 			return err
 		}
 
-		response, err := c.WithToken("").Write(cmd.Context(), "sys/unseal", body)
+		response, err := c.Write(cmd.Context(), "sys/unseal", body)
 		if err != nil {
 			return refusedSeal(err, "unsealing",
 				`"leasehold status": there is nothing to unseal in a Leasehold node; the setting seal "static" names its key.`)
@@ -84,6 +94,12 @@ prompted for it, without echo.`,
 		return nil
 	})
 	return cmd
+}
+
+// isLeasehold reports whether the server says that it is a Leasehold node. A failure is left for the next request to report.
+func isLeasehold(ctx context.Context, c *client.Client) bool {
+	seal, err := c.WithWrapTTL(0).SealStatus(ctx)
+	return err == nil && seal.LeaseholdVersion != ""
 }
 
 // unsealBody returns the request body, with the share from the argument, from standard input or from a prompt. -reset needs no share.
