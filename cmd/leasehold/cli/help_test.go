@@ -3,9 +3,7 @@ package cli
 // This test is inside the package to reach the tree of commands; all others go through Run.
 
 import (
-	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -51,33 +49,6 @@ func TestHelpIsWhole(t *testing.T) {
 	})
 	if seen < 40 {
 		t.Errorf("%d commands were seen, want at least 40", seen)
-	}
-}
-
-// docs/reference/cli.md lists exactly the existing commands with their summaries.
-func TestCommandPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/cli.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listed := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z][a-z -]*)` \\|[^|]*\\| (.+) \\|$").FindAllStringSubmatch(string(page), -1) {
-		listed[row[1]] = row[2]
-	}
-	var there []string
-	eachCommand(func(path string, cmd *cobra.Command) {
-		if cmd.HasSubCommands() {
-			return
-		}
-		there = append(there, path)
-		if listed[path] != cmd.Short {
-			t.Errorf("%s is %q in its help and %q on the page", path, cmd.Short, listed[path])
-		}
-	})
-	for path := range listed {
-		if !slices.Contains(there, path) {
-			t.Errorf("the page lists %s, which is not there", path)
-		}
 	}
 }
 

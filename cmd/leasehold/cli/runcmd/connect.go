@@ -22,7 +22,7 @@ the variables that psql would get. It is for PostgreSQL only, whose tools all re
 The address and the TLS mode come from client_url of the role's connection, whatever your defaults
 say: MySQL's option files are not read, and PGSERVICE and PGHOSTADDR are ignored. The client gets
 the password in its environment. If the client is missing, or your token may not revoke the lease,
-no user is created.`
+no user is created. The exit code is 127 for a missing client, and 0 when Ctrl-C ends -print.`
 
 // ConnectCommand returns "connect".
 func ConnectCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter) *cobra.Command {

@@ -70,7 +70,8 @@ its credential is destroyed. While the cluster is unavailable it retries, for a 
 the target fails, the cluster retries instead. -path reads a path, such as the creds of a database
 role; -lease writes to one, such as a path of the lease engine. KEY=VALUE arguments go with either.
 With wait=DURATION, "run" waits that long for a slot of a role with max_holders, or for the cluster,
-and renews your token meanwhile.
+and renews your token meanwhile. For several leases, nest one "run" in another, each with its own
+-method if you use one.
 
 With -method, "run" logs in by itself, as "login" does, with a -login=KEY=VALUE for each parameter.
 When the token expires it logs in again, rereading files given as KEY=@FILE, and it revokes the
@@ -79,7 +80,8 @@ token when it exits. That suits containers, whose platform gives them a token of
 Each field becomes a variable named LEASE_ and the field in capitals: username is LEASE_USERNAME.
 -prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
 and LEASE_DURATION (in seconds) are always set. -env-url NAME=URL adds a variable in which each
-{{FIELD}} is replaced by that field, escaped for a URL.
+{{FIELD}} is replaced by that field, escaped for a URL. A dash in a field's name becomes an
+underscore, lists and objects are JSON, and a token from -lease=auth/token/create is LEASE_TOKEN.
 
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
 not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
