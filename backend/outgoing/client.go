@@ -134,6 +134,7 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 
 // check returns an error if a host has resolved to an address that must not be called. The operator's own host may resolve to a loopback
 // address. A host that the service has named, as in a discovery document, must not, unless the operator's host is a loopback host too.
+// The name localhost must resolve to one, because it may be called by plain http.
 func (c *Client) check(host string, addr netip.Addr) error {
 	// An address that the operator has written into the URL is allowed as it is.
 	if host == c.configuredHost && addr.String() == host {
@@ -142,6 +143,9 @@ func (c *Client) check(host string, addr netip.Addr) error {
 
 	if reason := Forbidden(addr); reason != "" {
 		return fmt.Errorf("%s is %s, which is %s: calls to it are blocked", host, addr, reason)
+	}
+	if IsLoopback(host) && !addr.IsLoopback() {
+		return fmt.Errorf("%s is %s, which is not a loopback address: calls to it are blocked", host, addr)
 	}
 	if host != c.configuredHost && addr.IsLoopback() && !IsLoopback(c.configuredHost) {
 		return fmt.Errorf("%s is %s, which is this machine: calls to it are blocked", host, addr)

@@ -31,6 +31,8 @@ func TestT16_WhichAddressesAreCalled(t *testing.T) {
 		{"https://issuer.test", "169.254.169.254", "169.254.169.254:443", "link-local"},
 		{"https://169.254.10.1", "169.254.10.1", "169.254.10.1:443", ""},
 		{"http://localhost:8080", "127.0.0.1", "127.0.0.1:8081", ""},
+		{"http://localhost:8080", "localhost", "127.0.0.1:8080", ""},
+		{"http://localhost:8080", "localhost", "10.0.0.9:8080", "not a loopback address"},
 	}
 	for _, test := range tests {
 		addr := netip.MustParseAddrPort(test.address)
