@@ -180,6 +180,11 @@ func TestScan(t *testing.T) {
 		check("with a folder that is closed", r.call("GET", "secret?scan=true", closed, ""), "a", "a-b", "a/", "e/f", "g")
 		want(t, "who may not list", r.call("GET", "secret/a?scan=true", closed, ""), 403)
 
+		own := r.policyToken("own", `path "secret/*" { capabilities = ["list"] }
+			path "secret/a/*" { capabilities = ["list"], lease_scope = "own" }`)
+		want(t, "a list of a folder for own leases", r.call("LIST", "secret/a", own, ""), 403)
+		check("a scan above that folder", r.call("GET", "secret?scan=true", own, ""), "a", "a-b", "a/", "e/f", "g")
+
 		r.namespace("n1", "one/")
 		r.namespace("n2", "one/two/")
 		check("namespaces", r.root("GET", "sys/namespaces?scan=true", ""), "one/", "one/two/")

@@ -105,5 +105,11 @@ func (w *recursiveList) add(key string) error {
 func (w *recursiveList) mayList(dir string) bool {
 	c := w.call
 	path := strings.TrimSuffix(c.path+"/"+dir, "/")
-	return c.grant.acl.Root() || c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.List}).Allowed
+	if c.grant.acl.Root() {
+		return true
+	}
+
+	// A rule that is limited to the token's own leases allows no list in a mount.
+	d := c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.List})
+	return d.Allowed && !d.OwnOnly
 }
