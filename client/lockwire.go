@@ -21,7 +21,8 @@ type LockRenewal struct {
 type LockState struct {
 	Path string `json:"path"` // the full path of the name, including that of the mount
 
-	// Index changes whenever the holders do. It is never 0, and can be compared only for equality.
+	// Index changes when a holder is added or removed, and is the same for every lock without holders. It is never 0, and can be compared
+	// only for equality.
 	Index   uint64         `json:"index"`
 	Limit   int            `json:"limit"` // the number of slots; 0 if the name is not in use
 	Holders []LockHolder   `json:"holders"`
@@ -70,5 +71,5 @@ type LockList struct {
 
 // LocksBroken is the result of breaking a lock.
 type LocksBroken struct {
-	Broken int `json:"broken"` // the number of slots that were held or blocked
+	Broken int `json:"broken"` // the number of slots that were held or blocked; the end of a mount's wait after a restore counts as one
 }

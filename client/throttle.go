@@ -10,8 +10,8 @@ import (
 //
 // A rate limit refuses in one of two ways:
 //
-//   - It refuses a whole request, and says in Retry-After when to return. Such a limit counts requests, so the client waits that long
-//     and then sends as few and as large batches as it can.
+//   - It refuses a whole request, and says in Retry-After when to return. Such a limit counts requests, so the client waits that long,
+//     within limits, and then sends as few and as large batches as it can.
 //   - It refuses items within a batch, which carry no Retry-After. Such a limit counts leases, so the client has to guess the pause, and
 //     sends only a part of its backlog after each pause.
 //

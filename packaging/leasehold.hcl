@@ -54,7 +54,7 @@ storage "raft" {
 #}
 
 # The same key on all nodes. The package created one when it was installed. Keep a copy in a safe place, apart from
-# the backups: without it neither the data nor a snapshot can be read. "Rotate" in the documents says how to replace it.
+# the backups: without it neither the data nor a snapshot can be read. docs/operate/seal-key.md says how to replace it.
 seal "static" {
   key_file = "/etc/leasehold/seal.key"
 }

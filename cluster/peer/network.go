@@ -24,8 +24,8 @@ type TCP struct{ Dialer dial.Dialer }
 // Listen implements Network.
 func (TCP) Listen(addr string) (net.Listener, error) { return socket.Listen(addr) }
 
-// Dial implements Network. The keep-alive interval is short, because a machine that vanished sends no FIN, and a call to it would
-// otherwise hang until its own time-out.
+// Dial implements Network. A machine that vanishes sends no FIN, so keep-alive probes begin after a short silence. They close an idle
+// connection to it within minutes. Calls do not wait for that: see giveUpIfSilent.
 func (t TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := t.Dialer.Dial(ctx, "tcp", addr, dial.Options{KeepAlive: 5 * time.Second})
 	if err != nil {

@@ -63,8 +63,9 @@ func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reload
 	// The node serves in its own goroutines until it is time to stop.
 	<-ctx.Done()
 
-	// stopNode logs a fatal error itself.
 	reload.manager.stop(context.Cause(ctx).Error())
+
+	// stopNode logs a fatal error itself.
 	if healthy.Err() == nil {
 		log.Info("stopping", "reason", context.Cause(ctx))
 	}

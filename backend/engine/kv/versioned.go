@@ -40,8 +40,8 @@ func newVersioned() *Versioned {
 	return v
 }
 
-// The status codes of routes that return 404 with data for a deleted version, and of routes that may warn although they take no
-// parameters.
+// The status codes of routes that return 404 with data for a deleted version, and of the two deletions that declare a 200 for
+// warnings although they take no parameters. Only that of the latest version warns.
 var (
 	orGone  = []int{http.StatusOK, http.StatusNotFound}
 	orWarns = []int{http.StatusOK, http.StatusNoContent}

@@ -126,8 +126,8 @@ func (s *signer) adopt(cmd *cobra.Command) error {
 	return err
 }
 
-// retireOtherKey moves the directory's ca-key.pem away if it belongs to another CA. Otherwise the next command would sign with that CA
-// again.
+// retireOtherKey moves the directory's ca-key.pem away unless it is this CA's key. Otherwise the next command would sign with the
+// former CA again.
 func (s *signer) retireOtherKey(cmd *cobra.Command) error {
 	key, err := cert.ReadPEM(s.path("ca-key.pem"))
 	if errors.Is(err, fs.ErrNotExist) {

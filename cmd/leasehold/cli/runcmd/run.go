@@ -78,10 +78,11 @@ When the token expires it logs in again, rereading files given as KEY=@FILE, and
 token when it exits. That suits containers, whose platform gives them a token of its own.
 
 Each field becomes a variable named LEASE_ and the field in capitals: username is LEASE_USERNAME.
--prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
-and LEASE_DURATION (in seconds) are always set. -env-url NAME=URL adds a variable in which each
-{{FIELD}} is replaced by that field, escaped for a URL. A dash in a field's name becomes an
-underscore, lists and objects are JSON, and a token from -lease=auth/token/create is LEASE_TOKEN.
+-prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice.
+LEASE_DURATION (in seconds) is always set, and LEASE_ID unless the response is a token. -env-url
+NAME=URL adds a variable in which each {{FIELD}} is replaced by that field, escaped for a URL. A
+dash in a field's name becomes an underscore, lists and objects are JSON, and a token from
+-lease=auth/token/create is LEASE_TOKEN.
 
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
 not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
@@ -94,9 +95,9 @@ SIGTERM at least -kill-after before the old lease ends, and is started again wit
 the old lease ends first, -on-lost applies, and the exit code is 2 unless a new one follows within
 ten seconds, or within wait=DURATION. So a service needs a supervisor that starts "run" again.
 
-The processes that the command has started get SIGTERM once it has ended, and SIGKILL after the same
--kill-after; a restart waits until they are gone. If the command succeeded but the lease could not
-be revoked, the exit code is 2; the lease then expires by itself.`
+If "run" or a signal has ended the command, the processes that it has started get SIGTERM then, and
+SIGKILL after the same -kill-after; a restart waits until they are gone. If the command succeeded
+but the lease could not be revoked, the exit code is 2; the lease then expires by itself.`
 
 // RunCommand returns "run".
 func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
