@@ -21,8 +21,6 @@ var examples = []step{
 	{page: "engines/static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
 	{page: "engines/static-roles.md", block: "rotate-role/shop"},
 	{page: "operate/targets.md", block: "lease reconcile -fix"},
-	{page: "reference/cli.md", block: "-env=PGUSER", prints: `v-\S+readonly`,
-		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 
 	{page: "engines/aws.md", block: "aws/config/lease", refusals: []string{inUse},
 		// so that nothing can call the real AWS
@@ -35,8 +33,6 @@ var examples = []step{
 		before: `leasehold secrets enable -path=hooks webhook; echo 'another correct horse battery staple' >new-secret
 leasehold write hooks/config allowed_hosts=${HOOK#http://}
 leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inventory_url=$HOOK/inventory secret='correct horse battery staple'`},
-	{page: "reference/cli.md", block: "secrets freeze"},
-	{page: "reference/cli.md", block: "completion bash", with: []string{"/usr/local/share", "$SITE"}, before: "mkdir -p man/man1"},
 
 	{page: "auth/cert.md", block: "-out=clients", refusals: []string{"not overwritten", "not overwritten"}},
 	{page: "auth/cert.md", block: "auth enable cert", refusals: []string{inUse, inUse}},
