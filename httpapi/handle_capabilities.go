@@ -185,8 +185,14 @@ func (h *capabilityHandlers) onPath(c *call, acl *policy.ACL, prefix, path strin
 		return acl.Check(policy.Request{Path: path, Capability: policy.Read})
 	}
 	own := decide(prefix + path)
+	namespace := prefix + path[:len(path)-len(rest)]
 
 	for op, row := range ep.rows {
+		asked := &resource{route: row, captured: captured}
+		if _, _, denied := asked.denialBelowAuth(acl, policy.Request{Capability: policy.Read}, namespace); denied {
+			return []string{"deny"}
+		}
+
 		switch {
 		case row == nil || row.access == open:
 		// Any valid token may use this route, unless a rule denies it.
@@ -196,7 +202,7 @@ func (h *capabilityHandlers) onPath(c *call, acl *policy.ACL, prefix, path strin
 			}
 		// This is an old name. The rules for the new one count too, and if they deny it, so is this one denied.
 		case row.canonical != "" && own.Refusal != policy.DeniedByRule:
-			other := prefix + path[:len(path)-len(rest)] + (&resource{route: row, captured: captured}).canonicalPath()
+			other := namespace + asked.canonicalPath()
 			if decide(other).Refusal == policy.DeniedByRule {
 				return []string{"deny"}
 			}

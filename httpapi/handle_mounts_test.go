@@ -34,6 +34,12 @@ func TestADenialOfAnAuthMethodCoversBothPathsForTuning(t *testing.T) {
 					t.Errorf("%s with a denial of %s: got %d %s", method, denied, got.status, got.text)
 				}
 			}
+
+			reported := r.call("POST", "sys/capabilities-self", token, `{"path": "sys/mounts/auth/apps/tune"}`)
+			want(t, "its capabilities", reported, 200)
+			if strings.Contains(reported.text, `"deny"`) == allowed {
+				t.Errorf("the capabilities with a denial of %s: got %s", denied, reported.text)
+			}
 		}
 	})
 }

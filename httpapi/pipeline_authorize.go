@@ -230,6 +230,19 @@ func (s *resource) tunesAuthMethod() bool {
 	return s.route != nil && s.route.path == "sys/mounts/{path}/tune" && s.isAboutAuthMethod()
 }
 
+// denialBelowAuth reports whether the request tunes an auth method on the path for secrets engines, and a rule denies that below sys/auth.
+// It returns that decision, and its path. A wide rule such as that for sys/* does not count, because a more specific one for the path that
+// was sent overrides it.
+func (s *resource) denialBelowAuth(acl *policy.ACL, request policy.Request, prefix string) (d policy.Decision, path string, denied bool) {
+	if !s.tunesAuthMethod() {
+		return policy.Decision{}, "", false
+	}
+
+	request.Path = prefix + "sys/" + s.captured + "/tune"
+	d = acl.Check(request)
+	return d, request.Path, d.Refusal == policy.DeniedByRule && strings.Contains(d.Rule, "sys/auth")
+}
+
 // createOrUpdate returns the capability for a write to a mount: create or update, depending on whether the resource exists,
 // or either of them if the engine cannot tell.
 func (a *authorizer) createOrUpdate(c *call) (policy.Capability, error) {
@@ -253,13 +266,8 @@ func (a *authorizer) createOrUpdate(c *call) (policy.Capability, error) {
 // decide checks the call's path against the policies, and returns the decision with the path that a refusal should name. For an old alias
 // the rules for both names apply: either can grant and either can deny.
 func (a *authorizer) decide(c *call, request policy.Request, prefix string) (policy.Decision, string) {
-	// A rule that denies tuning an auth method below sys/auth holds on the other path too. A wide rule such as that for sys/* does not
-	// count here, because a more specific one for the path that was sent overrides it.
-	if c.tunesAuthMethod() {
-		request.Path = prefix + "sys/" + c.captured + "/tune"
-		if d := c.grant.acl.Check(request); d.Refusal == policy.DeniedByRule && strings.Contains(d.Rule, "sys/auth") {
-			return d, request.Path
-		}
+	if d, path, denied := c.denialBelowAuth(c.grant.acl, request, prefix); denied {
+		return d, path
 	}
 
 	requested, canonical := c.policyPaths(prefix)
