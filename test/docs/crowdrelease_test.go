@@ -31,7 +31,7 @@ func TestAnOutageInACrowdedCluster(t *testing.T) {
 		with: append([]string{
 			"revoking    0s     root ", "revoking    0s     token ",
 			"mark        1\n", "mark        6\nof those, leased by other mounts    5\n",
-		}, atLoopback...),
+		}, outageAtLoopback...),
 		sql: func(query string) { listed = strings.Fields(c.admin(query)) },
 		before: map[string]func(){
 			"# after the outage": func() {

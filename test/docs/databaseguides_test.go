@@ -155,6 +155,9 @@ func TestRoleDoesNotWorkGuide(t *testing.T) {
 	sh.wantExplained(page, check, "password authentication failed")
 }
 
+// outageAtLoopback is atLoopback for the page on outages. For an address on loopback, the hint of a refused connection is longer.
+var outageAtLoopback = append([]string{"not only from this machine.", "not only from this machine; …"}, atLoopback...)
+
 func TestDatabaseOutageGuide(t *testing.T) {
 	t.Parallel()
 	const (
@@ -175,7 +178,7 @@ func TestDatabaseOutageGuide(t *testing.T) {
 	var listed []string
 	sh.follow(guide{
 		page: page,
-		with: atLoopback,
+		with: outageAtLoopback,
 		sql:  func(query string) { listed = strings.Fields(admin(query)) },
 		before: map[string]func(){
 			"# after the outage": func() {

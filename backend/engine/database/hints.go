@@ -68,10 +68,26 @@ func (c *connection) hintOfConnecting(err error) string {
 	case strings.Contains(err.Error(), "server refused TLS") || strings.Contains(err.Error(), "server does not support TLS"):
 		return "the server has no TLS: turn it on there or, for a trial, leave TLS out of connection_url (sslmode=disable, tls=false)"
 
+	case network && dialledLoopback(err):
+		return hintUnreachable + "; in a container, localhost is that container, and under compose the host is host.docker.internal"
+
 	case network:
-		return "check the connection's host and port: the server must be running, and reachable from the nodes, not only from this machine"
+		return hintUnreachable
 	}
 	return ""
+}
+
+const hintUnreachable = "check the connection's host and port: the server must be running, and reachable from the nodes, " +
+	"not only from this machine"
+
+// dialledLoopback reports whether err is the failure of a connection to the node's own machine.
+func dialledLoopback(err error) bool {
+	failure, ok := errors.AsType[*net.OpError](err)
+	if !ok {
+		return false
+	}
+	address, ok := failure.Addr.(*net.TCPAddr)
+	return ok && address.IP.IsLoopback()
 }
 
 // hintOfCreation says where to look if a statement of a role has failed in a way that an operator must fix. Otherwise it returns "".
