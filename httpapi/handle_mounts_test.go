@@ -35,7 +35,7 @@ func TestADenialOfAnAuthMethodCoversBothPathsForTuning(t *testing.T) {
 				}
 			}
 
-			reported := r.call("POST", "sys/capabilities-self", token, `{"path": "sys/mounts/auth/apps/tune"}`)
+			reported := r.root("POST", "sys/capabilities", `{"token": "`+token+`", "path": "sys/mounts/auth/apps/tune"}`)
 			want(t, "its capabilities", reported, 200)
 			if strings.Contains(reported.text, `"deny"`) == allowed {
 				t.Errorf("the capabilities with a denial of %s: got %s", denied, reported.text)
