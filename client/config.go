@@ -36,7 +36,7 @@ type Config struct {
 
 	// AttemptTimeout limits each attempt at one node; after it the next node is tried. It must be long enough for slow operations, such as
 	// creating a login at a slow database. With 0 an attempt lasts for as long as its node responds to health checks, and at a single
-	// address until Timeout. It does not apply to the transfer of a snapshot.
+	// address until Timeout.
 	AttemptTimeout time.Duration
 
 	// RenewAfter is the share of a TTL after which Renewers and Keepers renew, from 0.1 to 0.75. 0 is a half, or 0.7 with a token whose

@@ -21,7 +21,7 @@ type RestoreOptions struct {
 
 // Restore replaces the cluster's state with a snapshot. The restored state is on hold: nothing is destroyed until Release. The warnings
 // say, among other things, where the state from before was saved. The request is not retried, and goes to another node only if nothing has
-// been read from the reader yet. Neither Config.Timeout nor Config.AttemptTimeout applies: use ctx to limit its time.
+// been read from the reader yet. Config.Timeout does not apply, but Config.AttemptTimeout does.
 func (c *Client) Restore(ctx context.Context, from io.Reader, o RestoreOptions) (warnings []string, err error) {
 	path := "sys/storage/raft/snapshot"
 	switch {

@@ -25,7 +25,7 @@ const maxSums = 1 << 16
 
 // Snapshot writes the cluster's state to w, as a gzipped tar archive. Snapshot verifies the checksums in the archive while it copies (see
 // ReadSnapshot), so that after a nil error w holds a complete snapshot. The request is not retried, and goes to another node only until the
-// response has begun. Neither Config.Timeout nor Config.AttemptTimeout applies: use ctx to limit its time.
+// response has begun. Config.Timeout does not apply, but Config.AttemptTimeout does.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return errors.New("snapshot: there is nothing to write it to: the writer is nil")
@@ -40,18 +40,15 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
 	})
 }
 
-// streamed sends r to the first node that accepts it, and lets take read the response. It makes a single round, to which the timeouts of a
-// call and of an attempt do not apply, because the time that a transfer takes depends on its size.
+// streamed sends r to the first node that accepts it, and lets take read the response. It makes a single round, to which the timeout of a
+// call does not apply.
 func (c *Client) streamed(ctx context.Context, r request, take func(*http.Response) error) error {
 	if err := check(ctx, r); err != nil {
 		return err
 	}
 
-	unlimited := *c
-	unlimited.attemptTimeout = 0
-
 	r.begun = new(bool)
-	return unlimited.round(ctx, r, func(ctx context.Context, base *url.URL) error {
+	return c.round(ctx, r, func(ctx context.Context, base *url.URL) error {
 		target := locate(base, r.path, r.query)
 		response, err := c.send(ctx, r, target, nil)
 		if err != nil {

@@ -10,8 +10,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -74,23 +72,4 @@ func TestSnapshot(t *testing.T) {
 	if err := c.Snapshot(context.Background(), new(bytes.Buffer)); client.CodeOf(err) != client.Denied {
 		t.Errorf("denied: got %v, want an *Error that says so", err)
 	}
-}
-
-func TestASnapshotOutlastsAttemptTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		whole := archive(t, "")
-		network := newNetwork(t)
-		server := unstartedServer(t, network, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Write(whole[:10])
-			w.(http.Flusher).Flush()
-			time.Sleep(time.Minute)
-			w.Write(whole[10:])
-		}))
-		server.Start()
-
-		c := newClient(t, client.Config{Address: server.URL, AttemptTimeout: time.Second})
-		if err := c.Snapshot(t.Context(), new(bytes.Buffer)); err != nil {
-			t.Error(err)
-		}
-	})
 }
