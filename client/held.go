@@ -24,6 +24,9 @@ type held struct {
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
 
+	// hasLeftovers is set for a token whose revocation must end a credential that could not be revoked by itself.
+	hasLeftovers atomic.Bool
+
 	onWarning func(string) // gets the warning of a successful revocation; may be nil
 }
 
@@ -135,9 +138,9 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		}
 
-		// A lease that its token may not revoke ends when the Keeper revokes the token.
-		endsWithToken := !h.isToken() && h.token != nil && h.token.own
-		if endsWithToken && CodeOf(err) == Denied {
+		// A credential that its token may not revoke ends when the Keeper revokes the token.
+		if h.token != nil && h.token.own && CodeOf(err) == Denied {
+			h.token.hasLeftovers.Store(true)
 			return nil
 		}
 

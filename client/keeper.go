@@ -216,8 +216,9 @@ func (k *Keeper) Err() error {
 // revoke leases, the credential is revoked with the token from Login, a moment later. The error names what could not be revoked; that stays
 // valid until it expires. A failure to revoke a credential that was already replaced goes to OnError instead.
 //
-// A token from Login needs the rule for auth/token/revoke-self, which the default policy has. Without it the token stays valid, and Stop
-// returns an error. With Vault it returns none, because Vault refuses such a token in the same way as one that has ended.
+// A token from Login needs the rule for auth/token/revoke-self, which the default policy has. Without it the token stays valid. That
+// goes to OnError, and is Stop's error only if the credential stays valid too. With Vault it goes unnoticed, because Vault refuses such a
+// token in the same way as one that has ended.
 func (k *Keeper) Stop() error {
 	k.end()
 

@@ -203,8 +203,15 @@ func (k *Keeper) giveBack(begin time.Time, all ...*held) error {
 		// The revocation must also work after Stop, which ends k.life.
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), begin.Add(timeout))
 		h.stop()
-		errs = append(errs, h.giveBack(ctx))
+		err := h.giveBack(ctx)
 		cancel()
+
+		// A login's token that may not revoke itself is only reported, unless a credential stays valid with it.
+		if h.token == nil && deniedToValidToken(err) && !h.hasLeftovers.Load() {
+			k.report(err)
+			continue
+		}
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

@@ -1,6 +1,7 @@
 package withserver_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,15 +11,23 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-func TestStopReportsATokenThatMayNotRevokeItself(t *testing.T) {
+func TestAKeeperReportsATokenThatMayNotRevokeItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, time.Hour)
-		login := c.machine("1h", "1h")
+		var reported []error
+		config := client.KeeperConfig{Login: c.machine("1h", "1h"), OnError: func(err error) { reported = append(reported, err) }}
 		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
+		namesToken := func(err error) bool {
+			return client.CodeOf(err) == client.Denied && strings.Contains(err.Error(), "the token with the accessor")
+		}
 
-		err := c.keep("", client.KeeperConfig{Login: login}).Stop()
-		if client.CodeOf(err) != client.Denied || !strings.Contains(err.Error(), "the token with the accessor") {
-			t.Errorf("got %v, want a denial that names the token", err)
+		if err := c.keep("", config).Stop(); err != nil || !slices.ContainsFunc(reported, namesToken) {
+			t.Errorf("with the credential revoked: got %v and the reports %v, want only a report that names the token", err, reported)
+		}
+
+		c.must("sys/policies/acl/app", map[string]any{"policy": `path "db/creds/app" { capabilities = ["read"] }`})
+		if err := c.keep("", config).Stop(); !namesToken(err) {
+			t.Errorf("with the credential left: got %v, want a denial that names the token", err)
 		}
 	})
 }

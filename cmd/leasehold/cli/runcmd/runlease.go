@@ -255,20 +255,7 @@ func (r *runner) giveNotice() bool {
 
 // release revokes the lease, and reports whether the leased secret is destroyed.
 func (r *runner) release() bool {
-	return r.revoke(r.stopKeeper, kit.Failure{Doing: "revoking " + r.name(),
+	return r.revoke(r.keeper.Stop, kit.Failure{Doing: "revoking " + r.name(),
 		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; " +
 			"otherwise it ends when it expires."})
-}
-
-// stopKeeper stops the Keeper. As with "lock", a token that may not revoke itself gets a note, and does not fail the command.
-func (r *runner) stopKeeper() error {
-	err := r.keeper.Stop()
-
-	// The lease's error comes first if there is one.
-	refused, ok := errors.AsType[*client.Error](err)
-	if ok && kit.LacksRule(refused) && strings.HasSuffix(refused.URL, "/auth/token/revoke-self") {
-		r.reportTokenLeft(err)
-		return nil
-	}
-	return err
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
@@ -153,18 +152,15 @@ func (h *holder) revokeToken() (hadEnded bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultStopTimeout)
 	defer cancel()
 
-	// The server names a missing rule only to a token that it accepts.
+	// The server adds its reason to a denial only for a token that it accepts.
 	err := h.c.RevokeSelf(ctx)
-	hadEnded = client.CodeOf(err) == client.Denied && !kit.LacksRule(err)
+	refused, ok := errors.AsType[*client.Error](err)
+	hadEnded = ok && refused.Code == client.Denied && len(refused.Errors) <= 1
+
 	if err != nil && !hadEnded {
-		h.reportTokenLeft(err)
+		h.reportFailure(fmt.Errorf("the token was not revoked, and will expire on its own: %w", err))
 	}
 	return hadEnded
-}
-
-// reportTokenLeft prints a note that the token from -method is still valid. err is the failure of its revocation.
-func (h *holder) reportTokenLeft(err error) {
-	h.reportFailure(fmt.Errorf("the token was not revoked, and will expire on its own, with any lease that it still has: %w", err))
 }
 
 // limit returns the context for a call that does not wait at the server. It ends with the wait, but not before shortestCall.
