@@ -182,6 +182,7 @@ type MountHealth struct {
 type IrrevocableLease struct {
 	LeaseID   string     `json:"lease_id"`
 	MountID   string     `json:"mount_id"`
+	Namespace string     `json:"namespace,omitempty"` // where the lease is, as in GroupStats.Namespace
 	Error     string     `json:"error"`
 	Requester *Requester `json:"requester,omitempty"`
 

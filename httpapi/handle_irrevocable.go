@@ -87,9 +87,17 @@ func (h *leaseHandlers) listIrrevocable(c *call) (response, error) {
 	c.tellNoneFound(total == 0 && !children)
 
 	page := client.IrrevocableList{LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found))}
+	paths := make(map[string]string)
 	for _, l := range found {
-		page.Leases = append(page.Leases, client.IrrevocableLease{LeaseID: l.LeaseID, MountID: l.Accessor, Error: l.Error, Reason: l.Reason,
-			Requester: describeRequester(l.From)})
+		// The path takes a read of the state and a check of the policies, so it is looked up once for each namespace.
+		if _, known := paths[l.Namespace]; !known {
+			paths[l.Namespace] = h.namespaceOfMount(c, l.Namespace)
+		}
+
+		page.Leases = append(page.Leases, client.IrrevocableLease{
+			LeaseID: l.LeaseID, MountID: l.Accessor, Namespace: paths[l.Namespace],
+			Error: l.Error, Reason: l.Reason, Requester: describeRequester(l.From),
+		})
 	}
 	page.Mounts = h.mountHealth(c, found)
 

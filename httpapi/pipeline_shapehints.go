@@ -33,8 +33,8 @@ func (c *call) hintOfShape(err error) string {
 		return hintMissingPrefix
 	}
 
-	// A path that leads nowhere is denied or not found, depending on the token. Both errors get the same hint.
-	leadsNowhere := lease.CodeOf(err) == lease.Denied || (c.mount == nil && err == c.pathErr)
+	// A path that leads nowhere is denied or not found, depending on the token. All these errors get the same hint.
+	leadsNowhere := lease.CodeOf(err) == lease.Denied || errors.Is(err, errNoNamespace) || (c.mount == nil && err == c.pathErr)
 	if leadsNowhere && strings.HasPrefix(c.fullPath, "v1/") {
 		return hintDoubledPrefix
 	}

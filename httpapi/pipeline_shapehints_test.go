@@ -48,6 +48,7 @@ func TestADoubledPrefixGetsOneHintWithAnyToken(t *testing.T) {
 				want(t, token, got, status)
 				hints[got.header.Get(client.HintHeader)] = true
 			}
+			hints[p.call("PUT", "v1/sys/leases/renew", token, "", inNamespace("missing")).header.Get(client.HintHeader)] = true
 		}
 		for hint := range hints {
 			if len(hints) != 1 || !strings.HasPrefix(hint, "leave v1/ out") {

@@ -164,7 +164,11 @@ func TestIncludeChildNamespaces(t *testing.T) {
 				var got []string
 				leases, _ := listed.data()["leases"].([]any)
 				for _, l := range leases {
-					got = append(got, l.(map[string]any)["lease_id"].(string))
+					id := l.(map[string]any)["lease_id"].(string)
+					got = append(got, id)
+					if below, _ := l.(map[string]any)["namespace"].(string); !slices.Contains(own(path+below), id) {
+						t.Errorf("list in %q with %q: %s is said to be in %q", path, query, id, below)
+					}
 				}
 				slices.Sort(got)
 				slices.Sort(ids)

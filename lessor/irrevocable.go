@@ -12,11 +12,12 @@ const NoAccessor = "mount-accessor-not-found"
 
 // IrrevocableLease is a lease that could not be revoked.
 type IrrevocableLease struct {
-	LeaseID  string
-	Accessor string       // accessor of the mount
-	Error    string       // error of the last attempt
-	From     lease.Origin // who requested it
-	Reason   string       // the error without the lease's ID and its credential's name, so that equal failures have the same text
+	LeaseID   string
+	Namespace string       // the ID of its namespace
+	Accessor  string       // accessor of the mount
+	Error     string       // error of the last attempt
+	From      lease.Origin // who requested it
+	Reason    string       // the error without the lease's ID and its credential's name, so that equal failures have the same text
 }
 
 // irrevocableStep is how many leases Irrevocable looks at under one lock.
@@ -78,7 +79,7 @@ func (w *irrevocableWalk) step(v *fsm.View) {
 		left--
 
 		if w.namespaces[le.Namespace] {
-			entry := IrrevocableLease{LeaseID: le.ID, Accessor: NoAccessor, From: v.Requester(le)}
+			entry := IrrevocableLease{LeaseID: le.ID, Namespace: le.Namespace, Accessor: NoAccessor, From: v.Requester(le)}
 			if m := v.Mount(le.MountID); m != nil {
 				entry.Accessor = m.Accessor
 			}
