@@ -187,7 +187,8 @@ up() {
   for i in $(nodes); do launch "$i"; done
   for i in $(nodes); do await "$i"; done
   until_true "$wait_seconds" any_leads || fail "no node leads after $wait_seconds s: see $dir/n*/log"
-  until_true "$wait_seconds" initialised || fail "the root token does not work after $wait_seconds s: see $dir/n*/log"
+  until_true "$wait_seconds" initialised ||
+    fail "the root token does not work after $wait_seconds s: if you have revoked it, the nodes run; otherwise see $dir/n*/log"
   [[ -z "${BAO_ADDR:-}${BAO_TOKEN:-}" ]] || echo "unset BAO_ADDR BAO_TOKEN" # they would take precedence
   echo "export VAULT_ADDR=$(api 1)"
   echo "export VAULT_TOKEN=$(cat "$dir/root-token")"

@@ -23,7 +23,7 @@ find_programs() {
   local initdb
   initdb=$(command -v initdb) || initdb=$(ls -v /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb 2>/dev/null | tail -n 1) || true
   [[ -n $initdb ]] || fail "PostgreSQL's server is not installed: on Debian and Ubuntu, run 'apt install postgresql'"
-  programs=$(dirname "$initdb")
+  programs=$(dirname "$(readlink -f "$initdb")")
 }
 
 # PostgreSQL refuses to run as root, and its own user may not be able to enter the clone. So its files are in a temporary directory.
@@ -36,11 +36,15 @@ as_owner() {
   (cd / && "${user[@]}" "$programs/$1" "${@:2}")
 }
 
-# A reboot may have emptied the temporary directory, and somebody else may have taken its name since.
-exists() {
+# A reboot may have emptied the temporary directory.
+exists() { [[ -d $dir/data ]]; }
+
+# Somebody else may have started the server, or have taken the name of its directory after a reboot.
+check_owner() {
   local owner=$EUID
   ((EUID != 0)) || owner=$(id -u postgres)
-  [[ -d $dir/data && $(stat -Lc %u "$dir/data") == "$owner" ]]
+  ! exists || [[ $(stat -Lc %u "$dir/data") == "$owner" ]] ||
+    fail "$(data) belongs to $(stat -Lc %U "$dir/data"): run this as the user who has started the server, or delete $dir"
 }
 
 running() { exists && as_owner pg_ctl status -D "$(data)/cluster" >/dev/null 2>&1; }
@@ -59,19 +63,17 @@ create() {
     (umask 077; head -c 18 /dev/urandom | od -An -tx1 | tr -d ' \n' >"$dir/$name")
   done
 
-  # A server that is only half set up would pass for a complete one at the next start.
-  trap wipe EXIT
   files=$(mktemp -d /tmp/leasehold-postgres.XXXXXX)
-  ln -sfn "$files" "$dir/data"
   install -m 0600 "$dir/superuser-password" "$files/password"
   ((EUID != 0)) || chown -R postgres "$files"
+  ln -s "$files" "$dir/data"
 
   as_owner initdb -D "$files/cluster" -U postgres --pwfile="$files/password" -A scram-sha-256 -E UTF8 --no-locale --no-sync >/dev/null
   launch
 
   superuser_psql -Xq -c 'CREATE DATABASE app'
   ACCOUNT_PASSWORD_FILE=$dir/leasehold-password superuser_psql -Xq -v ON_ERROR_STOP=1 -f scripts/compose/postgres.sql app
-  trap - EXIT
+  touch "$dir/complete"
 }
 
 stop() { ! running || as_owner pg_ctl stop -s -D "$(data)/cluster" -m fast; }
@@ -79,14 +81,19 @@ stop() { ! running || as_owner pg_ctl stop -s -D "$(data)/cluster" -m fast; }
 wipe() {
   stop
   ! exists || rm -rf "$(data)"
-  rm -f "$dir/data" "$dir/superuser-password" "$dir/leasehold-password"
+  rm -f "$dir/complete" "$dir/data" "$dir/superuser-password" "$dir/leasehold-password"
   [[ ! -d $dir ]] || rmdir --ignore-fail-on-non-empty "$dir"
 }
 
 find_programs
+check_owner
 case "${1:-}" in
   start)
-    exists || create
+    # An earlier start may have been interrupted while it set the server up.
+    if ! exists || [[ ! -f $dir/complete ]]; then
+      wipe
+      create
+    fi
     running || launch
     echo "export PGHOST=127.0.0.1 PGPORT=$port PGDATABASE=app"
     ;;

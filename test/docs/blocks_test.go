@@ -70,6 +70,10 @@ eventually eval 'test "$(roles)" = "follower follower leader"'`)
 	// The page offers an outage, after which the data must still be there.
 	sh.run("scripts/postgres.sh stop; scripts/postgres.sh start; scripts/postgres.sh psql -c 'TABLE items'")
 
+	// A set-up that was interrupted is done again.
+	sh.run(`scripts/postgres.sh psql -c 'DROP TABLE items'; rm "$LEASEHOLD_CLUSTER_DIR/postgres/complete"
+scripts/postgres.sh start; scripts/postgres.sh psql -c 'TABLE items'`)
+
 	files := sh.run("readlink -n " + cluster.Dir + "/postgres/data; scripts/postgres.sh wipe")
 	if _, err := os.Stat(files); err == nil {
 		t.Errorf("%s is left after a wipe", files)
