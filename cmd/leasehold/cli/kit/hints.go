@@ -228,7 +228,7 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 	// An error of verification wraps its reason, so the specific problems with a certificate come before the general case.
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nothing is listening at " + at + ".", "start a node (\"leasehold server -dev\"), or " + other
+		return "nothing is listening at " + at + ".", "start that node, or " + other + " For a trial, \"leasehold server -dev\" starts one."
 	case foreign || errors.Is(err, http.ErrSchemeMismatch):
 		return at + " speaks plain http, not https.",
 			"the same address with http://, as in: export VAULT_ADDR=" + plainAddress(rep.conn.address())
