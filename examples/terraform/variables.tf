@@ -38,25 +38,3 @@ variable "database_password" {
   type        = string
   sensitive   = true
 }
-
-variable "issuer" {
-  description = "The address of the OpenID Connect provider, such as https://id.example.com/realms/acme."
-  type        = string
-}
-
-variable "client_id" {
-  description = "Leasehold's client at that provider."
-  type        = string
-  default     = "leasehold"
-}
-
-variable "client_secret" {
-  description = "The secret of that client."
-  type        = string
-  sensitive   = true
-}
-
-variable "leasehold_url" {
-  description = "The address of Leasehold in people's browsers, such as https://leasehold.example.com:8200."
-  type        = string
-}
