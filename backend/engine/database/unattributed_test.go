@@ -31,6 +31,7 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 	tests := map[string]func(*testing.T, *programs){
 		"plain queries are attributed at once":         plainQueriesAreAttributed,
 		"a session that comes out is ended":            sessionThatComesOutIsEnded,
+		"every candidate is named":                     everyCandidateIsNamed,
 		"a long call is watched once":                  longCallIsWatchedOnce,
 		"other users in a login's program go on":       othersInALoginsProgramGoOn,
 		"a dropped event is ended":                     droppedEventIsEnded,
@@ -87,6 +88,20 @@ func sessionThatComesOutIsEnded(t *testing.T, p *programs) {
 	for _, c := range calls {
 		c.wantEnded(t, true)
 	}
+	other.wantEnded(t, false)
+}
+
+func everyCandidateIsNamed(t *testing.T, p *programs) {
+	l := p.issue("app")
+	other := p.call(t, "visitor", "p", "CALL plain()")
+	first := p.call(t, l.name, l.password, "CALL plain()")
+	second := p.call(t, l.name, l.password, "CALL plain()")
+	l.wantWarnedDrop(t, false, "session "+other.id, "session "+first.id, "session "+second.id)
+
+	p.openGate(t)
+	first.wait()
+	second.wait()
+	l.wantCleanDrop(t)
 	other.wantEnded(t, false)
 }
 

@@ -30,7 +30,7 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	// Once the login has been closed, its remaining sessions are ended even if the accounts could not be dropped.
 	atReplica, replicaErr := s.endReplicaSessions(ctx, l)
 	atPrimary, watchErr := login.sessions.watch(ctx)
-	left := mostSevere(atPrimary, atReplica)
+	left := combine(atPrimary, atReplica)
 
 	err := errors.Join(replicaErr, dropErr, watchErr)
 	if err != nil {

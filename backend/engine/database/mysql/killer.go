@@ -35,7 +35,7 @@ type sessionKiller struct {
 	candidates map[uint64]bool
 	killed     map[uint64]bool
 	definers   *definerScan  // nil until it is needed
-	left       *unattributed // the session to report after the last look; nil if every session is attributed
+	left       *unattributed // the sessions to report after the last look; nil if every session is attributed
 }
 
 func (in *instance) newSessionKiller(l *dialect.Login, timeout time.Duration) *sessionKiller {
@@ -190,20 +190,19 @@ func (k *sessionKiller) triage(ctx context.Context, c *sql.Conn, own process, su
 	return busy, overdue, wait, nil
 }
 
-// keepUnattributed keeps the unknown sessions as candidates, and sets k.left to the one to report: the first that is known to be inside
-// a program, or else the last.
+// keepUnattributed keeps the unknown sessions as candidates, and sets k.left to the report of them.
 func (k *sessionKiller) keepUnattributed(unknown []process, previous map[uint64]bool) {
+	var left []*unattributed
 	for _, p := range unknown {
 		if !stillCandidate(previous, p) {
 			continue
 		}
 		k.candidates[p.id] = true
 
-		if k.left == nil || !k.left.inProgram {
-			loggingIn := p.user == notLoggedIn
-			k.left = &unattributed{id: p.id, loggingIn: loggingIn, inProgram: !loggingIn && k.definers.shownBy(p)}
-		}
+		loggingIn := p.user == notLoggedIn
+		left = append(left, &unattributed{id: p.id, loggingIn: loggingIn, inProgram: !loggingIn && k.definers.shownBy(p)})
 	}
+	k.left = combine(left...)
 }
 
 // stillCandidate reports whether a process is among the candidates of the previous look. At the first look, every process is.

@@ -71,7 +71,7 @@ func (s *server) endReplicaSessions(ctx context.Context, l *dialect.Login) (*una
 }
 
 // endSessionsAtReplicas ends a user's sessions at each replica, again and again until the replica has learned that the user is closed.
-// Without positions (GTIDs), the closedCheck decides that. It returns the session to report if some could not be attributed.
+// Without positions (GTIDs), the closedCheck decides that. It returns the sessions that could not be attributed.
 func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, otherwise closedCheck) (*unattributed, error) {
 	if len(s.replicas) == 0 {
 		return nil, nil
@@ -92,13 +92,13 @@ func (s *server) endSessionsAtReplicas(ctx context.Context, l *dialect.Login, ot
 
 		leftHere, err := sessions.watch(ctx)
 		if leftHere != nil {
-			leftHere.replica = r.Addr
+			leftHere.setReplica(r.Addr)
 		}
 		i := slices.Index(s.replicas, r)
 		left[i] = leftHere
 		return true, err
 	})
-	return mostSevere(left...), err
+	return combine(left...), err
 }
 
 // sweepReplica is connectAndSweep at a replica. closed reports whether the replica had learned before the sweep that the user is closed. If

@@ -82,7 +82,7 @@ func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
 	if err := errors.Join(replicaErr, watchErr); err != nil {
 		return err
 	}
-	return mostSevere(atPrimary, atReplica).asError()
+	return combine(atPrimary, atReplica).asError()
 }
 
 // instance is the primary or a replica, with what the drops there have learned.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +26,8 @@ const (
 	watchGap = 2 * time.Second
 	// maxWatchPause is the longest pause between two looks at the process list.
 	maxWatchPause = 50 * time.Millisecond
+	// maxOthersNamed is how many sessions a warning names besides the first. It goes into a header and into the Raft log.
+	maxOthersNamed = 49
 )
 
 // unattributed is a busy session whose user is not known, and that is left after a user's sessions were ended.
@@ -36,17 +40,43 @@ type unattributed struct {
 	loggingIn bool
 	// atDrop has the sessions that the primary had when the login was dropped.
 	atDrop dialect.OlderSessions
+	// others are the further sessions that are left, at any server. They have no others of their own.
+	others []unattributed
 }
 
 func (u *unattributed) text() string {
 	if u.loggingIn {
 		return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it is still logging in, "+
-			"and it could not be ended. If it is the revoked user's, run KILL %[1]d. To avoid this, "+
-			"grant the connection's account CONNECTION ADMIN (MySQL: CONNECTION_ADMIN)", u.id, u.where())
+			"and it could not be ended. If it is the revoked user's, run KILL %[1]d. %[3]sTo avoid this, "+
+			"grant the connection's account CONNECTION ADMIN (MySQL: CONNECTION_ADMIN)", u.id, u.where(), u.aboutOthers())
 	}
 	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
-		"If it is the revoked user's, run KILL %[1]d. To avoid this, set performance_schema=ON, "+
-		"and grant the connection's account SELECT ON performance_schema.threads", u.id, u.where())
+		"If it is the revoked user's, run KILL %[1]d. %[3]sTo avoid this, set performance_schema=ON, "+
+		"and grant the connection's account SELECT ON performance_schema.threads", u.id, u.where(), u.aboutOthers())
+}
+
+// aboutOthers returns a sentence that names the other sessions, followed by a space, or "" if there are none.
+func (u *unattributed) aboutOthers() string {
+	if len(u.others) == 0 {
+		return ""
+	}
+
+	var names []string
+	for _, other := range u.others[:min(len(u.others), maxOthersNamed)] {
+		names = append(names, fmt.Sprintf("session %d%s", other.id, other.where()))
+	}
+	if more := len(u.others) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more, which SHOW PROCESSLIST lists among the busy sessions of each server", more))
+	}
+	return "Do the same for the other sessions whose user is unknown: " + strings.Join(names, ", ") + ". "
+}
+
+// setReplica notes that all the sessions are at a replica.
+func (u *unattributed) setReplica(addr string) {
+	u.replica = addr
+	for i := range u.others {
+		u.others[i].replica = addr
+	}
 }
 
 func (u *unattributed) where() string {
@@ -71,17 +101,30 @@ func (u *unattributed) addTo(err error) error {
 	return &dialect.WaitError{Err: err}
 }
 
-// mostSevere returns the one to report of several that may be nil: the first that is inside a program, or else the last.
-func mostSevere(list ...*unattributed) (found *unattributed) {
+// combine returns one report of all the sessions in several that may be nil, or nil if there are none. Sessions that are inside a program
+// come first, because the first one decides whether the warning is minor, and the last ones may not be named.
+func combine(list ...*unattributed) *unattributed {
+	var all []unattributed
 	for _, u := range list {
 		if u == nil {
 			continue
 		}
-		if found == nil || !found.inProgram {
-			found = u
-		}
+		alone := *u
+		alone.others = nil
+		all = append(all, alone)
+		all = append(all, u.others...)
 	}
-	return found
+	if len(all) == 0 {
+		return nil
+	}
+
+	inProgram := slices.DeleteFunc(slices.Clone(all), func(u unattributed) bool { return !u.inProgram })
+	rest := slices.DeleteFunc(all, func(u unattributed) bool { return u.inProgram })
+	all = append(inProgram, rest...)
+
+	first := all[0]
+	first.others = all[1:]
+	return &first
 }
 
 // asError returns u as a *dialect.Unattributed, or nil if u is nil.
@@ -92,7 +135,7 @@ func (u *unattributed) asError() error {
 	return &dialect.Unattributed{Text: u.text(), Minor: !u.inProgram, AtDrop: u.atDrop}
 }
 
-// watch follows the sessions that sweep could not attribute, and kills those that turn out to be the user's. It returns one that is
+// watch follows the sessions that sweep could not attribute, and kills those that turn out to be the user's. It returns those that are
 // left when its time is up, or nil. Between its looks it holds no connection, so that other calls go on.
 func (k *sessionKiller) watch(ctx context.Context) (*unattributed, error) {
 	// The watch takes at most half of the time that the caller has left.

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -50,5 +51,29 @@ func TestAStreamOfLongCallsLeavesTimeForRevocations(t *testing.T) {
 	}
 	if got := watchFor(&w, now, process{id: revoked}); got != watchTimeout {
 		t.Errorf("in the next period a revocation waits %s, want %s", got, watchTimeout)
+	}
+}
+
+func TestAWarningNamesTheSessionsOfAllServersUpToALimit(t *testing.T) {
+	const ofOne = "a session may still be open: the user of session 87 is unknown, because it may be inside a stored program. " +
+		"If it is the revoked user's, run KILL 87. To avoid this, set performance_schema=ON, " +
+		"and grant the connection's account SELECT ON performance_schema.threads"
+	if got := combine(nil, &unattributed{id: 87}).text(); got != ofOne {
+		t.Errorf("got %q, want %q", got, ofOne)
+	}
+
+	var busy []*unattributed
+	for i := range uint64(maxOthersNamed + 2) {
+		busy = append(busy, &unattributed{id: 100 + i})
+	}
+	atReplica := combine(&unattributed{id: 7, inProgram: true}, &unattributed{id: 8, inProgram: true})
+	atReplica.setReplica("r:3306")
+
+	got := combine(combine(busy...), atReplica).text()
+	parts := []string{"session 7 at replica r:3306 is", ": session 8 at replica r:3306, session 100, ", "and 3 more, which SHOW"}
+	for _, part := range parts {
+		if !strings.Contains(got, part) {
+			t.Errorf("got %q, want %q in it", got, part)
+		}
 	}
 }
