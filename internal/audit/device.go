@@ -15,7 +15,7 @@ const (
 	maxQueuedBytes = 32 << 20 // their total size in bytes
 	maxBatch       = 1 << 20  // the approximate limit of one write, in bytes; a single record may be longer
 	errorPause     = 100 * time.Millisecond
-	headPause      = time.Second // time between saves of a chain's head
+	headPause      = time.Second // time between saves of a chain's head, and between checks for a deleted file
 )
 
 var (

@@ -194,6 +194,18 @@ func (s *fileSink) removeWritten(text []byte) bool {
 	return s.f.Truncate(start) == nil
 }
 
+// wasDeleted reports whether the open file is gone. One that was only renamed is not.
+func (s *fileSink) wasDeleted() bool {
+	info, err := s.f.Stat()
+	if err != nil || !hasNoName(info) {
+		return false
+	}
+
+	// Some file systems do not count links, so the path must have lost the file too.
+	atPath, err := os.Stat(s.path)
+	return err != nil || !os.SameFile(info, atPath)
+}
+
 func (s *fileSink) reopen() error {
 	_, err := s.open()
 	return err

@@ -19,6 +19,7 @@ func (d *device) run() {
 		case <-d.wake:
 		case <-ticker.C:
 			d.saveHead()
+			d.reopenIfDeleted()
 		case result := <-d.reopenRequests:
 			result <- d.reopen()
 		}
@@ -217,6 +218,24 @@ func (d *device) reopen() error {
 	err := d.sink.reopen()
 	d.noteResult(err)
 	return err
+}
+
+// reopenIfDeleted replaces a file that was deleted, since nobody could read what is written to it. The chain goes on in the new file, so
+// that the lost records show as a gap.
+func (d *device) reopenIfDeleted() {
+	// The sink is looked at only once it is open.
+	if !d.ready {
+		return
+	}
+	file, isFile := d.sink.(*fileSink)
+	if !isFile || !file.wasDeleted() {
+		return
+	}
+
+	d.log.Warn("an audit log was deleted, and its records are lost: opening a new file", "file", file.path, "last_record", d.chain.Seq)
+
+	// reopen logs a failure, and the next record tries again.
+	_ = d.reopen()
 }
 
 // saveHead saves the head if it has changed.
