@@ -112,7 +112,16 @@ func (h *auditHandlers) enableAudit(c *call) (response, error) {
 		for _, text := range warnings {
 			c.advise(text)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+
+		// Released versions accept a shared file, so it is not refused.
+		if other := h.auditor.devices.WithSameFile(d); other != "" {
+			c.advise("the audit device " + other + " writes to the same file, so audit verify will find the chain broken: " +
+				"give each device its own file")
+		}
+		return nil
 	})
 }
 
