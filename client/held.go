@@ -82,6 +82,12 @@ func (h *held) stop() {
 // isToken reports whether the secret is a token, which has no lease ID.
 func (h *held) isToken() bool { return h.secret.LeaseID == "" }
 
+// endsWithOwnToken reports whether h is a credential that ends when the Keeper revokes its token. An orphan token does not.
+func (h *held) endsWithOwnToken() bool {
+	orphan := h.isToken() && h.secret.Auth != nil && h.secret.Auth.Orphan
+	return h.token != nil && h.token.own && !orphan
+}
+
 // knownGone reports whether the server has shown that the lease is gone, or the token that it was issued to. A credential that is itself a
 // token may be an orphan, so its creator's end does not count.
 func (h *held) knownGone() bool {
@@ -138,8 +144,7 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		}
 
-		// A credential that its token may not revoke ends when the Keeper revokes the token.
-		if h.token != nil && h.token.own && CodeOf(err) == Denied {
+		if CodeOf(err) == Denied && h.endsWithOwnToken() {
 			h.token.hasLeftovers.Store(true)
 			return nil
 		}

@@ -52,7 +52,8 @@ type KeeperConfig struct {
 	StopTimeout time.Duration // how long Stop tries to revoke what is held; 0 is DefaultStopTimeout
 
 	// OnError is called when a login, a fetch, a renewal or the revocation of an old credential has failed despite the Client's retries,
-	// and when a token that cannot be replaced is about to end. Several goroutines may call it at once.
+	// when a token that cannot be replaced is about to end, and when a token from Login may not revoke itself. Several goroutines may call
+	// it at once, also during Stop, which waits for them.
 	OnError func(error)
 
 	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each
