@@ -80,8 +80,9 @@ stop() { ! running || as_owner pg_ctl stop -s -D "$(data)/cluster" -m fast; }
 
 wipe() {
   stop
+  rm -f "$dir/complete"
   ! exists || rm -rf "$(data)"
-  rm -f "$dir/complete" "$dir/data" "$dir/superuser-password" "$dir/leasehold-password"
+  rm -f "$dir/data" "$dir/superuser-password" "$dir/leasehold-password"
   [[ ! -d $dir ]] || rmdir --ignore-fail-on-non-empty "$dir"
 }
 
