@@ -26,8 +26,9 @@ const (
 	watchGap = 2 * time.Second
 	// maxWatchPause is the longest pause between two looks at the process list.
 	maxWatchPause = 50 * time.Millisecond
-	// maxOthersNamed is how many sessions a warning names besides the first. It goes into a header and into the Raft log.
-	maxOthersNamed = 49
+	// maxOthersNamed is how many sessions a warning names besides the first. It goes into a header, which must fit a proxy's buffer
+	// even with a replica's address beside each session.
+	maxOthersNamed = 19
 )
 
 // unattributed is a busy session whose user is not known, and that is left after a user's sessions were ended.
