@@ -14,8 +14,8 @@ import (
 
 // This file is the second step of a drop (see drop.go): it ends the sessions of a disabled login.
 //
-// Ending those in pg_stat_activity is not enough. PostgreSQL checks early in a login whether the role may log in, but shows the session
-// only later, when it is set up completely. A client that was checked just before the login was disabled is therefore admitted afterwards,
+// Ending those in pg_stat_activity is not enough. PostgreSQL checks early in a login whether the role may log in, but shows whose session
+// it is only later, when it is set up completely. A client that was checked just before the login was disabled is therefore admitted afterwards,
 // and its session would stay, since DROP ROLE ends no sessions.
 //
 // The first transaction of such a process reveals it in pg_locks. It begins before the server asks for the password, and holds a lock on
@@ -26,10 +26,15 @@ import (
 //   - One without that lock has most likely not been checked yet. The drop waits for it only for entryTimeout.
 
 const (
-	// transactionsQuery selects the processes in a transaction, and whether each holds that lock on its database.
-	transactionsQuery = "SELECT pid, bool_or(locktype = 'object') FROM pg_catalog.pg_locks WHERE pid <> pg_backend_pid() AND" +
+	// transactionsQuery selects the processes in a transaction, whether each holds that lock on its database, and isEarlyClient.
+	transactionsQuery = "SELECT pid, bool_or(locktype = 'object'), bool_or(" + isEarlyClient + ")" +
+		" FROM pg_catalog.pg_locks WHERE pid <> pg_backend_pid() AND" +
 		" (locktype = 'virtualxid' OR locktype = 'object' AND classid = 'pg_catalog.pg_database'::regclass AND" +
 		" mode = 'RowExclusiveLock') GROUP BY pid"
+	// isEarlyClient is true for a client's process from PostgreSQL 18 on, which shows it, without a user, from before its login. The server's
+	// own processes have no user either, and backend_type needs a privilege. But the clients' have the first max_connections process numbers.
+	isEarlyClient = "current_setting('server_version_num')::int >= 180000 AND" +
+		" split_part(virtualtransaction, '/', 1)::int < current_setting('max_connections')::int"
 	// sessionsQuery selects the processes that are shown, and whether the user of each is shown too.
 	sessionsQuery = "SELECT pid, usesysid IS NOT NULL FROM pg_catalog.pg_stat_activity"
 )
@@ -51,9 +56,10 @@ func loggingIn(transactions, sessions *pgconn.Result) map[string]bool {
 	for _, row := range transactions.Rows {
 		pid := string(row[0])
 		passedCheck := string(row[1]) == "t"
+		earlyClient := string(row[2]) == "t"
 
 		hasUser, shown := showsUser[pid]
-		if !shown || (passedCheck && !hasUser) {
+		if !shown || (!hasUser && (passedCheck || earlyClient)) {
 			processes[pid] = passedCheck
 		}
 	}
