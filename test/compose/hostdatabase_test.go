@@ -24,7 +24,7 @@ func TestADatabaseOnTheHost(t *testing.T) {
 	c.connect()
 
 	page := c.read("docs/start/compose.md")
-	bridge := c.run("docker", "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "bridge")
+	bridge := c.find(c.run("ip", "address", "show", "docker0"), `inet ([\d.]+)`)
 	postgres := dbtest.StartPostgresWith(t, "listen_addresses=127.0.0.1,"+bridge)
 	_, port, err := net.SplitHostPort(postgres.Addr)
 	c.must(err)
@@ -52,12 +52,12 @@ func TestADatabaseOnTheHost(t *testing.T) {
 	}
 }
 
-// find returns the first group of a pattern's first match in a page.
-func (c *clone) find(page, pattern string) string {
+// find returns the first group of a pattern's first match in a text.
+func (c *clone) find(text, pattern string) string {
 	c.t.Helper()
-	match := regexp.MustCompile(pattern).FindStringSubmatch(page)
+	match := regexp.MustCompile(pattern).FindStringSubmatch(text)
 	if match == nil {
-		c.t.Fatalf("the page has nothing like %s", pattern)
+		c.t.Fatalf("found nothing like %s in:\n%s", pattern, text)
 	}
 	return match[1]
 }

@@ -15,9 +15,9 @@ exec sleep infinity
 `
 
 // TestTheUnitOfAServiceOutlastsAnOutage runs the AppRole guide's unit under a real systemd, while the database is down across the end of
-// the lease, and for several starts after that.
+// the lease, and for several starts after that. It is not parallel, because it shares the network's name and the packages in dist with
+// TestTheProceduresOnHosts.
 func TestTheUnitOfAServiceOutlastsAnOutage(t *testing.T) {
-	t.Parallel()
 	const page = "use/approle.md"
 	d := &deployment{hosts: newHosts(t), members: threeNodes}
 	d.deploy()
