@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// This file compares the items at a target with the leases. An engine's own check of its server, the schedule and an operator all get
+// This file compares the items at a target with the leases. The check of an SQL server, the schedule and an operator all get
 // their verdicts here, and differ only in what they may do with them.
 
 // Verdict says how an item and its lease fit together.
@@ -86,7 +86,7 @@ func (f Finding) verdictWithLease() Verdict {
 // It removes the items from the map as it goes.
 //
 // The items must have been listed before the call, since an intent is in the log before its item exists. A renewal or a revocation may
-// have come in between, and both change the target before the lease. So whoever reports or repairs a listed item must list it again.
+// have come in between, and may have changed the item. So whoever reports or repairs a listed item must list it again.
 func (r *Round) Compare(ctx context.Context, items map[string]Item, found func(Finding)) error {
 	for le := range r.Leases {
 		if err := ctx.Err(); err != nil {

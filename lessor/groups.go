@@ -28,8 +28,7 @@ type Group struct {
 
 // CountBy counts a namespace's leases by "display_name", by "auth", which is the login of the requester, by "role", "mount" or "label:KEY".
 // It returns the largest groups first, at most limit of them (zero for DefaultGroups), and the number of all groups. Only labels need a
-// look at all leases. The cost depends on limit for display names, on the number of roles in all namespaces for roles, and otherwise on the
-// number of groups. Leases that a job has ended and not marked yet count with their former status.
+// look at all leases. Leases that a job has ended and not marked yet count with their former status.
 func (l *Lessor) CountBy(ns, by string, limit int) (largest []Group, total int, err error) {
 	switch {
 	case limit < 0 || limit > MaxGroups:

@@ -75,8 +75,8 @@ path "sys/wrapping/unwrap" {
 }
 `
 
-// ResponseWrapping is the text of the policy of wrapping tokens. No other token can have it; it is not stored and cannot be changed. It
-// allows only unwrapping and looking up a wrapped response.
+// ResponseWrapping is the text of the policy of wrapping tokens. It is not stored and cannot be changed. It allows only unwrapping and
+// looking up a wrapped response.
 const ResponseWrapping = `# A wrapping token may open what it wraps, and look at when it was made.
 path "sys/wrapping/unwrap" {
     capabilities = ["update"]

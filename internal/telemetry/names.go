@@ -10,7 +10,7 @@ func flatten(key []string) string {
 	return strings.NewReplacer("-", "_", ".", "_", " ", "_", "/", "_", "=", "_").Replace(strings.Join(key, "_"))
 }
 
-// groups are the first words of Vault's gauges. In JSON they are followed by a dot.
+// groups are the first words of some of Vault's gauges. In JSON they are followed by a dot.
 var groups = []string{"core_", "expire_leases_", "expire_", "token_"}
 
 // dotted returns the name of a registered series in the JSON form: Vault's names get dots, and ours are unchanged.

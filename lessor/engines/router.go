@@ -145,7 +145,7 @@ func (r *Router) Fields(mount *lease.Mount, op backend.Operation, path string) (
 	return nil, ""
 }
 
-// Handle serves requests of the classes Query and Change. A nil Response means 204 for a Change and 404 for a Query.
+// Handle serves requests of the classes Query, Change and Open. A nil Response means 204 for a Change and 404 for a Query.
 func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, error) {
 	b, err := r.backendFor(req.Mount, req.Operation, req.Path)
 	if err != nil {

@@ -78,7 +78,8 @@ func isName(e ast.Expr, name string) bool {
 // changesOfBranch returns the changes of the condition of an "if" or a "case".
 func changesOfBranch(condition ast.Expr, body []ast.Stmt) []change {
 	operator := operatorOf(condition)
-	// The value is chosen so that the guard is lost: a branch that refuses is never taken, and one that accepts is always taken.
+	// Unless the condition is a chain of && or ||, the value is chosen so that the guard is lost: a branch that refuses is never taken,
+	// and one that accepts is always taken.
 	switch {
 	case operator == token.LOR:
 		return changesOfOperands(condition)

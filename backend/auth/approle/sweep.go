@@ -133,7 +133,7 @@ func (m deletedRole) gone(store backend.Store) (bool, error) {
 
 // deleteAll deletes keys, up to atOnce of them concurrently, and returns the first error.
 func deleteAll(ctx context.Context, store backend.Store, keys []string) error {
-	// The deletes do not get the group's context: after a failure no more are started, but none is canceled.
+	// The deletes do not get the group's context: a failure ends the loop, but cancels no delete.
 	deletes, failed := errgroup.WithContext(context.Background())
 	deletes.SetLimit(atOnce)
 

@@ -25,8 +25,8 @@
 //   - A node fetches the keys of a mount's issuer rarely and by one call at a time, however many forged tokens arrive. While the
 //     issuer is unavailable, the known keys stay valid for a day after their fetch, also on the next leader (savedkeys.go).
 //   - The keys are fetched from the host that an operator has configured or that the issuer's own document names, over https unless
-//     that is a loopback address, and never from a cloud's metadata service (T16, calls to internal addresses). The addresses of
-//     hosts that the node reaches through its proxy are up to that proxy: see outgoing.Proxy.
+//     that is a loopback address, and not from a cloud's metadata service unless the configured URL has its IP address (T16, calls to
+//     internal addresses). The addresses of hosts that the node reaches through its proxy are up to that proxy: see outgoing.Proxy.
 package jwt
 
 import (

@@ -51,8 +51,8 @@ func cutAccount(text string) (scheme, account, rest string, found bool) {
 // namedOption matches an option of a URL with a name like those of PostgreSQL. Its value may contain an @, as in user=app@server.
 var namedOption = regexp.MustCompile(`[?&][a-z][a-z_.]{3,}=[^&]*`)
 
-// splitsPassword reports whether a URL may have a password with a /, ? or # in it. Such a character ends the host, so that parts of the
-// password would be taken for the host and the database, which are looked up and shown.
+// splitsPassword reports whether a URL may have a password with a /, ? or # in it. After a /, the driver would take parts of the
+// password for the host and the database, which are looked up and shown. After a ? or #, cutAccount would not find the account.
 func splitsPassword(text string) bool {
 	_, rest, _ := strings.Cut(text, "://")
 	end := strings.IndexAny(rest, "/?#")
