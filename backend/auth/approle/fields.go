@@ -57,7 +57,7 @@ var (
 		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins that remain; 0: no limit."},
 		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long it is valid after its creation; 0: forever."},
 		field.Field{Name: "creation_time", Kind: field.Text, Help: "When it was created."},
-		field.Field{Name: "last_updated_time", Kind: field.Text, Help: "When it was last used, or created if it never was."},
+		field.Field{Name: "last_updated_time", Kind: field.Text, Help: "When it last lost a use, or else when it was created."},
 		field.Field{Name: "expiration_time", Kind: field.Text, Help: "When it expires."},
 	)...).Named("ApproleSecretIDInfo")
 )

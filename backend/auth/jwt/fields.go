@@ -52,7 +52,7 @@ var (
 		field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
 			Help: "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused."},
 		leeway("expiration_leeway", "The lifetime of tokens without the claim exp; 0: 150s."),
-		leeway("not_before_leeway", "How long before its expiry a token without the claim nbf becomes valid; 0: 150s."),
+		leeway("not_before_leeway", "How long before its expiry a token without the claims nbf and iat becomes valid; 0: 150s."),
 		leeway("clock_skew_leeway", "The allowed difference between the issuer's clock and this one; 0: 60s."),
 		field.Field{Name: "allowed_redirect_uris", Kind: field.Strings,
 			Help: "The allowed redirect URIs; for loopback addresses, any port is allowed."},
