@@ -96,8 +96,8 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 				return err
 			}
 
-			// The CA must not end before the certificates that it signs.
-			c.caLife = max(authorityDays*day, c.certLife)
+			// The CA must not end before the certificates that it signs, and those are created a moment after it.
+			c.caLife = max(authorityDays*day, c.certLife+day)
 
 			// The default directory for snapshots is made by the Debian package, so it cannot be assumed with another layout.
 			if !cmd.Flags().Changed("snapshot-dir") && !c.hasPackagePaths() {
