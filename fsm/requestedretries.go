@@ -12,9 +12,9 @@ var (
 	maxRequestedRetriesEach = 64   // for one endpoint, if the requests name their leases by ID
 )
 
-// requestedRetries holds the leases that users revoked or retried while their endpoint was down. Apart from these, the leader only makes
-// probes and revocations by force there. It is not part of the state and is lost with the process: the only consequence is an attempt too
-// many or too few before the target is tried again anyway.
+// requestedRetries holds the leases that were revoked or retried, mostly by users, while their endpoint was down. Otherwise the leader only
+// makes probes and revocations by force there. It is not part of the state and is lost with the process: the only consequence is an
+// attempt too many or too few before the target is tried again anyway.
 type requestedRetries struct {
 	mu     sync.Mutex                  // guards the fields below
 	leases map[lease.Endpoint][]string // the IDs of the leases, in the order of the requests

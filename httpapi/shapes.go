@@ -112,7 +112,7 @@ type tokenDetails struct {
 	token  *lease.Token
 	lease  *lease.Lease
 	orphan bool        // the token has no parent
-	bound  lease.Bound // the latest end of the token, and what limits it; only set for a lookup
+	bound  lease.Bound // the latest end of the token, and what limits it; only a lookup shows it
 }
 
 func describeToken(v *fsm.View, t *lease.Token, l *lease.Lease) tokenDetails {
