@@ -202,7 +202,8 @@ func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey, r
 	return st.failure()
 }
 
-var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: see docs/operate/seal-key.md for the steps with key files")
+var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: " +
+	"see docs/operate/seal-key.md for the steps with key files")
 
 // forgetReplaced carries out stepForget: it forgets all keys but the one in use, if the change to that one is finished. It decides by the
 // node's own state, and keeps a key that was made to follow the one in use. So a late request cannot take away a key that is about to be

@@ -50,7 +50,9 @@ func TestTutorial(t *testing.T) {
 	sh.follow(guide{
 		page: strings.TrimPrefix(tutorial, "docs/"),
 		// This package's cluster has another directory and other ports, and any of its nodes may lead.
-		with: []string{"@.cluster/", "@" + cluster.Dir + "/", "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… "},
+		with: []string{
+			"@.cluster/", "@" + cluster.Dir + "/", "127.0.0.1:82", "127.0.0.1:85", "  leader  ", " role… ", "  follower  ", " role… ",
+		},
 		before: map[string]func(){
 			// The script waits for a leader, but not for the others to follow it.
 			"cluster.sh status\n": func() {

@@ -14,9 +14,9 @@ import (
 
 // This file is the second step of a drop (see drop.go): it ends the sessions of a disabled login.
 //
-// Ending those in pg_stat_activity is not enough. PostgreSQL checks early in a login whether the role may log in, but shows whose session
-// it is only later, when it is set up completely. A client that was checked just before the login was disabled is therefore admitted afterwards,
-// and its session would stay, since DROP ROLE ends no sessions.
+// Ending those in pg_stat_activity is not enough. PostgreSQL checks early in a login whether the role may log in, but shows the session's
+// user only later, when it is set up completely. A client that was checked just before the login was disabled is therefore admitted
+// afterwards, and its session would stay, since DROP ROLE ends no sessions.
 //
 // The first transaction of such a process reveals it in pg_locks. It begins before the server asks for the password, and holds a lock on
 // the database from just after the check until the session is shown (InitPostgres in the server's postinit.c). The process does not show
