@@ -181,7 +181,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli/admincmd":  commandImports("cmd/leasehold/cli/revocation"),
 	"internal/dbclient":           {},
 	"cmd/leasehold/cli/importcmd": commandImports("cmd/leasehold/importer"),
-	"cmd/leasehold/cli/kit":       {"client", "internal/lease/charset", "internal/textfile", "cmd/leasehold/cli/terminal"},
+	"cmd/leasehold/cli/kit":       {"client", "internal/lease/charset", "internal/lease/spelling", "internal/textfile", "cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/kvcmd":     commandImports(),
 	"cmd/leasehold/cli/leasecmd":  commandImports("cmd/leasehold/cli/revocation"),
 	"cmd/leasehold/cli/login":     commandImports(),
