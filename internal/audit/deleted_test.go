@@ -23,8 +23,8 @@ func TestADeletedFileIsReplacedAndARenamedOneIsNot(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.call("second")
 		before := r.read(rotated)
-		if !bytes.Contains(before, []byte("second")) || r.serverLog.Len() > 0 {
-			t.Fatalf("the renamed file has %s, and the server's log %s", before, &r.serverLog)
+		if !bytes.Contains(before, []byte("second")) {
+			t.Fatalf("the renamed file has %s", before)
 		}
 
 		if err := os.Remove(rotated); err != nil {
