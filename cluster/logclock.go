@@ -42,8 +42,8 @@ var errClockJump = errors.New("log time jumped ahead of the leader's clock")
 //     drift away from UTC during long leaderships (clocksync.go).
 //   - An operator may confirm that the wall clocks are right, and log time jumps forward to them (clockconfirm.go).
 //
-// Log time never goes back (S10). Only a node's guess of it can: when a cold node first hears from a leader, and in setFromResponse. A
-// follower that is ahead, and begins to lead before it is corrected there, does end leases early: see "Known defects" in
+// Log time never goes back (S10). Only a node's guess of it can: when a cold node first gets log time from another node, and in
+// setFromResponse. A follower that is ahead, and begins to lead before it is corrected there, does end leases early: see "Known defects" in
 // docs/internals/reliability.md.
 type logClock struct {
 	mono func() time.Time // reads the monotonic clock

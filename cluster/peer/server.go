@@ -30,7 +30,7 @@ type Verb byte
 const (
 	VerbTerm      Verb = iota + 1 // returns the node's term
 	VerbReadIndex                 // to the leader: returns the index up to which a linearizable read that starts now must wait
-	VerbClock                     // from the leader: sends log time, returns how far the node's clocks are from it
+	VerbClock                     // from the leader: sends log time, returns the node's wall clock, and more for a cold start
 	VerbStats                     // returns the state of the node's log
 	VerbJoin                      // asks for membership under an address; other members usually name the leader
 	_                             // not used by any release
