@@ -39,7 +39,7 @@ type KeeperConfig struct {
 	// after it, and renewed meanwhile unless its uses are limited.
 	FetchWaits bool
 
-	Increment time.Duration // what each renewal of the credential requests; 0 requests the TTL that was granted at first
+	Increment time.Duration // what each renewal of the credential requests; 0 means the same as for RenewLease or RenewSelf
 
 	// Overlap is the least time for which an old credential stays valid beside the new one. If a tenth of its TTL
 	// is more, that is used. At the max TTL, no more than half of the TTL is certain.

@@ -23,7 +23,7 @@ var ErrEnding = errors.New("the lease is about to end and cannot be renewed any 
 // The functions are called by the Renewer's own goroutine: the next renewal waits for them. They may call Stop, which
 // then does not wait.
 type RenewerConfig struct {
-	Increment time.Duration // what each renewal requests; 0 requests the TTL that was granted at first
+	Increment time.Duration // what each renewal requests; 0 means the same as for RenewLease or RenewSelf
 	OnRenew   func(*Secret) // called after each renewal
 	OnError   func(error)   // called when a renewal has failed despite the Client's retries, whether or not another follows
 }

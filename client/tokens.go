@@ -49,7 +49,8 @@ func (c *Client) ListAccessors(ctx context.Context, page Page) (*Envelope[KeyLis
 	return c.List(ctx, "auth/token/accessors", page)
 }
 
-// RenewSelf requests that the calling token expires increment from now; 0 requests its original TTL.
+// RenewSelf requests that the calling token expires increment from now; 0 requests its original TTL or, for the token of a login, the
+// current TTL of its role or else its mount.
 func (c *Client) RenewSelf(ctx context.Context, increment time.Duration) (*Secret, error) {
 	return call[map[string]any](ctx, c, request{
 		method: http.MethodPut, path: "auth/token/renew-self",
@@ -57,7 +58,7 @@ func (c *Client) RenewSelf(ctx context.Context, increment time.Duration) (*Secre
 	})
 }
 
-// RenewToken requests that the given token expires increment from now; 0 requests its original TTL.
+// RenewToken requests that the given token expires increment from now; 0 means the same as for RenewSelf.
 func (c *Client) RenewToken(ctx context.Context, token string, increment time.Duration) (*Secret, error) {
 	return call[map[string]any](ctx, c, request{
 		method: http.MethodPut, path: "auth/token/renew",

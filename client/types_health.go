@@ -4,8 +4,10 @@ import "time"
 
 // NodeHealth is a node's condition. Routes that need no token leave out the problems' details and everything from DiskFreeBytes on.
 type NodeHealth struct {
-	Healthy  bool      `json:"healthy"` // it stores and applies log entries, has the seal key, and its state is not too old
-	Votes    bool      `json:"votes"`   // it is a voter and has caught up
+	// Healthy means that it stores and applies log entries, has the seal key, and that its state is not too old. A follower also needs an
+	// audit device that works, if the leader has one.
+	Healthy  bool      `json:"healthy"`
+	Votes    bool      `json:"votes"` // it is a voter and has caught up
 	Problems []Problem `json:"problems"`
 
 	FeatureLevel         uint32   `json:"feature_level,omitempty"`           // the cluster's feature level; 0: unknown
