@@ -47,7 +47,7 @@ const (
 type Machine struct {
 	Version string
 	Log     *slog.Logger
-	Dialer  dial.Dialer // for every connection that the node opens, and every name that it resolves
+	Dialer  dial.Dialer // opens the node's connections and resolves names, with the few exceptions that package dial mentions
 	// Listen opens the listener of the API.
 	Listen func(address string) (net.Listener, error)
 	// Wall returns the time of day, which may jump.
