@@ -2,6 +2,7 @@
 //
 // A node has one Dialer, which package main makes and passes to every component that needs it. There is no default: a component
 // without a Dialer cannot connect. So a test decides what a node can reach (see dialtest), and a simulation can replace the network.
+// A few things, such as the export of traces over gRPC, bypass the Dialer: see "Connecting out" in docs/internals/architecture.md.
 //
 // Which addresses are acceptable is up to the caller, which passes its rule as Options.Check.
 package dial
