@@ -68,7 +68,7 @@ func (t *Token) Root() bool {
 // WrappingPath is the path that creates wrapping tokens. No user can give this path to a token.
 const WrappingPath = "sys/wrapping/wrap"
 
-// Wrapping reports whether the token wraps a response. Such a token can only be used to unwrap or rewrap that response.
+// Wrapping reports whether the token wraps a response. Such a token can only be used to look up, unwrap or rewrap that response.
 func (t *Token) Wrapping() bool { return t.Path == WrappingPath }
 
 // MaxTokenPolicies is how many policies a token may have.
