@@ -49,7 +49,8 @@ const (
 	IrrevocableEvents = 7 // the failure that makes a lease irrevocable is an event of its own kind
 	Names             = 7 // a login includes its leases in namespaces below, and quotas hold for any spelling of a name
 
-	// Level 8: locks, extending leases during a restore hold, and resuming the comparison with targets after a restore.
+	// Level 8: locks, extending leases during a restore hold, resuming the comparison with targets after a restore, and letting roles with
+	// max_holders have holders again once a target is clean.
 
 	Drills     = 8 // a restore can be a drill, which never calls a target, and records where the state comes from
 	Locks      = 8 // the lock engine; a revocation names its caller, and a restore or a recovery delays the grants of locks
