@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxFoundJobs is the maximum number of jobs that revoke the results of a search and are still marking leases. It is low, because
-// effectiveStatus compares a lease with the criteria of each of them.
+// maxFoundJobs is the number of jobs for the results of searches that are still marking leases, at which RevokeFound is refused. It is low,
+// because effectiveStatus compares a lease with the criteria of each of them.
 var maxFoundJobs = 64
 
 // applyRevokeFound opens the job that revokes the leases that a search finds. As with a prefix, all of them have ended with this command.

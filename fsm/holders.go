@@ -10,6 +10,7 @@ import (
 
 // A role with max_holders uses the queue of a lock, but has no slots. Each of its leases counts until it is removed, which is when its
 // target has confirmed that the credential is destroyed, unless it is revoked by force. So no clock decides when the next holder may begin.
+// A lease that only holds the former name of a renamed credential does not count.
 
 // forCredential reports whether a request is for a lease of such a role, and not for a lock.
 func forCredential(m *command.Acquire) bool { return m.Deadline > 0 }

@@ -137,7 +137,7 @@ func (t *Table) Limits(l *lease.Lease) lease.Limits {
 
 	limits := lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, l.MaxTTL), Period: l.Period}
 
-	// A token's own maximum is its explicit max TTL, which also limits a periodic token.
+	// A token's own maximum is a hard limit. For a periodic token it is the explicit max TTL; for others, that of the role counts too.
 	if l.Kind == lease.OfToken {
 		limits.Max, limits.Hard = conf.MaxTTL, l.MaxTTL
 	}
