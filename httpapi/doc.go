@@ -39,6 +39,7 @@
 //	call, request                           the state of a request, grouped by the step that sets it
 //	trace, forwardedfor                     its span; the address of a client behind a proxy
 //	path, locate, names, pathhints          method and path; what they lead to; the spelling of names; hints for wrong paths
+//	shapehints                              hints for a URL or a token header of the wrong form
 //	ratelimiter, ratewait, batchlimits      rate limits
 //	body, bodybudget, sizes                 the body and the parameters; the memory for large ones; which field is too large
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets

@@ -120,8 +120,8 @@ type callBasis struct {
 	leaderless bool
 }
 
-// callCaller is who makes a call. The authenticator sets it, though the rate limiter may have computed tokenHash before. The authorizer,
-// the auditor and the handlers read it.
+// callCaller is who makes a call. The authenticator sets it, though the locator or the rate limiter may have computed tokenHash before.
+// The authorizer, the auditor and the handlers read it.
 type callCaller struct {
 	// token is the caller's token; nil if the route needs none, or if the request has no valid one.
 	token *lease.Token

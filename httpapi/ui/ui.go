@@ -162,8 +162,8 @@ func newFile(name string, plain []byte) (*file, error) {
 	return f, nil
 }
 
-// Handler serves the web interface at /ui/ and passes all other requests to api. The files contain no data, so they need no
-// authentication; the page gets its data from the API with a token.
+// Handler serves the web interface at /ui/, redirects / and /ui there, and passes all other requests to api. The files contain no data, so
+// they need no authentication; the page gets its data from the API with a token.
 func Handler(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch at := r.URL.Path; {
