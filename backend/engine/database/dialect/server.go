@@ -15,7 +15,7 @@ type Server interface {
 	// Ping returns an error unless the server accepts the connection's account.
 	Ping(ctx context.Context) error
 	// Check returns what keeps the connection's account from creating, disabling and dropping logins and from ending their sessions, each
-	// with its remedy. It changes nothing.
+	// with its remedy. It changes no user, but a Server that implements Nodes may make the nodes save theirs.
 	Check(ctx context.Context) (problems []string, err error)
 	// Close closes all connections. It is called once, when no call is in progress.
 	Close()

@@ -31,11 +31,12 @@ const (
 	maxOthersNamed = 19
 )
 
-// unattributed is a busy session whose user is not known, and that is left after a user's sessions were ended.
+// unattributed is a session whose user is not known, and that is left after a user's sessions were ended.
 type unattributed struct {
 	id      uint64
 	replica string // the address of the replica that has the session; "" at the primary
-	// inProgram means that the session shows a known definer. Otherwise it is only busy, and the scan may have missed definers.
+	// inProgram means that the session shows a known definer. Otherwise it is logging in, or it is only busy and the scan may have
+	// missed definers.
 	inProgram bool
 	// loggingIn means that it is a connection that has not logged in yet, and that could not be killed.
 	loggingIn bool
