@@ -107,7 +107,7 @@ type RoleLimits struct {
 type Store interface {
 	// Get returns the value and whether there is one.
 	Get(key string) ([]byte, bool, error)
-	// List returns the keys below prefix (which ends in a slash), sorted and without the prefix.
+	// List returns the keys below prefix (which is empty or ends in a slash), sorted and without the prefix.
 	List(prefix string) ([]string, error)
 	// Level returns one level of the keys below prefix (which is empty or ends in a slash), sorted and without the prefix. A key
 	// that has others below it ends in a slash. The result has at most limit keys, beginning with the first one that sorts after

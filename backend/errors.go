@@ -66,7 +66,7 @@ func (e refusalError) Error() string { return e.err.Error() }
 func (e refusalError) Unwrap() error { return e.err }
 
 // Refusal marks the error of a target that works, but rejects this call, for example because a role's statement is wrong. It
-// does not count against the target in the mount's status.
+// does not count as a failed call in the CallLog. It has no effect on the circuit breaker, which such errors of Destroy can still open.
 func Refusal(err error) error { return refusalError{err} }
 
 // IsRefusal reports whether err is marked by Refusal.

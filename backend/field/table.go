@@ -22,7 +22,7 @@ const (
 	Map                      // texts by key, as a JSON object, its text, or pairs "key=value"
 	Object                   // a JSON object, or its text
 	Any                      // any JSON, stored as it was sent
-	Leeway                   // a Duration in which any negative value means "none"; it is stored as -1s
+	Leeway                   // a Duration in which any negative value means "none"; Field.Value makes it -1s
 	Numbers                  // a Set of whole numbers, which are read as texts
 	Objects                  // objects by key, each with Fields; only in responses
 )

@@ -65,9 +65,9 @@ func NewClient(dialer dial.Dialer, base, caPEM string) (*Client, error) {
 	return c, nil
 }
 
-// NewHTTPClient makes an HTTP client from a transport, which must have a TLSClientConfig. It changes the transport to what holds for all
-// calls to services: the client uses no proxy, whatever the environment contains, and follows no redirects, so that DialContext sees each
-// address. TLS connections use version 1.2 or later.
+// NewHTTPClient makes an HTTP client from a transport, which must have a TLSClientConfig. It changes the transport. The client
+// uses no proxy, whatever the environment contains, and follows no redirects, so that DialContext sees each address. TLS connections
+// use version 1.2 or later.
 func NewHTTPClient(t *http.Transport) *http.Client {
 	t.Proxy = nil
 	t.TLSClientConfig.MinVersion = tls.VersionTLS12
