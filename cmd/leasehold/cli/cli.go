@@ -8,7 +8,7 @@
 //
 // This package only assembles the tree. Each group of commands is a package below it whose name ends in "cmd". The groups do not import
 // each other; they share package kit and a few helpers, such as package login, which also has the command "login". The scripts in testdata
-// test them all through Run.
+// test them through Run, except for "import", whose tests are in package main.
 package cli
 
 import (
