@@ -72,6 +72,12 @@ func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[
 		return nil, err
 	}
 
+	unlock, err := n.lock(ctx, parent, name)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+
 	above, old, err := n.find(parent, name)
 	if err != nil {
 		return nil, err
@@ -82,10 +88,7 @@ func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[
 	}
 
 	if old != nil {
-		_, err := n.replica.Propose(ctx, &command.PutNamespace{Id: old.ID, Path: old.Path, Metadata: metadata})
-		next := *old
-		next.Metadata = metadata
-		return &next, err
+		return n.replaceMetadata(ctx, old, metadata)
 	}
 
 	// A new namespace gets its token mount with the same command.
@@ -114,17 +117,17 @@ func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[
 // Patch changes metadata of the namespace name below parent and returns the namespace, nil if it does not exist. A nil
 // value removes an entry.
 func (n *Namespaces) Patch(ctx context.Context, parent, name string, change map[string]*string) (*fsm.Namespace, error) {
-	// Concurrent patches must not undo each other's changes.
-	key := "namespace\x00" + parent + "\x00" + name
-	unlock, err := n.locks.Lock(ctx, key, key)
+	name, err := namespaceName(name)
+	if err != nil {
+		return nil, err
+	}
+
+	unlock, err := n.lock(ctx, parent, name)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 
-	if name, err = namespaceName(name); err != nil {
-		return nil, err
-	}
 	_, old, err := n.find(parent, name)
 	if err != nil || old == nil {
 		return nil, err
@@ -140,7 +143,30 @@ func (n *Namespaces) Patch(ctx context.Context, parent, name string, change map[
 			metadata[key] = *value
 		}
 	}
-	return n.Put(ctx, parent, name, metadata)
+	if err := lease.CheckMeta(metadata); err != nil {
+		return nil, err
+	}
+	return n.replaceMetadata(ctx, old, metadata)
+}
+
+// lock waits until no other call changes the namespace name below parent, so that a change is based on what the last one has left.
+func (n *Namespaces) lock(ctx context.Context, parent, name string) (unlock func(), err error) {
+	key := "namespace\x00" + parent + "\x00" + name
+	return n.locks.Lock(ctx, key, key)
+}
+
+// replaceMetadata gives a namespace other metadata. The caller has read old while it holds the namespace's lock.
+func (n *Namespaces) replaceMetadata(ctx context.Context, old *fsm.Namespace, metadata map[string]string) (*fsm.Namespace, error) {
+	// PutNamespace creates a namespace that does not exist, so it must not be applied after the end of a deletion. The lock keeps a
+	// deletion from beginning, and this check covers one that has begun.
+	if err := old.CheckOpen(); err != nil {
+		return nil, err
+	}
+
+	_, err := n.replica.Propose(ctx, &command.PutNamespace{Id: old.ID, Path: old.Path, Metadata: metadata})
+	next := *old
+	next.Metadata = metadata
+	return &next, err
 }
 
 // find returns the namespace with the ID parent, and its child called name or nil.
@@ -165,6 +191,13 @@ func (n *Namespaces) Delete(ctx context.Context, parent, name string) (jobID uin
 	if err != nil {
 		return 0, err
 	}
+
+	unlock, err := n.lock(ctx, parent, name)
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+
 	above, old, err := n.find(parent, name)
 	if err != nil || old == nil {
 		return 0, err

@@ -150,10 +150,15 @@ func (t *Table) CheckOpen(namespace string) *lease.Error {
 		return nil
 	}
 	ns, ok := t.namespaces.Get(namespace)
-	switch {
-	case !ok:
+	if !ok {
 		return lease.Errorf(lease.NotFound, "namespace not found").WithCode(lease.CodeNamespaceNotFound)
-	case ns.Tainted != 0:
+	}
+	return ns.CheckOpen()
+}
+
+// CheckOpen returns an error if the namespace is being deleted, and nil otherwise.
+func (ns *Namespace) CheckOpen() *lease.Error {
+	if ns.Tainted != 0 {
 		return beingDeleted(ns)
 	}
 	return nil
