@@ -48,9 +48,13 @@ func TestAPlannedHandOverHoldsUpOnlyCallsThatCannotBeContinued(t *testing.T) {
 		f.must("POST", "auth/approle/role/app", `{"role_id":"app","bind_secret_id":false,"token_bound_cidrs":"0.0.0.0/0"}`)
 		const login = `{"role_id":"app"}`
 		once := f.newToken(`"num_uses":1`)
+		f.must("POST", "sys/namespaces/team", `{}`)
+		const patch = `{"custom_metadata":{"owner":"core"}}`
+		mergePatch := header("Content-Type", "application/merge-patch+json")
 		running, release := f.hangWrapped()
 		f.handOver()
 		held := []<-chan reply{later(func() reply { return f.ask("GET", "auth/token/lookup-self", once, "") })}
+		held = append(held, later(func() reply { return f.ask("PATCH", "sys/namespaces/team", "root", patch, mergePatch) }))
 		for range 10 { // more than have a turn at once
 			held = append(held, later(func() reply { return f.ask("POST", "auth/approle/login", "", login, wrappedForAMinute) }))
 		}

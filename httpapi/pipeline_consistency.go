@@ -148,7 +148,7 @@ func (c *call) reads() bool {
 	}
 
 	// Below a mount even a GET may create a lease. In the route table, the method tells.
-	return c.mount == nil && c.op != opWrite && c.op != opDelete
+	return c.mount == nil && !c.op.sendsData() && c.op != opDelete
 }
 
 // refresh makes a read linearizable, or checks that the state is new enough for a stale one.
