@@ -50,7 +50,7 @@ func spellings(secrets []string) (all []string) {
 }
 
 // failure turns an error of the dialect into one for a caller of the API. Its message may have the server's error code, but the server's
-// own message is only for the log (T24, malicious targets). doing and made are as for scrub.
+// own message is only for the log (T24, malicious targets), unless a dialect.OperatorError quotes it. doing and made are as for scrub.
 func (c *connection) failure(doing string, err error, made ...string) *lease.Error {
 	e := &lease.Error{Code: lease.Upstream, Err: c.scrub(doing, err, made...)}
 

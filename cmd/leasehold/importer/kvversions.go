@@ -41,7 +41,7 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	s := &secret{tree: t, key: key, old: old, here: here, end: here.number("current_version")}
 	if oldest := old.number("oldest_version"); oldest > maxFilled {
 		s.offset = oldest - 1
-		s.remark(key, fmt.Sprintf("these secrets have more than %d dropped versions, so their versions are renumbered", maxFilled))
+		s.remark(key, fmt.Sprintf("these secrets have at least %d dropped versions, so their versions are renumbered", maxFilled))
 	}
 
 	// The settings are compared first, and the versions after them.

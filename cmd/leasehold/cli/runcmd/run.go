@@ -56,7 +56,7 @@ type runFlags struct {
 	env    []string // the values of -env, as NAME=FIELD
 	envURL []string // the values of -env-url, as NAME=TEMPLATE
 
-	increment kit.Seconds // the TTL that each renewal requests; 0 for the TTL that was granted at first
+	increment kit.Seconds // the TTL that each renewal requests; 0 leaves it to the server
 	onLost    string      // lostKill or lostIgnore
 	restart   bool        // take another lease when this one ends, and restart the command
 	killAfter kit.Seconds // the time between SIGTERM and SIGKILL
