@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -43,6 +44,13 @@ type Pace struct {
 // PaceJob pauses or resumes a revocation job of a namespace, or changes its rate, and returns the job. Its leases have ended in any
 // case, and attempts that are running are not stopped.
 func (l *Lessor) PaceJob(ctx context.Context, ns string, id uint64, pace Pace) (*lease.Job, error) {
+	// Without the lock, a change of the rate could undo a pause that is made at the same time.
+	unlock, err := l.locks.Lock(ctx, "pace\x00"+ns, fmt.Sprint("pace\x00", id))
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+
 	j, err := l.Job(ns, id)
 	if err != nil {
 		return nil, err

@@ -151,14 +151,15 @@ func (n *Namespaces) Patch(ctx context.Context, parent, name string, change map[
 
 // lock waits until no other call changes the namespace name below parent, so that a change is based on what the last one has left.
 func (n *Namespaces) lock(ctx context.Context, parent, name string) (unlock func(), err error) {
-	key := "namespace\x00" + parent + "\x00" + name
-	return n.locks.Lock(ctx, key, key)
+	// The calls of one parent share a limit, so that many names give a tenant no more slots than one.
+	target := "namespace\x00" + parent
+	return n.locks.Lock(ctx, target, target+"\x00"+name)
 }
 
 // replaceMetadata gives a namespace other metadata. The caller has read old while it holds the namespace's lock.
 func (n *Namespaces) replaceMetadata(ctx context.Context, old *fsm.Namespace, metadata map[string]string) (*fsm.Namespace, error) {
 	// PutNamespace creates a namespace that does not exist, so it must not be applied after the end of a deletion. The lock keeps a
-	// deletion from beginning, and this check covers one that has begun.
+	// deletion from being proposed now, and this check covers one that has been applied.
 	if err := old.CheckOpen(); err != nil {
 		return nil, err
 	}
