@@ -11,10 +11,10 @@ import (
 var braces = regexp.MustCompile(`^\{\{[ \t]*([A-Za-z_][A-Za-z0-9_]*)[ \t]*\}\}`)
 
 // dollarTag matches the tag that begins or ends a dollar quote, such as $$ or $body$.
-var dollarTag = regexp.MustCompile(`^\$(?:[A-Za-z_\x80-\xff][A-Za-z0-9_\x80-\xff]*)?\$`)
+var dollarTag = regexp.MustCompile(`^\$(?:[A-Za-z_[:^ascii:]][A-Za-z0-9_[:^ascii:]]*)?\$`)
 
 // partialTag matches text that a value could complete to a dollar tag.
-var partialTag = regexp.MustCompile(`\$[A-Za-z0-9_\x80-\xff]*$`)
+var partialTag = regexp.MustCompile(`\$[A-Za-z0-9_[:^ascii:]]*$`)
 
 // scanner reads a text once, byte by byte, and tracks the quotes and comments around each byte.
 type scanner struct {

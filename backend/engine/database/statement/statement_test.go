@@ -29,6 +29,7 @@ func TestSplitting(t *testing.T) {
 		{"the backslash escapes in E''", pg, `a E'\'; b'; c`, []string{`a E'\'; b'`, "c"}},
 		{"an E that ends a word is no E''", pg, `tabl_e'\'; b`, []string{`tabl_e'\'`, "b"}},
 		{"a dollar quote is one thing", pg, "do $$ begin a; b; end $$; c", []string{"do $$ begin a; b; end $$", "c"}},
+		{"a tag may have any letters", pg, "do $тег$ a; b $тег$; c", []string{"do $тег$ a; b $тег$", "c"}},
 		{"a dollar quote ends at its own tag", pg, "do $x$ a; $$; $y$; $x$; c", []string{"do $x$ a; $$; $y$; $x$", "c"}},
 		{"a dollar within a word begins no quote", pg, "a$$b; c", []string{"a$$b", "c"}},
 		{"a parameter begins no quote", pg, "a $1; b $1", []string{"a $1", "b $1"}},
