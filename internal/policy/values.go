@@ -158,7 +158,7 @@ func matchesAny(ruleValues []any, stored any) bool {
 }
 
 // matches compares a rule's value with a request's. Numbers, booleans and strings are compared as text, because the API
-// accepts both 60 and "60". A rule's string may begin or end in "*". Such a string is compared with every usual spelling of
+// accepts both 60 and "60". A rule's string may begin or end in "*". Each string is compared with every usual spelling of
 // a duration.
 func matches(ruleValue, stored any) bool {
 	if pattern, ok := stored.(Pattern); ok {

@@ -8,7 +8,7 @@
 // What the package guarantees:
 //   - The creation of a user is repeatable: a user that an earlier attempt for the same intent left is used, and its access keys
 //     are replaced. A destruction is repeatable too, because it treats absent objects as deleted.
-//   - The response "no such user" is believed only after IAM has had time to replicate the user's creation, since IAM's reads lag
+//   - A destruction believes "no such user" only after IAM has had time to replicate the user's creation, since IAM's reads lag
 //     behind. If the lease knows the user's account, config/root must also still point at that account.
 //   - The rotation of the root credentials stores a new key before it is used and deletes the old one last. Calls in progress
 //     switch to the new key by themselves.
@@ -16,7 +16,7 @@
 //     that is approved for it (see identity.go).
 //   - STS credentials cannot be revoked: their leases end at the latest when they expire, are not renewable, and a revocation does
 //     nothing at AWS.
-//   - Every call ends with its context, and after callTimeout at the latest. The size of responses is limited.
+//   - Every call ends with its context, and after callTimeout at the latest. The responses of IAM and STS have a size limit.
 //   - The mount's keys are removed from AWS's messages, and an error quotes at most 256 bytes of a message (T12, no secrets in errors).
 //     The errors of a rotation may name key IDs. A lease stores names and key IDs, never a secret key.
 package aws

@@ -19,7 +19,7 @@ type explained string
 
 func (e explained) Error() string { return string(e) }
 
-// These causes are recognized in several places.
+// These are the causes that have a fixed text.
 const (
 	notTheAPI        explained = "this is not the management API of RabbitMQ: check the port and the path of connection_uri"
 	notAdministrator explained = `the connection's account lacks the tag administrator: add it with "rabbitmqctl set_user_tags"`

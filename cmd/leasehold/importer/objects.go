@@ -70,8 +70,8 @@ func (p *Plan) warnOfLoginsOnlyHere(ctx context.Context, at *location, k *kind, 
 	}
 }
 
-// read returns the fields of an object at a server, in the form of a request; nil if it does not exist. An object that the server refuses
-// to show, as Vault does for an unreadable kind, has no fields.
+// read returns the fields of an object at a server, in the form of a request; nil if it does not exist. An object of an unreadable kind,
+// which Vault does not show, has no fields.
 func (k *kind) read(ctx context.Context, s *server, path string) (values, error) {
 	response, err := s.read(ctx, path)
 	if k.unreadable && client.CodeOf(err) == client.Unsupported {
@@ -213,7 +213,7 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 	warnOfLostGroups(item, want, have)
 
 	// A new object needs its secrets. So does an overwrite that replaces all fields, or changes the account or the target. Any other write
-	// leaves the passwords here alone.
+	// leaves out the secrets that may have been changed here.
 	switch replaced := item.Status == Differs && p.options.Overwrite; {
 	case response == nil, replaced && (k.whole || slices.Contains(changed, k.account) || leadsElsewhere(item)):
 		item.askFor(secrets, want)

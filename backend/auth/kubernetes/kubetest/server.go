@@ -29,7 +29,7 @@ type Server struct {
 	key       jose.JSONWebKey
 	Reviewers []string // tokens of accounts with the role system:auth-delegator
 
-	mu    sync.Mutex        // guards the fields below
+	mu    sync.Mutex        // guards the fields below; a test uses Down and Asked without it, between requests
 	pods  map[string]params // the claims of each existing pod's token, by that token
 	Down  int               // the status code with which every request fails; 0 for none
 	Asked int               // the number of requests so far
