@@ -154,7 +154,7 @@ func (p *pool) repairRole(ctx context.Context, round *backend.Round, name string
 		allowed = round.Allowed
 	}
 
-	// A repair writes nothing to the log, so a barrier takes the place of the commit: it fails on a deposed leader. It also makes sure
+	// A repair stores nothing, so a barrier takes the place of the commit: it fails on a deposed leader. It also makes sure
 	// that the role is up to date when it is read.
 	leads := func() error { return cmp.Or(round.Barrier(ctx), allowed()) }
 	if err := leads(); err != nil {

@@ -16,7 +16,7 @@ const (
 	restored                 // The role is from a snapshot, and the server may have later passwords.
 	rotating                 // A new password is due, or is pending.
 	overlapOver              // The former password must stop working.
-	checkDue                 // The current password must be tried, after a rotation or a change of the connection.
+	checkDue                 // The current password must be tried, for example after a rotation or a change of the connection.
 
 	// These exist only within one call.
 	requested // An operator waits for a rotation, whatever else is due.

@@ -157,9 +157,8 @@ func (r *staticRole) planRequest(o observation) step {
 	return step{do: stop, err: o.cutErr}
 }
 
-// planCheck decides in the phase checkDue, which tries the current password a while after its rotation, or after the role was given another
-// connection. If the server has lost the password, setting it again is better than replacing it: clients would not learn of another one
-// before their ttl ends.
+// planCheck decides in the phase checkDue, which tries the current password when CheckAt has come. If the server has lost the password,
+// setting it again is better than replacing it: clients would not learn of another one before their ttl ends.
 func (r *staticRole) planCheck(o observation) step {
 	enforced := r.enforced(o.lineage)
 

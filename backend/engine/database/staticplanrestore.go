@@ -17,7 +17,7 @@ import (
 // since a new password is only added there. This limit and some others are listed under "Known defects" in
 // docs/internals/reliability.md. docs/engines/static-roles.md tells operators what to do, under "After a restore".
 
-// planRestored decides in the phase restored. Within the limit above, a lost password gets its overlap whether or not the stored one
+// planRestored decides in the phase restored. A lost password normally gets its overlap whether or not the stored one
 // works: from beginOverlap if it does, and from the rotation that replaces it if it does not.
 func (r *staticRole) planRestored(o observation) step {
 	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
@@ -65,8 +65,8 @@ func (r *staticRole) planRestored(o observation) step {
 	return step{do: confirmCurrent}
 }
 
-// planRestoredRequest decides about a rotate-role that comes before the leader's loop has checked the restored role. It must not end a
-// password that clients may have got since the snapshot, and it takes the account that planRestored would take.
+// planRestoredRequest decides about a rotate-role that comes before the leader's loop has checked the restored role. Without skip_overlap,
+// it must not end a password that clients may have got since the snapshot. It takes the account that planRestored would take.
 func (r *staticRole) planRestoredRequest(o observation) step {
 	firstEnd, inFirstRotation := r.firstOverlapEnd(o)
 	inFirstOverlap := inFirstRotation && firstEnd > o.requestedAt

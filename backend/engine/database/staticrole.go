@@ -160,7 +160,7 @@ type staticRole struct {
 
 	// Current is what static-creds shows. Its password can be unknownPassword only before the first rotation.
 	Current dialect.Credential `json:"current"`
-	// Rotated is since when Current is shown, or never if nothing has been shown yet. Each change moves it to a later whole second.
+	// Rotated is since when Current is shown, or never if nothing has been shown yet. Each change moves it into a later second.
 	Rotated lease.Time `json:"rotated,omitempty"`
 	// Postdated is how far Rotated lies after the real time of the change, in order to be in a later second. It is never negative.
 	Postdated time.Duration `json:"ahead,omitempty"`
@@ -258,7 +258,7 @@ func (r *staticRole) checkIsDue(now lease.Time) bool { return r.CheckAt != never
 // awaitsCheckAfterMove reports whether Current is about to be tried at the role's new connection, and replaced if it is refused there.
 func (r *staticRole) awaitsCheckAfterMove() bool { return r.Moved && !r.Schedule.Paused }
 
-// enforced reports whether Leasehold sets Current again at a server that has lost it.
+// enforced reports whether Leasehold may set Current again at a server that has lost it. planCheck has further conditions.
 func (r *staticRole) enforced(lineage string) bool {
 	// Somebody else may be setting the password of such a role.
 	ownedByOthers := r.TakenOver || r.Schedule.Paused

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxStaticCalls limits the calls that hold or wait for the lock of a static role, and likewise for the lock of an account's name.
+	// maxStaticCalls limits the calls that hold or wait for the locks of all static roles together, and likewise for account names.
 	maxStaticCalls = 4096
 	// revisionSaltLen is the number of random characters that go into a role's next revision.
 	revisionSaltLen = 16

@@ -52,7 +52,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 		return nil, missingIsInvalid(err)
 	}
 
-	// Each lease keeps its data in memory, so the statements are dropped from it. Only a repair at Redis nodes would need them again.
+	// Each lease keeps its data in memory, so the creation and rollback statements are dropped from it. Only Redis nodes need them again.
 	if data.Repair == nil {
 		data.Creation = nil
 		data.Rollback = nil
