@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// A node that is shut down gracefully takes a snapshot only if its next start would otherwise replay at least stopCommands commands, and also at
-// least one for every stopShare leases. Below that, the snapshot would take more time than it saves.
+// A node that is shut down gracefully takes a snapshot only if its next start would otherwise replay at least stopCommands commands, and
+// also at least one for every stopShare leases. Below that, the snapshot would take more time than it saves.
 const (
 	stopCommands = 1024
 	stopShare    = 32
