@@ -153,7 +153,7 @@ type Request struct {
 	// Live returns the number of leases that a role of this mount has, including intents and leases that are ending. If role is "", it
 	// counts those of all roles. May be nil in tests.
 	Live func(role string) int
-	// Origin identifies the last restore and the last recovery. It is used through Lineage. May be nil in tests.
+	// Origin identifies the last restore and the last recovery: see Lineage. May be nil in tests.
 	Origin interface{ Lineage() string }
 	// Features returns the cluster's feature level. It is used through HasLevel. May be nil in tests.
 	Features interface{ FeatureLevel() uint32 }
@@ -253,11 +253,11 @@ type Plan struct {
 	Renewable    bool
 	Labels       map[string]string // stored unencrypted with the lease, and shown by lookups
 	ResponseData map[string]any    // data of the response if nothing is created outside
-	Keep         []byte            // stored encrypted with the lease and shown to its owner; may be nil
+	Keep         []byte            // stored encrypted with the lease; shown to its owner, and to all readers of a lock; may be nil
 	Exclusive    *Exclusive        // limits the number of leases that exist at a time; nil: no limit
 
 	// Target means that an object is created outside: the lessor commits an intent and calls Create. Internal is stored encrypted
-	// with the intent, so that Destroy works even after the role and the configuration have been deleted.
+	// with the intent, so that Destroy works even after the role has been deleted.
 	Target   bool
 	Internal []byte
 	// Connection is where the object is created, named as for NoteContactAt. Each connection has its own circuit breaker.

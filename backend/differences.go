@@ -24,8 +24,8 @@ type DifferenceKind string
 
 // The kinds of differences.
 const (
-	EndedLogin       DifferenceKind = "ended_login"       // its lease has ended, and it is neither destroyed nor disabled
-	IrrevocableLogin DifferenceKind = "irrevocable_login" // its lease is irrevocable, and it is not disabled
+	EndedLogin       DifferenceKind = "ended_login"       // its lease has ended, and the login is not kept on purpose
+	IrrevocableLogin DifferenceKind = "irrevocable_login" // its lease is irrevocable, and it is not disabled or has a session
 	EarlyExpiry      DifferenceKind = "early_expiry"      // the login will expire before its lease
 	PassedExpiry     DifferenceKind = "passed_expiry"     // the login has expired before its lease
 	RefusedPassword  DifferenceKind = "refused_password"  // the target refuses the password of a static role

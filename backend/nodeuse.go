@@ -9,7 +9,7 @@ import (
 )
 
 // NodeUse says that a setting of a mount uses something that belongs to the nodes: a credential, a file, a socket or a variable. All
-// namespaces share the nodes, so such a use is for the root namespace to grant. SECURITY.md lists the uses.
+// namespaces share the nodes, so such a use is for the root namespace to grant. docs/operate/namespaces.md lists the uses.
 //
 // Which and Where may have values from the nodes' variables and files, so only the root namespace is shown them.
 type NodeUse struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Registry finds backends by mount type. The server reaches engines, and so their targets, only through it. Callers look an engine up for
+// Registry finds backends by mount type. The server reaches the targets of engines only through it. Callers look an engine up for
 // each piece of work and do not keep it, because a drill may begin in between. Tasks and Rotators are the exceptions.
 type Registry struct {
 	byType  map[string]*Spec // the engines, by mount type

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Backend is an engine. Whoever uses it calls Spec once and keeps the result.
+// Backend is an engine. A Registry calls Spec once and keeps the result.
 type Backend interface{ Spec() *Spec }
 
 // Spec declares all that an engine has. Only Type and API are required. It does not change once it is in a Registry.
@@ -27,7 +27,7 @@ type Spec struct {
 	// some aliases. It needs feature.ShownAliases.
 	ShownAlias string
 	// Variants serve the mounts that have their Options, in place of this Spec. Each is documented under its first alias. They
-	// share Target, Tasks, Rotators, CheckOptions and ChangeOptions with this Spec.
+	// share Target, Tasks, Rotators, CheckOptions, Configure and ChangeOptions with this Spec.
 	Variants []*Spec
 
 	// Level is the feature level that the cluster needs before it can have such a mount; 0: any.
