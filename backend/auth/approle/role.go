@@ -48,7 +48,7 @@ func newRole(r *request) (*role, error) {
 	return &role{Generation: generation, RoleID: roleID, BindSecretID: true}, nil
 }
 
-// read applies the fields that were sent; null and the empty value clear a field.
+// read applies the fields that were sent. Null resets a field to its default, but is an error for role_id.
 func (r *role) read(in *field.Reader) {
 	field.Update(in, "bind_secret_id", &r.BindSecretID)
 	if in.Has("secret_id_bound_cidrs") {
@@ -83,7 +83,7 @@ func readUses(in *field.Reader, name string, def int) int {
 	return n
 }
 
-// readID reads a custom role_id or secret_id. Surrounding white space is removed, as in a login.
+// readID reads a role_id, a secret_id or an accessor, which must not be empty. Surrounding white space is removed, as in a login.
 func readID(in *field.Reader, name string) string {
 	id := in.String(name)
 	switch err := field.CheckText(id); {
