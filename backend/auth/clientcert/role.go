@@ -21,7 +21,7 @@ import (
 const (
 	maxPEM          = 256 << 10 // bytes of a role's certificates in PEM
 	maxCertificates = 128
-	maxList         = 64      // entries of a list
+	maxList         = 64      // entries of a list of patterns or extensions
 	maxText         = 1 << 10 // bytes of an entry, and of the display name
 )
 
