@@ -133,8 +133,8 @@ func (r *role) ofBrowser() []string {
 	return nil
 }
 
-// returnsTo reports whether the role allows a redirect address. On a loopback address the port does not matter (RFC 8252), because a
-// command-line program may listen on any free port.
+// returnsTo reports whether the role allows a redirect address. At localhost, 127.0.0.1 and ::1 the port does not matter (RFC 8252),
+// because a command-line program may listen on any free port.
 func (r *browserRole) returnsTo(uri string) bool {
 	asked := portless(uri)
 	return slices.ContainsFunc(r.RedirectURIs, func(allowed string) bool {

@@ -25,7 +25,7 @@ const (
 	maxURL   = 2 << 10
 	maxPEM   = 64 << 10
 	maxKeys  = 128 // keys of an issuer
-	maxRules = 64  // entries of a list or map of a config or role
+	maxRules = 64  // texts in one call of checkTexts, and values of one bound claim
 	maxText  = 1 << 10
 )
 

@@ -42,7 +42,7 @@ type issuer struct {
 	limit  *rate.Limiter                          // limits the rate of fetches
 	fetch  func(context.Context) (*keySet, error) // fetches the keys; nil if the config contains them
 
-	mu       sync.Mutex // guards the fields below
+	mu       sync.Mutex // guards the fields below; if fetch is nil, set never changes and is read without it
 	set      *keySet    // the result of the last successful fetch, by this node or a leader, or the config's keys; nil: none yet
 	failing  bool       // the last fetch has failed
 	asked    time.Time  // start of the last fetch, successful or not

@@ -206,8 +206,8 @@ func (i *issuer) open(ctx context.Context, text string) (claims.Claims, error) {
 	return c, nil
 }
 
-// checkAudience checks that a token is for one of bound_audiences. A person's token must also be for this server, and
-// bound_audiences may then be empty.
+// checkAudience checks that a token is for one of bound_audiences, if the role has any. For a role of the type oidc it must also be for
+// this server. Any other role without bound_audiences refuses a token that has an audience.
 func (r *role) checkAudience(c claims.Claims, clientID string) error {
 	if r.Type == typeOIDC {
 		if err := c.CheckAudience([]string{clientID}); err != nil || len(r.BoundAudiences) == 0 {

@@ -55,7 +55,7 @@ func newRole(defaultType string) *role {
 	return &role{BoundClaimsType: claimsString, defaultType: defaultType}
 }
 
-// Read applies the fields that were sent; null and the empty value clear a field.
+// Read applies the fields that were sent. Null and the empty value reset a field to its default, except for role_type: see readType.
 func (r *role) Read(in *field.Reader) {
 	// The type is read before user_claim, by which readType tells a new role from a stored one.
 	claimBefore := r.GroupsClaim

@@ -16,8 +16,8 @@ import (
 )
 
 // The leader saves the result of its fetches in the mount's store, so that the next leader has the keys while the issuer is down.
-// The copy is only a fallback: a node asks the issuer first. It expires a day after its fetch, like the original, and the later
-// fetch always wins, so the copy never extends the life of a key.
+// The copy is only a fallback: a node asks the issuer first. It expires a day after its fetch, like the original, and a node
+// that has the result of a later fetch uses that.
 
 const (
 	savedKey    = "issuer/keys"   // the store key of the copy

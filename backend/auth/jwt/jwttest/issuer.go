@@ -125,7 +125,7 @@ func (i *Issuer) Silence(silent bool) {
 	i.silent = silent
 }
 
-// Stop makes the issuer refuse connections from now on.
+// Stop makes the issuer refuse connections until Restart. It has no effect on an issuer that was restarted.
 func (i *Issuer) Stop() {
 	i.server.CloseClientConnections()
 	i.server.Listener.Close()
