@@ -46,8 +46,8 @@ var requestCodes = []string{codeAbsent, codeLimit, "MalformedPolicyDocument", "P
 // failure is a failed call to AWS. Its text contains no secret, has one line and a limited length.
 type failure struct {
 	action string        // the call, such as "iam:CreateUser"
-	code   string        // AWS's error code; empty without a valid response
-	denied bool          // AWS has responded with a code and a 4xx status, so the call was not carried out
+	code   string        // AWS's error code, or the SDK's UnknownError in its place; empty without a readable error response
+	denied bool          // there is a code and the status is 4xx, so the call was not carried out
 	text   string        // the text of the error: reason and detail together
 	reason string        // the explanation for the caller of the API
 	detail string        // the message of AWS or of the connection, for the log and a failed revocation (T24, malicious targets)

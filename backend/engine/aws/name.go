@@ -21,7 +21,7 @@ const (
 	namePrefix = "vault"
 )
 
-// The values of .Type in a template: for an IAM user and for a federated user.
+// The values of .Type in a template: typeToken for a federated user, and typeUser for all other credentials.
 const (
 	typeUser  = "IAM"
 	typeToken = "STS"
