@@ -19,8 +19,8 @@ import (
 
 // sizeLimit matches the engines' messages about a size or a count. The text is needed because these errors have the same code as any other
 // invalid input. Some checks have one message for both the size and the form of a text, so a wrong form matches too. That does no harm,
-// since it also depends on nothing but the request. TestPlanNamesEveryFieldThatIsTooLarge in cmd/leasehold fails if a message no longer
-// matches.
+// since it also depends on nothing but the request. TestPlanNamesEveryFieldThatIsTooLarge in cmd/leasehold tries the pattern on the
+// messages about many fields of roles.
 var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d|up to \d+ bytes|` +
 	`(give|send) \d+ to \d|is not a valid (group name|Kubernetes name|ARN)|is not an (IAM path|ARN|MFA device)`)
 
