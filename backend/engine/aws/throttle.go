@@ -25,7 +25,7 @@ const firstStepPause = time.Second
 //
 // A deletion takes about seven calls, and the next attempt begins again with the first. If every throttled call ended its attempt, a low
 // rate would be spent on first steps, and no user would ever be gone. So once AWS has served a call, the attempt waits and repeats each
-// step for as long as it has time. The first call is repeated only max_retries times. Then the attempt ends, which makes the leader slow
+// step for up to callTimeout. The first call is repeated only max_retries times. Then the attempt ends, which makes the leader slow
 // down. It must not end sooner: a forced revocation has no second attempt, and a caller with sync=true gets the result of the first.
 type deletion struct {
 	retries   int      // how often the first call may still be repeated

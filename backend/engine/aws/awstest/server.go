@@ -49,7 +49,7 @@ type Server struct {
 
 	mu       sync.Mutex // guards the fields below
 	account  *account   // the current version of the account
-	past     []moment   // its versions since Lag was called, oldest first, for reads that lag
+	past     []moment   // for reads that lag: its version at the last Lag, and then those that API calls have made, oldest first
 	lags     Lags
 	skew     time.Duration // how far the server's clock is ahead of the real one
 	pageSize int           // the most entries on one page of a list
@@ -69,7 +69,7 @@ type Server struct {
 // Lags are the delays of AWS's replication.
 type Lags struct {
 	Reads time.Duration // age of the data that lists and reads return
-	Users time.Duration // time until calls find a new user
+	Users time.Duration // time until calls about a new user find it; ListUsers is not affected
 	Keys  time.Duration // time until a new access key is accepted
 }
 
