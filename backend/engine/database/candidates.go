@@ -19,7 +19,8 @@ import (
 // nobody could write it again if it were lost. A connection therefore stores more than one:
 //
 //	Password     the confirmed password, which is tried first
-//	Candidates   passwords that the server may have instead, newest first: that of an unfinished rotation, and earlier confirmed ones
+//	Candidates   passwords that the server may have instead, newest first: that of an unfinished rotation, earlier confirmed ones, and
+//	             one that was written without verification
 //	SetAside     rotated passwords of an account to which the connection no longer leads, in case it is pointed there again
 //
 // A rotation moves passwords between the first two (addCandidate, promote). A write of the connection can threaten them too: a tool may

@@ -74,7 +74,8 @@ func reportCheck(ctx context.Context, req *backend.Request, name string, d diale
 	req.ReportCheck(ctx, connections.Prefix+name, err)
 }
 
-// examine returns a warning for each right that the connection's account lacks. It opens new sessions, which have the current rights.
+// examine returns a warning for each problem that the dialect finds, such as a right that the connection's account lacks, or a server that
+// is read-only. It opens new sessions, which have the current rights.
 func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backend.Request, name string) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()

@@ -136,7 +136,7 @@ func (w *connectionWrite) ping(ctx context.Context) error {
 	return err
 }
 
-// examineServer records that the connection works, and returns what its account lacks. It does nothing after a write that was not verified.
+// examineServer records that the connection works, and returns what examine finds. It does nothing after a write that was not verified.
 func (w *connectionWrite) examineServer(ctx context.Context) (advice []string) {
 	if !w.in.Bool("verify_connection", true) {
 		return nil
