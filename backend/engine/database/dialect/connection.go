@@ -35,7 +35,7 @@ type Connection struct {
 	// NoDefaultCertificate withholds the client certificate that the driver finds on the node by itself.
 	NoDefaultCertificate bool
 
-	MaxOpen, MaxIdle int           // the most connections to one server that may be open, and that are kept while idle
+	MaxOpen, MaxIdle int           // the most connections that one pool may have open, and may keep while idle
 	IdleTime         time.Duration // the time after which an unused connection is closed
 	MaxLifetime      time.Duration // how long one connection to the server may be used; 0: unlimited
 

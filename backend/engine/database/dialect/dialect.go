@@ -73,8 +73,8 @@ type Session interface {
 	// Change runs the rendered statements in steps. If there are none, it gives the account secret, a password or a verifier. After an
 	// error, changed reports whether anything may have been changed. The advice warns of ways in which an old password still works.
 	Change(ctx context.Context, steps []string, secret string) (changed bool, advice []string, err error)
-	// Restore gives the account the password with which the session has logged in. If an earlier session was lost during its Change, that
-	// change must not take effect after the Restore.
+	// Restore gives the account the password with which the session has logged in. At a server with locks, the Change of an earlier session
+	// that was lost must not take effect after the Restore.
 	Restore(ctx context.Context) error
 	// Close ends the session. It may be called twice.
 	Close()

@@ -69,8 +69,8 @@ func Cause(d Dialect, err error) string {
 // ErrAbsent is the error for a login or account that does not exist.
 var ErrAbsent = errors.New("the login does not exist")
 
-// OperatorError is an error in the role's statements or in the permissions, which an operator has to fix. Callers of the API see
-// its text.
+// OperatorError is an error that an operator has to fix, such as one in the role's statements or in the permissions. Callers of the API
+// see its text.
 type OperatorError struct{ Err error }
 
 func (e *OperatorError) Error() string { return e.Err.Error() }

@@ -36,12 +36,13 @@ type Nodes interface {
 	// Refusals tries credentials at all nodes. For each credential it returns the error of a node that refuses it, or nil. err is set if
 	// some node could not be asked.
 	Refusals(ctx context.Context, list []Credential) (refusals []error, err error)
-	// Unsettled returns those of the accounts that may have further passwords at a node that responds. That is so if their passwords were
-	// last set without Passwords.Only, or if the node may have restarted since they were set with it. It also returns
+	// Unsettled returns those of the accounts that may have further passwords at a node that responds. That is so unless this Server has
+	// last set their passwords with Passwords.Only, and has seen no sign since that the node has loaded its saved users. It also returns
 	// those whose sessions EndSessions has failed to end at such a node since then.
 	Unsettled(ctx context.Context, usernames []string) map[string]bool
-	// SetPasswords changes an account on all nodes that respond and have it. It fails if any node was left out. It calls leads before it
-	// changes a node, one call at a time. leads must fail on a deposed leader, whose late change must not replace that of a later one.
+	// SetPasswords changes an account on all nodes that respond and have it. It fails if any node was left out. It calls leads before the
+	// change takes effect at a node, one call at a time. leads must fail on a deposed leader, whose late change must not replace that of a
+	// later one.
 	SetPasswords(ctx context.Context, p Passwords, leads func() error) error
 	// SetPasswordsByLogin is like SetPasswords, but first tries login at each node. The nodes that accept it get the passwords in accepted,
 	// and those that refuse it the ones in refused.

@@ -34,8 +34,8 @@ type PasswordChecker interface {
 
 // NodeUser is a Dialect whose connections can use something of the node that they run on.
 type NodeUser interface {
-	// TakesFromNode returns the credentials, files, sockets and variables of the node that c would use. If c is invalid, the list may be
-	// incomplete.
+	// TakesFromNode returns the credentials, files, sockets and variables of the node that c would use, except its CA files. If c is
+	// invalid, the list may be incomplete.
 	TakesFromNode(c *Connection) []Borrowed
 }
 
@@ -73,7 +73,7 @@ type Ownership struct {
 
 // Retainer is a Dialect whose rotation statements can keep the old password.
 type Retainer interface {
-	// Retains reports whether these statements keep it. PasswordChange.Retain is then set, unless the overlap is skipped.
+	// Retains reports whether these statements keep it. A rotation then sets PasswordChange.Retain, unless it skips the overlap.
 	Retains(statements []string) bool
 }
 

@@ -17,12 +17,12 @@ type Server interface {
 	// Check returns what keeps the connection's account from creating, disabling and dropping logins and from ending their sessions, each
 	// with its remedy. It changes no user, but a Server that implements Nodes may make the nodes save theirs.
 	Check(ctx context.Context) (problems []string, err error)
-	// Close closes all connections. It is called once, when no call is in progress.
+	// Close closes all connections. It is called when no call is in progress, except perhaps Replicated.CloseIdle.
 	Close()
 }
 
 // Logins is what a Server does for leases. Each call can be repeated, and a Create that was abandoned must not take effect after a
-// Drop that follows it, unless the Server implements Nodes.
+// Drop that follows it, unless the server has no locks, as with Nodes or in a Galera cluster.
 type Logins interface {
 	// Create creates a login, or gives an existing one a new password and expiry. The warnings are for the caller of the API.
 	Create(ctx context.Context, l *Login) (warnings []string, err error)
@@ -48,7 +48,7 @@ type Accounts interface {
 	DiscardOldPassword(ctx context.Context, change *PasswordChange) error
 	// EndSessions ends the sessions of an account whose password has been changed. The error may be *Unattributed.
 	EndSessions(ctx context.Context, username string) error
-	// Accepts tries a credential with a new connection. If the server refuses it, the error is of the class Login.
+	// Accepts tries a credential with a new connection. If the server refuses the password, the error is of the class Login.
 	Accepts(ctx context.Context, login Credential) error
 }
 
@@ -118,7 +118,7 @@ type PasswordChange struct {
 	// Commit stores the static role. The dialect must call it before it changes anything, and must hold the account's lock at the server
 	// from before that call until the change is done. If Commit fails, the dialect changes nothing and returns the error. It fails on a
 	// deposed leader, and the next leader needs the same lock, so no change can arrive after a later one. A Server that implements Nodes
-	// has no lock, and calls Commit again (see Nodes.SetPasswords).
+	// has no lock, and calls Commit again (see Nodes.SetPasswords). A Galera cluster has neither protection.
 	Commit func() error
 
 	// SetPassword may set the following.

@@ -14,7 +14,7 @@ type URLParser interface {
 	// Resolve returns the URL of c without options of other drivers, and with the username filled in where {{username}} is only a part of a
 	// value. This form is stored, because nodes of feature level 6 understand no other.
 	Resolve(c *Connection) string
-	// User returns the name with which the account logs in; "" if the URL is invalid.
+	// User returns the name with which the account logs in. It may be "" if the URL is invalid.
 	User(c *Connection) string
 }
 

@@ -190,8 +190,8 @@ var (
 	waitsToBegin = regexp.MustCompile(`(?i)^(user|waiting for (backup|global read|table metadata|table level)) lock$`)
 )
 
-// safeToKill reports whether a session is stuck, and not in the middle of changing an account. In MySQL, a KILL of such a session
-// deadlocks with it, and nobody can log in until the KILL's connection is closed.
+// safeToKill reports whether a session is stuck or waits to begin, and is not in the middle of changing an account. In MySQL, a KILL
+// during such a change deadlocks with it, and nobody can log in until the KILL's connection is closed.
 func safeToKill(p process) bool {
 	switch {
 	// The session is ending already.
