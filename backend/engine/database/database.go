@@ -15,10 +15,10 @@
 //     a node has lost (see nodes.go).
 //   - The values in statements are quoted for their position (T18, SQL injection). The name of a leased login has only letters,
 //     digits, "_" and "-", whatever the caller's display name is. A password policy with characters that are not safe is refused.
-//   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
-//     do harm stays, closed and without sessions.
+//   - The end of a lease gives no object more rights than its login had, and waits only briefly for the locks of tables. A login that
+//     Leasehold's own statements cannot drop without harm stays, closed and without sessions.
 //   - The checks after a restart or a failover of an SQL server write nothing there: what it may have lost is reported (see watch.go).
-//   - A session that cannot be attributed to a user is not killed, and is reported.
+//   - A session that has logged in and cannot be attributed to a user is not killed, and is reported.
 //   - A server that hangs or is down does not take the connections of others: each connection has its own limited pool, and every
 //     step ends with its context.
 //   - Passwords and the queries of URLs are removed from the errors of drivers and servers, and these texts are cut to 256 bytes

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// lockOutTimeout limits the time of a batch at one connection.
+	// lockOutTimeout limits the time of a batch at one connection. Package expiration calls with a shorter limit (batchTimeout).
 	lockOutTimeout = 10 * time.Second
 	// lockOutPause is how long batches skip a connection after one has hung there. Otherwise each of them would wait for it. A drop that
 	// succeeds normally ends the pause early, because a login that is skipped gets no second batch.

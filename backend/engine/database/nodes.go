@@ -21,7 +21,7 @@ import (
 // from the leases. redis/listing.go has the overview.
 
 const (
-	// roundEvery is the usual time between two rounds of a task that polls servers.
+	// roundEvery is the usual time between two rounds of a task that polls Redis nodes.
 	roundEvery = time.Second
 	// roundTimeout limits one round of any of the engine's tasks.
 	roundTimeout = 2 * time.Minute

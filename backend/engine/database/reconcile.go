@@ -355,8 +355,8 @@ func (r *reconciliation) describe(login *loginFix) backend.Difference {
 	return d
 }
 
-// closeUnkept closes the idle sessions of a connection, unless it has the right to keep one (see keepSession). Work that goes through all
-// connections of a mount calls it after each, since their sessions together could fill a server.
+// closeUnkept closes the idle sessions of a connection, unless it has the right to keep one (see keepSession). The inventory and the
+// repairs call it after each connection, since the sessions of all of them together could fill a server.
 func (b *Backend) closeUnkept(key poolKey) {
 	if !b.watches.keepsSession(key) {
 		b.pools.closeIdle(key)

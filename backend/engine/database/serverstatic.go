@@ -231,7 +231,7 @@ func (c *serverCheck) tryPassword(ctx context.Context, p *pool, server dialect.R
 		return true, nil
 	}
 
-	// A pooler has no error of its own for a disabled account. It reports a wrong password, or a server that cannot be reached.
+	// A pooler has no error of its own for a disabled account. It reports a wrong password, an unknown user or an unreachable server.
 	loginErr := p.Accepts(ctx, r.Current)
 	if loginErr != nil && isDisabled(ctx, server, r.Current.Username) {
 		return true, nil
