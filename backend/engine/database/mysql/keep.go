@@ -34,7 +34,7 @@ func (s *server) keepDefiner(ctx context.Context, c *sql.Conn, l *dialect.Login,
 		"recreate that with another DEFINER, or drop it", what)}
 }
 
-// keepOwner sets l.Kept if a locked login has defined something, or if the role's statements delete data.
+// keepOwner sets l.Kept if a locked login has defined something, or if the role's statements may delete data.
 func (s *server) keepOwner(ctx context.Context, c *sql.Conn, l *dialect.Login, hosts []string) error {
 	scan, err := s.scanDefiners(ctx, c, l.Name, fullScanPrefix)
 	if err != nil {

@@ -2,7 +2,7 @@
 //
 // These servers have no transactions for users and grants, and logins do not expire. A change of one login holds a named lock if the server
 // has such locks, and the next attempt completes an unfinished change. A login that is the DEFINER of something stays, locked (see
-// keep.go). A session that cannot be attributed to a user is not killed, and is reported (see killer.go).
+// keep.go). A busy session that cannot be attributed to a user is not killed, and is reported (see killer.go).
 package mysql
 
 import (

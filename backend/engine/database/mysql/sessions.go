@@ -71,7 +71,8 @@ func (s *server) EndSessions(ctx context.Context, username string) error {
 
 // EndSessionsOf ends the sessions of a user that was dropped, or whose password was changed.
 func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
-	// A connection that has not logged in yet may be a slow client of the current account, so it gets as long as servers give it.
+	// A connection that has not logged in yet may be a slow client of the current account, so at the primary it gets as long as
+	// servers give it.
 	sessions := s.newSessionKiller(l, dialect.ConnectTimeout)
 	if err := sessions.connectAndSweep(ctx); err != nil {
 		return err
