@@ -126,8 +126,8 @@ func (a *accountSession) Change(ctx context.Context, steps []string, secret stri
 		steps = []string{a.setPassword(secret)}
 	}
 
-	// The default statement, and those that name the current role, must run as the account itself. Other statements of the operator keep
-	// the role that the session has taken, since they may need its rights.
+	// The default statement, and those that name the current role, must run as the account itself. If there is no such step, the
+	// operator's statements keep the role that the session has taken, since they may need its rights.
 	if steps[0] == a.setPassword(secret) || slices.ContainsFunc(steps, namesCurrentRole.MatchString) {
 		if _, err := run(ctx, a.conn, asItself...); err != nil {
 			return false, nil, err

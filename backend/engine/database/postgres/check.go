@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-// neededQuery selects the tables and functions of the catalog that the dialect needs and the account may not use, each in the form for a
-// GRANT. By default, everybody may use them all.
+// neededQuery checks the main tables and functions of the catalog that the dialect needs. It selects those that the account may not use,
+// each in the form for a GRANT. By default, everybody may use them all.
 const neededQuery = `SELECT 'SELECT ON pg_catalog.' || name FROM (VALUES ('pg_roles'), ('pg_stat_activity'), ('pg_locks'), ('pg_shdepend'),
 		('pg_auth_members'), ('pg_database'), ('pg_class'), ('pg_attribute'), ('pg_namespace'), ('pg_proc'), ('pg_type'), ('pg_trigger'),
 		('pg_index'), ('pg_depend'), ('pg_constraint'), ('pg_rewrite'), ('pg_policy')) t (name)

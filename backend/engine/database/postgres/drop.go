@@ -55,7 +55,8 @@ import (
 //   - The sessions end before the drop, which takes away the account's membership and with it the right to end them.
 //   - Other databases come before DROP ROLE, which fails while they have anything of the login. A transaction reaches only one database.
 //   - In each database, the changes and their checks are one transaction. If an object would gain rights (rights.go) or stop working
-//     (needs.go), or another role would lose a privilege (grants.go) or a membership (memberships.go), it is rolled back.
+//     (needs.go), or another role would lose a privilege (grants.go) or a membership (memberships.go), it is rolled back. The role's
+//     statements, however, may take privileges from others.
 //
 // # When it fails
 //
