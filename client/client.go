@@ -41,7 +41,7 @@ type Client struct {
 	scheduler  *scheduler // sends the renewals of Renewers and Keepers; shared by all copies
 	shared     *batching  // the tokens whose batches were refused; shared by all copies
 
-	key           *leaseKey               // the idempotency key of all calls that create leases; nil if each has its own
+	key           *leaseKey               // the idempotency key that Read, Write and Issue share; nil if each call has its own
 	onResponse    func(http.Header)       // set by WithResponseHeaders; may be nil
 	checkResponse func(http.Header) error // set by WithResponseCheck; may be nil
 }
@@ -176,7 +176,7 @@ func (c *Client) Delete(ctx context.Context, path string, query url.Values) (*Se
 
 // Page selects a part of a list. The zero value selects the whole list, up to the server's limit.
 type Page struct {
-	After string // the last key of the previous page
+	After string // the Next of the previous page
 	Limit int    // the most keys to return
 }
 

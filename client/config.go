@@ -32,7 +32,7 @@ type Config struct {
 	TLS        TLSConfig     // the trusted authorities and the client certificate
 	Timeout    time.Duration // the limit for one call with all its retries; 0 is DefaultTimeout
 	MaxRetries int           // how often a call tries all nodes again; 0 is DefaultMaxRetries, NoRetries is never
-	Header     http.Header   // sent with every request, in addition to the client's own headers
+	Header     http.Header   // sent with each call, in addition to the client's own headers; not with its checks of a node's health
 
 	// AttemptTimeout limits each attempt at one node; after it the next node is tried. It must be long enough for slow operations, such as
 	// creating a login at a slow database. With 0 an attempt lasts for as long as its node responds to health checks, and at a single

@@ -17,7 +17,7 @@ type connections struct {
 	config  TLSConfig
 	foreign http.RoundTripper // Config.Transport; nil if the Client makes its own transports
 
-	mu       sync.Mutex      // guards the fields below, and those of each pool
+	mu       sync.Mutex      // guards the fields below, and running, responded and closeNext of each pool
 	files    tlsFiles        // the content of the certificate files that template was made from
 	looked   time.Time       // when the files were last read
 	template *http.Transport // the transport that new pools are cloned from; nil with a foreign transport
@@ -72,7 +72,7 @@ func (c *connections) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	c.mu.Unlock()
 
-	// The Client never closes the connections of a foreign transport itself, so it need not know when the body has been read.
+	// The pool of a foreign transport has nothing to close, so it need not know when the body has been read.
 	response, err := p.transport.RoundTrip(request)
 	if err != nil || c.foreign != nil {
 		c.release(p)

@@ -60,7 +60,7 @@
 // Read, Write and Issue create one lease, however often they are retried, because each call has its own Idempotency-Key. If the secret of
 // that lease is lost, they try to revoke it, and ask for a new one. A server that does not support such keys, such as Vault, may create
 // another lease after a lost response. So may a Keeper at a single address, which sends further requests while the first has no response.
-// These methods send no key for paths below auth/, so a retry there may create another token.
+// These methods send no key for paths below auth/ or sys/, so a retry there may create another token or lease.
 //
 // A refusal by the server is returned as an *Error; errors.Is finds in it the errors that programs handle, such as ErrLeaseNotFound. CodeOf
 // classifies refusals and missing responses by what the caller can do about them. After the code Uncertain the call may have taken effect:

@@ -44,7 +44,7 @@ func (c Code) String() string {
 // Error is a response that refuses a request or reports its failure.
 type Error struct {
 	StatusCode int           // the HTTP status of the response
-	Code       Code          // the class of the error, which follows from the status
+	Code       Code          // the class of the error
 	Method     string        // the HTTP method of the request
 	URL        string        // the URL of the request; of its query, which may hold a secret, only list and version
 	Errors     []string      // the server's messages; empty if it sent none

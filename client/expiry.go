@@ -26,7 +26,8 @@ const (
 	fetchTimeDivisor = 20
 )
 
-// grant is what one response says about a lease. The server's TTL counts from some time between sent and responded.
+// grant is what one response says about a lease. The server's TTL counts from some time between sent and responded. The first grant of a
+// Renewer is an exception: both are the time at which the Renewer was made.
 type grant struct {
 	sent, responded time.Time     // when the request was sent, and when its response arrived
 	granted         time.Duration // the TTL in this response
