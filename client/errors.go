@@ -50,7 +50,7 @@ type Error struct {
 	Errors     []string      // the server's messages; empty if it sent none
 	RetryAfter time.Duration // how long the server asks the client to wait; 0 if it does not say
 	Body       string        // the start of the body, if that is not in the server's usual form
-	Left       *Secret       // what the server still returns about something deleted, such as a version in kv; otherwise nil
+	Left       *Secret       // what a 404 still says about something deleted, or nil; a read returns that as its result instead
 	RequestID  string        // identifies the request in the nodes' logs and audit devices; "" if the server sent none
 	ErrorCode  ErrorCode     // identifies the specific error; "" if the server sent none
 	Hint       string        // the server's advice on what to do, for people; "" if it sent none
