@@ -23,7 +23,7 @@ const (
 // client is shared by all calls with the same address and CA certificates.
 type client struct {
 	http *http.Client
-	// deleting has a weight of maxConns. Each deletion in progress holds one unit, and listUndisturbed takes all of them to keep deletions
+	// deleting has a weight of maxConns. Each DELETE of a user holds one unit, and listUndisturbed takes all of them to keep those calls
 	// out.
 	deleting *semaphore.Weighted
 }

@@ -6,7 +6,7 @@
 // What the package guarantees:
 //   - Every call to the broker can be repeated, and so can the creation and the destruction of a user.
 //   - A 404 alone does not show that a user is gone, since a proxy may return it too. RabbitMQ itself must respond to another call.
-//   - A password of the connection is stored before the broker gets it, so a rotation can stop anywhere (see rotate.go).
+//   - A rotation stores the new password before the broker gets it, so it can stop anywhere (see rotate.go).
 //   - The broker gets only the hash of a leased password. Errors quote the broker's response only in their cause, for operators and
 //     for failed revocations, and without passwords (T12, no secrets in errors; T24, malicious targets).
 package rabbitmq

@@ -105,7 +105,7 @@ func (g *grant) read(in *field.Reader) {
 	}
 }
 
-// check records an error in the reader if the grant is empty or exceeds a limit.
+// check records an error in the reader if the grant has neither tags nor vhosts, or exceeds a limit.
 func (g *grant) check(in *field.Reader) {
 	if len(splitTags(g.Tags)) == 0 && len(g.Vhosts) == 0 {
 		in.Failf("both tags and vhosts not specified")

@@ -1,5 +1,5 @@
 // Package rabbittest runs a real RabbitMQ for tests, from the distribution's package. It has its own directory and its own epmd,
-// and listens only on the loopback interface. A start takes several seconds, so the tests of a package share one server.
+// and listens only on the loopback interface. A start takes several seconds, so tests may share one server (see Open).
 //
 //	srv := rabbittest.Start(t)
 //	conn, err := srv.Login(user, password, "/") // with an AMQP client
