@@ -182,7 +182,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	return outgoing.MarkDestroyError(err, resp.status, outgoing.RetryAfter(resp.header, b.now()))
 }
 
-// destroyError returns the error of a revoke call without a response: permanent if an operator must change the configuration,
+// destroyError returns the error of a revoke call without a response: permanent if the URL or its address is not allowed,
 // otherwise one that is retried soon.
 func destroyError(err error, k *leaseData) error {
 	text := scrubbed{backend.Scrub(revoke+": "+err.Error(), secretsOf(k)), err}

@@ -14,7 +14,7 @@
 //   - Whatever the service returns, the size and the time of the response are limited. Of a failed issue or renewal, the caller of
 //     the API sees only the status and a user_message, without control characters and with at most backend.MaxErrorText bytes (T24,
 //     malicious targets).
-//   - The data of a lease is enough to revoke it: this works after the role has been deleted.
+//   - A lease can be revoked after its role has been deleted.
 //   - An inventory is either complete or an error: if a role has no inventory_url, the mount has no inventory.
 package webhook
 
@@ -78,7 +78,7 @@ func routes() []backend.Route {
 		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig, Stores: settings.Prefix, Connection: true,
 			Help: "Sets the allowed hosts and how to call them: allowed_hosts, ca_cert, client_cert, client_key, " +
 				"tls_server_name, timeout, max_answer."},
-		// Roles are marked as Connection too, since a role has the address of its service and the secret.
+		// The routes that show or write roles are marked as Connection too, since a role has the address of its service and the secret.
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Connection: true,
 			Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Connection: true,
