@@ -36,7 +36,8 @@ type reversal struct {
 }
 
 // reversalsQuery selects a row for each group through which one of the logins is a member of the account: the login, the group, and whether
-// it has the ADMIN OPTION there. Groups that are superusers are left out: to pg_has_role, they are members of every role.
+// it has the ADMIN OPTION there. Groups that are superusers are left out: to pg_has_role, they are members of every role. There is no row
+// for a login whose rights the account has already, as a superuser does.
 func reversalsQuery(names ...string) string {
 	return `SELECT u.rolname, g.rolname, m.admin_option FROM (SELECT oid, rolname` + rolesNamed(names) + `) u
 		JOIN pg_auth_members m ON m.member = u.oid JOIN pg_roles g ON g.oid = m.roleid

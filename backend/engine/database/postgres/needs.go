@@ -11,7 +11,7 @@ import (
 
 // Views, foreign keys and SECURITY DEFINER functions work with their owner's privileges, whoever uses them. An owner that has fewer than
 // the login had would break them, and with them the application. The catalog says what a view or a foreign key uses. It does not say
-// what a function uses, so a function needs everything that the login had.
+// what a function uses, so a function needs everything that the login had on schemas, tables and sequences.
 //
 // A need is a row of (object, kind, target, part, privilege). The object is a relation, or 0 for all of the login's functions. Its owner
 // needs the privilege on the target. The part is the number of a column, or the policy that admits rows, or else 0.

@@ -116,8 +116,8 @@ func (h *holdings) groupCondition(conn *pgconn.PgConn) string {
 // checkCouldCreate returns an error if a group could not have created one of the objects by its own rights. The server does not check that
 // for tables, so a group that may only read would become their owner.
 //
-// Some objects always pass: what is in a schema or a database of the login, which is checked itself, and large objects, which take no
-// privilege. If those were refused, the lease of a role whose logins may only read could become irrevocable.
+// Some objects always pass: what is in a schema or a database of the login, which is checked itself, temporary objects, and large objects,
+// which take no privilege. If those were refused, the lease of a role whose logins may only read could become irrevocable.
 func (h *holdings) checkCouldCreate(ctx context.Context, conn *pgconn.PgConn, group string) error {
 	results, err := inspect(ctx, conn, `SELECT pg_describe_object(classid, objid, 0)
 		FROM `+h.objectsTable()+`, pg_database d, pg_roles o

@@ -159,8 +159,8 @@ func hostPort(host string, port uint16) string {
 	return strings.ToLower(net.JoinHostPort(host, strconv.Itoa(int(port))))
 }
 
-// config returns the driver's configuration for a connection. Callers must set its password, which is never put into the URL and so needs
-// no escaping.
+// config returns the driver's configuration for a connection. Whoever connects with it must set its password, which is never put into the
+// URL and so needs no escaping.
 func (d Dialect) config(c *dialect.Connection) (*pgx.ConnConfig, error) {
 	text, err := sqldb.WithTokens(d.Resolve(c))
 	if err != nil {

@@ -173,8 +173,8 @@ func (r *revocation) execute(ctx context.Context, conn *pgconn.PgConn, before pr
 		return err
 	}
 
-	// The statements run in parts. Each that hands the objects over is checked just before it runs, since those before it may have changed
-	// what it needs.
+	// The statements run in parts. Each in which newOwnerIn finds a new owner is checked just before it runs, since those before it may
+	// have changed what it needs.
 	done := 0
 	for i, statement := range r.statements {
 		next, found := newOwnerIn(statement, r.login.Name)
