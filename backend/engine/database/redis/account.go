@@ -128,7 +128,7 @@ func (s *accountSession) Identify(ctx context.Context) (dialect.Identity, error)
 	return dialect.Identity{Name: s.config.Account.Username, Servers: servers}, err
 }
 
-// Change implements dialect.Session. It refuses to change the user default, unless the connection names a single server.
+// Change implements dialect.Session. It refuses to change the user default, unless the deployment is a fixed list of one node.
 func (s *accountSession) Change(ctx context.Context, _ []string, password string) (changed bool, advice []string, err error) {
 	if s.config.Account.Username == "default" && (s.config.Topology != Listed || len(s.config.Addrs) > 1) {
 		return false, nil, &dialect.OperatorError{Err: errors.New("replicas and Sentinels log in as default too, " +

@@ -25,7 +25,7 @@ const (
 	Cluster                  // the addresses are some nodes of a Redis Cluster, which announce all of them
 )
 
-// Persistence says how nodes save their users. Any value but ACLFile and Rewrite means that they do not.
+// Persistence says how nodes save their users after a change. Any value but ACLFile and Rewrite means that they do not.
 type Persistence string
 
 // The ways to save users.
