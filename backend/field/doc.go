@@ -25,7 +25,7 @@
 // A Reader keeps the first error. It panics if the code reads a field that the table does not have, or as another type than that of its
 // kind. So a table has every field that is read through it, and other code can rely on that. Policies judge a parameter by the value
 // that would be stored for it (Table.Names, Table.Value). Fields and Find are for code that describes fields or looks for a misspelt one.
-// The schemas of the OpenAPI document come from the same tables, including those of responses: see the last part of Field. An engine's
+// An engine's schemas in the OpenAPI document come from its tables, including those of responses: see the last part of Field. Its
 // backend.RouteTable assigns the tables to paths; the tables of the API's own routes are in package httpapi.
 //
 // A write that changes only the fields that were sent has one call of Update for each:
@@ -34,6 +34,6 @@
 //
 // An engine works with the normal form of a text, and shows the text as it was written: see Written.
 //
-// The Parse functions convert single values that are not parameters, such as headers and settings. ParseObject reads JSON from
+// The Parse functions convert single values without a table, such as headers and settings. ParseObject reads JSON from
 // untrusted clients and services. The package reads no clock and does no I/O.
 package field

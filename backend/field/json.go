@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// MaxDepth is the maximum nesting of JSON from outside (T21, large or deep requests).
+// MaxDepth is the maximum nesting of the JSON that ParseObject accepts (T21, large or deep requests).
 const MaxDepth = 32
 
 // ParseObject reads one JSON object with nothing after it. Numbers stay json.Number. Repeated keys and more than MaxDepth levels

@@ -33,8 +33,8 @@ type Field struct {
 	// Aliases are other names of the field. If several are sent, Name comes first, then the first alias in this list.
 	Aliases []string
 
-	// OldFormOf lists the fields that this one sets in an older form. A policy rule for one of those fields also applies to this one, and
-	// the reverse.
+	// OldFormOf lists the fields that this one sets in another form, usually an older one. A policy rule for one of those fields also
+	// applies to this one, and the reverse.
 	OldFormOf []string
 	// CanReplace names a field whose restrictions this one would evade. So a policy rule allows this one only if it allows any value of
 	// that field.
@@ -47,10 +47,10 @@ type Field struct {
 	Help string // one line, for users
 
 	// Normal converts a text, or each text of a list, to the form in which it is stored, for example to lower case. For a Duration, it is
-	// applied to the text before that is parsed. It must not change invalid values. If it is nil, texts are stored as they were sent.
+	// applied to the text before that is parsed. It gets invalid values too. If it is nil, texts are stored as they were sent.
 	Normal func(string) string
-	// Canonical converts different texts with the same meaning to one form, although the field is stored as it was sent. Only policy rules
-	// use it.
+	// Canonical converts different texts with the same meaning to one form, although the field is stored as it was sent. Only Table.Value
+	// applies it.
 	Canonical func(string) string
 	// Null is the value that null stands for in a Bool or an Int, if that is not false or zero. With Unchanged, null changes nothing.
 	Null any
@@ -162,7 +162,7 @@ func (f *Field) checkNull(def any) {
 	}
 }
 
-// Table has the fields of one request: an operation on a path. It does not change after NewTable and is safe for concurrent use.
+// Table has the fields of a request, a response or an object in one. It does not change after NewTable and is safe for concurrent use.
 // The nil Table has no fields.
 type Table struct {
 	fields []Field
@@ -246,7 +246,7 @@ func (t *Table) Schema() string {
 	return t.schema
 }
 
-// FreeForm returns the table for requests whose parameters are free data, which is stored as it was sent.
+// FreeForm returns the table for requests and responses that consist of free data.
 func FreeForm() *Table { return &Table{open: true} }
 
 // IsFreeForm reports whether the parameters are free data, so that none is unknown.
