@@ -33,8 +33,7 @@ var (
 	sixToIV = netip.MustParsePrefix("2002::/16")
 )
 
-// Forbidden returns why calls to an address are refused, "" if they are allowed. The operator has named the host, so private and
-// loopback addresses are allowed.
+// Forbidden returns why calls to an address are refused, "" if they are allowed. Private and loopback addresses are allowed.
 func Forbidden(addr netip.Addr) string {
 	// A mapped or embedded IPv4 address is judged as that IPv4 address, so that these forms do not get around the rules.
 	addr = addr.WithZone("").Unmap()
