@@ -53,7 +53,7 @@ type Root struct {
 	Paths func(backend.Store) ([]string, error)
 	// RotatePath returns the path of rotate-root for a connection.
 	RotatePath func(path string) string
-	// Load returns the schedule of a connection and the name of its account; zero values if it is gone.
+	// Load returns the schedule of a connection and the name of its account, if that is stored; zero values if it is gone.
 	Load func(store backend.Store, path string) (s Schedule, account string, err error)
 	// Try logs in with a connection before the rotation waits for its turn. Accounts of the same name take turns, so a server that hangs
 	// would otherwise delay the others. It may be nil.

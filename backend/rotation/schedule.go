@@ -1,7 +1,7 @@
 // Package rotation says when a stored password is replaced: after a period, at the dates of a cron expression, or only on request.
 //
-// An engine stores a Schedule with the password, lets it read the fields of each write, and calls Rotated in the update that commits a new
-// password. The date of the next rotation is thus replicated: a rotation or a change of the schedule moves it, but neither a restart nor a
+// An engine stores a Schedule with the password, lets it read the fields of each write, and calls Rotated in the update that commits a
+// rotation. The date of the next rotation is thus replicated: a rotation or a change of the schedule moves it, but neither a restart nor a
 // new leader does. The engine's backend.Rotator passes Due on to the leader's loop. All times are log times, and dates are in UTC.
 package rotation
 
@@ -19,7 +19,7 @@ type Schedule struct {
 	Window time.Duration `json:"window,omitempty"` // how long after a date of Cron a rotation may begin; 0 for no limit
 	Paused bool          `json:"paused,omitempty"` // scheduled rotations are switched off; those on request are not
 
-	// ImportedFrom is the server for which an import has paused the schedule, for as long as the password is that server's.
+	// ImportedFrom is the server for which an import has paused the schedule. A rotation or another write of the pause clears it.
 	ImportedFrom string `json:"imported_from,omitempty"`
 	// Next is the date of the next rotation; 0 if there is none. A date that has passed stays until a rotation is committed, or the period
 	// or the cron expression changes.
