@@ -10,7 +10,8 @@ import (
 )
 
 // A node may carry out a command long after its sender was deposed, and has no lock that would keep the next leader waiting. But
-// ACL SETUSER changes nothing if it is to remove a password hash that the user lacks. So a change of passwords has three steps:
+// ACL SETUSER changes nothing if it is to remove a password hash that the user lacks. So a change of a static user's passwords has three
+// steps:
 //
 //  1. The user gets two markers: hashes for which nobody knows a password.
 //  2. The leader confirms that it still leads. So the markers were there before any later leader began.

@@ -20,7 +20,7 @@ import (
 // former password if its issuance was repeated, since each repeat sets a new password under the same name.
 //
 // A listing shows only names. Whether a node has the right password must be inferred from what this process has written there, which it
-// remembers for each node and user (users.written). A new leader remembers nothing.
+// remembers for each node and user (users.written). That record is not passed on to the next leader.
 //
 // # The steps
 //
@@ -40,8 +40,8 @@ import (
 //
 // Step 1 sees neither a restart nor ACL LOAD if INFO is denied or unavailable, and never sees ACL LOAD on Redis 6, whose statistics do not
 // count it separately. Missing users are still written and revoked ones deleted, since the names show those. But a user that has come
-// back with a former password can keep it until the record of writes is lost, as with a new leader, which writes all users again. There
-// are two ways to guess at such a load (blindLoadPeriod and node.watch), but they serve only the users of static roles.
+// back with a former password can keep it until a leader without a record of that user writes it again, as most new leaders do.
+// There are two ways to guess at such a load (blindLoadPeriod and node.watch), but they serve only the users of static roles.
 //
 // # Why in this order
 //
