@@ -90,8 +90,8 @@ func (r *Replica) visit(ctx context.Context, fn func(context.Context, *Replica) 
 // the field replicas, which has to respond: something in between may be refusing the connection.
 func (r *Replica) stopped(err error) bool { return r.InURL && errors.Is(err, syscall.ECONNREFUSED) }
 
-// EndSessions ends the sessions of a disabled login at all replicas. end does so at one, and reports whether that replica already knew that
-// the login is disabled. Until it does, new sessions can be opened there, so end is repeated.
+// EndSessions ends the sessions of a user at all replicas, usually after it was disabled or its password was changed. end does so at one,
+// and reports whether that replica already knew of the change. Until it does, new sessions can be opened there, so end is repeated.
 func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end func(context.Context, *Replica) (bool, error)) error {
 	errs := list.each(ctx, func(ctx context.Context, r *Replica) error { return r.untilClosed(ctx, end) })
 

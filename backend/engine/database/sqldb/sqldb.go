@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-// MaxResponse limits the responses to one query or batch, in bytes (T24, malicious targets).
+// MaxResponse limits the responses to one query or batch, in bytes (T24, malicious targets). MySQL's process list has limits of its own.
 const MaxResponse = 1 << 20
 
 // IdleLockTimeout is how long a server waits for a session that holds an account's lock and sends nothing, such as that of a leader whose
