@@ -5,11 +5,11 @@
 //	GET  secret/ci/deploy
 //	LIST secret/ci
 //
-// A value is a JSON object at a path. Each write replaces it completely, and only the latest version exists. There can be a value at a path
-// and others below it: "ci" and "ci/deploy". A read returns numbers as they were spelled in the write.
+// A value is a JSON object at a path. There can be a value at a path and others below it: "ci" and "ci/deploy". A read returns numbers as
+// they were spelled in the write.
 //
-// A read also returns the interval at which to read again: the mount's default TTL, or the value's own entry "ttl" or "lease".
-// Nothing happens to the value after that time.
+// In version 1, each write replaces the value completely, and only the latest one exists. A read also returns the interval at which to read
+// again: the mount's default TTL, or the value's own entry "ttl" or "lease". Nothing happens to the value after that time.
 //
 // The paths are keys of the store, so a list does not read the keys that it leaves out.
 package kv
