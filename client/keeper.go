@@ -18,10 +18,10 @@ const (
 // KeeperConfig configures a Keeper. Only Fetch is required. Fetch, Login and OnError may call the Keeper's methods; Stop and Err then
 // return without waiting.
 type KeeperConfig struct {
-	// Fetch returns a new credential: a secret with a lease, or a token. c uses the current token. Its calls to secrets engines send an
-	// Idempotency-Key, which stays the same until an attempt has succeeded or was refused for good, so that a lost response does not lead
-	// to a second credential. Fetch must therefore create only one credential. At a single address, a slow call may also be sent again
-	// without the key; a credential that is then left over expires unused.
+	// Fetch returns a new credential: a secret with a lease, or a token. c uses the current token. At a secrets engine, its Read, Write and
+	// Issue send an Idempotency-Key, which stays the same until an attempt has succeeded or was refused for good, so that a lost response
+	// does not lead to a second credential. Fetch must therefore create only one credential. At a single address, a slow call may also be
+	// sent again without the key; a credential that is then left over expires unused.
 	Fetch func(ctx context.Context, c *Client) (*Secret, error)
 
 	// Login returns the token with which credentials are fetched, as LoginAppRole does. It is called at first and
@@ -52,8 +52,8 @@ type KeeperConfig struct {
 	StopTimeout time.Duration // how long Stop tries to revoke what is held; 0 is DefaultStopTimeout
 
 	// OnError is called when a login, a fetch, a renewal or the revocation of an old credential has failed despite the Client's retries,
-	// when a token that cannot be replaced is about to end, and when a token from Login may not revoke itself. Several goroutines may call
-	// it at once, also during Stop, which waits for them.
+	// when a token that cannot be replaced is about to end, and when a rule is missing for a token to look itself up or revoke itself.
+	// Several goroutines may call it at once, also during Stop, which waits for them.
 	OnError func(error)
 
 	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each
@@ -91,7 +91,8 @@ type Keeper struct {
 	spread               float64       // the random share of the spread by which the credential is replaced early, from 0 to 1
 	warned               bool          // the end of the token has been reported
 
-	// mu guards c and the fields below. The goroutine that changes c and credential reads them without it.
+	// mu guards c and the fields below. Keep, the goroutine that runs the Keeper, and Stop after it read c and credential without it, and
+	// Keep sets the first credential without it.
 	mu         sync.Mutex
 	credential *held         // the current credential
 	changed    chan struct{} // closed and replaced at each change; see signal

@@ -10,7 +10,7 @@ import (
 // checkPause is the least time between two checks that the caller requests, and the shortest default interval of the regular ones.
 const checkPause = time.Second
 
-// errRevoked is the result of a look-up for a lease that is being revoked.
+// errRevoked means that a look-up has shown that the lease or the token has ended.
 var errRevoked = errors.New("the lease was revoked")
 
 // keeperOptions are what a Keeper adds to a Renewer. The scheduler's mutex guards the last three fields.
@@ -138,7 +138,7 @@ func (r *Renewer) readLookup(result itemResult) (*Secret, error) {
 		return nil, result.err
 	}
 
-	// The look-up of a token has the same fields as that of a lease.
+	// The look-up of a token has the TTL, the expiry and renewable under the same names as that of a lease.
 	var found struct{ Data LeaseLookup }
 	if err := json.Unmarshal(result.secret.Raw(), &found); err != nil {
 		return nil, nil

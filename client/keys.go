@@ -31,7 +31,7 @@ type leaseKey struct {
 
 func newLeaseKey(ttl string) *leaseKey { return &leaseKey{text: rand.Text(), ttl: ttl} }
 
-// withKey returns a Client whose calls that create leases are attempts for the same key.
+// withKey returns a Client for which leased uses key, so that its calls are attempts for the same lease.
 func (c *Client) withKey(key *leaseKey) *Client {
 	other := *c
 	other.key = key

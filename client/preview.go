@@ -13,7 +13,7 @@ type RevocationPreview struct {
 	LookedAt int `json:"looked_at"` // the size of the sample; if it is less than Leases, groups and times are estimates
 
 	// Undestroyed counts leases that have ended already and whose credentials still exist: those that match and, if Leases is 0, those that
-	// a revocation of matching tokens has left.
+	// a revocation of matching tokens has left. The number may be too low.
 	Undestroyed int `json:"undestroyed,omitempty"`
 
 	// Each of these lists has the largest groups of leases, the largest first.

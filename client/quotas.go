@@ -48,7 +48,7 @@ type RateQuota struct {
 
 // QuotaConfig holds the settings of all quotas.
 type QuotaConfig struct {
-	// AuditRefusals records refused requests in the audit log, and ResponseHeaders adds the X-Ratelimit headers to responses.
+	// AuditRefusals records the refusals of rate limits in the audit log, and ResponseHeaders adds the X-Ratelimit headers to responses.
 	AuditRefusals   bool `json:"enable_rate_limit_audit_logging"`
 	ResponseHeaders bool `json:"enable_rate_limit_response_headers"`
 
@@ -76,7 +76,7 @@ type QuotaUsage struct {
 // QuotaUse is a quota of leases with those who use it most.
 type QuotaUse struct {
 	LeaseQuota
-	UsedRatio float64     `json:"used_ratio"`          // the share of MaxLeases that is used; 1 if the quota is full
+	UsedRatio float64     `json:"used_ratio"`          // the share of MaxLeases that is used; 1 or more if the quota is full
 	Users     []QuotaUser `json:"users"`               // the largest users, by display name and login
 	Logins    []QuotaUser `json:"logins"`              // the same by login and namespace, and by name only if there is no role
 	Estimated bool        `json:"estimated,omitempty"` // the numbers of Users and Logins are estimates
