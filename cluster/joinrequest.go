@@ -40,7 +40,7 @@ func (j *joining) ask(ctx context.Context) (bool, error) {
 		resp, err := j.request(ctx, to, mustRejoin)
 		var refused *lease.Error
 		switch {
-		// This node was removed, has the ID of another node, or is too old for the cluster. Asking again would not help.
+		// This node was removed, or has the ID of another node. Asking again would not help.
 		case errors.As(err, &refused) && refused.Code == lease.Denied:
 			j.fatal(lease.Errorf(lease.Denied, "%s", refused.Message))
 			return true, nil

@@ -104,7 +104,7 @@ func (l *leading) startLeading(ctx context.Context) (stop func()) {
 	}
 }
 
-// lead serves as the leader until ctx ends, which it does when raft reports the loss of leadership or the node stops.
+// lead serves as the leader until ctx ends, which it does when the node loses leadership, stands aside (diskyield.go), or stops.
 func (l *leading) lead(ctx context.Context) {
 	// A failure to lead is no problem of this node any more once it has lost raft's leadership.
 	defer l.problems.Report(health.LeadershipFails, "", nil)
@@ -136,8 +136,7 @@ func (l *leading) lead(ctx context.Context) {
 	}
 }
 
-// serve makes this node ready to lead and runs the duties. Before it returns, it undoes both. elected ends when the node loses raft's
-// leadership or stops.
+// serve makes this node ready to lead and runs the duties. Before it returns, it undoes both. elected is the context of lead.
 func (l *leading) serve(elected context.Context) error {
 	term := l.raft.CurrentTerm()
 	if err := l.barrier(elected); err != nil {
@@ -233,7 +232,7 @@ func (l *leading) takeOver(ctx context.Context, term uint64) error {
 		return fmt.Errorf("record own addresses: %w", err)
 	}
 
-	// A new cluster gets its feature level before it accepts the first request.
+	// A new cluster gets its feature level before it accepts the first request, if all members report theirs.
 	if err := l.levels.establish(ctx); err != nil {
 		return fmt.Errorf("establish the feature level: %w", err)
 	}

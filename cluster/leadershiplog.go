@@ -17,7 +17,7 @@ type leadershipLog struct {
 	proposer *proposer
 }
 
-// record records in the state where this leadership began in the log. Repeating it has no effect.
+// record records in the state the first entry of this leadership that the log still has. Repeating it for the same entry has no effect.
 func (l *leadershipLog) record(ctx context.Context, term uint64) error {
 	// Some member would not understand the command yet. featureLevels.raise calls this again when the level has risen.
 	if featureLevelOf(l.state) < fsm.LevelOf(&command.Leadership{}) {

@@ -257,7 +257,7 @@ func (n *Node) openGossip() error {
 	return nil
 }
 
-// startLoops starts the background work that every node does. What only the leader does is a Duty: see makeLeading.
+// startLoops starts the background work that every node does. For the leader's duties, see makeLeading.
 func (n *Node) startLoops() {
 	// Serve as the leader when elected, and replace a leader that has crashed or is silent.
 	crashes := &crashWatch{elections: n.elections, port: n.port}
@@ -334,7 +334,7 @@ func (n *Node) ID() string { return n.cfg.NodeID }
 // PeerAddr returns the advertised address of the peer port.
 func (n *Node) PeerAddr() string { return n.peerAddr }
 
-// PeerListener accepts the connections on which other nodes forward HTTP requests. These requests come from a node of the
+// PeerListener accepts the connections on which other nodes forward HTTP requests. These requests are trusted to come from a node of the
 // cluster, whatever their headers say.
 func (n *Node) PeerListener() net.Listener { return n.port.HTTP() }
 

@@ -20,7 +20,7 @@ type peers struct {
 	index    *membershipIndex           // the index of the latest membership that was applied
 	yielded  atomic.Pointer[succession] // set while this node stands aside because its disk hangs (diskyield.go)
 
-	leaderChanges broadcast // announces changes of who leads, whether this node is ready to, and whether the leader is silent
+	leaderChanges broadcast // announces changes of who leads and of whether the leader is silent, and that this node has become ready
 }
 
 // succession names the node to which this one has handed its leadership of a term without raft's help.
