@@ -198,8 +198,8 @@ func (n *Node) verifyReceived(entries []*raft.Log) error {
 	return nil
 }
 
-// verifySent stops the node if it is about to send a damaged entry. Each entry was verified when it was read from the disk, so
-// the damage has happened in memory.
+// verifySent stops the node if it is about to send a damaged entry. An entry comes from the cache, or was verified when it was read from
+// the disk, so the damage has happened in memory.
 func (n *Node) verifySent(e *raft.Log) error {
 	err := disk.VerifyEntry(e)
 	if err != nil && n.adapter.stopped() == nil {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	roundLimit  = 500 * time.Millisecond // how long one round of requests may take
+	roundLimit  = 500 * time.Millisecond // how long a round that reads have joined may take
 	applyLimit  = 5 * time.Second        // how long a node may take to apply the entries that a read needs
 	handlerHold = 2 * roundLimit         // how long a follower's request may wait for the present round and for its own
 )
