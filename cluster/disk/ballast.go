@@ -25,8 +25,8 @@ const (
 )
 
 // ballast is a file that reserves disk space. When the disk is full, the file is deleted. This makes room for the few entries that a node
-// needs in order to lead or follow: the first entries of a new leader, and those already under way. A leader refuses other writes until the
-// file could be created again (L11).
+// needs in order to lead or follow: the first entries of a new leader, and those already under way. Node.Propose and Node.ProposeAll in
+// package cluster refuse writes until the file could be created again (L11).
 type ballast struct {
 	path    string
 	size    int // the size of the file, in bytes

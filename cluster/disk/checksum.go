@@ -98,7 +98,7 @@ func verifyValue(key, stored []byte) ([]byte, error) {
 	return value, nil
 }
 
-// A file with a JSON object has a checksum as its last field, which covers all bytes before that field.
+// The JSON files with the identity and with a snapshot's metadata have a checksum as their last field, which covers all bytes before it.
 const (
 	jsonSumKey    = `"checksum":`
 	jsonSumPrefix = `"crc32c:`
