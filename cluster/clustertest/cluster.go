@@ -204,7 +204,7 @@ func (c *Cluster) Join() *cluster.Node {
 	return c.Rejoined(id)
 }
 
-// Rejoined restarts a node that was started by Join. The node founds no cluster, and knows the addresses of all nodes to ask for admission.
+// Rejoined starts a stopped node as Join does: it founds no cluster, and knows the addresses of all nodes to ask for admission.
 func (c *Cluster) Rejoined(id string) *cluster.Node {
 	c.t.Helper()
 	known := slices.Sorted(maps.Values(c.addrs))
