@@ -2,10 +2,10 @@ package client
 
 import "time"
 
-// The types of events, and the states of leases in a LeaseHistory. Others may be added.
+// The types of events. Others may be added.
 const (
 	EventIssued       = "issued"        // a lease or a token was created
-	EventRenewed      = "renewed"       // a lease was renewed; sent only if the filter names this type
+	EventRenewed      = "renewed"       // a lease was renewed; sent only if the filter names this type or "all"
 	EventExpiring     = "expiring"      // the lease ends soon, unless it is renewed
 	EventRevoking     = "revoking"      // the lease has ended, and its credential is being destroyed
 	EventRevoked      = "revoked"       // the lease is gone, and so is its credential

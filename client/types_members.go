@@ -101,7 +101,7 @@ type JoinToken struct {
 
 // GossipKeyring lists the gossip keys of the members.
 type GossipKeyring struct {
-	Members int         `json:"members"` // the number of members that take part in gossip
+	Members int         `json:"members"` // the number of members that take part in gossip, or did not respond
 	Keys    []GossipKey `json:"keys"`
 }
 
