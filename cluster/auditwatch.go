@@ -27,7 +27,7 @@ const (
 
 // AuditLog is a node's audit log. It is safe for concurrent use.
 type AuditLog interface {
-	// AllFailing reports whether the last write of every device has failed. It must be quick.
+	// AllFailing reports whether there are devices, and the last write of each has failed or still hangs. It must be quick.
 	AllFailing() bool
 	// SelfTest writes to the devices, and reports within seconds whether a request could be recorded.
 	SelfTest() bool
@@ -57,7 +57,7 @@ type auditWatch struct {
 	now      func() time.Time
 	log      *slog.Logger
 
-	down atomic.Bool // the last self-test has failed
+	down atomic.Bool // the last call of test has failed
 
 	mu         sync.Mutex    // guards the fields below
 	handedOver time.Time     // when this node last handed leadership over

@@ -32,7 +32,7 @@ const (
 type autopilotDuty struct {
 	*peers
 	state         *fsm.State
-	stabilization time.Duration // how long a new node must be healthy before it votes
+	stabilization time.Duration // the default for how long a new node must be healthy before it votes
 	stallLimit    time.Duration // how long a healthy member may lack entries without storing any
 	now           func() time.Time
 	awake         func() time.Time // reads the clock that stands still while the process is paused
@@ -50,7 +50,7 @@ type autopilotDuty struct {
 // run is the leader's duty to turn non-voters into voters once they have been healthy, up to date and in contact for long enough.
 // Until then they do not count for the majority, so that it never depends on a node without data.
 func (a *autopilotDuty) run(ctx context.Context) error {
-	// Autopilot checks the members several times within the stabilization time, and at least every two seconds.
+	// Autopilot checks the members several times within the default stabilization time, and at least every two seconds.
 	pace := min(a.stabilization/5, 2*time.Second)
 
 	// When the duty ends, the removals that are under way are canceled, and then waited for.

@@ -33,7 +33,7 @@ type AutopilotServer struct {
 	Healthy                                          bool
 	StableSince                                      time.Time     // when Healthy last changed
 	LastContact                                      time.Duration // time since its last contact; negative if it never answered this leader
-	LastTerm, LastIndex                              uint64        // the term and index of the last entry in its log
+	LastTerm, LastIndex                              uint64        // the term and index of its last entry; 0 if it did not answer
 }
 
 // contacts records when each member last answered this leader. For a member that never did, the time counts from the moment when this

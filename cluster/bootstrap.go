@@ -27,7 +27,7 @@ type bootstrap struct {
 	*peers
 	fresh     bool             // this node had no raft state when it was opened
 	named     []members.Member // the servers according to the configuration; if there are none, gossip must find them
-	expect    int              // the number of servers of the new cluster; 0: this node only joins
+	expect    int              // the number of servers of the new cluster; 0: this node only joins, unless named is set
 	dir       string           // the data directory
 	stores    *disk.Stores
 	admission *admission

@@ -38,7 +38,7 @@ type ClockState struct {
 	Members []MemberClock // sorted by ID
 	Agreed  bool          // the clocks of a majority of all voters agree with each other
 	// Unconfirmed is how far log time may move forward if an operator confirms it: the clocks of a majority of all voters are at least
-	// this far ahead. It is 0 while log time is close to them.
+	// this far ahead. It is 0 unless the clocks agree, and log time is more than warnOffset behind them.
 	Unconfirmed time.Duration
 }
 
