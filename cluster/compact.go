@@ -93,9 +93,9 @@ func (c *compaction) run(ctx context.Context) {
 	}
 }
 
-// sinceSnapshot counts commands since the last snapshot.
+// sinceSnapshot counts commands since compaction.run started, or last began a snapshot. Other snapshots do not reset the count.
 type sinceSnapshot struct {
-	from    uint64 // the state's sequence number when the last snapshot began
+	from    uint64 // the state's sequence number when the count began
 	seen    uint64 // the number of commands since then, as of the last check
 	calm    int    // the number of checks in a row that found the node at rest
 	lineage string // the state's lineage at the snapshot; a restore changes it

@@ -38,7 +38,7 @@ const (
 
 // Config holds the settings of a Node. NodeID, PeerBind, State, Now and Log are required.
 type Config struct {
-	// NodeID is the node's permanent name. ClusterName separates the gossip of different clusters.
+	// NodeID is the node's permanent name. ClusterName separates the gossip and the peer certificates of different clusters.
 	NodeID      string
 	ClusterName string
 	// DataDir is the directory for the raft log and snapshots. If it is empty, they are kept in memory, and a restarted node is a new one.
@@ -123,7 +123,7 @@ type Config struct {
 
 	MaxClockSkew      time.Duration // maximum difference between wall clocks that agree
 	StallLimit        time.Duration // how long storing or applying an entry may take; a leader whose disk takes longer ends
-	Stabilization     time.Duration // how long a new node must be healthy before it votes
+	Stabilization     time.Duration // how long a new node must be healthy before it votes, unless autopilot's settings say otherwise
 	ReconcileInterval time.Duration // time between two checks of the membership without an event
 	StopLimit         time.Duration // how long Close waits for raft, whose disk may hang
 	CompareInterval   time.Duration // time between two comparisons of the members' states

@@ -60,7 +60,7 @@ func (w *crashWatch) run(ctx context.Context) {
 	}
 }
 
-// follows reports whether this node is a follower, and has had no other leader since the suspect.
+// follows reports whether this node is a follower, and knows no leader other than the suspect.
 func (w *crashWatch) follows(suspect peer.Addr) bool {
 	leader := w.leaderAddr()
 	return suspect.Addr != "" && suspect.ID != w.self && (leader.Addr == "" || leader == suspect) && w.raft.State() == raft.Follower

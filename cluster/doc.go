@@ -1,10 +1,10 @@
-// Package cluster turns several nodes into one replicated state machine. Only this package and those below it use hashicorp/raft
-// and memberlist. Other packages see a Node, which proposes commands, knows the leader, and makes reads linearizable.
+// Package cluster turns several nodes into one replicated state machine. Apart from tests, only this package and those below it use
+// hashicorp/raft and memberlist. Other packages see a Node, which proposes commands, knows the leader, and makes reads linearizable.
 //
 // What it promises:
 //
-//   - Propose returns a result only after the command was synced to disk on a majority and applied on this node. Its errors
-//     distinguish two cases: with lease.Unavailable nothing happened, with lease.Uncertain the command may have been applied, or
+//   - Propose returns a result only after the command was synced to disk on a majority and applied on this node. Among its
+//     errors, lease.Unavailable means that nothing happened, and lease.Uncertain that the command may have been applied, or
 //     may still be.
 //   - Entries get their log time in a single line of propose.go. Log time runs on the leader's monotonic clock, and never goes back.
 //     Wall clocks only correct it, in the three ways that logclock.go lists.

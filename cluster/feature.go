@@ -234,7 +234,7 @@ func (p *proposer) awaitLevel(ctx context.Context, needs uint32) error {
 	return fsm.FeatureLevelTooLow(needs)
 }
 
-// tooOld returns the error with which a node stops because the cluster uses commands that this build does not understand.
+// tooOld returns the error with which a node stops, or is refused, because the cluster uses commands that its build does not understand.
 func tooOld(level, understood uint32) error {
 	return fmt.Errorf("the cluster is at feature level %d and this build understands up to %d: run a newer leasehold on this node",
 		level, understood)

@@ -35,7 +35,7 @@ func (f *firstElection) run(ctx context.Context) {
 		sleep.For(ctx, firstPause)
 	}
 
-	// A new cluster waits for all voters, since its first leader needs them to agree on the feature level.
+	// In a new cluster, this early election waits for all voters, since the first leader needs them to agree on the feature level.
 	turnLength := f.heartbeat / turnsPerTimeout
 	r := reason{ask: f.ask, limit: turnLength, unanimous: f.founding, holds: f.inFirstWait}
 

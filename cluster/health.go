@@ -32,7 +32,7 @@ type Health struct {
 	LevelWaitsFor []string `json:"level_waits_for,omitempty"` // the members that keep it below this build's by being down or older
 }
 
-// Health returns this node's condition. It does not wait for the disk, for other nodes, or for an entry that is being applied.
+// Health returns this node's condition. It does not wait for the disk or for other nodes.
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
