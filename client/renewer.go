@@ -52,7 +52,7 @@ type Renewer struct {
 	canceled sync.WaitGroup // waits for the requests that task.reset has canceled
 	result   error          // what Err returns; written before done is closed, read after
 
-	// The scheduler's mutex guards the fields below.
+	// Once the Renewer has been started, the scheduler's mutex guards the fields below.
 	leaseState
 	renewal, check task
 	calls          []func() // the calls of OnRenew and OnError that the Renewer's goroutine has yet to make or finish
@@ -61,7 +61,7 @@ type Renewer struct {
 // leaseState is what a Renewer knows about its lease. A Keeper plans with copies of it.
 type leaseState struct {
 	expiry
-	overlap time.Duration // KeeperConfig.Overlap; 0 without a Keeper
+	overlap time.Duration // KeeperConfig.Overlap in the Renewer of a Keeper's credential; 0 in other Renewers
 
 	denied  error // the refusal of a check, after earlier checks were allowed
 	failure error // the error of the last attempt that has failed since the lease was renewed

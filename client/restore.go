@@ -13,7 +13,7 @@ import (
 
 // RestoreOptions say what a restore may replace.
 type RestoreOptions struct {
-	Force bool // the snapshot may come from another cluster with the same seal key
+	Force bool // the snapshot may come from another cluster, whose seal key the leader must have
 
 	// Drill makes the cluster a copy of another one that never calls a target. This cannot be undone. Drill implies Force.
 	Drill bool
@@ -89,8 +89,8 @@ func (c *Client) PreviewRelease(ctx context.Context) (*Envelope[ReleasePreview],
 	return call[ReleasePreview](ctx, c, request{method: http.MethodGet, path: "sys/storage/raft/hold/preview"})
 }
 
-// ExtendLeases extends the leases of a held state by the time since its snapshot, within their maximum TTLs. Repeating it adds only
-// the time that has passed since. restore is the ID of the restore; "" means the current one.
+// ExtendLeases extends the leases of a held state to make up for the time since its snapshot, within their maximum TTLs. Repeating it adds
+// only the time that has passed since. restore is the ID of the restore; "" means the current one.
 func (c *Client) ExtendLeases(ctx context.Context, restore string) (*Envelope[LeaseExtension], error) {
 	return call[LeaseExtension](ctx, c, request{method: http.MethodPost, path: "sys/storage/raft/hold/extend",
 		body: map[string]string{"restore": restore}})

@@ -72,7 +72,7 @@ func (c *Client) RevokeFound(ctx context.Context, which Search, atMost int, how 
 }
 
 // CountLeasesBy counts the leases of a namespace by what they have in common: "display_name", "auth" (the requester's login),
-// "role", "mount" or "label:KEY". LeaseStats.Groups has the largest first, at most limit of them; 0 is the server's own limit.
+// "role", "mount" or "label:KEY". LeaseStats.Groups has the largest first, at most limit of them; 0 is the server's default.
 func (c *Client) CountLeasesBy(ctx context.Context, by string, limit int) (*Envelope[LeaseStats], error) {
 	query := url.Values{"by": {by}}
 	if limit != 0 {

@@ -233,7 +233,7 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 	}
 	defer got.Body.Close()
 
-	// This is how a Client learns that its token has limited uses, which it must not spend on hedges and spares.
+	// The header shows that the token has limited uses, which the Client must not spend on hedges and spares.
 	if got.Header.Get(UseSpentHeader) != "" {
 		c.limitedUses.Store(true)
 	}

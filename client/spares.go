@@ -92,7 +92,7 @@ func (c *Client) withSpares(ctx context.Context, r request) (result *response, f
 	return nil, failure
 }
 
-// lookUpSoon looks the Client's token up like LookupSelf, but with spares. It is for a caller that renews nothing while it waits.
+// lookUpSoon looks the Client's token up like LookupSelf, but with spares. It is for a caller that cannot wait long for a node that hangs.
 func (c *Client) lookUpSoon(ctx context.Context) (*Envelope[TokenLookup], error) {
 	urgent := *c
 	urgent.spareAfter = longestSilence

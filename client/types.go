@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// This file and the other files types_*.go declare the types of the HTTP API once: the server encodes them, the client decodes them. JSON
+// This file and the other files types_*.go declare most types of the HTTP API, for both the client and the server. JSON
 // fields keep the order of the struct fields. A duration that is a number is in whole seconds, unless its name says otherwise.
 
-// Envelope wraps the JSON of a successful response under /v1/, except for the types that say that they have no envelope. T is the type of
+// Envelope wraps the JSON of most successful responses under /v1/. The types that are sent without an envelope say so. T is the type of
 // the data that the caller expects, or any if there is none.
 type Envelope[T any] struct {
 	RequestID     string    `json:"request_id"`

@@ -67,7 +67,7 @@ type WrapLookup struct {
 	CreationTTL  int64     `json:"creation_ttl"` // seconds
 }
 
-// MountAt is the mount that serves a path, as shown to any token that may use the path.
+// MountAt is the mount that serves a path, as shown to any token that may use the path. Its Target is not set.
 type MountAt struct {
 	Mount
 	Path string `json:"path"` // the path of the mount, with a slash at the end

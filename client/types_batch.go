@@ -67,7 +67,7 @@ type LeaseBatch struct {
 
 // BatchResult is the response to one item. It has the same fields as the response to a separate call.
 type BatchResult struct {
-	Status int `json:"status"` // the HTTP status that a call of its own would have
+	Status int `json:"status"` // the HTTP status that a call of its own would have; 0 if it was sent as one and got no response
 
 	LeaseID       string `json:"lease_id,omitempty"`       // issue and renew
 	Renewable     bool   `json:"renewable,omitempty"`      // issue and renew

@@ -2,7 +2,7 @@ package client
 
 import "time"
 
-// MountInput enables a secrets engine.
+// MountInput enables a secrets engine or an auth method.
 type MountInput struct {
 	Type                  string            `json:"type"`
 	Description           string            `json:"description"`
@@ -41,7 +41,7 @@ type MountConfigInput struct {
 	ReconcileInterval string `json:"reconcile_interval,omitempty"` // the time between comparisons with the target; "0s": none
 }
 
-// Mount is a secrets engine at a path, as sys/mounts lists it.
+// Mount is a secrets engine or an auth method at a path, as sys/mounts or sys/auth lists it.
 type Mount struct {
 	Accessor              string            `json:"accessor"`
 	Config                MountConfig       `json:"config"`
@@ -241,7 +241,7 @@ type Hold struct {
 	Reason        string    `json:"reason"`
 	Since         time.Time `json:"since"`
 	Restore       string    `json:"restore"`        // the ID of the restore
-	SnapshotIndex uint64    `json:"snapshot_index"` // raft index of the snapshot
+	SnapshotIndex uint64    `json:"snapshot_index"` // raft index of the snapshot; 0 after a recovery from a lost majority
 	SnapshotTime  time.Time `json:"snapshot_time"`  // log time of the snapshot
 
 	// FormerCluster is the ID of the cluster that the snapshot replaced, if the snapshot came from another one.
