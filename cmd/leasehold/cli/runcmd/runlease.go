@@ -71,7 +71,8 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 		}
 	}
 
-	// The calls of one Fetch have one Idempotency-Key: a retry keeps its position in the queue, or gets what was granted meanwhile.
+	// At a secrets engine, the calls of one Fetch have one Idempotency-Key: a retry keeps its position in the queue, or gets what was
+	// granted meanwhile.
 	end, replacing := r.end, false
 	config.Fetch = func(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
 		// The first lease has the holder's deadline. Each replacement gets the whole wait anew.
@@ -253,7 +254,7 @@ func (r *runner) giveNotice() bool {
 	return true
 }
 
-// release revokes the lease, and reports whether the leased secret is destroyed.
+// release revokes the lease, and reports whether that has succeeded.
 func (r *runner) release() bool {
 	return r.revoke(r.keeper.Stop, kit.Failure{Doing: "revoking " + r.name(),
 		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; " +

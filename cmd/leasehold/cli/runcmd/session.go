@@ -29,7 +29,7 @@ type session struct {
 
 	offer        client.Offer     // what the token would get at path; set by check
 	missingRules []string         // the paths for which the token lacks a rule; set by check
-	client       *dbclient.Client // the program to start; set by check, and nil with -print
+	client       *dbclient.Client // set by check; it has no program with -exec, and is nil with -print
 	// runner holds the lease; it is set after check.
 	runner *runner
 }
