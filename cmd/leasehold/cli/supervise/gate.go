@@ -94,7 +94,7 @@ func runGate(helper string, args []string) int {
 	}
 
 	// After Ctrl-Z the shell would not get its terminal back, and the lock would stay held. So the command of "lock" ignores Ctrl-Z if its
-	// input is the terminal.
+	// input is the terminal and it starts in the foreground.
 	if helper == gateHelper && inForeground(os.Stdin) {
 		signal.Ignore(syscall.SIGTSTP)
 	}

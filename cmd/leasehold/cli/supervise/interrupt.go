@@ -17,7 +17,7 @@ var interruptIgnored = signal.Ignored(os.Interrupt)
 // a Ctrl-C does not count if the exit code is 0: programs such as psql use it to cancel one step.
 //
 // In passOn, missed says that the terminal has sent a Ctrl-C only to the command's group. code is the exit code of this process, or
-// negative if the command did not run because of an error.
+// negative after an error whose exit code is not decided yet.
 func WatchInterrupts(keepSuccess bool) (passOn func(missed bool, code int)) {
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, os.Interrupt)
