@@ -42,13 +42,13 @@ type journaledLog struct {
 	writing sync.Mutex // held while the end of the log changes; guards the fields below
 	journal *journal   // the open journal; nil while appends go to the database
 	// failed is set after a write to the journal, or its replacement, has failed. The file may then contain entries that are not in the
-	// log, so repair must clear it before the log changes again.
+	// log, so repair must clear it before the end of the log changes again.
 	failed   bool
 	required bool // the database may have a record that it needs a journal (loss.go)
 
 	moving sync.Mutex // held while entries move to the database; acquired after writing
 
-	mu    sync.RWMutex  // guards the fields below; acquired last
+	mu    sync.RWMutex  // guards tail, bytes and last; acquired after the other locks
 	tail  []*raft.Log   // the consecutive entries at the end of the log that are only in the journal
 	bytes int           // the size of their data
 	last  uint64        // the index of the log's last entry; 0 if it is empty
@@ -176,7 +176,7 @@ func (l *journaledLog) StoreLogs(entries []*raft.Log) error {
 			err = l.journal.append(entries)
 		}
 
-		// Unless the entries do not even fit an empty journal, this is the result. After a failure, the next change of the log calls
+		// Unless the entries do not even fit an empty journal, this is the result. After a failure, the next change of the log's end calls
 		// repair.
 		if !errors.Is(err, errJournalFull) {
 			if l.failed = err != nil; !l.failed {

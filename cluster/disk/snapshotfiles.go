@@ -287,7 +287,7 @@ type fileSink struct {
 	files   *snapshotFiles
 	dir     string // the snapshot's directory once it is complete
 	pending int    // the bytes that were written since the last writeback
-	ended   bool   // Close or Cancel was called; raft closes a sink twice
+	ended   bool   // Close or Cancel was called; raft closes a sink again after Persist has closed it
 }
 
 // Write implements io.Writer.

@@ -39,7 +39,7 @@ type Stores struct {
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	Clock     File          // the last clock reading; if nil, none is kept, and log time does not advance while all nodes are down
+	Clock     File          // the last clock reading; if nil, none is kept
 	Progress  File          // the node's Progress; if nil, it is not kept
 	Identity  IdentityStore // if nil, Prepare keeps the identity in Stable
 
