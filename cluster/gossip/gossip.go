@@ -27,7 +27,7 @@ import (
 
 const (
 	joinPauseMin = 200 * time.Millisecond // the first pause between attempts to find other nodes, while this one is alone
-	joinPauseMax = 30 * time.Second       // the longest such pause
+	joinPauseMax = 30 * time.Second       // the longest such pause, before its random variation
 	rejoinPause  = time.Minute            // the pause between attempts once other nodes are known
 	updateLimit  = 2 * time.Second        // how long Refresh waits for its message to be sent
 )
