@@ -116,7 +116,7 @@ type clientConn struct {
 	write sync.Mutex // serializes frames; guards the writing side of conn
 
 	mu      sync.Mutex                   // guards the fields below
-	conn    net.Conn                     // nil until up is closed
+	conn    net.Conn                     // set once, before up is closed; after that it may be read without mu
 	since   time.Time                    // when the other node had introduced itself
 	number  uint64                       // the number of the last call
 	heard   uint64                       // number of responses so far

@@ -44,8 +44,8 @@ type Config struct {
 
 	// Data describes this node's data, for its introductions.
 	Data Data
-	// Introduced is called with the identity that another node has proven, in either direction, even if it is then refused. It may
-	// be nil.
+	// Introduced is called with the identity that another node claims, in either direction, even if that identity is then refused. It
+	// may be nil.
 	Introduced func(other Identity)
 
 	// Now returns the time for deadlines. Wall returns the time of day, against which certificates are checked.
