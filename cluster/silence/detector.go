@@ -42,7 +42,7 @@ type Sample struct {
 	Term    uint64
 	Leader  string    // the ID of the leader; empty if none is known
 	Leads   bool      // this node is the leader
-	Contact time.Time // when it last heard from a leader, or gave its vote
+	Contact time.Time // when it last heard from a leader, gave its vote, or stopped leading
 }
 
 // LeaderState is what a node thinks of its leader.
