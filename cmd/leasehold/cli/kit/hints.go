@@ -75,7 +75,7 @@ func says(e *client.Error, text string) bool {
 	return slices.ContainsFunc(e.Errors, func(message string) bool { return strings.Contains(message, text) })
 }
 
-// loginPath matches the paths at which auth methods take credentials. Its group is the path of the mount.
+// loginPath matches the path "login" of an auth method, and the paths below it. Its group is the path of the mount.
 var loginPath = regexp.MustCompile(`(?:^|/)(auth/.+/)login(?:/|$)`)
 
 // CheckLoginMount returns the first thing to try if a login was denied, and "" for other errors. The server does not tell a caller
