@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
 )
 
-// criteriaFlags adds the flags that select leases, except the prefix, which is an argument.
+// criteriaFlags adds the flags that select leases for both a search and a revocation, except the prefix, which is an argument.
 func criteriaFlags(cmd *cobra.Command, s *client.Search) {
 	requesterFlags(cmd, &s.Auth, &s.DisplayName, &s.Accessor, &s.Address, &s.Mount, &s.Role)
 	cmd.Flags().StringVar(&s.Label, "label", "", "with this label, as key:value")
