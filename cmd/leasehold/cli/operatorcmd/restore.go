@@ -80,7 +80,7 @@ so it cannot harm the credentials of the cluster that still runs.
 			question = "Replace them, and everything else, and permanently make this cluster a drill?"
 		}
 
-		// No answer can be read from standard input if that has the snapshot.
+		// Nothing is asked if the snapshot comes from standard input.
 		if err := confirm(ctx, yes || name == "-", about, question, "Nothing was restored."); err != nil {
 			return err
 		}
