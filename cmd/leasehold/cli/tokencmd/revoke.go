@@ -79,7 +79,7 @@ func checkRevoke(args []string, self, accessor bool, mode string) error {
 		return kit.Usagef("Invalid mode: %s. Use orphan or path.", kit.Quote(mode))
 	}
 
-	// An argument with nothing but slashes and spaces counts as missing, because as a path it would cover every token.
+	// An argument that is empty after CleanPath, such as "/", counts as missing.
 	want := kit.Args{Min: 1, Max: 1, Or: "-self"}
 	if self {
 		want = kit.Args{With: "-self"}
