@@ -46,11 +46,11 @@ type Watchdog struct {
 
 	mu     sync.Mutex    // guards the fields below
 	orders io.Writer     // the watchdog's standard input
-	tree   processTree   // the processes to kill; zero until Guard is called
+	tree   processTree   // the processes to kill; zero until guard sets it
 	killAt time.Duration // when to kill them, by sharedClock
 }
 
-// StartWatchdog starts the watchdog, which does nothing until Guard is called.
+// StartWatchdog starts the watchdog, which does nothing until it is told which processes to kill.
 func StartWatchdog() (*Watchdog, error) {
 	cmd := helperCommand(watchdogHelper)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
