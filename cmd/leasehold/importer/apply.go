@@ -122,7 +122,8 @@ func (item *Item) block(status Status, why string) {
 	}
 }
 
-// Apply writes what is new, and with Overwrite what differs. When ctx ends, it leaves the rest.
+// Apply writes what is new, and with Overwrite what differs. In a plan of ReadPaused, it resumes rotations. When ctx ends, it leaves the
+// rest.
 func (p *Plan) Apply(ctx context.Context) {
 	p.applied, p.progress = true, progress{show: p.options.Progress, doing: "writing"}
 

@@ -204,7 +204,7 @@ func (p *Plan) withholdPoliciesOfExistingPrincipals(ns *namespace, logins []*log
 	}
 }
 
-// matchingLogins reports, by path, which roles and users are or will be as at the old server, with nothing that blocks them.
+// matchingLogins reports, by path, which roles and users exist here, and are or will be as at the old server with nothing that blocks them.
 func (p *Plan) matchingLogins(logins []*login) map[string]bool {
 	matching := map[string]bool{}
 	for _, l := range logins {

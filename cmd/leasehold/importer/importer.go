@@ -10,7 +10,7 @@
 //   - From the mounts that it copies, it reads only the paths in the table of kinds and those of kv engines, so it never creates
 //     a credential.
 //   - An object that could give someone more rights, such as one with an unknown setting, is withheld, and so is what depends on it.
-//     But where this server reads a policy more widely than Vault does, the policy only gets a warning.
+//     But where this server reads a policy more widely than Vault does, the policy may get only a warning.
 //   - What it cannot copy or compare, it names.
 //   - A report lists the fields that differ by name, without their values.
 //   - An error is reported for the object that it hit, and the rest goes on.
@@ -87,7 +87,7 @@ type Plan struct {
 	linked     map[[2]string]bool  // the pairs of auth methods, by accessor, at both of which an entity has an alias
 	listings   map[string][]string // the results of compareListing, since many roles have the same policies
 
-	mu    sync.Mutex // guards items
+	mu    sync.Mutex // guards items in add; all other uses are by one goroutine, while nothing is added
 	items []*Item
 }
 
