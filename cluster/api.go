@@ -21,7 +21,7 @@ func (n *Node) ClusterID() string { return n.admission.now().Cluster }
 // replicated state, never from gossip, because bearer tokens are sent there.
 func (n *Node) LeaderAPIAddr() string { return n.APIAddr(n.LeaderID()) }
 
-// LeaderChanged returns a channel that is closed when LeaderID, Ready or IsSilent may have a new result.
+// LeaderChanged returns a channel that is closed when LeaderID or IsSilent may have a new result, or this node becomes Ready.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.leaderChanges.next() }
 
 // IsSilent reports whether this node suspects the given leader of having stopped answering. That stays true after the leader was replaced,

@@ -32,7 +32,8 @@ type Health struct {
 	LevelWaitsFor []string `json:"level_waits_for,omitempty"` // the members that keep it below this build's by being down or older
 }
 
-// Health returns this node's condition. It does not wait for the disk or for other nodes.
+// Health returns this node's condition. It does not wait for the disk or for other nodes. Only a check that may have a problem to describe
+// reads the state, and so waits for an entry that is being applied.
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}

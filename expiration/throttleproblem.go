@@ -75,6 +75,13 @@ func (w *throttleWatch) problems(v *fsm.View, now lease.Time) []string {
 	return details
 }
 
+// isEmpty reports whether no lease is followed.
+func (w *throttleWatch) isEmpty() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.leases) == 0
+}
+
 // reset forgets all leases at the end of a leadership.
 func (w *throttleWatch) reset() {
 	w.mu.Lock()
@@ -85,8 +92,12 @@ func (w *throttleWatch) reset() {
 // Throttled returns an error for each endpoint whose target has throttled one revocation for a long time in this leadership, joined by
 // errors.Join. It may be called at any time.
 func (s *Scheduler) Throttled() error {
-	now := s.cfg.Now()
+	// Every report of the node's health calls this, and must respond while an entry that is being applied holds the state's lock.
+	if s.throttled.isEmpty() {
+		return nil
+	}
 
+	now := s.cfg.Now()
 	var details []string
 	s.cfg.State.Read(func(v *fsm.View) { details = s.throttled.problems(v, now) })
 	return mountname.JoinProblems(details)
