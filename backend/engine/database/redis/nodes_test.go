@@ -4,10 +4,13 @@ package redis_test
 
 import (
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/redis"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 func TestAUserLivesOnEveryNodeAsLongAsItsLease(t *testing.T) {
@@ -116,6 +119,31 @@ func TestSentinel(t *testing.T) {
 	sentinel.Start()
 	if failure := m.retry(revoked); failure != "" {
 		t.Error(failure)
+	}
+}
+
+func TestSessionsEndAtTheKnownNodesWhileNoSentinelResponds(t *testing.T) {
+	t.Parallel()
+	sentinel, nodes := dbtest.StartSentinel(t, 0)
+	sentinel.Kill()
+	node := nodes[0]
+	node.Do("ACL", "SETUSER", dbtest.RedisUser, "+client|kill")
+	node.Do("ACL", "SETUSER", "former", "on", ">secret", "+@connection")
+	session := node.Client("former", "secret")
+	defer session.Close()
+	id, err := session.ClientID(t.Context()).Result()
+	must(t, err)
+
+	d := redis.Open(redis.Config{
+		Dialer: dialtest.New(t), Topology: redis.Sentinel, Addrs: []string{sentinel.Addr}, PrimaryName: dbtest.PrimaryName,
+		Account:   redis.Account{Username: dbtest.RedisUser, Passwords: []string{dbtest.RedisPassword}},
+		Announced: []string{node.Addr}, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, MaxOpen: 1, MaxIdle: 1,
+	})
+	defer d.Close()
+
+	wantText(t, d.EndSessions(t.Context(), "former"), sentinel.Addr) // there may be further nodes
+	if left := node.Do("CLIENT", "LIST", "ID", id); left != "" {
+		t.Errorf("the session is still open: %s", left)
 	}
 }
 

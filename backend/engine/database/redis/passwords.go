@@ -156,7 +156,9 @@ func (u *users) isExclusive(name string) bool {
 // EndSessions closes a user's connections at all nodes that have the user. Where that fails, the user is unsettled, so that a repair tries
 // again.
 func (d *Deployment) EndSessions(ctx context.Context, username string) error {
-	return d.everywhere(ctx, func(m member) error {
+	// If the current nodes cannot be found, the known ones still lose the sessions, as they get the passwords of SetPasswords.
+	members, doubt := d.nodes(ctx, maxAge)
+	errs := each(members, func(_ int, m member) error {
 		// CLIENT KILL fails for a user that does not exist.
 		if err := m.hasUser(ctx, username); KindOf(err) == Absent {
 			return nil
@@ -167,6 +169,7 @@ func (d *Deployment) EndSessions(ctx context.Context, username string) error {
 		}
 		return err
 	})
+	return cmp.Or(doubt, awaited(members, errs))
 }
 
 // Refusals tries credentials at all nodes, with one new connection to each. For each credential it returns the error of a node that refuses
