@@ -23,7 +23,7 @@ type target struct {
 	httpHeader http.Header   // has the token and the namespace
 	header     header        // the same, for a conn
 	mount      string        // the path of the mount for the leases
-	timeout    time.Duration // the timeout of one measured request
+	timeout    time.Duration // the value of -request-timeout; some measurements use fixed timeouts instead
 	pids       []int         // the process IDs of the nodes, to measure their processor time; may be nil
 }
 
