@@ -4,7 +4,8 @@
 // It behaves like Vault's CLI, so that Vault's users and scripts can switch: the commands that both have mostly make the same requests and
 // print the same success messages. Long flags take one dash or two, and may come before or after the arguments. Data goes to standard
 // output, errors to standard error. Exit codes: 0 success, 1 wrong usage or a local error, 2 the server refused, failed or was not
-// reachable. A command that runs another program, such as "run", can also exit with that program's code.
+// reachable. A few commands, such as "status", define their own codes. A command that runs another program, such as "run", can also exit
+// with that program's code.
 //
 // This package only assembles the tree. Each group of commands is a package below it whose name ends in "cmd". The groups do not import
 // each other; they share package kit and a few helpers, such as package login, which also has the command "login". The scripts in testdata
