@@ -94,8 +94,7 @@ func briefMethods(methods map[string]client.Mount) [][]string {
 	return rows
 }
 
-// detailedMethods returns the table for -detailed. After the first alwaysShown columns, it leaves out those in which every method has the
-// default.
+// detailedMethods returns the table for -detailed, without the columns that hideDefaults removes.
 func detailedMethods(methods map[string]client.Mount) [][]string {
 	rows := [][]string{strings.Split("Path,Plugin,Accessor,Default TTL,Max TTL,Token Type,Replication,"+
 		"Seal Wrap,External Entropy Access,Options,Description,UUID,Version,Running Version,"+

@@ -200,7 +200,8 @@ func detailedMounts(mounts map[string]client.Mount) [][]string {
 // TTLs.
 const alwaysShown = 5
 
-// hideDefaults returns the table without the columns in which every mount has the default. The first alwaysShown columns stay.
+// hideDefaults returns the table without the columns in which every mount has one of the usual defaults. The first alwaysShown columns
+// stay, and so does "Token Type".
 func hideDefaults(rows [][]string) [][]string {
 	// These are the texts that a cell has for a default, in one column or another.
 	unset := []string{"", "false", "map[]", "replicated", "supported", "system"}
