@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// YesFlag adds the flag that skips the confirmation to a command that revokes or replaces a lot.
+// YesFlag adds the flag that skips the confirmation to a command that takes a drastic step.
 func YesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 }
 
-// ConfirmFunc asks for confirmation before a command revokes or replaces a lot, and returns nil if the command may go on. about describes
+// ConfirmFunc asks for confirmation before a command takes a drastic step, and returns nil if the command may go on. about describes
 // what would be affected, and is called only if the question is asked. refused is the message that is printed if the user says no. Nothing
 // is asked if yes is set, in a dry run, or if standard input or standard error is not a terminal.
 type ConfirmFunc func(ctx context.Context, yes bool, about func() string, question, refused string) error

@@ -170,7 +170,7 @@ func (conn *Connection) Config() (client.Config, error) {
 		config.MaxRetries = client.NoRetries
 	}
 
-	// Flags take precedence over the environment.
+	// Flags take precedence over the environment, unless they are empty, 0 or false.
 	g := &conn.flags
 	for _, set := range []struct{ flag, into *string }{
 		{&g.address, &config.Address},

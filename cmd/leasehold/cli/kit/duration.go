@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Seconds is a flag for a duration in the usual forms that the server accepts: "3600", "1h30m", "7d". It is 0 if it is not set.
+// Seconds is a flag for a duration in the usual forms that the server accepts: "3600", "1h30m", "7d".
 type Seconds time.Duration
 
 // String returns the default that help shows: nothing for 0, which means "not set".
