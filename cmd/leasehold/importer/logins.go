@@ -249,7 +249,7 @@ func (l *login) rulesWithout(except *aclPolicy) (rules []rootedRule) {
 func namedPolicies(role values) []string {
 	names := slices.Concat(role.texts("token_policies"), role.texts("policies"), role.texts("allowed_policies"))
 
-	// Only another Leasehold has this field.
+	// Only a Leasehold has this field.
 	byGroup, _ := role["group_policies"].(map[string]any)
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		names = append(names, values(byGroup).texts(group)...)
@@ -426,7 +426,8 @@ func (l *login) judgeCallers(obstacle *Item) {
 		notes = append(notes, some(losers))
 	}
 
-	// Callers cannot move at all if the role, or something that it needs, is not here. What merely differs here lets them move partly.
+	// Callers cannot move at all if the role or something that it needs is not here, or if the role would be withheld were it new.
+	// Any other difference lets them move partly.
 	unwritten := (obstacle != nil && !obstacle.differs()) || slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
 	switch {
 	case !l.arrives() || unwritten || l.blocked == Withheld || l.blocked == Unsupported:

@@ -14,8 +14,7 @@ import (
 // lockoutField is the field of the lockout settings in the config of an auth method of Vault. Here they are options of the mount.
 const lockoutField = "user_lockout_config"
 
-// lockoutOptions has the names of these options here, by the names that Vault shows in a response. A request to Vault uses still other
-// names.
+// lockoutOptions has the names of these options here, by the names that Vault shows in a response.
 var lockoutOptions = map[string]string{
 	"user_lockout_threshold":              "lockout_threshold",
 	"user_lockout_duration":               "lockout_duration",

@@ -31,7 +31,7 @@ type namespace struct {
 
 	defaultLacks  string         // why tokens must not get this server's default policy; "" if they can
 	defaultHere   *policy.Policy // this server's default policy, with the old server's accessors; nil if not known
-	defaultLoses  []policy.Rule  // the rules of the old default policy that the one here lacks, except denies
+	defaultLoses  []policy.Rule  // the rules of the old default policy that count as lost here, except denies
 	defaultFaults []string       // why templates of the default policy here do not get their old values
 
 	unread             []string             // the lists of mounts and namespaces, in it or below, that could not be read
@@ -170,7 +170,7 @@ func typeOf(entry values) string { return strings.TrimPrefix(entry.text("type"),
 // engine returns the Spec that serves a mount here, and the type by which the table of kinds knows the mount; nil and "" if this server has
 // no such engine. auth says whether the mount is an auth method.
 func (api API) engine(entry values, auth bool) (*backend.Spec, string) {
-	// If the options cannot be parsed, the write of the mount reports what is wrong with them.
+	// The error can be ignored, because servers show only texts in the options.
 	options, _ := field.ParseStringMap(entry["options"])
 	for _, spec := range api.Engines {
 		if name := typeOf(entry); (spec.Auth != nil) != auth || (spec.Type != name && !slices.Contains(spec.Aliases, name)) {

@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
-// rootedRule is a rule whose path begins at the top of the import, so that rules of different namespaces can be compared.
+// rootedRule is a rule that can be compared with others whose paths begin at the same root. For rules of different namespaces, that is the
+// top of the import.
 type rootedRule struct {
 	policy.Rule
 	steps   []step // its pattern, in the form in which patterns are compared

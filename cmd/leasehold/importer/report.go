@@ -50,7 +50,7 @@ type Item struct {
 	Warnings []string `json:"warnings,omitempty"`
 
 	kind     *kind     // its kind; nil unless readObject has read it
-	name     string    // its name in its list; "" if it is not in one, or is a namespace, a group or an entity
+	name     string    // its name in its list; "" if it is not in one, or is a namespace, a mount, a group or an entity
 	at       *location // the mount or namespace that it is in; nil unless newItem has made it
 	contains string    // the path of the mount or namespace that it is; "" for other objects
 	stage    stage     // when it is written

@@ -2,7 +2,7 @@ package importer
 
 import "github.com/leasehold/leasehold/internal/policy"
 
-// sudoOnlyHere are the requests that need sudo here, but not in Vault or OpenBao.
+// sudoOnlyHere are the requests for snapshots, which need sudo here, but not in Vault or OpenBao.
 var sudoOnlyHere = []policy.Request{
 	{Path: "sys/storage/raft/snapshot", Capability: policy.Read},
 	{Path: "sys/storage/raft/snapshot", Capability: policy.Update},

@@ -176,7 +176,7 @@ func addOmitted(table *field.Table, want, have values) {
 }
 
 // differences returns the names of the wanted fields that have another value here. It leaves out secrets that this server does not show,
-// uncompared fields, and those for which it fills in a default.
+// uncompared fields, and empty ones for which it fills in a default.
 func differences(table *field.Table, want, have values, secrets []string) (names []string) {
 	for _, name := range want.names() {
 		f := table.Find(name)
