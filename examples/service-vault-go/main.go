@@ -87,7 +87,7 @@ func serve(ctx context.Context) error {
 type databaseUser struct {
 	vault *api.Client
 
-	mu     sync.Mutex  // guards the fields below; only the method hold writes them
+	mu     sync.Mutex  // guards secret; revoke is used only by the goroutine that runs keep
 	secret *api.Secret // the current user; nil before the first one
 	revoke func()      // revokes the token that leased the user, and with it the user
 }

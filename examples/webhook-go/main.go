@@ -134,7 +134,7 @@ func act(c call, now time.Time) (int, object) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// A lower index comes from a node that is no longer the leader, or is an issue that arrives after its own revoke.
+	// A lower index comes from a node that is no longer the leader, or from a late call, such as an issue after its own revoke.
 	if c.Fence < t.fence {
 		return http.StatusConflict, object{}
 	}
