@@ -12,7 +12,7 @@
 //   - No credential is destroyed before the log allows it: a lease is claimed first. The claim's number, which grows, goes to the
 //     target as a fencing index (S13, S14). Every result contains the number of its claim, so a late result from an older
 //     leader changes nothing.
-//   - A mount whose target fails or hangs delays only its own leases (L7, L12). It has its own slots, each call has a deadline,
+//   - A mount whose target fails or hangs delays only its own leases (L7). It has its own slots, each call has a deadline,
 //     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
 //     occupies a worker; the number of such calls is limited too.
 //   - The connections of a mount take turns for its slots and its rate, and each has its own queue, circuit breaker and batches
@@ -34,7 +34,7 @@
 //     takes the mount's next free slot. Whatever its result, the leases stay due, and neither they nor the breaker count it.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
 //   - While the state is held after a restore, no lease is expired, swept or claimed (S23).
-//   - Clients have priority: at most one Expire command is under way, and the size of all commands is limited.
+//   - Clients have priority (L12): at most one Expire command is under way, and the size of all commands is limited.
 //   - When its context ends, nothing more is proposed, calls are cancelled, and Run returns once every worker has returned (S24).
 //
 // If it is unknown whether a proposal was applied, the loop does not guess: it pauses and looks at the state.
