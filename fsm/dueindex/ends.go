@@ -13,8 +13,8 @@ import (
 // trimmed.
 const trimFactor = 4
 
-// EndsAfter returns up to limit leases that have not been ended, in the order of (ExpireTime, ID). It begins behind the position (at, id),
-// at which no lease need exist. Leases that never end are not in the index.
+// EndsAfter returns up to limit leases that are stored as pending or active, in the order of (ExpireTime, ID). It begins behind the
+// position (at, id), at which no lease need exist. Leases that never end are not in the index.
 func (x *Index) EndsAfter(at lease.Time, id string, limit int) []*lease.Lease {
 	return x.ends(at, id, math.MaxInt64, limit, false)
 }
@@ -32,7 +32,7 @@ func (x *Index) EndsUntil(at lease.Time, id string, until lease.Time, limit int)
 	return found
 }
 
-// EndsBefore returns up to limit leases that have not been ended and lie before the position (at, id), the latest first.
+// EndsBefore returns up to limit leases that are stored as pending or active and lie before the position (at, id), the latest first.
 func (x *Index) EndsBefore(at lease.Time, id string, limit int) []*lease.Lease {
 	return x.ends(at, id, 0, limit, true)
 }
@@ -122,8 +122,8 @@ func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 	}
 }
 
-// EachEnded calls fn with the leases that are past their end at now and have not been ended yet, in no particular order, until it
-// returns false.
+// EachEnded calls fn with the leases that are past their end at now and still stored as pending or active, in no particular order, until
+// it returns false.
 func (x *Index) EachEnded(now lease.Time, fn func(*lease.Lease) bool) {
 	more := true
 	for _, s := range x.sets[Ends].all {

@@ -44,7 +44,7 @@ func (e *Entry) Neighbours() (n int) {
 type Place uint8
 
 const (
-	Ends          Place = iota // not ended by a command yet, but near or past their end
+	Ends          Place = iota // stored as pending or active, and near or past their end
 	FirstAttempts              // being revoked, and no attempt has failed yet
 	Retries                    // being revoked, and an attempt has failed
 	CleanUps                   // left by an issuance that did not finish, whether or not an attempt has failed

@@ -61,7 +61,7 @@ type Record struct {
 	LastRenewal lease.Time // when it was last renewed; zero if it never was
 	Renewals    uint32
 
-	Cause    lease.Cause // why it ended
+	Cause    lease.Cause // why it ended, or why a password was rotated
 	Ended    lease.Time  // when it ended, which may be long before it was gone
 	Attempts uint32      // failed attempts to destroy its credential
 	Error    string      // the error of the last failed attempt; the reason of a freeze, or the use of a quota

@@ -20,7 +20,7 @@ type Stats struct {
 
 // PathStats counts the leases at and below one path.
 type PathStats struct {
-	Tally lease.Tally // the number of leases by the status in effect
+	Tally lease.Tally // the number of leases by status; pending and active ones that are detached or past their end count as revoking
 	Next  lease.Time  // the first end of an active lease, rounded up to a whole second; 0: there is none
 }
 

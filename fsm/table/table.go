@@ -4,8 +4,8 @@
 // another table, and knows no feature level: log time and sequence numbers are arguments, and the rules that span tables are in fsm.
 // It has no lock. Stored values are immutable, so they stay valid after a change and can be shared with snapshots.
 //
-// For each of its record types a table has a method that freezes the records, and one that loads them. Loading what was frozen rebuilds all
-// indexes.
+// For each of its record types a table has a method that freezes the records, and one that loads them. Indexes are not frozen, but rebuilt
+// when a snapshot is read.
 package table
 
 import (

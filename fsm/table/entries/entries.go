@@ -48,8 +48,8 @@ func New(sealed *table.SealedCounts) Table {
 		ends: ordered.NewTree(func(a, b end) bool { return a.at < b.at || (a.at == b.at && a.key < b.key) })}
 }
 
-// Get returns a value, and the version that a caller must have seen in order to change it. Re-encrypting a value does not change
-// its version.
+// Get returns a value, and the version that a caller must have seen in order to change it. Swap still accepts a version that was read
+// before the value was re-encrypted.
 func (t *Table) Get(mountID, key string, now lease.Time) (value, version []byte, ok bool) {
 	switch e, ok := t.byKey.Get(table.Key(mountID, key)); {
 	case !ok || e.expired(now):
