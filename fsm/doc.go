@@ -34,8 +34,8 @@
 // Each command has one row in commands.go with its number, feature level and function. The levels are listed in package feature.
 //
 // Every command gets a sequence number, independent of the entry that contains it, so two commands in the same entry also have an
-// order. A revocation job covers what is older than the command that opened it. Closing a namespace or disabling a mount also
-// opens such a job. In addition, nothing new can be created there, and the namespace or mount is removed with its data when the
+// order. A revocation job covers what is older than the command that opened or last repeated it. Closing a namespace or disabling a mount
+// also opens such a job. In addition, nothing new can be created there, and the namespace or mount is removed with its data when the
 // job has swept it and no leases are left. A mount that is moved is emptied in the same way, but keeps its data and then serves
 // its new path. A tidy job covers nothing: it ends each ownerless lease only when it reaches it.
 //

@@ -18,7 +18,7 @@ const (
 	// PossibleLeftover is a lease that may belong to the tokens. A lease records too little about its token to tell, so users are only told
 	// that there are such leases.
 	PossibleLeftover
-	// CertainLeftover is a lease of a matching token that still exists, or one that a revocation of matching tokens has ended.
+	// CertainLeftover is a lease that provably belongs to the tokens.
 	CertainLeftover
 )
 

@@ -39,14 +39,14 @@ type CallProgress struct {
 	Spent   bool   // the call has ended its token after the last use
 
 	own   Progress            // the progress of the call itself, which is item 0
-	items map[uint32]Progress // the progress of the items with a committed step, by Step.Item
+	items map[uint32]Progress // the progress of the items with a step that took effect, by Step.Item
 	begun bool                // own or items were written; never reset
 }
 
-// Begun reports whether any step was committed. p may be nil.
+// Begun reports whether any step has taken effect. p may be nil.
 func (p *CallProgress) Begun() bool { return p != nil && p.begun }
 
-// HasItems reports whether a step of an item was committed. p may be nil.
+// HasItems reports whether a step of an item has taken effect. p may be nil.
 func (p *CallProgress) HasItems() bool { return p != nil && len(p.items) > 0 }
 
 // Of returns the progress of an item of a batch, or of the call itself if item is 0. p may be nil.
