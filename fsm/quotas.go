@@ -46,7 +46,7 @@ type governing [2]*Quota
 type QuotaUse struct {
 	*Quota
 	Used int  // the number of living leases that the quota counts
-	Rose bool // the quota is fuller than when this was last noted in the journal of events
+	Rose bool // the quota's Pressure has just risen, which was noted in the journal of events
 }
 
 // admit returns the error of a quota that refuses a new lease, nil if all allow it. owner is the token that leases, or the new token
@@ -184,8 +184,8 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 // used returns how many living leases a quota counts at now, open intents included. If the result is less than enough, it is only
 // an upper bound, which costs less than the exact number.
 //
-// The counts of paths, mounts and namespaces are those of View.Stats. A rule for a role counts by stored status: a lease that has
-// ended counts until its end has been processed.
+// The counts of paths, mounts and namespaces go by the same status as View.Stats, but leave out wrapping tokens. A rule for a role
+// counts by stored status: a lease that has ended counts until its end has been processed.
 func (c *core) used(q *Quota, now lease.Time, enough int) int {
 	m, _ := c.mounts.Get(q.MountID)
 	role, below := q.Names(c.foldsNames(q.MountID))
@@ -250,7 +250,7 @@ func (c *core) notePressures(r *Result) {
 }
 
 // notePressure notes in the journal of events that a quota has become nearly or entirely full, and returns its use if it is either. The
-// same pressure is noted again only if the use has been a tenth below the warning mark meanwhile.
+// same pressure is noted again only if the use has been a tenth below the warning mark meanwhile, or the quota was written again.
 func (c *core) notePressure(q *Quota) *QuotaUse {
 	warnAt, calm := c.quotas.Marks(q)
 	used := c.used(q, c.now, calm)

@@ -9,7 +9,7 @@ import (
 // Limits of the leases for which a retry can be requested while their target is down.
 var (
 	maxRequestedRetries     = 1024 // for all endpoints together
-	maxRequestedRetriesEach = 64   // for one endpoint, if the requests name their leases by ID
+	maxRequestedRetriesEach = 64   // for one endpoint, if the request is a Revoke or the retry of a single lease
 )
 
 // requestedRetries holds the leases that were revoked or retried, mostly by users, while their endpoint was down. Otherwise the leader only

@@ -63,8 +63,8 @@ type Found struct {
 const searchBudget = 8192
 
 // Search returns the next leases that match. It uses an index that leads to few enough leases, if there is one, and sorts them. Otherwise
-// it goes through the leases in the requested order and stops after a limited number, and the caller continues from Found.Next. So the cost
-// of a call is bounded, except that ByEnd compares all leases that end in the same second.
+// it goes through the leases in the requested order and stops after a limited number, and the caller continues from Found.Next. So a call
+// checks a limited number of leases, except that ByEnd compares all leases that end in the same second.
 func (v *View) Search(s *Search) Found { return v.search(s, searchBudget) }
 
 // search is Search with a budget, which tests choose smaller.

@@ -114,8 +114,8 @@ func (q *searching) below(prefix string) func(fn func(*lease.Lease) bool) {
 	}
 }
 
-// ofPrincipals returns the principals with the display name or login that the search is about. It returns nil if the search names neither,
-// or if there are more principals than its budget allows.
+// ofPrincipals returns the principals with the display name or login that the search is about. It returns nil if the search names
+// neither a display name nor an auth method, or if there are more principals than its budget allows.
 func (q *searching) ofPrincipals() []*leases.Principal {
 	// A search for the leases of an auth method's role is a search for the login with that role.
 	login := q.Login

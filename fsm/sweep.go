@@ -116,7 +116,7 @@ func (s *sweep) batch() bool {
 		}
 
 		switch {
-		// A lease that is newer than the job, or belongs to an earlier mount at this path, is left alone.
+		// A lease that is newer than the job, or belongs to another mount than the swept one, is left alone.
 		case l.Seq >= s.j.Covers(), mountID != "" && l.MountID != mountID:
 		case l.Kind == lease.OfToken:
 			s.enterToken(s.c.tokens.Get(l.Owner))
@@ -127,9 +127,8 @@ func (s *sweep) batch() bool {
 	return len(found) > 0
 }
 
-// bounds translates the selector into a range of lease IDs. The lease IDs of a swept mount begin with its path; its UUID distinguishes its
-// leases from those of an earlier mount at the same path. A mount that is gone has no leases left. Each namespace is a separate part of the
-// tree.
+// bounds translates the selector into a range of lease IDs. The lease IDs of a swept mount begin with its path. A mount that is gone has
+// no leases left. Each namespace is a separate part of the tree.
 func (s *sweep) bounds() (prefix, mountID, namespace string, ok bool) {
 	sel := s.j.Selector
 	switch sel.Kind {

@@ -27,7 +27,7 @@ func (v *View) FeatureLevel() uint32 { return v.c.level }
 // Malformed returns how many entries and commands could not be decoded.
 func (v *View) Malformed() uint64 { return v.c.malformed }
 
-// RestoreHold returns the hold that prevents all destruction after a restore, nil if there is none.
+// RestoreHold returns the hold that prevents all destruction after a restore or a recovery, nil if there is none.
 func (v *View) RestoreHold() *RestoreHold { return v.c.restoreHold }
 
 // Lineage returns the ID of the last restore in the history of the state, "" if there was none.

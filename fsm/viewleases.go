@@ -170,7 +170,7 @@ func (v *View) Logins(namespace string, fn func(login lease.Login, n Tally)) {
 // CountByLabel counts a namespace's leases that have a label with the key, by its value and their stored status. It looks at all leases of
 // the namespace, but holds the state's lock only for a short step at a time.
 func (s *State) CountByLabel(namespace, key string) map[string]*Tally {
-	// The write lock is needed only to freeze the leases. count then reads the frozen copy.
+	// Freezing the leases needs the write lock. count then reads the frozen copy, and takes the lock itself.
 	s.mu.Lock()
 	count := s.core.leases.CountByLabel(&s.mu, namespace, key)
 	s.mu.Unlock()
