@@ -46,7 +46,7 @@ func (p *pipeline) fail(c *call, err error) {
 
 	f := p.refuse(c, err)
 
-	// A client whose request could not be audited is made to connect again, so that it may reach another node.
+	// A client whose call has failed because it could not be audited is made to connect again, so that it may reach another node.
 	if errors.Is(err, audit.ErrNotRecorded) {
 		c.shed()
 	}

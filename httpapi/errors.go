@@ -86,7 +86,7 @@ func describeError(err error) failure {
 		return f
 	}
 
-	// Only a lease.Error has a message that is meant for the client.
+	// Of the other errors, only a lease.Error has a message that is meant for the client.
 	var e *lease.Error
 	switch {
 	case errors.As(err, &e):

@@ -121,7 +121,7 @@ func newForwarder(
 	f.transport = f.newTransport(maxPeers)
 	f.targetCalls = f.newTransport(maxForwarded)
 
-	// Streams need no limit here, because the leader limits their number.
+	// These connections need no limit here: the leader limits the number of streams, and waitingCalls that of the waits for a lock.
 	f.streamCalls = f.newTransport(0)
 	return f
 }

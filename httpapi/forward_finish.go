@@ -23,7 +23,7 @@ import (
 type finishing uint8
 
 const (
-	// The zero value means that they are not: an interrupted call gets 504.
+	// The zero value means that they are not: an interrupted call that may have had an effect gets 504.
 	_ finishing = iota
 	// finished means that they are. The handler must pass call.earlier to its operation.
 	finished

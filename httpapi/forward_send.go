@@ -249,7 +249,7 @@ func (f *forwarder) relay(c *call, resp *http.Response) {
 	}
 }
 
-// relayBuffer returns a buffer for copying the body of a response, nil if the body is in memory and needs none.
+// relayBuffer returns a buffer for copying the body of a response, nil if the body is an io.WriterTo and needs none.
 func relayBuffer(resp *http.Response) []byte {
 	if _, inMemory := resp.Body.(io.WriterTo); inMemory {
 		return nil

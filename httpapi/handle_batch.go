@@ -285,8 +285,8 @@ func (h *batchHandlers) runApart(items []*batchItem) (finish func()) {
 	return wg.Wait
 }
 
-// takeTurn carries out an item that may wait for a target. Its place among the calls to targets and its budget for the response are claimed
-// only now, and not for all items at once.
+// takeTurn carries out an item that may wait for a target. Its place among the calls to targets is claimed only now, and not for all
+// items at once.
 func (h *batchHandlers) takeTurn(it *batchItem) {
 	p, c := h.pipeline, &it.call
 	defer c.end()
