@@ -12,8 +12,8 @@ import (
 type Common struct {
 	LastToken uint64 // the highest fencing token so far
 	// ForgottenAt is the time of the last restore or recovery, after which there may be holders that the table does not know.
-	// ForgottenUntil is the time until which some of them are known to last. Both are 0 if there was no restore or recovery. ForgottenUntil
-	// is only extended below feature.LockDelays; from then on, Table.Delay says which names are concerned.
+	// ForgottenUntil is the time until which some of them are known to last. Both are 0 if there was no restore or recovery. From
+	// feature.LockDelays on, ForgottenUntil is only carried over, and new delays are recorded by name with Table.Delay.
 	ForgottenAt, ForgottenUntil lease.Time
 	Jumps                       []lease.Time // the times to which log time is about to jump, sorted
 }

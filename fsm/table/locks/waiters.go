@@ -9,11 +9,11 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Waiter is a request for a slot. It gets a lease only with the slot.
+// Waiter is a request for a slot, or for a lease of a role with max_holders, which has no slots. It gets its lease only in its turn.
 type Waiter struct {
 	Name    string     // the name of the lock
 	Ticket  uint64     // the sequence number of the command with which it first arrived; the lowest is served first
-	Arrived lease.Time // when its last call arrived
+	Arrived lease.Time // when its last call arrived; may be 0 while it is away
 	Until   lease.Time // the end of its wait, or of the time for which it may be away
 	Away    bool       // no call waits for it: it is not in the queue, but a call that comes back for it gets its ticket
 	Request *command.Acquire
