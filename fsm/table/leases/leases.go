@@ -276,8 +276,8 @@ func (t *Table) EachSealed(from table.Position, fn func(table.Position, table.Se
 	})
 }
 
-// Living returns how many leases below a path are pending or active at now. A result below enough is only an upper bound: see
-// prefixtree.Tree.Living.
+// Living returns how many leases below a path are pending or active at now, without wrapping tokens. A result below enough is only an
+// upper bound: see prefixtree.Tree.Living.
 func (t *Table) Living(namespace, mount, below string, now lease.Time, enough int) int {
 	return t.prefixes.Living(namespace, mount, below, now.Second(), enough)
 }
