@@ -43,7 +43,7 @@ type Quota struct {
 	below string // Path with a slash at its end, "" if there is no path
 
 	Seq      uint64   // the sequence number of the command that wrote it
-	Pressure Pressure // how full it was when last recorded; lowered only once the use is well below the mark for a warning
+	Pressure Pressure // how full it was when last recorded, which may be fuller than it is now
 }
 
 // Pressure says how full a quota is.
