@@ -25,7 +25,7 @@
 // Paths are taken from URL.Path, which is decoded exactly once, and access is checked for the same string that the handler
 // uses. One table (errors.go) maps error codes to statuses, and one function (response.go) puts results into Vault's envelope.
 //
-// Small interfaces next to the code that calls them describe what the package needs from the node; Node combines them.
+// Small interfaces next to the code that calls them describe what the package needs from the node; Node and Operator combine them.
 //
 // Requests forwarded by other nodes arrive on a separate listener. Only there are the internal headers of forward.go
 // accepted; on clients' connections they are removed.
