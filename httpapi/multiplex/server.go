@@ -20,7 +20,7 @@ const closingWait = time.Second
 type Server struct {
 	next http.Handler
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards conns and closing
 	conns   map[*serverConn]struct{}
 	closing bool           // set by Shutdown; no further connection is upgraded
 	ended   sync.WaitGroup // counts the open connections
@@ -82,7 +82,7 @@ func (s *Server) remove(c *serverConn) {
 
 // Shutdown asks all clients to send no more requests, and to close their connections when they have all responses. It waits for that until
 // ctx ends, and then closes the connections itself. A connection without calls is closed earlier, since its client may be frozen. Shutdown
-// returns once all handlers have returned.
+// returns once the handlers of all calls have returned. It does not wait for ordinary requests.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closing = true
