@@ -15,7 +15,7 @@ const (
 	maxQueuedBytes = 32 << 20 // their total size in bytes
 	maxBatch       = 1 << 20  // the approximate limit of one write, in bytes; a single record may be longer
 	errorPause     = 100 * time.Millisecond
-	headPause      = time.Second // time between saves of a chain's head, and between checks for a deleted file
+	headPause      = time.Second // how often the writer wakes by itself, to save the chain's head and check for a deleted file
 )
 
 var (
@@ -66,7 +66,7 @@ type device struct {
 
 	taken, requestFailures, responseFailures, eventFailures atomic.Uint64
 
-	// The fields below belong to the writer.
+	// The fields below belong to the writer, except that sink is set before it starts, and others may look at its type and path.
 	sink     sink
 	ready    bool      // the sink is open, and has not failed since
 	failedAt time.Time // time of the last failure

@@ -108,7 +108,7 @@ type Wrap struct {
 // These are the kinds of events.
 const (
 	Revoking     = "revoking"      // the lease has ended and its credential is to be destroyed
-	Revoked      = "revoked"       // the lease and its credential are gone
+	Revoked      = "revoked"       // the credential is gone; so is the lease, unless a creator may still be at work
 	RevokeFailed = "revoke_failed" // an attempt to destroy the credential failed; there will be another
 	Irrevocable  = "irrevocable"   // an attempt failed, and it was the last of the frequent ones
 	Forgotten    = "forgotten"     // the lease was removed by force: its credential may still work

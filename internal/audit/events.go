@@ -19,7 +19,7 @@ const (
 type events struct {
 	log *Log
 
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // guards the fields below, except the channels
 	queue      []Event
 	lost       uint64 // the number of events lost since the start of the node
 	unreported int    // the number of lost events that no event of the kind Lost has reported yet

@@ -40,7 +40,7 @@ func (l *Log) Altered() error {
 	return l.deviceErrors(func(d *device) error { return d.altered.get() })
 }
 
-// Files returns the paths of the devices that write to files.
+// Files returns the paths of the files that the devices write to.
 func (l *Log) Files() []string {
 	var paths []string
 	for _, d := range *l.devices.Load() {

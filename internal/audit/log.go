@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// defaultTimeout is how long a caller waits for a device.
+// defaultTimeout is the default of Config.Timeout and of a socket device's option write_timeout.
 const defaultTimeout = 2 * time.Second
 
 // Config configures a Log.

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// sink is the destination of a device's lines. Only one goroutine uses it.
+// sink is the destination of a device's lines. Only one goroutine calls its methods.
 type sink interface {
 	// open opens the sink, also again after an error. It returns the last complete line of this node in it, if the sink can
 	// be read.
