@@ -58,7 +58,7 @@ func (r *run) recordSweeps() {
 	r.unrecordedSweeps = nil
 }
 
-// recordEnded writes an audit event for each lease that a command has ended. cause and job apply to leases that have none of their own.
+// recordEnded writes an audit event for each lease that a command has ended. cause and job apply to leases that have no Ending.
 func (r *run) recordEnded(res fsm.Result, cause lease.Cause, job uint64) {
 	if r.Audit == nil || len(res.Ended) == 0 {
 		return

@@ -120,8 +120,8 @@ func (r *run) noteBatch(lo *LockOut, b Batch, claimed []*lease.Lease, disabled i
 	r.rate(b.MountID).Credentials.add(now, counted)
 }
 
-// updateLockOuts forgets the progress at endpoints whose mount has no waiting lease. It also does so at those that are down: their last
-// batches may have failed, so they begin at the front of the queue after the outage.
+// updateLockOuts forgets the progress at endpoints whose mount has no lease in status Revoking. It also does so at those that are down:
+// their last batches may have failed, so they begin at the front of the queue after the outage.
 func (r *run) updateLockOuts(v *fsm.View) {
 	for e, lo := range r.busy.LockOuts {
 		if len(lo.Running) > 0 {

@@ -92,7 +92,7 @@ func candidates(now lease.Time, v *fsm.View, busy *InProgress, s *slots, limit i
 			wanted = min(limit, callsInHurry-calls)
 		}
 
-		// At a target that is down, a retry that a user has requested serves as the probe if a probe is due.
+		// At a target that is down, a requested retry serves as the probe if a probe is due.
 		open := busy.isOpen(e)
 		leases := attemptsAt(now, v, busy, e, wanted)
 		for i, l := range leases {
@@ -149,7 +149,7 @@ func attemptsAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint,
 		return leases[:min(len(leases), limit)]
 	}
 
-	// While the breaker is open, the only other leases are those that users have requested.
+	// While the breaker is open, the only other leases are those for which a retry was requested.
 	for _, id := range busy.Targets[e].RequestedRetries {
 		l := v.Lease(id)
 		eligible := awaitsAttempt(l, now) && !l.Ending.Force && !busy.has(l)

@@ -10,10 +10,10 @@ import (
 // breakerFailures is the number of consecutive failures, over all leases of an endpoint, that opens its circuit breaker.
 const breakerFailures = 5
 
-// maxRequestedRetries is the maximum number of leases of one endpoint that wait for an attempt requested by a user.
+// maxRequestedRetries is the maximum number of leases of one endpoint that wait for a requested retry.
 const maxRequestedRetries = 64
 
-// maxFailedPaths limits Target.FailedPaths.
+// maxFailedPaths limits Target.FailedPaths and throttle.paths.
 const maxFailedPaths = 64
 
 // Target is what this leadership has learned about a lease.Endpoint from its attempts: the state of its circuit breaker, and whether it
@@ -24,8 +24,8 @@ const maxFailedPaths = 64
 // While the breaker is open, one attempt is made at a time, a probe, with growing pauses. So the other leases lose none of their
 // quick attempts to an outage. Probes prefer leases that were never tried, since leases that fail for reasons of their own must
 // not hide that the target works for others. For the same reason they take turns among the leases' paths, which may be roles at
-// different servers if the endpoint names no connection. In addition to the probes, leases are tried that users name in a request,
-// and leases that are revoked by force, which are removed in any case.
+// different servers if the endpoint names no connection. In addition to the probes, leases are tried for which a retry was requested
+// (see fsm.State.TakeRequestedRetries), and leases that are revoked by force, which are removed in any case.
 type Target struct {
 	Open             bool       // the circuit breaker is open
 	ProbeAt          lease.Time // when the next probe may be made

@@ -27,7 +27,7 @@ func (r *run) takeOver() {
 	})
 }
 
-// updateTargets brings what is known about the targets in line with the state, and adds the retries that users have requested.
+// updateTargets brings what is known about the targets in line with the state, and adds the retries that were requested.
 func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.Endpoint][]string) {
 	for e, t := range r.busy.Targets {
 		// An idle target is kept while the state still has its outage, so that its recovery is reported.
@@ -66,7 +66,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[lease.End
 func waitingIn(counts fsm.Tally) int { return counts.Of(lease.Revoking) + counts.Of(lease.Irrevocable) }
 
 // recoveredInFreeze reports whether the target of a frozen mount has responded since its outage began. A frozen mount has no
-// revocation that could be a probe, so the last call to the target decides, whatever it was made for.
+// revocation that could be a probe, so the last call to the target decides.
 func (r *run) recoveredInFreeze(m *lease.Mount, e lease.Endpoint, now lease.Time) bool {
 	outage := m.DownAt(e.Connection)
 	if !m.IsFrozen(now) || outage == nil {
