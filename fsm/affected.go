@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// countBudget is the maximum number of leases that a command looks at in order to count those that it would end, so that it does not hold
-// up other commands.
+// countBudget is the maximum number of candidates that a command looks at in order to count the leases that it would end, so that it does
+// not hold up other commands.
 var countBudget = 1 << 19
 
 // checkAtMost returns an error if revoking what matches the criteria would end more than limit leases, or if counting them would exceed
@@ -71,9 +71,9 @@ func (c *core) eachCandidate(namespace string, k *lease.Criteria, fn func(*lease
 	}
 }
 
-// Affected returns how many living leases end if a lease that matches the criteria is revoked: the lease itself and, if it is that of a
-// token, all that depend on the token. Leases that depend on another matching lease are counted there, and not here. It stops counting once
-// it has reached limit, which the result may exceed.
+// Affected returns how many leases end if a lease that matches the criteria is revoked: the lease itself and, if it is that of a token, all
+// that depend on the token, even those that have ended but are not swept yet. Leases that depend on another matching lease are counted
+// there, and not here. It stops counting once it has reached limit, which the result may exceed.
 func (v *View) Affected(l *lease.Lease, k *lease.Criteria, limit int) int {
 	switch {
 	case !v.EndsByItself(l, k):

@@ -11,8 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// The types of the values that the tables store, so that other packages need not import the tables. They are described where they are
-// defined.
+// The types that the tables use, so that other packages need not import the tables. They are described where they are defined.
 type (
 	AuditDevice = audits.Device
 	Autopilot   = nodes.Autopilot

@@ -31,7 +31,7 @@ func (c *core) applyRevoke(r *Result, m *command.Revoke) {
 		}
 		r.Count++
 
-		// A lease with a target is still there, and waits for an attempt. A user has named it, so it is tried even if its target is down.
+		// A lease with a target is still there, and waits for an attempt. It was named by ID, so it is tried even if its target is down.
 		if c.leases.Get(id) == rec {
 			c.requestRetry(rec.Lease, maxRequestedRetriesEach)
 		}
@@ -82,7 +82,7 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 	l := rec.Lease
 	switch {
 	case l.Kind == lease.OfToken:
-		// If the token has ended before, its own job removes the lease.
+		// If the token has ended before, the job that revokes it removes the lease.
 		if l.Ending != nil {
 			return nil
 		}
@@ -139,8 +139,8 @@ func (c *core) firstAttempt(l *lease.Lease, cause lease.Cause) lease.Time {
 	return c.now
 }
 
-// awaitsCreator reports whether an ended lease waits for its creator. No field says so, but apart from a job's pace, nothing else
-// delays a first attempt.
+// awaitsCreator reports whether the first attempt at an ended lease waits for its creator. No field says so, but apart from a job's pace,
+// nothing else delays a first attempt.
 func awaitsCreator(l *lease.Lease, now lease.Time) bool {
 	e := l.Ending
 	if e == nil {

@@ -32,7 +32,7 @@ func Unwrap(cmd Command) Command {
 type calls struct {
 	count atomic.Int64 // the size of followed, so that Apply need not take the lock while that is empty
 
-	mu       sync.Mutex               // guards the fields below, and those of each FollowedCall
+	mu       sync.Mutex               // guards the fields below, and progress, lost and items of each FollowedCall
 	followed map[uint64]*FollowedCall // the calls that are followed, by Step.Call
 	epoch    uint64                   // the epoch of the last entry whose steps are recorded
 	terms    map[uint64]openTerm      // the terms for which DuringTerm was called and that have not ended, by number
