@@ -89,8 +89,8 @@ func (ep *endpoint) help(alone bool) string {
 	return apidoc.PathHelp(ep.path, lines)
 }
 
-// helpRoute returns the route for the help of an endpoint. As in Vault, it requires a valid token but no policy. If the operation op needs
-// no token, neither does its help.
+// helpRoute returns the route for the help of an endpoint. As in Vault, it requires a valid token but no policy. If the route for op is
+// open, so is its help.
 func (ep *endpoint) helpRoute(op operation) *route {
 	r := &route{path: ep.path, access: anyToken, help: ep.help(true), rootOnly: ep.rootOnly()}
 	if row := ep.rows[op]; row != nil && row.access == open {

@@ -76,7 +76,7 @@ func (h *joinHandlers) joinCluster(c *call) (response, error) {
 	in := c.reader()
 	addr, ca := in.String("leader_api_addr"), in.String("leader_ca_cert")
 
-	// Vault's client also sends these parameters. They are marked as read, so that they cause no warning.
+	// Vault's client also sends these parameters. They have no effect.
 	for _, name := range []string{"retry", "leader_client_cert", "leader_client_key", "leader_tls_servername",
 		"auto_join", "auto_join_scheme", "auto_join_port", "non_voter"} {
 		in.Has(name)

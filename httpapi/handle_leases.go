@@ -20,7 +20,7 @@ var errNoLeaseID = lease.Errorf(lease.Invalid, "lease_id must be specified")
 
 // oneLease returns an error if a call that acts on a single lease does not name one.
 func (c *call) oneLease() error {
-	// The authorizer has already read the ID. This marks the parameter as read, so that it causes no warning.
+	// The authorizer has already read the ID into c.leaseID.
 	c.reader().Has("lease_id")
 
 	if c.leaseID == "" {

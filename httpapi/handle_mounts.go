@@ -260,7 +260,7 @@ func (h *mountHandlers) disableMount(c *call) (response, error) {
 	return c.revoked(job, true, err)
 }
 
-// readTune serves sys/mounts/:path/tune: the effective settings, with defaults filled in.
+// readTune serves sys/mounts/:path/tune and sys/auth/:path/tune: the effective settings, with defaults filled in.
 func (h *mountHandlers) readTune(c *call) (response, error) {
 	m := h.mountAtPath(c)
 	if m == nil {

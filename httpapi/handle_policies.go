@@ -179,7 +179,7 @@ func (h *policyHandlers) writePolicy(c *call) (response, error) {
 }
 
 // unknownMounts returns a warning for each auth mount that a template names and that cannot give it a value: one that the call's namespace
-// does not have, or auth/token.
+// does not have, or auth/token if it is named by its path.
 func (h *policyHandlers) unknownMounts(c *call, p *policy.Policy) (warnings []string) {
 	if !p.Templated() {
 		return nil

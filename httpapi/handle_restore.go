@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
-// restoreKind says which snapshots a restore accepts, and whether the cluster becomes a drill. It follows from the route.
+// restoreKind says which snapshots a restore accepts, and whether the cluster becomes a drill.
 type restoreKind uint8
 
 const (

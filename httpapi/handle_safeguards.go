@@ -16,7 +16,7 @@ func (p *pipeline) perform(c *call) (response, error) {
 		return response{}, err
 	}
 
-	// The reader is made only if preview was sent. Otherwise it would add warnings about the other parameters, which it has not read.
+	// The reader is made only if preview was sent. Once it exists, unknown parameters cause a warning, even if the handler reads none.
 	if c.route.preview != nil && c.params["preview"] != nil {
 		in := c.reader()
 		wanted := in.Bool("preview", false)
