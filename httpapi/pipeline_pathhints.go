@@ -165,6 +165,10 @@ func describePaths(m *lease.Mount, pathInMount string, routes []backend.Route) s
 // hintOfMissingMount says what the caller may have meant by a path without a mount. It lists no mounts: to find those that the caller may
 // know of, the policies would have to be evaluated for each (T29).
 func (l *locator) hintOfMissingMount(c *call) string {
+	// hintOfShape misses a v1/ after a namespace in the path, since it must not depend on which namespaces exist.
+	if strings.HasPrefix(c.path, "v1/") {
+		return hintDoubledPrefix
+	}
 	if strings.HasPrefix(c.path, authPrefix) {
 		return `no auth method is enabled there: "leasehold auth list" shows those that are, and "leasehold auth enable" adds one`
 	}

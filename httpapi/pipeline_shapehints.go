@@ -85,6 +85,10 @@ func (q *request) hintOfTokenPlace() string {
 // namesToken reports whether one of the headers or parameters has a value, and a name that suggests a token.
 func namesToken(fields map[string][]string) bool {
 	for name, values := range fields {
+		// A follower adds this header by itself.
+		if name == headerBearer {
+			continue
+		}
 		if strings.Contains(strings.ToLower(name), "token") && len(values) > 0 && values[0] != "" {
 			return true
 		}

@@ -50,6 +50,10 @@ func TestADoubledPrefixGetsOneHintWithAnyToken(t *testing.T) {
 			}
 			hints[p.call("PUT", "v1/sys/leases/renew", token, "", inNamespace("missing")).header.Get(client.HintHeader)] = true
 		}
+
+		want(t, "a namespace", p.root("POST", "sys/namespaces/team", ""), 200)
+		hints[p.root("GET", "team/v1/sys/mounts", "").header.Get(client.HintHeader)] = true
+
 		for hint := range hints {
 			if len(hints) != 1 || !strings.HasPrefix(hint, "leave v1/ out") {
 				t.Errorf("got the hint %q, one of %d", hint, len(hints))
@@ -82,6 +86,8 @@ func TestT2_AMisplacedTokenGetsAHintWhateverItsValidity(t *testing.T) {
 		{"sys/leases/renew", map[string]string{"X-Bao-Token": "SECRET"}, misnamed},
 		{"sys/leases/renew", map[string]string{"X-Vault-Token": "Bearer SECRET"}, "without the word Bearer"},
 		{"sys/leases/renew?token=SECRET", nil, "in the URL"},
+		{"auth/token/create", nil, missing},
+		{"auth/token/create", map[string]string{"Authorization": "Token SECRET"}, otherForm},
 		{"db/creds/x", nil, missing},
 		{"absent/creds/x", nil, missing},
 		{"sys/leases/renew", map[string]string{"X-Vault-Request": "true", "User-Agent": "curl/8.5.0"}, missing},
