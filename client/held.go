@@ -122,9 +122,12 @@ func (h *held) giveBack(ctx context.Context) error {
 
 	err := revoke(attempts)
 
-	// A failure does not matter if the lease has ended anyway, by itself or with its token.
+	// A failure does not matter if the lease has ended anyway, by itself or with its token. But a credential that is a token revokes
+	// itself, so its refusal for the lack of a rule proves that it is valid, as an orphan is after the end of its creator.
 	expired := !clockNow().Before(h.state().end())
-	if expired || (CodeOf(err) == Denied && !h.alive()) {
+	provenValid := h.isToken() && deniedToValidToken(err)
+	endedWithToken := CodeOf(err) == Denied && !h.alive() && !provenValid
+	if expired || endedWithToken {
 		return nil
 	}
 	return err

@@ -53,7 +53,7 @@ type KeeperConfig struct {
 
 	// OnError is called when a login, a fetch, a renewal or the revocation of an old credential has failed despite the Client's retries,
 	// when a token that cannot be replaced is about to end, and when a rule is missing for a token to look itself up or revoke itself.
-	// Several goroutines may call it at once, also during Stop, which waits for them.
+	// Several goroutines may call it at once, also during Stop, so it should not block.
 	OnError func(error)
 
 	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each

@@ -1,6 +1,7 @@
 package withserver_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -78,6 +79,49 @@ func TestItemsThatAreSentOneByOneSucceedOnlyWithALease(t *testing.T) {
 			if results[1].LeaseID == "" {
 				t.Errorf("the credential: got %+v, want a lease", results[1])
 			}
+		}
+	})
+}
+
+func TestStopReportsAnOrphanTokenThatHasOutlivedItsCreator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		login := c.machine("10m", "10m")
+		c.must("sys/policies/acl/app", map[string]any{"policy": `path "auth/token/create*" { capabilities = ["update", "sudo"] }`})
+		createOrphan := func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			return c.Write(ctx, "auth/token/create-orphan", map[string]any{"policies": "app", "no_default_policy": true, "ttl": "8h"})
+		}
+		k := c.keep("", client.KeeperConfig{Login: login, NoReplace: true, Fetch: createOrphan})
+
+		time.Sleep(11 * time.Minute)
+		if err := k.Stop(); client.CodeOf(err) != client.Denied {
+			t.Errorf("got %v, want the refusal to revoke the orphan", err)
+		}
+	})
+}
+
+func TestStopReturnsAlthoughOnErrorSendsToItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		errs := make(chan error)
+		config := client.KeeperConfig{Login: c.machine("1h", "1h"), OnError: func(err error) { errs <- err }}
+		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
+		k := c.keep("", config)
+
+		// Like the main loop of a program, this goroutine reads errors until it is time to stop.
+		for shutdown, running := time.After(10*time.Second), true; running; {
+			select {
+			case <-errs:
+			case <-shutdown:
+				running = false
+			}
+		}
+		if err := k.Stop(); err != nil {
+			t.Error(err)
+		}
+
+		if err := <-errs; client.CodeOf(err) != client.Denied {
+			t.Errorf("got %v, want the refusal to revoke the token", err)
 		}
 	})
 }
