@@ -30,7 +30,6 @@ func TestADeletedFileIsReplacedAndARenamedOneIsNot(t *testing.T) {
 		if err := os.Remove(rotated); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
 		r.call("third")
 		if n := strings.Count(r.serverLog.String(), "an audit log was deleted"); n != 1 {
 			t.Errorf("got %d warnings, want 1: %s", n, &r.serverLog)

@@ -19,10 +19,10 @@ func (d *device) run() {
 		case <-d.wake:
 		case <-ticker.C:
 			d.saveHead()
-			d.reopenIfDeleted()
 		case result := <-d.reopenRequests:
 			result <- d.reopen()
 		}
+		d.reopenIfDeleted()
 
 		// The flags are read together with the queue, so that no record is left in it when the writer ends.
 		d.mu.Lock()
