@@ -3,6 +3,8 @@
 package database_test
 
 import (
+	"context"
+	"database/sql"
 	"slices"
 	"strings"
 	"sync"
@@ -201,4 +203,47 @@ func TestNoSessionSlipsPastTheDrop(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A client that has passed the check of its role and waits for its database may be the user's, so the drop cannot be confirmed yet.
+func TestADropNamesTheClientThatItWaitsFor(t *testing.T) {
+	m := mountBefore(t, "postgres", dbtest.StartPostgres(t))
+	m.connect(m.srv.Addr, nil)
+	m.role("app", nil)
+	l := m.issue("app")
+	m.srv.Exec(t, "CREATE DATABASE other", "CREATE ROLE stranger LOGIN PASSWORD 'secret'")
+
+	// This keeps the lock on the database, as CREATE DATABASE ... TEMPLATE does while it copies.
+	tx, err := m.srv.DB(t).Begin()
+	must(t, err)
+	defer tx.Rollback()
+	_, err = tx.Exec("ALTER DATABASE other RENAME TO another")
+	must(t, err)
+
+	connector, err := m.srv.Connector("stranger", "secret", "other")
+	must(t, err)
+	db := sql.OpenDB(connector)
+	defer db.Close()
+	go db.PingContext(t.Context())
+	for len(m.srv.Column(t, "SELECT pid FROM pg_locks WHERE locktype = 'object' AND NOT granted")) == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	// An attempt whose time ends during a query reports only that, so there may be several.
+	named := false
+	for attempt := 0; attempt < 10 && !named; attempt++ {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		err = l.destroy(ctx)
+		cancel()
+		if err == nil {
+			t.Fatal("the drop was confirmed while a client was logging in")
+		}
+		named = strings.Contains(err.Error(), "still logging in")
+	}
+	if !named {
+		t.Errorf("got %v, want the client as the cause", err)
+	}
+
+	must(t, tx.Rollback())
+	must(t, l.destroy(t.Context()))
 }

@@ -167,6 +167,9 @@ func endSessionsWith(ctx context.Context, conn *pgconn.PgConn, oid string, r rev
 		}
 
 		if err := sleep.For(ctx, pauses.Next()); err != nil {
+			if !foundSessions {
+				return fmt.Errorf("a client that may be this login's is still logging in, as to a database that is being copied: %w", err)
+			}
 			return fmt.Errorf("the login's sessions could not be ended: %w", err)
 		}
 	}
