@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
@@ -52,12 +53,10 @@ var tokenPrefixes = [...]string{"lhs.", "hvs.", "hvb.", "hvr.", "s.", "b.", "r."
 func oldAuth(conn *kit.Connection, out *kit.Output, login, methods *cobra.Command) *cobra.Command {
 	list := authListCommand(conn, out)
 
-	// The group takes the flags of "login", but does not show them in its help. Hiding fails only for a flag that does not exist.
+	// The group takes the flags of "login", but does not show them in its help.
 	methods.Flags().AddFlagSet(login.Flags())
 	listed := methods.Flags().Bool("methods", false, "list the auth methods: the older spelling of \"auth list\"")
-	for _, name := range [...]string{"method", "path", "no-store", "no-print", "token-only", "field", "methods"} {
-		_ = methods.Flags().MarkHidden(name)
-	}
+	methods.Flags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = true })
 
 	methods.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {

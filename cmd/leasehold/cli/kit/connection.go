@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -17,8 +18,9 @@ type globals struct {
 	address, token, namespace string
 	wrapTTL                   Seconds
 	tls                       client.TLSConfig
-	header                    []string // the values of -header, each of the form key=value
-	outputCurl, outputPolicy  bool     // show the request, or the policy that it needs, instead of sending it
+	skipVerify                *pflag.Flag // the flag behind tls.SkipVerify, which tells whether it was given; nil before Register
+	header                    []string    // the values of -header, each of the form key=value
+	outputCurl, outputPolicy  bool        // show the request, or the policy that it needs, instead of sending it
 }
 
 // Connection makes the client of a command from flags, environment and token file.
@@ -52,6 +54,7 @@ func (conn *Connection) Register(root *cobra.Command) {
 	flags.StringVar(&g.tls.ClientKey, "client-key", "", "PEM file of the client certificate's key (VAULT_CLIENT_KEY)")
 	flags.StringVar(&g.tls.ServerName, "tls-server-name", "", "name to expect in the server's certificate (VAULT_TLS_SERVER_NAME)")
 	flags.BoolVar(&g.tls.SkipVerify, "tls-skip-verify", false, "accept any certificate: insecure, for tests only (VAULT_SKIP_VERIFY)")
+	g.skipVerify = flags.Lookup("tls-skip-verify")
 	flags.StringArrayVar(&g.header, "header", nil, "key=value: header to send; may be repeated")
 	flags.StringVar(&conn.out.chosen, "format", "", "table, json or yaml (VAULT_FORMAT; default table)")
 	flags.BoolVar(&g.outputCurl, "output-curl-string", false,
@@ -170,7 +173,7 @@ func (conn *Connection) Config() (client.Config, error) {
 		config.MaxRetries = client.NoRetries
 	}
 
-	// Flags take precedence over the environment, unless they are empty, 0 or false.
+	// Flags take precedence over the environment, unless they are empty or 0.
 	g := &conn.flags
 	for _, set := range []struct{ flag, into *string }{
 		{&g.address, &config.Address},
@@ -189,7 +192,9 @@ func (conn *Connection) Config() (client.Config, error) {
 	if g.wrapTTL != 0 {
 		config.WrapTTL = g.wrapTTL.Wire()
 	}
-	config.TLS.SkipVerify = config.TLS.SkipVerify || g.tls.SkipVerify
+	if g.skipVerify != nil && g.skipVerify.Changed {
+		config.TLS.SkipVerify = g.tls.SkipVerify
+	}
 
 	// The token file is read only if neither the flag nor the environment has a token.
 	if config.Token == "" {
