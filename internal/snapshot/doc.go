@@ -1,6 +1,6 @@
 // Package snapshot defines the file that a cluster is saved to and restored from.
 //
-// It is a gzipped tar archive with the members that Vault's and Consul's clients look for, in this order:
+// It is a gzipped tar archive with the members that Vault's clients look for, in this order:
 //
 //	meta.json          ID, index, term and size, with the field names of raft's own tools
 //	state.bin          the stream that package fsm writes
