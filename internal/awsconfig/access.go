@@ -28,8 +28,8 @@ const (
 	responseTimeout = time.Minute     // the limit from the end of a request to the start of its response
 )
 
-// Access says how to reach a service. Without an AccessKey, whatever is empty comes from the SDK's usual sources. With one, those are not
-// consulted, except that the region may come from AWS_REGION.
+// Access says how to reach a service. Without an AccessKey, Load takes whatever is empty from the SDK's usual sources. With one, those are
+// not consulted, except that the region may come from AWS_REGION.
 type Access struct {
 	Region, Endpoint                   string
 	AccessKey, SecretKey, SessionToken string
@@ -43,8 +43,8 @@ func (a Access) EndpointURL() string {
 	return "https://" + a.Endpoint
 }
 
-// BaseEndpoint returns the endpoint for the options of a client: that of a if it has one, and otherwise usual, which is the one that the
-// SDK has found.
+// BaseEndpoint returns the endpoint for the options of a client: that of a if it has one, and otherwise usual. That is the one that the
+// SDK has found, or nil for that of AWS.
 func (a Access) BaseEndpoint(usual *string) *string {
 	if a.Endpoint == "" {
 		return usual
