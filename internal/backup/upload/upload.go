@@ -106,7 +106,7 @@ func (u *Uploader) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// worker is the Uploader during one leadership. A restore ends that, so the cluster's ID and lineage do not change meanwhile.
+// worker is the Uploader during one leadership. A restore ends that, so an initialized cluster keeps its ID and lineage meanwhile.
 type worker struct {
 	*Uploader
 	bucket   *bucket.Bucket  // nil until it is needed
