@@ -147,8 +147,8 @@ func (l *Loader) fault(key, text string) {
 	}
 }
 
-// located adds the file, line and column of a range to text, then the line itself and a caret below it. A line with a
-// secret is omitted, because faults are copied to logs and bug reports.
+// located adds the file, line and column of a range to text, then the line itself and a caret below it. A line that
+// secretLine matches is omitted, because faults are copied to logs and bug reports.
 func (l *Loader) located(at hcl.Range, text string) string {
 	// begin and end are the bounds of the line in which the range starts.
 	start := min(max(at.Start.Byte, 0), len(l.src))

@@ -15,8 +15,8 @@ var sourceSettings = map[string][]string{
 	"awskms": {"kms_key_id"}, "transit": {"address", "key_name"}, "command": {"wrap", "unwrap"}, "age": {"recipients"},
 }
 
-// LoadOffsite reads a file, which may be "", and the environment, for commands that need only the seal key and the bucket. It checks the
-// values of only the sources and the bucket, so the other settings may be incomplete.
+// LoadOffsite reads a file, which may be "", and the environment, for the operator's commands. It checks the values of only the sources
+// of the seal key and the bucket, so the other settings may be incomplete.
 func LoadOffsite(file string, environ []string) (Config, error) {
 	l := newLoader(Default())
 	if file != "" {

@@ -87,7 +87,7 @@ func (c *checker) proxies() {
 
 	// The remaining cases are about the header for certificates, which is optional.
 	case l.ClientCertHeader == "":
-	// That header must have a valid name, which Leasehold does not use for anything else.
+	// That header must have a valid name, and must not be one of Vault's or Leasehold's own, or carry the token or the client's address.
 	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") ||
 		name == "Authorization" || (name == "X-Forwarded-For" && l.ForwardedClientAddr):
 		c.fault(header, "%q cannot be used: choose a header that nothing else uses, such as X-Client-Cert", l.ClientCertHeader)
