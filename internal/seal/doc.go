@@ -2,8 +2,8 @@
 // cryptography.
 //
 // There are two layers. All nodes have the same static key: 32 random bytes in base64, in a file outside the data directory, or a
-// WrappedKey. It encrypts no data, but wraps the keyring, which is replicated and stored in that form. Proofs and keys for other purposes
-// are derived from it too: see PeerKeys, RootRequest, ClockRequest and Recovery. The keyring contains
+// WrappedKey. It wraps the keyring, which is replicated and stored in that form. Proofs and keys for other purposes, such as encrypting
+// backups, are derived from it too: see StaticKey.Derive, PeerKeys, RootRequest, ClockRequest and Recovery. The keyring contains
 //
 //   - data keys, numbered by version, which encrypt the secret fields; one of them is active;
 //   - the token key, with a version of its own, which hashes tokens.

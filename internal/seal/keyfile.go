@@ -14,7 +14,7 @@ import (
 const (
 	// maxKeyFile is the most that is read of a key file, in bytes; one key in base64 has 44.
 	maxKeyFile = 4 << 10
-	// maxStaticKeys limits the keys of a node: the one in use, and older and newer ones.
+	// maxStaticKeys limits the keys in a key file: the one in use, and older and newer ones.
 	maxStaticKeys = 8
 )
 

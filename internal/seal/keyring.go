@@ -81,7 +81,7 @@ func (k *Keyring) Format(f fmt.State, _ rune) { io.WriteString(f, k.String()) }
 // These are the secret fields of a lease.
 const (
 	LeaseInternal = "internal" // what the backend needs later, for example to destroy the credential
-	LeaseData     = "data"     // the credential, which its owner can read again
+	LeaseData     = "data"     // what is kept to be read again, such as a lock's data or a wrapped response
 )
 
 // LeasePath returns the place of a secret field of a lease, for Seal and Open.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 )
 
-// Redacted is what a Secret prints as, everywhere.
+// Redacted is what a Secret prints as.
 const Redacted = "[redacted]"
 
 // Secret is a string that only Reveal returns: fmt, encoding/json, other text encoders and log/slog show Redacted. It holds
@@ -55,13 +55,13 @@ func (s Secret) Format(f fmt.State, _ rune) { io.WriteString(f, Redacted) }
 // LogValue returns Redacted.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(Redacted) }
 
-// MarshalText returns Redacted. JSON and YAML use it as well.
+// MarshalText returns Redacted.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(Redacted), nil }
 
 // MarshalJSON returns Redacted as a JSON string.
 func (s Secret) MarshalJSON() ([]byte, error) { return []byte(`"` + Redacted + `"`), nil }
 
-// UnmarshalText sets the secret to the text, so that configurations can be decoded.
+// UnmarshalText sets the secret to the text.
 func (s *Secret) UnmarshalText(text []byte) error {
 	*s = NewSecret(string(text))
 	return nil
