@@ -45,7 +45,7 @@ func (l *Loader) Show(s Setting) Shown {
 	return one
 }
 
-// derived are the settings whose default is derived from others.
+// derived are the settings that complete fills in from others if they are not set.
 var derived = map[string]bool{"api_addr": true, "cluster_addr": true}
 
 // PlainValue returns the value of a setting: text, a number, a boolean or a list.
