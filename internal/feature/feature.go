@@ -58,7 +58,7 @@ const (
 	RabbitMQ   = 8 // every member can delete the users of RabbitMQ
 	Redis      = 8 // every member can delete the users of Redis
 
-	// Level 9: templates in policies, password policies and the record of a rotation.
+	// Level 9: password policies and the record of a rotation.
 
 	Rotation          = 9 // engines store static roles and schedules, which an older leader would ignore
 	Templates         = 9 // policies may have templates, and the tokens of logins keep the values for them
