@@ -187,7 +187,7 @@ func (r *report) placeOf(kind health.Kind) (question *findings, level string) {
 		health.JoinRefused, health.NoSealKey:
 		return &r.nodeLoss, warning
 
-	// These are only warnings, because the member's Start is newer, and decides the answer.
+	// These are only warnings, because the member's Start decides the answer.
 	case health.RestartWouldFail, health.SealSourceFails, health.CertificateEnds, health.ReloadFailed, health.GossipKeysUnsaved,
 		health.SnapshotDamaged, health.SnapshotFails, health.DiskErrors, health.DiskLow, health.MemoryLow:
 		return &r.restart, warning
