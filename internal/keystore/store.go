@@ -1,8 +1,9 @@
 // Package keystore keeps the seal keys of a node. They come from a key file, or from a file of wrapped keys that the node's sources
-// open. Once they are in memory, the node needs no source: it only checks that a restart would work.
+// open. Once they are in memory, the node serves without a source, but keeps checking that a restart would work.
 //
 // A key file that has the key in use decides which keys the node has. Otherwise the node has all keys of the wrapped file that it can open.
-// It forgets a replaced key when the change is finished, and a key that it has made up at its start once it has obtained the cluster's.
+// It forgets a replaced key when the change is finished, and a key that it has made up at its start once a member has sent it the
+// cluster's.
 package keystore
 
 import (
