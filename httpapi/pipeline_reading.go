@@ -32,7 +32,7 @@ func (r *reading) CanReplace(parameter string, named bool) string {
 	return t.CanReplace(parameter, named)
 }
 
-// Value returns the value that will be stored for a parameter.
+// Value returns the value of a parameter in the form in which rules compare it.
 func (r *reading) Value(parameter string, sent any) any {
 	t, _ := r.table()
 	value := t.Value(parameter, sent)

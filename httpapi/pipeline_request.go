@@ -26,7 +26,7 @@ type request struct {
 	op            operation
 	help          bool       // the request only asks for the help text of the path
 	trailingSlash bool       // the path ended in a slash
-	isJSON        bool       // all parameters come from a JSON body
+	isJSON        bool       // the body was decoded as JSON, and the query has added no parameters
 	askedNS       string     // the namespace that fullPath is relative to
 	fullPath      string     // after /v1/, decoded once, without slashes at either end
 	query         url.Values // nil if the URL has none

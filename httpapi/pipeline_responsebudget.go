@@ -42,7 +42,7 @@ type responseBudget struct {
 	size     int64         // the whole budget, in bytes
 	building chan struct{} // holds an element for each response that is being built and may be large
 
-	mu    sync.Mutex    // guards the fields below, call.slots.responseBytes and batchItem.charged
+	mu    sync.Mutex    // guards the fields below, and changes of call.slots.responseBytes and batchItem.charged
 	used  int64         // bytes that calls hold; may exceed size
 	freed chan struct{} // closed when used falls; nil while nobody waits
 }
@@ -173,7 +173,7 @@ func (r *responseBudget) await(c *call, size int64) error {
 	}
 }
 
-// read calls the handler of a request that only reads, and charges the request for its response unless that is small.
+// read calls the handler of a request that does not need the leader, and charges the request for its response unless that is small.
 func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (response, error) {
 	resp, err := r.build(c, handle)
 	size := resp.size()

@@ -23,7 +23,7 @@ const (
 const (
 	// headerLibrary is sent by the client libraries of Leasehold and Vault.
 	headerLibrary = "X-Vault-Request"
-	// headerGuessedToken is a name that people try for headerToken. Its value is never read.
+	// headerGuessedToken is a name that people try for headerToken. It does not authenticate.
 	headerGuessedToken = internalPrefix + "Token"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/lessor"
 )
 
-// These are the mount types in responses that do not come from an engine.
+// These are the mount types in responses from paths below sys and auth/token.
 const (
 	systemType = "system"
 	tokenType  = "token"

@@ -111,7 +111,7 @@ type specOperation struct {
 	lists, reads bool                     // whether it is used with list=true, and without
 	open, sudo   bool                     // whether it requires no token, and whether it requires sudo
 
-	// mounts contains the statuses of success by type of mount and method. It is empty for routes outside mounts.
+	// mounts contains the statuses of success by engineRoute.engine and method. It is empty for routes outside mounts.
 	mounts map[string]map[string][]string
 }
 

@@ -20,7 +20,7 @@ var (
 	marshalling    = reflect.TypeFor[json.Marshaler]()
 )
 
-// Duration is the type of a duration in a body: a number of seconds or a string.
+// Duration can mark a field of a body's type as a duration: a number of seconds or a string.
 type Duration string
 
 const durationText = "Number of seconds, or a string such as 90s, 1h30m or 7d."
