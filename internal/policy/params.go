@@ -90,7 +90,7 @@ func (c *constraints) allowsWrapTTL(ttl time.Duration) bool {
 	return !tooLong && !tooShort
 }
 
-// plainReading compares each parameter as it was sent, for requests whose parameters are data.
+// plainReading compares each parameter as it was sent, for requests without a Reading.
 type plainReading struct{}
 
 func (plainReading) Names(string) []string          { return nil }
