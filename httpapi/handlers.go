@@ -47,7 +47,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	targets := targetStatus{core.Router, core.Calls}
 	keys := cmp.Or(cfg.SealKeys, SealKeys(unwrappedKeys{}))
 
-	// The pipeline needs this group too, for previews and for the warnings of revocations.
+	// The pipeline needs this group too, for previews and to complete the responses to revocations and searches.
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets,
 		vaultStatusCodes: cfg.VaultStatusCodes}
 	p.leases = leases

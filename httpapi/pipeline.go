@@ -102,7 +102,7 @@ type pipeline struct {
 	waiting      waitingCalls
 	limits       *rateLimiter
 	budget       *responseBudget
-	leases       *leaseHandlers // set by newHandlers, for previews and for the warnings of revocations
+	leases       *leaseHandlers // set by newHandlers, for previews and to complete the responses to revocations and searches
 }
 
 // newPipeline builds the steps and puts them in order. It cannot serve requests until New has given its locator the routes.
@@ -162,7 +162,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.consistency.ensure,
 		p.authenticate.authenticate,
 		p.authorize.authorize,
-		// The call's mount may have been unknown on arrival, so these two limits are checked again.
+		// The call's mount may have been unknown on arrival, so this limit is checked again.
 		p.waiting.admit,
 		p.targetCalls.admitInTokensNamespace,
 		(*call).attachCertificates,

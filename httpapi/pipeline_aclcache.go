@@ -60,7 +60,7 @@ type aclSet struct {
 // compiled is the result of compiling an aclSet.
 type compiled struct {
 	age   uint64        // View.PolicyVersion at which it was last known to be current
-	texts []*fsm.Policy // the policies it was compiled from, in order of names; nil for one that does not exist
+	texts []*fsm.Policy // the policies it was compiled from, in order of names; nil for one that is not stored
 	acl   *policy.ACL   // nil if one of the policies cannot be parsed
 }
 

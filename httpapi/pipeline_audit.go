@@ -134,7 +134,7 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 		return f
 	}
 
-	// If this node does not lead and has done nothing, the node that forwarded the request will record it.
+	// If this node does not lead and has done nothing, the entry node sends the request again. It is recorded where it ends.
 	if c.fromPeer && !c.audit.requestRecorded && c.w.Header().Get(headerNotLeader) != "" {
 		return f
 	}

@@ -55,7 +55,7 @@ type tokenLookup struct {
 	namespace namespace    // the namespace of the token
 }
 
-// authenticate looks up the token in a sufficiently new state, so that a follower that lags does not accept a revoked one.
+// authenticate looks up the token in the state that the consistency step has accepted for the call.
 // Missing, invalid, expired and revoked tokens go through the same steps and get the same response (T2, T29).
 func (a *authenticator) authenticate(c *call) error {
 	// An earlier attempt may have done something on another route, whose result this one cannot deliver.

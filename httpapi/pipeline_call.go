@@ -112,7 +112,7 @@ type callForward struct {
 type callBasis struct {
 	// now is the log time for which the response is valid.
 	now lease.Time
-	// term is that of the leadership that serves the call; 0 on followers.
+	// term is that of the leadership that serves the call. It is 0 on followers, and can be 0 on the leader, as for a stale read.
 	term uint64
 	// confirmed means that a majority has confirmed this leader's state since the call began.
 	confirmed bool
@@ -235,8 +235,8 @@ func (c *call) limitTime(now func() time.Time) {
 	if c.route != nil && c.route.slow {
 		limit = slowTimeout
 
-		// A slow request also outlasts the deadlines of its connection. The errors are ignored because the ResponseWriter of
-		// tests has no deadlines.
+		// A slow request also outlasts the deadlines of its connection. The errors are ignored because not every ResponseWriter
+		// has deadlines: those of multiplex and of tests have none.
 		deadline := now().Add(slowWrite)
 		_ = http.NewResponseController(c.w).SetWriteDeadline(deadline)
 

@@ -15,7 +15,7 @@ import (
 // A request acts in one namespace, so a result of "nothing found" holds only there. The code here tells the caller what the request has not
 // covered, so that an empty result is not taken for an all-clear. It changes neither the status nor what a request finds or revokes.
 
-// callCoverage is what a handler has searched for, and whether it has found anything. Handlers set it, and explainCoverage reads it.
+// callCoverage is what a handler has searched for, whether it has found anything, and what explainCoverage derives from that.
 type callCoverage struct {
 	// foundNone means that the request has searched its namespace, and has found nothing.
 	foundNone bool

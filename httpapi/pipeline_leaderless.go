@@ -4,9 +4,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Without a leader, nobody can confirm that a token is still valid, and requests are refused. A few routes are needed just then: the
-// metrics, from which an alert tells that there is no leader, the members, and the diagnosis. A node serves these by itself, to tokens that
-// are valid by its own state and clocks. It says so in a header and, where the response has data in an envelope, in a warning.
+// Without a leader, nobody can confirm that a token is still valid, and most requests are refused. A few routes are needed just then, such
+// as the metrics, from which an alert tells that there is no leader, the members, and the diagnosis. A node serves these by itself, to
+// tokens that are valid by its own state and clocks. It says so in a header and, where the response has data in an envelope, in a warning.
 
 // valueStale is the value of headerConsistency in such a response. It is the word with which a request asks for a stale read.
 var valueStale = []string{"stale"}
