@@ -38,7 +38,7 @@ type Error struct {
 	Code    Code
 	Message string   // for the caller: the field, the reason and the remedy
 	Details []string // further entries of the response's "errors", may be nil
-	Err     error    // the cause, for the log only
+	Err     error    // the cause, for logs and operators; not part of the error response
 
 	ErrorCode ErrorCode // for programs, may be empty
 	Hint      string    // what to do, if Message cannot say it because clients match its text; may be empty

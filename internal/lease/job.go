@@ -8,7 +8,7 @@ const (
 	SelectToken                             // Value is a token's hash: selects the token, its descendants and all their leases
 	SelectMount                             // Value is a mount's UUID
 	SelectNamespace                         // Value is a namespace's ID; Namespace is its parent's
-	SelectOwnerless                         // selects the leases in Namespace whose owner is missing or revoked; Value is ""
+	SelectOwnerless                         // selects the leases in Namespace whose owner is missing or no longer valid; Value is ""
 	SelectFound                             // selects the leases in Namespace that meet the Criteria; Value is ""
 )
 
@@ -98,8 +98,9 @@ type Job struct {
 	Rate     int
 	NextSlot Time // when the next attempt may be scheduled
 
-	// The remaining fields are the position of the sweep. Unmatched is set during the first part of a repeated round, which retries the
-	// leases that the job counts although its selector does not match them, such as those that belonged to its tokens.
+	// The remaining fields are the position of the sweep. Unmatched is set during the first part of a new round, after a repeat or a
+	// change of pace. That part goes through the leases that the job counts although its selector does not match them, such as those that
+	// belonged to its tokens.
 	Unmatched   bool
 	Cursor      string // the ID of the last lease that was swept
 	TokenRoot   string // the hash of the token whose tree is being swept; empty if there is none

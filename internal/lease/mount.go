@@ -84,11 +84,11 @@ type MountConfig struct {
 
 	RevokeAttempts    int           // quick attempts before a lease becomes irrevocable
 	RevokeBackoff     time.Duration // the delay before the first retry
-	RevokeBackoffMax  time.Duration // the longest delay between two attempts
+	RevokeBackoffMax  time.Duration // the limit of that delay, which doubles with each failure
 	RevokeTimeout     time.Duration // the time limit of one call
 	RevokeConcurrency int           // the maximum number of simultaneous calls
 	RevokeRate        int           // the maximum number of calls per second; 0 for no limit
-	ReconcileInterval time.Duration // time between comparisons with the target's inventory; 0: only on request
+	ReconcileInterval time.Duration // time between comparisons with the target's inventory; 0 for no periodic ones
 }
 
 // MountSetting describes one field of MountConfig to users. Requests, their documentation and the check against negative values

@@ -30,7 +30,7 @@ var (
 
 // NamePattern finds the lease that a credential's name belongs to, by its ID alone. The zero value has no name.
 type NamePattern struct {
-	words   string // the long words of the name; one of them contains the whole random part, unless the name is cut
+	words   string // the long words of the name; one of them contains the beginning of the random part, unless the name is cut
 	cutWord string // the last word, if it may be the beginning of the random part
 }
 

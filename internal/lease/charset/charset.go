@@ -1,7 +1,7 @@
 // Package charset decodes text files as people save them, and escapes text so that it is safe to show.
 //
 // Windows programs and spreadsheets put a byte-order mark before a file, or write it in UTF-16; old Macs end lines with a
-// lone carriage return. The product stores only UTF-8 without any of that:
+// lone carriage return. Such text is converted to plain UTF-8 where it is read:
 //
 //	text, err := charset.Decode(file) // for files, request bodies and standard input
 //	text = charset.Lines(text)        // where the text is read line by line
