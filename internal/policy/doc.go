@@ -35,9 +35,9 @@
 //
 // A rule with lease_scope = "own" reaches only leases of the calling token and its descendants. If merged rules grant a
 // capability both with and without it, the capability is not limited. Only a caller that acts on one lease can enforce the
-// scope; every other must treat Decision.OwnOnly as a refusal. The default policy's own rules of this kind do not restrict
-// what other policies grant: if such a rule applies, and the wildcard pattern that would apply without it allows the
-// request, that pattern decides.
+// scope; every other must treat Decision.OwnOnly as a refusal. The default policy's rules of this kind for exact paths do not
+// restrict what other policies grant: if such a rule applies, and the wildcard pattern that would apply without it allows
+// the request, that pattern decides.
 //
 // # Templates
 //
