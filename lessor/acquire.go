@@ -24,9 +24,9 @@ var ErrWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and
 
 // acquired is a lease that one call has got, for a lock or for a role with max_holders.
 type acquired struct {
-	lease    *lease.Lease  // the lease, never nil; an intent if the plan has a target
+	lease    *lease.Lease  // never nil; may be an existing lease, of an earlier attempt or of the Idempotency-Key
 	slot     *fsm.LockSlot // the slot that the lease holds; never nil for a lock
-	waited   time.Duration // how long this call has waited
+	waited   time.Duration // how long this call has waited for a lock
 	from     lease.Time    // the end of that wait, from which the lease's TTL counts
 	warnings []string
 }

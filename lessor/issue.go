@@ -99,8 +99,8 @@ type issue struct {
 	// Complete and Abandon only with the index of the latest creator.
 	fence lease.Fence
 
-	// nothingCreated is set if the target was not asked to create anything, so that the rollback does not try to destroy anything. That
-	// might never succeed, because the mount's settings may be wrong.
+	// nothingCreated is set if callCreate has failed without asking the target to create anything, so that the rollback can skip the
+	// destruction. That might never succeed, because the mount's settings may be wrong.
 	nothingCreated bool
 }
 
