@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// inNamespace matches the commands that act on the content of a namespace. Those about the caller's own token and login are left out: a
+	// inNamespace matches commands that act on the content of a namespace. Those about the caller's own token and login are left out: a
 	// token may come from a namespace above the one in which it is used.
 	inNamespace = `(?:auth|database|kv|lease|policy|secrets) [a-z][a-z-]*|token capabilities|` +
 		`connect|delete|list|lock(?: list)?|path-help|read|run|write`
@@ -23,9 +23,9 @@ const (
 // account, so a command must begin the text or be introduced as one: by a quotation mark, a colon, "run" or "or".
 var command = regexp.MustCompile(`((?:^|["']|: |run |or )leasehold (?:` + inNamespace + `|(` + inRoot + `)))( -namespace=|[ "',;]|$)`)
 
-// InNamespace adds -namespace to the commands in a text that need the flag. namespace is a full path, such as "shop/eu/". If it is empty,
-// the text is returned unchanged, as is a command whose name is already followed by -namespace. Commands that exist only in the root
-// namespace get -namespace=root.
+// InNamespace adds -namespace to the commands in a text that inNamespace lists. namespace is a full path, such as "shop/eu/". If it is
+// empty, the text is returned unchanged, as is a command whose name is already followed by -namespace. The commands that inRoot lists get
+// -namespace=root.
 func InNamespace(text, namespace string) string {
 	if strings.Trim(namespace, "/") == "" || !strings.Contains(text, "leasehold ") {
 		return text
