@@ -5,9 +5,9 @@
 //
 //   - Our own, leasehold_*, follow the conventions of Prometheus. They are registered on a Registry, which is a
 //     prometheus.Registerer.
-//   - Those that Vault has too keep Vault's names, after the registry's prefix. Gauges are registered on
-//     Registry.Vault; events are a Counter, or a Sample if they have a duration. A Sample is in milliseconds, as in
-//     Vault.
+//   - Those that Vault has too keep Vault's names, after the registry's prefix. Gauges and series with labels are
+//     registered on Registry.Vault; other events are a Counter, or a Sample if they have a duration. A Sample is in
+//     milliseconds, as in Vault.
 //   - Those of raft, its store and the gossip come through go-metrics, which has one sink per process.
 //     Registry.AddLibraries shows them; several nodes in one process share them.
 //

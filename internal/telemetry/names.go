@@ -13,7 +13,7 @@ func flatten(key []string) string {
 // groups are the first words of some of Vault's gauges. In JSON they are followed by a dot.
 var groups = []string{"core_", "expire_leases_", "expire_", "token_"}
 
-// dotted returns the name of a registered series in the JSON form: Vault's names get dots, and ours are unchanged.
+// dotted returns the name of a registered series in the JSON form: a name with the registry's prefix gets dots, and others are unchanged.
 func (r *Registry) dotted(name string) string {
 	rest, vaults := strings.CutPrefix(name, r.prefix+"_")
 	if !vaults {
