@@ -4,7 +4,7 @@
 //	text, err := textfile.Read(path, limit)      // a configuration, a policy, a token
 //	text, err := textfile.ReadASCII(path, limit) // PEM, or keys in base64
 //
-// Errors name the file and show at most one byte of its content.
+// The errors of these two name the file and show at most one byte of its content.
 package textfile
 
 import (
