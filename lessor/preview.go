@@ -113,14 +113,14 @@ type previewing struct {
 type branch struct{ token, after string }
 
 // total returns the number of pending and active leases that match, if counters know it, and otherwise 0. They know it if the only
-// criterion is a prefix, a mount, or a mount and one of its roles, and no token can match, since other leases would end with a token.
+// criterion is a prefix, a mount, or a mount and one of its roles, and no token can match that other leases would end with.
 func (p *previewing) total(v *fsm.View) int {
 	k := p.search.Criteria
 	if p.search.Accessor != "" {
 		return 0
 	}
 
-	// The leases of tokens are below auth/, so the counters are not used for a prefix or a mount there.
+	// Tokens that can have dependents have their leases below auth/, so the counters are not used for a prefix or a mount there.
 	if k.Prefix != "" && k == (lease.Criteria{Prefix: k.Prefix}) && !lease.Within(k.Prefix, "auth") {
 		n := v.Stats(p.search.Namespace, k.Prefix, p.now, "", 0).Tally
 		return n[lease.Pending] + n[lease.Active]
@@ -155,7 +155,7 @@ func (p *previewing) undestroyed(v *fsm.View) int {
 	return n[lease.Revoking] + n[lease.Irrevocable]
 }
 
-// spread fills the sample with leases from the whole range of a mount or a prefix. total has ruled out tokens, so no other leases depend on
+// spread fills the sample with leases from the whole range of a mount or a prefix. total has made sure that no other leases depend on
 // these.
 func (p *previewing) spread(v *fsm.View) {
 	v.Spread(&p.search, previewSample, func(l *lease.Lease) {
