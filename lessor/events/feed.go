@@ -35,7 +35,7 @@ type Event struct {
 
 // Gap reports that events between a position and the first event that follows are missing.
 type Gap struct {
-	Replaced bool   // the position belongs to another state: a snapshot was restored, or it is another cluster
+	Replaced bool   // the position belongs to another state: the cluster was restored or recovered, or it is another cluster
 	Missing  uint64 // the number of events that were dropped, since they were too old or too many
 }
 
