@@ -58,8 +58,8 @@ func (b *Barrier) Keyring() (*seal.Keyring, error) {
 	return ring, nil
 }
 
-// KeyringOf calls take, which takes a snapshot of the state, and returns the keyring that belongs to that snapshot. If the keyring changes
-// meanwhile, it closes the snapshot and calls take again.
+// KeyringOf calls take, which takes a snapshot of the state, and returns the keyring that belongs to that snapshot. If the keyring's
+// version changes meanwhile, it closes the snapshot and calls take again.
 func (b *Barrier) KeyringOf(take func() (io.Closer, error)) (*seal.Keyring, error) {
 	for {
 		before, err := b.Keyring()
