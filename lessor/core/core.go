@@ -25,7 +25,7 @@ import (
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
-// maxLockCallers limits the calls that wait for or work on single leases and mounts. keylock.FairLimiter describes how much
+// maxLockCallers limits the calls that wait for or hold a lock of the Core's keylock.Locks. keylock.FairLimiter describes how much
 // of that a single target can use.
 const maxLockCallers = 4096
 
@@ -35,7 +35,7 @@ type Config struct {
 	Proposer replica.Proposer
 	Memory   replica.Memory   // refuses writes when memory is low; nil for no limit
 	Now      replica.Clock    // returns this node's log time
-	Wall     func() time.Time // wall time, for expiry times that targets enforce with their own clocks
+	Wall     func() time.Time // returns wall time, for comparisons with the clocks of targets and clients
 	Backends backend.Registry
 	SealKey  *seal.StaticKey // wraps the keyring of a new cluster; Barrier.SetSealKeys can add others
 	Rand     io.Reader       // the source of randomness, safe for concurrent use; nil for crypto/rand
