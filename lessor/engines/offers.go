@@ -32,8 +32,8 @@ func (o *Offer) setTTLs(mount *lease.Mount, role *backend.RoleLimits) {
 	o.TTL = min(cmp.Or(role.DefaultTTL, config.DefaultTTL), o.MaxTTL)
 }
 
-// Offers yields the roles of a mount whose paths are wanted, in the order of their names. It leaves out those that cannot issue
-// credentials. It calls no target, and does not read the roles that are not wanted.
+// Offers yields the roles of a mount whose paths are wanted, in the order of their names. It leaves out those that the engine reports as
+// unusable. It calls no target, and does not read the roles that are not wanted.
 func (r *Router) Offers(mount *lease.Mount, wanted func(path string) bool) iter.Seq2[Offer, error] {
 	return func(yield func(Offer, error) bool) {
 		b := r.backends.Of(mount)

@@ -209,7 +209,7 @@ func (r *Router) sharesAccounts() bool {
 	return foreign && !r.replica.State.IsDrill()
 }
 
-// addWriteCallbacks sets the fields of a backend's request that only writes, patches and periodic work need.
+// addWriteCallbacks sets the fields of a backend's request that only writes, patches and rounds need.
 func (r *Router) addWriteCallbacks(ctx context.Context, req *backend.Request) {
 	req.Siblings = r.siblings(req.Mount)
 	req.Snapshot = r.saveSnapshot
