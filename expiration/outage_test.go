@@ -363,3 +363,20 @@ func TestS16_ForceDoesNotWaitForTheTarget(t *testing.T) {
 		}
 	})
 }
+
+func TestAJobKeepsItsRateAfterAnOutage(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.must(&command.SetFeatureLevel{Level: 5})
+		r.issueMany(400, time.Hour, 0)
+		r.must(&command.PaceJob{Job: r.must(revocationOfA())[0].Job.ID, Rate: 1})
+		begun := time.Now()
+
+		repair := r.down()
+		r.lead(2, nil)
+		r.open()
+		repair()
+
+		r.waitEmpty("a", time.Hour)
+		near(t, "the job's duration", time.Since(begun), 399*time.Second, 5*time.Second)
+	})
+}

@@ -14,7 +14,7 @@ type Retry struct {
 	lease.Endpoint
 	Cmd *command.RetryRevocations // the command to propose; nil if this step of a walk has found no lease for it
 
-	// Walk is set on a step of the walk that makes all waiting leases due after an outage. From and After are the position of the walk
+	// Walk is set on a step of the walk that makes waiting leases due after an outage. From and After are the position of the walk
 	// after this step, and Last marks its last step.
 	Walk, Last bool
 	From       lease.Time
@@ -89,7 +89,7 @@ func irrevocableProbe(now lease.Time, v *fsm.View, e lease.Endpoint) *Retry {
 	return &Retry{Endpoint: e, Cmd: &command.RetryRevocations{Namespace: l.Namespace, Ids: []string{l.ID}}}
 }
 
-// recoveryStep returns the next step of the walk that makes all waiting leases due after a target has recovered: those that failed
+// recoveryStep returns the next step of the walk that makes waiting leases due after a target has recovered: those that failed
 // during the outage, and those that became irrevocable before it.
 func recoveryStep(v *fsm.View, m *lease.Mount, e lease.Endpoint, t *Target) *Retry {
 	step := &Retry{Endpoint: e, Walk: true, Last: true, From: t.From, After: t.After}
@@ -108,8 +108,9 @@ func recoveryStep(v *fsm.View, m *lease.Mount, e lease.Endpoint, t *Target) *Ret
 		step.From = l.Ending.NextAttempt
 		step.After = l.ID
 
-		// A lease whose attempt is running cannot be made due.
-		if l.Ending.Claim == 0 {
+		// A lease whose attempt is running cannot be made due. One that only waits for its turn in a job with a rate keeps that turn.
+		awaitsTurn := l.Ending.Paced && l.Ending.Attempts == 0
+		if l.Ending.Claim == 0 && !awaitsTurn {
 			cmd.Ids = append(cmd.Ids, l.ID)
 			idBytes += len(l.ID)
 		}

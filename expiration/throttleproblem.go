@@ -92,7 +92,7 @@ func (w *throttleWatch) reset() {
 // Throttled returns an error for each endpoint whose target has throttled one revocation for a long time in this leadership, joined by
 // errors.Join. It may be called at any time.
 func (s *Scheduler) Throttled() error {
-	// Every report of the node's health calls this, and must respond while an entry that is being applied holds the state's lock.
+	// Every report of the node's health calls this, and should not wait for an entry that is being applied if there is nothing to report.
 	if s.throttled.isEmpty() {
 		return nil
 	}
