@@ -25,8 +25,8 @@ type Progress struct {
 	ArrivalSeq uint64
 }
 
-// Attempt is one leader's work on a call that the next leader can continue. Each command that is proposed with the attempt's context,
-// also by an engine's store, is labelled as a step of that call, and takes effect only in the attempt's term.
+// Attempt is one leader's work on a call that the next leader can continue. Each command that Propose gets with the attempt's context,
+// also from an engine's store, is labelled as a step of that call, and takes effect only in the attempt's term.
 //
 // The label travels in the context because, like a deadline, it must reach every command through code that knows nothing of it.
 // Operations cannot read the label: they decide by their Progress argument (decision 0024).

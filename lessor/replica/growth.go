@@ -46,8 +46,7 @@ func (r *Replica) CheckMemory() error {
 	return r.Memory.AdmitGrowth(0)
 }
 
-// admit returns an error if there is no memory for what cmd adds to the state. Every write of a request passes here. witness is that of
-// the request, and may be nil.
+// admit returns an error if there is no memory for what cmd adds to the state. witness is that of the request, and may be nil.
 func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) error {
 	if r.Memory == nil || needsNoMemory(cmd) || ctx.Value(removalKey{}) != nil {
 		return nil
