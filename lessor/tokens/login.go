@@ -48,7 +48,7 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	}
 	req.Store, req.CacheStore = written, req.Store
 
-	// The method asks this before it uses up a credential, so that none is spent on a token that admitLogin would refuse.
+	// A method can ask this before it uses up a credential, so that none is spent on a token that admitLogin would refuse.
 	req.CheckLogin = func(plan *backend.LoginPlan) error {
 		_, err := s.admitLogin(req, plan)
 		return err
@@ -159,7 +159,7 @@ func (s *Store) createdBefore(done *fsm.Result, bearer string) (*Created, error)
 	return s.created(*done, bearer, s.quotas.Warnings(*done)), nil
 }
 
-// created returns the response for the token in res. warnings are those of the quotas, to which it adds all others.
+// created returns the response for the token in res. warnings are those of the quotas, to which it adds those about the token.
 func (s *Store) created(res fsm.Result, bearer string, warnings []string) *Created {
 	outlived := s.replica.TokenWarnings(res.Lease, res.Lease.IssueTime)
 	return &Created{Bearer: bearer, Token: res.Token, Lease: res.Lease,

@@ -25,7 +25,7 @@ type decision struct {
 }
 
 // decideToken applies the rules for creating a token with another token, with or without a role. callerExpires says whether the caller's
-// token expires. The order of the checks and the error texts are Vault's.
+// token expires. The checks that Vault has too keep its order, and most keep its error texts.
 func decideToken(caller *lease.Token, req Request, role *Role, callerExpires bool) (*decision, error) {
 	// A role that fixes the type overrides whatever was requested.
 	if role != nil && role.Type == "service" {

@@ -205,7 +205,7 @@ func (s *Store) missingPolicies(t *lease.Token) []string {
 
 // Revoke revokes a token with all its descendants and their leases. With orphanChildren it revokes only the token and its own leases, and
 // its children become orphans. When it returns, the revoked tokens are unusable, and the job removes them; its ID is zero if nothing
-// depended on the token. An unknown token is not an error.
+// depended on the token, or if it was revoked already. An unknown token is not an error.
 func (s *Store) Revoke(ctx context.Context, earlier replica.Progress, hash string, orphanChildren bool) (jobID uint64, err error) {
 	return jobOf(s.replica.ProposeLast(ctx, earlier, &command.RevokeToken{
 		Hash: hash, Cause: string(lease.CauseTokenRevoked), OrphanChildren: orphanChildren,
