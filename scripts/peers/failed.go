@@ -39,7 +39,7 @@ type struck struct {
 	leases  func(context.Context) ([]string, error) // returns the IDs of all leases of the clients
 	clients []plainClient                           // the client of each node
 
-	mu         sync.Mutex      // guards the fields below
+	mu         sync.Mutex      // guards the fields below while the clients run
 	avoided    int             // the node that gets no new calls because it is struck, or -1
 	inProgress [3]int          // the number of running calls, by node
 	told       map[string]bool // the IDs of the leases that a client has received, or that a row has counted

@@ -29,7 +29,7 @@ type trial struct {
 	way, title string
 	fences     bool // this way is meant to lose no update
 
-	mu        sync.Mutex // guards the fields below
+	mu        sync.Mutex // guards the fields below while the workers run
 	nextPause time.Time  // from when on the next worker that has read the set is paused
 	pauses    int        // the number of pauses so far
 	refused   int        // the number of writes that were not acknowledged

@@ -21,7 +21,7 @@ import (
 type setting struct {
 	binary     string        // the binary of Leasehold to measure
 	procs      int           // GOMAXPROCS of each node
-	production bool          // TLS on all ports; for Leasehold also an ordinary token
+	production bool          // TLS on the ports for clients and for Raft; for Leasehold also an ordinary token
 	delay      time.Duration // added to a round trip between two nodes
 	audit      bool          // Leasehold writes an audit log; only with production
 
