@@ -1,4 +1,4 @@
-// Package rabbitmq models one node of RabbitMQ 3.10: the part of the management API that the engine uses, and logins by AMQP to
+// Package rabbitmq models one node of RabbitMQ 3.10: the part of the management API that leases and rotations need, and logins by AMQP to
 // the virtual host "/", without the wire protocol. A session ends when its user is deleted, when the user's connections are closed,
 // and when the broker stops. It survives a new password.
 //

@@ -2,7 +2,7 @@
 // two flavours, like PostgreSQL and like MySQL 8. The two ends speak JSON lines on the simulated network (wire.go), and statements
 // are in a language of five verbs (script.go).
 //
-// The dialect takes the steps of packages postgres and mysql in the same order, under the same locks, and uses their pool. It decides
+// The dialect takes the main steps of packages postgres and mysql in the same order, under the same locks, and uses their pool. It decides
 // nothing that they leave to the engine. The model has one node, and one account for each user name. It has no objects, replication,
 // poolers or rules for passwords, and every account may manage the others. An abandoned request is killed only while it waits for a lock or
 // a backup.

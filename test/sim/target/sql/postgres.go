@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// postgresTimeout limits both the wait for a lock and how long a transaction may be idle.
+	// postgresTimeout is the default limit both for the wait for a lock and for how long a transaction may be idle.
 	postgresTimeout = 2 * time.Minute
 	// briefWait is how long a drop waits for its lock before it ends the sessions of the login, which may hold the lock itself. It is also
 	// how long a lock-out waits for a backup.
