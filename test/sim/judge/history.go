@@ -97,7 +97,7 @@ type Action string
 const (
 	Rotate      Action = "rotate"       // a static role is rotated on request
 	SkipOverlap Action = "skip overlap" // a static role is rotated without overlap, as after a leak
-	Rewrite     Action = "rewrite"      // a static role's schedule or overlap is changed
+	Rewrite     Action = "rewrite"      // a static role's schedule or overlap is changed, or it is paused or resumed
 	Create      Action = "create"       // a static role is created
 	Delete      Action = "delete"       // a static role is deleted, also with its mount or namespace
 	Disconnect  Action = "disconnect"   // the connection of a role is deleted, without force
@@ -197,5 +197,5 @@ type History struct {
 	Calls   []target.Call
 
 	Drills []string // the IP addresses of nodes that are drills
-	Copies []string // the IP addresses of other restored copies of the cluster, which stay held
+	Copies []string // the IP addresses of restored copies of the cluster that stay held, including the drills
 }

@@ -161,7 +161,7 @@ func (j *judge) remembered(c *Credential, said, t Time) bool {
 // survival returns the excuses for a credential that is usable although Leasehold takes it for destroyed.
 func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse {
 	// The credential has returned if the node got its password after the issuance. The comparison of Redis removes it again, unless a
-	// fault, a hold or a freeze keeps its rounds from running.
+	// fault, a hold or a freeze keeps it from doing so.
 	turn, _ := j.turn(node, c.User, c.Hash, t)
 	returned := j.works(node, c.User, c.Hash, t) && j.since(turn.At) > c.Issue.Got
 	noRound := j.delayedAt(m, node, roundPause, t) || j.suspended(m, t)

@@ -118,9 +118,9 @@ func (r staticRole) checkShown() {
 	}
 }
 
-// checkWarnings is invariant 1 for reads with a warning. Such a read promises nothing, so the warning needs one of the four reasons in the
-// manual: the password was refused in a pause; a database has lost it in a failover; a rotation without overlap was interrupted; or a
-// restored password has not been tried, or cannot be replaced because the role is paused.
+// checkWarnings is invariant 1 for reads with a warning. Such a read promises nothing, so the warning needs one of four reasons: the
+// password was refused in a pause; a database has lost it in a failover; a rotation without overlap was interrupted; or a restored password
+// has not been tried, or cannot be replaced because the role is paused.
 func (r staticRole) checkWarnings() {
 	for _, s := range r.shown {
 		if !s.Warned || r.refusedInPause(s) || r.awaitsRotation(r.firstSet(s), s.Got) {
