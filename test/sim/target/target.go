@@ -21,7 +21,7 @@ type Env struct {
 	Gate   *Gate
 }
 
-// NewEnv returns an Env with an empty ledger and a gate without faults. It must be called in the synctest bubble that uses it.
+// NewEnv returns an Env with an empty ledger and a gate without faults.
 func NewEnv(network *simnet.Network) Env {
 	return Env{Net: network, Ledger: new(Ledger), Gate: new(Gate)}
 }
