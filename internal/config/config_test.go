@@ -326,3 +326,11 @@ func TestFaultsQuoteNoPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestAFaultInAFileQuotesNoQuery(t *testing.T) {
+	file := writeConfig(t, "node.hcl", `telemetry { otlp_endpoint = "https://a.test:4318?key=hunter2" }`)
+	_, _, err := readConfig(validConfig(), file, nil, nil)
+	if fault := fmt.Sprint(err); !strings.Contains(fault, "otlp_endpoint") || strings.Contains(fault, "hunter2") {
+		t.Errorf("got %s, want a fault without the key", fault)
+	}
+}

@@ -11,9 +11,10 @@ var secretSettings = []string{
 	"seal.awskms.secret_key", "seal.awskms.session_token", "seal.transit.token", "seal.transit.previous_token",
 }
 
-// secretLine matches a line of a file that sets one of the secretSettings, or has a secret age key or a URL with a password.
+// secretLine matches a line of a file that sets one of the secretSettings, or has a secret age key or a URL with a password or a query.
 var secretLine = regexp.MustCompile(
-	`\b(bootstrap_root_token|join_token|(aws_)?session_token|aws_secret_access_key|secret_key|(previous_)?token)\b|AGE-SECRET-KEY|:[^\s"]*@`)
+	`\b(bootstrap_root_token|join_token|(aws_)?session_token|aws_secret_access_key|secret_key|(previous_)?token)\b` +
+		`|AGE-SECRET-KEY|:[^\s"]*[@?]`)
 
 // Secret reports whether the value must not be shown.
 func (s Setting) Secret() bool { return slices.Contains(secretSettings, s.Key) }
