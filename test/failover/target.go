@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/test/failover/history"
 )
 
-// target is a service whose credentials the webhook engine leases. It follows docs/engines/webhook.md, and an audit can ask it at any time
-// which credentials it holds.
+// target is a service whose credentials the webhook engine leases. It handles repeated and outdated calls as docs/engines/webhook.md
+// requires, and an audit can ask it at any time which credentials it holds.
 type target struct {
 	url    string
 	ca     string // its self-signed certificate, in PEM
