@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/sleep"
 )
 
-// ClockTag is the build tag of nodes that read their time of day from a file; see cmd/leasehold.
+// ClockTag is the build tag of nodes that read the error of their clock from a file; see cmd/leasehold.
 const ClockTag = "faultclock"
 
 // ClockVariable is the environment variable with the name of that file.

@@ -98,7 +98,7 @@ func diskFaults(p *Processes, c Cluster) []Fault {
 	cut := func(ctx context.Context, node int) (func() error, error) { return p.powerCut(ctx, c, node) }
 	const short, long = 2 * time.Second, 10 * time.Second
 	return []Fault{
-		// The log's database file has free pages, so a leader may continue for a while.
+		// The journal is allocated in advance and the log's database file has free pages, so a leader may continue for a while.
 		{Name: "full disk of the leader", Aim: Leader, Keeps: true, Strike: full, Least: short, Most: long},
 		{Name: "full disk of a follower", Aim: Follower, Strike: full, Least: short, Most: long},
 		{Name: "full disks of all", Aim: All, Keeps: true, Strike: full, Least: short, Most: long},

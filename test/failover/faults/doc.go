@@ -1,5 +1,6 @@
 // Package faults injects faults into a running cluster: into the network between its nodes, their disks, their machines and their
-// clocks. The runner in test/failover chooses the faults and checks what clients saw.
+// clocks. The runner in test/failover chooses the faults and checks what clients saw. The sections below describe Processes; for nodes in
+// containers, see Containers.
 //
 // # The network of processes
 //

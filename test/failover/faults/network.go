@@ -13,7 +13,7 @@ type network struct {
 	ports string // the first two or three digits of every port
 	nodes int    // the number of nodes
 
-	mu       sync.Mutex        // guards the fields below and the table
+	mu       sync.Mutex        // guards ruleSets and the chains that set fills
 	ruleSets map[*ruleSet]bool // the rules that are turned on
 }
 

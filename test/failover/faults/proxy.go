@@ -16,7 +16,7 @@ type relay struct {
 	delay time.Duration // each way
 	ends  []io.Closer   // the sockets that it listens on
 
-	mu     sync.Mutex        // guards the fields below
+	mu     sync.Mutex        // guards conns and closed
 	conns  map[net.Conn]bool // the open connections, on both sides
 	closed bool
 	done   sync.WaitGroup

@@ -43,7 +43,7 @@ func syncFaults(p *Processes, c Cluster) []Fault {
 	return []Fault{
 		{Name: "slow sync at the leader", Aim: Leader, Keeps: true, Strike: slow, Least: short, Most: long},
 		{Name: "slow sync at a follower", Aim: Follower, Strike: slow, Least: short, Most: long},
-		// This lasts longer than the 5 s after which the node's disk watchdog ends the leader.
+		// This lasts longer than the node's disk watchdog takes to end the leader, which is about 6 s.
 		{Name: "hanging disk of the leader", Aim: Leader, Strike: hung, Least: long, Most: 2 * long},
 		// This is too short for the watchdog. A leader that gives up its leadership is a follower when its disk is back.
 		{Name: "short hang of the leader's disk", Aim: Leader, Keeps: true, Strike: hung, Least: short, Most: 2 * short},
