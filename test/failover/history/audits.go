@@ -77,7 +77,7 @@ func endedBy(l *leaseRecord, e Event) bool {
 
 // target compares the target with the list of leases: each credential at the target belongs to a listed lease, the credential of
 // each active lease is at the target, and an Idempotency-Key has only one credential. Before the audit, the run waited for
-// everything that takes time: the intents of dead leaders and the destruction in progress. (S12, S15, S20)
+// the destruction of credentials without a listed lease, such as those of a dead leader's intents. (S12, S15, S20)
 func (c *Checker) target(e Event) (found []Violation) {
 	// An audit without Held says nothing about the target.
 	if e.Held == nil {

@@ -127,7 +127,7 @@ func (c *Checker) issued(e Event) (found []Violation) {
 	return found
 }
 
-// audit checks all earlier events. The clients were paused, and the last call on each lease was a lookup.
+// audit checks the earlier events of leases. Their clients were paused, and the last call on each lease was a lookup.
 func (c *Checker) audit(e Event) (found []Violation) {
 	found = append(found, replicas(e)...)
 	for group, calls := range c.groups {
@@ -225,7 +225,7 @@ func (c *Checker) forget() {
 		// The next audit starts from the end that this lookup showed.
 		var open []Event
 		for _, e := range l.events {
-			// A destruction is kept too. It means that the lease expired during the audit, after the lookup that showed it active.
+			// A destruction is kept too. It means that the lease ended during the audit, after the lookup that showed it active.
 			if (e.Outcome == Unknown && last.Call-e.Call < lateLimit) || e.Verb == Destroyed {
 				open = append(open, e)
 			}
