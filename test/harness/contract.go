@@ -23,7 +23,7 @@ const (
 // Contract compares the responses that pass through taps with the OpenAPI document that the nodes themselves serve: status,
 // headers, content type and body. It also records which parts of the document were seen.
 //
-// It needs only the document and the traffic. It learns the type of each mount from the requests that enable and move mounts.
+// It needs only the document and the traffic. It learns the type of each mount from the requests that enable, move and upgrade mounts.
 type Contract struct {
 	doc       *openapi3.T
 	templates []*template // the paths of doc, in the order in which they are tried

@@ -6,7 +6,7 @@ import (
 )
 
 // Nodes with default settings can replace a leader that stalls for 0.3 s, so on a busy machine an election can come at any moment. A test
-// that is not about failover removes that cause with Steady. The others send their requests through AcrossElections.
+// that is not about failover removes that cause with Steady. The others can send requests through AcrossElections.
 
 // Steady returns settings, as environment variables, under which a stall of up to four seconds starts no election and fails no
 // request. A leader that is stopped or steps down is still replaced at once, one that is killed after one to three seconds.
@@ -56,7 +56,7 @@ var (
 
 // AcrossElections calls attempt again for as long as it fails because the leader is changing, at most for WaitLimit. attempt returns the
 // text of its failure (the body of a response, the error of a client, what a command printed), or "". The caller checks the result of the
-// last attempt. No other failure is repeated, not even another 503 or 504.
+// last attempt. Only a failure with a message in notDone or maybeDone is repeated, not every 503 or 504.
 func AcrossElections(repeat Repeat, attempt func() (failure string)) {
 	Poll(func() bool {
 		failure := attempt()
