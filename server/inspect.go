@@ -36,8 +36,8 @@ func (n *Node) serveInspection(ctx context.Context, request []byte) ([]byte, err
 
 	topic := string(request)
 
-	// A check may hang on a disk or a lock, so it runs in a goroutine that all requests for its topic share. It then delays neither the
-	// response nor a stop, and further requests start no second check.
+	// A check may hang on a disk or a lock, so it runs in a goroutine that all requests for its topic share. It then holds up neither a
+	// request whose context has ended nor a stop, and further requests start no second check.
 	result := n.inspections.DoChan(topic, func() (any, error) {
 		ctx, cancel := context.WithTimeout(n.lifetime, inspectionTimeout)
 		defer cancel()

@@ -96,8 +96,8 @@ type Node struct {
 	core     *core.Core
 	api      *httpapi.Server
 
-	// The cluster runs, and other members call this node, before Open has set all fields. Code that such calls reach learns from
-	// opened whether it may use the fields above. barrier is core.Barrier for that code, and nil until the core exists.
+	// The cluster runs, and other members call this node, before Open has set all fields. opened tells the code that such calls
+	// reach that all fields are set. barrier is core.Barrier for that code, and nil until the core exists.
 	opened  atomic.Bool
 	barrier atomic.Pointer[barrier.Barrier]
 

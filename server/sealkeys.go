@@ -121,7 +121,7 @@ func (n *Node) watchKey(ctx context.Context) {
 		// The index is read first, so that an entry that is applied during the checks still ends the wait at the bottom.
 		applied := n.state.Applied()
 
-		// The hash of a key is logged when the cluster begins to use it, or as soon after that as this node has it.
+		// The hash of the key in use is logged after each start and each change of the key, as soon as this node has the key.
 		inUse := n.noteKey()
 		if inUse != loggedKey {
 			if known := n.logHash(inUse); known {
