@@ -23,8 +23,8 @@ const (
 	auditors = 12 // the most lookups that run at the same time
 )
 
-// audit pauses the clients, looks up the known leases, reads the nodes' state hashes, the list of leases and the target, and has the
-// checker judge it all. The cluster must be healthy.
+// audit pauses the clients of leases, looks up the known leases, reads the nodes' state hashes, the list of leases and the target, and has
+// the checker judge it all. The cluster must be healthy.
 func (l *load) audit(ctx context.Context, t *target) error {
 	l.gate.Lock()
 	defer l.gate.Unlock()

@@ -22,10 +22,10 @@ const composeProject = "leasehold-failover"
 // composeNetwork is Docker's name for the network of the nodes.
 const composeNetwork = composeProject + "_cluster"
 
-// startLimit is the time limit for starting the stack or one container.
+// startLimit is the time limit for the nodes to respond after a start, and for a killed container to end.
 const startLimit = 90 * time.Second
 
-// compose is a cluster of the three containers in docker-compose.yml.
+// compose is a cluster of the containers n1 to n3 in docker-compose.yml.
 type compose struct {
 	root, token, host string         // the repository's directory, the root token, and this host's address in the nodes' network
 	roots             *x509.CertPool // the CA of the nodes' certificates; nil if they use plain HTTP

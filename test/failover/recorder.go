@@ -13,7 +13,7 @@ import (
 
 // recorder writes every event to a file and passes it to the checker. It is safe for concurrent use.
 type recorder struct {
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // guards the fields below; Run.report reads violations and checker without it, at the end of the run
 	file       *os.File
 	buffer     *bufio.Writer
 	checker    *history.Checker

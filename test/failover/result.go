@@ -20,7 +20,7 @@ type Result struct {
 	Strikes    int       `json:"strikes"`
 	Checked    int       `json:"checked"`    // clients' calls that were checked in its rounds
 	Violations int       `json:"violations"` // found in its rounds
-	Unknown    int       `json:"unknown"`    // calls of unknown outcome
+	Unknown    int       `json:"unknown"`    // attempts whose outcome is unknown
 	Calls      int       `json:"calls"`      // attempts of clients, also those without effect
 	Missed     int       `json:"missed"`     // attempts that were not sent or not served, or whose outcome is unknown
 
