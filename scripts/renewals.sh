@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the scenarios of test/renewals with package client, with its last release and with Vault's LifetimeWatcher, and prints the table
+# Runs the scenarios of test/renewals with package client, with an earlier release and with Vault's LifetimeWatcher, and prints the table
 # of docs/internals/reliability.md. They run in virtual time, so the machine need not be quiet.
 #
 #   scripts/renewals.sh [FIRST_SEED [SCENARIOS]]    tune the client only with seeds below the default, 1000000
