@@ -1,4 +1,4 @@
-// Package keylock serializes calls for the same lease or mount, and limits how many calls wait for the same target.
+// Package keylock serializes calls for the same key, such as a lease or a mount, and limits how many calls wait for the same target.
 package keylock
 
 import (
