@@ -36,7 +36,7 @@ func (w *World) Settle() {
 }
 
 // Lead carries out the leader's duties in the background, until the test ends or the returned function is called. Work
-// that becomes due because the clock was moved waits for the next change of the state.
+// that becomes due because the clock was moved waits for the next wake-up (see fsm.State.WakeUps).
 //
 // Stopping interrupts an attempt at a target, as the loss of leadership does, so the lease may keep its claim.
 func (w *World) Lead() (stop func()) { return w.lead(w.step) }
