@@ -28,7 +28,7 @@ type Trouble struct {
 	Failures int   // the number of failed runs in a row
 }
 
-// Accounts returns the accounts of a namespace, sorted by path. It reads only their names from the store; Account.Describe reads the rest.
+// Accounts returns the accounts of a namespace, sorted by path. It only lists them; Account.Describe reads the details.
 func (l *Loop) Accounts(namespace string) (all []Account, err error) {
 	var mounts []*lease.Mount
 	l.replica.Read(func(v *fsm.View) { mounts = v.Mounts(namespace) })

@@ -24,7 +24,7 @@ const (
 	scanEvery = 5 * time.Second
 	// recheckEvery is how often work that is due but not allowed is checked again. The timers of rotations wake up at least this often.
 	recheckEvery = time.Second
-	// retryAfter is the longest pause after a run that failed.
+	// retryAfter is the longest pause after a job's run that failed.
 	retryAfter = 5 * time.Second
 	// minPause is the least time between the beginnings of two runs that a job can ask for. Rotations use it for their short pauses too.
 	minPause = 100 * time.Millisecond
@@ -80,7 +80,7 @@ func New(r *replica.Replica, log *slog.Logger, jobs []*Job, rotators []*Rotator)
 	return &Loop{replica: r, log: log, jobs: jobs, rotators: rotators, wake: make(chan struct{}, 1), changed: make(map[string]bool)}
 }
 
-// Changed tells the loop that a request may have changed the store of a mount, or has frozen or thawed it.
+// Changed tells the loop that the store of a mount may have changed, or that the mount may have been frozen or thawed.
 func (l *Loop) Changed(mountID string) {
 	l.mu.Lock()
 	l.changed[mountID] = true
