@@ -65,7 +65,7 @@ func (k *Keeper) Propose(ctx context.Context, cmd fsm.Command, r LeaseRequest) (
 // that propose the command without Keeper.Propose must call it first.
 func (k *Keeper) Admit(r LeaseRequest) error {
 	full, err := k.full(r)
-	// A request with an Idempotency-Key is let through, because a repeat of an earlier request needs no room.
+	// A Keyed request is let through, because a repeat of an earlier request needs no room.
 	if full == nil || k.exempt(r, full.Name) || r.Keyed {
 		return nil
 	}
