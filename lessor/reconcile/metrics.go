@@ -12,7 +12,7 @@ import (
 var descDiffers = prometheus.NewDesc("leasehold_mount_differs", "1 while the leader knows that the database user of an ended lease "+
 	"works (ended_login), or that a static password is refused (refused_password).", []string{"mount", "kind"}, nil)
 
-// certainKinds are the kinds of differences that the metric shows: those that are known to do harm now, not only suspected.
+// certainKinds are the kinds of differences that the metric shows.
 var certainKinds = []backend.DifferenceKind{backend.EndedLogin, backend.RefusedPassword}
 
 // Register adds the metric of the known differences to a registry.
