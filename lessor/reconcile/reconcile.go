@@ -3,6 +3,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -200,22 +201,18 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 		r.replica.Read(func(v *fsm.View) { err = v.RestoreHold().Refusal() })
 		return nil, err
 	}
-	if c.fix && m.IsFrozen(begun) {
-		return nil, revocation.FrozenError(m, "compare without fix, or thaw the mount: nothing is destroyed while it is frozen")
+	if err := r.checkThawed(m, c); err != nil {
+		return nil, err
 	}
 
-	// A restore during the comparison replaces the leases that the items were compared with.
-	valid := func() bool {
-		now, held := r.replica.Restored()
-		return now == lineage && !held
-	}
-
-	round := r.router.Round(ctx, m, func() error {
-		if !valid() {
+	// A restore during the comparison replaces the leases that the items were compared with. A freeze may begin during it too.
+	mayGoOn := func() error {
+		if now, held := r.replica.Restored(); now != lineage || held {
 			return errRestored
 		}
-		return ctx.Err()
-	})
+		return cmp.Or(r.checkThawed(m, c), ctx.Err())
+	}
+	round := r.router.Round(ctx, m, mayGoOn)
 
 	// The first and the second reading share one lock, which is held until the comparison ends.
 	large := &largeInventoryLock{slot: r.large}
@@ -239,13 +236,13 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	case err != nil:
 		return nil, withRepairs(err, report)
 	case report.IsPartial():
-		r.handleOrphans(ctx, report, unleased, false, valid)
+		r.handleOrphans(ctx, report, unleased, false, mayGoOn)
 		return report, withRepairs(report.Failures[0].Err, report)
 	}
 
 	// If this process was paused for most of the time, a failure says nothing about the target, and is not recorded.
 	watch := awake.Start(ctx)
-	r.handleOrphans(ctx, report, unleased, c.fix, valid)
+	r.handleOrphans(ctx, report, unleased, c.fix, mayGoOn)
 	if report.Failed == 0 || !watch.MostlyPaused() {
 		r.recordFailures(report, c.fix)
 	}
@@ -258,6 +255,17 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 }
 
 var errRestored = errors.New("the state was restored from a snapshot")
+
+// checkThawed returns an error if a comparison is to destroy orphans, and its mount is frozen now.
+func (r *Reconciler) checkThawed(m *lease.Mount, c comparison) error {
+	var current *lease.Mount
+	r.replica.Read(func(v *fsm.View) { current = v.Mount(m.ID) })
+
+	if c.fix && current != nil && current.IsFrozen(r.replica.Now()) {
+		return revocation.FrozenError(current, "compare without fix, or thaw the mount: nothing is destroyed while it is frozen")
+	}
+	return nil
+}
 
 // findUnleased completes the first inventory, and returns the items that belong to no lease, sorted by name. It counts the other items, and
 // the leases without an item, in report.

@@ -79,3 +79,34 @@ func TestS11_AClockThatIsAheadMakesNoOrphanOld(t *testing.T) {
 		t.Errorf("got %+v, %v; want one young orphan, left alone", r, err)
 	}
 }
+
+func TestAFreezeStopsAComparisonThatIsDestroyingOrphans(t *testing.T) {
+	w := lessortest.New(t)
+	m := w.Enable("db", "fake", lease.MountConfig{})
+	for range 3 {
+		w.Issue(m, "creds/a", w.Root(), nil)
+	}
+
+	// A forced revocation whose attempts fail leaves orphans.
+	repair := w.Fake.Inject(fake.Fault{Action: fake.Destroy})
+	stop := w.Lead()
+	if _, err := w.Lessor.RevokePrefix(t.Context(), "", "db/", lessor.PrefixOptions{Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+	repair()
+	w.Clock.Advance(10 * time.Minute)
+
+	w.Fake.Observe(func(call fake.Call) {
+		if call.Action != fake.Destroy {
+			return
+		}
+		if err := w.Mounts.Freeze(t.Context(), "", "db/", "these users are still needed", 0); err != nil {
+			t.Error(err)
+		}
+	})
+	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+	if err != nil || r.Orphaned != 3 || r.Destroyed != 1 || len(w.Fake.Living()) != 2 {
+		t.Errorf("got %+v, %v; want only the first of three orphans destroyed", r, err)
+	}
+}
