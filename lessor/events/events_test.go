@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/lessor/events"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/replica"
+	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
 // read returns what follows a position until there is no more, in steps of a few events, each from the text of the one before.
@@ -130,4 +132,32 @@ func FuzzParsePosition(f *testing.F) {
 			t.Errorf("%q became %v: %v", text, again, err)
 		}
 	})
+}
+
+func TestATimelineKeepsTheOrderOfTheEventsOfOneCommand(t *testing.T) {
+	w := lessortest.New(t)
+	parent := w.NewToken(w.Root(), tokens.Request{Path: "auth/token/create", Policies: []string{"root"}, TTL: time.Hour})
+	child := w.NewToken(parent.Token, tokens.Request{Path: "auth/token/create", Policies: []string{"default"}})
+	feed := events.New(w.State, w.Clock.Now)
+	begin := feed.Latest()
+	if _, err := w.RevokeLease(t.Context(), "", parent.Token.LeaseID, false); err != nil {
+		t.Fatal(err)
+	}
+	w.Settle()
+
+	id := child.Token.LeaseID
+	streamed, _ := read(t, feed, begin, 0)
+	want := slices.DeleteFunc(streamed, func(line string) bool { return !strings.HasSuffix(line, id) })
+
+	history, err := feed.Lease("", id, w.Clock.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, e := range history.Events[1:] {
+		got = append(got, e.Kind.String()+" "+e.ID)
+	}
+	if len(want) < 2 || !slices.Equal(got, want) {
+		t.Errorf("after the issuance: got %q, want the several events of the stream, %q", got, want)
+	}
 }

@@ -52,6 +52,9 @@ func (f *Feed) Lease(namespace, id string, now lease.Time) (*LeaseHistory, error
 		if err != nil {
 			return nil, err
 		}
+
+		// The sort is stable, so the events of one command must be in their order before it.
+		slices.Reverse(found)
 		a.Events = append(a.Events, found...)
 	}
 	slices.SortStableFunc(a.Events, func(x, y journal.Record) int { return cmp.Compare(x.Seq, y.Seq) })
