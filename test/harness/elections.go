@@ -49,6 +49,7 @@ var (
 		"leadership was lost while the write was being committed",
 		"the node stopped while the write was being committed",
 		"the leader was lost while it served the request",
+		"this node stopped leading while it served the request: it may have happened",
 		"the login was not finished",
 		"the request was not finished",
 	}

@@ -20,6 +20,7 @@ const syncCalls = "fdatasync,fsync"
 
 // syncFaults returns the faults that make the syncs of files slow or fail, or make the whole file system hang.
 func syncFaults(p *Processes, c Cluster) []Fault {
+	// This delays BoltDB and snapshots. It does not delay appends, because a write to the journal syncs by itself.
 	slow := func(ctx context.Context, node int) (func() error, error) {
 		return inject(ctx, c, node, syncCalls, fmt.Sprintf("delay_enter=%d", slowSync.Microseconds()))
 	}
