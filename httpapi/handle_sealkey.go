@@ -87,7 +87,7 @@ func (h *sealKeyHandlers) sealKey(c *call) (response, error) {
 
 	change, storage := status.Change, h.keys.Storage(c.ctx)
 
-	// A member counts as cleared if the key was never changed, or if it has removed from its disk all that the previous key opens.
+	// A member that responds is cleared if the key was never changed, or if it has removed from its disk all that the previous key opens.
 	for _, m := range members {
 		shown.Members = append(shown.Members, client.SealKeyMember{NodeID: m.ID, Answered: m.Answered, Keys: append([]string{}, m.Keys...),
 			Cleared: m.Answered && (change.ID == 0 || (change.Clear != 0 && m.Cleared == change.Clear)),

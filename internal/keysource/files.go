@@ -11,8 +11,8 @@ type Fault struct {
 	Err     error
 }
 
-// CheckFiles returns the programs, tokens and certificates that the sources lack, and whether at least one source has all the files that it
-// needs to unwrap a key. It runs and contacts nothing.
+// CheckFiles returns the programs, tokens and certificates that the sources lack, and whether at least one current source has all the files
+// that it needs to unwrap a key. It runs and contacts nothing.
 func (c Config) CheckFiles() (faults []Fault, mayUnwrap bool) {
 	// check records an error, and reports whether there was none.
 	check := func(setting string, err error) bool {
@@ -22,14 +22,14 @@ func (c Config) CheckFiles() (faults []Fault, mayUnwrap bool) {
 		return err == nil
 	}
 
-	// KMS has no files to check.
+	// The settings of KMS name no files.
 	mayUnwrap = c.KMS.KeyID != ""
 
 	if t := c.Transit; t.Address != "" {
 		_, err := t.token()
 		check("transit.token_file", err)
 
-		// The CA and the client's certificate are read separately, so that each fault is reported for its own setting.
+		// The CA and the client's certificate are read separately, so that a fault in one does not hide one in the other.
 		_, err = Transit{CACert: t.CACert}.TLS()
 		check("transit.tls_ca_cert", err)
 		_, err = Transit{ClientCert: t.ClientCert, ClientKey: t.ClientKey}.TLS()

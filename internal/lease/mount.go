@@ -46,7 +46,7 @@ type Mount struct {
 // MaxFreezeReason is the maximum length, in characters, of the reason for a freeze.
 const MaxFreezeReason = 240
 
-// Frozen is a freeze of a mount: until it ends, none of the mount's credentials are destroyed. Leases that have ended remain
+// Frozen is a freeze of a mount: until it ends, no destruction of the mount's credentials begins. Leases that have ended remain
 // unusable for their holders.
 type Frozen struct {
 	Reason string
@@ -83,11 +83,11 @@ type MountConfig struct {
 	MaxTTL     time.Duration
 
 	RevokeAttempts    int           // quick attempts before a lease becomes irrevocable
-	RevokeBackoff     time.Duration // the delay before the first retry
+	RevokeBackoff     time.Duration // the longest delay before the first retry
 	RevokeBackoffMax  time.Duration // the limit of that delay, which doubles with each failure
 	RevokeTimeout     time.Duration // the time limit of one call
 	RevokeConcurrency int           // the maximum number of simultaneous calls
-	RevokeRate        int           // the maximum number of calls per second; 0 for no limit
+	RevokeRate        int           // the maximum number of attempts per second; 0 for no limit
 	ReconcileInterval time.Duration // time between comparisons with the target's inventory; 0 for no periodic ones
 }
 

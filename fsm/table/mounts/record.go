@@ -23,8 +23,8 @@ func eachSetting(c *lease.MountConfig, m *command.MountConfig, duration func(*ti
 	duration(&c.ReconcileInterval, &m.ReconcileInterval)
 }
 
-// ConfigRecord converts a mount's configuration for EnableMount and TuneMount. A number that is too large stays too large instead
-// of overflowing into a valid one.
+// ConfigRecord converts a mount's configuration for EnableMount and TuneMount. A number that is too large becomes the largest
+// that the command can hold, instead of overflowing.
 func ConfigRecord(c lease.MountConfig) *command.MountConfig {
 	m := new(command.MountConfig)
 	eachSetting(&c, m, func(from *time.Duration, to *int64) { *to = int64(*from) },
@@ -41,7 +41,7 @@ func configFromRecord(m *command.MountConfig) (c lease.MountConfig) {
 	return c
 }
 
-// Freeze freezes the mounts.
+// Freeze returns the mounts as they are now, for a snapshot.
 func (t *Table) Freeze() table.Frozen { return table.Freeze(t.byID, mountRecord) }
 
 func mountRecord(_ string, m *lease.Mount) *command.Mount {

@@ -76,7 +76,7 @@ func (d *disk) fill() error {
 			at += size
 		case errors.Is(err, syscall.ENOSPC):
 			size /= 2
-		// An interrupted call is repeated with the same size.
+		// Only an interrupted call is repeated with the same size.
 		case !errors.Is(err, syscall.EINTR):
 			return errors.Join(fmt.Errorf("fill %s: %w", d.root(), err), os.Remove(d.filler()))
 		}

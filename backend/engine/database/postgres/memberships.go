@@ -23,8 +23,8 @@ type membership struct {
 
 type memberships []membership
 
-// takeOverMemberships replaces the login as the grantor of memberships wherever that is possible, and returns all that it had granted. The
-// caller must check holdWithout before it commits. Before PostgreSQL 16, it does nothing.
+// takeOverMemberships replaces the login as the grantor of memberships wherever that is possible, and returns those that it had granted
+// among other roles. The caller must check holdWithout before it commits. Before PostgreSQL 16, it does nothing.
 func takeOverMemberships(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) (memberships, error) {
 	if !hasGrantOptions(conn) {
 		return nil, nil
@@ -102,8 +102,8 @@ func (m membership) grantAgain(ctx context.Context, conn *pgconn.PgConn, oid str
 	return attempt(ctx, conn, m.grant()+value(results))
 }
 
-// attempt runs statements within a savepoint. If the server refuses one, it takes all of them back and returns no error, so that the
-// transaction can go on.
+// attempt runs statements within a savepoint. If the server refuses one for a lasting reason, it takes all of them back and returns no
+// error, so that the transaction can go on.
 func attempt(ctx context.Context, conn *pgconn.PgConn, statements ...string) error {
 	if len(statements) == 0 {
 		return nil
@@ -135,7 +135,7 @@ func (m membership) holdsWithout(ctx context.Context, conn *pgconn.PgConn, grant
 // nobody is an OID that no role has. With it, holdWithout checks only that the memberships exist with their options.
 const nobody = "0"
 
-// holdWithout returns an error if one of the memberships is gone, or has no other grantor than the one with this OID.
+// holdWithout returns an error if one of the memberships, or one of its options, would not hold without the grantor with this OID.
 func (list memberships) holdWithout(ctx context.Context, conn *pgconn.PgConn, grantor string) error {
 	for _, m := range list {
 		holds, err := m.holdsWithout(ctx, conn, grantor)
