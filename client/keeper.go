@@ -52,12 +52,12 @@ type KeeperConfig struct {
 	StopTimeout time.Duration // how long Stop tries to revoke what is held; 0 is DefaultStopTimeout
 
 	// OnError is called when a login, a fetch, a renewal or the revocation of an old credential has failed despite the Client's retries,
-	// when a token that cannot be replaced is about to end, and when a rule is missing for a token to look itself up or revoke itself.
-	// Several goroutines may call it at once, also during Stop, so it should not block.
+	// when a token that cannot be replaced is about to end, and when a rule is missing for a token to look itself up.
+	// Several goroutines may call it at once, also during Stop, which waits for them.
 	OnError func(error)
 
 	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each
-	// session. It must not call Stop.
+	// session. It is also called if a token from Login stays valid because it may not revoke itself. It must not call Stop.
 	OnWarning func(string)
 }
 
@@ -219,8 +219,8 @@ func (k *Keeper) Err() error {
 // valid until it expires. A failure to revoke a credential that was already replaced goes to OnError instead.
 //
 // A token from Login needs the rule for auth/token/revoke-self, which the default policy has. Without it the token stays valid. That
-// goes to OnError, and is Stop's error only if the credential stays valid too. With Vault it goes unnoticed, because Vault refuses such a
-// token in the same way as one that has ended.
+// goes to OnWarning, and is Stop's error only if the credential stays valid too. With Vault it goes unnoticed, because Vault refuses such
+// a token in the same way as one that has ended.
 func (k *Keeper) Stop() error {
 	k.end()
 

@@ -201,32 +201,20 @@ func (k *Keeper) giveBack(begin time.Time, all ...*held) error {
 		}
 
 		// The revocation must also work after Stop, which ends k.life.
-		deadline := begin.Add(timeout)
-		ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), deadline)
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), begin.Add(timeout))
 		h.stop()
 		err := h.giveBack(ctx)
 		cancel()
 
-		// A login's token that may not revoke itself is only reported, unless a credential stays valid with it.
+		// A login's token that may not revoke itself is only a warning, unless a credential stays valid with it. OnError would be the wrong
+		// callback, since it may be sending to the goroutine that waits in Stop.
 		if h.token == nil && deniedToValidToken(err) && !h.hasLeftovers.Load() {
-			k.reportUntil(deadline, err)
+			if k.config.OnWarning != nil {
+				k.config.OnWarning(err.Error())
+			}
 			continue
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// reportUntil is like report, but waits for OnError only until deadline. OnError may be sending to the goroutine that has called Stop.
-func (k *Keeper) reportUntil(deadline time.Time, err error) {
-	reported := make(chan struct{})
-	go func() {
-		defer close(reported)
-		k.report(err)
-	}()
-
-	select {
-	case <-reported:
-	case <-time.After(time.Until(deadline)):
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,19 +16,30 @@ import (
 func TestAKeeperReportsATokenThatMayNotRevokeItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, time.Hour)
-		var reported []error
-		config := client.KeeperConfig{Login: c.machine("1h", "1h"), OnError: func(err error) { reported = append(reported, err) }}
+		var warnings []string
+		var stopping atomic.Bool
+		config := client.KeeperConfig{
+			Login:     c.machine("1h", "1h"),
+			OnWarning: func(warning string) { warnings = append(warnings, warning) },
+			OnError: func(err error) {
+				if stopping.Load() {
+					t.Errorf("Stop called OnError, which may be sending to Stop's caller: %v", err)
+				}
+			},
+		}
 		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
-		namesToken := func(err error) bool {
-			return client.CodeOf(err) == client.Denied && strings.Contains(err.Error(), "the token with the accessor")
-		}
+		namesToken := func(text string) bool { return strings.Contains(text, "the token with the accessor") }
 
-		if err := c.keep("", config).Stop(); err != nil || !slices.ContainsFunc(reported, namesToken) {
-			t.Errorf("with the credential revoked: got %v and the reports %v, want only a report that names the token", err, reported)
+		k := c.keep("", config)
+		synctest.Wait()
+		stopping.Store(true)
+		if err := k.Stop(); err != nil || !slices.ContainsFunc(warnings, namesToken) {
+			t.Errorf("with the credential revoked: got %v and the warnings %v, want only a warning that names the token", err, warnings)
 		}
+		stopping.Store(false)
 
 		c.must("sys/policies/acl/app", map[string]any{"policy": `path "db/creds/app" { capabilities = ["read"] }`})
-		if err := c.keep("", config).Stop(); !namesToken(err) {
+		if err := c.keep("", config).Stop(); client.CodeOf(err) != client.Denied || !namesToken(err.Error()) {
 			t.Errorf("with the credential left: got %v, want a denial that names the token", err)
 		}
 	})
@@ -96,32 +108,6 @@ func TestStopReportsAnOrphanTokenThatHasOutlivedItsCreator(t *testing.T) {
 		time.Sleep(11 * time.Minute)
 		if err := k.Stop(); client.CodeOf(err) != client.Denied {
 			t.Errorf("got %v, want the refusal to revoke the orphan", err)
-		}
-	})
-}
-
-func TestStopReturnsAlthoughOnErrorSendsToItsCaller(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, time.Hour, time.Hour)
-		errs := make(chan error)
-		config := client.KeeperConfig{Login: c.machine("1h", "1h"), OnError: func(err error) { errs <- err }}
-		c.must("auth/approle/role/app", map[string]any{"token_no_default_policy": true})
-		k := c.keep("", config)
-
-		// Like the main loop of a program, this goroutine reads errors until it is time to stop.
-		for shutdown, running := time.After(10*time.Second), true; running; {
-			select {
-			case <-errs:
-			case <-shutdown:
-				running = false
-			}
-		}
-		if err := k.Stop(); err != nil {
-			t.Error(err)
-		}
-
-		if err := <-errs; client.CodeOf(err) != client.Denied {
-			t.Errorf("got %v, want the refusal to revoke the token", err)
 		}
 	})
 }
