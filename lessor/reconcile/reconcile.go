@@ -243,8 +243,12 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	// If this process was paused for most of the time, a failure says nothing about the target, and is not recorded.
 	watch := awake.Start(ctx)
 	r.handleOrphans(ctx, report, unleased, c.fix, mayGoOn)
+	frozenMeanwhile := r.checkThawed(m, c) != nil
 	if report.Failed == 0 || !watch.MostlyPaused() {
-		r.recordFailures(report, c.fix)
+		r.recordFailures(report, c.fix && !frozenMeanwhile)
+	}
+	if frozenMeanwhile && report.Destroyed < report.Orphaned {
+		report.Warnings = append(report.Warnings, "the mount was frozen meanwhile, so orphans are left: compare again after the thaw")
 	}
 
 	// The target is clean if every orphan is gone. During a hold that proves nothing.

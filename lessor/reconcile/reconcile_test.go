@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -108,5 +109,8 @@ func TestAFreezeStopsAComparisonThatIsDestroyingOrphans(t *testing.T) {
 	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
 	if err != nil || r.Orphaned != 3 || r.Destroyed != 1 || len(w.Fake.Living()) != 2 {
 		t.Errorf("got %+v, %v; want only the first of three orphans destroyed", r, err)
+	}
+	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "frozen") {
+		t.Errorf("got the warnings %q, want one about the freeze", r.Warnings)
 	}
 }
