@@ -75,7 +75,9 @@ func TestSIGHUPTellsOfAnAuditFileThatCannotBeOpened(t *testing.T) {
 	}
 	file := filepath.Join(dir, "audit.log")
 	s, call := auditing(t, file)
-	if err := os.RemoveAll(dir); err != nil {
+
+	// The directory is only moved, because the node would notice a deleted file by itself, before the signal.
+	if err := os.Rename(dir, dir+".old"); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(dir, nil, 0o600); err != nil { // a file where the directory was
