@@ -364,7 +364,7 @@ func TestS16_ForceDoesNotWaitForTheTarget(t *testing.T) {
 	})
 }
 
-func TestAJobKeepsItsRateAfterAnOutage(t *testing.T) {
+func TestARecoveryLeavesTheLaterTurnsOfASlowJob(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.must(&command.SetFeatureLevel{Level: 5})
 		r.issueMany(400, time.Hour, 0)

@@ -47,8 +47,8 @@ func (j *judge) mayBeForced(c *Credential, t Time) bool {
 	})
 }
 
-// awaitsRotation reports whether a database has lost changes of the role's passwords between from and t. Only a rotation repairs that. It is
-// false for Redis, where Leasehold sets the passwords again.
+// awaitsRotation reports whether a database has lost changes of the role's passwords between from and t. Only a rotation repairs that. It
+// is false for Redis, where Leasehold sets the passwords again.
 func (r staticRole) awaitsRotation(from, t Time) bool {
 	return !r.mount.Repairs && r.setBack(from, t)
 }
