@@ -306,17 +306,21 @@ func (l *Loader) decode(body hcl.Body, block string) {
 	content, diags := body.Content(schemaOf(block))
 	l.report(diags)
 
-	// The settings are visited in the order of the table, so that faults are reported in the same order in each run.
+	// The settings are visited in the order of the table, so that the faults of their values have the same order in each run.
 	for _, s := range Settings {
 		name, attr := SplitKey(s.Key)
 		given := content.Attributes[attr]
 		if name != block || given == nil {
 			continue
 		}
-		l.origins[s.Key] = origin{at: given.Expr.Range()}
 
-		// Without a context, an expression can use no variables and no functions.
+		// Without a context, an expression can use no variables and no functions. null is the same as leaving the setting out.
 		value, diags := given.Expr.Value(nil)
+		if !diags.HasErrors() && value.IsNull() {
+			continue
+		}
+
+		l.origins[s.Key] = origin{at: given.Expr.Range()}
 		l.report(diags)
 		if diags.HasErrors() {
 			l.faulty[s.Key] = true

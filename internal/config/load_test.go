@@ -372,3 +372,15 @@ func TestDistance(t *testing.T) {
 		}
 	}
 }
+
+func TestNullIsTheSameAsNoSetting(t *testing.T) {
+	file := writeConfig(t, "c.json", `{"node_id": "n1", "bootstrap_expect": 1, "seal": {"static": {"key_file": "/k"}},
+"storage": {"raft": {"snapshot_keep": null, "heartbeat_timeout": null}}}`)
+	c, _, err := readConfig(Default(), file, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := Default().Storage.SnapshotBudget; c.Storage.SnapshotBudget != want || c.Storage.FixedTimeouts {
+		t.Errorf("got the budget %d and fixed timeouts %t, want %d and false", c.Storage.SnapshotBudget, c.Storage.FixedTimeouts, want)
+	}
+}

@@ -28,12 +28,8 @@ func wantList(key string) error {
 	return errors.New("must be a list of strings, such as " + example)
 }
 
-// setFromValue sets a key from its value in a file. null leaves the setting as it is.
+// setFromValue sets a key from its value in a file, which must not be null.
 func setFromValue(c *Config, key string, v cty.Value) error {
-	if v.IsNull() {
-		return nil
-	}
-
 	// Vault's files have the trusted proxies in one string, separated by commas.
 	if key == trustedProxiesSetting && v.Type() == cty.String {
 		return setFromText(c, key, v.AsString())
