@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -283,12 +282,18 @@ func (c *core) notePressure(q *Quota) *QuotaUse {
 // QuotaUse returns how many living leases a quota counts at now, open intents included. Its cost does not depend on their number.
 func (v *View) QuotaUse(q *Quota, now lease.Time) int { return v.c.used(q, now, 0) }
 
-// QuotaRefuses returns the quota that would refuse a lease of token at now, with the error, or nil. Of the lease only the ID, Namespace,
-// Path, MountID, Role and Kind are used.
-func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) (*Quota, *lease.Error) {
+// QuotaRefusal names a quota that has no room for a lease, and holds the error for that lease.
+type QuotaRefusal struct {
+	Quota string
+	Err   *lease.Error
+}
+
+// QuotaRefusals returns a refusal for each quota that would refuse a lease of token at now. Of the lease only the ID, Namespace, Path,
+// MountID, Role and Kind are used.
+func (v *View) QuotaRefusals(l *lease.Lease, token *lease.Token, now lease.Time) (refusals []QuotaRefusal) {
 	c := v.c
 	if !c.quotas.LimitsLeases() || l.Path() == lease.WrappingPath {
-		return nil, nil
+		return nil
 	}
 
 	// A token that does not exist yet gets the mount and the login that applyCreateToken would give it. The arguments are not changed.
@@ -303,10 +308,10 @@ func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) 
 		l, token = &own, &t
 	}
 
-	g := c.governing(l, token)
-	full := slices.IndexFunc(g[:], func(q *Quota) bool { return q != nil && c.used(q, now, q.MaxLeases) >= q.MaxLeases })
-	if full < 0 {
-		return nil, nil
+	for _, q := range c.governing(l, token) {
+		if q != nil && c.used(q, now, q.MaxLeases) >= q.MaxLeases {
+			refusals = append(refusals, QuotaRefusal{Quota: q.Name, Err: c.quotaFull(q, l)})
+		}
 	}
-	return g[full], c.quotaFull(g[full], l)
+	return refusals
 }

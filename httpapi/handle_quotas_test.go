@@ -75,6 +75,34 @@ func TestQuotaOfLeases(t *testing.T) {
 	})
 }
 
+func TestTheRightToChangeAQuotaDoesNotExemptFromAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLoginRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		allow := func(quota string) {
+			rules := `path "locks/*" { capabilities = ["create", "update"] }
+				path "sys/quotas/lease-count/` + quota + `" { capabilities = ["update"] }`
+			says(t, "policy", r.root("PUT", "sys/policies/acl/dev", fmt.Sprintf(`{"policy":%q}`, rules)), 204)
+		}
+		allow("team")
+		says(t, "for the path", r.root("POST", "sys/quotas/lease-count/team", `{"path":"locks/","max_leases":1}`), 204)
+		says(t, "for the role", r.root("POST", "sys/quotas/lease-count/ann",
+			`{"path":"auth/userpass","role":"ann","include_secrets":true,"max_leases":3}`), 204)
+
+		login := r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`)
+		says(t, "login", login, 200)
+		token := fmt.Sprint(login.body["auth"].(map[string]any)["client_token"])
+		issue := func() reply { return r.call("POST", "locks/build", token, `{"ttl":"1h"}`) }
+
+		says(t, "within both", issue(), 200)
+		says(t, "beyond the quota that she may change", issue(), 200)
+		says(t, "beyond both", issue(), 429, "sys/quotas/lease-count/ann")
+
+		allow("*")
+		says(t, "when she may change both", issue(), 200)
+	})
+}
+
 // TestQuotaInput: what cannot be meant is refused, with Vault's texts.
 func TestQuotaInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -20,8 +20,8 @@ type Keeper struct {
 	log     *slog.Logger
 	refused refusals
 
-	// MayChange reports whether a token may change a quota of leases. That quota never refuses such a token, so that there is always a way
-	// to raise a limit. If MayChange is nil, only root tokens are exempt. It must be set before the first request.
+	// MayChange reports whether a token may change a quota of leases. Such a token is exempt from that quota, so that there is a way to
+	// raise a limit. If MayChange is nil, only root tokens are exempt. It must be set before the first request.
 	MayChange func(t *lease.Token, quota string) bool
 }
 
@@ -61,53 +61,55 @@ func (k *Keeper) Propose(ctx context.Context, cmd fsm.Command, r LeaseRequest) (
 	return res, k.Warnings(res), nil
 }
 
-// Admit returns an error if a full quota would refuse the lease, and marks the command if the request is exempt from that quota. Callers
-// that propose the command without Keeper.Propose must call it first.
+// Admit returns an error if a full quota would refuse the lease, and marks the command if the request is exempt from all that are full.
+// Callers that propose the command without Keeper.Propose must call it first.
 func (k *Keeper) Admit(r LeaseRequest) error {
-	full, err := k.full(r)
 	// A Keyed request is let through, because a repeat of an earlier request needs no room.
-	if full == nil || k.exempt(r, full.Name) || r.Keyed {
+	refusal := k.check(r)
+	if refusal == nil || r.Keyed {
 		return nil
 	}
 
-	k.refused.add(full.Name)
-	return err
+	k.refused.add(refusal.Quota)
+	return refusal.Err
 }
 
 // Exempts reports whether a command that the state machine has refused with err must be proposed again, and marks it as exempt if so. That
-// happens when another request has filled a quota since Admit, and this request is exempt from that quota.
+// happens when another request has filled a quota since Admit, the quota is still full, and this request is exempt from all that are.
 func (k *Keeper) Exempts(r LeaseRequest, err error) bool {
 	if lease.CodeOf(err) != lease.Limited || *r.Exempt {
 		return false
 	}
 
-	full, _ := k.full(r)
-	if full == nil {
-		return false
+	if refusal := k.check(r); refusal != nil {
+		k.refused.add(refusal.Quota)
 	}
-
-	if k.exempt(r, full.Name) {
-		return true
-	}
-	k.refused.add(full.Name)
-	return false
+	return *r.Exempt
 }
 
-// full returns a quota that has no room for a lease now, with the error for it, or nil.
-func (k *Keeper) full(r LeaseRequest) (full *fsm.Quota, refusal error) {
-	k.replica.Read(func(v *fsm.View) {
-		if q, err := v.QuotaRefuses(r.Lease, r.Owner, max(k.replica.Now(), v.Now())); q != nil {
-			full, refusal = q, err
+// check returns the refusal of a quota that is full now, and from which the request is not exempt, or nil. If quotas are full and the
+// request is exempt from them all, it marks the command.
+func (k *Keeper) check(r LeaseRequest) *fsm.QuotaRefusal {
+	var full []fsm.QuotaRefusal
+	k.replica.Read(func(v *fsm.View) { full = v.QuotaRefusals(r.Lease, r.Owner, max(k.replica.Now(), v.Now())) })
+
+	// The mark lets a command pass every quota, so the right to change one of two is not enough.
+	for i := range full {
+		if !k.isExempt(r, full[i].Quota) {
+			return &full[i]
 		}
-	})
-	return full, refusal
+	}
+
+	if len(full) > 0 {
+		*r.Exempt = true
+	}
+	return nil
 }
 
-// exempt reports whether the caller or the owner may change the quota, and so is exempt from it. If so, it marks the command.
-func (k *Keeper) exempt(r LeaseRequest, quota string) bool {
+// isExempt reports whether the caller or the owner may change the quota, and so is exempt from it.
+func (k *Keeper) isExempt(r LeaseRequest, quota string) bool {
 	for _, t := range [...]*lease.Token{r.Caller, r.Owner} {
 		if t != nil && (t.Root() || (k.MayChange != nil && k.MayChange(t, quota))) {
-			*r.Exempt = true
 			return true
 		}
 	}
@@ -115,7 +117,7 @@ func (k *Keeper) exempt(r LeaseRequest, quota string) bool {
 }
 
 // Warnings returns a warning for the response about each quota that the new lease leaves nearly full. The server's log gets one only when a
-// quota has become fuller than was last recorded.
+// quota has just become nearly full, or full.
 func (k *Keeper) Warnings(res fsm.Result) (texts []string) {
 	for _, u := range res.Quotas {
 		texts = append(texts, fmt.Sprintf("the quota %q is %d %% used: %d of %d leases. When it is full, new leases are refused",
