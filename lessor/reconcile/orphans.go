@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// handleOrphans counts in report the items at the target that belong to no lease, and with fix destroys those that are old enough. mayGoOn
-// is asked before each: after a restore, for example, the state may have leases for the items.
-func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, unleased []backend.Finding, fix bool, mayGoOn func() error) {
+// handleOrphans counts in report the items at the target that belong to no lease, and with fix destroys those that are old enough. allowed
+// is asked before each: the mount may have been frozen meanwhile, and after a restore the state may have leases for the items.
+func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, unleased []backend.Finding, fix bool, allowed func() error) {
 	names := make([]string, len(unleased))
 	for i, f := range unleased {
 		names[i] = f.ExternalName
@@ -54,7 +54,7 @@ func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, unleased
 			kept = true
 		case age < r.intentDeadline:
 			report.Young++
-		case fix && mayGoOn() == nil:
+		case fix && allowed() == nil:
 			kept = r.destroyOrphan(ctx, report, f.Item)
 		}
 

@@ -3,9 +3,9 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -205,12 +205,12 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 		return nil, err
 	}
 
-	// A restore during the comparison replaces the leases that the items were compared with. A freeze may begin during it too.
+	// A restore during the comparison replaces the leases that the items were compared with.
 	mayGoOn := func() error {
 		if now, held := r.replica.Restored(); now != lineage || held {
 			return errRestored
 		}
-		return cmp.Or(r.checkThawed(m, c), ctx.Err())
+		return ctx.Err()
 	}
 	round := r.router.Round(ctx, m, mayGoOn)
 
@@ -236,19 +236,22 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	case err != nil:
 		return nil, withRepairs(err, report)
 	case report.IsPartial():
-		r.handleOrphans(ctx, report, unleased, false, mayGoOn)
+		r.handleOrphans(ctx, report, unleased, false, round.MayDestroy)
 		return report, withRepairs(report.Failures[0].Err, report)
 	}
 
 	// If this process was paused for most of the time, a failure says nothing about the target, and is not recorded.
 	watch := awake.Start(ctx)
-	r.handleOrphans(ctx, report, unleased, c.fix, mayGoOn)
-	frozenMeanwhile := r.checkThawed(m, c) != nil
+	r.handleOrphans(ctx, report, unleased, c.fix, round.MayDestroy)
+	frozen := r.checkThawed(m, c)
 	if report.Failed == 0 || !watch.MostlyPaused() {
-		r.recordFailures(report, c.fix && !frozenMeanwhile)
+		r.recordFailures(report, c.fix && frozen == nil)
 	}
-	if frozenMeanwhile && report.Destroyed < report.Orphaned {
-		report.Warnings = append(report.Warnings, "the mount was frozen meanwhile, so orphans are left: compare again after the thaw")
+
+	// A comparison that a freeze has stopped fails like one that it has refused, so that it does not count as consent to destroy the rest.
+	if frozen != nil && report.Destroyed < report.Orphaned {
+		frozen.Message += fmt.Sprintf("; before the freeze, %d of %d orphans were destroyed", report.Destroyed, report.Orphaned)
+		return nil, withRepairs(frozen, report)
 	}
 
 	// The target is clean if every orphan is gone. During a hold that proves nothing.
@@ -261,7 +264,7 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 var errRestored = errors.New("the state was restored from a snapshot")
 
 // checkThawed returns an error if a comparison is to destroy orphans, and its mount is frozen now.
-func (r *Reconciler) checkThawed(m *lease.Mount, c comparison) error {
+func (r *Reconciler) checkThawed(m *lease.Mount, c comparison) *lease.Error {
 	var current *lease.Mount
 	r.replica.Read(func(v *fsm.View) { current = v.Mount(m.ID) })
 

@@ -1,9 +1,11 @@
 package reconcile_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -98,6 +100,17 @@ func TestAFreezeStopsAComparisonThatIsDestroyingOrphans(t *testing.T) {
 	repair()
 	w.Clock.Advance(10 * time.Minute)
 
+	freezeAtFirstDestruction(t, w)
+	_, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+	if lease.CodeOf(err) != lease.Conflict || !strings.Contains(err.Error(), "1 of 3 orphans") {
+		t.Errorf("got %v, want an error about the freeze that counts the destroyed orphans", err)
+	}
+	if n := len(w.Fake.Living()); n != 2 {
+		t.Errorf("%d orphans are left, want 2", n)
+	}
+}
+
+func freezeAtFirstDestruction(t *testing.T, w *lessortest.World) {
 	w.Fake.Observe(func(call fake.Call) {
 		if call.Action != fake.Destroy {
 			return
@@ -106,11 +119,64 @@ func TestAFreezeStopsAComparisonThatIsDestroyingOrphans(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
-	if err != nil || r.Orphaned != 3 || r.Destroyed != 1 || len(w.Fake.Living()) != 2 {
-		t.Errorf("got %+v, %v; want only the first of three orphans destroyed", r, err)
-	}
-	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "frozen") {
-		t.Errorf("got the warnings %q, want one about the freeze", r.Warnings)
+}
+
+func TestAComparisonThatAFreezeHasStoppedDoesNotResumeTheSchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lessortest.New(t)
+		m := w.Enable("db", "fake", lease.MountConfig{ReconcileInterval: time.Hour})
+		for range 3 {
+			orphanAt(t, w, m)
+		}
+		w.RestoreElsewhere(t, false)
+		release(t, w)
+		step := lead(t, w)
+		for range 2 {
+			step(2 * time.Hour)
+		}
+
+		freezeAtFirstDestruction(t, w)
+		_, err := w.Reconciler.Reconcile(t.Context(), "", "db/", true)
+		if n := len(w.Fake.Living()); n != 2 {
+			t.Fatalf("%d orphans are left after the comparison, which returned %v; want 2", n, err)
+		}
+
+		w.Fake.Observe(nil)
+		if err := w.Mounts.Thaw(t.Context(), "", "db/"); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			step(2 * time.Hour)
+		}
+		if n := len(w.Fake.Living()); n != 2 {
+			t.Errorf("%d orphans are left after the thaw, want 2", n)
+		}
+	})
+}
+
+// duringChecks is an engine's search for lost changes that only calls a function.
+type duringChecks func(*backend.Round)
+
+func (duringChecks) KnownDifferences(*backend.Request) ([]backend.Difference, error) { return nil, nil }
+
+func (f duringChecks) Reconcile(_ context.Context, round *backend.Round, _ bool) (*backend.Reconciled, error) {
+	f(round)
+	return &backend.Reconciled{}, nil
+}
+
+// An engine ends its checks when its round is no longer allowed, and the report would then look clean.
+func TestAFreezeLetsAnEngineGoOnWithItsChecks(t *testing.T) {
+	w := lessortest.New(t)
+	onlyFrozen := false
+	w.Backends.OfType("fake").LostChanges = duringChecks(func(round *backend.Round) {
+		if err := w.Mounts.Freeze(t.Context(), "", "db/", "the database is being restored", 0); err != nil {
+			t.Error(err)
+		}
+		onlyFrozen = round.IsFrozen()
+	})
+	w.Enable("db", "fake", lease.MountConfig{})
+
+	if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || !onlyFrozen {
+		t.Errorf("got %v, and IsFrozen was %t; want a round that may check but not destroy", err, onlyFrozen)
 	}
 }
