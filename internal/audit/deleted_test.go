@@ -5,10 +5,13 @@ package audit_test
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/audit"
 )
 
 func TestADeletedFileIsReplacedAndARenamedOneIsNot(t *testing.T) {
@@ -45,4 +48,31 @@ func TestADeletedFileIsReplacedAndARenamedOneIsNot(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestReopenTriesADeviceThatHasLostItsDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	r := newRig(t, "file_path", filepath.Join(dir, "audit.log"))
+	r.call("first")
+
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Request(&audit.Request{ID: "second", Operation: "update", Path: "locks/a"}, ""); err == nil {
+		t.Fatal("the device still takes records")
+	}
+	if err := r.Reopen(); err == nil {
+		t.Error("Reopen succeeds, although no file is open")
+	}
+
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Reopen(); err != nil {
+		t.Errorf("after the repair: %v", err)
+	}
+	r.call("third")
 }

@@ -22,7 +22,6 @@ func (d *device) run() {
 		case result := <-d.reopenRequests:
 			result <- d.reopen()
 		}
-		d.reopenIfDeleted()
 
 		// The flags are read together with the queue, so that no record is left in it when the writer ends.
 		d.mu.Lock()
@@ -33,6 +32,8 @@ func (d *device) run() {
 		d.queuedBytes = 0
 		d.mu.Unlock()
 
+		// The queue was taken first, so that a record that was queued after a deletion never goes to the deleted file.
+		d.reopenIfDeleted()
 		d.write(records)
 		clear(records)
 		spare = records
@@ -205,10 +206,12 @@ func (d *device) noteResult(err error) {
 	d.failing.set(err)
 }
 
-// reopen reopens the sink if it is open. Otherwise the next record opens it.
+// reopen reopens the sink, or opens it if it is not open.
 func (d *device) reopen() error {
+	// The pause after a failure is skipped, since the operator may just have removed its cause.
 	if !d.ready {
-		return nil
+		d.failedAt = time.Time{}
+		return d.prepare()
 	}
 
 	// The reopened file may be empty, so the head is saved outside it, even if it has not changed.
