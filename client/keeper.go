@@ -57,7 +57,8 @@ type KeeperConfig struct {
 	OnError func(error)
 
 	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each
-	// session. It is also called if a token from Login stays valid because it may not revoke itself. It must not call Stop.
+	// session. It is also called if a token from Login stays valid because it may not revoke itself. Stop, and a Keep that fails,
+	// wait for it. It must not call Stop.
 	OnWarning func(string)
 }
 
@@ -219,8 +220,8 @@ func (k *Keeper) Err() error {
 // valid until it expires. A failure to revoke a credential that was already replaced goes to OnError instead.
 //
 // A token from Login needs the rule for auth/token/revoke-self, which the default policy has. Without it the token stays valid. That
-// goes to OnWarning, and is Stop's error only if the credential stays valid too. With Vault it goes unnoticed, because Vault refuses such
-// a token in the same way as one that has ended.
+// is Stop's error if a credential could not be revoked without it, and otherwise goes to OnWarning. With Vault it goes unnoticed, because
+// Vault refuses such a token in the same way as one that has ended.
 func (k *Keeper) Stop() error {
 	k.end()
 

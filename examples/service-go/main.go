@@ -92,7 +92,8 @@ func keepUser(ctx context.Context, c *client.Client) (*client.Keeper, error) {
 		Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			return c.Read(ctx, "postgresql/creds/readonly", nil)
 		},
-		OnError: func(err error) { log.Print("database user: ", err) },
+		OnError:   func(err error) { log.Print("database user: ", err) },
+		OnWarning: func(warning string) { log.Print("database user: ", warning) },
 	})
 }
 
