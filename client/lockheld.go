@@ -111,7 +111,7 @@ func (h *HeldLock) revoke() error {
 	h.cancel(ErrLockReleased)
 	h.s.releases.begin(h.lease.ID)
 
-	// Trying for longer than the term gains nothing, since the slot is then free anyway.
+	// Trying for longer than the term gains little, since the lease expires at about that time.
 	timeout := min(max(h.currentTerm().left(), shortestRelease), h.s.c.timeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), timeout)
 	defer cancel()
@@ -162,7 +162,7 @@ func (h *HeldLock) keepRenewed() {
 	defer h.cancel(ErrLockLost)
 
 	for h.Err() == nil {
-		// Renewing after a third of the term leaves more than half of it for the cluster to elect a leader.
+		// Renewing after a third of the term leaves the rest of it, less the grace, for the cluster to elect a leader.
 		term := h.currentTerm()
 		leftAtRenewal := term.ttl * 2 / 3
 		if wait := term.left() - leftAtRenewal; wait > 0 {
@@ -210,7 +210,8 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 		node := c.nodes.now()
 		used := c.connections.current()
 
-		// At a single address the call repeats its request by itself (hedge.go), and this loop only waits for the result.
+		// At a single address the call repeats its request by itself (hedge.go), unless the token's uses are limited. This loop then only
+		// waits for the result.
 		var silent <-chan time.Time
 		callHedges := len(c.nodes.bases) <= 1 && !c.limitedUses.Load()
 		if !callHedges {

@@ -182,7 +182,7 @@ func (l *Lessor) extend(
 	return res.Lease, nil
 }
 
-// extensionFailed returns the error for the caller after the target has not extended le. A refusal is also recorded in the log.
+// extensionFailed returns the error for the caller after the target has not extended le. A refusal is also recorded in the raft log.
 func (l *Lessor) extensionFailed(ctx context.Context, le *lease.Lease, callErr error) error {
 	_, stateErr := l.findRenewable(le.Namespace, le.ID)
 

@@ -82,7 +82,8 @@ func (l *limitedBuilder) Write(p []byte) (int, error) {
 
 // withoutLocation removes the location from the beginning of an error of text/template, because it repeats the template's text.
 func withoutLocation(err error) error {
-	// An error of the execution has its location in angle brackets. An error of the parser begins with the template's name and line.
+	// An error of the execution has its location in angle brackets. An error of the parser begins with the template's name and line, which
+	// stay if that is not the first.
 	text := err.Error()
 	if i := strings.LastIndex(text, ">: "); i >= 0 {
 		text = text[i+len(">: "):]

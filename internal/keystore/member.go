@@ -195,8 +195,8 @@ func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey, r
 		return fmt.Errorf("it needs a source in common with the leader: %w", err)
 	}
 
-	// The node gets the key only if all of its sources have wrapped it and the copies are on disk, because the cluster may then begin to
-	// use it. After an error, change discards the state.
+	// The step succeeds only if all sources have wrapped the key and the copies are on disk, because the cluster may then begin to use it.
+	// After an error, change discards st. The copies that check has saved stay, and the node may open them later.
 	st.keys, s.successors[key.ID()] = union(st.keys, seal.StaticKeys{key}), replaces
 	s.check(ctx, st, false)
 	return st.failure()

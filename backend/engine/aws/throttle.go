@@ -52,7 +52,8 @@ func step[T any](ctx context.Context, d *deletion, call func() (T, error)) (T, e
 		out, err := call()
 		f, failed := errors.AsType[*failure](err)
 		switch {
-		// If the time runs out after throttling, the pauses have used it up. That is no sign that AWS hangs, so the throttling is reported.
+		// If the time runs out in an attempt that was throttled, the pauses may have used it up. So the throttling is reported, although a
+		// later call may also have hung.
 		case failed && ctx.Err() != nil && d.throttled != nil:
 			return out, d.throttled
 

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// acceptsAccount returns an error unless the nodes respond to Ping, and at least one of them accepts the account with this password.
+// acceptsAccount returns an error unless Ping succeeds, and at least one node accepts the account with this password.
 func (d *Deployment) acceptsAccount(ctx context.Context, password string) error {
 	if err := d.Ping(ctx); err != nil {
 		return err
