@@ -243,7 +243,7 @@ func (l *Log) Hash(path, text string) (string, error) {
 	return "", ErrNoDevice
 }
 
-// Reopen makes each device reopen its file or connection, if that is open. After a rotation this creates a new file.
+// Reopen makes each device reopen its file or connection, or open it if it is not open. After a rotation this creates a new file.
 func (l *Log) Reopen() error {
 	var errs []error
 	for _, d := range *l.devices.Load() {
