@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -282,15 +283,16 @@ func (c *core) notePressure(q *Quota) *QuotaUse {
 // QuotaUse returns how many living leases a quota counts at now, open intents included. Its cost does not depend on their number.
 func (v *View) QuotaUse(q *Quota, now lease.Time) int { return v.c.used(q, now, 0) }
 
-// QuotaRefusal names a quota that has no room for a lease, and holds the error for that lease.
+// QuotaRefusal says why a lease would be refused.
 type QuotaRefusal struct {
-	Quota string
-	Err   *lease.Error
+	Quota     string       // the name of the quota that is full
+	Err       *lease.Error // the error for the lease
+	Governing []string     // the names of all quotas that decide about the lease, full or not
 }
 
-// QuotaRefusals returns a refusal for each quota that would refuse a lease of token at now. Of the lease only the ID, Namespace, Path,
-// MountID, Role and Kind are used.
-func (v *View) QuotaRefusals(l *lease.Lease, token *lease.Token, now lease.Time) (refusals []QuotaRefusal) {
+// QuotaRefuses returns why a quota would refuse a lease of token at now, or nil. Of the lease only the ID, Namespace, Path, MountID, Role
+// and Kind are used.
+func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) *QuotaRefusal {
 	c := v.c
 	if !c.quotas.LimitsLeases() || l.Path() == lease.WrappingPath {
 		return nil
@@ -308,10 +310,17 @@ func (v *View) QuotaRefusals(l *lease.Lease, token *lease.Token, now lease.Time)
 		l, token = &own, &t
 	}
 
-	for _, q := range c.governing(l, token) {
-		if q != nil && c.used(q, now, q.MaxLeases) >= q.MaxLeases {
-			refusals = append(refusals, QuotaRefusal{Quota: q.Name, Err: c.quotaFull(q, l)})
+	g := c.governing(l, token)
+	full := slices.IndexFunc(g[:], func(q *Quota) bool { return q != nil && c.used(q, now, q.MaxLeases) >= q.MaxLeases })
+	if full < 0 {
+		return nil
+	}
+
+	refusal := &QuotaRefusal{Quota: g[full].Name, Err: c.quotaFull(g[full], l)}
+	for _, q := range g {
+		if q != nil {
+			refusal.Governing = append(refusal.Governing, q.Name)
 		}
 	}
-	return refusals
+	return refusal
 }

@@ -95,8 +95,16 @@ func TestTheRightToChangeAQuotaDoesNotExemptFromAnother(t *testing.T) {
 		issue := func() reply { return r.call("POST", "locks/build", token, `{"ttl":"1h"}`) }
 
 		says(t, "within both", issue(), 200)
-		says(t, "beyond the quota that she may change", issue(), 200)
-		says(t, "beyond both", issue(), 429, "sys/quotas/lease-count/ann")
+		says(t, "beyond the quota that she may change", issue(), 429, "sys/quotas/lease-count/team")
+
+		// All items of a batch are admitted before the first is applied, while the role's quota still has room.
+		one := item("issue", "path", "locks/build")
+		r.results(token, strings.Repeat(one+",", 9)+one)
+		says(t, "after a batch", r.root("GET", "sys/quotas/lease-count/ann", ""), 200, `"counter":2`)
+
+		says(t, "she raises it", r.call("POST", "sys/quotas/lease-count/team", token, `{"max_leases":2}`), 204)
+		says(t, "within both again", issue(), 200)
+		says(t, "beyond both", issue(), 429)
 
 		allow("*")
 		says(t, "when she may change both", issue(), 200)

@@ -48,8 +48,7 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 	}
 
 	b.add(ctx, cmd, b.l.metrics.register, func(res fsm.Result) {
-		// A quota may have filled up since Admit. If the request is exempt from it, Exempts marks the command, which is proposed again by
-		// itself.
+		// A quota may have filled up since Admit. If the request is exempt, Exempts marks the command, which is proposed again by itself.
 		err := res.Failure()
 		if err != nil && b.l.quotas.Exempts(w, err) {
 			res, err = b.l.replica.Propose(ctx, cmd)

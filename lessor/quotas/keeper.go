@@ -20,8 +20,9 @@ type Keeper struct {
 	log     *slog.Logger
 	refused refusals
 
-	// MayChange reports whether a token may change a quota of leases. Such a token is exempt from that quota, so that there is a way to
-	// raise a limit. If MayChange is nil, only root tokens are exempt. It must be set before the first request.
+	// MayChange reports whether a token may change a quota of leases. A request is exempt if its caller or owner may change each quota that
+	// decides about its lease, so that whoever can raise a limit can also log in. If MayChange is nil, only root tokens are exempt. It must
+	// be set before the first request.
 	MayChange func(t *lease.Token, quota string) bool
 }
 
@@ -50,7 +51,7 @@ func (k *Keeper) Propose(ctx context.Context, cmd fsm.Command, r LeaseRequest) (
 		return fsm.Result{}, nil, err
 	}
 
-	// A quota may fill up after Admit. If the request is exempt from it, Exempts marks the command, and a second proposal passes.
+	// A quota may fill up after Admit. If the request is exempt, Exempts marks the command, and a second proposal passes.
 	res, err := k.replica.Propose(ctx, cmd)
 	if err != nil && k.Exempts(r, err) {
 		res, err = k.replica.Propose(ctx, cmd)
@@ -61,12 +62,12 @@ func (k *Keeper) Propose(ctx context.Context, cmd fsm.Command, r LeaseRequest) (
 	return res, k.Warnings(res), nil
 }
 
-// Admit returns an error if a full quota would refuse the lease, and marks the command if the request is exempt from all that are full.
-// Callers that propose the command without Keeper.Propose must call it first.
+// Admit returns an error if a full quota would refuse the lease, and marks the command instead if the request is exempt. Callers that
+// propose the command without Keeper.Propose must call it first.
 func (k *Keeper) Admit(r LeaseRequest) error {
 	// A Keyed request is let through, because a repeat of an earlier request needs no room.
-	refusal := k.check(r)
-	if refusal == nil || r.Keyed {
+	refusal := k.refusal(r)
+	if refusal == nil || k.exempt(r, refusal) || r.Keyed {
 		return nil
 	}
 
@@ -75,45 +76,47 @@ func (k *Keeper) Admit(r LeaseRequest) error {
 }
 
 // Exempts reports whether a command that the state machine has refused with err must be proposed again, and marks it as exempt if so. That
-// happens when another request has filled a quota since Admit, the quota is still full, and this request is exempt from all that are.
+// happens when another request has filled a quota since Admit, the quota is still full, and this request is exempt.
 func (k *Keeper) Exempts(r LeaseRequest, err error) bool {
 	if lease.CodeOf(err) != lease.Limited || *r.Exempt {
 		return false
 	}
 
-	if refusal := k.check(r); refusal != nil {
-		k.refused.add(refusal.Quota)
-	}
-	return *r.Exempt
-}
-
-// check returns the refusal of a quota that is full now, and from which the request is not exempt, or nil. If quotas are full and the
-// request is exempt from them all, it marks the command.
-func (k *Keeper) check(r LeaseRequest) *fsm.QuotaRefusal {
-	var full []fsm.QuotaRefusal
-	k.replica.Read(func(v *fsm.View) { full = v.QuotaRefusals(r.Lease, r.Owner, max(k.replica.Now(), v.Now())) })
-
-	// The mark lets a command pass every quota, so the right to change one of two is not enough.
-	for i := range full {
-		if !k.isExempt(r, full[i].Quota) {
-			return &full[i]
-		}
+	refusal := k.refusal(r)
+	if refusal == nil {
+		return false
 	}
 
-	if len(full) > 0 {
-		*r.Exempt = true
+	if k.exempt(r, refusal) {
+		return true
 	}
-	return nil
-}
-
-// isExempt reports whether the caller or the owner may change the quota, and so is exempt from it.
-func (k *Keeper) isExempt(r LeaseRequest, quota string) bool {
-	for _, t := range [...]*lease.Token{r.Caller, r.Owner} {
-		if t != nil && (t.Root() || (k.MayChange != nil && k.MayChange(t, quota))) {
-			return true
-		}
-	}
+	k.refused.add(refusal.Quota)
 	return false
+}
+
+// refusal returns why a quota has no room for a lease now, or nil.
+func (k *Keeper) refusal(r LeaseRequest) (refusal *fsm.QuotaRefusal) {
+	k.replica.Read(func(v *fsm.View) { refusal = v.QuotaRefuses(r.Lease, r.Owner, max(k.replica.Now(), v.Now())) })
+	return refusal
+}
+
+// exempt reports whether a request is exempt from a refusal, and marks the command if so.
+func (k *Keeper) exempt(r LeaseRequest, refusal *fsm.QuotaRefusal) bool {
+	// The mark lets the command pass every quota, also one that fills before it is applied, as in a batch or in the queue of a lock. So
+	// the right to change only the full one is not enough.
+	for _, quota := range refusal.Governing {
+		if !k.mayChange(r.Caller, quota) && !k.mayChange(r.Owner, quota) {
+			return false
+		}
+	}
+
+	*r.Exempt = true
+	return true
+}
+
+// mayChange reports whether a token, which may be nil, may change a quota.
+func (k *Keeper) mayChange(t *lease.Token, quota string) bool {
+	return t != nil && (t.Root() || (k.MayChange != nil && k.MayChange(t, quota)))
 }
 
 // Warnings returns a warning for the response about each quota that the new lease leaves nearly full. The server's log gets one only when a
