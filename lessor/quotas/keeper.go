@@ -21,8 +21,8 @@ type Keeper struct {
 	refused refusals
 
 	// MayChange reports whether a token may change a quota of leases. A request is exempt if its caller or owner may change each quota that
-	// decides about its lease, so that whoever can raise a limit can also log in. If MayChange is nil, only root tokens are exempt. It must
-	// be set before the first request.
+	// decides about its lease, so that whoever can raise a limit can also log in: a role's quota replaces the others for its logins. If
+	// MayChange is nil, only root tokens are exempt. It must be set before the first request.
 	MayChange func(t *lease.Token, quota string) bool
 }
 
