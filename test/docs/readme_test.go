@@ -27,7 +27,7 @@ var headlineSources = map[string]string{
 	"none of 5,479, in 500 kills of the leader while it created them": "| 500 kills of the leader, 0 to 200 ms after it began to issue " +
 		"| no orphan and no loss among 5,479 users |",
 
-	"18 ms (median) and 47 ms (99th percentile), when 20 end each second": "at 20 per second | median 18 ms, p99 47 ms",
+	"17 ms (median) and 45 ms (99th percentile), when 20 end each second": "at 20 per second | median 17 ms, p99 45 ms",
 
 	"0 in 498,719 calls, under 200 injected faults": "| **200** | **498,719** | **0** |",
 }
