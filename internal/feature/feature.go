@@ -7,7 +7,7 @@ package feature
 
 // Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
 // does.
-const Current = 14
+const Current = 15
 
 // The feature levels. The heading of a level says what its new commands are for, and its constants name the other changes.
 const (
@@ -99,4 +99,10 @@ const (
 	LocalSecretIDs = 14 // an AppRole role keeps local_secret_ids, which an older leader would drop
 	AccountsInURLs = 14 // a connection keeps that its account was written in its URL, which an older leader would drop
 	QuotaPaths     = 14 // a quota keeps the "/" or "/*" with which its path was written, so that it reads back the same
+
+	// Level 15: no commands.
+
+	KeptTurns     = 15 // a lease that is due keeps its place in its queue when it is revoked again
+	WrapsInQuotas = 15 // the tokens of sys/wrapping/wrap count in lease quotas
+	StorageQuotas = 15 // a quota may limit the bytes of a tenant, which an older leader would ignore
 )

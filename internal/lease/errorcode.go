@@ -33,14 +33,24 @@ const (
 
 	CodeNeedsRootNamespace ErrorCode = "needs_root_namespace"
 
-	CodeNoCluster          ErrorCode = "no_cluster"
-	CodeNotInitialized     ErrorCode = "not_initialized"
-	CodeAlreadyInitialized ErrorCode = "already_initialized"
-	CodeNoOtherVoter       ErrorCode = "no_other_voter"
-	CodeMemberNotFound     ErrorCode = "member_not_found"
-	CodeGossipDisabled     ErrorCode = "gossip_disabled"
-	CodeFingerprintInvalid ErrorCode = "fingerprint_invalid"
-	CodeMemoryLow          ErrorCode = "memory_low"
+	CodeNoCluster            ErrorCode = "no_cluster"
+	CodeNotInitialized       ErrorCode = "not_initialized"
+	CodeAlreadyInitialized   ErrorCode = "already_initialized"
+	CodeNoOtherVoter         ErrorCode = "no_other_voter"
+	CodeMemberNotFound       ErrorCode = "member_not_found"
+	CodeGossipDisabled       ErrorCode = "gossip_disabled"
+	CodeFingerprintInvalid   ErrorCode = "fingerprint_invalid"
+	CodeMemoryLow            ErrorCode = "memory_low"
+	CodeStorageQuotaExceeded ErrorCode = "storage_quota_exceeded"
+)
+
+// Subcode identifies a special case of an ErrorCode. That case cannot get an ErrorCode of its own, since clients rely on the one it has.
+type Subcode string
+
+// The subcodes.
+const (
+	SubcodeReplicaPending Subcode = "replica_pending" // of CodeRevocationFailed
+	SubcodeCredentialGone Subcode = "credential_gone" // of CodeLeaseNotRenewable
 )
 
 // WithCode returns a copy of e with an error code.

@@ -41,6 +41,7 @@ type Error struct {
 	Err     error    // the cause, for logs and operators; not part of the error response
 
 	ErrorCode ErrorCode // for programs, may be empty
+	Subcode   Subcode   // tells cases of the ErrorCode apart, may be empty
 	Hint      string    // what to do, if Message cannot say it because clients match its text; may be empty
 }
 

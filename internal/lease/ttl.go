@@ -118,6 +118,22 @@ func (l *Lease) TokenTTL(now, tokenEnd Time) (ttl time.Duration, endsFirst bool)
 	return max(tokenEnd.Sub(now), 0).Round(time.Second), true
 }
 
+// soonExpiry is the time within which a token must expire for RenewalWarnings to mention it. Programs that renew their tokens rarely let
+// them get that low.
+const soonExpiry = 5 * time.Minute
+
+// RenewalWarnings returns a warning if the token of l expires soon, and before half of the lease has passed, unless it is renewed.
+// tokenExpiry is zero if it never expires. The wording must differ from that of TokenWarnings, which clients take for the final end.
+// "leasehold run" knows this one by its last words.
+func (l *Lease) RenewalWarnings(now, tokenExpiry Time) []string {
+	left := max(tokenExpiry.Sub(now), 0)
+	if tokenExpiry == 0 || left >= min(soonExpiry, l.Remaining(now)/2) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the token of this lease, or one above it, expires in %s: the lease ends then, unless that token is renewed",
+		FormatTTL(left.Round(time.Second)))}
+}
+
 // TokenWarnings returns a warning if TokenTTL reports that the token ends first. Its wording must stay, because released versions of
 // package client read the time from the text.
 func (l *Lease) TokenWarnings(now, tokenEnd Time) []string {

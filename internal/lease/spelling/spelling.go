@@ -76,8 +76,8 @@ func Field(name string, known []string) string {
 
 	// Then look for one that differs by a prefix. The usual prefixes win, and any other match counts only if it is the only one.
 	end := ""
-	for _, usual := range [...]string{"default_", "token_"} {
-		if slices.Contains(known, usual+name) {
+	for _, usual := range [...]string{"default_", "token_", ""} {
+		if usual != "" && slices.Contains(known, usual+name) {
 			return usual + name
 		}
 		if name == "policy" && slices.Contains(known, usual+"policies") {
