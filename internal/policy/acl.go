@@ -1,177 +1,99 @@
 package policy
 
 import (
-	"maps"
+	"context"
 	"strings"
-	"sync"
+	"unsafe"
 )
 
-// ACL decides what a token with a set of policies may do. It is immutable and safe for concurrent use. The nil ACL allows
-// nothing.
+// ACL decides what a token with a list of policies may do. It only refers to the compiled policies, and merges what they say about a path
+// when it is asked. It is immutable and safe for concurrent use. The nil ACL allows nothing.
 type ACL struct {
-	root     bool
-	rules    map[string]*rule // the merged rules, by pattern
-	prefixes prefixTable      // patterns that end in "*" and have no "+"
-	segments *segmentTree     // patterns that have a "+"; nil if there are none
-	depth    int              // number of segments of the longest pattern with a "+"
+	parts     []Part
+	root      bool
+	templated bool
+	size      int64
+	depth     int // number of segments of the longest pattern with a "+" and no template
 
-	literals func() []string // returns the result of grantingLiterals, which it computes only once
-
-	templates *templateIndex // nil if no rule has a template; those rules are in none of the fields above
-	login     Login
+	login Login
+	ctx   context.Context // for loading; nil if that cannot be cancelled
 }
 
-// NewACL compiles policies. Nil policies are ignored. With the root policy the ACL allows everything, whatever the others say.
-func NewACL(policies ...*Policy) *ACL {
-	ruleCount := 0
-	for _, p := range policies {
-		if p == nil {
-			continue
-		}
-		if p.root {
+// Source provides a compiled policy each time it is needed, so that an ACL does not keep it in memory. It must be safe for concurrent use.
+type Source interface {
+	// Load returns the policy, always with the same rules. If it returns nil, because ctx has ended or the policy is gone, the ACL refuses
+	// whatever the policy could have had a say in.
+	Load(ctx context.Context) *Compiled
+}
+
+// Load implements Source for a policy that stays in memory.
+func (c *Compiled) Load(context.Context) *Compiled { return c }
+
+// Part is one policy of an ACL.
+type Part struct {
+	outline outline
+	source  Source
+}
+
+// PartSize is how many bytes an ACL takes for each of its policies.
+const PartSize = int64(unsafe.Sizeof(Part{}))
+
+// Part returns the part of an ACL that stands for c, and gets it from source.
+func (c *Compiled) Part(source Source) Part { return Part{outline: c.outline, source: source} }
+
+// Join returns the ACL of some policies, and takes ownership of parts. With the root policy the ACL allows everything, whatever the others
+// say.
+func Join(parts []Part) *ACL {
+	a := &ACL{parts: parts}
+	for i := range parts {
+		o := &parts[i].outline
+		if o.root {
 			return &ACL{root: true}
 		}
-		ruleCount += len(p.Rules)
+		a.size += o.size
+		a.templated = a.templated || o.templated
+		a.depth = max(a.depth, int(o.depth))
 	}
+	return a
+}
 
-	m := merger{rules: make(map[string]*rule, ruleCount), left: ruleCount}
+// NewACL compiles policies and joins them. Nil policies are ignored.
+func NewACL(policies ...*Policy) *ACL {
+	parts := make([]Part, 0, len(policies))
 	for _, p := range policies {
 		if p != nil {
-			m.addPolicy(p)
+			c := Compile(p)
+			parts = append(parts, c.Part(c))
 		}
 	}
-
-	// If most patterns occurred more than once, a smaller map replaces the one with room for all of them.
-	if len(m.rules) < ruleCount/2 {
-		smaller := make(map[string]*rule, len(m.rules))
-		maps.Copy(smaller, m.rules)
-		m.rules = smaller
-	}
-
-	a := compile(m.rules)
-	a.templates = newTemplateIndex(m.templates)
-	return a
+	return Join(parts)
 }
 
-// compile builds the search structures for the merged rules.
-func compile(rules map[string]*rule) *ACL {
-	a := &ACL{rules: rules}
-	a.literals = sync.OnceValue(func() []string { return grantingLiterals(rules) })
-
-	prefixCount := 0
-	for _, r := range rules {
-		if r.isPrefix() {
-			prefixCount++
-		}
+// WithContext returns the ACL with a context for its sources.
+func (a *ACL) WithContext(ctx context.Context) *ACL {
+	if a == nil {
+		return nil
 	}
 
-	entries := make([]prefixEntry, 0, prefixCount)
-	for _, r := range rules {
-		switch {
-		case r.plusCount > 0:
-			if a.segments == nil {
-				a.segments = &segmentTree{}
-			}
-			a.segments.insert(r)
-			a.depth = max(a.depth, segmentCount(r.body))
-		case r.isPrefix():
-			entries = append(entries, prefixEntry{prefix: r.body, rule: r})
-		}
-	}
-
-	a.prefixes = newPrefixTable(entries)
-	a.segments.build()
-	return a
+	bound := *a
+	bound.ctx = ctx
+	return &bound
 }
 
-func segmentCount(pattern string) int { return 1 + strings.Count(pattern, "/") }
-
-// merger collects the rules of many policies by pattern.
-type merger struct {
-	rules     map[string]*rule
-	templates []templateRule // rules whose pattern depends on the login, and which therefore cannot be merged yet
-	left      int            // at most this many rules are still to be added
-	slab      []rule         // the unused part of the block in which merged rules are allocated
+// Err returns the error of the ACL's context, if it has one. After that, a refusal says nothing about the policies.
+func (a *ACL) Err() error {
+	if a == nil || a.ctx == nil {
+		return nil
+	}
+	return a.ctx.Err()
 }
 
-// slabRules is the largest number of rules that are allocated at once.
-const slabRules = 64
-
-// addPolicy adds all rules of a policy.
-func (m *merger) addPolicy(p *Policy) {
-	for i := range p.Rules {
-		r := &p.Rules[i]
-		if r.template != nil {
-			m.templates = append(m.templates, templateRule{Rule: r, allow: p.Allow})
-			continue
-		}
-
-		builtin := p.Name == DefaultName && r.Own
-		m.add(r, builtin)
-	}
-}
-
-// add merges a policy's rule into the rule of its pattern. builtin marks the default policy's rules for a token's own leases.
-func (m *merger) add(from *Rule, builtin bool) {
-	r := m.rules[from.Path]
-	if r == nil {
-		r = m.allocate()
-		r.setPattern(from.Path)
-		r.builtin = builtin
-		m.rules[from.Path] = r
-	} else {
-		r.builtin = r.builtin && builtin
-	}
-
-	r.add(from)
-	m.left--
-}
-
-// allocate returns an empty rule.
-func (m *merger) allocate() *rule {
-	if len(m.slab) == 0 {
-		m.slab = make([]rule, min(slabRules, m.left))
-	}
-	r := &m.slab[0]
-	m.slab = m.slab[1:]
-	return r
-}
-
-// add merges a policy's rule into r.
-func (r *rule) add(from *Rule) {
-	// A deny replaces everything else, whether it comes first or last.
-	if r.granted.Has(Deny) {
-		return
-	}
-	if from.Capabilities.Has(Deny) {
-		r.granted = Deny
-		r.unscoped = 0
-		r.constraints = nil
-		return
-	}
-
-	r.granted |= from.Capabilities
-	if !from.Own {
-		r.unscoped |= from.Capabilities
-	}
-
-	if from.restricts() {
-		if r.constraints == nil {
-			r.constraints = &constraints{}
-		}
-		r.constraints.add(from)
-	}
-}
-
-// Len returns the number of patterns after merging. The ACL's memory grows with it.
-func (a *ACL) Len() int {
+// Size returns the Size of all its compiled policies together, whether they are in memory or not.
+func (a *ACL) Size() int64 {
 	if a == nil {
 		return 0
 	}
-	if a.Templated() {
-		return len(a.rules) + a.templates.count
-	}
-	return len(a.rules)
+	return a.size
 }
 
 // Root reports whether the ACL allows everything.
@@ -183,67 +105,94 @@ func (a *ACL) Capabilities(path string) []string {
 	if a.Root() {
 		return []string{"root"}
 	}
-	listing := strings.HasSuffix(path, "/")
-	return a.effectiveRule(path, listing).names()
+
+	e := a.evaluate()
+	r := e.effectiveRule(path, strings.HasSuffix(path, "/"))
+	return r.names()
 }
 
-// find returns the rule that applies to a path, of those without a template; nil if none matches.
-func (a *ACL) find(path string, listing bool) *rule {
+// evaluation is the work on one question to an ACL. It takes the policies one at a time, and keeps none while it loads the next.
+type evaluation struct {
+	*ACL
+	loads  int  // how often it has loaded a policy
+	failed bool // a policy could not be loaded, so nothing may be granted
+}
+
+// These stand in for the nil ACL, and for a policy that could not be loaded.
+var (
+	emptyACL    ACL
+	emptyPolicy Compiled
+)
+
+func (a *ACL) evaluate() evaluation {
 	if a == nil {
-		return nil
+		a = &emptyACL
 	}
-	path = strings.TrimLeft(path, "/")
-	if listing {
-		return a.findForListing(path)
-	}
-
-	if r := a.findExact(path); r != nil {
-		return r
-	}
-	return a.findWildcard(path)
+	return evaluation{ACL: a}
 }
 
-// findForListing is find for a folder to list. Rules for the folder without its slash count only if they grant or deny listing.
-func (a *ACL) findForListing(path string) *rule {
-	if !strings.HasSuffix(path, "/") {
-		path += "/"
-	}
-	if r := a.findExact(path); r != nil {
-		return r
+// load returns the policy of a part.
+func (e *evaluation) load(part int) *Compiled {
+	if e.failed {
+		return &emptyPolicy
 	}
 
-	withoutSlash := path[:len(path)-1]
-	r := a.findExact(withoutSlash)
-	if r != nil && r.mentionsList() {
-		return r
+	ctx := e.ctx
+	if ctx == nil {
+		ctx = context.Background()
 	}
 
-	w := walk{path: path, best: a.prefixes.longest(path)}
-	w.search(a.segments)
-
-	w.path = withoutSlash
-	w.withoutSlash = true
-	w.search(a.segments)
-	return w.best
+	e.loads++
+	c := e.parts[part].source.Load(ctx)
+	if c == nil {
+		e.failed = true
+		return &emptyPolicy
+	}
+	return c
 }
 
-// findWildcard returns the rule with a wildcard that applies to a path, nil if none matches.
-func (a *ACL) findWildcard(path string) *rule {
-	path = strings.TrimLeft(path, "/")
-	w := walk{path: path, best: a.prefixes.longest(path)}
-	w.search(a.segments)
-	return w.best
+// match is what all policies say about the best pattern that was found so far. The zero value is no match.
+type match struct {
+	rule  rule // it has no constraints, which would keep a large part of a policy in memory
+	found bool
+
+	// The policies that have constraints for the pattern are among parts[from:to].
+	from, to int
 }
 
-// findExact returns the rule without a wildcard whose pattern is the path, nil if there is none.
-func (a *ACL) findExact(path string) *rule {
-	r := a.rules[path]
-	if r == nil || !r.isExact() {
-		return nil
+// consider takes a rule if its pattern precedes the match, or merges it if it has the same pattern. It reports whether it did either.
+func (m *match) consider(r *rule) bool {
+	switch {
+	case !m.found || r.precedes(&m.rule):
+		*m = match{rule: *r, found: true}
+		m.rule.constraints = nil
+	case r.pattern == m.rule.pattern:
+		m.rule.addCapabilities(r)
+	default:
+		return false
 	}
-	return r
+	return true
 }
 
-// mentionsList reports whether the rule grants or denies listing. A rule that matches a folder's path only without its
-// slash applies to listing only in that case.
-func (r *rule) mentionsList() bool { return r.granted.hasAny(List | Deny) }
+// considerFrom is consider for the rule of a part, which may be nil. Parts must come in their order.
+func (m *match) considerFrom(part int, r *rule) {
+	if r == nil || !m.consider(r) || r.constraints == nil {
+		return
+	}
+
+	if m.to == 0 {
+		m.from = part
+	}
+	m.to = part + 1
+}
+
+// mergeLike returns what the rules without templates say about the pattern of a rule.
+func (e *evaluation) mergeLike(r *rule) (m match) {
+	folders, key := foldersOf(r.pattern), r.key()
+	for i := range e.parts {
+		if e.parts[i].outline.mayMatch(&folders) {
+			m.considerFrom(i, e.load(i).tree.ruleLike(r, key))
+		}
+	}
+	return m
+}

@@ -59,6 +59,9 @@ type Decision struct {
 	Parameter string     // the name of the parameter, for BadParameter
 	Rule      string     // the pattern that applied, "" if none did
 	Gap       Gap        // the missing value that contributed to a refusal, if any
+
+	// Unavailable means that the request is refused, with DeniedByRule, because a policy could not be loaded and might deny it.
+	Unavailable bool
 }
 
 // Check decides whether a request is allowed.
@@ -67,19 +70,25 @@ func (a *ACL) Check(req Request) Decision {
 		return Decision{Allowed: true, Sudo: true}
 	}
 
+	e := a.evaluate()
 	listing := req.Capability.Has(List)
-	resolved := a.resolve(req.Path, scopeOf(listing))
-	decision := resolved.check(&req)
+
+	var res resolution
+	e.resolve(&res, req.Path, scopeOf(listing))
+	decision := e.check(&res, &req)
 
 	// An operator's policy keeps its reach when the token also has the default policy. That policy's rules for own leases do not exist
 	// in Vault, and they are more specific than "sys/*".
-	limitedByDefaultPolicy := decision.OwnOnly && resolved.rule.builtin
+	limitedByDefaultPolicy := decision.OwnOnly && res.rule.builtin
 	if limitedByDefaultPolicy && !listing {
-		resolved = a.resolve(req.Path, onlyWildcards)
-		byWildcard := resolved.check(&req)
-		if byWildcard.Allowed {
-			return byWildcard
+		e.resolve(&res, req.Path, onlyWildcards)
+		if byWildcard := e.check(&res, &req); byWildcard.Allowed {
+			decision = byWildcard
 		}
+	}
+
+	if e.failed {
+		return Decision{Refusal: DeniedByRule, Missing: req.Capability | req.requiredSudo(), Unavailable: true}
 	}
 	return decision
 }
@@ -92,7 +101,7 @@ func (req *Request) requiredSudo() Capability {
 	return 0
 }
 
-// check decides a request by the rule that applies to it, which is nil if there is none.
+// check decides a request by the capabilities of the rule that applies to it, which is nil if there is none.
 func (r *rule) check(req *Request) Decision {
 	sudo := req.requiredSudo()
 	if r == nil {
@@ -117,23 +126,39 @@ func (r *rule) check(req *Request) Decision {
 		return d
 	}
 
-	if r.constraints != nil {
-		d.Refusal, d.Parameter = r.constraints.check(req)
-		if d.Refusal != NotRefused {
-			return d
-		}
-	}
-
 	reachesAllLeases := r.unscoped.hasAny(req.Capability) && r.unscoped.Has(sudo)
 	d.Allowed = true
 	d.OwnOnly = !reachesAllLeases
 	return d
 }
 
+// checkRestrictions returns why the constraints of the rule that applies refuse a request, as restrictions.check does.
+func (e *evaluation) checkRestrictions(res *resolution, req *Request) (refusal Refusal, parameter string) {
+	r := restrictions{evaluation: *e, rule: res.rule, from: res.from, to: res.to, query: res.query, filled: res.filledConstraints}
+	if r.from < r.to {
+		r.key = r.rule.key()
+	}
+
+	// Usually one policy has all constraints, and it need not be searched again for each parameter.
+	if r.to-r.from == 1 {
+		r.loaded = r.ofPart(r.from)
+		r.from = r.to
+	}
+
+	// The restrictions have a copy of the evaluation, because a pointer would move that of every check to the heap.
+	refusal, parameter = r.check(req)
+	*e = r.evaluation
+	return refusal, parameter
+}
+
 // check returns why the restrictions refuse a request, NotRefused if they do not. parameter is set for BadParameter.
-func (c *constraints) check(req *Request) (refusal Refusal, parameter string) {
-	if !c.allowsWrapTTL(req.WrapTTL) {
+func (r *restrictions) check(req *Request) (refusal Refusal, parameter string) {
+	s := r.summarize()
+	switch {
+	case !s.allowsWrapTTL(req.WrapTTL):
 		return BadWrapping, ""
+	case !s.requires && !s.limitsParams:
+		return NotRefused, ""
 	}
 
 	reading := req.Reading
@@ -144,11 +169,15 @@ func (c *constraints) check(req *Request) (refusal Refusal, parameter string) {
 	var ok bool
 	switch {
 	case req.Capability.hasAny(Create | Read | Update | Patch):
-		parameter, ok = c.checkParams(req.Params, c.required, reading)
+		implied := reading.Implied()
+		if name, missing := r.missingParam(req.Params, implied, reading); missing {
+			return BadParameter, name
+		}
+		parameter, ok = r.checkParams(req.Params, implied, s, reading)
 	case req.Capability.Has(Delete):
 		// Parameters of a deletion, such as force, can be denied, but required_parameters is meant for writes.
 		known := knownParams(req.Params, reading)
-		parameter, ok = c.checkParams(known, nil, reading)
+		parameter, ok = r.checkParams(known, reading.Implied(), s, reading)
 	default:
 		return NotRefused, ""
 	}
@@ -170,6 +199,8 @@ func knownParams(params map[string]any, reading Reading) map[string]any {
 func (d Decision) Explain(path string) string {
 	why := d.explainRule(path)
 	switch {
+	case d.Unavailable:
+		return "a policy of the token was changed while the request was checked: try again"
 	case d.Gap == Gap{}:
 		return why
 	case d.Gap.Rule == d.Rule:

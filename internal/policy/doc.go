@@ -1,8 +1,8 @@
 // Package policy parses policies written in Vault's language, as HCL or JSON, and decides what a token with these policies may do. It is
 // pure: no clock, no I/O, no third-party code.
 //
-//	p, err := policy.Parse("app", text)      // once, when the policy is written or first used
-//	acl := policy.NewACL(p, q)               // once per set of policies; keep it, it never changes
+//	p, err := policy.Parse("app", text)
+//	acl := policy.NewACL(p, q)
 //	d := acl.Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update})
 //
 // A policy is a list of rules, each for one path pattern:
@@ -48,6 +48,12 @@
 // A token that lacks a value may do no more than it could with any value. So the rule grants nothing. If it is a deny, it denies
 // every path that it could match, whatever its rank. Otherwise, wherever it could have had priority, a request must satisfy it
 // as well as the rule that applies.
+//
+// # Memory
+//
+// Compile turns one policy into a radix tree whose size is proportional to its text. An ACL is only a list of such policies: a check asks
+// each that could match, and merges their answers. NewACL does both steps. A server instead compiles each policy once, and makes ACLs
+// with Join. Their policies come from a Source, so a cache can drop a policy that ACLs still refer to.
 //
 // # Syntax
 //

@@ -73,7 +73,7 @@ func (r *Rule) setCapabilities(v value) error {
 		capability, ok := capabilityNamed(name)
 		if !ok {
 			hint := didYouMean(name, capabilityNames[:])
-			return fmt.Errorf("invalid capability %q on line %d%s", shorten(name), v.line, hint)
+			return capabilityError{fmt.Errorf("invalid capability %q on line %d%s", shorten(name), v.line, hint)}
 		}
 		r.Capabilities |= capability
 	}
@@ -223,12 +223,12 @@ func (v value) parameters(key string) (map[string][]any, error) {
 		if _, twice := params[name]; twice {
 			return nil, fmt.Errorf("%s: %q is given twice, again on line %d", key, shorten(it.key), it.line)
 		}
-		params[name] = plainList(list)
+		params[strings.Clone(name)] = plainList(list)
 	}
 	return params, nil
 }
 
-// plain converts a value to the types of a decoded request.
+// plain converts a value to the types of a decoded request. The result keeps no part of the text in memory.
 func (v value) plain() any {
 	switch content := v.content.(type) {
 	case []value:
@@ -236,9 +236,11 @@ func (v value) plain() any {
 	case []item:
 		object := make(map[string]any, len(content))
 		for _, it := range content {
-			object[it.key] = it.value.plain()
+			object[strings.Clone(it.key)] = it.value.plain()
 		}
 		return object
+	case json.Number:
+		return json.Number(strings.Clone(string(content)))
 	default:
 		return content
 	}

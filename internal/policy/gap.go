@@ -30,7 +30,7 @@ type rank struct {
 }
 
 func (r *rule) rank() rank {
-	return rank{exact: r.isExact(), glob: r.glob, firstWildcard: r.firstWildcard, plusCount: r.plusCount}
+	return rank{exact: r.isExact(), glob: r.glob, firstWildcard: int(r.firstWildcard), plusCount: int(r.plusCount)}
 }
 
 // compare is positive if r has priority over other, and negative if other has. If it is 0 for two patterns without "+" that match one

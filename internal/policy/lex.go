@@ -231,8 +231,9 @@ func (l *lexer) quoted() (token, error) {
 	for i < len(l.text) && l.text[i] != '\n' {
 		switch c := l.text[i]; c {
 		case '"':
+			// A compiled policy may keep the string, so it gets no spare capacity.
 			l.pos = i + 1
-			return token{kind: tokenString, text: decoded.String(), line: l.line}, nil
+			return token{kind: tokenString, text: strings.Clone(decoded.String()), line: l.line}, nil
 		case '\\':
 			char, length := unescape(l.text[i+1:])
 			if length == 0 {

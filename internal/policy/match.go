@@ -1,279 +1,188 @@
 package policy
 
-import (
-	"cmp"
-	"slices"
-	"strings"
-)
+import "strings"
 
-// rule merges everything that the policies of an ACL say about one pattern, with its rank among patterns.
+// rule merges what policies say about one pattern, with its rank among patterns.
 type rule struct {
-	pattern       string // the pattern as written
-	body          string // pattern without its closing "*"
-	glob          bool   // the pattern ends in "*"
-	firstWildcard int    // the position in body of its first "+" segment, or of its end
-	plusCount     int    // number of "+" segments
+	pattern       string       // the pattern as written
+	constraints   *constraints // nil if there are none
+	firstWildcard int32        // the position of its first "+" segment, or of the end of its body
+	plusCount     int32        // number of "+" segments
 
-	granted     Capability
-	unscoped    Capability // the part of granted that a rule grants without lease_scope
-	builtin     bool       // it comes only from the default policy's rules for own leases
-	constraints *constraints
+	granted  Capability
+	unscoped Capability // the part of granted that a rule grants without lease_scope
+	glob     bool       // the pattern ends in "*"
+	builtin  bool       // it comes only from the default policy's rules for own leases
 }
 
-// setPattern initializes a rule that grants nothing yet.
-func (r *rule) setPattern(pattern string) {
-	r.pattern = pattern
-	r.body, r.glob = strings.CutSuffix(pattern, "*")
+// newRule returns a rule without constraints. own limits its capabilities to the token's own leases.
+func newRule(pattern string, capabilities Capability, own bool) rule {
+	r := rule{pattern: pattern, glob: strings.HasSuffix(pattern, "*"), granted: capabilities}
+	if capabilities.Has(Deny) {
+		r.granted = Deny
+	} else if !own {
+		r.unscoped = capabilities
+	}
 
-	r.firstWildcard = len(r.body)
-	pos := 0
-	for segment := range strings.SplitSeq(r.body, "/") {
-		if segment == "+" {
+	body := r.body()
+	r.firstWildcard = int32(len(body))
+	for pos := 0; pos < len(body); {
+		end := segmentEnd(body, pos)
+		if body[pos:end] == "+" {
 			r.plusCount++
-			r.firstWildcard = min(r.firstWildcard, pos)
+			r.firstWildcard = min(r.firstWildcard, int32(pos))
 		}
-		pos += len(segment) + 1
+		pos = end + 1
+	}
+	return r
+}
+
+// body returns the pattern without its closing "*".
+func (r *rule) body() string { return strings.TrimSuffix(r.pattern, "*") }
+
+// addCapabilities merges the capabilities of a rule with the same pattern into r.
+func (r *rule) addCapabilities(from *rule) {
+	r.builtin = r.builtin && from.builtin
+	r.granted |= from.granted
+	r.unscoped |= from.unscoped
+
+	// A deny replaces everything else, whether it comes first or last.
+	if r.granted.Has(Deny) {
+		r.granted = Deny
+		r.unscoped = 0
+		r.constraints = nil
 	}
 }
 
-// outranks reports whether r applies when both r and other match a path. It is a total order.
-func (r *rule) outranks(other *rule) bool {
+// precedes reports whether r applies when both r and other match a path. It is a total order.
+func (r *rule) precedes(other *rule) bool {
 	switch {
-	case other == nil:
-		return true
+	case r.isExact() != other.isExact():
+		return r.isExact()
 	case r.firstWildcard != other.firstWildcard:
 		return r.firstWildcard > other.firstWildcard
 	case r.glob != other.glob:
 		return !r.glob
 	case r.plusCount != other.plusCount:
 		return r.plusCount < other.plusCount
-	case len(r.body) != len(other.body):
-		return len(r.body) > len(other.body)
+	case len(r.pattern) != len(other.pattern):
+		return len(r.pattern) > len(other.pattern)
 	default:
-		return r.body > other.body
+		return r.pattern > other.pattern
 	}
 }
 
-// prefixTable finds the longest of many prefixes of a string: by a binary search, then by following links from each prefix
-// to the next shorter one.
-type prefixTable struct {
-	entries []prefixEntry // the prefixes, sorted
-	shorter []int32       // for each entry, the index of the longest other entry that is a prefix of it; -1 if there is none
-}
+// mentionsList reports whether the rule grants or denies listing. A rule that matches a folder's path only without its
+// slash applies to listing only in that case.
+func (r *rule) mentionsList() bool { return r.granted.hasAny(List | Deny) }
 
-type prefixEntry struct {
-	prefix string
-	rule   *rule
-}
-
-// newPrefixTable takes ownership of entries, which must have different prefixes.
-func newPrefixTable(entries []prefixEntry) prefixTable {
-	slices.SortFunc(entries, func(a, b prefixEntry) int { return cmp.Compare(a.prefix, b.prefix) })
-	t := prefixTable{entries: entries, shorter: make([]int32, len(entries))}
-
-	// The stack has the previous entry and its prefixes, the longest on top. In sorted order, all prefixes of an entry are among them.
-	var stack []int32
-	for i, entry := range entries {
-		t.shorter[i] = -1
-		for len(stack) > 0 {
-			top := stack[len(stack)-1]
-			if strings.HasPrefix(entry.prefix, entries[top].prefix) {
-				t.shorter[i] = top
-				break
-			}
-			stack = stack[:len(stack)-1]
-		}
-		stack = append(stack, int32(i))
-	}
-	return t
-}
-
-// longest returns the rule with the longest prefix of s, nil if there is none.
-func (t *prefixTable) longest(s string) *rule {
-	i := t.index(s)
-	if i < 0 {
+// find returns the rule of the tree that applies to a path, nil if none matches. For listing, the path ends in a slash.
+func (t *tree) find(path string, in scope) *rule {
+	if len(t.nodes) == 0 {
 		return nil
 	}
-	return t.entries[i].rule
+
+	w := walk{tree: t, path: path, in: in, best: noRule}
+	w.visit(&t.nodes[0], 0, -1, 0)
+
+	if in == forListing {
+		w.path = path[:len(path)-1]
+		w.withoutSlash = true
+		w.visit(&t.nodes[0], 0, -1, 0)
+	}
+	return t.ruleAt(w.best)
 }
 
-// index returns the entry with the longest prefix of s, -1 if there is none.
-func (t *prefixTable) index(s string) int {
-	// All entries between the longest prefix of s and s itself, in byte order, begin with that prefix. So the result is the
-	// last entry that does not sort after s, or a prefix of that entry.
-	last, found := slices.BinarySearchFunc(t.entries, s, func(e prefixEntry, s string) int { return cmp.Compare(e.prefix, s) })
-	if !found {
-		last--
-	}
-	if last < 0 {
-		return -1
-	}
-
-	shared := commonPrefixLength(t.entries[last].prefix, s)
-	for i := last; i >= 0; i = t.nextShorter(i) {
-		if len(t.entries[i].prefix) <= shared {
-			return i
-		}
-	}
-	return -1
-}
-
-// nextShorter returns the longest other entry that is a prefix of entry i, -1 if there is none.
-func (t *prefixTable) nextShorter(i int) int { return int(t.shorter[i]) }
-
-func commonPrefixLength(a, b string) int {
-	n := min(len(a), len(b))
-	for i := range n {
-		if a[i] != b[i] {
-			return i
-		}
-	}
-	return n
-}
-
-// segmentTree stores the patterns with "+" by their segments.
-type segmentTree struct {
-	literal   map[string]*segmentTree // the children for segments other than "+"
-	plus      *segmentTree            // the child for the segment "+"
-	exact     *rule                   // the pattern that ends here
-	globs     []prefixEntry           // used while building: patterns that end here in "<prefix>*"
-	globTable prefixTable             // the same patterns once the tree is built
-}
-
-func (t *segmentTree) insert(r *rule) {
-	segments := strings.Split(r.body, "/")
-	if !r.glob {
-		t.descendant(segments).exact = r
-		return
-	}
-
-	// The text before the "*" need not be a whole segment, so it is kept as a prefix and gets no node.
-	last := len(segments) - 1
-	node := t.descendant(segments[:last])
-	node.globs = append(node.globs, prefixEntry{prefix: segments[last], rule: r})
-}
-
-// descendant returns the node that the segments lead to, and creates those on the way that do not exist.
-func (t *segmentTree) descendant(segments []string) *segmentTree {
-	node := t
-	for _, segment := range segments {
-		node = node.child(segment)
-	}
-	return node
-}
-
-func (t *segmentTree) child(segment string) *segmentTree {
-	if segment == "+" {
-		if t.plus == nil {
-			t.plus = &segmentTree{}
-		}
-		return t.plus
-	}
-
-	next := t.literal[segment]
-	if next == nil {
-		if t.literal == nil {
-			t.literal = map[string]*segmentTree{}
-		}
-		next = &segmentTree{}
-		t.literal[segment] = next
-	}
-	return next
-}
-
-// build prepares the tree for searches.
-func (t *segmentTree) build() {
-	if t == nil {
-		return
-	}
-	t.globTable = newPrefixTable(t.globs)
-	t.globs = nil
-
-	t.plus.build()
-	for _, next := range t.literal {
-		next.build()
-	}
-}
-
-// walk is one search through a segmentTree.
+// walk is one search through a tree. It visits no node twice.
 type walk struct {
+	tree *tree
 	path string
-	best *rule // the highest-ranking match so far
+	in   scope
+
+	best int32 // the index of the highest-ranking match so far, or noRule
 
 	// withoutSlash means that the path is that of a folder to list, without its slash, and that it was already searched with the
 	// slash. That search found all patterns that end in "*".
 	withoutSlash bool
 }
 
-// search updates w.best with the patterns of a tree, which may be nil.
-func (w *walk) search(t *segmentTree) {
-	if t != nil {
-		w.visit(t, 0, -1, 0)
+// visit searches the subtree of a node. pos is how much of the path the nodes above have matched. firstPlus is where the first "+" was
+// used, -1 if none was. plusCount is the number of "+" so far.
+func (w *walk) visit(n *node, pos int, firstPlus, plusCount int32) {
+	t, path := w.tree, w.path
+	for n != nil {
+		label := t.label(n)
+		for i := range len(label) {
+			switch {
+			case label[i] == plusByte:
+				if firstPlus < 0 {
+					firstPlus = int32(pos)
+				}
+				plusCount++
+				if !w.couldOutrank(firstPlus, plusCount) {
+					return
+				}
+				pos = segmentEnd(path, pos)
+			case pos < len(path) && path[pos] == label[i]:
+				pos++
+			default:
+				return
+			}
+		}
+
+		if n.glob != noRule && !w.withoutSlash {
+			w.consider(n.glob)
+		}
+
+		// A path can contain any byte, and plusByte in it must not lead to the child for "+" a second time.
+		var literal *node
+		if pos == len(path) {
+			w.considerExact(n.exact)
+		} else if path[pos] != plusByte {
+			literal = t.child(n, path[pos])
+		}
+
+		if !n.hasPlus {
+			n = literal
+			continue
+		}
+
+		// The literal child comes first, because a match there often makes the other unnecessary.
+		w.visit(literal, pos, firstPlus, plusCount)
+		n = t.child(n, plusByte)
 	}
 }
 
-// visit searches the subtree t. start is where the next segment of the path begins, beyond the end of the path if there is
-// none. firstPlus is where the first "+" was used, -1 if none was. plusCount is the number of "+" so far.
-func (w *walk) visit(t *segmentTree, start, firstPlus, plusCount int) {
-	if start > len(w.path) {
-		w.considerExact(t.exact)
-		return
-	}
-
-	rest := w.path[start:]
-	if !w.withoutSlash {
-		w.consider(t.globTable.longest(rest))
-	}
-
-	segment := rest
-	if slash := strings.IndexByte(rest, '/'); slash >= 0 {
-		segment = rest[:slash]
-	}
-	nextStart := start + len(segment) + 1
-
-	if child := t.literal[segment]; child != nil {
-		w.visit(child, nextStart, firstPlus, plusCount)
-	}
-
-	if t.plus == nil {
-		return
-	}
-	if firstPlus < 0 {
-		firstPlus = start
-	}
-	if w.couldOutrank(firstPlus, plusCount+1) {
-		w.visit(t.plus, nextStart, firstPlus, plusCount+1)
-	}
-}
-
-// considerExact is consider for a pattern that ends where the path does.
-func (w *walk) considerExact(r *rule) {
-	if r == nil {
-		return
-	}
-	if w.withoutSlash && !r.mentionsList() {
-		return
-	}
-	w.consider(r)
-}
-
-// consider keeps a matching rule, which may be nil, if it outranks the best so far.
-func (w *walk) consider(r *rule) {
-	if r != nil && r.outranks(w.best) {
-		w.best = r
-	}
-}
-
-// couldOutrank reports whether a pattern with its first "+" at firstPlus, and at least plusCount of them, could outrank the best match.
-// Without this check, a path of k segments could take 2^k steps.
-func (w *walk) couldOutrank(firstPlus, plusCount int) bool {
-	best := w.best
+// considerExact is consider for a pattern that ends where the path does. index may be noRule.
+func (w *walk) considerExact(index int32) {
+	r := w.tree.ruleAt(index)
 	switch {
-	case best == nil:
-		return true
-	case firstPlus != best.firstWildcard:
-		return firstPlus > best.firstWildcard
+	case r == nil:
+	case w.withoutSlash && !r.mentionsList():
+	case w.in == onlyWildcards && r.isExact():
 	default:
-		return best.glob || plusCount <= best.plusCount
+		w.consider(index)
 	}
+}
+
+// consider keeps a matching rule if it precedes the best so far.
+func (w *walk) consider(index int32) {
+	rules := w.tree.rules
+	if w.best == noRule || rules[index].precedes(&rules[w.best]) {
+		w.best = index
+	}
+}
+
+// couldOutrank reports whether a pattern with its first "+" at firstPlus, and at least plusCount of them, could precede the best match.
+// Without this check, a path could be compared with every pattern of the tree.
+func (w *walk) couldOutrank(firstPlus, plusCount int32) bool {
+	if w.best == noRule {
+		return true
+	}
+
+	best := &w.tree.rules[w.best]
+	if firstPlus != best.firstWildcard {
+		return firstPlus > best.firstWildcard
+	}
+	return best.glob || plusCount <= best.plusCount
 }

@@ -13,7 +13,7 @@ func (p *Policy) Overruled() []string {
 	p = p.asWritten()
 
 	var warnings []string
-	var a *ACL // compiled only if a rule has to be checked
+	var c *Compiled // compiled only if a rule has to be checked
 	for i := range p.Rules {
 		r := &p.Rules[i]
 
@@ -23,10 +23,10 @@ func (p *Policy) Overruled() []string {
 			continue
 		}
 
-		if a == nil {
-			a = NewACL(p)
+		if c == nil {
+			c = Compile(p)
 		}
-		winner := a.overrulingRule(a.rules[r.Path])
+		winner := c.overrulingRule(r.Path)
 		if !winner.grants() {
 			continue
 		}
@@ -51,21 +51,21 @@ func (p *Policy) asWritten() *Policy {
 	return plain
 }
 
-// overrulingRule returns the rule that has priority over r on every path that r matches, nil if there is none. One path is enough for the
-// check: one where r's wildcards match segments that no pattern contains literally, and which has more segments than any pattern with a
-// "+". A different rule that applies there covers r's wildcards with its own, so it matches every path that r matches.
-func (a *ACL) overrulingRule(r *rule) *rule {
-	segments := strings.Split(r.body, "/")
+// overrulingRule returns the rule that has priority on every path that a pattern matches, nil if there is none. One path is enough for the
+// check: one where the pattern's wildcards match segments that no pattern contains literally, and which has more segments than any pattern
+// with a "+". A different rule that applies there covers those wildcards with its own, so it matches every path that the pattern matches.
+func (c *Compiled) overrulingRule(pattern string) *rule {
+	segments := strings.Split(strings.TrimSuffix(pattern, "*"), "/")
 	for i, segment := range segments {
 		if segment == "+" {
 			segments[i] = unusedSegment
 		}
 	}
-	extraSegments := strings.Repeat("/"+unusedSegment, a.depth)
+	extraSegments := strings.Repeat("/"+unusedSegment, int(c.outline.depth))
 	path := strings.Join(segments, "/") + unusedSegment + extraSegments
 
-	winner := a.find(path, false)
-	if winner == r {
+	winner := c.tree.find(path, allPatterns)
+	if winner == nil || winner.pattern == pattern {
 		return nil
 	}
 	return winner

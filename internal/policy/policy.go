@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -109,6 +110,7 @@ func (p *Policy) addPathList(list []value) error {
 
 // addPathObject adds the rules of an object whose keys are paths.
 func (p *Policy) addPathObject(object []item) error {
+	p.Rules = slices.Grow(p.Rules, len(object))
 	for _, it := range object {
 		if it.labels != nil {
 			return fmt.Errorf("path %q: expected one path on line %d", shorten(it.key), it.line)
@@ -127,7 +129,8 @@ func (p *Policy) addRule(path string, body value, line int) error {
 		return fmt.Errorf("path %q: expected { ... }, not %s, on line %d", shorten(path), body.describe(), body.line)
 	}
 
-	r := Rule{Path: strings.TrimLeft(path, "/"), Line: line}
+	// A path without quotes is a part of the text, which it must not keep in memory.
+	r := Rule{Path: strings.Clone(strings.TrimLeft(path, "/")), Line: line}
 	if err := r.parsePath(path); err != nil {
 		return err
 	}

@@ -1,9 +1,6 @@
 package policy
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // unusedSegment is a segment that no pattern contains literally: policies are UTF-8, which has no such byte. Only wildcards
 // match it.
@@ -16,6 +13,8 @@ const (
 	reachBudget = 4 << 20
 	// folderBudget is what each folder gets even when that is used up: some 200 ordinary paths.
 	folderBudget = 16 << 10
+	// freeLoads is in how many policies a path can be looked up for its ordinary cost. With more, it costs a multiple of that.
+	freeLoads = 32
 )
 
 // Reaches reports whether there is a path, folder itself or below it, on which anything is granted, that is, for which Capabilities returns
@@ -29,9 +28,8 @@ type Reacher struct {
 	acl    *ACL
 	budget int // what is left of reachBudget
 
-	// For an ACL with templates, these are set at the first use.
-	filled *ACL // the rules whose templates have values
-	depth  int  // number of segments of the longest pattern with a "+" or a gap
+	// depth is the number of segments of the longest pattern with a "+" or a gap. For an ACL with templates it is set at the first use.
+	depth int
 }
 
 // Reacher returns a Reacher with its full budget.
@@ -39,15 +37,11 @@ func (a *ACL) Reacher() *Reacher { return &Reacher{acl: a, budget: reachBudget} 
 
 // Reaches is ACL.Reaches.
 func (r *Reacher) Reaches(folder string) bool {
-	a := r.acl
-	if a.Root() {
+	if r.acl.Root() {
 		return true
 	}
-	if a.Len() == 0 {
-		return false
-	}
 
-	s := reachSearch{acl: a, depth: a.depth, budget: max(r.budget, folderBudget)}
+	s := reachSearch{evaluation: r.acl.evaluate(), budget: max(r.budget, folderBudget)}
 	defer func() { r.budget = min(r.budget, s.budget) }()
 
 	folder = strings.TrimLeft(folder, "/")
@@ -60,105 +54,147 @@ func (r *Reacher) Reaches(folder string) bool {
 	if folder != "" {
 		folder += "/"
 	}
-	if a.Templated() {
-		r.fillTemplates()
-		s.depth = r.depth
-		return s.withTemplates(r.filled, folder)
+
+	if s.templated && r.depth == 0 {
+		r.depth = s.depthOfTemplates()
 	}
-	return a.literalBelow(folder) ||
+	s.depth = max(r.depth, s.ACL.depth)
+
+	// The cheapest searches come first, so that an ordinary rule is found before the budget is used up.
+	return s.anyBelow(folder, s.literalReaches) ||
 		s.grantedBelow(folder+unusedSegment) ||
-		s.plusBelow(a.segments, folder)
+		s.anyBelow(folder, s.plusReaches)
 }
 
-// fillTemplates compiles the rules whose templates have values, unless that has been done.
-func (r *Reacher) fillTemplates() {
-	if r.filled != nil {
-		return
-	}
-
-	complete, incomplete := r.acl.filledRules()
-	r.filled = NewACL(&Policy{Rules: complete})
-
-	r.depth = max(r.acl.depth, r.filled.depth)
-	for i := range incomplete {
-		r.depth = max(r.depth, segmentCount(incomplete[i].Path))
-	}
-}
-
-// withTemplates tries the paths of the rules with and without templates. A rule that lacks a value can take away what any other
-// grants, so even the path of a pattern without "+" has to be checked.
-func (s *reachSearch) withTemplates(filled *ACL, folder string) bool {
-	for _, literals := range [][]string{filled.literals(), s.acl.literals()} {
-		if s.anyLiteralGranted(literals, folder) {
-			return true
+// depthOfTemplates returns the number of segments of the longest template with a "+" or a gap, and at least 1.
+func (e *evaluation) depthOfTemplates() int {
+	depth := 1
+	for f := range e.allTemplates {
+		if f.pattern == "" {
+			depth = max(depth, segmentCount(f.path))
+		} else if f.rule().plusCount > 0 {
+			depth = max(depth, segmentCount(f.pattern))
 		}
 	}
-	return s.grantedBelow(folder+unusedSegment) ||
-		s.plusBelow(filled.segments, folder) ||
-		s.plusBelow(s.acl.segments, folder)
-}
-
-// anyLiteralGranted reports whether anything is granted on or below one of the sorted literals that begin with folder.
-func (s *reachSearch) anyLiteralGranted(literals []string, folder string) bool {
-	first, _ := slices.BinarySearch(literals, folder)
-	for _, literal := range literals[first:] {
-		if !strings.HasPrefix(literal, folder) || s.budget <= 0 {
-			return false
-		}
-		if s.anyGranted(literal) || s.grantedBelow(literal+unusedSegment) {
-			return true
-		}
-	}
-	return false
-}
-
-// literalBelow reports whether a pattern without "+" that begins with folder grants anything. It does so on its literal
-// path. If it ends in "*", it does so on a path that continues with a segment that no pattern contains and has more
-// segments than any pattern: no other pattern that matches there outranks it.
-func (a *ACL) literalBelow(folder string) bool {
-	literals := a.literals()
-	first, _ := slices.BinarySearch(literals, folder)
-	return first < len(literals) && strings.HasPrefix(literals[first], folder)
-}
-
-// grantingLiterals returns the patterns without "+" that grant anything, sorted and without their "*". The list is built on
-// first use because few callers need it.
-func grantingLiterals(rules map[string]*rule) []string {
-	var literals []string
-	for _, r := range rules {
-		if r.plusCount == 0 && r.grants() {
-			literals = append(literals, r.body)
-		}
-	}
-	slices.Sort(literals)
-	return literals
+	return depth
 }
 
 // reachSearch is one search for a path on which anything is granted.
 type reachSearch struct {
-	acl    *ACL
+	evaluation
 	depth  int // number of segments of the longest pattern with a "+" or a gap
 	budget int // the work that it may still do; negative once that is used up
 }
 
-// spend takes cost from the budget, and reports whether the budget covered it.
-func (s *reachSearch) spend(cost int) bool {
-	s.budget -= cost
-	return s.budget >= 0
+// anyBelow reports whether reaches is true of a rule below a folder. It includes the rules whose templates have values.
+func (s *reachSearch) anyBelow(folder string, reaches func(r *rule, folder string) bool) bool {
+	found := false
+	try := func(r *rule) bool {
+		found = reaches(r, folder)
+		return !found && s.budget >= 0 && !s.failed
+	}
+
+	for part := range s.parts {
+		c := s.load(part)
+		if !c.tree.below(folder, try) || !s.templatesBelow(c.templates, folder, try) {
+			break
+		}
+	}
+	return found && !s.failed
 }
 
-// anyGranted reports whether anything is granted on a path or on listing it.
-func (s *reachSearch) anyGranted(path string) bool {
-	cost := len(path) + 16
-	if !s.spend(cost) {
+// templatesBelow is tree.below for the rules of an index, which may be nil, whose templates have values.
+func (s *reachSearch) templatesBelow(index *templateIndex, folder string, yield func(*rule) bool) bool {
+	rules := index.all()
+	for i := range rules {
+		t := &rules[i]
+		if prefix := t.prefix(); !strings.HasPrefix(prefix, folder) && !strings.HasPrefix(folder, prefix) {
+			continue
+		}
+
+		if s.budget -= 1 + len(t.path)/32; s.budget < 0 {
+			return false
+		}
+
+		f := t.filled(&s.login)
+		if f.pattern == "" {
+			continue
+		}
+
+		r := f.rule()
+		if rest, ok := followFolder(r.key(), folder); ok && rest == "" && !yield(&r) {
+			return false
+		}
+	}
+	return true
+}
+
+// literalReaches reports whether a rule has no "+", and anything is granted on or below its path.
+func (s *reachSearch) literalReaches(r *rule, _ string) bool {
+	if r.plusCount > 0 || !r.grants() {
 		return false
 	}
 
-	if s.acl.effectiveRule(path, true).grants() {
+	// A rule that lacks a value can take away what any other grants, so with templates the path has to be checked.
+	if s.templated {
+		return s.anyGranted(r.body()) || s.grantedBelow(r.body()+unusedSegment)
+	}
+
+	// Otherwise the rule applies on its literal path. If it ends in "*", it applies on a path that continues with a segment that no pattern
+	// contains and has more segments than any pattern. So only a deny for the same pattern in another policy can take it away.
+	before := s.loads
+	if merged := s.mergeLike(r); merged.rule.grants() {
 		return true
 	}
-	isFolder := strings.HasSuffix(path, "/")
-	return !isFolder && s.acl.effectiveRule(path, false).grants()
+	s.spendOnLookup(r.pattern, before)
+	return false
+}
+
+// plusReaches reports whether a rule has a "+", and anything is granted on one of its paths below a folder. The path has segments that no
+// pattern contains literally in place of the wildcards: any other pattern that matches there also matches all other paths of the rule.
+func (s *reachSearch) plusReaches(r *rule, folder string) bool {
+	if r.plusCount == 0 {
+		return false
+	}
+
+	s.budget -= 1 + len(r.pattern)/32
+	if !r.grants() {
+		return false
+	}
+
+	rest := r.key()
+	for range strings.Count(folder, "/") {
+		_, rest, _ = strings.Cut(rest, "/")
+	}
+	path := folder + strings.ReplaceAll(rest, string([]byte{plusByte}), unusedSegment)
+
+	if r.glob {
+		return s.grantedBelow(path + unusedSegment)
+	}
+	return s.anyGranted(path)
+}
+
+// spendOnLookup takes the cost of looking up a path from the budget. before is the number of loads when the lookup began.
+func (s *reachSearch) spendOnLookup(path string, before int) {
+	s.budget -= (len(path) + 16) * max((s.loads-before)/freeLoads, 1)
+}
+
+// anyGranted reports whether anything is granted on a path or on listing it. It reports false once the budget is used up.
+func (s *reachSearch) anyGranted(path string) bool {
+	if s.budget < 0 {
+		return false
+	}
+	defer s.spendOnLookup(path, s.loads)
+
+	if listing := s.effectiveRule(path, true); listing.grants() {
+		return true
+	}
+	if strings.HasSuffix(path, "/") {
+		return false
+	}
+
+	other := s.effectiveRule(path, false)
+	return other.grants()
 }
 
 // grantedBelow reports whether anything is granted on path, or on path with further segments that no pattern contains literally. It adds so
@@ -174,70 +210,4 @@ func (s *reachSearch) grantedBelow(path string) bool {
 		path += "/" + unusedSegment
 	}
 	return s.anyGranted(path)
-}
-
-// plusBelow checks the patterns with "+" that are longer than folder. Each is tried with wildcards that match segments no
-// other pattern contains literally: any other pattern that matches there also matches all other paths of the pattern.
-func (s *reachSearch) plusBelow(tree *segmentTree, folder string) bool {
-	if tree == nil {
-		return false
-	}
-
-	// Several nodes can match the folder, since each of its segments is matched both literally and by a "+".
-	nodes := []*segmentTree{tree}
-	for rest := folder; rest != ""; {
-		var segment string
-		segment, rest, _ = strings.Cut(rest, "/")
-		nodes = childrenMatching(nodes, segment)
-	}
-
-	for _, node := range nodes {
-		if s.searchTree(node, folder) {
-			return true
-		}
-	}
-	return false
-}
-
-// childrenMatching returns those children of the nodes that match a segment.
-func childrenMatching(nodes []*segmentTree, segment string) []*segmentTree {
-	var children []*segmentTree
-	for _, node := range nodes {
-		if child := node.literal[segment]; child != nil {
-			children = append(children, child)
-		}
-		if node.plus != nil {
-			children = append(children, node.plus)
-		}
-	}
-	return children
-}
-
-// searchTree checks the patterns below a node. path leads to the node and ends in a slash, unless it is empty.
-func (s *reachSearch) searchTree(t *segmentTree, path string) bool {
-	cost := 1 + len(path)/32
-	if !s.spend(cost) {
-		return false
-	}
-
-	for _, entry := range t.globTable.entries {
-		if entry.rule.grants() && s.grantedBelow(path+entry.prefix+unusedSegment) {
-			return true
-		}
-	}
-
-	for segment, child := range t.literal {
-		if s.searchChild(child, path+segment) {
-			return true
-		}
-	}
-	return t.plus != nil && s.searchChild(t.plus, path+unusedSegment)
-}
-
-// searchChild checks the pattern that ends at a node, and those below it. path leads to the node and has no slash appended.
-func (s *reachSearch) searchChild(t *segmentTree, path string) bool {
-	if t.exact.grants() && s.anyGranted(path) {
-		return true
-	}
-	return s.searchTree(t, path+"/")
 }

@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"slices"
+	"iter"
 	"strings"
 )
 
@@ -14,15 +14,40 @@ const (
 	onlyWildcards       // not the one that is literally the path
 )
 
-// resolution is what the rules of an ACL say about one path.
+// resolution is what the rules of an ACL say about one path. The rules with templates are not collected in it, because any number of them
+// can match: each step that needs them goes through them again.
 type resolution struct {
-	rule       *rule            // the one that applies, of those that have all their values; nil if none matches
-	incomplete []incompleteRule // the rules that lack a value and could match
+	match // the rule that applies, of those that have all their values
+	query
+
+	hasGaps           bool // some rule that lacks a value may match
+	filledConstraints bool // some rule with a template that matches has constraints
+}
+
+// query is a path to resolve.
+type query struct {
+	path    string // without leading slashes; for listing, it ends in a slash
+	in      scope
+	folders folderBits
+}
+
+// withoutSlash returns the other spelling in which a folder to list is matched. For any other request it is the path.
+func (q *query) withoutSlash() string {
+	if q.in == forListing {
+		return q.path[:len(q.path)-1]
+	}
+	return q.path
+}
+
+// filledRule is a rule with a template, and its pattern with the values of a login.
+type filledRule struct {
+	*templateRule
+	pattern string
 }
 
 // incompleteRule is a rule that lacks a value, and would match a path with some value.
 type incompleteRule struct {
-	*Rule
+	*templateRule
 	gap  Gap
 	rank rank // the highest rank that it could have
 
@@ -31,125 +56,149 @@ type incompleteRule struct {
 	cannotApply bool
 }
 
-// resolve returns what the rules say about a path.
-func (a *ACL) resolve(path string, in scope) resolution {
+// resolve sets res to what the rules say about a path.
+func (e *evaluation) resolve(res *resolution, path string, in scope) {
 	path = strings.TrimLeft(path, "/")
-
-	var res resolution
-	if in == onlyWildcards {
-		res.rule = a.findWildcard(path)
-	} else {
-		res.rule = a.find(path, in == forListing)
+	if in == forListing && !strings.HasSuffix(path, "/") {
+		path += "/"
 	}
 
-	if a.Templated() {
-		a.resolveTemplates(&res, path, in)
-	}
-	return res
-}
-
-// resolveTemplates inserts the login's values into the rules that could match a path, and ranks them with the rule in res.
-func (a *ACL) resolveTemplates(res *resolution, path string, in scope) {
-	// A folder to list is matched both with and without its slash. For any other request the two are the same.
-	listing := in == forListing
-	withoutSlash := path
-	if listing {
-		var hasSlash bool
-		withoutSlash, hasSlash = strings.CutSuffix(path, "/")
-		if !hasSlash {
-			path += "/"
+	// The pattern that applies is the best one in each policy that has it, so one pass both finds and merges it.
+	*res = resolution{query: query{path: path, in: in, folders: foldersOf(path)}}
+	parts := e.parts
+	for i := range parts {
+		if parts[i].outline.mayMatch(&res.folders) {
+			res.considerFrom(i, e.load(i).tree.find(path, in))
 		}
 	}
 
-	// These arrays keep the usual case on the stack.
-	var patternBuf [256]byte
-	var matchingBuf [4]*rule
-	matching := matchingBuf[:0]
+	// There is one exception. If the pattern matches a folder only without its slash, the policies in which it says nothing about listing
+	// have passed over it.
+	if in == forListing && res.found && !res.rule.glob {
+		res.match = e.mergeLike(&res.rule)
+	}
 
-	prefixes := &a.templates.prefixes
-	for entry := prefixes.index(path); entry >= 0; entry = prefixes.nextShorter(entry) {
-		candidates := a.templates.rules[entry]
-		for i := range candidates {
-			t := &candidates[i]
-			pattern, gap := t.fill(patternBuf[:0], &a.login)
-			if gap.Reason != "" {
-				res.addIncomplete(t, gap, pattern, path, withoutSlash)
-				continue
-			}
+	if e.templated {
+		e.rankTemplates(res)
+	}
+}
 
-			isMatch := matchesPath(pattern, path) || (listing && matchesPath(pattern, withoutSlash))
-			if isMatch {
-				matching = a.merge(matching, string(pattern), t.Rule)
+// candidates yields the rules with templates whose prefixes a path begins with, in the order of the policies.
+func (e *evaluation) candidates(q *query) iter.Seq[*templateRule] {
+	return func(yield func(*templateRule) bool) {
+		for part := range e.parts {
+			if o := &e.parts[part].outline; o.templated && o.mayMatch(&q.folders) && !e.load(part).templates.matching(q.path, yield) {
+				return
 			}
 		}
 	}
+}
 
-	for _, r := range matching {
-		if in.admits(r, path, patternBuf[:0]) {
-			res.consider(r)
+// fill inserts the login's values into a rule. ok is false if it lacks a value, or does not match the path.
+func (e *evaluation) fill(t *templateRule, q *query) (f filledRule, hasGap, ok bool) {
+	// The array keeps the usual case on the stack.
+	var buf [256]byte
+	pattern, gap := t.fill(buf[:0], &e.login)
+	if gap.Reason != "" {
+		return filledRule{}, true, false
+	}
+
+	isMatch := matchesPath(pattern, q.path) || (q.in == forListing && matchesPath(pattern, q.withoutSlash()))
+	if !isMatch {
+		return filledRule{}, false, false
+	}
+	return filledRule{t, string(pattern)}, false, true
+}
+
+// rankTemplates ranks the rules whose templates have values with the one in res, and merges those that have the best pattern.
+func (e *evaluation) rankTemplates(res *resolution) {
+	var best match
+	passedOver := false
+	for t := range e.candidates(&res.query) {
+		f, hasGap, ok := e.fill(t, &res.query)
+		res.hasGaps = res.hasGaps || hasGap
+		if !ok {
+			continue
+		}
+
+		res.filledConstraints = res.filledConstraints || f.constraints != nil
+		if r := f.rule(); res.in.admits(&r, res.path) {
+			best.consider(&r)
+		} else {
+			passedOver = true
+		}
+	}
+
+	// As in resolve, rules that say nothing about listing have been passed over, but are merged with one that has their pattern.
+	if best.found {
+		if res.in == forListing && (!res.found || best.rule.precedes(&res.rule)) {
+			res.match = e.mergeLike(&best.rule)
+		}
+		res.consider(&best.rule)
+	}
+	if !passedOver || !res.found {
+		return
+	}
+
+	for t := range e.candidates(&res.query) {
+		if f, _, ok := e.fill(t, &res.query); ok && f.pattern == res.rule.pattern {
+			r := f.rule()
+			res.consider(&r)
 		}
 	}
 }
+
+// rule returns the filled rule without its constraints.
+func (f filledRule) rule() rule { return newRule(f.pattern, f.capabilities, f.own) }
 
 // admits reports whether a rule can apply in this scope. The rule matches path, or for listing possibly only path without its slash.
-// buf is scratch space.
-func (in scope) admits(r *rule, path string, buf []byte) bool {
+func (in scope) admits(r *rule, path string) bool {
 	switch in {
 	case onlyWildcards:
 		return !r.isExact()
 	case forListing:
-		if r.mentionsList() {
-			return true
-		}
-		pattern := append(buf, r.pattern...)
-		return matchesPath(pattern, path)
+		return r.mentionsList() || matchesPath([]byte(r.pattern), path)
 	default:
 		return true
 	}
 }
 
-// consider makes a rule from templates the one that applies, if it has priority. It also replaces a rule with the same pattern, which has
-// been merged into it.
-func (res *resolution) consider(r *rule) {
-	if res.rule == nil || res.rule.pattern == r.pattern || r.precedes(res.rule) {
-		res.rule = r
+// eachIncomplete calls visit for each rule with a gap that could match the path, and again if it could match the path without its slash.
+func (e *evaluation) eachIncomplete(q *query, visit func(incompleteRule)) {
+	var buf [256]byte
+	for t := range e.candidates(q) {
+		pattern, gap := t.fill(buf[:0], &e.login)
+		if gap.Reason == "" {
+			continue
+		}
+
+		if highest, ok := couldMatch(pattern, q.path, t.allow.Wildcards); ok {
+			visit(incompleteRule{templateRule: t, gap: gap, rank: highest})
+		}
+		if q.in != forListing {
+			continue
+		}
+
+		if highest, ok := couldMatch(pattern, q.withoutSlash(), t.allow.Wildcards); ok {
+			mentionsList := t.capabilities.hasAny(List | Deny)
+			visit(incompleteRule{templateRule: t, gap: gap, rank: highest, cannotApply: !mentionsList})
+		}
 	}
 }
 
-// precedes is outranks for patterns of which either may be literally the path.
-func (r *rule) precedes(other *rule) bool {
-	if r.isExact() != other.isExact() {
-		return r.isExact()
-	}
-	return r.outranks(other)
+// mostSpecific chooses the rule that a refusal names: of those with the longest prefix, the first.
+type mostSpecific struct {
+	found        bool
+	prefixLength int16
 }
 
-// merge adds what a rule says to the element of rules that has its pattern, which is appended if there is none.
-func (a *ACL) merge(rules []*rule, pattern string, from *Rule) []*rule {
-	i := slices.IndexFunc(rules, func(r *rule) bool { return r.pattern == pattern })
-	if i < 0 {
-		i = len(rules)
-		rules = append(rules, a.copyOf(pattern))
+// takes reports whether a rule is the new choice.
+func (m *mostSpecific) takes(inc *incompleteRule) bool {
+	if m.found && inc.prefixLength <= m.prefixLength {
+		return false
 	}
-	rules[i].add(from)
-	return rules
-}
-
-// addIncomplete notes a rule with a gap if it could match path, and again if it could match withoutSlash, which differs for listing.
-func (res *resolution) addIncomplete(t *templateRule, gap Gap, pattern []byte, path, withoutSlash string) {
-	highest, ok := couldMatch(pattern, path, t.allow.Wildcards)
-	if ok {
-		res.incomplete = append(res.incomplete, incompleteRule{Rule: t.Rule, gap: gap, rank: highest})
-	}
-	if withoutSlash == path {
-		return
-	}
-
-	highest, ok = couldMatch(pattern, withoutSlash, t.allow.Wildcards)
-	if ok {
-		mentionsList := t.Capabilities.hasAny(List | Deny)
-		res.incomplete = append(res.incomplete, incompleteRule{Rule: t.Rule, gap: gap, rank: highest, cannotApply: !mentionsList})
-	}
+	m.found, m.prefixLength = true, inc.prefixLength
+	return true
 }
 
 // couldReplace reports whether, with some value, the rule could have taken the place of the rule that applies.
@@ -170,97 +219,117 @@ func (inc *incompleteRule) couldAffect(applying *rule) bool {
 	return couldMerge || inc.couldReplace(applying)
 }
 
-// effective returns the rule that applies, reduced to what is granted whatever the missing values are. ok is false if there is none.
-func (res *resolution) effective() (r rule, ok bool) {
-	if res.rule != nil && res.rule.granted.Has(Deny) {
-		return *res.rule, true
+// reduce returns what the rule that applies grants whatever the missing values are. ok is false if there is no rule. restricted means that
+// a rule that lacks a value could affect it with its constraints.
+func (e *evaluation) reduce(res *resolution) (r rule, ok, restricted bool) {
+	if !res.hasGaps || res.rule.granted.Has(Deny) {
+		return res.rule, res.found, false
 	}
 
-	// A deny that lacks a value applies wherever it could match, whatever its rank.
-	for i := range res.incomplete {
-		inc := &res.incomplete[i]
-		if inc.Capabilities.Has(Deny) {
-			return rule{pattern: inc.Path, granted: Deny}, true
+	r = res.rule
+	var deny mostSpecific
+	var denied string
+	e.eachIncomplete(&res.query, func(inc incompleteRule) {
+		// A deny that lacks a value applies wherever it could match, whatever its rank.
+		if inc.capabilities.Has(Deny) && deny.takes(&inc) {
+			denied = inc.path
 		}
-	}
-	if res.rule == nil {
-		return rule{}, false
-	}
+		if !res.found {
+			return
+		}
+		restricted = restricted || (inc.constraints != nil && inc.couldAffect(&res.rule))
 
-	// A capability remains only if every rule that could have applied instead grants it too.
-	r = *res.rule
-	for i := range res.incomplete {
-		inc := &res.incomplete[i]
-		if !inc.couldReplace(res.rule) {
-			continue
+		// A capability remains only if every rule that could have applied instead grants it too.
+		if inc.couldReplace(&res.rule) {
+			r.granted &= inc.capabilities
+			r.unscoped &= inc.capabilities
+			if inc.own {
+				r.unscoped = 0
+			}
 		}
-		r.granted &= inc.Capabilities
-		r.unscoped &= inc.Capabilities
-		if inc.Own {
-			r.unscoped = 0
-		}
+	})
+
+	if deny.found {
+		return rule{pattern: denied, granted: Deny}, true, false
 	}
-	return r, true
+	return r, res.found, restricted
 }
 
-// check decides a request.
-func (res *resolution) check(req *Request) Decision {
-	if len(res.incomplete) == 0 {
-		return res.rule.check(req)
+// check decides a request by what the rules say about its path.
+func (e *evaluation) check(res *resolution, req *Request) Decision {
+	if !res.hasGaps {
+		return e.checkRule(&res.rule, res.found, res, req)
 	}
 
-	var applying *rule
-	if r, ok := res.effective(); ok {
-		applying = &r
+	r, ok, restricted := e.reduce(res)
+	decision := e.checkRule(&r, ok, res, req)
+	switch {
+	case !decision.Allowed:
+		decision.Gap = e.gapBehind(res, decision)
+	case restricted:
+		decision = e.checkIncomplete(res, req, decision)
 	}
-	decision := applying.check(req)
-	if !decision.Allowed {
-		decision.Gap = res.gapBehind(decision)
-		return decision
+	return decision
+}
+
+// checkRule decides a request by the capabilities of r, if it was found, and by the restrictions for the pattern in res.
+func (e *evaluation) checkRule(r *rule, found bool, res *resolution, req *Request) Decision {
+	if !found {
+		r = nil
 	}
 
-	// The request must also satisfy the restrictions of rules that could have replaced the one that applies, or been merged with it.
-	for i := range res.incomplete {
-		inc := &res.incomplete[i]
-		if !inc.couldAffect(res.rule) || !inc.restricts() {
-			continue
-		}
-
-		var c constraints
-		c.add(inc.Rule)
-		refusal, parameter := c.check(req)
-		if refusal != NotRefused {
-			return Decision{Sudo: decision.Sudo, Refusal: refusal, Parameter: parameter, Rule: inc.Path, Gap: inc.gap}
+	decision := r.check(req)
+	mayBeRestricted := res.to > 0 || res.filledConstraints
+	if decision.Allowed && mayBeRestricted {
+		if refusal, parameter := e.checkRestrictions(res, req); refusal != NotRefused {
+			return Decision{Sudo: decision.Sudo, Refusal: refusal, Parameter: parameter, Rule: decision.Rule}
 		}
 	}
 	return decision
 }
 
-// gapBehind returns the first missing value that is a reason for a refusal, the zero Gap if there is none.
-func (res *resolution) gapBehind(refused Decision) Gap {
-	for i := range res.incomplete {
-		inc := &res.incomplete[i]
-		if res.explains(inc, refused) {
-			return inc.gap
+// checkIncomplete returns the decision for a request that the rule in res allows. It must also satisfy the restrictions of the rules that
+// could have replaced that one, or been merged with it.
+func (e *evaluation) checkIncomplete(res *resolution, req *Request, decision Decision) Decision {
+	var refusing mostSpecific
+	e.eachIncomplete(&res.query, func(inc incompleteRule) {
+		if inc.constraints == nil || !inc.couldAffect(&res.rule) {
+			return
 		}
-	}
-	return Gap{}
+
+		alone := restrictions{loaded: inc.constraints}
+		if refusal, parameter := alone.check(req); refusal != NotRefused && refusing.takes(&inc) {
+			decision = Decision{Sudo: decision.Sudo, Refusal: refusal, Parameter: parameter, Rule: inc.path, Gap: inc.gap}
+		}
+	})
+	return decision
+}
+
+// gapBehind returns a missing value that is a reason for a refusal, the zero Gap if there is none.
+func (e *evaluation) gapBehind(res *resolution, refused Decision) (gap Gap) {
+	var explaining mostSpecific
+	e.eachIncomplete(&res.query, func(inc incompleteRule) {
+		if res.explains(&inc, refused) && explaining.takes(&inc) {
+			gap = inc.gap
+		}
+	})
+	return gap
 }
 
 // explains reports whether the missing value of a rule is a reason for a refusal.
 func (res *resolution) explains(inc *incompleteRule, refused Decision) bool {
 	switch refused.Refusal {
 	case DeniedByRule:
-		return inc.Capabilities.Has(Deny) && inc.Path == refused.Rule
+		return inc.capabilities.Has(Deny) && inc.path == refused.Rule
 
 	case NoRule:
-		return inc.Capabilities.hasAny(refused.Missing)
+		return inc.capabilities.hasAny(refused.Missing)
 
 	case NotGranted:
-		onlyApplyingGrants := res.rule.granted &^ inc.Capabilities
-		onlyIncompleteGrants := inc.Capabilities &^ res.rule.granted
-		tookAway := inc.couldReplace(res.rule) && onlyApplyingGrants.hasAny(refused.Missing)
-		couldHaveGranted := inc.couldAffect(res.rule) && onlyIncompleteGrants.hasAny(refused.Missing)
+		onlyApplyingGrants := res.rule.granted &^ inc.capabilities
+		onlyIncompleteGrants := inc.capabilities &^ res.rule.granted
+		tookAway := inc.couldReplace(&res.rule) && onlyApplyingGrants.hasAny(refused.Missing)
+		couldHaveGranted := inc.couldAffect(&res.rule) && onlyIncompleteGrants.hasAny(refused.Missing)
 		return tookAway || couldHaveGranted
 
 	default:
@@ -268,18 +337,15 @@ func (res *resolution) explains(inc *incompleteRule, refused Decision) bool {
 	}
 }
 
-// effectiveRule returns the rule that applies to a path, reduced as by resolution.effective; nil if there is none.
-func (a *ACL) effectiveRule(path string, listing bool) *rule {
-	if !a.Templated() {
-		return a.find(path, listing)
+// effectiveRule returns the rule that applies to a path, as reduce returns it. If there is none, it grants nothing.
+func (e *evaluation) effectiveRule(path string, listing bool) rule {
+	var res resolution
+	e.resolve(&res, path, scopeOf(listing))
+	r, _, _ := e.reduce(&res)
+	if e.failed {
+		return rule{}
 	}
-
-	res := a.resolve(path, scopeOf(listing))
-	r, ok := res.effective()
-	if !ok {
-		return nil
-	}
-	return &r
+	return r
 }
 
 func scopeOf(listing bool) scope {

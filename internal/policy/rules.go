@@ -21,47 +21,62 @@ type Merged struct {
 	Required         []string
 }
 
+// RulesFactor is about how many bytes Rules takes, with a copy of its result, for each byte of ACL.Size.
+const RulesFactor = 8
+
 // Rules returns the merged rules of the policies, in order of patterns. It is nil for root, which no list of rules describes.
 // Templates have their values. Of the rules that lack a value, those that deny are listed as they were written.
+// It needs up to RulesFactor times the ACL's Size.
 func (a *ACL) Rules() []Merged {
-	if a.Len() == 0 {
-		return nil
-	}
-
-	list := make([]Merged, 0, a.Len())
-	fromTemplates := map[string]*rule{}
-	if a.Templated() {
-		a.mergeTemplates(fromTemplates)
-	}
-	for _, r := range fromTemplates {
-		list = append(list, r.merged())
-	}
-	for pattern, r := range a.rules {
-		if fromTemplates[pattern] == nil {
-			list = append(list, r.merged())
+	e := a.evaluate()
+	var m merger
+	for part := range e.parts {
+		rules := e.load(part).tree.rules
+		for i := range rules {
+			m.add(&rules[i])
 		}
 	}
 
+	for f := range e.allTemplates {
+		switch {
+		case f.pattern != "":
+			r := f.rule()
+			r.constraints = f.constraints
+			m.add(&r)
+		case f.capabilities == Deny:
+			// A gap is a wildcard within the pattern, like a "+", so such a rule is neither exact nor a prefix.
+			m.add(&rule{pattern: f.path, granted: Deny, plusCount: 1})
+		}
+	}
+
+	rules := m.finish()
+	if len(rules) == 0 || e.failed {
+		return nil
+	}
+
+	list := make([]Merged, len(rules))
+	for i := range rules {
+		list[i] = rules[i].merged()
+	}
 	slices.SortFunc(list, func(a, b Merged) int { return cmp.Compare(a.Pattern, b.Pattern) })
 	return list
 }
 
-// mergeTemplates puts the rules with templates into rules, by pattern. Those that have their values include what the rules without
-// templates say about the same pattern.
-func (a *ACL) mergeTemplates(rules map[string]*rule) {
-	complete, incomplete := a.filledRules()
-
-	for i, r := range complete {
-		if rules[r.Path] == nil {
-			rules[r.Path] = a.copyOf(r.Path)
+// Patterns yields the patterns of Rules, in no order and possibly more than once. Unlike Rules, it needs only one policy at a time.
+func (a *ACL) Patterns(yield func(pattern string) bool) {
+	e := a.evaluate()
+	for part := range e.parts {
+		for _, r := range e.load(part).tree.rules {
+			if !yield(r.pattern) {
+				return
+			}
 		}
-		rules[r.Path].add(&complete[i])
 	}
 
-	// A gap is a wildcard within the pattern, like a "+", so such a rule is neither exact nor a prefix.
-	for _, r := range incomplete {
-		if r.Capabilities == Deny {
-			rules[r.Path] = &rule{pattern: r.Path, granted: Deny, plusCount: 1}
+	for f := range e.allTemplates {
+		isListed := f.pattern != "" || f.capabilities == Deny
+		if isListed && !yield(cmp.Or(f.pattern, f.path)) {
+			return
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
@@ -14,4 +16,15 @@ func didYouMean(got string, known []string) string {
 		return ""
 	}
 	return fmt.Sprintf(" (did you mean %q?)", nearest)
+}
+
+// capabilityError is the error for a capability that does not exist.
+type capabilityError struct{ error }
+
+// Hint returns what to do about an error of Parse, "" if its text says enough.
+func Hint(err error) string {
+	if _, ok := errors.AsType[capabilityError](err); !ok {
+		return ""
+	}
+	return "use read for GET, create or update for POST and PUT, or another of " + strings.Join(capabilityNames[:], ", ")
 }

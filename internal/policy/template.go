@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -34,7 +34,7 @@ func (a *ACL) For(login Login) *ACL {
 }
 
 // Templated reports whether decisions depend on the login.
-func (a *ACL) Templated() bool { return a != nil && a.templates != nil }
+func (a *ACL) Templated() bool { return a != nil && a.templated }
 
 // value returns what the login has for a selector, "" if nothing.
 func (l *Login) value(s *selector) string {
@@ -89,9 +89,25 @@ const unusableValue = "the token's value does not form a valid path"
 
 // templateRule is a rule with a template, and what its policy allows in values.
 type templateRule struct {
-	*Rule
-	allow Allow
+	path         string // the pattern as written
+	template     *template
+	constraints  *constraints // nil if there are none
+	capabilities Capability
+	own          bool // lease_scope = "own"
+	allow        Allow
+	prefixLength int16 // the length of the text before its first selector or "+"
 }
+
+func newTemplateRule(r *Rule, allow Allow) templateRule {
+	prefix, _, _ := strings.Cut(r.template.literals[0], "+")
+	return templateRule{
+		path: r.Path, template: r.template, constraints: constraintsOf(r), capabilities: r.Capabilities, own: r.Own, allow: allow,
+		prefixLength: int16(len(prefix)),
+	}
+}
+
+// prefix returns the text that every path of the rule begins with.
+func (t *templateRule) prefix() string { return t.template.literals[0][:t.prefixLength] }
 
 // fill appends the rule's pattern for a login to buf. Each value that is missing or refused leaves a gap, and the first is returned.
 func (t *templateRule) fill(buf []byte, login *Login) ([]byte, Gap) {
@@ -130,7 +146,7 @@ func (t *templateRule) insert(buf []byte, login *Login, refusal func(value strin
 		} else {
 			buf = append(buf, t.gapFor(value))
 			if firstGap == (Gap{}) {
-				firstGap = Gap{Rule: t.Path, Selector: s.text, Reason: reason}
+				firstGap = Gap{Rule: t.path, Selector: s.text, Reason: reason}
 			}
 		}
 		buf = append(buf, t.template.literals[i+1]...)
@@ -147,11 +163,17 @@ func (t *templateRule) gapFor(value string) byte {
 	return narrowGap
 }
 
-// templateIndex finds the rules with templates that could match a path, by the text before their first selector or "+".
+// templateIndex finds the rules with templates that could match a path, by their prefixes.
 type templateIndex struct {
-	prefixes prefixTable
-	rules    [][]templateRule // the rules of each entry of prefixes
-	count    int              // the number of rules in all
+	rules  []templateRule  // sorted by prefix, and otherwise in the order of the text
+	groups []templateGroup // sorted by prefix
+}
+
+// templateGroup is the rules that have one prefix.
+type templateGroup struct {
+	prefix   string
+	from, to int32 // its rules in templateIndex.rules
+	shorter  int32 // the group with the longest other prefix that this one begins with; -1 if there is none
 }
 
 // newTemplateIndex returns nil if there are no rules.
@@ -160,55 +182,88 @@ func newTemplateIndex(rules []templateRule) *templateIndex {
 		return nil
 	}
 
-	byPrefix := map[string][]templateRule{}
-	for _, t := range rules {
-		prefix, _, _ := strings.Cut(t.template.literals[0], "+")
-		byPrefix[prefix] = append(byPrefix[prefix], t)
-	}
+	index := &templateIndex{rules: slices.Clone(rules)}
+	slices.SortStableFunc(index.rules, func(a, b templateRule) int { return cmp.Compare(a.prefix(), b.prefix()) })
 
-	// The table sorts its entries. They are sorted here already, so that each keeps the same position as its rules.
-	index := &templateIndex{count: len(rules)}
-	var entries []prefixEntry
-	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
-		entries = append(entries, prefixEntry{prefix: prefix})
-		index.rules = append(index.rules, byPrefix[prefix])
+	for i := range int32(len(rules)) {
+		prefix := index.rules[i].prefix()
+		last := int32(len(index.groups)) - 1
+		if last >= 0 && index.groups[last].prefix == prefix {
+			index.groups[last].to++
+			continue
+		}
+		index.groups = append(index.groups, templateGroup{prefix: prefix, from: i, to: i + 1, shorter: index.prefixFrom(last, prefix)})
 	}
-	index.prefixes = newPrefixTable(entries)
 	return index
 }
 
-// filledRules returns all rules with templates: those that have all their values, with these in place, and the others as written.
-func (a *ACL) filledRules() (complete, incomplete []Rule) {
-	for _, group := range a.templates.rules {
-		for _, t := range group {
-			r := *t.Rule
-			r.template = nil
-
-			pattern, gap := t.fill(nil, &a.login)
-			if gap != (Gap{}) {
-				incomplete = append(incomplete, r)
-				continue
-			}
-			r.Path = string(pattern)
-			complete = append(complete, r)
-		}
+// longest returns the group with the longest prefix of a path, -1 if there is none.
+func (index *templateIndex) longest(path string) int32 {
+	byPrefix := func(g templateGroup, path string) int { return cmp.Compare(g.prefix, path) }
+	last, found := slices.BinarySearchFunc(index.groups, path, byPrefix)
+	if !found {
+		last--
 	}
-	return complete, incomplete
+	return index.prefixFrom(int32(last), path)
 }
 
-// copyOf returns a rule for a pattern that can be changed. It starts with what the rules without templates say about the pattern.
-func (a *ACL) copyOf(pattern string) *rule {
-	r := &rule{}
-	original := a.rules[pattern]
-	if original == nil {
-		r.setPattern(pattern)
-		return r
+// prefixFrom returns the group with the longest prefix of s, -1 if there is none. last is the last group that does not sort after s.
+func (index *templateIndex) prefixFrom(last int32, s string) int32 {
+	// All groups between the longest prefix of s and s itself, in byte order, begin with that prefix. So the result is last, or a prefix
+	// of it.
+	for last >= 0 && !strings.HasPrefix(s, index.groups[last].prefix) {
+		last = index.groups[last].shorter
+	}
+	return last
+}
+
+// matching calls yield for the rules whose prefixes a path begins with, the longest first. It returns false once yield has. The index may
+// be nil.
+func (index *templateIndex) matching(path string, yield func(*templateRule) bool) bool {
+	if index == nil {
+		return true
 	}
 
-	*r = *original
-	r.builtin = false
-	if original.constraints != nil {
-		r.constraints = original.constraints.clone()
+	for group := index.longest(path); group >= 0; group = index.groups[group].shorter {
+		for i := index.groups[group].from; i < index.groups[group].to; i++ {
+			if !yield(&index.rules[i]) {
+				return false
+			}
+		}
 	}
-	return r
+	return true
+}
+
+// all returns the rules of the index, which may be nil.
+func (index *templateIndex) all() []templateRule {
+	if index == nil {
+		return nil
+	}
+	return index.rules
+}
+
+// allTemplates yields the rules with templates of all policies. Their patterns have the login's values, or are "" if one is missing.
+func (e *evaluation) allTemplates(yield func(filledRule) bool) {
+	for part := range e.parts {
+		if !e.parts[part].outline.templated {
+			continue
+		}
+
+		rules := e.load(part).templates.all()
+		for i := range rules {
+			if !yield(rules[i].filled(&e.login)) {
+				return
+			}
+		}
+	}
+}
+
+// filled returns the rule with the values of a login. Its pattern is "" if one is missing.
+func (t *templateRule) filled(login *Login) filledRule {
+	var buf [256]byte
+	pattern, gap := t.fill(buf[:0], login)
+	if gap != (Gap{}) {
+		return filledRule{templateRule: t}
+	}
+	return filledRule{t, string(pattern)}
 }

@@ -101,39 +101,55 @@ func objectContainsDenied(object map[string]any, denied any) bool {
 	return true
 }
 
-// isAllowedValue reports whether the stored value of a parameter is an allowed value, or a list of allowed values only. If none are
-// listed, every value is allowed.
-func isAllowedValue(name string, allowed []any, stored any, reading Reading) bool {
-	if len(allowed) == 0 {
-		return true
+// allowance finds out whether the stored value of a parameter is an allowed value, or a list of allowed values only. The allowed values
+// may come from several rules.
+type allowance struct {
+	name    string
+	stored  any
+	reading Reading
+
+	whole   bool   // the value is allowed as it is
+	entries []bool // if the value is a list, which of its entries are allowed; nil until one could be
+}
+
+// add compares the stored value with the allowed values of one rule. If none are listed, every value is allowed.
+func (a *allowance) add(allowed []any) {
+	if a.whole || len(allowed) == 0 {
+		a.whole = true
+		return
 	}
 
-	list, isList := listOf(stored)
-	var allowedEntries []any
+	list, isList := listOf(a.stored)
 	for _, written := range allowed {
-		normalized := reading.Value(name, written)
-		if matches(normalized, stored) {
-			return true
-		}
-		if !isList && matches(written, stored) {
-			return true
+		normalized := a.reading.Value(a.name, written)
+		if matches(normalized, a.stored) || (!isList && matches(written, a.stored)) {
+			a.whole = true
+			return
 		}
 
+		// An empty list often means "the same as the caller", so it must be allowed explicitly.
+		if len(list) == 0 {
+			continue
+		}
 		if entry, ok := asListEntry(written, normalized); ok {
-			allowedEntries = append(allowedEntries, entry)
+			a.addEntry(entry, list)
 		}
 	}
+}
 
-	// An empty list often means "the same as the caller", so it must be allowed explicitly.
-	if !isList || len(list) == 0 {
-		return false
+// addEntry notes which entries of the stored list match an allowed one.
+func (a *allowance) addEntry(allowed any, list []any) {
+	if a.entries == nil {
+		a.entries = make([]bool, len(list))
 	}
-	for _, entry := range list {
-		if !matchesAny(allowedEntries, entry) {
-			return false
-		}
+	for i, entry := range list {
+		a.entries[i] = a.entries[i] || matches(allowed, entry)
 	}
-	return true
+}
+
+// allows reports whether the values that were added allow the stored one.
+func (a *allowance) allows() bool {
+	return a.whole || (a.entries != nil && !slices.Contains(a.entries, false))
 }
 
 // asListEntry returns the entry of a list that an allowed value permits. ok is false if the value permits a list only as a whole: if it is
@@ -151,10 +167,6 @@ func asListEntry(written, normalized any) (entry any, ok bool) {
 		return nil, false
 	}
 	return entries[0], true
-}
-
-func matchesAny(ruleValues []any, stored any) bool {
-	return slices.ContainsFunc(ruleValues, func(ruleValue any) bool { return matches(ruleValue, stored) })
 }
 
 // matches compares a rule's value with a request's. Numbers, booleans and strings are compared as text, because the API
