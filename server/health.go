@@ -8,11 +8,13 @@ import (
 
 // watchProblems adds the conditions of the components that do not report their problems themselves.
 func (n *Node) watchProblems() {
+	n.problems.Watch(health.AuditDown, n.checkAuditDown)
 	n.problems.Watch(health.AuditFails, n.audit.Failing)
 	n.problems.Watch(health.AuditAltered, n.audit.Altered)
 
 	n.problems.Watch(health.OldSealKey, n.core.Resealer.Stuck)
 	n.problems.WatchAll(health.DatabaseDiffers, n.core.Reconciler.Differences)
+	n.problems.Watch(health.MountsUnwatched, n.core.Reconciler.Unwatched)
 	n.problems.WatchEach(health.OrphansRemain, n.core.Reconciler.Undestroyed)
 	n.problems.WatchEach(health.TargetWorkFails, n.core.Periodic.Failing)
 	n.problems.WatchEach(health.RotationOverdue, n.core.Periodic.Overdue)
@@ -33,6 +35,14 @@ func (n *Node) watchProblems() {
 		w.problems = &n.problems
 		n.problems.Watch(health.CertificateEnds, w.checkEnd)
 	}
+}
+
+// checkAuditDown returns the errors of the audit devices if all of them fail.
+func (n *Node) checkAuditDown() error {
+	if !n.audit.AllFailing() {
+		return nil
+	}
+	return n.audit.Failing()
 }
 
 // publicHealth returns the part of this node's health that callers without a token may see.

@@ -37,6 +37,9 @@ func (d *digest) UnmarshalText(text []byte) error {
 	return err
 }
 
+// maxLink is the most bytes that link adds to a line.
+const maxLink = len(`,"seq":18446744073709551615,"prev":""}}`+"\n") + 2*sha256.Size
+
 // link appends the chain's fields and the newline to the line that begins at lineStart in b. The line's number is one more than
 // h's, and h becomes the head after this line.
 func (h *head) link(b []byte, lineStart int) []byte {

@@ -1,6 +1,10 @@
 package audit
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/internal/fair"
+)
 
 // delivery is a record that was queued for one device.
 type delivery struct {
@@ -11,14 +15,24 @@ type delivery struct {
 
 // deliver sends a record, written by encode, to all devices, and returns nil if at least one has written it. It calls countFailure for
 // each device that is not known to have written it.
-func (l *Log) deliver(devices []*device, encode func(line) []byte, countFailure func(*device)) error {
+func (l *Log) deliver(devices []*device, owner fair.Owner, encode func(line) []byte, countFailure func(*device)) error {
 	// The array keeps the usual case on the stack.
 	var buf [4]delivery
-	queued := buf[:0]
+	queued := l.send(buf[:0], devices, owner, encode, countFailure)
+
+	if !l.awaitDeliveries(queued, countFailure) {
+		return ErrNotRecorded
+	}
+	return nil
+}
+
+// send is the first half of deliver. It appends a delivery to queued for each device whose queue has taken the record.
+func (l *Log) send(queued []delivery, devices []*device, owner fair.Owner, encode func(line) []byte, countFailure func(*device),
+) []delivery {
 	for _, d := range devices {
 		r := l.records.Get().(*record)
 		r.text = encode(line{device: d, b: r.text[:0]})
-		if err := d.put(r); err != nil {
+		if err := d.put(r, owner); err != nil {
 			countFailure(d)
 			r.free()
 			continue
@@ -27,11 +41,7 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, countFailure 
 		failing := d.failure() != nil
 		queued = append(queued, delivery{device: d, record: r, failing: failing})
 	}
-
-	if !l.awaitDeliveries(queued, countFailure) {
-		return ErrNotRecorded
-	}
-	return nil
+	return queued
 }
 
 // awaitDeliveries waits for the results of one record, and reports whether at least one device has written it.

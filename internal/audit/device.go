@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // These are the limits of a device.
@@ -28,7 +30,8 @@ var (
 // result is in done.
 type record struct {
 	text []byte
-	done chan error // buffered for one result, so that the writer never waits
+	room *fair.Share // its share of the device's queue, until the writer takes it
+	done chan error  // buffered for one result, so that the writer never waits
 	pool *sync.Pool
 }
 
@@ -51,11 +54,14 @@ type device struct {
 
 	diverted bool // it writes to a file or to standard output in place of its collector
 
-	mu          sync.Mutex // guards queue, queuedBytes, closed and disabled
-	queue       []*record
-	queuedBytes int
-	closed      bool
-	disabled    bool // the device was disabled, and its chain's head is to be removed
+	room *fair.Limit // the bytes of queue
+
+	mu       sync.Mutex // guards the fields of this group
+	queue    queue
+	closed   bool
+	disabled bool // the device was disabled, and its chain's head is to be removed
+	// lastSizeAlarm is when checkSize last logged a refusal.
+	lastSizeAlarm time.Time
 
 	wake           chan struct{}
 	reopenRequests chan chan error
@@ -85,6 +91,7 @@ func startDevice(d Device, cfg Config) *device {
 		hash:           newHasher(d.Key),
 		log:            cfg.Log.With("device", d.Path),
 		diverted:       cfg.diverts(d),
+		room:           fair.New(fair.Config{Size: maxQueuedBytes}),
 		wake:           make(chan struct{}, 1),
 		reopenRequests: make(chan chan error),
 		ended:          make(chan struct{}),
@@ -116,25 +123,47 @@ func (s brokenSink) reopen() error         { return s.err }
 func (s brokenSink) close() error          { return nil }
 func (s brokenSink) wroteNothing() bool    { return true }
 
-// put queues a record for the writer.
-func (d *device) put(r *record) error {
+// put queues a record for the writer, and charges owner for its room in the queue.
+func (d *device) put(r *record, owner fair.Owner) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
 		return errClosed
 	}
+	if err := d.checkSize(r); err != nil {
+		return err
+	}
 
-	// An empty queue takes a record of any size, which could otherwise never be written.
-	tooMany := len(d.queue) >= maxQueued
-	tooLarge := len(d.queue) > 0 && d.queuedBytes+len(r.text) > maxQueuedBytes
-	if tooMany || tooLarge {
+	// A short record counts for more than its size, which also limits their number.
+	size := max(len(r.text), maxQueuedBytes/maxQueued)
+	if r.room = d.room.TryAcquire(owner, int64(size)); r.room == nil {
 		return errQueueFull
 	}
 
-	d.queue = append(d.queue, r)
-	d.queuedBytes += len(r.text)
+	d.queue.push(r, owner.Account)
 	d.wakeUp()
 	return nil
+}
+
+// checkSize refuses a record that the device could never write. In the queue it would fail the others of its write, and the device for a
+// while. The caller holds d.mu.
+func (d *device) checkSize(r *record) error {
+	if d.network != "udp" || d.diverted || len(r.text)+maxLink <= maxDatagram {
+		return nil
+	}
+
+	err := fmt.Errorf("a record of %d bytes does not fit in a datagram of %d: use tcp", len(r.text)+maxLink, maxDatagram)
+	if now := time.Now(); now.Sub(d.lastSizeAlarm) >= alarmPause {
+		d.lastSizeAlarm = now
+		d.log.Error("an audit device has refused a record", "err", err)
+	}
+	return err
+}
+
+// isCrowdedFor reports whether an account has two turns' worth of records in the queue, or has used half of its room there.
+func (d *device) isCrowdedFor(account fair.Account) bool {
+	held, room := d.room.Usage(account)
+	return held >= min(room, 2*turnSize)
 }
 
 // wakeUp makes the writer look at the queue. It never waits.

@@ -3,6 +3,8 @@ package audit
 import (
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // Request describes one request and its caller. It must not be changed between Request and Response, nor used by two
@@ -21,6 +23,12 @@ type Request struct {
 	Data      []byte        // the parameters, a valid JSON object; nil if there are none
 	Node      string        // the node that received the request from the client
 	Auth      *Auth         // nil if there was no valid token, or none is required
+	Owner     fair.Owner    // whom the devices' queues charge for its records; it is not recorded
+	// InGroup lets Request and Response return before their record is written, so that the records of many requests can share a write.
+	// The caller must then get the results from AwaitRequest and AwaitResponse.
+	InGroup bool
+
+	pendingRequest, pendingResponse []delivery // the records that nobody has waited for yet
 
 	parts   []part
 	onePart [1]part // the memory of parts if there is one device

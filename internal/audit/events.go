@@ -3,6 +3,8 @@ package audit
 import (
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // These are the limits of the queue of events. Revocations continue even if they cannot be recorded.
@@ -220,7 +222,7 @@ func (l *Log) queueEvents(d *device, batch []Event) []*record {
 		ln := line{device: d, b: r.text[:0]}
 		r.text = ln.event(&batch[i], l.cfg.Node)
 
-		if err := d.put(r); err != nil {
+		if err := d.put(r, fair.Owner{}); err != nil {
 			r.free()
 			break
 		}

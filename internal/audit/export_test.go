@@ -14,7 +14,12 @@ func (s testSink) open() ([]byte, error) { return s.Open() }
 func (s testSink) write(b []byte) error  { return s.Write(b) }
 func (s testSink) reopen() error         { return nil }
 func (s testSink) close() error          { return nil }
-func (s testSink) wroteNothing() bool    { return true }
+
+// wroteNothing is true, unless the Sink has a method WroteSome that says otherwise.
+func (s testSink) wroteNothing() bool {
+	partial, ok := s.Sink.(interface{ WroteSome() bool })
+	return !ok || !partial.WroteSome()
+}
 
 // SetSink replaces the sink of the device at a path. It must be called before anything is recorded.
 func (l *Log) SetSink(path string, s Sink) {

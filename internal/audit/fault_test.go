@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // valve is a sink that a test can make fail or hang.
@@ -196,6 +197,39 @@ func TestTheQueueOfADeviceIsBounded(t *testing.T) {
 	})
 }
 
+// TestATenantThatFillsTheQueueLeavesRoomForOthers holds the writer up for less than the timeout, so that only a full queue fails a call.
+func TestATenantThatFillsTheQueueLeavesRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, time.Minute, "a/")
+		release := sinks[0].block()
+		record := func(tenant, id string, results chan<- error) {
+			owner := fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: tenant}}
+			results <- r.Request(&audit.Request{ID: id, Owner: owner}, "")
+		}
+
+		// The writer takes the first record, and the queue fills behind it.
+		loud, quiet := make(chan error, audit.MaxQueued), make(chan error, 1)
+		large := strings.Repeat("x", 1<<20)
+		for range 40 {
+			go record("loud/", large, loud)
+			synctest.Wait()
+		}
+		for refused := len(loud); len(loud) == refused; synctest.Wait() {
+			go record("loud/", "short", loud)
+		}
+		go record("quiet/", "short", quiet)
+		synctest.Wait()
+
+		release()
+		if err := <-loud; err == nil {
+			t.Error("the tenant that has filled the queue was not refused")
+		}
+		if err := <-quiet; err != nil {
+			t.Errorf("the record of another tenant: %v", err)
+		}
+	})
+}
+
 // TestS26_EventsWaitForADevice checks that events are kept while no device accepts them, up to a limit and with an alarm.
 // Later the kept events are recorded, and the number of lost ones.
 func TestS26_EventsWaitForADevice(t *testing.T) {
@@ -299,4 +333,47 @@ func TestClosingFailsOnlyIfEveryDeviceHangs(t *testing.T) {
 			}
 		})
 	}
+}
+
+// leaky is a sink whose failed writes arrive all the same, as when a connection breaks after it has delivered them.
+type leaky struct{ valve }
+
+func (l *leaky) WroteSome() bool { return true }
+
+func (l *leaky) Write(b []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.writes = append(l.writes, bytes.Clone(b))
+	return l.fault
+}
+
+// Two records with one number would look like a forgery to whoever verifies the log.
+func TestTheNumbersOfABatchThatMayHaveArrivedAreNotUsedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := valves(t, 20*time.Second, "a/")
+		sink := new(leaky)
+		r.SetSink("a/", sink)
+
+		for i, fault := range []error{nil, errors.New("broken pipe"), nil} {
+			sink.set(fault)
+			if err := r.Request(&audit.Request{ID: fmt.Sprint(i)}, ""); (err != nil) != (fault != nil) {
+				t.Fatalf("record %d: got %v with the fault %v", i, err, fault)
+			}
+
+			// A device pauses after a failure.
+			time.Sleep(time.Minute)
+		}
+
+		var numbers []int
+		for _, line := range sink.lines() {
+			var record struct{ Leasehold struct{ Seq int } }
+			if err := json.Unmarshal(line, &record); err != nil {
+				t.Fatal(err)
+			}
+			numbers = append(numbers, record.Leasehold.Seq)
+		}
+		if !slices.Equal(numbers, []int{1, 2, 3}) {
+			t.Errorf("got the numbers %v in %s", numbers, sink.lines())
+		}
+	})
 }

@@ -195,44 +195,6 @@ func probeSink(s sink) error {
 // Enabled reports whether there is any device.
 func (l *Log) Enabled() bool { return len(*l.devices.Load()) > 0 }
 
-// Request records a request that is about to be carried out, or that is refused for reason. After the error ErrNotRecorded the
-// request must not be carried out.
-func (l *Log) Request(req *Request, reason string) error {
-	devices := *l.devices.Load()
-	if len(devices) == 0 {
-		return nil
-	}
-
-	now := l.cfg.Now()
-	encode := func(ln line) []byte { return ln.request(req, reason, l.cfg.Node, now) }
-	countFailure := func(d *device) { d.requestFailures.Add(1) }
-
-	err := l.deliver(devices, encode, countFailure)
-	if err != nil {
-		l.requestFailures.Add(1)
-	}
-	return err
-}
-
-// Response records a response that is about to be sent. After the error ErrNotRecorded it must not be sent.
-func (l *Log) Response(req *Request, resp *Response) error {
-	devices := *l.devices.Load()
-	if len(devices) == 0 {
-		return nil
-	}
-
-	now := l.cfg.Now()
-	encode := func(ln line) []byte { return ln.response(req, resp, l.cfg.Node, now) }
-	countFailure := func(d *device) { d.responseFailures.Add(1) }
-
-	err := l.deliver(devices, encode, countFailure)
-	req.freeParts()
-	if err != nil {
-		l.responseFailures.Add(1)
-	}
-	return err
-}
-
 // Hash returns the hash of text in the lines of the device at path, or ErrNoDevice if there is no such device.
 func (l *Log) Hash(path, text string) (string, error) {
 	for _, d := range *l.devices.Load() {

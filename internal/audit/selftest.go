@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // fileBlock is the usual block size of a file system, in bytes. On a full disk, shorter writes may still fit in a file's last block.
@@ -52,7 +54,7 @@ func (l *Log) recordTest() bool {
 	}
 	ignoreFailure := func(*device) {}
 
-	err := l.deliver(devices, encode, ignoreFailure)
+	err := l.deliver(devices, fair.Owner{}, encode, ignoreFailure)
 	return err == nil
 }
 
@@ -60,5 +62,5 @@ func (l *Log) recordTest() bool {
 func (d *device) backedUp() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.stalled.Load() && len(d.queue) > 0
+	return d.stalled.Load() && !d.queue.isEmpty()
 }

@@ -294,9 +294,6 @@ func (s *socketSink) write(lines []byte) error {
 
 	// Each line is a datagram of its own.
 	for line := range bytes.Lines(lines) {
-		if len(line) > maxDatagram {
-			return fmt.Errorf("a record of %d bytes does not fit in a datagram of %d: use tcp", len(line), maxDatagram)
-		}
 		if err := s.send(line); err != nil {
 			return err
 		}

@@ -133,4 +133,7 @@ func testDatagrams(t *testing.T) {
 	if err := r.Request(large, ""); !errors.Is(err, audit.ErrNotRecorded) || !strings.Contains(r.serverLog.String(), "use tcp") {
 		t.Errorf("a record that fits in no datagram: %v\n%s", err, r.serverLog.String())
 	}
+	if err := errors.Join(r.Failing(), r.Request(&audit.Request{ID: "next"}, "")); err != nil {
+		t.Errorf("that record has failed the device, or the next call: %v", err)
+	}
 }

@@ -13,7 +13,7 @@ func (d *device) run() {
 	ticker := time.NewTicker(headPause)
 	defer ticker.Stop()
 
-	var spare []*record // the memory of the last queue
+	var records []*record
 	for {
 		select {
 		case <-d.wake:
@@ -25,20 +25,25 @@ func (d *device) run() {
 
 		// The flags are read together with the queue, so that no record is left in it when the writer ends.
 		d.mu.Lock()
-		records := d.queue
+		records = d.queue.take(records[:0])
+		more := !d.queue.isEmpty()
 		closed := d.closed
 		disabled := d.disabled
-		d.queue = spare[:0]
-		d.queuedBytes = 0
 		d.mu.Unlock()
 
-		// The queue was taken first, so that a record that was queued after a deletion never goes to the deleted file.
+		for _, r := range records {
+			r.room.Release()
+		}
+
+		// The records were taken first, so that one that was queued after a deletion never goes to the deleted file.
 		d.reopenIfDeleted()
 		d.write(records)
 		clear(records)
-		spare = records
 
-		if closed {
+		switch {
+		case more:
+			d.wakeUp()
+		case closed:
 			d.finish(disabled)
 			return
 		}

@@ -18,11 +18,14 @@ const (
 	JoinRefused       Kind = "join_refused"
 	LeadershipFails   Kind = "leadership_fails"
 	ListenerEnded     Kind = "listener_ended"
+	NoConnections     Kind = "no_connections"
+	ClusterQuota      Kind = "cluster_quota"
 	MemoryLow         Kind = "memory_low"
 	DiskLow           Kind = "disk_low"
 	DiskErrors        Kind = "disk_errors"
 	SnapshotFails     Kind = "snapshot_fails"
 	SnapshotDamaged   Kind = "snapshot_damaged"
+	AuditDown         Kind = "audit_down"
 	AuditFails        Kind = "audit_fails"
 	AuditAltered      Kind = "audit_altered"
 	BackupFails       Kind = "backup_fails"
@@ -37,6 +40,8 @@ const (
 	DatabaseDiffers   Kind = "database_differs"
 	OrphansRemain     Kind = "orphans_remain"
 	TargetWorkFails   Kind = "target_work_fails"
+	MountsUnwatched   Kind = "mounts_unwatched"
+	ScrapeTokenEnds   Kind = "scrape_token_ends"
 	RotationOverdue   Kind = "rotation_overdue"
 	SettingsDiffer    Kind = "settings_differ"
 	LogTimeOff        Kind = "log_time_off"
@@ -55,12 +60,15 @@ var kinds = []description{
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},
 	{NoSealKey, "the node lacks the seal key that the cluster uses: stop no other node, see docs/operate/seal-key.md"},
+	{AuditDown, "no audit device of the node accepts records, so it fails every call: repair one, see docs/operate/audit.md"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
 	{JoinRefused, "the cluster refuses to let the node join"},
 	{LeadershipFails, "the node was elected but cannot serve as the leader"},
 	{ListenerEnded, "a port has stopped accepting connections: restart the node"},
+	{NoConnections, "new clients may not get through: the node is at its limit of connections or of open files"},
+	{ClusterQuota, "a quota or a rate limit for the whole cluster is refusing calls: see leasehold quota list, also with -rate"},
 	{RestartWouldFail, "the node would not get its seal key at a start: do not stop it, see docs/operate/seal-key.md"},
 	{MemoryLow, "memory is running out: raise the limit, or revoke leases"},
 	{DiskLow, "a disk is almost full: free up space for storage.path or the audit log"},
@@ -73,13 +81,15 @@ var kinds = []description{
 	{UploadFails, "backups do not reach the store: check storage.snapshot_upload"},
 	{SealSourceFails, "a source of the seal key does not work, or its token will end"},
 	{CertificateEnds, "a certificate or its CA has expired or expires soon: see leasehold cluster renew, and docs/operate/tls.md"},
+	{ScrapeTokenEnds, "the token that reads the metrics ends soon, and all nodes will then seem down: renew or replace it"},
 	{SettingsDiffer, "the members' settings differ: make them the same on every node"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},
 	{OldSealKey, "a replaced seal key can still decrypt some data"},
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
 	{DatabaseDiffers, "a database may have lost changes: finish any restore or replay there first, then run the command in the detail"},
-	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
+	{MountsUnwatched, "since a restore from another cluster, some mounts are not checked at their targets: reconcile them"},
+	{OrphansRemain, "a target has credentials without a lease that were not destroyed"},
 	{TargetWorkFails, "work at a target keeps failing, such as a rotation, a comparison of accounts or a throttled revocation"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},
 	{LogTimeOff, "log time, which expires leases, is far from the clocks: see leasehold operator clock"},
