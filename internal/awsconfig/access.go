@@ -80,7 +80,8 @@ func (a Access) Load(ctx context.Context, dialer dial.Dialer) (conf awssdk.Confi
 
 	conf.Region = cmp.Or(conf.Region, defaultRegion)
 	conf.HTTPClient = &http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport:     Transport{Next: transport},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return conf, transport.CloseIdleConnections, nil
 }

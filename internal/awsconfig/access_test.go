@@ -23,7 +23,7 @@ func TestABundleAddsToTheCAsOfTheSystem(t *testing.T) {
 		t.Fatal("no CAs:", err)
 	}
 	service, _, err := Access{AccessKey: "id", SecretKey: "secret"}.Load(t.Context(), dialtest.InMemory())
-	if err != nil || !service.HTTPClient.(*http.Client).Transport.(*http.Transport).TLSClientConfig.RootCAs.Equal(want) {
+	if err != nil || !service.HTTPClient.(*http.Client).Transport.(Transport).Next.(*http.Transport).TLSClientConfig.RootCAs.Equal(want) {
 		t.Errorf("the client of a service has other CAs: %v", err)
 	}
 	node, err := LoadNode(t.Context(), dialtest.InMemory())

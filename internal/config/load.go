@@ -225,9 +225,18 @@ func (l *Loader) report(diags hcl.Diagnostics) {
 		if near := elsewhere(word); unknown && near != "" && !strings.Contains(text, "Did you mean") {
 			text += " Did you mean " + near + "?"
 		}
+		if unknown && ofVault[word] != "" {
+			text += " " + ofVault[word]
+		}
 
 		l.faults = append(l.faults, l.located(*d.Subject, text))
 	}
+}
+
+// ofVault says what to do about the settings that nearly every configuration of Vault has, and that do not exist here.
+var ofVault = map[string]string{
+	"disable_mlock": "It is a setting of Vault: remove it.",
+	"tls_disable":   "It is a setting of Vault: remove it. A listener without a certificate speaks plain HTTP, on loopback only.",
 }
 
 // elsewhere returns where a setting of this name belongs, such as `"path" in block "storage"`; "" if there is no such setting.

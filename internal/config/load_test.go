@@ -246,6 +246,7 @@ func TestFileFaults(t *testing.T) {
 			`Did you mean "unauthenticated_metrics_access" in block "telemetry" in block "listener"?`},
 		{"second block in a block", "c.hcl", rest + "listener \"tcp\" {\n  telemetry {\n  }\n  telemetry {\n  }\n}\n",
 			`a second block "telemetry"`},
+		{"setting of Vault", "c.hcl", "disable_mlock = true\n" + rest, "It is a setting of Vault: remove it."},
 		{"block's name in front", "c.hcl", "storage_path = \"/d\"\n" + rest, `Did you mean "path" in block "storage"?`},
 		{"outer setting in a block", "c.hcl", rest + "storage \"raft\" {\n\tnode_id = \"x\"\n}\n",
 			`c.hcl:6:2: An argument named "node_id" is not expected here. Did you mean "node_id" outside of any block?

@@ -33,7 +33,8 @@ func (r *report) judgeStarts(f Facts) {
 		onDisk[m.NodeID] = health.Setup{Certificates: start.Certificates}
 
 		if start.Unknown != "" {
-			r.restart.add(unknown, m.NodeID, "it was not checked: "+start.Unknown, `run "leasehold validate" there`)
+			r.restart.add(unknown, m.NodeID, "it was not checked: "+start.Unknown,
+				`read its log, and run "leasehold validate" there`)
 		}
 		for _, fault := range start.Faults {
 			r.restart.add(failure, m.NodeID, fault.Detail, fault.Remedy)

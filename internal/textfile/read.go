@@ -8,6 +8,7 @@
 package textfile
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -22,9 +23,18 @@ func Read(path string, limit int) ([]byte, error) {
 		return nil, err
 	}
 
-	text, err := charset.Decode(data)
+	text, err := Decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return text, nil
+}
+
+// Decode is charset.Decode for the content of a file, which may be a certificate or a key in binary form.
+func Decode(data []byte) ([]byte, error) {
+	text, err := charset.Decode(data)
+	if err != nil {
+		return nil, cmp.Or(refuseDER(data), err)
 	}
 	return text, nil
 }
@@ -34,6 +44,9 @@ func ReadASCII(path string, limit int) ([]byte, error) {
 	data, err := readBytes(path, limit)
 	if err != nil {
 		return nil, err
+	}
+	if err := refuseDER(data); err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
 	}
 	return charset.ASCII(data), nil
 }
