@@ -33,6 +33,7 @@ const (
 	JoinTokenMaxTTL = nodes.JoinTokenMaxTTL
 
 	LeaseCount, RateLimit     = quotas.LeaseCount, quotas.RateLimit
+	Storage                   = quotas.Storage
 	Relaxed, NearlyFull, Full = quotas.Relaxed, quotas.NearlyFull, quotas.Full
 
 	SealedEntry, SealedAudit   = table.SealedEntry, table.SealedAudit

@@ -163,7 +163,11 @@ func (c *core) endAgain(rec *leases.Record, cause lease.Cause, job uint64, force
 	running := e.Claim != 0
 	creatorAtWork := cause != lease.CauseAbandoned && awaitsCreator(rec.Lease, c.now)
 	if !running && !creatorAtWork {
-		e.NextAttempt = c.now
+		// A lease that is due already keeps its place. Otherwise a caller that repeats its revocation could keep it from ever having its turn.
+		isDue := e.NextAttempt != 0 && e.NextAttempt <= c.now
+		if !isDue || c.level < feature.KeptTurns {
+			e.NextAttempt = c.now
+		}
 		e.Paced = false
 	}
 

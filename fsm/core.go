@@ -32,6 +32,7 @@ type core struct {
 	host        *State             // what belongs to this node, and outlasts a restore
 	recordTypes []recordType       // the rows of listRecordTypes
 	sealed      table.SealedCounts // the numbers of sealed values, derived from the tables
+	usage       *table.Usage       // the bytes of each tenant, derived from the tables
 
 	// The header of a snapshot.
 	index       uint64       // raft index of the last entry
@@ -69,23 +70,25 @@ type core struct {
 
 // newCore returns the empty replicated state of a node.
 func newCore(host *State) *core {
+	usage := table.NewUsage()
 	c := &core{
 		host:             host,
+		usage:            usage,
 		jobs:             jobs.New(host.watch.jobChanged),
-		tokens:           tokens.New(),
-		mounts:           mounts.New(),
+		tokens:           tokens.New(usage),
+		mounts:           mounts.New(usage),
 		keys:             idempotency.New(),
 		nodes:            nodes.New(),
-		policies:         policies.New(),
-		passwordPolicies: policies.NewTexts(),
+		policies:         policies.New(usage),
+		passwordPolicies: policies.NewTexts(usage),
 		quotas:           quotas.New(),
 		journals:         newJournals(),
 	}
 
 	// These tables hold sealed values, and count them in c.sealed.
-	c.entries = entries.New(&c.sealed)
+	c.entries = entries.New(&c.sealed, usage)
 	c.audits = audits.New(&c.sealed)
-	c.locks = locks.New(&c.sealed)
+	c.locks = locks.New(&c.sealed, usage)
 
 	// A table imports no other, so the table of leases gets functions for what its indexes need to know.
 	lookups := leases.Lookups{
@@ -95,7 +98,7 @@ func newCore(host *State) *core {
 		LoginNamespace: c.mounts.LoginNamespace,
 		RemembersPaths: func() bool { return c.level < feature.ExactIndexes },
 	}
-	c.leases = leases.New(lookups, &c.sealed)
+	c.leases = leases.New(lookups, &c.sealed, usage)
 
 	c.recordTypes = c.listRecordTypes()
 	return c

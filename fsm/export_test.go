@@ -18,7 +18,7 @@ func (s *State) CheckInvariants() error {
 	c := s.core
 	for _, check := range []func(*failures){
 		c.checkLeases, c.checkCounts, c.checkOwners, c.checkPrincipals, c.checkJobs, c.checkLeasesOfJobs, c.checkTokens, c.checkMounts,
-		c.checkSealed, c.checkNamespaces, c.checkCreators, c.checkQuotas,
+		c.checkSealed, c.checkNamespaces, c.checkCreators, c.checkQuotas, c.checkUsage,
 	} {
 		check(&fail)
 	}

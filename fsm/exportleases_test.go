@@ -183,8 +183,8 @@ func (c *core) checkPrincipals(fail *failures) {
 		}
 	}
 	gotLogins, gotNames := tallies[[3]string]{}, tallies[[2]string]{}
+	c.leases.Logins(func(ns string, login lease.Login, n Tally) { gotLogins[[3]string{ns, login.Auth, login.Role}] = n })
 	for _, ns := range append(c.mounts.Namespaces(), &Namespace{}) {
-		c.leases.Logins(ns.ID, func(login lease.Login, n Tally) { gotLogins[[3]string{ns.ID, login.Auth, login.Role}] = n })
 		largest, _ := c.leases.LargestNames(ns.ID, len(all)+1)
 		for _, n := range largest {
 			gotNames[[2]string{ns.ID, n.DisplayName}] = n.Tally

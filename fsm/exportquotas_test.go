@@ -44,7 +44,7 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 		byTime := c.naiveStatus(l, now-now%lease.Time(time.Second)) <= lease.Active
 		m, _ := c.mounts.Get(l.MountID)
 		switch {
-		case l.Path() == lease.WrappingPath, !in:
+		case !in, l.Path() == lease.WrappingPath && (q.MountID != "" || outsideQuotas(l, c.tokens.Get(l.Owner))):
 		case ofLogins:
 			of, _ := c.mounts.Get(q.MountID)
 			if byStatus && c.requester(l).Login == (lease.Login{Auth: of.Path, Role: role}) {

@@ -16,6 +16,18 @@ func LevelOf(cmd Command) uint32 {
 
 	// Some fields need a higher level than the command that contains them. Where two of these checks apply to the same type of command, the
 	// one for the higher level comes first.
+	if m, ok := cmd.(*command.PutQuota); ok && (m.Kind == uint32(Storage) || m.MaxBytes != 0) {
+		return feature.StorageQuotas
+	}
+	if m, ok := cmd.(*command.DeleteQuota); ok && m.Kind == uint32(Storage) {
+		return feature.StorageQuotas
+	}
+	if m, ok := cmd.(*command.CreateToken); ok && m.Token.GetInQuotas() {
+		return feature.WrapsInQuotas
+	}
+	if m, ok := cmd.(*command.Init); ok && m.Root.GetInQuotas() {
+		return feature.WrapsInQuotas
+	}
 	if m, ok := cmd.(*command.PutQuota); ok && m.PathEnd != "" {
 		return feature.QuotaPaths
 	}

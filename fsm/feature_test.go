@@ -14,7 +14,8 @@ const lastOfLevelOne = 56
 // TestT30_EveryCommandHasItsLevel: every command added later has a level that this build understands, and some command or the
 // stored data needs the level of the build.
 func TestT30_EveryCommandHasItsLevel(t *testing.T) {
-	highest := max(feature.QuotaPaths, LevelOf(&InCall{Command: commandTypes[0].new()}))
+	highest := max(LevelOf(&command.CreateToken{Token: &command.Token{InQuotas: true}}),
+		LevelOf(&InCall{Command: commandTypes[0].new()}))
 	for i, row := range commandTypes {
 		number, level := row.number, LevelOf(row.new())
 		if byNumber[number] != &commandTypes[i] || byMessage[reflect.TypeOf(row.new())] != &commandTypes[i] {

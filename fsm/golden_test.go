@@ -15,20 +15,19 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // The results of the golden logs must never change: every later version must apply an old entry in the same way. Otherwise nodes
-// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 13, are released, so the
+// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 14, are released, so the
 // test no longer writes them. The last one grows until its level is released.
 const (
 	goldenOldest = "golden"
-	goldenNext   = "golden/level14"
+	goldenNext   = "golden/level15"
 )
 
 var goldenDirs = []string{
 	goldenOldest, "golden/level3", "golden/level4", "golden/level5", "golden/level6", "golden/level7", "golden/level8",
-	"golden/level9", "golden/level10", "golden/level12", "golden/level13", goldenNext,
+	"golden/level9", "golden/level10", "golden/level12", "golden/level13", "golden/level14", goldenNext,
 }
 
 // goldenLog returns the entries of the oldest golden log.
@@ -54,7 +53,7 @@ func readLog(t testing.TB, dir string) [][]byte {
 // TestS18_GoldenLog: logs that earlier versions wrote, with every type of command, are replayed.
 func TestS18_GoldenLog(t *testing.T) {
 	if *update {
-		writeGolden(t, goldenNext, levelFourteenWorld(t))
+		writeGolden(t, goldenNext, levelFifteenWorld(t))
 	}
 	for _, dir := range goldenDirs {
 		s := fsm.New()
@@ -163,14 +162,18 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelFourteenWorld applies what feature level 14 has added.
-func levelFourteenWorld(t *testing.T) *world {
+// levelFifteenWorld applies what feature level 15 has added.
+func levelFifteenWorld(t *testing.T) *world {
 	w := levelFive(t, 2)
-	long := bytes.Repeat([]byte("sealed"), 20)
-	w.must(&command.SetFeatureLevel{Level: 14},
-		&command.PutEntry{MountId: targetMnt, Key: "config/main", Value: long},
-		&command.SwapEntry{MountId: targetMnt, Key: "config/main", Seen: []byte(seal.Mark(long)), Value: []byte("next")},
-		&command.PutQuota{Kind: uint32(fsm.RateLimit), Name: "sys", Path: "sys", PathEnd: "/", Rate: 1, Interval: int64(time.Second)})
+	w.must(&command.SetFeatureLevel{Level: 15}, createNamespace("n1", "team/"),
+		&command.PutQuota{Kind: uint32(fsm.LeaseCount), Name: "team", Namespace: "n1", MaxLeases: 1},
+		wrapInQuotas("own", "n1"), wrapToken("response", "n1", time.Hour, "x"))
+	w.do(wrapInQuotas("refused", "n1"))
+
+	rewrapped := wrapInQuotas("rewrapped", "n1")
+	rewrapped.QuotaExempt = true
+	w.must(rewrapped, &command.PutQuota{Kind: uint32(fsm.Storage), Name: "team", Namespace: "n1", MaxBytes: 1},
+		&command.PutPolicy{Namespace: "n1", Name: "beyond-the-limit", Text: "x"})
 	return w
 }
 

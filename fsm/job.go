@@ -152,6 +152,11 @@ func (v *View) OpenJobs(limit int) []*lease.Job { return firstJobs(v.c.jobs.Open
 // SweepingJobs returns the jobs that are still marking leases, oldest first, at most limit.
 func (v *View) SweepingJobs(limit int) []*lease.Job { return firstJobs(v.c.jobs.Sweeping, limit) }
 
+// SweepingJobsFrom calls fn with the jobs that are still marking leases, oldest first, from the ID from on, while it returns true.
+func (v *View) SweepingJobsFrom(from uint64, fn func(*lease.Job) bool) {
+	v.c.jobs.SweepingFrom(from, fn)
+}
+
 // firstJobs returns the first jobs of a sequence, at most limit, which must be positive.
 func firstJobs(all iter.Seq[*lease.Job], limit int) (first []*lease.Job) {
 	all(func(j *lease.Job) bool {

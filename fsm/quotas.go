@@ -21,8 +21,9 @@ func (c *core) applyPutQuota(r *Result, cmd *command.PutQuota) {
 		return
 	}
 
+	knownKind := q.Kind == LeaseCount || q.Kind == RateLimit || (q.Kind == Storage && c.level >= feature.StorageQuotas)
 	switch m, ok := c.mounts.Get(q.MountID); {
-	case q.Name == "" || (q.Kind != LeaseCount && q.Kind != RateLimit):
+	case q.Name == "" || !knownKind:
 		r.Err = lease.Errorf(lease.Invalid, "a quota needs a name and a known kind")
 	case q.MountID != "" && (!ok || m.Namespace != q.Namespace):
 		r.Err = lease.Errorf(lease.Invalid, "the mount of the quota is gone")
@@ -52,8 +53,7 @@ type QuotaUse struct {
 // admit returns the error of a quota that refuses a new lease, nil if all allow it. owner is the token that leases, or the new token
 // itself. No quota refuses a lease that is exempt. The quotas whose pressure the lease may change are left in r, for notePressures.
 func (c *core) admit(r *Result, l *lease.Lease, owner *lease.Token, exempt bool) *lease.Error {
-	// A wrapping token is never refused, since what is wrapped exists already.
-	if !c.quotas.LimitsLeases() || l.Path() == lease.WrappingPath {
+	if !c.quotas.LimitsLeases() || outsideQuotas(l, owner) {
 		return nil
 	}
 
@@ -79,6 +79,12 @@ func (c *core) admit(r *Result, l *lease.Lease, owner *lease.Token, exempt bool)
 	return nil
 }
 
+// outsideQuotas reports whether no quota counts or refuses a lease. That holds for a token that wraps another call's response, since what
+// it wraps exists already. owner may be nil.
+func outsideQuotas(l *lease.Lease, owner *lease.Token) bool {
+	return l.Path() == lease.WrappingPath && (owner == nil || !owner.InQuotas)
+}
+
 // quotaFull returns the error for a lease that a quota refuses. Vault's text comes first.
 func (c *core) quotaFull(q *Quota, l *lease.Lease) *lease.Error {
 	// The namespace exists, because its quotas are deleted with it.
@@ -94,6 +100,11 @@ func (c *core) quotaFull(q *Quota, l *lease.Lease) *lease.Error {
 
 // governing returns the quotas that decide about a new lease.
 func (c *core) governing(l *lease.Lease, owner *lease.Token) (g governing) {
+	// A wrapping token has no login and is not below the path of its mount, so only the quotas of namespaces count it.
+	if l.Path() == lease.WrappingPath {
+		return governing{c.quotaOfNamespace(l.Namespace)}
+	}
+
 	at := quotas.Place{Namespace: l.Namespace, MountID: l.MountID}
 
 	// For the lease of a token, a quota for its role is more specific than any for a path.
@@ -143,12 +154,14 @@ func (c *core) quotaOfPath(at quotas.Place, l *lease.Lease) *Quota {
 	if q := c.quotas.At(at); q != nil {
 		return q
 	}
+	return c.quotaOfNamespace(l.Namespace)
+}
 
-	// The quota of the root namespace is that of the cluster.
-	at.MountID = ""
-	for ns, _ := c.mounts.Namespace(l.Namespace); ns != nil; ns = c.mounts.Enclosing(ns.Path) {
-		at.Namespace = ns.ID
-		if q := c.quotas.At(at); q != nil && (q.Inheritable || ns.ID == l.Namespace) {
+// quotaOfNamespace returns the quota of a namespace, or else the nearest inheritable one above it; nil if there is none. The quota of the
+// root namespace is that of the cluster.
+func (c *core) quotaOfNamespace(id string) *Quota {
+	for ns, _ := c.mounts.Namespace(id); ns != nil; ns = c.mounts.Enclosing(ns.Path) {
+		if q := c.quotas.At(quotas.Place{Namespace: ns.ID}); q != nil && (q.Inheritable || ns.ID == id) {
 			return q
 		}
 		if ns.ID == "" {
@@ -184,7 +197,7 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 // used returns how many living leases a quota counts at now, open intents included. If the result is less than enough, it is only
 // an upper bound, which costs less than the exact number.
 //
-// The counts of paths, mounts and namespaces go by the same status as View.Stats, but leave out wrapping tokens. A rule for a role
+// The counts of paths, mounts and namespaces go by the same status as View.Stats, but see outsideQuotas. A rule for a role
 // counts by stored status: a lease that has ended counts until its end has been processed.
 func (c *core) used(q *Quota, now lease.Time, enough int) int {
 	m, _ := c.mounts.Get(q.MountID)
@@ -294,7 +307,7 @@ type QuotaRefusal struct {
 // and Kind are used.
 func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) *QuotaRefusal {
 	c := v.c
-	if !c.quotas.LimitsLeases() || l.Path() == lease.WrappingPath {
+	if !c.quotas.LimitsLeases() || outsideQuotas(l, token) {
 		return nil
 	}
 

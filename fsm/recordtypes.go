@@ -119,6 +119,7 @@ func (c *core) dropMount(id string) {
 			t.dropMount(id)
 		}
 	}
+	c.usage.DropMount(id)
 }
 
 // dropNamespace removes a namespace without leases and children, and all that belongs to it.
@@ -132,6 +133,7 @@ func (c *core) dropNamespace(id string) {
 			t.dropNamespace(id)
 		}
 	}
+	c.usage.DropNamespace(id)
 }
 
 // freezeHeader returns the first record of a snapshot, which has the fields of core that belong to no table.

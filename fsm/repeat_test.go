@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -266,4 +267,23 @@ func TestJobsOfAnEarlierLevelEndAsBefore(t *testing.T) {
 		t.Errorf("%d jobs are open and nothing is left", n)
 	}
 	w.check()
+}
+
+func TestALeaseThatIsDueKeepsItsTurnWhenItIsRevokedAgain(t *testing.T) {
+	for level, wantKept := range map[uint32]bool{feature.KeptTurns - 1: false, feature.KeptTurns: true} {
+		w := newWorld(t)
+		w.must(&command.SetFeatureLevel{Level: level})
+		w.target("db/creds/1", rootHash, time.Hour)
+		revoke := func() (due lease.Time) {
+			w.must(&command.Revoke{Ids: []string{"db/creds/1"}, Cause: string(lease.CauseRevoked)})
+			w.s.Read(func(v *fsm.View) { due = v.Lease("db/creds/1").Ending.NextAttempt })
+			return due
+		}
+
+		first := revoke()
+		w.now = w.now.Add(15 * time.Second)
+		if kept := revoke() == first; kept != wantKept {
+			t.Errorf("at level %d, the lease has kept its turn: got %v, want %v", level, kept, wantKept)
+		}
+	}
 }

@@ -166,6 +166,7 @@ var unshrunk = map[string]string{
 	"it bounds one number in a command":        "MaxHistoryBytes MaxJobRate",
 	"it is a duration, and histories cross it": "idempotencyKept JoinTokenMaxTTL",
 	"it is about the bytes of a snapshot":      "maxRecordLength",
+	"it only estimates memory":                 "recordBytes directoryBytes waiterBytes",
 	"it is no limit":                           "RateLimit maxStepSize",
 }
 

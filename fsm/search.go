@@ -20,13 +20,24 @@ const (
 	ByEnd                // by expire time; leases that a command has ended, or that never expire, are left out
 )
 
-// Search is a search for leases of one namespace.
+// Selection is the part of a search that depends on the names in a namespace.
+type Selection struct {
+	Criteria lease.Criteria
+	Accessor string // the accessor of the requesting token
+}
+
+// Search is a search for leases of one namespace, or of several.
 type Search struct {
 	Namespace string // the ID of the namespace
 	lease.Criteria
-	Accessor string       // the accessor of the requesting token
-	Status   lease.Status // the status in effect at Now; 0 for any lease but intents, which nobody has been given yet
-	Ended    bool         // in place of a Status: the leases that are Revoking or Irrevocable at Now
+	Accessor string // the accessor of the requesting token
+
+	// Across, unless it is nil, takes the place of the fields above. It has a selection for each of several namespaces, by their IDs. The
+	// Order must not be ByID, since each namespace has its own index of IDs.
+	Across map[string]*Selection
+
+	Status lease.Status // the status in effect at Now; 0 for any lease but intents, which nobody has been given yet
+	Ended  bool         // in place of a Status: the leases that are Revoking or Irrevocable at Now
 
 	// Guests also finds the leases whose login has the names in the criteria, but took place in a namespace above.
 	Guests bool
@@ -56,6 +67,7 @@ type Found struct {
 	Leases []*lease.Lease
 	More   bool
 	Next   Position
+	Looked int // about how many leases were checked
 }
 
 // searchBudget limits the work of one call of Search, so that it does not hold up commands. Its unit is the check of one lease against all
@@ -70,6 +82,9 @@ func (v *View) Search(s *Search) Found { return v.search(s, searchBudget) }
 // search is Search with a budget, which tests choose smaller.
 func (v *View) search(s *Search, budget int) Found {
 	q := &searching{c: v.c, Search: *s, budget: budget}
+	if s.Across != nil {
+		return q.across()
+	}
 
 	// An accessor of a token that still exists is replaced by its hash, by which leases are indexed.
 	if t := v.c.tokens.ByAccessor(s.Accessor); t != nil {
@@ -84,6 +99,25 @@ func (v *View) search(s *Search, budget int) Found {
 		return q.sorted(few)
 	}
 	return q.ordered()
+}
+
+// across searches several namespaces. If they have few leases it sorts them, and otherwise it goes through those of all namespaces.
+func (q *searching) across() Found {
+	count := 0
+	for ns := range q.Across {
+		if count += q.c.leases.CountPrefix(ns, ""); count > q.budget {
+			return q.ordered()
+		}
+	}
+
+	few := make([]*lease.Lease, 0, count)
+	for ns := range q.Across {
+		q.c.leases.Within(ns, "", "", func(l *lease.Lease) bool {
+			few = append(few, l)
+			return true
+		})
+	}
+	return q.sorted(few)
 }
 
 // searching is one call of Search.
@@ -116,10 +150,22 @@ func (q *searching) compare(a, b Position) int {
 	return n
 }
 
+// selection returns what selects the leases of a namespace; nil if the search does not cover it.
+func (q *searching) selection(ns string) (k *lease.Criteria, accessor string) {
+	if s := q.Across[ns]; s != nil {
+		return &s.Criteria, s.Accessor
+	}
+	if q.Across == nil && ns == q.Namespace {
+		return &q.Criteria, q.Accessor
+	}
+	return nil, ""
+}
+
 // wanted reports whether the lease of a record belongs to the results.
 func (q *searching) wanted(r *leases.Record) bool {
 	l := r.Lease
-	if l.Namespace != q.Namespace || !selfMatches(l, &q.Criteria) {
+	k, accessor := q.selection(l.Namespace)
+	if k == nil || !selfMatches(l, k) {
 		return false
 	}
 	if !q.Name.IsZero() && (l.Kind != lease.Target || !q.Name.Matches(l.ID)) {
@@ -127,8 +173,8 @@ func (q *searching) wanted(r *leases.Record) bool {
 	}
 
 	// With Guests, it is enough that the names of the requester match, whichever namespace the login took place in.
-	byRequester := q.c.requesterMatches(r, &q.Criteria) || (q.Guests && r.Principal().Matches(q.DisplayName, q.Login))
-	if !byRequester || (q.Accessor != "" && q.c.requester(l).Accessor != q.Accessor) {
+	byRequester := q.c.requesterMatches(r, k) || (q.Guests && r.Principal().Matches(k.DisplayName, k.Login))
+	if !byRequester || (accessor != "" && q.c.requester(l).Accessor != accessor) {
 		return false
 	}
 
@@ -157,19 +203,22 @@ func (q *searching) wanted(r *leases.Record) bool {
 
 // sorted returns the next page of results, given a short list of leases that contains all results.
 func (q *searching) sorted(few []*lease.Lease) Found {
-	few = slices.DeleteFunc(few, func(l *lease.Lease) bool {
-		return (q.After != (Position{}) && q.compare(q.position(l), q.After) <= 0) || !q.wanted(q.c.leases.Get(l.ID))
-	})
+	if q.After != (Position{}) {
+		few = slices.DeleteFunc(few, func(l *lease.Lease) bool { return q.compare(q.position(l), q.After) <= 0 })
+	}
+
+	looked := len(few)
+	few = slices.DeleteFunc(few, func(l *lease.Lease) bool { return !q.wanted(q.c.leases.Get(l.ID)) })
 	slices.SortFunc(few, func(a, b *lease.Lease) int { return q.compare(q.position(a), q.position(b)) })
 
 	// Some sources return a lease twice.
 	few = slices.Compact(few)
 
 	if len(few) <= q.Limit {
-		return Found{Leases: few}
+		return Found{Leases: few, Looked: looked}
 	}
 	few = few[:q.Limit:q.Limit]
-	return Found{Leases: few, More: true, Next: q.position(few[len(few)-1])}
+	return Found{Leases: few, More: true, Next: q.position(few[len(few)-1]), Looked: looked}
 }
 
 // ordered returns the next page of results by going through the leases in the order of the search, as far as the budget allows.
@@ -183,6 +232,8 @@ func (q *searching) ordered() Found {
 	default:
 		q.byID()
 	}
+
+	q.found.Looked = q.budget - q.left/quicker
 	return q.found
 }
 

@@ -22,6 +22,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 	t := tokens.FromRecord(m.Token)
 	t.RevokedBy = 0
 	t.OrphansChildren = false
+	t.InQuotas = t.InQuotas && t.Wrapping() && c.level >= feature.WrapsInQuotas
 	c.inheritLogin(t)
 	t.Identity = c.identityOf(t, m.MountId)
 

@@ -162,10 +162,8 @@ func (v *View) LargestNames(namespace string, limit int) (largest []NameCount, a
 	return v.c.leases.LargestNames(namespace, limit)
 }
 
-// Logins calls fn with the number of leases, by stored status, of the tokens of each login of a namespace, in no particular order.
-func (v *View) Logins(namespace string, fn func(login lease.Login, n Tally)) {
-	v.c.leases.Logins(namespace, fn)
-}
+// Logins calls fn with the number of leases, by stored status, of the tokens of each login in each namespace, in no particular order.
+func (v *View) Logins(fn func(namespace string, login lease.Login, n Tally)) { v.c.leases.Logins(fn) }
 
 // CountByLabel counts a namespace's leases that have a label with the key, by its value and their stored status. It looks at all leases of
 // the namespace, but holds the state's lock only for a short step at a time.

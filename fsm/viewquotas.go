@@ -84,9 +84,9 @@ func (v *View) quotaUsersBy(q *Quota, now lease.Time, limit int,
 	for _, s := range spans {
 		at := s.From + skip
 		for ; at < s.To; at += step {
-			// Leases that have ended, and those of wrapping tokens, are left out.
+			// Leases that have ended, and those that no quota counts, are left out.
 			l := c.leases.Nth(at)
-			if l.Status > lease.Active || l.Expired(now) || l.Path() == lease.WrappingPath {
+			if l.Status > lease.Active || l.Expired(now) || outsideQuotas(l, c.tokens.Get(l.Owner)) {
 				continue
 			}
 

@@ -3390,7 +3390,7 @@ func (x *KeepHistory) GetBytes() uint64 {
 // PutQuota writes a rule that limits leases or requests. The record in a snapshot has the same form.
 type PutQuota struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Kind           uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"` // 1: leases, 2: requests
+	Kind           uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"` // 1: leases, 2: requests, 3: storage, since feature level 15
 	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`  // unique within its kind
 	Namespace      string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	MountId        string                 `protobuf:"bytes,4,opt,name=mount_id,json=mountId,proto3" json:"mount_id,omitempty"` // "": the whole namespace, or a path outside of all mounts
@@ -3409,6 +3409,7 @@ type PutQuota struct {
 	Seq            uint64                 `protobuf:"varint,17,opt,name=seq,proto3" json:"seq,omitempty"`                                           // in a snapshot: number of the command that wrote it
 	Pressure       uint32                 `protobuf:"varint,18,opt,name=pressure,proto3" json:"pressure,omitempty"`                                 // in a snapshot: how full it was when it was last noted
 	PathEnd        string                 `protobuf:"bytes,19,opt,name=path_end,json=pathEnd,proto3" json:"path_end,omitempty"`                     // what was written behind path, such as "/" or "/*"; since feature level 14
+	MaxBytes       uint64                 `protobuf:"varint,20,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`                 // since feature level 15
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3574,6 +3575,13 @@ func (x *PutQuota) GetPathEnd() string {
 		return x.PathEnd
 	}
 	return ""
+}
+
+func (x *PutQuota) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
 }
 
 type DeleteQuota struct {
@@ -6698,6 +6706,7 @@ type Token struct {
 	AuthAbove       uint32                 `protobuf:"varint,22,opt,name=auth_above,json=authAbove,proto3" json:"auth_above,omitempty"` // by how many segments the namespace of that login is above the token's own
 	Identity        *TokenIdentity         `protobuf:"bytes,23,opt,name=identity,proto3" json:"identity,omitempty"`                     // level 9
 	Groups          *TokenGroups           `protobuf:"bytes,24,opt,name=groups,proto3" json:"groups,omitempty"`                         // level 13
+	InQuotas        bool                   `protobuf:"varint,25,opt,name=in_quotas,json=inQuotas,proto3" json:"in_quotas,omitempty"`    // a wrapping token that lease quotas count; level 15
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -6898,6 +6907,13 @@ func (x *Token) GetGroups() *TokenGroups {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *Token) GetInQuotas() bool {
+	if x != nil {
+		return x.InQuotas
+	}
+	return false
 }
 
 // TokenGroups has the groups of a login that its role has mapped, and the policies that they granted.
@@ -9253,7 +9269,7 @@ const file_command_proto_rawDesc = "" +
 	"\x04rate\x18\x04 \x01(\rR\x04rate\"?\n" +
 	"\vKeepHistory\x12\x1a\n" +
 	"\bduration\x18\x01 \x01(\x03R\bduration\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x95\x04\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xb2\x04\n" +
 	"\bPutQuota\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -9275,7 +9291,8 @@ const file_command_proto_rawDesc = "" +
 	"\badditive\x18\x10 \x01(\bR\badditive\x12\x10\n" +
 	"\x03seq\x18\x11 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bpressure\x18\x12 \x01(\rR\bpressure\x12\x19\n" +
-	"\bpath_end\x18\x13 \x01(\tR\apathEnd\"5\n" +
+	"\bpath_end\x18\x13 \x01(\tR\apathEnd\x12\x1b\n" +
+	"\tmax_bytes\x18\x14 \x01(\x04R\bmaxBytes\"5\n" +
 	"\vDeleteQuota\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\xc9\x02\n" +
@@ -9552,7 +9569,7 @@ const file_command_proto_rawDesc = "" +
 	"connection\".\n" +
 	"\x04Pair\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xf4\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x91\x06\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1a\n" +
 	"\baccessor\x18\x02 \x01(\tR\baccessor\x12\x1c\n" +
@@ -9581,7 +9598,8 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"auth_above\x18\x16 \x01(\rR\tauthAbove\x12<\n" +
 	"\bidentity\x18\x17 \x01(\v2 .leasehold.command.TokenIdentityR\bidentity\x126\n" +
-	"\x06groups\x18\x18 \x01(\v2\x1e.leasehold.command.TokenGroupsR\x06groups\"?\n" +
+	"\x06groups\x18\x18 \x01(\v2\x1e.leasehold.command.TokenGroupsR\x06groups\x12\x1b\n" +
+	"\tin_quotas\x18\x19 \x01(\bR\binQuotas\"?\n" +
 	"\vTokenGroups\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
 	"\bpolicies\x18\x02 \x03(\tR\bpolicies\"\xa7\x01\n" +

@@ -2,11 +2,21 @@ package prefixtree
 
 import "strings"
 
-// Living returns how many leases below a path are pending or active at the beginning of second. It counts only the group InMount. The path
-// is mount followed by below; each is empty or ends with a slash, and if both are empty it is the whole namespace. If the result is less
-// than enough, it is only an upper bound, which costs less than the exact number: leases that are past their end may be in it.
+// Living returns how many leases below a path are pending or active at the beginning of second. The path is mount followed by below; each
+// is empty or ends with a slash, and if both are empty it is the whole namespace. It counts the group InMount, and for a whole namespace
+// also InQuotas. If the result is less than enough, it is only an upper bound, which costs less than the exact number: leases that are past
+// their end may be in it.
 func (t *Tree) Living(namespace, mount, below string, second int64, enough int) int {
-	n := t.roots[root{namespace, InMount}]
+	wrapping := 0
+	if mount == "" {
+		wrapping = t.living(root{namespace, InQuotas}, "", "", second, 0)
+	}
+	return wrapping + t.living(root{namespace, InMount}, mount, below, second, enough-wrapping)
+}
+
+// living is Living for one group.
+func (t *Tree) living(of root, mount, below string, second int64, enough int) int {
+	n := t.roots[of]
 	if n == nil || n.children == nil {
 		return 0
 	}

@@ -23,6 +23,7 @@ type Group uint8
 const (
 	InMount      Group = iota // pending and active, below the path of their mount
 	OutsideMount              // pending and active, elsewhere: wrapping tokens, which have their own path
+	InQuotas                  // the same, for those wrapping tokens that quotas count
 	Ending                    // revoking and irrevocable
 )
 

@@ -40,11 +40,12 @@ type Table struct {
 	ends       ordered.Tree[end]          // the entries that expire, by (time, key)
 	leftBehind ordered.Set[string]        // UUIDs of removed mounts of which entries may be left
 	sealed     *table.SealedCounts
+	usage      *table.Usage
 }
 
-// New returns an empty table that counts its values in sealed.
-func New(sealed *table.SealedCounts) Table {
-	return Table{byKey: ordered.NewMap[string, entry](), leftBehind: ordered.NewSet[string](), sealed: sealed,
+// New returns an empty table that counts its values in sealed, and their bytes in usage.
+func New(sealed *table.SealedCounts, usage *table.Usage) Table {
+	return Table{byKey: ordered.NewMap[string, entry](), leftBehind: ordered.NewSet[string](), sealed: sealed, usage: usage,
 		ends: ordered.NewTree(func(a, b end) bool { return a.at < b.at || (a.at == b.at && a.key < b.key) })}
 }
 
@@ -115,7 +116,7 @@ func (t *Table) put(key string, e entry) {
 	if old, replaced := t.byKey.Set(key, e); replaced {
 		t.unindex(key, old)
 	}
-	t.sealed.Add(e.value, 1)
+	t.count(key, e, 1)
 	if e.expires != 0 {
 		t.ends.Set(end{e.expires, key})
 	}
@@ -127,13 +128,27 @@ func (t *Table) remove(key string) {
 	}
 }
 
-// unindex takes an entry that was replaced or removed out of ends and out of the counts of sealed values.
+// unindex takes an entry that was replaced or removed out of ends and out of the counts.
 func (t *Table) unindex(key string, e entry) {
-	t.sealed.Add(e.value, -1)
+	t.count(key, e, -1)
 	if e.expires != 0 {
 		t.ends.Delete(end{e.expires, key})
 	}
 }
+
+// count adds an entry to the counts of sealed values and of bytes if delta is 1, and takes it out if delta is -1.
+func (t *Table) count(key string, e entry, delta int) {
+	t.sealed.Add(e.value, delta)
+
+	mountID, name, _ := strings.Cut(key, "\x00")
+	t.usage.AddToMount(mountID, delta*Size(name, e.value))
+}
+
+// recordBytes is the memory of an entry without its name and its value.
+const recordBytes = 192
+
+// Size estimates the memory of a mount's entry.
+func Size(name string, value []byte) int { return recordBytes + len(name) + len(value) }
 
 // Keys calls fn with the keys of a mount that begin with prefix, sorted, from prefix+from on, while it returns true.
 func (t *Table) Keys(mountID, prefix, from string, now lease.Time, fn func(key string) bool) {

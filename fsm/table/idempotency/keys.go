@@ -56,7 +56,9 @@ func (t *Table) Attempt(k *command.Idempotency, now lease.Time) (leaseID string,
 	first, known := t.byKey.Get(string(k.Key))
 	shortLived := k.Ttl > 0
 	if !known && !shortLived && t.chosen.Len() >= IdempotencyMax {
-		return "", lease.Errorf(lease.Limited, "too many Idempotency-Keys are remembered: repeat without one, or later")
+		refusal := lease.Errorf(lease.Limited, "too many Idempotency-Keys are remembered: repeat without one, or later")
+		refusal.Hint = "send the header Idempotency-Key-TTL: 1h too: a key that is kept for less than a day is never refused"
+		return "", refusal
 	}
 	if !known || first.expires <= now {
 		return "", nil

@@ -76,6 +76,11 @@ func (t *Table) Open(yield func(*lease.Job) bool) { t.each(t.open, yield) }
 // Sweeping yields the jobs that are still marking leases, oldest first.
 func (t *Table) Sweeping(yield func(*lease.Job) bool) { t.each(t.sweeping, yield) }
 
+// SweepingFrom is like Sweeping, but leaves out the jobs whose IDs are below from.
+func (t *Table) SweepingFrom(from uint64, yield func(*lease.Job) bool) {
+	t.sweeping.Ascend(from, func(id uint64) bool { return yield(t.Get(id)) })
+}
+
 // Paused yields the open jobs that are paused, oldest first.
 func (t *Table) Paused(yield func(*lease.Job) bool) { t.each(t.paused, yield) }
 

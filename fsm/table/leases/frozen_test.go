@@ -10,7 +10,7 @@ import (
 // TestFrozenLeasesEnd: while leases are frozen, each change keeps the old value. That must end, also under constant renewals.
 func TestFrozenLeasesEnd(t *testing.T) {
 	var mu sync.RWMutex
-	all, r := New(Lookups{}, nil), recordAt("", "a/1").Record
+	all, r := New(Lookups{}, nil, nil), recordAt("", "a/1").Record
 	kept := func() int {
 		all.tree.changing(r)
 		return len(all.tree.frozen)

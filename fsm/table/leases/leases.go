@@ -49,6 +49,7 @@ type Lookups struct {
 type Table struct {
 	lookups Lookups
 	sealed  *table.SealedCounts // counts the sealed values of the leases
+	usage   *table.Usage        // counts their bytes
 	shared  leaseParts          // the sources and requests that equal leases share
 	loader  loader              // used only while a snapshot is read
 
@@ -67,11 +68,12 @@ type Table struct {
 	prefixes *prefixtree.Tree // counts leases by the paths of their IDs
 }
 
-// New returns an empty table that counts the sealed values of its leases in sealed.
-func New(lookups Lookups, sealed *table.SealedCounts) Table {
+// New returns an empty table that counts the sealed values of its leases in sealed, and their bytes in usage.
+func New(lookups Lookups, sealed *table.SealedCounts, usage *table.Usage) Table {
 	return Table{
 		lookups:     lookups,
 		sealed:      sealed,
+		usage:       usage,
 		byID:        hashindex.New[*Record](),
 		tree:        leaseTree{records: ordered.NewTree(lessRecord)},
 		due:         dueindex.New(),
@@ -110,6 +112,7 @@ func (t *Table) add(l *lease.Lease) *Record {
 	r := &Record{Entry: dueindex.Entry{Lease: l}}
 	t.counts.add(l, 1)
 	t.countSealed(l, 1)
+	t.countBytes(l, 1)
 	t.notePath(l)
 	t.indexStatus(l)
 	t.due.Add(&r.Entry)
@@ -152,6 +155,10 @@ func (t *Table) Replace(r *Record, l *lease.Lease) {
 		t.countSealed(old, -1)
 		t.countSealed(l, 1)
 	}
+	if secretsChanged || old.ExternalName() != l.ExternalName() {
+		t.countBytes(old, -1)
+		t.countBytes(l, 1)
+	}
 
 	if old.Status != l.Status {
 		r.Principal().add(old, -1)
@@ -187,6 +194,7 @@ func (t *Table) Remove(r *Record) {
 	t.counts.add(l, -1)
 	t.forgetPath(l)
 	t.countSealed(l, -1)
+	t.countBytes(l, -1)
 
 	t.prefixes.Remove(r.node, l)
 	t.tree.remove(r)
@@ -276,7 +284,7 @@ func (t *Table) EachSealed(from table.Position, fn func(table.Position, table.Se
 	})
 }
 
-// Living returns how many leases below a path are pending or active at now, without wrapping tokens. A result below enough is only an
+// Living returns how many leases below a path are pending or active at now, as quotas count them. A result below enough is only an
 // upper bound: see prefixtree.Tree.Living.
 func (t *Table) Living(namespace, mount, below string, now lease.Time, enough int) int {
 	return t.prefixes.Living(namespace, mount, below, now.Second(), enough)
@@ -306,6 +314,9 @@ func (t *Table) groupOf(l *lease.Lease) prefixtree.Group {
 	if m, ok := t.lookups.Mount(l.MountID); ok && strings.HasPrefix(l.ID, m.Path) {
 		return prefixtree.InMount
 	}
+	if owner := t.lookups.Token(l.Owner); owner != nil && owner.InQuotas && l.Kind == lease.OfToken {
+		return prefixtree.InQuotas
+	}
 	return prefixtree.OutsideMount
 }
 
@@ -328,6 +339,7 @@ func (t *Table) Cover(sel lease.Selector) {
 func (t *Table) detachPath(namespace, path string) {
 	t.prefixes.Detach(namespace, prefixtree.InMount, path)
 	t.prefixes.Detach(namespace, prefixtree.OutsideMount, path)
+	t.prefixes.Detach(namespace, prefixtree.InQuotas, path)
 
 	// The path may also be exactly the ID of a lease.
 	r := t.byID.Get(path)

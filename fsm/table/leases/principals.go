@@ -170,12 +170,10 @@ func (ps *principals) named(namespace, displayName string, fn func(*Principal) b
 	})
 }
 
-// Logins calls fn with the number of leases, by stored status, of the tokens of each login of a namespace, in no particular order.
-func (t *Table) Logins(namespace string, fn func(login lease.Login, n lease.Tally)) {
+// Logins calls fn with the number of leases, by stored status, of the tokens of each login in each namespace, in no particular order.
+func (t *Table) Logins(fn func(namespace string, login lease.Login, n lease.Tally)) {
 	for key, n := range t.principals.logins {
-		if key.namespace == namespace {
-			fn(key.Login, n.tally)
-		}
+		fn(key.namespace, key.Login, n.tally)
 	}
 }
 

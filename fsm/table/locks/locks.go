@@ -107,6 +107,7 @@ func newDeadlines() ordered.Tree[deadline] {
 // Table holds the locks and their waiters.
 type Table struct {
 	sealed *table.SealedCounts // counts the sealed values of the waiters
+	usage  *table.Usage        // counts their bytes
 	common Common
 	delays ordered.Map[string, lease.Time] // the times that Delay has recorded, by name or prefix
 
@@ -124,13 +125,13 @@ type Table struct {
 	touched []string // the names of locks whose waiters may be served now; empty between commands
 }
 
-// New returns an empty table that counts the sealed values of its waiters in sealed.
-func New(sealed *table.SealedCounts) Table {
+// New returns an empty table that counts the sealed values of its waiters in sealed, and their bytes in usage.
+func New(sealed *table.SealedCounts, usage *table.Usage) Table {
 	return Table{
 		sealed: sealed, byName: ordered.NewMap[string, Lock](), byLease: make(map[string]string), due: newDeadlines(),
 		waiters: ordered.NewMap[string, *Waiter](), byKey: make(map[string]*Waiter), queued: make(map[string]int),
 		queues:     ordered.NewTree(func(a, b *Waiter) bool { return a.Name < b.Name || (a.Name == b.Name && a.Ticket < b.Ticket) }),
-		waitersDue: newDeadlines(), delays: ordered.NewMap[string, lease.Time](),
+		waitersDue: newDeadlines(), delays: ordered.NewMap[string, lease.Time](), usage: usage,
 	}
 }
 

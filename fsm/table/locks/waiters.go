@@ -33,6 +33,15 @@ func (w *Waiter) ID() string { return w.Request.GetGrant().GetId() }
 // Key returns the hash that stands for the waiter's Idempotency-Key, "" if it has none.
 func (w *Waiter) Key() string { return string(w.Request.GetGrant().GetIdempotency().GetKey()) }
 
+// waiterBytes is the memory of a waiter with its request and its indexes, without what its caller has chosen.
+const waiterBytes = 1024
+
+// WaiterSize estimates the memory of the waiter with a request.
+func WaiterSize(m *command.Acquire) int {
+	g := m.GetGrant()
+	return waiterBytes + len(g.GetId()) + len(g.GetData()) + len(m.GetInternal()) + table.MapBytes(g.GetLabels())
+}
+
 // Waiter returns a waiter by its ID, or nil.
 func (t *Table) Waiter(id string) *Waiter {
 	w, _ := t.waiters.Get(id)
@@ -81,6 +90,7 @@ func (t *Table) AddWaiter(w *Waiter) {
 	t.waiters.Set(w.ID(), w)
 	t.waitersDue.Set(deadline{w.Until, w.ID()})
 	t.countSealed(w, 1)
+	t.usage.Add(w.Request.GetGrant().GetNamespace(), table.OfLeases, WaiterSize(w.Request))
 
 	if key := w.Key(); key != "" {
 		t.byKey[key] = w
@@ -96,6 +106,7 @@ func (t *Table) RemoveWaiter(w *Waiter) {
 	t.waiters.Delete(w.ID())
 	t.waitersDue.Delete(deadline{w.Until, w.ID()})
 	t.countSealed(w, -1)
+	t.usage.Add(w.Request.GetGrant().GetNamespace(), table.OfLeases, -WaiterSize(w.Request))
 
 	delete(t.byKey, w.Key())
 	if !w.Away {

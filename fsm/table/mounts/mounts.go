@@ -26,12 +26,14 @@ type Table struct {
 	paths      map[string]string                 // the UUIDs of the mounts, by table.Key(namespace, path)
 	namespaces ordered.Map[string, *Namespace]   // by ID
 	nsPaths    ordered.Map[string, *Namespace]   // by path
+	usage      *table.Usage
 }
 
-// New returns a table with the root namespace alone.
-func New() Table {
+// New returns a table with the root namespace alone, which records its mounts and namespaces in usage. Dropping them there is up to the
+// caller, since a mount that is removed may only be moving.
+func New(usage *table.Usage) Table {
 	return Table{byID: ordered.NewMap[string, *lease.Mount](), paths: make(map[string]string),
-		namespaces: ordered.NewMap[string, *Namespace](), nsPaths: ordered.NewMap[string, *Namespace]()}
+		namespaces: ordered.NewMap[string, *Namespace](), nsPaths: ordered.NewMap[string, *Namespace](), usage: usage}
 }
 
 // Get returns a mount by its UUID.
@@ -314,8 +316,20 @@ func (t *Table) putChecked(m *lease.Mount) (*lease.Mount, *lease.Error) {
 func (t *Table) put(m *lease.Mount) *lease.Mount {
 	t.byID.Set(m.ID, m)
 	t.paths[table.Key(m.Namespace, m.Path)] = m.ID
+	t.usage.PutMount(m.ID, m.Namespace, Size(m.Description, m.Options))
 	return m
 }
+
+// recordBytes is the memory of a mount or a namespace with its path and its settings, and with what a node keeps about it elsewhere.
+const recordBytes = 2048
+
+// Size estimates the memory of a mount without its entries.
+func Size(description string, options map[string]string) int {
+	return recordBytes + len(description) + table.MapBytes(options)
+}
+
+// NamespaceSize estimates the memory of an empty namespace.
+func NamespaceSize(metadata map[string]string) int { return recordBytes + table.MapBytes(metadata) }
 
 // validPath reports whether a mount or a namespace can have a path, which must end with a slash.
 func validPath(path string) bool {

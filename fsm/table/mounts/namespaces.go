@@ -202,10 +202,13 @@ func (t *Table) CreateNamespace(m *command.CreateNamespace, seq uint64, idInUse 
 	// The namespace is stored only after its mount, which may still be refused.
 	ns := &Namespace{ID: spec.Id, Path: spec.Path, Metadata: spec.Metadata, Seq: seq}
 	mount, err := t.Enable(ns, m.TokenMount, seq, idInUse)
-	if err == nil {
-		t.putNamespace(ns)
+	if err != nil {
+		return nil, err
 	}
-	return mount, err
+	t.putNamespace(ns)
+
+	// The mount's bytes can be counted only now that its namespace is known.
+	return t.put(mount), nil
 }
 
 // checkNewNamespace returns why the namespace that m describes cannot be created, nil if it can.
@@ -254,6 +257,7 @@ func (t *Table) namespaceFree(m *command.PutNamespace) *lease.Error {
 func (t *Table) putNamespace(ns *Namespace) {
 	t.namespaces.Set(ns.ID, ns)
 	t.nsPaths.Set(ns.Path, ns)
+	t.usage.PutNamespace(ns.ID, ns.Path, NamespaceSize(ns.Metadata))
 }
 
 // Close records the job that revokes all leases of a namespace. From then on, CheckOpen refuses the namespace.

@@ -20,10 +20,19 @@ type Policy struct {
 // Texts holds policies by namespace and name.
 type Texts struct {
 	byName ordered.Map[string, *Policy] // by table.Key(namespace, name)
+	usage  *table.Usage
 }
 
-// NewTexts returns an empty table.
-func NewTexts() Texts { return Texts{byName: ordered.NewMap[string, *Policy]()} }
+// NewTexts returns an empty table that counts the bytes of its policies in usage.
+func NewTexts(usage *table.Usage) Texts {
+	return Texts{byName: ordered.NewMap[string, *Policy](), usage: usage}
+}
+
+// recordBytes is the memory of a policy without its name and its text.
+const recordBytes = 192
+
+// Size estimates the memory of a stored policy.
+func Size(name, text string) int { return recordBytes + len(name) + len(text) }
 
 // Get returns a policy, or nil.
 func (t *Texts) Get(namespace, name string) *Policy {
@@ -40,11 +49,19 @@ func (t *Texts) Names(namespace string) (names []string) {
 }
 
 // Put stores a policy.
-func (t *Texts) Put(p *Policy) { t.byName.Set(table.Key(p.Namespace, p.Name), p) }
+func (t *Texts) Put(p *Policy) {
+	if old, replaced := t.byName.Set(table.Key(p.Namespace, p.Name), p); replaced {
+		t.usage.Add(old.Namespace, table.OfPolicies, -Size(old.Name, old.Text))
+	}
+	t.usage.Add(p.Namespace, table.OfPolicies, Size(p.Name, p.Text))
+}
 
 // Delete removes a policy, and reports whether it was there.
 func (t *Texts) Delete(namespace, name string) bool {
-	_, there := t.byName.Delete(table.Key(namespace, name))
+	old, there := t.byName.Delete(table.Key(namespace, name))
+	if there {
+		t.usage.Add(namespace, table.OfPolicies, -Size(name, old.Text))
+	}
 	return there
 }
 
@@ -76,8 +93,10 @@ type Table struct {
 	floor    uint64            // the version of the namespaces that are not in versions
 }
 
-// New returns an empty table.
-func New() Table { return Table{Texts: NewTexts(), versions: make(map[string]uint64)} }
+// New returns an empty table that counts the bytes of its policies in usage.
+func New(usage *table.Usage) Table {
+	return Table{Texts: NewTexts(usage), versions: make(map[string]uint64)}
+}
 
 // Version returns a number that changes whenever a policy of the namespace is written or deleted.
 func (t *Table) Version(namespace string) uint64 { return cmp.Or(t.versions[namespace], t.floor) }

@@ -15,6 +15,7 @@ type Kind uint8
 const (
 	LeaseCount Kind = iota + 1 // how many leases may live at the same time
 	RateLimit                  // how many requests may come in an interval; every node applies these itself
+	Storage                    // how many bytes a tenant may store; the leader applies these before it proposes
 )
 
 // Quota is a rule that limits leases or requests at a place: the whole cluster (no namespace, mount or path), a namespace, a mount,
@@ -39,6 +40,8 @@ type Quota struct {
 	GroupBy                 string        // what has a count of its own, such as "ip" or "token"
 	Cluster                 bool          // the rate holds for all nodes together
 	Additive                bool          // it applies in addition to the most specific rule, not instead of it
+
+	MaxBytes int64 // for the kind Storage, whose place is the namespace of a tenant
 
 	below string // Path with a slash at its end, "" if there is no path
 
@@ -92,7 +95,8 @@ func Record(q *Quota) *command.PutQuota {
 	return &command.PutQuota{Kind: uint32(q.Kind), Name: q.Name, Namespace: q.Namespace, MountId: q.MountID, Path: q.Path, Role: q.Role,
 		Inheritable: q.Inheritable, MaxLeases: uint64(max(q.MaxLeases, 0)), IncludeSecrets: q.IncludeSecrets,
 		Rate: q.Rate, SecondaryRate: q.SecondaryRate, Interval: int64(q.Interval), BlockInterval: int64(q.BlockInterval),
-		GroupBy: q.GroupBy, Cluster: q.Cluster, Additive: q.Additive, Seq: q.Seq, Pressure: uint32(q.Pressure), PathEnd: q.PathEnd}
+		GroupBy: q.GroupBy, Cluster: q.Cluster, Additive: q.Additive, Seq: q.Seq, Pressure: uint32(q.Pressure), PathEnd: q.PathEnd,
+		MaxBytes: uint64(max(q.MaxBytes, 0))}
 }
 
 // FromRecord undoes Record.
@@ -107,7 +111,8 @@ func FromRecord(m *command.PutQuota) *Quota {
 		Namespace: m.Namespace, MountID: m.MountId, Path: m.Path, PathEnd: m.PathEnd, Role: m.Role,
 		Inheritable: m.Inheritable, MaxLeases: int(min(m.MaxLeases, math.MaxInt32)), IncludeSecrets: m.IncludeSecrets,
 		Rate: m.Rate, SecondaryRate: m.SecondaryRate, Interval: time.Duration(m.Interval), BlockInterval: time.Duration(m.BlockInterval),
-		GroupBy: m.GroupBy, Cluster: m.Cluster, Additive: m.Additive, Seq: m.Seq, Pressure: Pressure(min(m.Pressure, uint32(Full)))}
+		GroupBy: m.GroupBy, Cluster: m.Cluster, Additive: m.Additive, Seq: m.Seq, Pressure: Pressure(min(m.Pressure, uint32(Full))),
+		MaxBytes: int64(min(m.MaxBytes, math.MaxInt64))}
 }
 
 // Describe says in words what the quota is for, given the paths of its namespace and of its mount.

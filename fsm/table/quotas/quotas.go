@@ -1,5 +1,5 @@
-// Package quotas is the table of the rules that limit leases and requests, and of their settings. A place has at most one rule of each
-// kind, besides additive ones, and that rule is found without a scan. Counting the leases that a rule limits is up to fsm.
+// Package quotas is the table of the rules that limit leases, requests and stored data, and of their settings. A place has at most one rule
+// of each kind, besides additive ones, and that rule is found without a scan. Counting the leases that a rule limits is up to fsm.
 package quotas
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Max is the maximum number of quotas of both kinds together.
+// Max is the maximum number of quotas of all kinds together.
 const Max = 100_000
 
 // MaxQuotas is Max, except in tests.
@@ -46,16 +46,17 @@ type Table struct {
 	// misspelt has the names of the LeaseCount rules whose role or path is not in the form of lease.FoldName, by their folded place.
 	// Earlier versions stored rules as they were written, even for mounts that fold names.
 	misspelt   map[slot][]string
-	ofLeases   int    // number of rules of the kind LeaseCount
-	forSecrets int    // number of rules with IncludeSecrets
-	changed    uint64 // the number that Changed returns
+	maxBytes   map[string]int64 // the limits of the rules of the kind Storage, by name
+	ofLeases   int              // number of rules of the kind LeaseCount
+	forSecrets int              // number of rules with IncludeSecrets
+	changed    uint64           // the number that Changed returns
 }
 
 // New returns a table with no rules and the default settings.
 func New() Table {
-	return Table{bySlot: make(map[slot]*Quota), misspelt: make(map[slot][]string), byName: ordered.NewTree(func(a, b *Quota) bool {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) < 0
-	})}
+	less := func(a, b *Quota) bool { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) < 0 }
+	return Table{byName: ordered.NewTree(less), bySlot: make(map[slot]*Quota), misspelt: make(map[slot][]string),
+		maxBytes: make(map[string]int64)}
 }
 
 // Get returns a rule, or nil.
@@ -71,6 +72,12 @@ func (t *Table) Ascend(kind Kind, from string, fn func(*Quota) bool) {
 
 // LimitsLeases reports whether any rule is of the kind LeaseCount.
 func (t *Table) LimitsLeases() bool { return t.ofLeases > 0 }
+
+// LimitsStorage reports whether any rule is of the kind Storage.
+func (t *Table) LimitsStorage() bool { return len(t.maxBytes) > 0 }
+
+// MaxBytes returns the limit of the Storage rule with a name, 0 if there is none.
+func (t *Table) MaxBytes(name string) int64 { return t.maxBytes[name] }
 
 // IncludesSecrets reports whether any rule has IncludeSecrets.
 func (t *Table) IncludesSecrets() bool { return t.forSecrets > 0 }
@@ -122,6 +129,8 @@ func (t *Table) Put(q *Quota, seq uint64) *lease.Error {
 		return lease.Errorf(lease.Invalid, "'max_leases' is invalid")
 	case q.Kind == RateLimit && (!(q.Rate > 0) || q.Interval <= 0 || q.BlockInterval < 0):
 		return lease.Errorf(lease.Invalid, "'rate' is invalid")
+	case q.Kind == Storage && q.MaxBytes <= 0:
+		return lease.Errorf(lease.Invalid, "'max_bytes' is invalid")
 	case other != nil && other.Name != q.Name:
 		return lease.Errorf(lease.Invalid, "quota rule with similar properties exists under the name %q", other.Name)
 	case t.byName.Len() >= MaxQuotas && t.Get(q.Kind, q.Name) == nil:
@@ -184,6 +193,13 @@ func (t *Table) remove(kind Kind, name string) {
 func (t *Table) count(q *Quota, delta int) {
 	if q.IncludeSecrets {
 		t.forSecrets += delta
+	}
+
+	switch {
+	case q.Kind == Storage && delta > 0:
+		t.maxBytes[q.Name] = q.MaxBytes
+	case q.Kind == Storage:
+		delete(t.maxBytes, q.Name)
 	}
 
 	if q.Kind != LeaseCount {

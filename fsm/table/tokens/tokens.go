@@ -31,12 +31,14 @@ type Table struct {
 	accessors  ordered.Tree[member]              // the accessors, grouped by namespace
 	children   ordered.Tree[member]              // the hashes of the tokens that have a parent, grouped by the parent's hash
 	policySets map[string]*policySet             // the shared lists of policies, by policyKey
+	usage      *table.Usage
 }
 
-// New returns an empty table.
-func New() Table {
+// New returns an empty table that counts the bytes of its tokens in usage.
+func New(usage *table.Usage) Table {
 	return Table{inOrder: ordered.NewMap[string, *lease.Token](), byHash: make(map[string]*lease.Token), hashes: make(map[string]string),
-		accessors: ordered.NewTree(lessMember), children: ordered.NewTree(lessMember), policySets: make(map[string]*policySet)}
+		accessors: ordered.NewTree(lessMember), children: ordered.NewTree(lessMember), policySets: make(map[string]*policySet),
+		usage: usage}
 }
 
 // Len returns the number of tokens.
@@ -98,6 +100,7 @@ func (t *Table) Put(token *lease.Token) {
 		t.hashes[token.Accessor] = token.Hash
 		t.accessors.Set(member{token.Namespace, token.Accessor})
 		token.Policies = t.sharePolicies(token.Policies)
+		t.usage.Add(token.Namespace, table.OfLeases, Size(token))
 	} else if old.Parent != token.Parent && old.Parent != "" {
 		t.children.Delete(member{old.Parent, token.Hash})
 	}
@@ -115,6 +118,7 @@ func (t *Table) Remove(token *lease.Token) {
 	delete(t.hashes, token.Accessor)
 	t.accessors.Delete(member{token.Namespace, token.Accessor})
 	t.unsharePolicies(token.Policies)
+	t.usage.Add(token.Namespace, table.OfLeases, -Size(token))
 	t.inOrder.Delete(token.Hash)
 	if token.Parent != "" {
 		t.children.Delete(member{token.Parent, token.Hash})
@@ -186,7 +190,7 @@ func Record(t *lease.Token) *command.Token {
 		Path: t.Path, DisplayName: t.DisplayName, Role: t.Role, Policies: t.Policies, Meta: table.Pairs(t.Meta),
 		Created: int64(t.Created), Ttl: int64(t.TTL), ExplicitMaxTtl: int64(t.ExplicitMaxTTL), Period: int64(t.Period),
 		Renewable: t.Renewable, NumUses: int32(t.NumUses), RevokedBy: t.RevokedBy, OrphansChildren: t.OrphansChildren,
-		BoundCidrs: t.BoundCIDRs, Identity: identityRecord(t),
+		BoundCidrs: t.BoundCIDRs, Identity: identityRecord(t), InQuotas: t.InQuotas,
 	}
 
 	if t.Login != nil {
@@ -207,6 +211,7 @@ func FromRecord(rec *command.Token) *lease.Token {
 		TTL: time.Duration(rec.GetTtl()), ExplicitMaxTTL: time.Duration(rec.GetExplicitMaxTtl()),
 		Period: time.Duration(rec.GetPeriod()), Renewable: rec.GetRenewable(), NumUses: int(rec.GetNumUses()),
 		RevokedBy: rec.GetRevokedBy(), OrphansChildren: rec.GetOrphansChildren(), BoundCIDRs: rec.GetBoundCidrs(),
+		InQuotas: rec.GetInQuotas(),
 	}
 
 	// The path takes its memory from the lease ID, which usually begins with it.
