@@ -33,6 +33,7 @@ need strace strace # shows that appends are synced, and makes syncs fail
 need '/usr/lib/postgresql/*/bin/initdb' postgresql
 need /usr/sbin/mariadbd mariadb-server-core
 need /usr/sbin/pgbouncer pgbouncer
+need /usr/sbin/pgpool pgpool2
 need redis-server redis-server
 need redis-sentinel redis-sentinel
 need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server

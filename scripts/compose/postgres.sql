@@ -8,6 +8,7 @@ INSERT INTO items VALUES (1, 'a first item');
 CREATE ROLE app_reader NOLOGIN;
 GRANT USAGE ON SCHEMA public TO app_reader;
 GRANT SELECT ON ALL TABLES IN SCHEMA public TO app_reader;
+GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO app_reader;
 
 CREATE ROLE leasehold LOGIN CREATEROLE PASSWORD :'password';
 GRANT app_reader TO leasehold WITH ADMIN OPTION;

@@ -30,7 +30,13 @@ rm -rf --one-file-system "$root"
 mkdir "$root"
 apt autoclean
 apt --download-only "${install[@]}"
-for package in "$state"/archives/base-files_*.deb "$state"/archives/*.deb; do # base-files has the links from /bin and /lib to /usr
+
+# Only the folder's /usr is used, and bookworm's packages still put files into /bin and /lib.
+for merged in bin sbin lib lib64; do
+  mkdir -p "$root/usr/$merged"
+  ln -s "usr/$merged" "$root/$merged"
+done
+for package in "$state"/archives/*.deb; do
   dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$root"
 done
 

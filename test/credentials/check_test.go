@@ -3,6 +3,8 @@
 package credentials
 
 import (
+	"encoding/json"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -40,4 +42,50 @@ func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
 	run(0, "Success! db/config/weak", "log_statement", "database", "check", "db", "weak")
 	run(0, `"problems": []`, "", "database", "check", "-format=json", "db", "weak")
 	run(0, "log_statement", "", "database", "check", "-format=json", "db", "weak")
+}
+
+// Two teams have a mount with the same name. The check names a team's own roles, and only to a caller that may list them (T29).
+func TestTheCheckNamesRolesOnlyToWhoMayListThem(t *testing.T) {
+	srv := dbtest.StartPostgres(t)
+	c := start(t)
+	must := func(path string, body map[string]any) reply {
+		t.Helper()
+		text, err := json.Marshal(body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.must(1, "POST", path, string(text))
+	}
+
+	for _, team := range []string{"shop", "payments"} {
+		must("sys/namespaces/"+team, nil)
+		must(team+"/sys/mounts/db", map[string]any{"type": "database"})
+		must(team+"/db/config/main", map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
+			"connection_url": srv.URL(srv.Addr), "username": srv.User, "password": srv.Password})
+		must(team+"/db/roles/of-"+team, map[string]any{"db_name": "main", "default_ttl": "1h",
+			"creation_statements": `CREATE USER "{{name}}" CREATEDB PASSWORD '{{password}}'`})
+	}
+
+	must("sys/policies/acl/checker", map[string]any{"policy": `
+		path "+/db/check/main" { capabilities = ["update"] }
+		path "shop/db/roles"   { capabilities = ["list"] }`})
+	var created struct {
+		Auth struct {
+			Token string `json:"client_token"`
+		}
+	}
+	must("auth/token/create", map[string]any{"policies": []string{"checker"}, "ttl": "1h"}).into(t, &created)
+
+	for team, want := range map[string]string{"shop": "* role of-shop: ", "payments": "* 1 role: "} {
+		check := exec.Command(c.Bin, "database", "check", "-namespace="+team, "db", "main")
+		check.Env = append(c.Env(), "VAULT_TOKEN="+created.Auth.Token)
+		out, err := check.CombinedOutput()
+
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: got %v with %s, want success with %q", team, err, out, want)
+		}
+		if strings.Contains(string(out), "of-payments") {
+			t.Errorf("%s: got %s, which names a role that the caller may not list", team, out)
+		}
+	}
 }

@@ -32,37 +32,8 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 	b.pools.drop(poolKey{req.Mount.ID, name})
 
 	problems := append(c.examine(ctx, b.dialer, req, name), c.unsafeRoles(req.Store, name)...)
-	advice := append(c.serverAdvice(ctx, b.dialer), c.adviceOnAllowedRoles(req.Store, name)...)
+	advice := append(c.checkAdvice(ctx, b.dialer, req, name), c.adviceOnAllowedRoles(req.Store, name)...)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems, Advice: advice}, nil
-}
-
-// serverAdvice returns warnings about the server's settings. The connection is ready in spite of them.
-func (c *connection) serverAdvice(ctx context.Context, dialer dial.Dialer) []string {
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
-	defer cancel()
-
-	d := c.dialect()
-	srv, err := d.Open(dialer, c.settings())
-	if err != nil {
-		// examine meets the same error, and reports it.
-		return nil
-	}
-	defer srv.Close()
-
-	adviser, ok := srv.(dialect.ServerAdviser)
-	if !ok {
-		return nil
-	}
-
-	advice, err := adviser.ServerAdvice(ctx)
-	if err != nil {
-		advice = append(advice, "the server's settings could not be checked: "+dialect.Cause(d, err))
-	}
-
-	for i, text := range advice {
-		advice[i] = backend.Scrub(text, nil)
-	}
-	return advice
 }
 
 // reportCheck records in the mount's status whether the stored settings of a connection have worked. err is the driver's error, of which

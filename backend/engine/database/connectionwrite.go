@@ -152,6 +152,7 @@ func (w *connectionWrite) response(serverAdvice []string) *backend.Response {
 	advice := slices.Concat(
 		w.usernameAdvice,
 		w.passwordAdvice,
+		adviceOnKeyPassword(w.in),
 		w.nodeUseAdvice,
 		w.policyAdvice,
 		w.staticRoleAdvice,

@@ -103,6 +103,10 @@ func (b *Backend) Spec() *backend.Spec {
 		Accounts: b, Probe: b.probe, Close: b.Close,
 		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: nodeFiles,
 		Roles: roles.Names, Offers: offerRoles,
+
+		// Every login is issued as renewable, and only one that the server no longer has is refused (see renewLogin).
+		IsGone: func(string) bool { return true },
+
 		Tasks: []backend.Task{
 			{
 				Name: "comparison of Redis nodes", Run: b.compareNodes,

@@ -207,7 +207,13 @@ func TestNoSessionSlipsPastTheDrop(t *testing.T) {
 
 // A client that has passed the check of its role and waits for its database may be the user's, so the drop cannot be confirmed yet.
 func TestADropNamesTheClientThatItWaitsFor(t *testing.T) {
-	m := mountBefore(t, "postgres", dbtest.StartPostgres(t))
+	// The unfriendly limit on transactions would end the client's login while the drop waits for it.
+	var settings []string
+	if dbtest.Unfriendly() {
+		settings = []string{"transaction_timeout=0"}
+	}
+
+	m := mountBefore(t, "postgres", dbtest.StartPostgresWith(t, settings...))
 	m.connect(m.srv.Addr, nil)
 	m.role("app", nil)
 	l := m.issue("app")

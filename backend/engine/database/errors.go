@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -74,6 +75,11 @@ func (c *connection) failure(doing string, err error, made ...string) *lease.Err
 	if network, ok := errors.AsType[*net.OpError](err); (ok && network.Op == "dial") || errors.As(err, new(*net.DNSError)) {
 		e.Hint = c.hintOfConnecting(err)
 	}
+
+	// The message says only that the connection is gone, which would send the operator to look at the network.
+	if errors.Is(err, sqldb.ErrTooLarge) {
+		e.Hint = hintTooLarge
+	}
 	return e
 }
 
@@ -87,8 +93,10 @@ func refusesConnection(class dialect.ErrorClass, err error) bool {
 func (c *connection) destroyError(err error) error {
 	doing, class := "end the login", c.dialect().Classify(err)
 
-	// The remedy comes before the server's error, because a lease keeps only the beginning of the text.
-	if class.Remedy != "" && !errors.As(err, new(*dialect.OperatorError)) {
+	// The remedy comes before the server's error, because a lease keeps only the beginning of the text. A wait for replicas names its
+	// remedy itself, and is recognized by how it begins.
+	onlyReplicas := strings.HasPrefix(doing+": "+err.Error(), lease.ReplicaPrefix)
+	if class.Remedy != "" && !onlyReplicas && !errors.As(err, new(*dialect.OperatorError)) {
 		doing += ": " + class.Remedy
 	}
 

@@ -22,7 +22,8 @@ var (
 		field.Field{Name: "reassign_owned_to", ShownEmpty: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a user's " +
 			"objects when its lease ends."},
 		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of users."},
-		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
+		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals.",
+			Restriction: backend.MaxTTLRestriction},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
 		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "Can contain password_policy, " +
 			"which overrides the connection's."},
@@ -75,10 +76,12 @@ var commonFields = []field.Field{
 	// The account logs in at the replicas too, so they could also be used to evade an access policy for connection_url.
 	{Name: "replicas", ShownEmpty: true, Kind: field.Strings, CanReplace: "connection_url", UnlessNamed: true,
 		Help: "Additional servers at which sessions are ended, as host:port."},
-	{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
-	{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
-	{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
-	{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text,
+	{Name: "tls_ca", Optional: true, Kind: field.Text, PEM: true, Help: "Trusted CA certificates, in PEM.",
+		Restriction: field.Restricts("the account's password now goes to any server that the other settings accept, " +
+			"which may be without a verified certificate")},
+	{Name: "tls_certificate", Optional: true, Kind: field.Text, PEM: true, Help: "The client certificate, in PEM."},
+	{Name: "private_key", Kind: field.Text, PEM: true, Help: "The key of the client certificate, in PEM."},
+	{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text, PEM: true,
 		Help: "The client certificate and its key in one text."},
 	{Name: "tls_server_name", Optional: true, Kind: field.Text, Help: "The name in the server's certificate, if it is not the host."},
 }

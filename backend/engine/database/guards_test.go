@@ -50,6 +50,67 @@ func TestAGroupGetsOnlyWhatItCouldHaveCreated(t *testing.T) {
 	wantValue(t, s.srv.DB(t), "SELECT tableowner FROM pg_tables WHERE tablename = 'notes'", "shop_writer")
 }
 
+// Before PostgreSQL 15, the schema public did not belong to the database's owner, and upgrades leave it that way.
+func TestTheOwnerOfAnOlderDatabaseGetsWhatIsCreatedInPublic(t *testing.T) {
+	s := newShopWithReaders(t)
+	s.srv.Exec(t, "ALTER DATABASE postgres OWNER TO shop_owner", "ALTER SCHEMA public OWNER TO root",
+		"CREATE SCHEMA open", "GRANT ALL ON SCHEMA public, open TO PUBLIC")
+
+	l := s.issueFor(t, "IN ROLE shop_owner", nil)
+	l.run("CREATE TABLE public.orders (id serial PRIMARY KEY)", "CREATE VIEW public.recent AS TABLE public.orders",
+		"CREATE FUNCTION public.total() RETURNS bigint SECURITY DEFINER RETURN (SELECT count(*) FROM public.orders)")
+	must(t, l.destroy(t.Context()))
+	wantValue(t, s.srv.DB(t), "SELECT tableowner FROM pg_tables WHERE tablename = 'orders'", "shop_owner")
+
+	// What everybody may do still counts for no other group, and in no other schema.
+	l = s.issueFor(t, "IN ROLE shop_reader", nil)
+	l.run("CREATE TABLE public.of_a_reader ()")
+	l.wantKept("its group shop_reader could not have created that")
+
+	l = s.issueFor(t, "IN ROLE shop_owner", nil)
+	l.run("CREATE TABLE open.elsewhere ()")
+	l.wantKept("its group shop_owner could not have created that")
+
+	// Nor does owning the database count once the schema is closed.
+	l = s.issueFor(t, "IN ROLE shop_owner", nil)
+	l.run("CREATE TABLE public.late ()")
+	s.srv.Exec(t, "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+	l.wantKept("its group shop_owner could not have created that")
+}
+
+// The account inherits the rights of the group, and the server runs its DROP OWNED as that group, which has not granted anything.
+func TestAPrivilegeOnAnObjectOfTheLoginsGroupIsRevoked(t *testing.T) {
+	s := newShopWithReaders(t)
+	s.srv.Exec(t, "ALTER DATABASE postgres OWNER TO shop_owner", "GRANT CONNECT ON DATABASE postgres TO master WITH GRANT OPTION",
+		"CREATE TABLE shop.prices (amount int)", "ALTER TABLE shop.prices OWNER TO shop_owner",
+		"GRANT SELECT, UPDATE (amount) ON shop.prices TO master WITH GRANT OPTION")
+
+	for _, grant := range []string{"CONNECT ON DATABASE postgres", "SELECT ON shop.prices", "UPDATE (amount) ON shop.prices"} {
+		for _, revocation := range []string{"", fmt.Sprintf(reassignAndDrop, "shop_owner")} {
+			l := s.issueFor(t, "IN ROLE shop_owner; GRANT "+grant+` TO "{{name}}"`, fields{"revocation_statements": revocation})
+			if err := l.destroy(t.Context()); err != nil {
+				t.Errorf("%s, with the statements %q: %v", grant, revocation, err)
+			}
+			l.wantLiving(false)
+		}
+	}
+}
+
+func TestAViewDoesNotLoseItsUserMapping(t *testing.T) {
+	s := newShopWithReaders(t)
+	s.srv.Exec(t, "CREATE FOREIGN DATA WRAPPER remote", "CREATE SERVER warehouse FOREIGN DATA WRAPPER remote",
+		"CREATE FOREIGN TABLE shop.stock (id int) SERVER warehouse",
+		"GRANT USAGE ON FOREIGN SERVER warehouse TO shop_owner", "GRANT SELECT ON shop.stock TO shop_owner")
+
+	l := s.issueFor(t, "IN ROLE shop_owner", nil)
+	l.run("CREATE USER MAPPING FOR CURRENT_USER SERVER warehouse", "CREATE VIEW shop.in_stock AS TABLE shop.stock")
+	l.wantKept("view shop.in_stock", "would lose its user mapping for shop.stock", "CREATE USER MAPPING")
+
+	s.srv.Exec(t, "CREATE USER MAPPING FOR shop_owner SERVER warehouse")
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+}
+
 func TestAFunctionThatIsOlderThanItsSchemaChangesHands(t *testing.T) {
 	s := newShopWithReaders(t)
 	s.srv.Exec(t, "GRANT CREATE ON DATABASE postgres TO shop_owner")
@@ -161,34 +222,6 @@ func TestStatementsMayGiveTheNewOwnerWhatItNeedsAfterwards(t *testing.T) {
 
 	must(t, l.destroy(t.Context()))
 	s.wantWorking(t, "after the lease", viewOnly)
-}
-
-func TestARoleWhoseUsersWouldOwnWhatTheyCreateGetsAdvice(t *testing.T) {
-	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, nil)
-
-	for _, c := range []struct {
-		grants, owner, revocation string
-		advised                   bool
-	}{
-		{grants: grantCreate, advised: true},
-		{grants: "; grant usage, create\n on schema a, b to {{username}}", advised: true},
-		{grants: `; GRANT ALL PRIVILEGES ON DATABASE app TO "{{name}}"`, advised: true},
-		{grants: `; GRANT ALL ON ALL TABLES IN SCHEMA public TO "{{name}}"; GRANT USAGE ON SCHEMA public TO "{{name}}"`},
-		{grants: `; GRANT CREATE ON SCHEMA public TO app_owner; GRANT app_owner TO "{{name}}"`},
-		{grants: grantCreate + `; ALTER ROLE "{{name}}" IN DATABASE app SET role = app_owner`},
-		{grants: grantCreate, owner: "app_owner"},
-		{grants: grantCreate, revocation: fmt.Sprintf(reassignAndDrop, "app_owner")},
-	} {
-		resp, err := m.do(backend.Write, "roles/app", fields{"db_name": "main", "creation_statements": createLogin + c.grants,
-			"reassign_owned_to": c.owner, "revocation_statements": c.revocation})
-		must(t, err)
-
-		advised := resp != nil && strings.Contains(strings.Join(resp.Advice, "\n"), `ALTER ROLE "{{name}}" SET ROLE`)
-		if advised != c.advised || (resp != nil && len(resp.Warnings) > 0) {
-			t.Errorf("%+v: got %+v, want advice: %v, and no warning", c, resp, c.advised)
-		}
-	}
 }
 
 func TestAWordInANameIsNoStatementThatCouldRepair(t *testing.T) {

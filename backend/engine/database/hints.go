@@ -51,6 +51,9 @@ func (c *connection) hintOfConnecting(err error) string {
 	case class.Login:
 		return "check username and password, and that the server lets that account log in from the nodes' addresses"
 
+	case class.AtLimit:
+		return "no connection is free for the account: as the server's administrator, end the sessions that fill it, or raise the limit"
+
 	case class.Fault == dialect.NoSuchDatabase:
 		return "connection_url " + class.Fault + ": correct it, or create that at the server"
 
@@ -79,6 +82,10 @@ func (c *connection) hintOfConnecting(err error) string {
 
 const hintUnreachable = "check the connection's host and port: the server must be running, and reachable from the nodes, " +
 	"not only from this machine"
+
+// hintTooLarge is the hint for sqldb.ErrTooLarge.
+const hintTooLarge = "Leasehold closed the connection because the database returned more than 1 MiB: " +
+	"look for a statement that returns many rows or a large value"
 
 // dialledLoopback reports whether err is the failure of a connection to the node's own machine.
 func dialledLoopback(err error) bool {

@@ -71,10 +71,17 @@ func TestMembershipsOutliveTheLoginThatGrantedThem(t *testing.T) {
 	}
 }
 
+// checkProblems returns why check/main is not ready, without its advice.
+func (s *statics) checkProblems() []string {
+	s.t.Helper()
+	resp, err := s.do(backend.Write, "check/main", nil)
+	must(s.t, err)
+	return resp.Warnings
+}
+
 func TestTheCheckFindsUsersThatANewAccountCannotManage(t *testing.T) {
 	s := newStatics(t, "postgres")
 	s.write("config/main", fields{"username": s.srv.User, "password": s.srv.Password})
-	s.write("config/main", fields{"password_authentication": "scram-sha-256"}) // or the check warns of the server's log
 	s.write("roles/dynamic", fields{"db_name": "main", "creation_statements": creation[s.kind]})
 	issued, err := s.Lessor.Issue(t.Context(), s.Request(s.mount, backend.Read, "creds/dynamic"))
 	must(t, err)
@@ -86,10 +93,10 @@ func TestTheCheckFindsUsersThatANewAccountCannotManage(t *testing.T) {
 			t.Errorf("got the warnings %q, want %s in them: %t", warnings, user, want)
 		}
 	}
-	for line := range strings.Lines(s.write("check/main", nil)) {
-		s.srv.Exec(t, grantIn(t, line))
+	for _, problem := range s.checkProblems() {
+		s.srv.Exec(t, grantIn(t, problem))
 	}
-	if got := s.write("check/main", nil); got != "" {
+	if got := s.checkProblems(); len(got) > 0 {
 		t.Errorf("after the grants the check says %q", got)
 	}
 	s.write("rotate-role/app", nil)
@@ -122,7 +129,6 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 			s.srv.Exec(t, "CREATE TABLE inherited ()", "CREATE ROLE heir LOGIN CREATEROLE PASSWORD 'of-the-heir' "+attributes,
 				"GRANT SELECT ON inherited TO heir WITH GRANT OPTION")
 			defer s.srv.Exec(t, "DROP TABLE inherited", "DROP ROLE heir")
-			s.write("config/main", fields{"password_authentication": "scram-sha-256"}) // or the check warns of the server's log
 			s.write("roles/app", fields{"db_name": "main",
 				"creation_statements": creation[s.kind] + `GRANT SELECT ON inherited TO "{{name}}"`})
 			l := s.lease("app")
@@ -131,7 +137,7 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 				_, remedy, _ := strings.Cut(line, " run ")
 				s.srv.Exec(t, remedy)
 			}
-			if got := s.write("check/main", nil); got != "" {
+			if got := s.checkProblems(); len(got) > 0 {
 				t.Errorf("after the remedies the check says %q", got)
 			}
 			s.revokeLease(l)

@@ -160,45 +160,6 @@ func TestARoleCannotNameTheAccountAsOwner(t *testing.T) {
 	m.role("app", nil)
 	_, err := m.do(backend.Write, "roles/app", map[string]any{"reassign_owned_to": usualAccount})
 	wantError(t, err, lease.Invalid, "this is the connection's account")
-	for to, warned := range map[string]bool{"CURRENT_USER": true, `"usual"`: true, "usually": false} {
-		resp, err := m.do(backend.Write, "roles/app", map[string]any{"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO ` + to})
-		if err != nil || (resp != nil && len(resp.Advice) == 1) != warned {
-			t.Errorf("to %s: got %+v, %v, want advice: %v", to, resp, err, warned)
-		}
-	}
-}
-
-// Somebody who names an owner wants to keep the tables, which such statements delete before that owner gets them.
-func TestARoleThatDropsWhatItMeansToKeepGetsAWarning(t *testing.T) {
-	const (
-		drop     = `DROP OWNED BY "{{name}}"`
-		reassign = `REASSIGN OWNED BY "{{name}}" TO app`
-	)
-	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, nil)
-	m.role("app", nil)
-
-	for _, c := range []struct {
-		owner      string
-		statements []string
-		warned     bool
-	}{
-		{"app", []string{drop + `; DROP ROLE "{{name}}"`}, true},
-		{"app", []string{drop, reassign}, true},
-		{"app", []string{"DO $$ BEGIN " + drop + "; END $$"}, true},
-		{"app", []string{"-- reassign_owned_to keeps the tables\n" + drop}, true},
-		{"app", []string{reassign, drop}, false},
-		{"app", []string{`DROP ROLE "{{name}}"`}, false},
-		{"", []string{drop}, false},
-	} {
-		resp, err := m.do(backend.Write, "roles/app", map[string]any{"reassign_owned_to": c.owner, "revocation_statements": c.statements})
-		must(t, err)
-
-		warned := resp != nil && strings.Contains(strings.Join(resp.Advice, "\n"), "DROP OWNED deletes a user's tables")
-		if warned != c.warned {
-			t.Errorf("owner %q with %q: got %+v, want a warning: %v", c.owner, c.statements, resp, c.warned)
-		}
-	}
 }
 
 // What a login owns or was granted in other databases follows the same rules, with and without statements.

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
@@ -17,7 +18,7 @@ import (
 
 var (
 	promiseSeed   = flag.Uint64("promise-seed", 1, "the seed of the generated roles and migrations")
-	promiseRounds = flag.Int("promise-rounds", 40, "how many of them to try")
+	promiseRounds = flag.Int("promise-rounds", 60, "how many of them to try")
 )
 
 // The test compares what every other role may do before and after the end of a login, for generated roles and migrations. It asks the
@@ -28,7 +29,12 @@ func TestTheEndOfALoginChangesNobodyElsesRights(t *testing.T) {
 
 	outcomes := map[string]int{}
 	for round := range *promiseRounds {
-		c := generatePromiseCase(rand.New(rand.NewPCG(*promiseSeed, uint64(round))))
+		generate := generatePromiseCase
+		if round%3 == 2 {
+			generate = generateJointEnd
+		}
+
+		c := generate(rand.New(rand.NewPCG(*promiseSeed, uint64(round))))
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			outcomes[tryPromise(t, srv, c)]++
 			if t.Failed() {
@@ -43,7 +49,7 @@ func TestTheEndOfALoginChangesNobodyElsesRights(t *testing.T) {
 	}
 }
 
-// tryPromise plays one case, and returns what has become of the login.
+// tryPromise plays one case, and returns what has become of its logins.
 func tryPromise(t *testing.T, srv *dbtest.Server, c promiseCase) (outcome string) {
 	srv.Exec(t, slices.Concat(promiseSetUp, c.setUp)...)
 	defer clearPromise(t, srv)
@@ -52,40 +58,81 @@ func tryPromise(t *testing.T, srv *dbtest.Server, c promiseCase) (outcome string
 	m.connect(srv.Addr, fields{"username": "keeper", "password": "of-the-keeper"})
 	m.role("app", fields{"creation_statements": createLogin + c.grants, "reassign_owned_to": c.owner,
 		"revocation_statements": c.revocation.statements})
-	l := m.issue("app")
 
-	session := l.session()
-	for _, step := range c.migration {
-		_, _ = session.ExecContext(t.Context(), step) // the login may lack the privilege
+	var logins []*login
+	ownedBy := map[*login][]string{}
+	for range 1 + c.others {
+		l := m.issue("app")
+		session := l.session()
+		for _, step := range c.migration {
+			_, _ = session.ExecContext(t.Context(), step) // the login may lack the privilege, or another may have been first
+		}
+		logins = append(logins, l)
+		ownedBy[l] = srv.Column(t, "SELECT object FROM ("+ownersQuery+") o WHERE owner = $1", l.name)
 	}
 
-	owned := srv.Column(t, "SELECT object FROM ("+ownersQuery+") o WHERE owner = $1", l.name)
-	mayOwn := append(groupsThatCouldCreate(t, srv, owned), c.owner, c.revocation.owner)
-	before := abilities(t, srv)
+	mayOwn := map[string][]string{}
+	for _, owned := range ownedBy {
+		owners := append(groupsThatCouldCreate(t, srv, owned), c.owner, c.revocation.owner)
+		for _, object := range owned {
+			mayOwn[object] = owners
+		}
+	}
 
-	err := l.destroy(t.Context())
-	l.wantRefused()
+	before := abilities(t, srv)
+	errs := destroyTogether(t, logins)
 	after := abilities(t, srv)
 
-	if err != nil && len(living(t, "postgres", srv, l.name)) > 0 {
-		checkStaying(t, l, c, err)
-		wantNoDifference(t, "gained", missingIn(before, after))
+	// The objects of a login that stays must not change hands.
+	staying := 0
+	for i, l := range logins {
+		l.wantRefused()
+		if errs[i] == nil || len(living(t, "postgres", srv, l.name)) == 0 {
+			checkEnded(t, l, c, errs[i])
+			continue
+		}
+
+		checkStaying(t, l, c, errs[i])
+		staying++
+		for _, object := range ownedBy[l] {
+			delete(mayOwn, object)
+		}
+	}
+
+	checkGains(t, srv, mayOwn, missingIn(before, after))
+	if staying == len(logins) {
 		wantNoDifference(t, "lost", missingIn(after, before))
 		return "stays"
 	}
 
+	checkLosses(t, srv, c, missingIn(after, before))
+	switch {
+	case staying > 0:
+		return "some stay"
+	case len(mayOwn) > 0:
+		return "ends with objects"
+	}
+	return "ends without objects"
+}
+
+// destroyTogether drops logins at the same time, and returns the error of each.
+func destroyTogether(t *testing.T, logins []*login) []error {
+	errs := make([]error, len(logins))
+	var wg sync.WaitGroup
+	for i, l := range logins {
+		wg.Go(func() { errs[i] = l.destroyPatiently(t) })
+	}
+	wg.Wait()
+	return errs
+}
+
+// checkEnded checks the drop of a login whose lease has ended, or that is gone.
+func checkEnded(t *testing.T, l *login, c promiseCase, err error) {
 	// Statements that do more than end the login have their failure reported, although the login is gone.
 	if err != nil && !c.revocation.opaque {
 		t.Errorf("the login is gone, but the drop has failed: %v", err)
 	}
 	l.wantLiving(c.revocation.keeps)
-
-	checkLosses(t, srv, c, missingIn(after, before))
-	checkGains(t, srv, owned, mayOwn, missingIn(before, after))
-	if len(owned) > 0 {
-		return "ends with objects"
-	}
-	return "ends without objects"
 }
 
 // checkStaying checks the drop of a login that has stayed.
@@ -121,13 +168,14 @@ func checkLosses(t *testing.T, srv *dbtest.Server, c promiseCase, lost []ability
 }
 
 // checkGains allows only what the members of a permitted owner get on the login's former objects. Code must never begin to work.
-func checkGains(t *testing.T, srv *dbtest.Server, owned, mayOwn []string, gained []ability) {
+// mayOwn has the permitted owners of each of those objects.
+func checkGains(t *testing.T, srv *dbtest.Server, mayOwn map[string][]string, gained []ability) {
 	wantNoDifference(t, "gained", slices.DeleteFunc(gained, func(a ability) bool {
-		if a.role == everybody || !slices.Contains(owned, a.object) {
+		if a.role == everybody || mayOwn[a.object] == nil {
 			return false
 		}
 		owner := srv.Column(t, "SELECT owner FROM ("+ownersQuery+") o WHERE object = $1 AND pg_has_role($2, owner, 'USAGE')", a.object, a.role)
-		return len(owner) == 1 && slices.Contains(mayOwn, owner[0])
+		return len(owner) == 1 && slices.Contains(mayOwn[a.object], owner[0])
 	}))
 }
 

@@ -35,6 +35,7 @@ type promiseCase struct {
 	revocation promiseRevocation
 	migration  []string // the server may refuse any of them
 	mustEnd    bool     // it is a set-up of the manual, or has a single group that owns the schema
+	others     int      // how many further logins of the role run the migration, and end at the same time
 }
 
 // promiseRevocation is a role's revocation statements, with what they say.
@@ -47,8 +48,8 @@ type promiseRevocation struct {
 }
 
 func (c promiseCase) String() string {
-	return fmt.Sprintf("set-up: %q\ngrants: %s\nowner: %q\nrevocation: %s\nmigration:\n  %s",
-		c.setUp, c.grants, c.owner, c.revocation.statements, strings.Join(c.migration, "\n  "))
+	return fmt.Sprintf("set-up: %q\ngrants: %s\nowner: %q\nrevocation: %s\nfurther logins: %d\nmigration:\n  %s",
+		c.setUp, c.grants, c.owner, c.revocation.statements, c.others, strings.Join(c.migration, "\n  "))
 }
 
 // someOf returns each of the choices with a probability.
@@ -94,6 +95,21 @@ func generatePromiseCase(r *rand.Rand) promiseCase {
 	}
 	if r.IntN(2) == 0 {
 		c.revocation = generateRevocation(r, oneOf(r, owners...))
+	}
+	return c
+}
+
+// generateJointEnd returns a case in which several logins have passed on the same privileges, as the instances of a service would.
+func generateJointEnd(r *rand.Rand) promiseCase {
+	c := generatePromiseCase(r)
+	c.others = 1 + r.IntN(3)
+	c.mustEnd = false
+	c.grants += `; GRANT SELECT ON app.items TO "{{name}}" WITH GRANT OPTION`
+	c.migration = append(c.migration, "GRANT SELECT ON app.items TO web")
+
+	// Statements with a DROP OWNED may take away what was passed on, so they would hide a loss.
+	if c.revocation.takesAway {
+		c.revocation = promiseRevocation{}
 	}
 	return c
 }

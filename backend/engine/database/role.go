@@ -96,11 +96,15 @@ func (b *Backend) writeRole(ctx context.Context, req *backend.Request, name stri
 		// The connection may not exist yet, and then c is nil.
 		c, _, _ := b.dialects.usable(req.Store, r.Connection)
 		candidates := b.dialects.candidates(c)
+		account := ""
+		if c != nil {
+			account = c.user()
+		}
+
 		if err := r.check(in, candidates); err != nil {
 			return err
 		}
-		advice, err := r.checkOwner(c, candidates)
-		if err != nil {
+		if err := r.checkOwner(account, candidates); err != nil {
 			return err
 		}
 		ofPolicy, err := r.admitPolicy(ctx, req, c)
@@ -112,7 +116,8 @@ func (b *Backend) writeRole(ctx context.Context, req *backend.Request, name stri
 			return err
 		}
 
-		resp = backend.Advised(in.Warnings(), slices.Concat(advice, ofPolicy, ofCreation, r.adviceOnConnection(req, name, c)))
+		ofStatements := r.advice(account, candidates)
+		resp = backend.Advised(in.Warnings(), slices.Concat(ofStatements, ofPolicy, ofCreation, r.adviceOnConnection(req, name, c)))
 
 		// The role's leases still need a connection that it has just left. If it keeps its connection, there is none to record.
 		if was == r.Connection {

@@ -26,7 +26,7 @@ func (b *Backend) staticRoutes() []backend.Route {
 		{Path: "static-creds/{name}", Operation: backend.Read, Input: onlyName, Output: staticCredsFields, Serve: b.readStaticCreds,
 			Help: "Reads the account and password of a static role, without a lease."},
 		{Path: "rotate-role/{name}", Operation: backend.Write, Input: rotateRoleFields, Serve: named(b.locked(b.rotateRole)),
-			Help: "Rotates the password of a static role now: skip_overlap."},
+			Rotates: true, Help: "Rotates the password of a static role now: skip_overlap."},
 	}
 }
 

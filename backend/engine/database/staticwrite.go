@@ -74,6 +74,7 @@ func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, 
 		s.advise("an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
 	s.advise(pauseAdvice, r.lockOutAdvice(&before, req.Now))
+	s.advise(r.statementAdvice(c)...)
 
 	// Clients of a new role are taken to use its first account so far. With two, the first rotation therefore goes to the second one.
 	if !before.isStored() {

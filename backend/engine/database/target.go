@@ -180,7 +180,7 @@ func (p *pool) renewLogin(ctx context.Context, r *backend.Renewal, data *leaseDa
 
 	err = p.Renew(ctx, login)
 	switch {
-	// With ErrRefused, the lease is no longer renewable.
+	// With ErrRefused, the lease is no longer renewable. Spec.IsGone relies on this being the only such error.
 	case errors.Is(err, dialect.ErrAbsent):
 		return &lease.Error{Code: lease.Invalid, Err: backend.ErrRefused,
 			Message: "the login no longer exists in the database: request a new one"}

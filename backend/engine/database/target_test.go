@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -291,6 +292,43 @@ func TestT24_EndlessAnswers(t *testing.T) {
 	}
 	must(t, l.destroy(t.Context()))
 	l.wantLiving(false)
+}
+
+// One large message is refused before it is read, and the caller is told the cause (T24, malicious targets).
+func TestT24_LargeMessages(t *testing.T) {
+	const size = 64 << 20
+	m := newMount(t, "postgres")
+	m.connect(m.srv.Addr, nil)
+
+	for name, statement := range map[string]string{
+		"a value":   "SELECT repeat('x', 64 << 20)",
+		"a warning": "DO $$ BEGIN RAISE WARNING '%', repeat('x', 5 << 20); END $$",
+		"many rows": "SELECT repeat('x', 1000) FROM generate_series(1, 2000)",
+	} {
+		m.role("app", map[string]any{"creation_statements": []any{creation["postgres"], statement}})
+		l, err := m.prepare("app")
+		must(t, err)
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err = l.create(t.Context())
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= size {
+			t.Errorf("%s: %d bytes were allocated", name, allocated)
+		}
+
+		e, ok := errors.AsType[*lease.Error](err)
+		if !ok || e.Code != lease.Upstream || e.Message != "make the login: no connection to the database" {
+			t.Fatalf("%s: got %v, want an upstream error", name, err)
+		}
+
+		// The driver keeps the cause only within a result, so a warning gets no hint.
+		if name != "a warning" && !strings.Contains(e.Hint, "more than 1 MiB") {
+			t.Errorf("%s: got the hint %q, want one about the size", name, e.Hint)
+		}
+		must(t, l.destroy(t.Context()))
+		l.wantLiving(false)
+	}
 }
 
 // The inventory lists the logins with the mark, page by page, and its items can be destroyed like leases.

@@ -47,28 +47,18 @@ func (r *role) validate(in *field.Reader, candidates []dialect.Dialect) (advice 
 	return advice, nil
 }
 
-// checkOwner checks the new owner that the role names for the objects of its logins. c is nil if the connection does not exist yet.
-func (r *role) checkOwner(c *connection, candidates []dialect.Dialect) (advice []string, err error) {
-	ownership := dialect.Ownership{Owner: r.Owner, Creation: r.Creation, Revocation: r.Revocation}
-	if c != nil {
-		ownership.Account = c.user()
+// checkOwner checks the new owner that the role names for the objects of its logins. account is "" if the connection does not exist yet.
+func (r *role) checkOwner(account string, candidates []dialect.Dialect) error {
+	if r.Owner == "" {
+		return nil
 	}
 
-	supported := false
 	for _, d := range candidates {
 		if reassigner, ok := d.(dialect.Reassigner); ok {
-			more, err := reassigner.CheckOwner(ownership)
-			if err != nil {
-				return nil, asInvalid(err)
-			}
-			advice, supported = append(advice, more...), true
+			return asInvalid(reassigner.CheckOwner(r.Owner, account))
 		}
 	}
-
-	if r.Owner != "" && !supported {
-		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: only PostgreSQL can give objects another owner: leave it out")
-	}
-	return advice, nil
+	return lease.Errorf(lease.Invalid, "reassign_owned_to: only PostgreSQL can give objects another owner: leave it out")
 }
 
 // checkIssue returns an error if the role must not create logins at a connection.

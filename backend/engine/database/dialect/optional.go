@@ -59,16 +59,23 @@ type Hasher interface {
 
 // Reassigner is a Dialect that takes reassign_owned_to: its Drop gives what a login owns to Login.Owner.
 type Reassigner interface {
-	// CheckOwner checks the new owner that a role names, in that field or in its revocation statements. It also warns if the role needs one
-	// and names none.
-	CheckOwner(role Ownership) (advice []string, err error)
+	// CheckOwner returns an error if a role must not name this owner in that field. account is as in Role.
+	CheckOwner(owner, account string) error
 }
 
-// Ownership has the settings of a role that decide who owns what its logins create.
-type Ownership struct {
-	Owner                string   // the role's field reassign_owned_to
-	Account              string   // the name of the connection's account; "" if the connection does not exist yet
-	Creation, Revocation []string // the role's statements
+// RoleAdviser is a Dialect that warns of statements which it accepts, but which are likely to fail or to do harm.
+type RoleAdviser interface {
+	// RoleAdvice returns a warning for each such fault, with its remedy. If the role's connection does not exist yet, the statements may be
+	// those of another dialect.
+	RoleAdvice(role Role) []string
+}
+
+// Role has the settings of a role or a static role that advice depends on.
+type Role struct {
+	Name    string
+	Account string             // the name of the connection's account; "" if the connection does not exist yet
+	Owner   string             // the field reassign_owned_to
+	Scripts map[Purpose]Script // the statements, as the dialect that gives the advice has parsed them
 }
 
 // Retainer is a Dialect whose rotation statements can keep the old password.
@@ -85,8 +92,15 @@ type AccountAdviser interface {
 
 // ServerAdviser is a Server whose settings can do harm without keeping the account from its work.
 type ServerAdviser interface {
-	// ServerAdvice returns a warning for each such setting, with its remedy. It changes nothing.
-	ServerAdvice(ctx context.Context) (advice []string, err error)
+	// ServerAdvice returns a warning for each such setting, with its remedy, also with an error. roles are those that issue logins at the
+	// connection. It changes nothing.
+	ServerAdvice(ctx context.Context, roles []Role) ([]Advice, error)
+}
+
+// Advice is a warning of a connection's check.
+type Advice struct {
+	Text  string
+	Roles []string // the names of the roles that it is about; none if it is about the server
 }
 
 // UserChecker is a Server at which the right to manage a user depends on that user.

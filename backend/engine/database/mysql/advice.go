@@ -12,8 +12,11 @@ import (
 
 var _ dialect.ServerAdviser = (*server)(nil)
 
+// RoleAdvice implements dialect.RoleAdviser.
+func (Dialect) RoleAdvice(role dialect.Role) []string { return sqldb.PasswordAdvice(role) }
+
 // ServerAdvice implements dialect.ServerAdviser.
-func (s *server) ServerAdvice(ctx context.Context) (advice []string, err error) {
+func (s *server) ServerAdvice(ctx context.Context, _ []dialect.Role) (advice []dialect.Advice, err error) {
 	c, err := sqldb.Take(ctx, s.db, Dialect{})
 	if err != nil {
 		return nil, err
@@ -36,7 +39,13 @@ func (s *server) ServerAdvice(ctx context.Context) (advice []string, err error) 
 			values[name] = row[1]
 		}
 	}
-	return adviceFor(values, len(s.replicas)), nil
+	for _, text := range adviceFor(values, len(s.replicas)) {
+		advice = append(advice, dialect.Advice{Text: text})
+	}
+
+	// Whatever reads the binary log counts as a replica here, since the server does not tell them apart.
+	_, readers, err := findProcesses(ctx, c, func(p process) bool { return strings.HasPrefix(p.command, "Binlog Dump") })
+	return append(advice, sqldb.ReplicaAdvice(len(readers), len(s.replicas))...), err
 }
 
 // adviceFor returns the advice for a server with these variables, at a connection with so many replicas.

@@ -32,7 +32,8 @@ func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	atPrimary, watchErr := login.sessions.watch(ctx)
 	left := combine(atPrimary, atReplica)
 
-	err := errors.Join(replicaErr, dropErr, watchErr)
+	// The replicas come last, or the lease would seem to wait only for them.
+	err := errors.Join(dropErr, watchErr, replicaErr)
 	if err != nil {
 		return left.addTo(err)
 	}

@@ -32,6 +32,7 @@ var (
 	_ dialect.URLParser       = Dialect{}
 	_ dialect.PasswordChecker = Dialect{}
 	_ dialect.Retainer        = Dialect{}
+	_ dialect.RoleAdviser     = Dialect{}
 	_ dialect.AccountAdviser  = (*server)(nil)
 	_ dialect.Disabler        = (*server)(nil)
 	_ dialect.SessionTracker  = (*server)(nil)

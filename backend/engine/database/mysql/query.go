@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"fmt"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -67,7 +66,7 @@ func queryTable(ctx context.Context, c *sql.Conn, query string, columns int) ([]
 	size := 0
 	for rows.Next() {
 		if size > sqldb.MaxResponse {
-			return nil, fmt.Errorf("the database returned more than %d bytes", sqldb.MaxResponse)
+			return nil, sqldb.ErrTooLarge
 		}
 		if err := rows.Scan(targets...); err != nil {
 			return nil, err

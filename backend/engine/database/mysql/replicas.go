@@ -62,7 +62,15 @@ func (s *server) awaitReplicas(ctx context.Context, l *dialect.Login) error {
 	}
 
 	_, err = s.endSessionsAtReplicas(ctx, l, knowsUser)
-	return err
+	if err == nil {
+		return nil
+	}
+
+	// The drop stops here. What is left at the primary comes first, or the lease would seem to wait only for the replicas.
+	if !login.locked {
+		err = fmt.Errorf("it can still log in, because the server cannot lock accounts: %w", err)
+	}
+	return errors.Join(login.sweepErr, err)
 }
 
 // endReplicaSessions ends the sessions of a locked or dropped user at the replicas.

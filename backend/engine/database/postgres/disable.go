@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -57,6 +58,12 @@ func (s *server) disableForDrop(ctx context.Context, name string) (disabledLogin
 	if denied(err) && login.exists() {
 		err = &dialect.OperatorError{Err: errors.New("it can still log in: the account needs CREATEROLE, and from PostgreSQL 16 on " +
 			grantAdmin(name, syntax.QuoteName(s.conn.Username)))}
+	}
+
+	// If the login's own sessions fill the server, no retry gets through until somebody ends them. A superuser has slots of its own.
+	if class := classify(err); class.AtLimit {
+		err = fmt.Errorf("no connection is free (%s): as a superuser, run ALTER ROLE %s NOLOGIN, "+
+			"end sessions with pg_terminate_backend, and run leasehold lease retry: %w", class.Code, syntax.QuoteName(name), err)
 	}
 	return login, err
 }

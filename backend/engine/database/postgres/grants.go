@@ -26,12 +26,28 @@ func canActAs(member, role string) string {
 	return "pg_has_role(" + member + ", " + role + ", " + privilege + ")"
 }
 
+// lockGrantors takes the lock under which logins that have granted something to others end one at a time. Otherwise each could count on
+// the same grant by another that is being dropped, and all those grants would go. Any session can take this lock, so the wait is limited.
+func lockGrantors(ctx context.Context, conn *pgconn.PgConn) error {
+	_, err := run(ctx, conn, ownSettings, "SET LOCAL lock_timeout = '5s'", lockName("all grantors"), operatorsSettings)
+	return err
+}
+
 // checkNothingPassedOn returns an error if another role has a privilege only because a login has passed it on. DROP OWNED would take
 // it away. What the login has granted on its own objects goes with them to their new owner.
 func checkNothingPassedOn(ctx context.Context, conn *pgconn.PgConn, oid string) error {
-	results, err := inspect(ctx, conn, `SELECT pg_describe_object(classid, objid, objsubid), current_database(), privilege_type,
+	// Most logins have passed nothing on, and need not wait for each other.
+	results, err := inspect(ctx, conn, "SELECT true FROM "+passedOnBy(oid)+" LIMIT 1")
+	if value(results) == "" {
+		return err
+	}
+	if err := lockGrantors(ctx, conn); err != nil {
+		return err
+	}
+
+	results, err = inspect(ctx, conn, `SELECT pg_describe_object(classid, objid, objsubid), current_database(), privilege_type,
 			CASE grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(grantee) END
-		FROM (`+grantsQuery(oid)+`) g WHERE grantor = `+oid+` AND grantee <> grantor AND NOT EXISTS (
+		FROM `+passedOnBy(oid)+` WHERE NOT EXISTS (
 			SELECT FROM aclexplode(acl) other WHERE `+oid+` NOT IN (other.grantor, other.grantee)
 			AND other.privilege_type = g.privilege_type AND other.is_grantable >= g.is_grantable
 			AND CASE WHEN other.grantee = 0 THEN true WHEN g.grantee <> 0 THEN pg_has_role(g.grantee, other.grantee, 'USAGE') END)
@@ -47,6 +63,11 @@ func checkNothingPassedOn(ctx context.Context, conn *pgconn.PgConn, oid string) 
 	return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but has granted others rights to %s in database %s, such as %s: "+
 		"have the owner repeat its grants, or run REASSIGN OWNED and DROP OWNED as the account",
 		sqldb.Brief(object, 36), sqldb.Brief(database, 16), example)}
+}
+
+// passedOnBy returns a table g for a FROM clause. It has the rows of grantsQuery in which a login has granted something to another role.
+func passedOnBy(oid string) string {
+	return "(SELECT * FROM (" + grantsQuery(oid) + ") grants WHERE grantor = " + oid + " AND grantee <> grantor) g"
 }
 
 // checkRevocable returns an error if a login has a privilege from a role for which the account cannot act. checkNoRightsLeft would find
@@ -70,6 +91,9 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, name, oid string) er
 	if _, err := run(ctx, conn, "DROP OWNED BY "+syntax.QuoteName(name)); err != nil {
 		return err
 	}
+	if err := revokeOwnGrants(ctx, conn, oid); err != nil {
+		return err
+	}
 	if err := revokeAsGrantors(ctx, conn, name, oid); err != nil {
 		return err
 	}
@@ -79,15 +103,20 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, name, oid string) er
 	return checkNoRightsLeft(ctx, conn, oid)
 }
 
-// revokePassedOn revokes what a login has passed on, which checkNothingPassedOn has found to be granted by others too. DROP OWNED would
-// leave a grant on a column, and one for which the login's group has the grant option as well.
-func revokePassedOn(ctx context.Context, conn *pgconn.PgConn, name, oid string) error {
-	results, err := inspect(ctx, conn, `SELECT format('REVOKE %s %s ON %s %s FROM %s CASCADE', privilege_type,
+// revocationsQuery selects a REVOKE statement for each row of grants, a table with the columns of grantsQuery.
+func revocationsQuery(grants string) string {
+	return `SELECT format('REVOKE %s %s ON %s %s FROM %s CASCADE', privilege_type,
 			(SELECT '(' || quote_ident(attname) || ')' FROM pg_attribute WHERE attrelid = objid AND attnum = objsubid),
 			CASE classid WHEN 'pg_class'::regclass THEN 'TABLE' WHEN 'pg_proc'::regclass THEN 'ROUTINE'
 				WHEN 'pg_foreign_server'::regclass THEN 'FOREIGN SERVER' ELSE translate(object.type, '-', ' ') END,
 			object.identity, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
-		FROM (`+grantsQuery(oid)+`) g, pg_identify_object(classid, objid, 0) object WHERE grantor = `+oid+` AND grantee <> grantor`)
+		FROM ` + grants + `, pg_identify_object(classid, objid, 0) object`
+}
+
+// revokePassedOn revokes what a login has passed on, which checkNothingPassedOn has found to be granted by others too. DROP OWNED would
+// leave a grant on a column, and one for which the login's group has the grant option as well.
+func revokePassedOn(ctx context.Context, conn *pgconn.PgConn, name, oid string) error {
+	results, err := inspect(ctx, conn, revocationsQuery(passedOnBy(oid)))
 	if value(results) == "" {
 		return err
 	}
@@ -95,6 +124,19 @@ func revokePassedOn(ctx context.Context, conn *pgconn.PgConn, name, oid string) 
 	// Only the grantor can revoke a grant. If the server refuses, checkNoRightsLeft finds what stays.
 	steps := append([]string{"SET LOCAL ROLE " + syntax.QuoteName(name)}, firstColumn(results[0])...)
 	return attempt(ctx, conn, append(steps, "SET LOCAL role TO DEFAULT")...)
+}
+
+// revokeOwnGrants revokes what the account has granted to a login, and DROP OWNED has left. That revokes all privileges on an object at
+// once, as the first of the account's roles that may grant them all. If the account may grant only some, that is the object's owner.
+func revokeOwnGrants(ctx context.Context, conn *pgconn.PgConn, oid string) error {
+	results, err := inspect(ctx, conn, revocationsQuery("(SELECT * FROM ("+grantsQuery(oid)+") grants WHERE grantee = "+oid+
+		" AND pg_get_userbyid(grantor) = current_user) g"))
+	if err != nil {
+		return err
+	}
+
+	// If the server refuses, checkNoRightsLeft finds what stays.
+	return attempt(ctx, conn, firstColumn(results[0])...)
 }
 
 // revokeAsGrantors revokes the rights that a login without objects has from roles that the account can act as, such as a former account.

@@ -25,8 +25,19 @@ type newOwner struct {
 // unchanged is the newOwner for a check of the objects with the owners that they have now.
 var unchanged newOwner
 
+// roleName is the pattern of a role's name in a statement, with or without quotes.
+const roleName = `(?:"(?:[^"]|"")+"|[\pL\w$]+)`
+
+// nameAtServer returns the name that a match of roleName stands for. The server folds one without quotes to lower case.
+func nameAtServer(written string) string {
+	if strings.HasPrefix(written, `"`) {
+		return strings.ReplaceAll(written[1:len(written)-1], `""`, `"`)
+	}
+	return strings.ToLower(written)
+}
+
 // reassignsTo matches the new owner in a REASSIGN OWNED statement.
-var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+("(?:[^"]|"")+"|[\pL\w$]+)`)
+var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+(` + roleName + `)`)
 
 // newOwnerIn returns the role to which a statement gives the objects of a login. It finds none if the statement computes the name.
 func newOwnerIn(statement, login string) (next newOwner, found bool) {
@@ -35,16 +46,12 @@ func newOwnerIn(statement, login string) (next newOwner, found bool) {
 		return unchanged, false
 	}
 
-	// The server folds a name without quotes to lower case.
 	written := match[1]
-	name := strings.ToLower(written)
-	if isKeywordForRole(name) {
-		return newOwner{oid: "(SELECT oid FROM pg_roles WHERE rolname = " + name + ")"}, true
+	if word := strings.ToLower(written); isKeywordForRole(word) {
+		return newOwner{oid: "(SELECT oid FROM pg_roles WHERE rolname = " + word + ")"}, true
 	}
 
-	if strings.HasPrefix(written, `"`) {
-		name = strings.ReplaceAll(written[1:len(written)-1], `""`, `"`)
-	}
+	name := nameAtServer(written)
 	return newOwner{name: name, oid: "(" + oidOf(name) + ")"}, true
 }
 

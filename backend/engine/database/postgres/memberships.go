@@ -36,7 +36,10 @@ func takeOverMemberships(ctx context.Context, conn *pgconn.PgConn, l *dialect.Lo
 	results, err := inspect(ctx, conn, `SELECT pg_get_userbyid(roleid), pg_get_userbyid(member), bool_or(admin_option),
 		bool_or(inherit_option), bool_or(set_option) FROM pg_auth_members WHERE `+oid+` NOT IN (roleid, member)
 		GROUP BY roleid, member HAVING bool_or(grantor = `+oid+`) ORDER BY 1, 2`)
-	if err != nil {
+	if err != nil || len(results[0].Rows) == 0 {
+		return nil, err
+	}
+	if err := lockGrantors(ctx, conn); err != nil {
 		return nil, err
 	}
 

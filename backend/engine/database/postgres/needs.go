@@ -63,6 +63,10 @@ func needsQuery(oid string) string {
 				LATERAL (SELECT 0::oid UNION SELECT oid FROM pg_policy WHERE polrelid = target AND polpermissive) policies (policy)
 				WHERE kind = 'table' AND privilege = 'SELECT'
 
+			-- A foreign table is read with the owner's user mapping, and the login's own one ends with it.
+			UNION SELECT object, 'mapping', target, 0, 'mapping' FROM used JOIN pg_foreign_table ON ftrelid = target
+				WHERE kind = 'table' AND privilege = 'SELECT'
+
 			-- Unlike a view, a materialized one calls its functions as its owner.
 			UNION SELECT v.oid, 'function', d.refobjid, 0, 'EXECUTE' FROM pg_class v JOIN pg_rewrite r ON r.ev_class = v.oid
 				JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_proc'::regclass
@@ -87,6 +91,8 @@ const needIsMet = `CASE kind
 	WHEN 'schema' THEN has_schema_privilege(owner, target, privilege)
 	WHEN 'function' THEN has_function_privilege(owner, target, privilege)
 	WHEN 'owner' THEN (SELECT pg_has_role(owner, relowner, 'USAGE') FROM pg_class WHERE oid = target)
+	WHEN 'mapping' THEN (SELECT ftserver IN (SELECT srvid FROM pg_user_mappings WHERE umuser IN (0, owner))
+		FROM pg_foreign_table WHERE ftrelid = target)
 	WHEN 'rows' THEN (SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE oid = owner)
 		OR (SELECT pg_has_role(owner, relowner, 'USAGE') AND NOT relforcerowsecurity FROM pg_class WHERE oid = target)
 		OR EXISTS (SELECT FROM pg_policy p, unnest(polroles) grantee WHERE polrelid = target AND polpermissive
@@ -99,8 +105,8 @@ func (h *holdings) unmetNeedsQuery(next newOwner) string {
 	// The catalog cannot show yet what the new owner will have on the login's own objects, so those needs count as met.
 	metByHandOver := "false"
 	if next != unchanged {
-		metByHandOver = h.ownsDatabase() + ` OR target IN (SELECT objid FROM pg_shdepend WHERE ` + ownedHereBy(h.owner) + `)
-			AND NOT (kind = 'rows' AND (SELECT relforcerowsecurity FROM pg_class WHERE oid = target))`
+		metByHandOver = `kind <> 'mapping' AND (` + h.ownsDatabase() + ` OR target IN (SELECT objid FROM pg_shdepend WHERE ` +
+			ownedHereBy(h.owner) + `) AND NOT (kind = 'rows' AND (SELECT relforcerowsecurity FROM pg_class WHERE oid = target)))`
 	}
 
 	return `WITH needs AS MATERIALIZED (SELECT object, kind, target, part, privilege
@@ -153,6 +159,8 @@ func (h *holdings) checkNeeds(ctx context.Context, conn *pgconn.PgConn, next new
 	switch {
 	case kind == "rows":
 		return broken.mustStayError("row security would hide rows of "+target, "give it an owner with a policy USING (true) there")
+	case kind == "mapping":
+		return broken.mustStayError("that would lose its user mapping for "+target, "run CREATE USER MAPPING for its new owner")
 	case kind == "owner":
 		return broken.mustStayError("that could no longer refresh "+target, "give both the same owner")
 	case otherTargets != "0":

@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/backend/field"
 )
 
 // This file chooses who gets the objects of a login that is dropped (see drop.go). It is the first of these that applies:
@@ -23,6 +26,18 @@ import (
 // before that (revocation.go). What they reassign or drop, as with DROP OWNED, never reaches the role in reassign_owned_to.
 //
 // Whoever it is must then pass the guards (guards.go).
+
+// CheckOwner implements dialect.Reassigner. It refuses an invalid name, and the connection's account.
+func (Dialect) CheckOwner(owner, account string) error {
+	switch {
+	case len(owner) > maxName || field.CleanText(owner) != owner:
+		return fmt.Errorf("reassign_owned_to: send the name of a PostgreSQL role, of at most %d bytes", maxName)
+	case owner == account:
+		return errors.New("reassign_owned_to: this is the connection's account, and views and functions would get that account's rights: " +
+			"name a role that has no more rights than the logins")
+	}
+	return nil
+}
 
 // reassignment returns the statements that hand the holdings over to their new owner, or none if they need no owner. h may be nil.
 func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login) ([]string, error) {
@@ -128,7 +143,7 @@ func (h *holdings) checkCouldCreate(ctx context.Context, conn *pgconn.PgConn, gr
 				FROM pg_foreign_server s JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw WHERE s.oid = objid)
 			WHEN classid = ANY ('{pg_namespace, pg_extension, pg_publication, pg_subscription}'::regclass[])
 				THEN `+groupMay("CREATE", "d.datdba", "d.datacl")+`
-			ELSE n.nspowner = `+h.owner+` OR `+groupMay("CREATE", "n.nspowner", "n.nspacl")+` END IS NOT TRUE
+			ELSE n.nspowner = `+h.owner+` OR `+groupMayCreateInSchema+` END IS NOT TRUE
 		ORDER BY objid LIMIT 1`)
 
 	if object := value(results); object != "" {
@@ -136,6 +151,13 @@ func (h *holdings) checkCouldCreate(ctx context.Context, conn *pgconn.PgConn, gr
 	}
 	return err
 }
+
+// groupMayCreateInSchema is the condition that the role o may create objects in the schema n of the database d by its own rights.
+//
+// From PostgreSQL 15 on, the schema public belongs to the database's owner. In a database from before that, also after an upgrade, it
+// belongs to the first superuser, and the database's owner creates there as everybody does. That counts as its own right.
+var groupMayCreateInSchema = "(" + groupMay("CREATE", "n.nspowner", "n.nspacl") + " OR " +
+	"(n.nspname = 'public' AND pg_has_role(o.oid, d.datdba, 'USAGE') AND has_schema_privilege(o.oid, n.oid, 'CREATE')))"
 
 // groupMay is the condition that the role o has a privilege on an object, and not only as everybody has it through PUBLIC. owner and acl
 // are the object's columns.

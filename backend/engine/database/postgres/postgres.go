@@ -32,6 +32,10 @@ const syntax = statement.PostgreSQL
 // maxName is the length in bytes to which the server cuts names.
 const maxName = 63
 
+// maxMessage limits one message of the server, such as a row, an error or a notice, in bytes (T24, malicious targets). The driver
+// allocates a whole message before run can count it. The limit is well above sqldb.MaxResponse, so it refuses no row that run accepts.
+const maxMessage = 4 * sqldb.MaxResponse
+
 // Dialect is the dialect of PostgreSQL.
 type Dialect struct{}
 
@@ -43,6 +47,7 @@ var (
 	_ dialect.UserChecker     = (*server)(nil)
 	_ dialect.Disabler        = (*server)(nil)
 	_ dialect.Reassigner      = Dialect{}
+	_ dialect.RoleAdviser     = Dialect{}
 )
 
 // Traits implements dialect.Dialect.
@@ -209,6 +214,7 @@ func (d Dialect) config(c *dialect.Connection) (*pgx.ConnConfig, error) {
 	// Prepare no statements, since a pooler may give each transaction another connection to the server.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	config.OnNotice = onNotice
+	config.MaxProtocolMessageBodyLen = maxMessage
 	return config, d.secure(c, config)
 }
 

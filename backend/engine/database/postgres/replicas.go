@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -82,7 +81,9 @@ const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time()
 // login, and the sessions are ended at each visit at which the account may do so.
 func (s *server) endReplicaSessions(ctx context.Context, name string, login disabledLogin) error {
 	primary := login.primary
-	var lacksMembership atomic.Bool
+
+	// This is what each replica has said last. The replicas are visited concurrently, so each has its own element.
+	lacksMembership := make([]bool, len(s.replicas))
 
 	err := s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
 		// One of the addresses may be known to lead to the primary, whose sessions have ended already.
@@ -95,6 +96,9 @@ func (s *server) endReplicaSessions(ctx context.Context, name string, login disa
 			if err != nil {
 				return err
 			}
+
+			i := slices.Index(s.replicas, r)
+			lacksMembership[i] = false
 
 			switch {
 			case at.identity == primary:
@@ -111,7 +115,7 @@ func (s *server) endReplicaSessions(ctx context.Context, name string, login disa
 
 			case at.standby && !at.mayEndSessions && !login.inAccount:
 				// The standby has yet to replay that the account has joined the login.
-				lacksMembership.Store(true)
+				lacksMembership[i] = true
 				return nil
 			}
 
@@ -128,7 +132,7 @@ func (s *server) endReplicaSessions(ctx context.Context, name string, login disa
 	})
 
 	// A query of the login may be what holds up the replay, and then waiting does not help.
-	if err != nil && lacksMembership.Load() {
+	if err != nil && slices.Contains(lacksMembership, true) {
 		return fmt.Errorf("to end sessions despite a lag, the account needs pg_signal_backend: %w", err)
 	}
 	return err

@@ -6,12 +6,12 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -79,7 +79,7 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 			if size > sqldb.MaxResponse {
 				// Closing the socket discards the rest of the response.
 				conn.Conn().Close()
-				return nil, fmt.Errorf("the database returned more than %d bytes", sqldb.MaxResponse)
+				return nil, sqldb.ErrTooLarge
 			}
 		}
 
@@ -88,7 +88,12 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 		at[statementKey] = len(results) + 1
 	}
 
+	// A message beyond maxMessage has made the driver close the connection, and is reported like too many rows. Outside a result, as
+	// for a warning, the driver drops the cause and says only that the connection is closed.
 	err := reader.Close()
+	if errors.As(err, new(*pgproto3.ExceededMaxBodyLenErr)) {
+		return nil, sqldb.ErrTooLarge
+	}
 	if err == nil && len(results) < len(statements) {
 		err = errors.New("the database did not respond to every statement")
 	}

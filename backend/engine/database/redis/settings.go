@@ -29,20 +29,29 @@ var options = []dialect.Option{
 	{Key: "sentinel_password", Field: field.Field{
 		Name: "sentinel_password", WriteOnly: true, Kind: field.Text, Help: "Redis: the password at the Sentinels.",
 	}},
-	option("allowed_networks", "networks", field.Strings, "the CIDR blocks in which announced nodes must be."),
+	restricting(option("allowed_networks", "networks", field.Strings, "the CIDR blocks in which announced nodes must be."),
+		"if Sentinels or a cluster announce nodes, those now get the account's password in any network"),
 	option("gone_nodes", "gone", field.Strings, "nodes that revocations do not wait for, as host:port."),
 	option("persistence", "persistence", field.Text, "how nodes save their users: none, aclfile or rewrite."),
-	option("tls", "tls", field.Bool, "whether to use TLS."),
+	restricting(option("tls", "tls", field.Bool, "whether to use TLS."),
+		"passwords now go to the servers unencrypted, unless connection_url asks for TLS"),
 	option("insecure_tls", "insecure", field.Bool, "whether to accept any certificate."),
 	// Terraform's provider sends the text "0" by default.
 	{Key: "ca", Unset: "0", Field: field.Field{
-		Name: "ca_cert", Optional: true, ShownEmpty: true, Kind: field.Text, Help: "Redis: trusted CA certificates, in PEM.",
+		Name: "ca_cert", Optional: true, ShownEmpty: true, Kind: field.Text, PEM: true, Help: "Redis: trusted CA certificates, in PEM.",
+		Restriction: &field.Restriction{Without: "the account's password now goes to any server that the other settings accept", Unset: "0"},
 	}},
 }
 
 // option returns an optional field. name is its name in the API, and key the one under which it is stored.
 func option(name, key string, kind field.Kind, help string) dialect.Option {
 	return dialect.Option{Key: key, Field: field.Field{Name: name, Optional: true, ShownEmpty: true, Kind: kind, Help: "Redis: " + help}}
+}
+
+// restricting marks an option whose empty value means "no restriction". without says what that admits.
+func restricting(o dialect.Option, without string) dialect.Option {
+	o.Restriction = field.Restricts(without)
+	return o
 }
 
 // insteadOfHost marks an option that decides where the account's password is sent, as host does. A policy rule that restricts host then

@@ -92,26 +92,41 @@ func (r *Replica) stopped(err error) bool { return r.InURL && errors.Is(err, sys
 
 // EndSessions ends the sessions of a user at all replicas, usually after it was disabled or its password was changed. end does so at one,
 // and reports whether that replica already knew of the change. Until it does, new sessions can be opened there, so end is repeated.
+//
+// A lease whose error begins with the wait for a replica counts as having no other problem (see lease.ReplicaPrefix). So these waits come
+// last in the error, and a caller must put its own failures before it.
 func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end func(context.Context, *Replica) (bool, error)) error {
 	errs := list.each(ctx, func(ctx context.Context, r *Replica) error { return r.untilClosed(ctx, end) })
 
 	// A failure that only an operator can fix is marked as such. After any other, the drop waits for the replica.
+	var failures, waits []error
 	for i, err := range errs {
 		switch {
 		case err == nil:
+
 		case errors.As(err, new(*dialect.OperatorError)) || d.Classify(err).Permanent:
-			errs[i] = &dialect.OperatorError{Err: fmt.Errorf("at replica %s: %w", list[i].Addr, err)}
+			failures = append(failures, &dialect.OperatorError{Err: fmt.Errorf("at replica %s: %w", list[i].Addr, err)})
+
+		// A refusal, as of the account's password, may pass when the replica has caught up. But it is no outage, and probably lasts.
+		case dialect.NeedsOperator(d, err):
+			failures = append(failures, fmt.Errorf("refused: %w", list[i].waitError(d, err)))
+
 		default:
-			// The cause is named early, because a lease stores only the beginning of a long error.
-			cause := ""
-			if d.Classify(err).Code != "" {
-				cause = ": " + dialect.Cause(d, err)
-			}
-			errs[i] = &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet%s "+
-				"(if that replica is gone or gets no accounts, remove it from the connection): %w", list[i].Addr, cause, err)}
+			waits = append(waits, list[i].waitError(d, err))
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(failures, waits...)...)
+}
+
+// waitError returns the error of a drop that has to wait for the replica, at which it has failed with err.
+func (r *Replica) waitError(d dialect.Dialect, err error) error {
+	// The cause is named early, because a lease stores only the beginning of a long error.
+	cause := ""
+	if d.Classify(err).Code != "" {
+		cause = ": " + dialect.Cause(d, err)
+	}
+	return &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet%s "+
+		"(if that replica is gone or gets no accounts, remove it from the connection): %w", r.Addr, cause, err)}
 }
 
 // untilClosed repeats end until it reports true or fails. A host that is stopped counts as a success.

@@ -12,6 +12,9 @@ import (
 // MaxResponse limits the responses to one query or batch, in bytes (T24, malicious targets). MySQL's process list has limits of its own.
 const MaxResponse = 1 << 20
 
+// ErrTooLarge is the error for a response beyond MaxResponse.
+var ErrTooLarge = fmt.Errorf("the database returned more than %d bytes", MaxResponse)
+
 // IdleLockTimeout is how long a server waits for a session that holds an account's lock and sends nothing, such as that of a leader whose
 // process is paused.
 const IdleLockTimeout = 10 * time.Second

@@ -1,0 +1,42 @@
+package sqldb
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// This file has the advice that the SQL dialects share.
+
+// Code returns a role's statements for a purpose as one text without comments, in which a pattern can see where each statement ends.
+func Code(role dialect.Role, p dialect.Purpose) string {
+	script, _ := role.Scripts[p].(Script)
+
+	var code strings.Builder
+	for _, t := range script {
+		code.WriteString(t.WithoutComments() + ";\n")
+	}
+	return code.String()
+}
+
+// PasswordAdvice warns if a role's logins do not get the password that is issued with them. Such a role is accepted, since its logins may
+// authenticate in another way.
+func PasswordAdvice(role dialect.Role) []string {
+	creation, _ := role.Scripts[dialect.ForCreation].(Script)
+	if creation.Empty() || creation.uses("password") {
+		return nil
+	}
+	return []string{"creation_statements have no {{password}}, so the password that is issued will not work: " +
+		"set it in the statement that creates the user"}
+}
+
+// ReplicaAdvice warns if more servers replicate from the primary than the connection names. They may be named by any of their addresses,
+// so only their numbers can be compared.
+func ReplicaAdvice(replicating, named int) []dialect.Advice {
+	if replicating <= named {
+		return nil
+	}
+	return []dialect.Advice{{Text: fmt.Sprintf("the connection names %d of the server's %d replicas, and sessions of ended logins "+
+		"stay open at the others: if users can log in there, list them in replicas", named, replicating)}}
+}
