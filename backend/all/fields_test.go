@@ -78,6 +78,7 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 			{"access_key": "AKIAIOSFODNN7EXAMPLE", "secret_key": "example", "rotation_schedule": weekly, paused: true}},
 		"aws config/lease": {{"lease": "1s", "lease_max": "24h"}},
 		"aws roles/a": {{}, {"credential_type": "assumed_role", "role_arns": "arn:aws:iam::123456789012:role/a"},
+			{"credential_type": "assumed_role", "role_arns": "arn:aws:iam::123456789012:role/a", "policy_arns": ""},
 			{"credential_type": "session_token", "policy_arns": ""}},
 	}
 }

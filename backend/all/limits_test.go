@@ -56,7 +56,8 @@ func TestEveryRoleSaysWhetherItHasATTL(t *testing.T) {
 			after, _ := o.engine.WrittenRole(t.Context(), req)
 
 			isMax := slices.Contains([]string{"max_ttl", "max_sts_ttl", "token_max_ttl", "token_explicit_max_ttl"}, ttl)
-			if before.Any || !after.Any || (after.Max == time.Hour) != isMax {
+			hasDefault := o.engine.Type == "aws" // credentials of STS last an hour by default
+			if before.Any != hasDefault || !after.Any || (after.Max == time.Hour) != isMax {
 				t.Errorf("%s %s: got %+v without %s, and %+v with it", o.engine.Type, o.path, before, ttl, after)
 			}
 			engines = append(engines, o.engine.Type)

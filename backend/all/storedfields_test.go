@@ -19,8 +19,6 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-
-	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // A leader of the last release drops a field that it does not know when it rewrites the value, and does not obey it. So an engine must
@@ -35,10 +33,7 @@ const storedRecord = "testdata/released-stored-fields"
 const notStored = 0
 
 // newFields has the feature level of each field that the last release lacks.
-var newFields = map[string]uint32{
-	"auth/approle role local_secret_ids":    feature.LocalSecretIDs,
-	"engine/database asSent account_in_url": feature.AccountsInURLs,
-}
+var newFields = map[string]uint32{}
 
 func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {
 	if *recordStored != "" {

@@ -156,8 +156,11 @@ func read[T any](r *Reader, name string) T {
 	}
 	if err != nil {
 		refusal := lease.Invalidf("Field validation failed: error converting input for field %q: %s", under, err)
-		if _, isDuration := any(v).(time.Duration); isDuration {
+		switch f.Kind {
+		case Duration, Leeway:
 			refusal.Hint = "write a duration as a number of seconds, or like 90s, 30m, 1h or 7d"
+		case Object:
+			refusal.Hint = fmt.Sprintf(`send a JSON object: on the command line %[1]s='{"key": "value"}', or %[1]s=@FILE`, under)
 		}
 		r.err = refusal
 		var zero T
@@ -196,14 +199,20 @@ func (r *Reader) Warnings() []string {
 	}
 
 	if len(unknown) > 0 {
-		warnings = append(warnings, "Endpoint ignored these unrecognized parameters: "+bracket(unknown))
-		warnings = append(warnings, r.suggestions(unknown)...)
+		warnings = append(warnings, UnknownWarning(unknown))
+		warnings = append(warnings, r.suggestions(firstNames(unknown))...)
 	}
 	if len(replaced) > 0 {
 		warnings = append(warnings,
 			"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: "+bracket(replaced))
 	}
 	return warnings
+}
+
+// UnknownWarning returns Vault's warning about parameters that a route does not have. Its length is bounded, however many names there are
+// and however long they are. It sorts names in place.
+func UnknownWarning(names []string) string {
+	return "Endpoint ignored these unrecognized parameters: " + bracket(names)
 }
 
 // suggestions returns suggestions for unknown parameters that look like misspelt fields. Fields that were sent as well are not
@@ -218,7 +227,7 @@ func (r *Reader) suggestions(unknown []string) (warnings []string) {
 
 	for _, name := range unknown {
 		if field := spelling.Field(name, free); field != "" {
-			warnings = append(warnings, fmt.Sprintf("%q is not known here: did you mean %q?", CleanText(name), field))
+			warnings = append(warnings, fmt.Sprintf("%q is not known here: did you mean %q?", name, field))
 		}
 	}
 	return warnings
@@ -231,13 +240,31 @@ func (r *Reader) known(name string) (known, inPath bool) {
 	return f != nil || r.table.open || r.marked[name], f != nil && f.InPath
 }
 
-// bracket returns the names as Vault lists them in a warning: "[a b]". It sorts and cleans the slice in place.
+// These limit what a warning repeats of a request, so that nobody can make a response large, which wrapping would store.
+const (
+	maxWarnedNames = 32  // the number of names
+	maxWarnedName  = 128 // the characters of each
+)
+
+// bracket returns the first names as Vault lists them in a warning, "[a b]", and counts the others. It sorts the slice in place.
 func bracket(names []string) string {
-	slices.Sort(names)
-	for i, name := range names {
-		names[i] = CleanText(name)
+	shown := firstNames(names)
+	text := "[" + strings.Join(shown, " ") + "]"
+	if more := len(names) - len(shown); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
 	}
-	return "[" + strings.Join(names, " ") + "]"
+	return text
+}
+
+// firstNames sorts names in place, and returns those that a warning shows, cut and cleaned.
+func firstNames(names []string) []string {
+	slices.Sort(names)
+
+	shown := make([]string, min(len(names), maxWarnedNames))
+	for i := range shown {
+		shown[i] = CleanText(fmt.Sprintf("%.*s", maxWarnedName, names[i]))
+	}
+	return shown
 }
 
 // Limit returns the requested number of keys of a list, 0 for all. OpenBao's command line sends -1 for all, together with

@@ -61,6 +61,10 @@ type Field struct {
 	Fields *Table
 	// Globs means that the texts are patterns in which "*" matches any text, so that each covers all names that match it.
 	Globs bool
+	// PEM means that the texts are certificates, keys or revocation lists in PEM: see Table.LostPEM.
+	PEM bool
+	// Restriction is set if the empty value means "no restriction": see Table.Lifted.
+	Restriction *Restriction
 
 	// The following describes the field in responses. The schema of a response leaves out fields that are InPath or have OldFormOf.
 

@@ -36,6 +36,11 @@ type leveled interface {
 	FeatureLevel() uint32 // returns the feature level that the role's settings need; 0 if any will do
 }
 
+// advised is implemented by a Role that has advice (see backend.Response.Advice) which depends on the mount's other settings.
+type advised interface {
+	Advice(store backend.Store) []string
+}
+
 // Roles handles the roles of a method. It keeps no state and is safe for concurrent use.
 type Roles[T any, R Role[T]] struct {
 	path  string                                    // the path of the roles within a mount, such as "role"
@@ -116,7 +121,7 @@ func (r Roles[T, R]) show(_ context.Context, req *backend.Request, name string) 
 
 // write creates a role, or changes the fields that were sent if it exists.
 func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	var warnings []string
+	var warnings, advice []string
 	err := r.items.Update(ctx, req.Store, name, func(role *T, _ bool) error {
 		in := r.read(req.Params)
 		R(role).Read(in)
@@ -125,6 +130,9 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 		}
 
 		warnings = append(in.Warnings(), R(role).Warnings(req.Mount)...)
+		if withAdvice, ok := any(role).(advised); ok {
+			advice = withAdvice.Advice(req.Store)
+		}
 
 		// The role is stored only if the cluster has the feature level that its settings need.
 		if newer, ok := any(role).(leveled); ok {
@@ -135,7 +143,7 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 	if err != nil {
 		return nil, err
 	}
-	return backend.Done(warnings), nil
+	return backend.Advised(warnings, advice), nil
 }
 
 // Exists reports whether the role that a write names exists, so that policies can tell its creation from an update. For any other path it

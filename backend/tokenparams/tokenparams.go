@@ -66,15 +66,20 @@ var TTLs = []string{"token_ttl", "token_max_ttl", "token_explicit_max_ttl", "tok
 func Fields(old ...string) []field.Field {
 	fields := []field.Field{
 		{Name: "token_ttl", Kind: field.Duration, Help: "The TTL of tokens, after which they must be renewed."},
-		{Name: "token_max_ttl", Kind: field.Duration, Help: "The maximum TTL of tokens, including renewals."},
+		{Name: "token_max_ttl", Kind: field.Duration, Help: "The maximum TTL of tokens, including renewals.",
+			Restriction: field.Restricts("renewals now extend tokens up to the remaining limits, such as the mount's")},
 		{Name: "token_explicit_max_ttl", Kind: field.Duration,
-			Help: "The maximum TTL of tokens, which later changes of settings do not affect."},
+			Help:        "The maximum TTL of tokens, which later changes of settings do not affect.",
+			Restriction: field.Restricts("new tokens now live up to the remaining limits, and periodic ones for ever")},
 		{Name: "token_period", Kind: field.Duration, Help: "Makes tokens periodic: each renewal grants this TTL, without a maximum."},
-		{Name: "token_num_uses", Kind: field.Int, Help: "The number of requests that a token allows; 0: no limit."},
+		{Name: "token_num_uses", Kind: field.Int, Help: "The number of requests that a token allows; 0: no limit.",
+			Restriction: field.Restricts("new tokens now allow any number of requests")},
 		Policies(),
-		{Name: "token_no_default_policy", Kind: field.Bool, Help: "Whether to leave the default policy off tokens."},
+		{Name: "token_no_default_policy", Kind: field.Bool, Help: "Whether to leave the default policy off tokens.",
+			Restriction: field.Restricts("nothing here keeps the policy default off new tokens now")},
 		{Name: "token_bound_cidrs", Kind: field.Strings, Normal: NormalCIDR,
-			Help: "The addresses and networks from which tokens can be used."},
+			Help:        "The addresses and networks from which tokens can be used.",
+			Restriction: field.Restricts("new tokens can now be used from any address")},
 		TypeField,
 	}
 	for i := range fields {

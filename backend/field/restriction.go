@@ -1,0 +1,91 @@
+package field
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Restriction marks a field whose empty value means "no restriction". A script that fails sends such a value without anybody having chosen
+// it, so a write that empties the field is reported.
+type Restriction struct {
+	// Without says who or what is admitted when the field is empty, as a clause: "tokens can now be used from any address".
+	Without string
+	// Holds reports whether Without is true of an object as a read returns it. It is for restrictions that depend on other fields, and nil
+	// for the others.
+	Holds func(shown Shown) bool
+	// Unset is a text that means the same as the empty one; "" if there is none.
+	Unset string
+}
+
+// Restricts returns the Restriction of a field that depends on no other.
+func Restricts(without string) *Restriction { return &Restriction{Without: without} }
+
+// Restricting returns f as a field with a Restriction.
+func (f Field) Restricting(r *Restriction) Field {
+	f.Restriction = r
+	return f
+}
+
+// Shown is the data of a read.
+type Shown map[string]any
+
+// Lacks reports whether all the named fields of the top level are empty or absent.
+func (s Shown) Lacks(names ...string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !isEmpty(s[name]) })
+}
+
+// HasRestrictions reports whether a field of the table has a Restriction.
+func (t *Table) HasRestrictions() bool {
+	return slices.ContainsFunc(t.Fields(), func(f Field) bool { return f.Restriction != nil })
+}
+
+// Lifted returns the fields whose restrictions an object has lost between two reads of it.
+func (t *Table) Lifted(before, after Shown) (lifted []Field) {
+	for _, f := range t.Fields() {
+		if f.Restriction == nil || !t.isSet(before, &f) || t.isSet(after, &f) {
+			continue
+		}
+		if holds := f.Restriction.Holds; holds == nil || holds(after) {
+			lifted = append(lifted, f)
+		}
+	}
+	return lifted
+}
+
+// isSet reports whether a read shows a value for one of the table's fields.
+func (t *Table) isSet(shown Shown, f *Field) bool {
+	// Only the objects that are no fields of the write are searched. The keys of the others are a user's, such as the names of claims.
+	value, found := shown[f.Name]
+	for name, nested := range shown {
+		if details, isObject := nested.(map[string]any); isObject && !found && t.Find(name) == nil {
+			value, found = details[f.Name]
+		}
+	}
+
+	// Some reads show a duration as a text, such as "0s".
+	text, isText := value.(string)
+	if isText && f.Kind == Duration {
+		d, _ := ParseDuration(text)
+		return d != 0
+	}
+	return !isEmpty(value) && (!isText || text != f.Restriction.Unset)
+}
+
+// Warning returns the warning for a write that has lifted the field's restriction.
+func (f *Field) Warning() string { return f.Name + " was removed: " + f.Restriction.Without }
+
+// isEmpty reports whether a value of a read is zero, blank or without entries. Reads show texts as they were written, so a blank one may
+// stand for an empty one.
+func isEmpty(value any) bool {
+	switch v := reflect.ValueOf(value); v.Kind() {
+	case reflect.Invalid:
+		return true
+	case reflect.String:
+		return strings.TrimSpace(v.String()) == ""
+	case reflect.Slice, reflect.Map:
+		return v.Len() == 0
+	default:
+		return v.IsZero()
+	}
+}
