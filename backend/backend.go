@@ -153,6 +153,9 @@ type Request struct {
 	// Live returns the number of leases that a role of this mount has, including intents and leases that are ending. If role is "", it
 	// counts those of all roles. May be nil in tests.
 	Live func(role string) int
+	// MayList reports whether the caller may list a path within the mount, so that a warning may name what is there. It is set only for
+	// Handle, and may be nil in tests.
+	MayList func(path string) bool
 	// Origin identifies the last restore and the last recovery: see Lineage. May be nil in tests.
 	Origin interface{ Lineage() string }
 	// Features returns the cluster's feature level. It is used through HasLevel. May be nil in tests.

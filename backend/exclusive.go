@@ -36,7 +36,8 @@ func ReadWait(in *field.Reader) time.Duration {
 // The fields of a role that limits its holders, and of a request for its credentials.
 var (
 	MaxHoldersField = field.Field{Name: "max_holders", ShownEmpty: true, Kind: field.Int,
-		Help: "How many credentials of the role can exist at a time, including those that are being destroyed; 0: no limit."}
+		Help:        "How many credentials of the role can exist at a time, including those that are being destroyed; 0: no limit.",
+		Restriction: field.Restricts("any number of the role's credentials can now exist at a time")}
 	WaitField = field.Field{Name: WaitParam, Kind: field.Duration,
 		Help: "How long to wait for a slot if the role has max_holders, at most 50 seconds."}
 )

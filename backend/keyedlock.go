@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -11,10 +12,11 @@ import (
 // exclude a former leader. Engines therefore rely on conditional writes, and use the lock to keep concurrent requests from making each
 // other's writes fail. It is safe for concurrent use.
 type KeyedLock struct {
-	limit, holders int // the most requests for all keys together, and the most holders of one key
+	holders int         // the most holders of one key
+	limit   int         // the size of callers
+	callers *fair.Limit // counts the requests that hold a lock or wait for one; nil if their number is not limited
 
-	mu    sync.Mutex          // guards the fields below
-	count int                 // requests that hold the lock or wait for it
+	mu    sync.Mutex          // guards locks
 	locks map[string]*keyLock // the locks that are held or waited for, by mount ID and key
 }
 
@@ -24,12 +26,18 @@ type keyLock struct {
 	members int           // the requests that hold it or wait for it; guarded by KeyedLock.mu
 }
 
-// NewKeyedLock makes a KeyedLock that at most limit requests hold or wait for at a time.
-func NewKeyedLock(limit int) *KeyedLock { return NewKeyedSemaphore(limit, 1) }
+// NewKeyedLock makes a KeyedLock that about limit requests hold or wait for at a time. They are shared fairly between the owners of the
+// requests' contexts.
+func NewKeyedLock(limit int) *KeyedLock {
+	k := NewKeyedSemaphore(1)
+	k.limit = limit
+	k.callers = fair.New(fair.Config{Size: int64(limit)})
+	return k
+}
 
-// NewKeyedSemaphore is like NewKeyedLock, but holders requests may hold the lock of a key at the same time.
-func NewKeyedSemaphore(limit, holders int) *KeyedLock {
-	return &KeyedLock{limit: limit, holders: holders, locks: make(map[string]*keyLock)}
+// NewKeyedSemaphore makes a KeyedLock in which holders requests may hold the lock of a key at the same time, and any number may wait.
+func NewKeyedSemaphore(holders int) *KeyedLock {
+	return &KeyedLock{holders: holders, locks: make(map[string]*keyLock)}
 }
 
 // Do calls fn while it holds the lock of key within a mount.
@@ -44,33 +52,35 @@ func (k *KeyedLock) Do(ctx context.Context, mountID, key string, fn func() error
 
 // Lock waits for the lock of key within a mount; done releases it. The error is always Unavailable: the lock was not taken.
 func (k *KeyedLock) Lock(ctx context.Context, mountID, key string) (done func(), err error) {
+	var share *fair.Share
+	if k.callers != nil {
+		if share = k.callers.TryAcquire(fair.OwnerOf(ctx), 1); share == nil {
+			return nil, lease.Errorf(lease.Unavailable, "%d requests are already waiting: try again", k.limit)
+		}
+	}
+
 	key = mountID + "/" + key
 	l := k.join(key)
-	if l == nil {
-		return nil, lease.Errorf(lease.Unavailable, "%d requests are already waiting: try again", k.limit)
-	}
 
 	select {
 	case l.busy <- struct{}{}:
 		return func() {
 			<-l.busy
 			k.leave(key, l)
+			share.Release()
 		}, nil
 	case <-ctx.Done():
 		k.leave(key, l)
+		share.Release()
 		return nil, &lease.Error{Code: lease.Unavailable, Err: ctx.Err(),
 			Message: "the request was canceled while it waited for others on the same resource"}
 	}
 }
 
-// join counts a request for the lock of key, and returns that lock, which it creates if needed. It returns nil if the limit is reached.
+// join counts a request for the lock of key, and returns that lock, which it creates if needed.
 func (k *KeyedLock) join(key string) *keyLock {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-
-	if k.count >= k.limit {
-		return nil
-	}
 
 	l := k.locks[key]
 	if l == nil {
@@ -79,7 +89,6 @@ func (k *KeyedLock) join(key string) *keyLock {
 	}
 
 	l.members++
-	k.count++
 	return l
 }
 
@@ -88,7 +97,6 @@ func (k *KeyedLock) leave(key string, l *keyLock) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	k.count--
 	if l.members--; l.members == 0 {
 		delete(k.locks, key)
 	}

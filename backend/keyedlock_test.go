@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -28,7 +29,26 @@ func TestKeyedLockLeavesNothingBehind(t *testing.T) {
 		t.Errorf("a caller that left: got %v, want Unavailable", err)
 	}
 	unlock()
-	if len(locks.locks) != 0 || locks.count != 0 {
-		t.Errorf("left behind: %d locks, %d callers", len(locks.locks), locks.count)
+	if len(locks.locks) != 0 || locks.callers.Used() != 0 {
+		t.Errorf("left behind: %d locks, %d callers", len(locks.locks), locks.callers.Used())
+	}
+}
+
+func TestKeyedLockLeavesRoomForOtherTenants(t *testing.T) {
+	of := func(tenant string) context.Context {
+		return fair.NewContext(t.Context(), fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: tenant}})
+	}
+	locks := NewKeyedLock(2)
+	for _, key := range []string{"a", "b"} {
+		if _, err := locks.Lock(of("loud/"), "kv", key); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if _, err := locks.Lock(of("loud/"), "another", "c"); lease.CodeOf(err) != lease.Unavailable {
+		t.Errorf("the tenant that has all: got %v, want Unavailable", err)
+	}
+	if _, err := locks.Lock(of("quiet/"), "its own", "c"); err != nil {
+		t.Errorf("another tenant: %v", err)
 	}
 }

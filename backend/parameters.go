@@ -2,6 +2,7 @@ package backend
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
 )
@@ -22,6 +23,21 @@ func Advised(warnings, advice []string) *Response {
 	return &Response{Warnings: warnings, Advice: advice}
 }
 
+// WithAdvice returns the response with further advice before its own, except for what it has as a warning already. r may be nil.
+func (r *Response) WithAdvice(advice []string) *Response {
+	if len(advice) == 0 {
+		return r
+	}
+	if r == nil {
+		return &Response{Advice: advice}
+	}
+
+	with := *r
+	isWarning := func(text string) bool { return slices.Contains(r.Warnings, text) }
+	with.Advice = append(slices.DeleteFunc(slices.Clone(advice), isWarning), r.Advice...)
+	return &with
+}
+
 // ListKeys responds to a LIST request with the engine's keys below a prefix, in pages; nil if there are none.
 func ListKeys(req *Request, prefix string) (*Response, error) {
 	names, err := req.Store.List(prefix)
@@ -36,3 +52,9 @@ func ListKeys(req *Request, prefix string) (*Response, error) {
 	}
 	return &Response{Data: data, Warnings: append(warnings, in.Warnings()...)}, nil
 }
+
+// MaxTTLRestriction is the restriction of the maximum TTL of a role, or of all roles of a mount.
+var MaxTTLRestriction = field.Restricts("leases can now last up to the remaining limits, such as the mount's")
+
+// CARestriction is the restriction of a field with the CA certificates that an engine trusts in place of the system's.
+var CARestriction = field.Restricts("a server with a certificate from any CA that the nodes' system trusts is now accepted")

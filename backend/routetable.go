@@ -33,6 +33,8 @@ type Route struct {
 	// ChangesAccount marks a call that changes the engine's own account at the target. It is refused while another cluster may
 	// use that account.
 	ChangesAccount bool
+	// Rotates marks a call that replaces the password of another account. Like one with ChangesAccount, it goes on when room is short.
+	Rotates bool
 	// Once marks a login that uses something up outside, such as an authorization code, and so is not continued after a failover. It also
 	// marks an issuance whose secret may be impossible to return again. A planned hand-over of the leadership waits for both.
 	Once bool

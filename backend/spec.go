@@ -46,6 +46,12 @@ type Spec struct {
 	// only for routes with Stores.
 	Exists func(ctx context.Context, req *Request) (bool, error)
 
+	// LargeValues means that its reads decode stored values that can be large, and wait for nothing. They then take turns at the CPUs.
+	LargeValues bool
+	// StoresData reports whether a write to a path has a user's data, whose texts are stored as they are, even with a byte-order mark.
+	// Nil: none has.
+	StoresData func(path string) bool
+
 	// Auth makes the engine an auth method, which is mounted below auth/.
 	Auth *Auth
 
@@ -53,6 +59,12 @@ type Spec struct {
 	Target Target
 	// Limits returns the current limits for renewing a lease of a role at the Target, nil if there is no such role.
 	Limits func(store Store, role string) (*RoleLimits, error)
+	// IssueLimits returns the TTLs with which a role issues leases. It is set only if they can differ from Limits, as for a role whose
+	// leases are not renewable.
+	IssueLimits func(store Store, role string) (*RoleLimits, error)
+	// IsGone reports whether a lease that is not renewable has become so because the Target has lost its user. The state does not record
+	// why a renewal was refused. It contacts nothing. Nil: the engine cannot tell.
+	IsGone func(externalName string) bool
 	// Roles is set if reading creds/NAME leases a credential of the role NAME. It returns the names, sorted. It needs Limits.
 	Roles func(Store) ([]string, error)
 	// Offers returns a function for one pass over the Roles of a mount. That function reports whether a role can issue credentials, and the
@@ -68,6 +80,8 @@ type Spec struct {
 	// HasItem reports whether inventories list the object of a lease with this Internal. For example, they cannot list credentials that
 	// only expire. Nil: they list all objects.
 	HasItem func(internal []byte) bool
+	// Outlasting is set if the Target cannot end some credentials before they expire. They are those for which HasItem is false.
+	Outlasting *Outlasting
 
 	// Fenced means that the Target refuses a call with a lower fencing index than it has seen for that name. At other targets, an issuance
 	// that a failover has interrupted may continue under a new name.
@@ -180,9 +194,13 @@ func (s *Spec) WrittenRole(ctx context.Context, req *Request) (ttls RoleTTLs, ok
 		return ttls, false
 	}
 
-	// The engine may have TTLs that apply to all its roles, which the read does not show.
-	if s.Limits != nil {
-		if l, _ := s.Limits(req.Store, name); l != nil {
+	// The engine may have defaults, or TTLs that apply to all its roles, which the read does not show.
+	limits := s.Limits
+	if s.IssueLimits != nil {
+		limits = s.IssueLimits
+	}
+	if limits != nil {
+		if l, _ := limits(req.Store, name); l != nil {
 			ttls = RoleTTLs{Any: l.DefaultTTL > 0 || l.MaxTTL > 0, Max: l.MaxTTL}
 		}
 	}
@@ -204,4 +222,13 @@ func (s *Spec) WrittenRole(ctx context.Context, req *Request) (ttls RoleTTLs, ok
 		ttls.Any = true
 	}
 	return ttls, true
+}
+
+// Outlasting describes the credentials of an engine that stay valid when their leases are revoked.
+type Outlasting struct {
+	Noun   string // what such a credential is called, such as "AWS session"
+	Remedy string // how an operator can end them at the target
+	// IssuedBelow reports whether a role issues them at or below a path of the mount, which may be "". If role is not "", it must be that
+	// role. It contacts nothing.
+	IssuedBelow func(store Store, path, role string) bool
 }

@@ -33,6 +33,7 @@ type Backend struct {
 	mu           sync.Mutex             // guards the fields below
 	objects      map[string]*object     // the objects at the target, by external name
 	fences       map[string]lease.Fence // the highest fencing index seen, by external name
+	lost         map[string]bool        // the external names that were passed to Lose
 	ignoreFences bool                   // calls with a lower fencing index are accepted
 
 	calls   []Call         // the recorded calls, in the order in which they began
@@ -62,7 +63,7 @@ func New() *Backend {
 		RouteTable: routes,
 
 		objects: map[string]*object{}, fences: map[string]lease.Fence{}, changed: make(chan struct{}),
-		running: map[string]int{}, peak: map[string]int{},
+		running: map[string]int{}, peak: map[string]int{}, lost: map[string]bool{},
 	}
 }
 
@@ -73,7 +74,7 @@ func (b *Backend) Spec() *backend.Spec {
 
 // With declares the engine with another target, which usually wraps b.
 func (b *Backend) With(target backend.Target) *backend.Spec {
-	return &backend.Spec{Type: "fake", API: b, Target: target, Inventory: b.Inventory, Probe: b.probe}
+	return &backend.Spec{Type: "fake", API: b, Target: target, Inventory: b.Inventory, Probe: b.probe, IsGone: b.isLost}
 }
 
 // routes has two paths: config, which is a value in the mount's store, and creds/{path}, which issues leases. {path} is the role.

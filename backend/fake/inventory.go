@@ -61,3 +61,18 @@ func (b *Backend) Remove(externalName string) bool {
 func (b *Backend) probe(ctx context.Context, _ string, _ backend.Store, _ string) error {
 	return b.do(ctx, Call{Action: Inventory, Attempt: 1}, func(bool) error { return nil })
 }
+
+// Lose is like Remove, but the refusal of the object's renewal then says that it is gone, as that of a database user does.
+func (b *Backend) Lose(externalName string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.objects, externalName)
+	b.lost[externalName] = true
+}
+
+// isLost is Spec.IsGone.
+func (b *Backend) isLost(externalName string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lost[externalName]
+}

@@ -44,10 +44,11 @@ const (
 	maxWaiting = 4096 // requests that hold a lock or wait for one
 )
 
-// Backend is the auth method. It has no state but its locks, and is safe for concurrent use.
+// Backend is the auth method. It is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
-	locks *backend.KeyedLock
+	locks  *backend.KeyedLock
+	logged loggedRoles
 }
 
 // New makes the auth method.
@@ -60,7 +61,7 @@ func New() *Backend {
 // Spec declares the auth method.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "approle", API: b, Exists: b.Exists,
+		Type: "approle", API: b, NormalizePath: b.LowerName, Exists: b.Exists,
 		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole},
 	}
 }
@@ -100,8 +101,8 @@ func (b *Backend) Exists(_ context.Context, req *backend.Request) (bool, error) 
 	return r != nil, err
 }
 
-// checkName returns an error for an invalid role name. Upper case is refused instead of converted: policies check the path as it
-// was sent, so a second spelling would bypass a rule that denies the first (T4, access is checked for what is then used).
+// checkName returns an error for an invalid role name. The name in a request is lowered before policies check its path. Lowering it only
+// here would let a second spelling bypass a rule that denies the first (T4, access is checked for what is then used).
 func checkName(name string) error {
 	if len(name) > MaxRoleName {
 		return lease.Errorf(lease.Invalid, "role_name: %d bytes long, at most %d are allowed: choose a shorter one", len(name), MaxRoleName)

@@ -19,15 +19,19 @@ var (
 	accessorList = field.Paging.With(nameField)
 
 	boundCIDRs = field.Field{Name: "secret_id_bound_cidrs", Aliases: []string{oldBoundCIDRs}, Kind: field.Strings,
-		Canonical: tokenparams.NormalCIDR, Help: "The addresses and networks from which logins are allowed."}
+		Canonical: tokenparams.NormalCIDR, Help: "The addresses and networks from which logins are allowed.",
+		Restriction: field.Restricts("the role now admits logins from any address")}
 
 	// roleFields are the fields of a role. Some are also accepted under their deprecated names.
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "period"), nameField,
 		hidden(idOfRole),
-		field.Field{Name: "bind_secret_id", Kind: field.Bool, Null: true, Help: "Whether a login needs a secret_id."},
+		field.Field{Name: "bind_secret_id", Kind: field.Bool, Null: true, Help: "Whether a login needs a secret_id.",
+			Restriction: field.Restricts("the role now admits logins with its role ID alone")},
 		boundCIDRs,
-		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins that a new secret_id allows; 0: no limit."},
-		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long a new secret_id is valid; 0: forever."},
+		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins that a new secret_id allows; 0: no limit.",
+			Restriction: field.Restricts("new secret IDs now allow any number of logins")},
+		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long a new secret_id is valid; 0: forever.",
+			Restriction: field.Restricts("new secret IDs are now valid for ever")},
 		field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Accepted and returned, but has no effect with one cluster."},
 	)...).Named("ApproleRole")
 

@@ -20,8 +20,8 @@ var (
 	errNoSecretID = lease.Errorf(lease.Invalid, "missing secret_id").
 			WithHint("send one too: a write to the path role/NAME/secret-id of this method creates it")
 	errRefused = lease.Errorf(lease.Invalid, "invalid role or secret ID").
-			WithHint("role_id is the value at role/NAME/role-id, not the role's name; a secret ID ends after its TTL or its uses, " +
-			"and a write to role/NAME/secret-id creates another")
+			WithHint("role_id is the value at role/NAME/role-id, not the role's name, and secret_id is not its accessor; " +
+			"a secret ID ends after its TTL or its uses, and a write to role/NAME/secret-id creates another")
 )
 
 // credentials are the parameters of a login.
@@ -85,7 +85,8 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	}
 
 	// The secret_id is looked up before any refusal, for the same reason.
-	entryKey := secretIDKey(ro.Generation, key.accessor(ro.Generation, p.secretID))
+	accessor := key.accessor(ro.Generation, p.secretID)
+	entryKey := secretIDKey(ro.Generation, accessor)
 	digest := key.digest(ro.Generation, p.secretID)
 	s, _, err := lookSecretID(req.Store, entryKey, req.Now)
 	if err != nil {
@@ -105,10 +106,17 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 		return nil, p.refusal
 	}
 
-	// A secret_id without a limit on its uses needs no write.
 	loginPlan, err := plan(req, name, ro, s, p.refusal)
-	if err != nil || s.NumUses == 0 {
-		return loginPlan, err
+	if err != nil {
+		return nil, err
+	}
+	if s.endsSoon(req.Now) {
+		b.announceEnd(req, loginPlan, s, accessor)
+	}
+
+	// A secret_id without a limit on its uses needs no write.
+	if s.NumUses == 0 {
+		return loginPlan, nil
 	}
 
 	// The secret_id has a limited number of uses. A login whose token would be refused must not spend one.

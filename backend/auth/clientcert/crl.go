@@ -133,6 +133,10 @@ func readCRL(_ context.Context, req *backend.Request, name string) (*backend.Res
 	return &backend.Response{Data: map[string]any{"serials": serials}}, nil
 }
 
+// hintOfVersion1 is for the lists that OpenSSL makes by default, and that package x509 does not read. Its error has no type.
+const hintOfVersion1 = `have the authority sign a list of version 2: for "openssl ca -gencrl", put "crlnumber = FILE" ` +
+	`into the CA's section of its configuration, with 01 in that file`
+
 // writeCRL stores the serial numbers of a revocation list, in place of any list of that name.
 func writeCRL(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
 	in := crlFields.Read(req.Params)
@@ -149,7 +153,11 @@ func writeCRL(ctx context.Context, req *backend.Request, name string) (*backend.
 
 	c, err := parseCRL(text)
 	if err != nil {
-		return nil, lease.Errorf(lease.Invalid, "failed to parse CRL: %s", field.CleanText(err.Error()))
+		refusal := lease.Invalidf("failed to parse CRL: %s", field.CleanText(err.Error()))
+		if strings.Contains(err.Error(), "unsupported crl version") {
+			refusal.Hint = hintOfVersion1
+		}
+		return nil, refusal
 	}
 
 	if err := revocationLists.Put(ctx, req.Store, name, c); err != nil {

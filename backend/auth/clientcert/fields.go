@@ -20,7 +20,7 @@ var (
 	).Named("CertConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
-		field.Trimmed("certificate", "The CA whose certificates can log in, or individual client certificates, in PEM."),
+		field.Trimmed("certificate", "The CA whose certificates can log in, or individual client certificates, in PEM.").TakingPEM(),
 		field.Trimmed("display_name", "The display name of tokens; default: the name of the role."),
 		patterns("allowed_names", "The common name, or a DNS or email name."),
 		patterns("allowed_common_names", "The common name."),
@@ -29,7 +29,8 @@ var (
 		patterns("allowed_uri_sans", "A URI."),
 		patterns("allowed_organizational_units", "An organizational unit."),
 		field.Field{Name: "required_extensions", Kind: field.Strings,
-			Help: "Extensions that a certificate must have, all of them, as OID:VALUE; * matches any text."},
+			Help:        "Extensions that a certificate must have, all of them, as OID:VALUE; * matches any text.",
+			Restriction: field.Restricts("the role now admits certificates with any extensions, if they meet its other conditions")},
 		field.Field{Name: "allowed_metadata_extensions", Kind: field.Strings,
 			Help: "The OIDs of extensions that are copied into the token's metadata."},
 		field.Field{Name: "ocsp_enabled", Kind: field.Bool, Help: "OCSP is not supported; always false."},
@@ -42,7 +43,7 @@ var (
 	crlName   = field.Field{Name: "name", Kind: field.Text, InPath: true, Help: "The name of the list."}
 	onlyCRL   = field.NewTable(crlName)
 	crlFields = field.NewTable(crlName,
-		field.Trimmed("crl", "The revocation list, in PEM."),
+		field.Trimmed("crl", "The revocation list, in PEM.").TakingPEM(),
 		field.Trimmed("url", "Not supported, always empty: send the list itself in crl."),
 	).Named("CertCRL")
 	shownCRL = field.NewTable(
@@ -78,5 +79,6 @@ func (b *Backend) routes() []backend.Route {
 
 // patterns returns a field with a list of patterns for a part of the certificate. what names that part in the help text.
 func patterns(name, what string) field.Field {
-	return field.Field{Name: name, Kind: field.Strings, Globs: true, Help: what + " One of the entries must match; * matches any text."}
+	return field.Field{Name: name, Kind: field.Strings, Globs: true, Help: what + " One of the entries must match; * matches any text.",
+		Restriction: field.Restricts("the role now admits every certificate that it trusts and that meets its other conditions")}
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
@@ -83,12 +84,21 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	plan := r.Plan()
 	plan.Alias = backend.Alias{Name: chain[0].Subject.CommonName, HasMeta: c.AliasMeta}
 	plan.Role, plan.Meta, plan.Warnings = name, r.metadata(name, chain[0]), loginFields.Read(req.Params).Warnings()
+	plan.Warnings = append(plan.Warnings, warnOfEnd(chain[0], b.now())...)
 
 	plan.DisplayName = roles.DisplayName(req.Mount) + "-" + name
 	if r.DisplayName != "" {
 		plan.DisplayName = roles.DisplayName(req.Mount) + "-" + r.DisplayName
 	}
 	return &plan, nil
+}
+
+// warnOfEnd returns a warning if a client's certificate is in the last fifth of its life. Those that a program renews are replaced sooner.
+func warnOfEnd(c *x509.Certificate, now time.Time) []string {
+	if c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/5 {
+		return nil
+	}
+	return []string{"the client certificate expires at " + c.NotAfter.UTC().Format(time.RFC3339) + ", and logins with it fail from then on"}
 }
 
 // clientChain returns the certificate of the client's connection, followed by the other certificates that the client sent. It fails if

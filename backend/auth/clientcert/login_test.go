@@ -289,3 +289,21 @@ func TestRefusedRoles(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestALoginWarnsInTheLastFifthOfItsCertificatesLife(t *testing.T) {
+	r, ca := newRig(t), authority(t, nil, "CA")
+	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem()})
+
+	for left, wantWarning := range map[time.Duration]bool{21 * time.Hour: false, 19 * time.Hour: true} {
+		template := web(t)
+		template.NotBefore, template.NotAfter = now.Add(left-100*time.Hour), now.Add(left)
+		plan, err := r.login("web", issue(t, ca, template))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if warned := strings.Contains(strings.Join(plan.Warnings, ""), template.NotAfter.Format(time.RFC3339)); warned != wantWarning {
+			t.Errorf("with %v of 100h left: got the warnings %q, want one with the expiry: %v", left, plan.Warnings, wantWarning)
+		}
+	}
+}

@@ -138,7 +138,21 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	}
 
 	b.keep(req, i, data)
-	return backend.Done(warnings), nil
+
+	// A config with a client is for browsers, whose logins always check the issuer. Its roles of type jwt get the advice themselves.
+	if c.ClientID != "" {
+		return backend.Done(warnings), nil
+	}
+	return backend.Advised(warnings, c.adviceOnIssuer()), nil
+}
+
+// adviceOnIssuer warns if the config names its issuer only for discovery, which looks like a restriction and is none, as in Vault.
+func (c *config) adviceOnIssuer() []string {
+	if c.DiscoveryURL == "" || c.BoundIssuer != "" {
+		return nil
+	}
+	return []string{"the config has no bound_issuer, so roles of type jwt admit tokens of any issuer that signs with the same keys, " +
+		"such as another tenant of the provider: add bound_issuer to it"}
 }
 
 // unreachable returns the error for a config whose issuer does not provide its keys. It begins with Vault's text.

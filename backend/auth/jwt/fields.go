@@ -17,14 +17,16 @@ var (
 
 	configFields = field.NewTable(
 		field.Trimmed("oidc_discovery_url", "The issuer's URL, without /.well-known/openid-configuration."),
-		field.Trimmed("oidc_discovery_ca_pem", "Trusted CA certificates for it, in PEM; default: those of the system."),
+		caOf("oidc_discovery_ca_pem", "oidc_discovery_url"),
 		field.Trimmed("jwks_url", "The URL of the issuer's keys."),
-		field.Trimmed("jwks_ca_pem", "Trusted CA certificates for it, in PEM; default: those of the system."),
-		field.Field{Name: "jwt_validation_pubkeys", Kind: field.Texts, Normal: strings.TrimSpace,
+		caOf("jwks_ca_pem", "jwks_url"),
+		field.Field{Name: "jwt_validation_pubkeys", Kind: field.Texts, Normal: strings.TrimSpace, PEM: true,
 			Help: "The issuer's public keys, in PEM."},
-		field.Trimmed("bound_issuer", "The required value of the claim iss; empty: any."),
+		field.Trimmed("bound_issuer", "The required value of the claim iss; empty: any.").Restricting(
+			field.Restricts("tokens of any issuer that signs with these keys are now admitted")),
 		field.Field{Name: "jwt_supported_algs", Kind: field.Strings, Normal: normalAlgorithm,
-			Help: "The allowed signature algorithms; default: RS, PS, ES and EdDSA."},
+			Help:        "The allowed signature algorithms; default: RS, PS, ES and EdDSA.",
+			Restriction: field.Restricts("tokens with any asymmetric signature algorithm are now admitted")},
 		field.Field{Name: "default_role", Kind: field.Text, Normal: roles.NormalName, Help: "The default role of logins."},
 		field.Trimmed("oidc_client_id", "The client ID at the identity provider, for logins through a browser."),
 		field.Field{Name: "oidc_client_secret", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
@@ -42,15 +44,19 @@ var (
 		field.Trimmed("user_claim", "The claim that identifies the user."),
 		field.Field{Name: "user_claim_json_pointer", Kind: field.Bool, Help: "Whether user_claim is a JSON pointer."},
 		field.Field{Name: "bound_audiences", Kind: field.Strings,
-			Help: "The accepted audiences; a token must have one of them. Roles of type oidc always require the client ID."},
-		field.Trimmed("bound_subject", "The required value of the claim sub; empty: any."),
-		field.Field{Name: "bound_claims", Kind: field.Object, Help: "The required values of claims, by name or JSON pointer."},
+			Help:        "The accepted audiences; a token must have one of them. Roles of type oidc always require the client ID.",
+			Restriction: field.Restricts("the role now admits tokens without an audience, or with the type oidc any for the client ID")},
+		field.Trimmed("bound_subject", "The required value of the claim sub; empty: any.").Restricting(
+			field.Restricts("the role now admits every subject of the issuer that meets its other conditions")),
+		field.Field{Name: "bound_claims", Kind: field.Object, Help: "The required values of claims, by name or JSON pointer.",
+			Restriction: field.Restricts("the role now admits every token of the issuer that meets its other conditions, " +
+				"such as those of other repositories or users")},
 		field.Field{Name: "bound_claims_type", Kind: field.Text, Normal: normalClaimsType,
 			Help: "string, or glob, which lets * in bound_claims match any text."},
 		field.Field{Name: "claim_mappings", Kind: field.Map, Help: "The claims to copy into the token's metadata, with their names there."},
-		field.Trimmed("groups_claim", "A claim that must be a list of groups."),
-		field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
-			Help: "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused."},
+		field.Trimmed("groups_claim", "A claim that must be a list of groups.").Restricting(
+			field.Restricts("the role now admits tokens without that claim")),
+		groupPoliciesOfRole,
 		leeway("expiration_leeway", "The lifetime of tokens without the claim exp; 0: 150s."),
 		leeway("not_before_leeway", "How long before its expiry a token without the claims nbf and iat becomes valid; 0: 150s."),
 		leeway("clock_skew_leeway", "The allowed difference between the issuer's clock and this one; 0: 60s."),
@@ -58,8 +64,13 @@ var (
 			Help: "The allowed redirect URIs; for loopback addresses, any port is allowed."},
 		field.Field{Name: "oidc_scopes", Kind: field.Strings, Help: "The scopes to request in addition to openid."},
 		field.Field{Name: "max_age", Kind: field.Duration,
-			Help: "The maximum time since the user's login at the identity provider; 0: no limit."},
+			Help:        "The maximum time since the user's login at the identity provider; 0: no limit.",
+			Restriction: field.Restricts("the role now admits users however long ago they logged in at the identity provider")},
 	)...).Named("JwtRole")
+
+	groupPoliciesOfRole = field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
+		Help:        "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused.",
+		Restriction: field.Restricts("the role now admits " + everybody)}
 )
 
 // The parameters of logins.
@@ -114,6 +125,15 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "explain", Operation: backend.Write, Class: backend.Query, Input: explainFields, Output: explained, Serve: b.explain,
 			Help: "Explains whether a login would succeed, and why not: role with jwt or redirect_uri, or state, code and client_nonce."},
 	})
+}
+
+// caOf returns the field with the CA certificates for the URL in another field. They restrict nothing without that URL.
+func caOf(name, urlField string) field.Field {
+	return field.Trimmed(name, "Trusted CA certificates for it, in PEM; default: those of the system.").TakingPEM().Restricting(
+		&field.Restriction{
+			Without: backend.CARestriction.Without,
+			Holds:   func(config field.Shown) bool { return !config.Lacks(urlField) },
+		})
 }
 
 // leeway returns the field of a tolerance for the times in a token.

@@ -113,11 +113,12 @@ func (b *Backend) remember(mountID string, i *issuer) *issuer {
 		return old
 	}
 
-	// A full cache is simply emptied. The issuers that are still needed are made again.
+	// A full cache drops one issuer, chosen by the random order of the map. If that is needed again, it begins with the saved keys.
 	if old == nil && len(b.issuers) >= maxIssuers {
 		for id, other := range b.issuers {
 			other.close()
 			delete(b.issuers, id)
+			break
 		}
 	}
 

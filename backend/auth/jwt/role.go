@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
@@ -164,10 +165,21 @@ func (r *role) Warnings(mount *lease.Mount) []string {
 	if r.GroupsClaim != "" && len(r.GroupPolicies) == 0 {
 		warnings = append(warnings, "groups_claim: the claim is required at login, but grants no policies: map them in group_policies")
 	}
+
+	// Other lifted restrictions are only advice. This one has always made the status 200, on which programs may rely.
 	if r.lostGroups {
-		warnings = append(warnings, "group_policies was removed: the role now admits "+everybody)
+		warnings = append(warnings, groupPoliciesOfRole.Warning())
 	}
 	return warnings
+}
+
+// Advice returns advice that depends on the config of the mount.
+func (r *role) Advice(store backend.Store) []string {
+	c, _, err := loadConfig(store)
+	if c == nil || err != nil || r.Type == typeOIDC {
+		return nil
+	}
+	return c.adviceOnIssuer()
 }
 
 // Data returns the role as responses show it.

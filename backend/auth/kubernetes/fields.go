@@ -17,7 +17,8 @@ var (
 	configFields = field.NewTable(
 		field.Field{Name: "kubernetes_host", Kind: field.Text, Normal: normalHost, Help: "The URL of the API server."},
 		field.Trimmed("kubernetes_ca_cert",
-			"Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system."),
+			"Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system.",
+		).TakingPEM().Restricting(clusterCA),
 		field.Field{Name: "token_reviewer_jwt", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
 			Help: "The token for TokenReview calls; default: the pod's own, or else the caller's."},
 		field.Field{Name: "disable_local_ca_jwt", Kind: field.Bool, Help: "Whether to ignore the certificates and the token of this pod."},
@@ -35,7 +36,8 @@ var (
 			Help: "The service accounts that can log in; * matches any text."},
 		field.Field{Name: "bound_service_account_namespaces", Kind: field.Strings, Globs: true,
 			Help: "The allowed namespaces of the service accounts; * matches any text."},
-		field.Trimmed("audience", "The required audience of tokens. Without it, tokens for any service are accepted."),
+		field.Trimmed("audience", "The required audience of tokens. Without it, tokens for any service are accepted.").Restricting(
+			field.Restricts("the role now admits its service accounts' tokens for any audience, also those for other services")),
 		field.Field{Name: "alias_name_source", Kind: field.Text, Normal: normalSource,
 			Help: "The name of a login in templates: serviceaccount_uid, or serviceaccount_name for namespace/name."},
 	)...).Named("KubernetesRole")
@@ -45,6 +47,10 @@ var (
 		field.Trimmed("jwt", "The token of the pod's service account."),
 	).Named("KubernetesLogin")
 )
+
+// clusterCA is the restriction of kubernetes_ca_cert.
+var clusterCA = field.Restricts("an API server with a certificate from the CA of the pod's cluster, or else from any CA that " +
+	"the nodes' system trusts, is now believed")
 
 // routes returns the paths of the auth method.
 func (b *Backend) routes() []backend.Route {

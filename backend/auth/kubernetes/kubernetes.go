@@ -43,8 +43,7 @@ type Backend struct {
 
 	dialer  dial.Dialer
 	now     func() time.Time
-	account string        // the directory with the files of the node's own service account
-	calls   chan struct{} // contains one element for each current call to an API server
+	account string // the directory with the files of the node's own service account
 
 	mu      sync.Mutex // guards clients
 	clients map[server]*outgoing.Client
@@ -53,16 +52,13 @@ type Backend struct {
 // server identifies an API server with its CA certificates.
 type server struct{ host, ca string }
 
-// Limits of the calls to API servers.
-const (
-	maxCalls   = 64 // concurrent calls, for all mounts together
-	maxClients = 64 // clients in the cache
-)
+// maxClients is the most clients of API servers in the cache.
+const maxClients = 64
 
 // New makes the auth method.
 func New(opts Options) *Backend {
 	b := &Backend{Roles: roles.Of("role", newRole, roleFields.Read), dialer: opts.Dialer, now: opts.Now, account: opts.AccountDir,
-		calls: make(chan struct{}, maxCalls), clients: make(map[server]*outgoing.Client)}
+		clients: make(map[server]*outgoing.Client)}
 	if b.now == nil {
 		b.now = time.Now
 	}
@@ -78,16 +74,12 @@ func New(opts Options) *Backend {
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.forget()
-	return nil
-}
 
-// forget closes all clients and empties the cache. The caller holds b.mu.
-func (b *Backend) forget() {
 	for at, c := range b.clients {
 		c.Close()
 		delete(b.clients, at)
 	}
+	return nil
 }
 
 // client returns the client for an API server from the cache, or makes one.
@@ -104,9 +96,13 @@ func (b *Backend) client(at server) (*outgoing.Client, error) {
 		return nil, err
 	}
 
-	// A full cache is simply emptied. The clients that are still needed are made again.
+	// A full cache drops one client, chosen by the random order of the map. Calls that still use it are not disturbed.
 	if len(b.clients) >= maxClients {
-		b.forget()
+		for other, dropped := range b.clients {
+			dropped.Close()
+			delete(b.clients, other)
+			break
+		}
 	}
 	b.clients[at] = c
 	return c, nil

@@ -3,10 +3,12 @@ package kubernetes_test
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -165,5 +167,35 @@ func TestRolesAndConfigsThatAreRefused(t *testing.T) {
 	} {
 		_, err := r.Handle(backend.Write, "config", p)
 		refused(t, err, lease.Invalid, want)
+	}
+}
+
+func TestAServerThatHangsStopsNoLoginsAtAnother(t *testing.T) {
+	r := newRig(t)
+	token := r.server.Pod("shop", "web-1", "leasehold")
+
+	// A second mount of the same method has a server that accepts connections, and never responds.
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	other := backendtest.NewAuthMount(t, r.Method)
+	other.Must(backend.Write, "config", params{"kubernetes_host": "https://" + silent.Addr().String(), "kubernetes_ca_cert": r.server.CA()})
+	other.Must(backend.Write, "role/shop", params{"bound_service_account_names": "*", "bound_service_account_namespaces": "shop"})
+
+	var logins sync.WaitGroup
+	defer logins.Wait()
+	for range 64 {
+		logins.Go(func() { _, _ = other.Login(context.Background(), params{"role": "shop", "jwt": token}) })
+		conn, err := silent.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+	}
+
+	if _, err := r.login("shop", token); err != nil {
+		t.Errorf("a login at a server that works: %v", err)
 	}
 }

@@ -59,14 +59,6 @@ func errUnavailable(reason error) error {
 
 // review has the API server verify that a token is valid and belongs to the account who. claimed are the token's unverified claims.
 func (b *Backend) review(ctx context.Context, c *config, r *role, token string, claimed claims.Claims, who account) error {
-	// A login beyond the limit does not wait, but is told to try again.
-	select {
-	case b.calls <- struct{}{}:
-		defer func() { <-b.calls }()
-	default:
-		return errUnavailable(fmt.Errorf("%d other logins are being checked", maxCalls))
-	}
-
 	// If the role names no audience, the token's own are requested, so a token for any audience is accepted.
 	spec := reviewSpec{Token: token, Audiences: []string{r.Audience}}
 	if r.Audience == "" {

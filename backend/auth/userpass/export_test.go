@@ -38,6 +38,14 @@ func BeforeCompare(b *Backend, f func()) {
 	}
 }
 
+// TakeTime makes each comparison succeed after a sleep, which lasts usual at a cost of 10 and doubles with each further one.
+func TakeTime(b *Backend, usual time.Duration) {
+	b.compare = func(hash, _ []byte) error {
+		time.Sleep(usual << costOf(string(hash)) >> 10)
+		return nil
+	}
+}
+
 // BeforeFirstCompare calls f before the first comparison. Comparisons within f are not delayed.
 func BeforeFirstCompare(b *Backend, f func()) {
 	var done atomic.Bool
@@ -50,10 +58,9 @@ func BeforeFirstCompare(b *Backend, f func()) {
 
 // Parts of the package for tests.
 const (
-	Slots      = slots
-	SlotNames  = slotNames
-	SlotKeys   = slotKeys
-	MaxWaiting = maxWaiting
+	Slots     = slots
+	SlotNames = slotNames
+	SlotKeys  = slotKeys
 )
 
 var (

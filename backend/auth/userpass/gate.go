@@ -3,40 +3,32 @@ package userpass
 import (
 	"context"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxWaiting is the number of requests that may wait to compute a hash. At a cost of 10 and with one processor, the last one
-// waits for a few seconds.
-const maxWaiting = 64
-
-// gate limits the number of concurrent hash computations. It is safe for concurrent use.
-type gate struct {
-	busy   chan struct{} // one element per computation
-	inside chan struct{} // one element per request that computes or waits
+// newGate returns the limit for at most parallel concurrent hash computations. Each keeps a processor busy, so there is no reserve.
+func newGate(parallel int) *fair.Limit {
+	return fair.New(fair.Config{Size: int64(parallel), Reserve: fair.NoReserve})
 }
 
-// newGate returns a gate for at most parallel concurrent computations.
-func newGate(parallel int) *gate {
-	return &gate{busy: make(chan struct{}, parallel), inside: make(chan struct{}, parallel+maxWaiting)}
+// gateFor returns the gate for the logins at a mount. An imported hash can make each of them last 16 times as long, so such mounts have a
+// gate of their own. Otherwise all others would get one short turn for each of their long ones.
+func (b *Backend) gateFor(store backend.Store) (*fair.Limit, error) {
+	highest, _, err := highestCost(store)
+	if highest > Cost {
+		return b.costlyGate, err
+	}
+	return b.gate, err
 }
 
-// enter waits until a computation may start. The caller calls leave when it has ended. enter returns an error if too many requests are
-// waiting already, or if ctx ends first.
-func (g *gate) enter(ctx context.Context) (leave func(), err error) {
-	select {
-	case g.inside <- struct{}{}:
-	default:
-		return nil, lease.Errorf(lease.Limited, "too many logins at once: try again")
+// awaitTurn waits at a gate until a computation may start, or ctx ends. The caller releases the turn when the computation has ended.
+// Tenants take turns, and so do a tenant's logins and its writes of users.
+func awaitTurn(ctx context.Context, gate *fair.Limit) (*fair.Share, error) {
+	turn, err := gate.Acquire(ctx, fair.OwnerOf(ctx), 1)
+	if err != nil {
+		return nil, &lease.Error{Code: lease.Unavailable, Message: "the request timed out before anything was done: try again", Err: err}
 	}
-
-	select {
-	case g.busy <- struct{}{}:
-		return func() { <-g.busy; <-g.inside }, nil
-	case <-ctx.Done():
-		<-g.inside
-		return nil, &lease.Error{
-			Code: lease.Unavailable, Message: "the request timed out before anything was done: try again", Err: ctx.Err(),
-		}
-	}
+	return turn, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -36,7 +37,10 @@ func TestFewComparisonsRunAtOnce(t *testing.T) {
 	}
 }
 
-func TestTheQueueIsBounded(t *testing.T) {
+// crowd is more requests than a processor hashes for in a few seconds.
+const crowd = 64
+
+func TestARequestThatGivesUpLeavesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.b = userpass.NewCheap(bcrypt.MinCost, 1)
@@ -46,41 +50,72 @@ func TestTheQueueIsBounded(t *testing.T) {
 		userpass.BeforeCompare(w.b, func() { <-release })
 		req := w.request(backend.Write, "login/alice", `{"password": "p"}`)
 
+		// One request compares, and all others wait.
 		ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 		defer stop()
-		responses := make(chan error, 1+userpass.MaxWaiting)
+		responses := make(chan error, 1+crowd)
 		for range cap(responses) {
 			go func() {
 				_, err := w.b.Login(ctx, req)
 				responses <- err
 			}()
 		}
-		synctest.Wait() // one request compares, all others wait
-		_, err := w.login("alice", "p")
-		wantError(t, "one too many", err, lease.Limited, "too many logins at once: try again")
-		_, err = w.handle(backend.Write, "users/bob", `{"password": "p"}`)
-		wantError(t, "a new password in the same queue", err, lease.Limited, "too many logins at once: try again")
-		w.want("who is locked out needs no place", "nobody", "q", denied, 1)
+		synctest.Wait()
+		w.want("who is locked out does not wait", "nobody", "q", denied, 1)
 
 		stop()
-		for range userpass.MaxWaiting {
+		for range crowd {
 			err := <-responses
 			wantError(t, "one who gave up waiting", err, lease.Unavailable, "the request timed out before anything was done")
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v, want one that wraps the context's", err)
 			}
 		}
+
 		close(release)
-		<-responses // the request that compared
-		for range cap(responses) {
-			go func() {
-				_, err := w.b.Login(context.Background(), req)
-				responses <- err
-			}()
+		<-responses
+		if _, err := w.login("alice", "p"); err != nil {
+			t.Errorf("a login afterwards: %v", err)
 		}
-		for range cap(responses) {
-			if err := <-responses; err != nil {
-				t.Errorf("afterwards there is room for as many again: %v", err)
+	})
+}
+
+// TestALoginDoesNotWaitForTheQueueOfAnotherTenant lets one comparison end at a time, and counts how many the login has to wait for.
+func TestALoginDoesNotWaitForTheQueueOfAnotherTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.b = userpass.NewCheap(bcrypt.MinCost, 1)
+		w.write("users/alice", `{"password": "p"}`)
+		next := make(chan struct{})
+		userpass.BeforeCompare(w.b, func() { <-next })
+
+		req := w.request(backend.Write, "login/alice", `{"password": "p"}`)
+		login := func(tenant string, result chan<- error) {
+			ctx := fair.NewContext(t.Context(), fair.Owner{Account: fair.Account{Kind: fair.Logins, Tenant: tenant}})
+			_, err := w.b.Login(ctx, req)
+			result <- err
+		}
+
+		loud, quiet := make(chan error, 2*crowd), make(chan error, 1)
+		for range cap(loud) {
+			go login("loud/", loud)
+		}
+		synctest.Wait()
+		go login("quiet/", quiet)
+		synctest.Wait()
+
+		for len(quiet) == 0 {
+			next <- struct{}{}
+			synctest.Wait()
+		}
+		if err := <-quiet; err != nil || len(loud) > 2 {
+			t.Errorf("got %v after %d logins of another tenant, want success after 2 at most", err, len(loud))
+		}
+
+		close(next)
+		for range cap(loud) {
+			if err := <-loud; err != nil {
+				t.Errorf("a login of the crowd: %v", err)
 			}
 		}
 	})
@@ -93,7 +128,7 @@ func TestWhoWaitsForALockedNameIsNotServed(t *testing.T) {
 	rounds, _ := userpass.CountWork(w.b)
 	req := w.request(backend.Write, "login/nobody", `{"password": "q"}`)
 	var wg sync.WaitGroup
-	for range userpass.MaxWaiting {
+	for range crowd {
 		wg.Go(func() {
 			if _, err := w.b.Login(context.Background(), req); outcome(err) != invalid && outcome(err) != denied {
 				t.Error(err)
@@ -102,7 +137,7 @@ func TestWhoWaitsForALockedNameIsNotServed(t *testing.T) {
 	}
 	wg.Wait()
 	// The next computation starts before the failure of the last one is counted, so there may be a few more, but not all.
-	if n := rounds.Load() >> bcrypt.MinCost; n < 5 || n > userpass.MaxWaiting/2 {
+	if n := rounds.Load() >> bcrypt.MinCost; n < 5 || n > crowd/2 {
 		t.Errorf("%d comparisons, want 5, or a few more", n)
 	}
 }

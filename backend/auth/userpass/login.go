@@ -84,11 +84,15 @@ func (b *Backend) authenticate(ctx context.Context, req *backend.Request, count 
 func (b *Backend) compareWithUser(
 	ctx context.Context, req *backend.Request, count *counter, name, password string,
 ) (*user, backend.Version, bool, error) {
-	leave, err := b.gate.enter(ctx)
+	gate, err := b.gateFor(req.Store)
 	if err != nil {
 		return nil, "", false, err
 	}
-	defer leave()
+	turn, err := awaitTurn(ctx, gate)
+	if err != nil {
+		return nil, "", false, err
+	}
+	defer turn.Release()
 
 	// The name may have been locked while this request waited.
 	if err := count.check(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -24,7 +25,7 @@ const (
 
 // newBackend returns a Backend that hashes new passwords with this cost, and computes at most parallel hashes at once.
 func newBackend(cost, parallel int) *Backend {
-	b := &Backend{gate: newGate(parallel), cost: cost, compare: bcrypt.CompareHashAndPassword}
+	b := &Backend{gate: newGate(parallel), costlyGate: newGate(parallel), cost: cost, compare: bcrypt.CompareHashAndPassword}
 	b.RouteTable = backend.NewRouteTable(b.routes())
 	return b
 }
@@ -62,6 +63,15 @@ func (b *Backend) readSecret(in *field.Reader) secret {
 	return s
 }
 
+// advice warns of a password that ends with a line end, as one from a file does. It is stored as it was sent, as in Vault.
+func (s secret) advice() []string {
+	if s.password == strings.TrimRight(s.password, "\r\n") {
+		return nil
+	}
+	return []string{"the password ends with a line end, which nobody can type at a prompt: " +
+		"if it comes from a file, remove that line end and write the password again"}
+}
+
 func errMissingPassword() error { return lease.Errorf(lease.Invalid, "missing password") }
 
 // bcryptHash matches a hash. The versions 2a, 2b and 2y are the same algorithm; 2x is a faulty one.
@@ -92,11 +102,11 @@ func (b *Backend) hash(ctx context.Context, store backend.Store, s secret) (stri
 	}
 
 	// A new hash takes as much work as a login, so it is computed under the same limit.
-	leave, err := b.gate.enter(ctx)
+	turn, err := awaitTurn(ctx, b.gate)
 	if err != nil {
 		return "", err
 	}
-	defer leave()
+	defer turn.Release()
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(s.password), b.cost)
 	if err != nil {

@@ -28,13 +28,15 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Backend is the auth method. It has no state but the queue of comparisons, and is safe for concurrent use.
+// Backend is the auth method. It has no state but the queues of comparisons, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
-	gate    *gate
+	gate, costlyGate *fair.Limit // see gateFor
+
 	cost    int                               // the bcrypt cost of new hashes
 	compare func(hash, password []byte) error // compares a password with a hash, as bcrypt does
 }

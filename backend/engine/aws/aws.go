@@ -75,7 +75,8 @@ func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "aws", API: b,
 		Roles:  roles.Names,
-		Target: b, Limits: b.Limits, Inventory: b.Inventory, HasItem: b.HasItem, Accounts: b, Probe: b.probe, Close: b.Close,
+		Target: b, Limits: b.Limits, IssueLimits: b.issueLimits, Inventory: b.Inventory, HasItem: b.HasItem,
+		Outlasting: sessions, Accounts: b, Probe: b.probe, Close: b.Close,
 		Rotators: []backend.Rotator{b.rootRotator()}, NodeUses: nodeUses, FindDefect: findDefect,
 	}
 }

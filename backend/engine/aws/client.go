@@ -74,7 +74,7 @@ func newClients(dialer dial.Dialer) *clients {
 	dial.DropSilentConnections(transport)
 
 	return &clients{dialer: dialer, transport: transport, http: &http.Client{
-		Transport:     bounded{transport},
+		Transport:     bounded{awsconfig.Transport{Next: transport}},
 		Timeout:       attemptTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

@@ -109,13 +109,7 @@ func limitUser(plan *backend.Plan, store backend.Store) error {
 
 // limitSTS sets the TTLs of an STS lease from the role, and records an error if the requested TTL is below the minimum of STS.
 func limitSTS(plan *backend.Plan, in *field.Reader, r *role) {
-	plan.DefaultTTL, plan.MaxTTL = r.DefaultTTL, r.MaxTTL
-	if plan.DefaultTTL == 0 {
-		plan.DefaultTTL = DefaultSTSTTL
-		if r.MaxTTL > 0 {
-			plan.DefaultTTL = min(DefaultSTSTTL, r.MaxTTL)
-		}
-	}
+	plan.DefaultTTL, plan.MaxTTL = r.stsTTL(), r.MaxTTL
 
 	if plan.TTL > 0 && plan.TTL < minSTSTTL {
 		in.Failf("ttl: %v is shorter than %v, the minimum of STS: ask for more", plan.TTL, minSTSTTL)

@@ -180,6 +180,15 @@ func ignoreAbsent(err error) error {
 	return err
 }
 
+// ignoreRefusal returns err, or nil if AWS has rejected only this call, as for an object that is absent, invalid or forbidden. Throttling
+// is returned, because the call would succeed later.
+func ignoreRefusal(err error) error {
+	if f, ok := errors.AsType[*failure](err); ok && f.rejectsOnlyThisCall() && !f.throttled {
+		return nil
+	}
+	return err
+}
+
 // callerError converts a failure to the error for a caller of the API. Its message has a hint for the common causes, but not AWS's own
 // message. Other errors are returned as they are.
 func callerError(err error) error {

@@ -1,8 +1,10 @@
 package aws
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
 )
@@ -27,27 +29,31 @@ var (
 	accessKeyField = field.NewTable(rootFields.Pick("access_key")...).Named("AwsKey")
 	limitsFields   = field.NewTable(
 		field.Field{Name: "lease", Kind: field.Duration, ShownAs: field.Text, Help: "The default TTL of IAM users."},
-		field.Field{Name: "lease_max", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum TTL, including renewals."},
+		field.Field{Name: "lease_max", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum TTL, including renewals.",
+			Restriction: backend.MaxTTLRestriction},
 	).Named("AwsLimits")
 
 	roleFields = field.NewTable(nameField,
 		field.Field{Name: "credential_type", Kind: field.Text,
 			Help: "The type of credentials: iam_user, assumed_role, federation_token or session_token."},
-		field.Field{Name: "policy_arns", Kind: field.Strings, Help: "The managed policies of a user or session."},
+		field.Field{Name: "policy_arns", Kind: field.Strings, Help: "The managed policies of a user or session.",
+			Restriction: sessionPolicy},
 		field.Field{Name: "role_arns", Kind: field.Strings, Help: "The roles that may be assumed."},
 		field.Field{Name: "arn", OldFormOf: []string{"policy_arns", "role_arns"}, Kind: field.Text,
 			Help: "Deprecated: one entry of policy_arns or role_arns."},
 		field.Field{Name: "policy_document", Aliases: []string{"policy"}, Canonical: alikeJSON, Kind: field.Text,
-			Help: "An inline policy, as JSON."},
-		field.Field{Name: "iam_groups", Kind: field.Strings, Help: "The groups of a user."},
+			Help: "An inline policy, as JSON.", Restriction: sessionPolicy},
+		field.Field{Name: "iam_groups", Kind: field.Strings, Help: "The groups of a user.", Restriction: sessionPolicy},
 		field.Field{Name: "iam_tags", Kind: field.Map, Help: "The tags of a user."},
 		field.Field{Name: "session_tags", Kind: field.Map, Help: "The tags of a session."},
 		field.Field{Name: "default_sts_ttl", Kind: field.Duration, Help: "The default TTL of STS credentials."},
-		field.Field{Name: "max_sts_ttl", Kind: field.Duration, Help: "The maximum TTL."},
+		field.Field{Name: "max_sts_ttl", Kind: field.Duration, Help: "The maximum TTL.", Restriction: backend.MaxTTLRestriction},
 		field.Field{Name: "user_path", Kind: field.Text, Help: "The path of users."},
-		field.Field{Name: "permissions_boundary_arn", Kind: field.Text, Help: "The permissions boundary of users."},
+		field.Field{Name: "permissions_boundary_arn", Kind: field.Text, Help: "The permissions boundary of users.",
+			Restriction: forType(iamUser, "new users now get all that their policies and groups allow")},
 		field.Field{Name: "external_id", Kind: field.Text, Help: "The external ID that the owner of the role requires."},
-		field.Field{Name: "mfa_serial_number", Kind: field.Text, Help: "The serial number of the MFA device for sessions."},
+		field.Field{Name: "mfa_serial_number", Kind: field.Text, Help: "The serial number of the MFA device for sessions.",
+			Restriction: forType(sessionToken, "sessions are now issued without a code of the device")},
 	).WithImplied(typeOfOldForm).Named("AwsRole")
 
 	credsFields = field.NewTable(nameField,
@@ -64,6 +70,25 @@ var (
 		field.Field{Name: "arn", Kind: field.Text, Optional: true, Help: "The ARN of the assumed role's session."},
 	).Named("AwsCredentials")
 )
+
+// sessionPolicy is the restriction of the fields that limit the sessions of an assumed role. Each of them adds rights as long as one is
+// set, and the other credential types have no rights without them.
+var sessionPolicy = &field.Restriction{
+	Without: "sessions now have all rights of the AWS role that they assume",
+	Holds: func(role field.Shown) bool {
+		return hasType(role, assumedRole) && role.Lacks("policy_document", "policy_arns", "iam_groups")
+	},
+}
+
+// forType returns the restriction of a field that applies only to one credential type.
+func forType(kind, without string) *field.Restriction {
+	return &field.Restriction{Without: without, Holds: func(role field.Shown) bool { return hasType(role, kind) }}
+}
+
+func hasType(role field.Shown, kind string) bool {
+	types, _ := role["credential_type"].(string)
+	return slices.Contains(strings.Split(types, ","), kind)
+}
 
 // typeOfOldForm returns the credential_type that a write implies with policy or arn, the fields of Vault's old form of a role. It returns
 // nil if the write implies none, or names the type itself.

@@ -29,6 +29,20 @@ func (*Backend) Limits(store backend.Store, _ string) (*backend.RoleLimits, erro
 	return &backend.RoleLimits{DefaultTTL: l.Default, MaxTTL: l.Max, DefaultSince: l.DefaultSince}, nil
 }
 
+// issueLimits returns the TTLs of a role's new leases, nil if there is no such role. Limits cannot depend on the role, which may have been
+// deleted or given another type since a user was leased.
+func (b *Backend) issueLimits(store backend.Store, name string) (*backend.RoleLimits, error) {
+	r, err := roles.Get(store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+
+	if r.is(iamUser) {
+		return b.Limits(store, name)
+	}
+	return &backend.RoleLimits{DefaultTTL: r.stsTTL(), MaxTTL: r.MaxTTL}, nil
+}
+
 // readLimits returns config/lease, or nil if it was never written.
 func readLimits(_ context.Context, req *backend.Request, _ string) (*backend.Response, error) {
 	l, err := leaseConfig.Get(req.Store, "")

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ type role struct {
 	Tags        map[string]string `json:"tags,omitempty"`
 	SessionTags map[string]string `json:"session_tags,omitempty"`
 	ExternalID  string            `json:"external_id,omitempty"`
-	DefaultTTL  time.Duration     `json:"default_ttl,omitempty"` // the field default_sts_ttl; 0 for the default of limitSTS
+	DefaultTTL  time.Duration     `json:"default_ttl,omitempty"` // the field default_sts_ttl; 0 for the default of stsTTL
 	MaxTTL      time.Duration     `json:"max_ttl,omitempty"`     // the field max_sts_ttl; 0 for the mount's maximum
 	UserPath    string            `json:"user_path,omitempty"`   // the IAM path of users; empty for /
 	Boundary    string            `json:"boundary,omitempty"`    // the ARN of the users' permissions boundary
@@ -60,6 +61,11 @@ func (r *role) userPath() string {
 		return "/"
 	}
 	return r.UserPath
+}
+
+// stsTTL returns the TTL of the role's STS credentials if a request sets none.
+func (r *role) stsTTL() time.Duration {
+	return lease.MinLimit(cmp.Or(r.DefaultTTL, DefaultSTSTTL), r.MaxTTL)
 }
 
 // readRole returns a role with the names of its fields in the API, or nil if there is none.
@@ -103,7 +109,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		return nil, lease.Errorf(lease.Invalid, "name: %d bytes long, at most %d are allowed: choose a shorter one", len(name), MaxRoleName)
 	}
 
-	var warnings []string
+	var warnings, advice []string
 	err := roles.Update(ctx, req.Store, name, func(r *role, _ bool) error {
 		conf, err := rootConfig.Get(req.Store, "")
 		if err != nil {
@@ -123,6 +129,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		warnings = r.readLegacy(in)
 		r.check(in)
 		warnings = append(warnings, in.Warnings()...)
+		advice = r.advice()
 
 		// Only a tenant's change needs a further check.
 		if in.Err() != nil || !req.IsFromTenant() {
@@ -133,7 +140,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 	if err != nil {
 		return nil, err
 	}
-	return backend.Done(warnings), nil
+	return backend.Advised(warnings, advice), nil
 }
 
 // read applies the fields that were sent; the empty value clears a field.

@@ -3,9 +3,12 @@ package aws
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend/field"
 )
@@ -28,6 +31,7 @@ const (
 	awsTags      = "aws:"       // the prefix of the tags that AWS sets
 
 	maxPolicyInput = 64 << 10 // bytes of a policy document with white space
+	maxInline      = 2048     // characters that AWS takes in the inline policy of a user or a session
 )
 
 // readPolicy returns the policy document in the field name, without its white space. It records an error in the reader unless that is a
@@ -181,6 +185,22 @@ func (r *role) checkTTLs(in *field.Reader) {
 	if r.MaxTTL > 0 && r.DefaultTTL > r.MaxTTL {
 		in.Failf("default_sts_ttl: %v is longer than max_sts_ttl %v: make it shorter, or max_sts_ttl longer", r.DefaultTTL, r.MaxTTL)
 	}
+}
+
+// advice returns warnings about settings that AWS refuses. They are no errors, because another server with IAM's API may accept them.
+func (r *role) advice() (advice []string) {
+	for _, arn := range slices.Concat(r.PolicyARNs, optional(r.Boundary)) {
+		if !strings.Contains(arn, ":policy/") {
+			advice = append(advice, fmt.Sprintf("%q is not the ARN of a policy, so AWS will refuse this role's requests: "+
+				"expected something like arn:aws:iam::123456789012:policy/name", cut(arn, 100)))
+		}
+	}
+
+	if length := utf8.RuneCountInString(r.PolicyDocument); length > maxInline {
+		advice = append(advice, fmt.Sprintf("policy_document has %d characters, and AWS takes at most %d for a user or a session: "+
+			"use a managed policy in policy_arns instead", length, maxInline))
+	}
+	return advice
 }
 
 // isARN reports whether text has the form of an ARN: arn, partition, service, region, account, resource.

@@ -2,6 +2,8 @@ package aws
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -13,6 +15,31 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
 )
+
+// sessions describes STS credentials, which AWS cannot end one by one.
+var sessions = &backend.Outlasting{
+	Noun:        "AWS session",
+	Remedy:      "deny those that were issued until now at AWS, with a policy on aws:TokenIssueTime",
+	IssuedBelow: issuesSessionsBelow,
+}
+
+// issuesSessionsBelow implements backend.Outlasting.IssuedBelow. A role that cannot be read counts as one that issues sessions.
+func issuesSessionsBelow(store backend.Store, path, only string) bool {
+	// The IDs of leases continue with "creds/" or "sts/" and the role. A path that goes further names single leases, not their role.
+	kind, named, _ := strings.Cut(path, "/")
+	if (kind != "" && kind != "creds" && kind != "sts") || strings.Contains(named, "/") {
+		return false
+	}
+
+	names, err := roles.Names(store)
+	return err != nil || slices.ContainsFunc(names, func(name string) bool {
+		if (named != "" && name != named) || (only != "" && name != only) {
+			return false
+		}
+		r, err := roles.Get(store, name)
+		return err != nil || (r != nil && slices.ContainsFunc(r.Types, func(t string) bool { return t != iamUser }))
+	})
+}
 
 // createSTS requests credentials that live as long as the lease, or shorter if STS limits them. If the response is lost, there is nothing
 // to clean up: nobody has the credentials, and AWS can neither list nor delete them.

@@ -10,22 +10,28 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
 )
 
-// deleteRounds is how often one attempt tries at most to empty and delete the user. One round may not be enough, because calls of an
-// abandoned creation may add something in between.
-const deleteRounds = 3
+// deleteRounds is how often one attempt tries at most to empty and delete the user. The second and the third round each look for more, and
+// the last is for what calls of an abandoned creation have added in between.
+const deleteRounds = 4
 
-// delete removes everything from the user and deletes it. IAM's lists may lag behind, so it removes both what they contain and what the
-// lease has stored. The response to DeleteUser is what counts: IAM refuses that call while something is left, and "no such user" is ignored
-// for all other calls.
+// delete removes everything from the user and deletes it. The response to DeleteUser is what counts: IAM refuses that call while something
+// is left, and "no such user" is ignored for all other calls.
 func (u *user) delete(ctx context.Context, k *leaseData) error {
 	var err, denied error
 	for round := range deleteRounds {
-		if err = u.empty(ctx, k); err != nil {
+		if err = u.empty(ctx, k.AccessKey); err != nil {
 			return err
 		}
 
-		// IAM has refused to delete the user once, so somebody may have added something by hand.
+		// IAM has refused to delete the user, so its lists may lag behind.
 		if round > 0 {
+			if err = u.removeUnlisted(ctx, k); err != nil {
+				return err
+			}
+		}
+
+		// That has not helped, so somebody may have added something by hand.
+		if round > 1 {
 			if denied, err = u.removeExtras(ctx); err != nil {
 				return err
 			}
@@ -44,25 +50,43 @@ func (u *user) delete(ctx context.Context, k *leaseData) error {
 	return err
 }
 
-// empty removes what a role gives the user. The keys come first, so that they stop working even if a later step fails.
-func (u *user) empty(ctx context.Context, k *leaseData) error {
-	if err := u.deleteKeys(ctx, k.AccessKey); err != nil {
+// empty removes the lease's key, and the keys, policies and groups that IAM lists for the user. The keys come first, so that they stop
+// working even if a later step fails.
+func (u *user) empty(ctx context.Context, key string) error {
+	if err := u.deleteKeys(ctx, key); err != nil {
 		return err
 	}
-	if err := u.detachPolicies(ctx, k.Role.PolicyARNs); err != nil {
+	if err := u.detachPolicies(ctx); err != nil {
 		return err
+	}
+	if err := u.deletePolicies(ctx); err != nil {
+		return err
+	}
+	return u.leaveGroups(ctx)
+}
+
+// removeUnlisted removes the policies and groups that the lease has stored, whether or not IAM lists them. It ignores refusals: the user of
+// a failed request lacks what IAM has refused to give it, and IAM refuses to remove that for the same reason.
+func (u *user) removeUnlisted(ctx context.Context, k *leaseData) error {
+	for _, arn := range k.Role.PolicyARNs {
+		if err := ignoreRefusal(u.detachPolicy(ctx, arn)); err != nil {
+			return err
+		}
 	}
 
 	// The inline policy of a role has the user's name. An intent still has the document, and an active lease has Inline instead.
-	var inline []string
 	if k.Inline || k.Role.PolicyDocument != "" {
-		inline = []string{u.name}
-	}
-	if err := u.deletePolicies(ctx, inline); err != nil {
-		return err
+		if err := ignoreRefusal(u.deletePolicy(ctx, u.name)); err != nil {
+			return err
+		}
 	}
 
-	return u.leaveGroups(ctx, k.Role.Groups)
+	for _, group := range k.Role.Groups {
+		if err := ignoreRefusal(u.leaveGroup(ctx, group)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // deleteKeys deletes the user's access keys. The known one comes first, so that it stops working even if no other call gets through.
@@ -81,9 +105,8 @@ func (u *user) deleteKeys(ctx context.Context, known string) error {
 	return each(ids, deleteKey)
 }
 
-// detachPolicies detaches managed policies. It includes the known ones even if IAM does not list them.
-func (u *user) detachPolicies(ctx context.Context, known []string) error {
-	arns := slices.Clone(known)
+// detachPolicies detaches the managed policies that IAM lists for the user.
+func (u *user) detachPolicies(ctx context.Context) error {
 	list, err := pages(func(marker *string) ([]types.AttachedPolicy, *string, error) {
 		out, err := callIAM(ctx, u.session, "ListAttachedUserPolicies", (*iam.Client).ListAttachedUserPolicies,
 			&iam.ListAttachedUserPoliciesInput{UserName: &u.name, Marker: marker})
@@ -96,19 +119,18 @@ func (u *user) detachPolicies(ctx context.Context, known []string) error {
 		return err
 	}
 
-	for _, policy := range list {
-		arns = append(arns, awssdk.ToString(policy.PolicyArn))
-	}
-
-	return each(arns, func(arn string) error {
-		_, err := callIAM(ctx, u.session, "DetachUserPolicy", (*iam.Client).DetachUserPolicy,
-			&iam.DetachUserPolicyInput{UserName: &u.name, PolicyArn: &arn})
-		return err
-	})
+	arns := idsOf(list, func(p types.AttachedPolicy) *string { return p.PolicyArn })
+	return each(arns, func(arn string) error { return u.detachPolicy(ctx, arn) })
 }
 
-// deletePolicies deletes the user's inline policies. It includes the known ones even if IAM does not list them.
-func (u *user) deletePolicies(ctx context.Context, known []string) error {
+func (u *user) detachPolicy(ctx context.Context, arn string) error {
+	_, err := callIAM(ctx, u.session, "DetachUserPolicy", (*iam.Client).DetachUserPolicy,
+		&iam.DetachUserPolicyInput{UserName: &u.name, PolicyArn: &arn})
+	return err
+}
+
+// deletePolicies deletes the inline policies that IAM lists for the user.
+func (u *user) deletePolicies(ctx context.Context) error {
 	list, err := pages(func(marker *string) ([]string, *string, error) {
 		out, err := callIAM(ctx, u.session, "ListUserPolicies", (*iam.Client).ListUserPolicies,
 			&iam.ListUserPoliciesInput{UserName: &u.name, Marker: marker})
@@ -121,16 +143,17 @@ func (u *user) deletePolicies(ctx context.Context, known []string) error {
 		return err
 	}
 
-	return each(append(known, list...), func(name string) error {
-		_, err := callIAM(ctx, u.session, "DeleteUserPolicy", (*iam.Client).DeleteUserPolicy,
-			&iam.DeleteUserPolicyInput{UserName: &u.name, PolicyName: &name})
-		return err
-	})
+	return each(list, func(name string) error { return u.deletePolicy(ctx, name) })
 }
 
-// leaveGroups removes the user from its groups. It includes the known ones even if IAM does not list them.
-func (u *user) leaveGroups(ctx context.Context, known []string) error {
-	groups := slices.Clone(known)
+func (u *user) deletePolicy(ctx context.Context, name string) error {
+	_, err := callIAM(ctx, u.session, "DeleteUserPolicy", (*iam.Client).DeleteUserPolicy,
+		&iam.DeleteUserPolicyInput{UserName: &u.name, PolicyName: &name})
+	return err
+}
+
+// leaveGroups removes the user from the groups that IAM lists for it.
+func (u *user) leaveGroups(ctx context.Context) error {
 	list, err := pages(func(marker *string) ([]types.Group, *string, error) {
 		out, err := callIAM(ctx, u.session, "ListGroupsForUser", (*iam.Client).ListGroupsForUser,
 			&iam.ListGroupsForUserInput{UserName: &u.name, Marker: marker})
@@ -143,15 +166,14 @@ func (u *user) leaveGroups(ctx context.Context, known []string) error {
 		return err
 	}
 
-	for _, group := range list {
-		groups = append(groups, awssdk.ToString(group.GroupName))
-	}
+	groups := idsOf(list, func(g types.Group) *string { return g.GroupName })
+	return each(groups, func(group string) error { return u.leaveGroup(ctx, group) })
+}
 
-	return each(groups, func(group string) error {
-		_, err := callIAM(ctx, u.session, "RemoveUserFromGroup", (*iam.Client).RemoveUserFromGroup,
-			&iam.RemoveUserFromGroupInput{UserName: &u.name, GroupName: &group})
-		return err
-	})
+func (u *user) leaveGroup(ctx context.Context, group string) error {
+	_, err := callIAM(ctx, u.session, "RemoveUserFromGroup", (*iam.Client).RemoveUserFromGroup,
+		&iam.RemoveUserFromGroupInput{UserName: &u.name, GroupName: &group})
+	return err
 }
 
 // optional returns a list with text as its only item, or nil if text is empty.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
@@ -27,6 +28,8 @@ const (
 	tries = 5
 	// entryBytes is the number of random bytes for the suffix of a value's key, which has them in hex.
 	entryBytes = 8
+	// makeRoomTimeout limits a change that does not end with its request.
+	makeRoomTimeout = 30 * time.Second
 )
 
 // errUnchanged is returned by the function that is passed to change, if it has nothing to do. change then succeeds without a write.
@@ -62,10 +65,13 @@ func (v *Versioned) change(ctx context.Context, r *request, f func(*metadata) er
 			return nil, err
 		}
 
-		// A change that frees memory is accepted even on a full node.
+		// A change that frees memory is accepted even on a full node. It goes on if its client leaves, because it adds its value first,
+		// and frees the others only at its end.
 		ctx := ctx
 		if makesRoom(r, before, m) {
-			ctx = backend.ForRemoval(ctx)
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(backend.ForRemoval(context.WithoutCancel(ctx)), makeRoomTimeout)
+			defer cancel()
 		}
 
 		if err := storeValues(ctx, r, m); err != nil {

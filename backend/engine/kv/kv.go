@@ -48,10 +48,12 @@ func New() *Backend { return &Backend{routes, newVersioned()} }
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "kv", Aliases: []string{"kv-v1", "generic"}, ShownAlias: "generic", Options: map[string]string{versionOption: "1"},
-		CheckOptions: b.CheckMount, ChangeOptions: b.ChangeOptions, API: b, Exists: b.Exists,
+		CheckOptions: b.CheckMount, ChangeOptions: b.ChangeOptions, API: b, Exists: b.Exists, LargeValues: true,
+		StoresData: func(string) bool { return true },
 		Variants: []*backend.Spec{{
 			Type: "kv", Aliases: []string{"kv-v2"}, Options: map[string]string{versionOption: "2"},
-			Level: feature.KVVersions, API: b.versioned, Exists: b.versioned.Exists,
+			Level: feature.KVVersions, API: b.versioned, Exists: b.versioned.Exists, LargeValues: true,
+			StoresData: func(path string) bool { return strings.HasPrefix(path, "data/") },
 		}},
 	}
 }

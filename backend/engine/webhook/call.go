@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -82,9 +83,10 @@ type response struct {
 	host   string // the host that has responded, with its port if the URL has one
 	status int
 	header http.Header
-	body   []byte // at most max_answer bytes, and at most maxErrorBody of a failure
-	cut    bool   // the body was longer than that
-	err    error  // why the body ended early; nil if it did not
+	body   []byte      // at most max_answer bytes, and at most maxErrorBody of a failure
+	cut    bool        // the body was longer than that
+	err    error       // why the body ended early; nil if it did not
+	share  *fair.Share // what the response holds of the budget; nil for a small one
 }
 
 // post makes a call for a lease. It adds the lease's params to the body, and the fencing index and the Idempotency-Key as headers.
@@ -96,7 +98,8 @@ func (b *Backend) post(ctx context.Context, cfg *config, k *leaseData, rawURL st
 	return b.send(ctx, cfg, k, rawURL, c.Action, c, headers)
 }
 
-// send makes a call that is signed with the role's secret, and reads the response. The config limits its duration and size.
+// send makes a call that is signed with the role's secret, and reads the response. The config limits its duration and size. The
+// caller must release the response when it has decoded it.
 func (b *Backend) send(
 	ctx context.Context, cfg *config, k *leaseData, rawURL, action string, message any, headers map[string]string,
 ) (*response, error) {
@@ -144,25 +147,34 @@ func (b *Backend) send(
 	defer resp.Body.Close()
 
 	received := &response{host: u.Host, status: resp.StatusCode, header: resp.Header}
-	received.read(resp, action, cfg.maxAnswer())
+	if err := received.read(ctx, b.budget, resp, action, cfg.maxAnswer()); err != nil {
+		return nil, err
+	}
 	return received, nil
 }
 
 // read reads as much of the body as is needed, and at most limit bytes. The body of a successful revoke is not needed; a short one is read
-// all the same, so that the connection can be used again.
-func (received *response) read(resp *http.Response, action string, limit int) {
+// all the same, so that the connection can be used again. It returns an error only if ctx ends while it waits for the budget.
+func (received *response) read(ctx context.Context, budget *fair.Limit, resp *http.Response, action string, limit int) error {
 	switch {
 	case classifyStatus(received.status) != accepted:
 		limit = min(limit, maxErrorBody)
 	case action == revoke && (resp.ContentLength < 0 || resp.ContentLength > maxErrorBody):
-		return
+		return nil
 	}
 
-	// One byte more than the limit shows whether the body is longer.
-	received.body, received.err = io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
+	// One byte more than a limit shows whether the body is longer.
+	received.body, received.err = io.ReadAll(io.LimitReader(resp.Body, int64(min(limit, smallResponse))+1))
+	if received.err == nil && len(received.body) > smallResponse && limit > smallResponse {
+		if err := received.readLarge(ctx, budget, resp, limit); err != nil {
+			return err
+		}
+	}
+
 	if len(received.body) > limit {
 		received.body, received.cut = received.body[:limit], true
 	}
+	return nil
 }
 
 // refusedURL is the error for a URL that the mount's config does not allow.

@@ -95,11 +95,17 @@ func newClient(g *guard) (*http.Client, error) {
 		return nil, err
 	}
 
-	return outgoing.NewHTTPClient(&http.Transport{
+	transport := &http.Transport{
 		DialContext:         g.dial,
 		TLSClientConfig:     &tls.Config{RootCAs: roots, Certificates: certificates, ServerName: g.config.ServerName},
 		TLSHandshakeTimeout: handshakeLimit,
 		MaxIdleConnsPerHost: maxIdlePerHost,
 		MaxConnsPerHost:     maxConnsPerHost,
-	}), nil
+	}
+	client := outgoing.NewHTTPClient(transport)
+
+	// HTTP/2 buffers a response up to its stream's window even while the call waits for the budget, and the default window is 4 MiB. That
+	// of the connection stays at 1 GiB, which the streams that wait cannot fill, so they do not hold up those that have a share.
+	transport.HTTP2.MaxReceiveBufferPerStream = smallResponse
+	return client, nil
 }

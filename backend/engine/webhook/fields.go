@@ -20,9 +20,10 @@ var (
 	).Named("WebhookCreds")
 	configFields = field.NewTable(
 		field.Field{Name: "allowed_hosts", Kind: field.Strings, Canonical: alikeEntry, Help: "The hosts that can be called."},
-		field.Field{Name: "ca_cert", Kind: field.Text, Help: "Trusted CA certificates, in PEM; default: those of the system."},
-		field.Field{Name: "client_cert", Kind: field.Text, Help: "The client certificate for calls, in PEM."},
-		field.Field{Name: "client_key", Kind: field.Text, WriteOnly: true, Help: "The key of client_cert, in PEM."},
+		field.Field{Name: "ca_cert", Kind: field.Text, PEM: true, Help: "Trusted CA certificates, in PEM; default: those of the system.",
+			Restriction: backend.CARestriction},
+		field.Field{Name: "client_cert", Kind: field.Text, PEM: true, Help: "The client certificate for calls, in PEM."},
+		field.Field{Name: "client_key", Kind: field.Text, PEM: true, WriteOnly: true, Help: "The key of client_cert, in PEM."},
 		field.Field{Name: "tls_server_name", Kind: field.Text, Canonical: alikeEntry,
 			Help: "The name in the services' certificates, if it is not the host."},
 		field.Field{Name: "timeout", Kind: field.Duration, Help: "The timeout of a call."},
@@ -35,7 +36,8 @@ var (
 		field.Field{Name: "inventory_url", Kind: field.Text, Help: "The URL to call to list all created objects."},
 		field.Field{Name: "secret", Kind: field.Text, WriteOnly: true, Help: "The key that signs the calls."},
 		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of leases."},
-		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
+		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals.",
+			Restriction: backend.MaxTTLRestriction},
 		field.Field{Name: "renewable", Kind: field.Bool, Null: true, Help: "Whether leases can be renewed."},
 		field.Field{Name: "params", Kind: field.Object, Help: "Additional parameters for the service."},
 		backend.MaxHoldersField,

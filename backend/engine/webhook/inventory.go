@@ -174,6 +174,8 @@ func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string
 	if err != nil {
 		return nil, noResponseError(inventory, err, k)
 	}
+	defer resp.release()
+
 	if class := classifyStatus(resp.status); class != accepted {
 		return nil, resp.fault(inventory, class, k)
 	}

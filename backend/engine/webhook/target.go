@@ -73,6 +73,8 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if err != nil {
 		return nil, noResponseError(issue, err, k)
 	}
+	defer resp.share.ReleaseWithResult(ctx)
+
 	if class := classifyStatus(resp.status); class != accepted {
 		return nil, resp.fault(issue, class, k)
 	}
@@ -124,6 +126,8 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 	if err != nil {
 		return 0, noResponseError(renew, err, k)
 	}
+	defer resp.release()
+
 	if class := classifyStatus(resp.status); class != accepted {
 		return 0, resp.fault(renew, class, k)
 	}
@@ -165,6 +169,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	if err != nil {
 		return destroyError(err, k)
 	}
+	defer resp.release()
 
 	// An object that the service does not know counts as destroyed. A refusal makes the lease irrevocable at once.
 	switch classifyStatus(resp.status) {
@@ -208,6 +213,11 @@ func noResponseError(action string, err error, k *leaseData) error {
 	var badAddress *addressError
 	if errors.As(err, &badURL) || errors.As(err, &badAddress) {
 		message = "the mount's config does not allow calls to the service"
+	}
+
+	// Here the service has responded, so its operator would look in vain for a slow call.
+	if errors.Is(err, errNoTurn) {
+		message = fmt.Sprintf("the service's response to %s was not read in time: %s", action, errNoTurn)
 	}
 
 	return &lease.Error{Code: lease.Upstream, Message: message, Err: scrubbed{backend.Scrub(err.Error(), secretsOf(k)), err}}

@@ -28,6 +28,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -37,13 +38,14 @@ type Options struct {
 	Now    func() time.Time // the clock for signatures and for dates in Retry-After; nil for the system's
 }
 
-// Backend is the engine. It has no state but its connections, and is safe for concurrent use.
+// Backend is the engine. It has no state but its connections and its budget for responses, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
 
 	now      func() time.Time
 	clients  *clients
-	maxNames int // the most names in the inventory of one role; MaxInventory, except in tests
+	budget   *fair.Limit // the memory of the large responses that are being read and decoded, in bytes
+	maxNames int         // the most names in the inventory of one role; MaxInventory, except in tests
 }
 
 // New makes the engine.
@@ -52,7 +54,7 @@ func New(opts Options) *Backend {
 		opts.Now = time.Now
 	}
 	return &Backend{RouteTable: backend.NewRouteTable(routes()), now: opts.Now, clients: &clients{dialer: opts.Dialer},
-		maxNames: MaxInventory}
+		budget: fair.New(fair.Config{Size: budgetSize, Reserve: budgetReserve}), maxNames: MaxInventory}
 }
 
 // Close closes the idle connections.

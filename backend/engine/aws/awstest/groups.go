@@ -22,9 +22,13 @@ func (g *group) element(name string) *element {
 		text("Arn", "arn:aws:iam::"+g.account+":group/"+g.name), date("CreateDate", g.created))
 }
 
-// group returns the group that a call names.
+// group returns the group that a call names, if the caller may use it.
 func (c *call) group() (*group, *apiError) {
 	name := c.form.Get("GroupName")
+	if failure := c.checkAllowed(name); failure != nil {
+		return nil, failure
+	}
+
 	if g := c.view.groups[name]; g != nil {
 		return g, nil
 	}

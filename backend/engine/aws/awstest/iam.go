@@ -1,12 +1,14 @@
 package awstest
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // action is one call of an API.
@@ -81,6 +83,13 @@ func createUser(c *call) (*element, *apiError) {
 	}
 	tags := c.tags()
 
+	boundary := c.form.Get("PermissionsBoundary")
+	if boundary != "" {
+		if failure := cmp.Or(c.checkPolicyARN(boundary), findPolicy(boundary)); failure != nil {
+			return nil, failure
+		}
+	}
+
 	switch {
 	case !userName.MatchString(name) || !userPath.MatchString(path) || len(tags) > 50:
 		return nil, errorf(http.StatusBadRequest, "ValidationError", "The specified value for userName or path is invalid.")
@@ -90,8 +99,7 @@ func createUser(c *call) (*element, *apiError) {
 		return nil, errorf(http.StatusConflict, "EntityAlreadyExists", "User with name %s already exists.", name)
 	}
 
-	u := &user{account: c.account.id, name: name, path: path, id: c.newID("AIDA"), created: c.now,
-		boundary: c.form.Get("PermissionsBoundary"), tags: tags}
+	u := &user{account: c.account.id, name: name, path: path, id: c.newID("AIDA"), created: c.now, boundary: boundary, tags: tags}
 	c.account.put(u)
 	return node("", u.element("User", true)), nil
 }
@@ -239,16 +247,36 @@ func deleteAccessKey(c *call) (*element, *apiError) {
 // policyARN matches the ARN of a managed policy, of AWS or of an account.
 var policyARN = regexp.MustCompile(`^arn:aws:iam::(aws|\d{12}):policy/[\w+=,.@/-]+$`)
 
+// checkPolicyARN returns an error unless arn has the form of a managed policy's, and the caller may use that policy. IAM checks both before
+// it looks for the user or an attachment, so it also refuses to detach a policy that was never attached.
+func (c *call) checkPolicyARN(arn string) *apiError {
+	if !policyARN.MatchString(arn) {
+		return errorf(http.StatusBadRequest, "InvalidInput", "ARN %s is not valid.", arn)
+	}
+	return c.checkAllowed(arn)
+}
+
+// findPolicy returns an error if a managed policy does not exist. The server stores none: every ARN counts as existing, unless it contains
+// "Missing".
+func findPolicy(arn string) *apiError {
+	if strings.Contains(arn, "Missing") {
+		return errorf(http.StatusNotFound, "NoSuchEntity", "Policy %s does not exist or is not attachable.", arn)
+	}
+	return nil
+}
+
 func attachUserPolicy(c *call) (*element, *apiError) {
+	arn := c.form.Get("PolicyArn")
+	if failure := c.checkPolicyARN(arn); failure != nil {
+		return nil, failure
+	}
+
 	u, failure := c.edit()
 	if failure != nil {
 		return nil, failure
 	}
-
-	// The server stores no managed policies. Every valid ARN counts as existing, unless it contains "Missing".
-	arn := c.form.Get("PolicyArn")
-	if !policyARN.MatchString(arn) || strings.Contains(arn, "Missing") {
-		return nil, errorf(http.StatusNotFound, "NoSuchEntity", "Policy %s does not exist or is not attachable.", arn)
+	if failure := findPolicy(arn); failure != nil {
+		return nil, failure
 	}
 
 	if !slices.Contains(u.attached, arn) {
@@ -258,12 +286,16 @@ func attachUserPolicy(c *call) (*element, *apiError) {
 }
 
 func detachUserPolicy(c *call) (*element, *apiError) {
+	arn := c.form.Get("PolicyArn")
+	if failure := c.checkPolicyARN(arn); failure != nil {
+		return nil, failure
+	}
+
 	u, failure := c.edit()
 	if failure != nil {
 		return nil, failure
 	}
 
-	arn := c.form.Get("PolicyArn")
 	i := slices.Index(u.attached, arn)
 	if i < 0 {
 		return nil, errorf(http.StatusNotFound, "NoSuchEntity", "Policy %s was not found.", arn)
@@ -289,19 +321,30 @@ func attachedElements(arns []string) []*element {
 	return list
 }
 
+// maxDocument is the most characters in the inline policy of a user or a session.
+const maxDocument = 2048
+
 func putUserPolicy(c *call) (*element, *apiError) {
 	u, failure := c.edit()
 	if failure != nil {
 		return nil, failure
 	}
-	if failure := checkDocument(c.form.Get("PolicyDocument")); failure != nil {
+
+	document := c.form.Get("PolicyDocument")
+	if failure := checkDocument(document); failure != nil {
 		return nil, failure
+	}
+
+	// Unlike STS, IAM does not count white space.
+	if utf8.RuneCountInString(strings.Join(strings.Fields(document), "")) > maxDocument {
+		return nil, errorf(http.StatusConflict, "LimitExceeded",
+			"Maximum policy size of %d bytes exceeded for user %s", maxDocument, u.name)
 	}
 
 	if u.inline == nil {
 		u.inline = map[string]string{}
 	}
-	u.inline[c.form.Get("PolicyName")] = c.form.Get("PolicyDocument")
+	u.inline[c.form.Get("PolicyName")] = document
 	return nil, nil
 }
 

@@ -2,9 +2,9 @@
 // keys, policies and groups, and responds in XML as AWS does. It is for tests of code without an AWS account.
 //
 // Like AWS, it verifies signatures (version 4) with the secret of the key, refuses deleted keys, ignores case in the names of users, allows
-// a user two keys, and deletes a user only if nothing belongs to it. It does not evaluate policies. On request it also has the faults of
-// AWS: reads that lag behind writes, users and keys that are not yet replicated, throttling, calls that fail before or after they are
-// carried out, lost responses, calls that hang.
+// a user two keys, checks the ARNs and sizes of a user's policies, and deletes a user only if nothing belongs to it. It does not evaluate
+// policies. On request it also has the faults of AWS: reads that lag behind writes, users and keys that are not yet replicated, throttling,
+// calls that fail before or after they are carried out, lost responses, calls that hang.
 //
 // The package's own integration test checks it with the aws command, which is independent of this project.
 package awstest
@@ -27,8 +27,8 @@ import (
 // Account is the account of a server that New starts.
 const Account = "123456789012"
 
-// Operator is the user whose key New creates. It has all permissions unless Restrict is called; other users may only ask for their own
-// identity.
+// Operator is the user whose key New creates. It has all permissions unless Restrict or Forbid is called; other users may only ask for
+// their own identity.
 const Operator = "leasehold"
 
 // maxBody is the largest request, in bytes.
@@ -54,6 +54,8 @@ type Server struct {
 	skew     time.Duration // how far the server's clock is ahead of the real one
 	pageSize int           // the most entries on one page of a list
 	userPath string        // the path of the users that the operator may manage; empty for all
+
+	forbidden []string // the ARNs of the policies and the names of the groups that the operator may not use
 
 	faults []*planted
 	limit  *rateLimit    // the rate limit; nil if there is none
@@ -146,6 +148,14 @@ func (s *Server) Restrict(userPath string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.userPath = userPath
+}
+
+// Forbid denies all calls that name one of these policy ARNs or groups, as a policy does that allows only certain ones. It replaces the
+// earlier list.
+func (s *Server) Forbid(names ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forbidden = names
 }
 
 // Hook sets a function that is called before each call with its action, such as "CreateUser". Nil removes it.

@@ -235,6 +235,14 @@ func (c *call) find() (*user, *apiError) {
 	return u, nil
 }
 
+// checkAllowed returns an error if Forbid has named this policy ARN or group.
+func (c *call) checkAllowed(name string) *apiError {
+	if slices.Contains(c.forbidden, name) {
+		return c.denied(name)
+	}
+	return nil
+}
+
 // denied returns the error for a resource that the caller's policy does not cover.
 func (c *call) denied(resource string) *apiError {
 	return errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: iam:%s on resource: %s",

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // MFACode is the valid code of every MFA device.
@@ -93,6 +94,10 @@ func (c *call) newSession(arn string, usual, longest time.Duration) (*session, *
 	}
 
 	policy := c.form.Get("Policy")
+	if utf8.RuneCountInString(policy) > maxDocument {
+		return nil, errorf(http.StatusBadRequest, "ValidationError",
+			"Value at 'policy' failed to satisfy constraint: Member must have length less than or equal to %d", maxDocument)
+	}
 	if policy != "" {
 		if failure := checkDocument(policy); failure != nil {
 			return nil, failure
