@@ -15,6 +15,8 @@
 //   - A mount whose target fails or hangs delays only its own leases (L7). It has its own slots, each call has a deadline,
 //     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
 //     occupies a worker; the number of such calls is limited too.
+//   - Tenants share all of this by the rules of package fair, so that none gains by having more namespaces, mounts or jobs. Calls and
+//     batches cannot be taken back, so each is a fair.Limit with a reserve. For workers, sweeps and commands, tenants take turns.
 //   - The connections of a mount take turns for its slots and its rate, and each has its own queue, circuit breaker and batches
 //     (lease.Endpoint).
 //   - While a target is down, most of its leases only have to wait (L5). After five failures in a row the circuit breaker of its endpoint
@@ -43,7 +45,10 @@
 //
 // The plan:
 //
-//	plan.go           Plan, with its expiries, claims and sweeps
+//	plan.go           Plan, and the claims that get the free workers
+//	tenants.go        the order of tenants, and of the mounts of each
+//	planexpire.go     which leases an Expire command ends
+//	sweeps.go         which jobs make a step, and how the loop finds those of each tenant
 //	planattempts.go   which leases of a mount get an attempt, and which is the probe
 //	order.go          the order of first attempts, retries and clean-ups at an endpoint
 //	planlockout.go    which leases are disabled in a batch

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/mountname"
 )
@@ -41,11 +42,17 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 		return
 	}
 
+	// The batches of other tenants in the same plan may have taken the room.
+	share := r.busy.BatchLimit.TryAcquire(fair.BackgroundOf(b.Tenant), 1)
+	if share == nil {
+		return
+	}
+
 	r.beginBatch(lo, b)
 	r.propose(ctx, &command.ClaimLockOut{Epoch: r.Epoch(), Ids: b.IDs}, func(claim fsm.Result, err error) {
 		// If the claim has failed or got no lease, the cursor stays, so the next plan looks at the same leases again.
 		if err != nil || len(claim.Leases) == 0 {
-			r.endBatch(lo, b)
+			r.endBatch(lo, b, share)
 			return
 		}
 		lo.Passed = b.Passed
@@ -53,7 +60,7 @@ func (r *run) lockOut(ctx context.Context, b Batch) {
 		r.tasks.Go(func() {
 			disabled, err := r.disable(ctx, b.Endpoint, claim)
 			r.done <- func() {
-				r.endBatch(lo, b)
+				r.endBatch(lo, b, share)
 				r.noteBatch(lo, b, claim.Leases, disabled, err)
 			}
 		})
@@ -76,14 +83,13 @@ func (r *run) beginBatch(lo *LockOut, b Batch) {
 		lo.HurryUntil = r.Now().Add(slowAfter)
 	}
 
-	r.busy.Batches++
 	r.takeSlot(b.Endpoint)
 }
 
 // endBatch frees the slot of a batch, and lets attempts at its leases begin.
-func (r *run) endBatch(lo *LockOut, b Batch) {
+func (r *run) endBatch(lo *LockOut, b Batch, share *fair.Share) {
 	clear(lo.Running)
-	r.busy.Batches--
+	share.Release()
 	r.freeSlot(b.Endpoint)
 }
 

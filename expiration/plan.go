@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -24,7 +25,7 @@ const (
 // not delay working ones.
 const (
 	slowAfter = 250 * time.Millisecond // a call counts as slow after this time
-	MaxSlow   = 1024                   // slow calls in addition to those of the workers
+	MaxSlow   = 1024                   // slow calls in addition to those of the workers, without the reserve of InProgress.CallLimit
 )
 
 // InProgress is the work under way, which the plan does not start again.
@@ -44,22 +45,27 @@ type InProgress struct {
 	Rates   map[string]*Rate           // how much of each mount's revoke_rate is used, by mount UUID
 
 	LockOuts   map[lease.Endpoint]*LockOut // the progress of the batches at each endpoint
-	Batches    int                         // number of batches under way
+	BatchLimit *fair.Limit                 // divides the batches between the tenants
 	CanLockOut func(mountType string) bool // whether a type of mount supports batches; nil if none does
 
-	Workers int // maximum number of leases that are claimed or destroyed at the same time, without slow calls
-	Slow    int // number of Leases whose calls are slow
+	Workers   int            // maximum number of leases that are claimed or destroyed at the same time, without slow calls
+	Slow      map[string]int // number of Leases whose calls are slow, by tenant
+	CallLimit *fair.Limit    // divides all Leases between the tenants; its size is Workers and MaxSlow together
 
-	// The mounts that were served last. The next plan begins with the mounts that follow in order of their UUIDs.
-	LastExpireMount, LastClaimMount string
+	Jobs map[string][]uint64 // the IDs of the oldest jobs that are still marking leases, by tenant
+
+	// These say who was served last by each kind of command. The strings are tenants.
+	LastExpire, LastClaim            LastServed
+	LastSweep, LastRetry, LastReport string
 }
 
 // Claim is an attempt at one lease that the plan wants to make.
 type Claim struct {
 	ID string
 	lease.Endpoint
-	Probe bool // the attempt is a probe, whose result decides when the next may be made
-	Rated bool // the attempt counts towards the mount's rate
+	Tenant string
+	Probe  bool // the attempt is a probe, whose result decides when the next may be made
+	Rated  bool // the attempt counts towards the mount's rate
 }
 
 // Todo is the result of a plan: what to do now.
@@ -76,14 +82,15 @@ type Todo struct {
 	// Wake is when something is due next, as far as is known; 0 if nothing will be.
 	Wake lease.Time
 
-	// These are the next values of the fields of InProgress with the same names.
-	LastExpireMount, LastClaimMount string
+	// These update the fields of InProgress with the same names. LastExpire has only the tenants that this plan serves.
+	LastExpire                       LastServed
+	LastSweep, LastRetry, LastReport string
 }
 
 // Plan decides what to do at now. It changes nothing, and must be called inside fsm.State.Read. Its cost is limited for each mount and
 // endpoint, however many leases are due there.
 func Plan(now lease.Time, v *fsm.View, busy *InProgress) Todo {
-	todo := Todo{LastExpireMount: busy.LastExpireMount, LastClaimMount: busy.LastClaimMount}
+	todo := Todo{LastSweep: busy.LastSweep, LastRetry: busy.LastRetry, LastReport: busy.LastReport}
 
 	// The state machine sorts the due index and serves locks only when it applies an entry. A Tick is such an entry.
 	locksDue := v.LocksDue()
@@ -99,16 +106,17 @@ func Plan(now lease.Time, v *fsm.View, busy *InProgress) Todo {
 	todo.wakeAt(now, locksDue)
 
 	if mounts := v.EndedMounts(now); !busy.Expiring && len(mounts) > 0 {
-		planExpire(&todo, now, v, inTurn(mounts, busy.LastExpireMount))
+		planExpire(&todo, now, v, byTenant(v, mounts, busy.LastExpire))
 	}
 
 	// Batches are planned before attempts, so that a batch gets its mount's next free slot.
 	if mounts := v.AttemptMounts(now); !busy.Claiming && len(mounts) > 0 {
-		withoutBatch := planLockOuts(&todo, now, v, busy, inTurn(mounts, busy.LastClaimMount))
-		planClaims(&todo, now, v, busy, withoutBatch)
+		tenants := byTenant(v, mounts, busy.LastClaim)
+		planLockOuts(&todo, now, v, busy, tenants)
+		planClaims(&todo, now, v, busy, tenants)
 	}
 
-	todo.Sweeps = planSweeps(v, busy)
+	planSweeps(&todo, busy)
 	planTargets(&todo, now, v, busy)
 	return todo
 }
@@ -121,126 +129,89 @@ func (t *Todo) wakeAt(now, at lease.Time) {
 	}
 }
 
-// inTurn rotates sorted mounts so that those after the last one served come first.
-func inTurn(mounts []string, last string) []string {
-	at, found := slices.BinarySearch(mounts, last)
-	if found {
-		at++
-	}
-	return append(slices.Clone(mounts[at:]), mounts[:at]...)
-}
-
 // mountQueue holds the leases of one mount that a plan has chosen, in the order of their turns.
 type mountQueue struct {
-	mount  string // the UUID of the mount
 	leases []*lease.Lease
 	probes map[string]bool // the IDs of the leases whose attempts are probes
 	rated  bool            // the mount has a revoke_rate
 }
 
-// roundRobin calls take with the first lease of each queue, then the second of each, until take returns false.
-func roundRobin(queues []mountQueue, take func(from mountQueue, l *lease.Lease) bool) {
-	longest := 0
-	for _, q := range queues {
-		longest = max(longest, len(q.leases))
+// planClaims gives the free workers to leases that are due for an attempt. The next worker goes to the tenant that has fewest.
+//
+// Each tenant's claims fit into CallLimit. Those of several together may not, and then the loop leaves out the last.
+func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenants []tenantMounts) {
+	// Slow calls are among busy.Leases, but occupy no worker.
+	freeWorkers := busy.Workers - len(busy.Leases)
+	for _, slow := range busy.Slow {
+		freeWorkers += slow
 	}
-
-	for round := range longest {
-		for _, q := range queues {
-			if round >= len(q.leases) {
-				continue
-			}
-			if !take(q, q.leases[round]) {
-				return
-			}
-		}
-	}
-}
-
-// pastEnd returns up to limit leases of a mount that are past their end, the oldest first.
-func pastEnd(now lease.Time, v *fsm.View, mount string, limit int) []*lease.Lease {
-	if limit <= 0 {
-		return nil
-	}
-
-	var found []*lease.Lease
-	v.Ended(mount, now, func(l *lease.Lease) bool {
-		found = append(found, l)
-		return len(found) < limit
-	})
-	return found
-}
-
-// planExpire plans one Expire command for leases that are past their end.
-func planExpire(todo *Todo, now lease.Time, v *fsm.View, mounts []string) {
-	// Each mount has an equal share of the command.
-	share := max(1, MaxExpire/len(mounts))
-	left := MaxExpire
-	queues := make([]mountQueue, len(mounts))
-	for i, mount := range mounts {
-		queues[i] = mountQueue{mount: mount, leases: pastEnd(now, v, mount, min(share, left))}
-		left -= len(queues[i].leases)
-	}
-
-	// What some mounts do not need goes to those that have filled their share.
-	for i, q := range queues {
-		if left > 0 && len(q.leases) == share {
-			queues[i].leases = pastEnd(now, v, q.mount, share+left)
-			left -= len(queues[i].leases) - share
-		}
-	}
-
-	// The mounts take turns, so that they also lose equally if long IDs fill the command early.
-	idBytes := 0
-	roundRobin(queues, func(from mountQueue, l *lease.Lease) bool {
-		todo.Expire = append(todo.Expire, &command.Ref{Id: l.ID, Generation: uint64(l.Generation)})
-		todo.LastExpireMount = from.mount
-		idBytes += len(l.ID)
-		return idBytes < maxRefBytes
-	})
-}
-
-// planClaims gives the free workers to leases that are due for an attempt. The mounts take turns.
-func planClaims(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mounts []string) {
-	// Slow calls are among busy.Leases, but up to MaxSlow of them occupy no worker.
-	freeWorkers := busy.Workers + min(busy.Slow, MaxSlow) - len(busy.Leases)
 	if freeWorkers <= 0 {
 		return
 	}
 
-	var queues []mountQueue
-	timeouts := map[string]time.Duration{}
-	for _, mount := range mounts {
-		conf := mountConfig(v, mount)
-		timeouts[mount] = conf.RevokeTimeout
+	// Slow calls do not count for a tenant's turn either. Otherwise its hanging targets would cost its working ones every turn.
+	var queues []fair.Queue[Claim]
+	for _, t := range tenants {
+		if calls, room := usage(busy.CallLimit, t.tenant); room > 0 {
+			claims := claimsOf(todo, now, v, busy, t, min(freeWorkers, room))
+			queues = append(queues, fair.Queue[Claim]{Held: calls - busy.Slow[t.tenant], Items: claims})
+		}
+	}
+
+	// All claims go into one command, whose timeout must be long enough for each of their mounts.
+	for c := range fair.InTurn(queues) {
+		todo.Claim = append(todo.Claim, c)
+		todo.ClaimTimeout = max(todo.ClaimTimeout, mountConfig(v, c.MountID).RevokeTimeout+claimTimeoutGrace)
+		if len(todo.Claim) == freeWorkers {
+			return
+		}
+	}
+}
+
+// claimsOf returns up to limit attempts of one tenant. Its mounts take turns.
+func claimsOf(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, t tenantMounts, limit int) []Claim {
+	var queues []fair.Queue[Claim]
+	for _, mount := range t.mounts {
+		// The attempts of a mount that gets a batch are left to the next plan.
+		if todo.hasBatchAt(mount) {
+			continue
+		}
 
 		var q mountQueue
-		if conf.RevokeRate > 0 {
-			q = ratedAttempts(todo, now, v, busy, mount, freeWorkers, conf.RevokeRate)
+		if rate := mountConfig(v, mount).RevokeRate; rate > 0 {
+			q = ratedAttempts(todo, now, v, busy, t.tenant, mount, limit, rate)
 		} else {
-			q = attempts(now, v, busy, mount, freeWorkers)
+			q = attempts(now, v, busy, t.tenant, mount, limit)
 		}
 		if len(q.leases) > 0 {
-			queues = append(queues, q)
+			queues = append(queues, fair.Queue[Claim]{Items: q.claims(t.tenant)})
 		}
 	}
 
 	// If not every mount can get a worker, those without a running call come first. They must not wait for mounts whose calls may hang.
-	if len(queues) > freeWorkers {
+	if len(queues) > limit {
 		// All mounts with a call compare as equal, so they keep their turns.
-		slices.SortStableFunc(queues, func(a, b mountQueue) int {
-			return cmp.Compare(min(busy.Mounts[a.mount], 1), min(busy.Mounts[b.mount], 1))
-		})
+		hasCall := func(q fair.Queue[Claim]) int { return min(busy.Mounts[q.Items[0].MountID], 1) }
+		slices.SortStableFunc(queues, func(a, b fair.Queue[Claim]) int { return cmp.Compare(hasCall(a), hasCall(b)) })
 	}
 
-	// All claims go into one command, whose timeout must be long enough for each of their mounts.
-	roundRobin(queues, func(from mountQueue, l *lease.Lease) bool {
-		todo.Claim = append(todo.Claim, Claim{ID: l.ID, Endpoint: l.Endpoint(), Probe: from.probes[l.ID], Rated: from.rated})
-		todo.LastClaimMount = from.mount
-		todo.ClaimTimeout = max(todo.ClaimTimeout, timeouts[from.mount]+claimTimeoutGrace)
-		freeWorkers--
-		return freeWorkers > 0
-	})
+	var claims []Claim
+	for c := range fair.InTurn(queues) {
+		claims = append(claims, c)
+		if len(claims) == limit {
+			break
+		}
+	}
+	return claims
+}
+
+// claims returns the attempts at the leases of the queue.
+func (q *mountQueue) claims(tenant string) []Claim {
+	claims := make([]Claim, len(q.leases))
+	for i, l := range q.leases {
+		claims[i] = Claim{ID: l.ID, Endpoint: l.Endpoint(), Tenant: tenant, Probe: q.probes[l.ID], Rated: q.rated}
+	}
+	return claims
 }
 
 // mountConfig returns the settings of a mount with the defaults filled in, or just the defaults if it is gone.
@@ -250,30 +221,4 @@ func mountConfig(v *fsm.View, id string) lease.MountConfig {
 		conf = m.Config
 	}
 	return conf.WithDefaults()
-}
-
-// planSweeps plans the next step for each of the oldest jobs that are still marking leases.
-func planSweeps(v *fsm.View, busy *InProgress) []*command.Sweep {
-	jobs := v.SweepingJobs(MaxSweeps)
-
-	// A single job may have two steps outstanding. Then both are packed into one log entry, or the second is ready when the first
-	// returns.
-	stepsPerJob := 1
-	if len(jobs) == 1 {
-		stepsPerJob = 2
-	}
-
-	outstanding := 0
-	for _, steps := range busy.Sweeps {
-		outstanding += steps
-	}
-
-	// The jobs share the budget, so that a single large job is fast and many small ones run side by side.
-	var sweeps []*command.Sweep
-	for _, j := range jobs {
-		for steps := busy.Sweeps[j.ID]; steps < stepsPerJob && outstanding+len(sweeps) < MaxSweeps; steps++ {
-			sweeps = append(sweeps, &command.Sweep{Job: j.ID, Limit: uint32(sweepBudget / len(jobs))})
-		}
-	}
-	return sweeps
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -85,8 +86,22 @@ func (p *planner) plan(busy *expiration.InProgress) (todo expiration.Todo) {
 	if busy.Workers == 0 {
 		busy.Workers = expiration.DefaultWorkers
 	}
-	p.state.Read(func(v *fsm.View) { todo = expiration.Plan(p.now, v, busy) })
+	busy.CallLimit = fair.New(fair.Config{Size: int64(busy.Workers + expiration.MaxSlow)})
+	busy.BatchLimit = fair.New(fair.Config{Size: expiration.MaxBatches})
+
+	p.state.Read(func(v *fsm.View) {
+		busy.Jobs = map[string][]uint64{}
+		for _, j := range v.SweepingJobs(expiration.MaxSweeps) {
+			busy.Jobs[""] = append(busy.Jobs[""], j.ID)
+		}
+		todo = expiration.Plan(p.now, v, busy)
+	})
 	return todo
+}
+
+// servedLast says that a mount of the root namespace was served last.
+func servedLast(mount string) expiration.LastServed {
+	return expiration.LastServed{Mounts: map[string]string{"": mount}}
 }
 
 func claimIDs(todo expiration.Todo) string {
@@ -109,28 +124,26 @@ func TestPlanClaims(t *testing.T) {
 		name string
 		busy expiration.InProgress
 		want string
-		turn string
 	}{
-		{"one of each mount in turn, two slots each", expiration.InProgress{}, "a0 b0 c0 a1 b1 c1", "c"},
-		{"after the mount served last", expiration.InProgress{LastClaimMount: "a"}, "b0 c0 a0 b1 c1 a1", "a"},
-		{"after a mount that has nothing to do any more", expiration.InProgress{LastClaimMount: "bb"}, "c0 a0 b0 c1 a1 b1", "b"},
+		{"one of each mount in turn, two slots each", expiration.InProgress{}, "a0 b0 c0 a1 b1 c1"},
+		{"after the mount served last", expiration.InProgress{LastClaim: servedLast("a")}, "b0 c0 a0 b1 c1 a1"},
+		{"after a mount that has nothing to do any more", expiration.InProgress{LastClaim: servedLast("bb")}, "c0 a0 b0 c1 a1 b1"},
 		{"slots in use count", expiration.InProgress{Mounts: map[string]int{"a": 1, "b": 2},
-			Leases: map[string]bool{"x": true, "y": true, "z": true}}, "a0 c0 c1", "c"},
-		{"more in use than the tuned setting allows", expiration.InProgress{Mounts: map[string]int{"a": 5}}, "b0 c0 b1 c1", "c"},
+			Leases: map[string]bool{"x": true, "y": true, "z": true}}, "a0 c0 c1"},
+		{"more in use than the tuned setting allows", expiration.InProgress{Mounts: map[string]int{"a": 5}}, "b0 c0 b1 c1"},
 		{"what is under way is not asked for again", expiration.InProgress{Leases: map[string]bool{"a/creds/000000": true},
-			Mounts: map[string]int{"a": 1}}, "a1 b0 c0 b1 c1", "c"},
-		{"workers bound all mounts together", expiration.InProgress{Workers: 4}, "a0 b0 c0 a1", "a"},
-		{"no worker is free", expiration.InProgress{Workers: 1, Leases: map[string]bool{"x": true}}, "", ""},
-		{"a claim is outstanding", expiration.InProgress{Claiming: true}, "", ""},
+			Mounts: map[string]int{"a": 1}}, "a1 b0 c0 b1 c1"},
+		{"workers bound all mounts together", expiration.InProgress{Workers: 4}, "a0 b0 c0 a1"},
+		{"no worker is free", expiration.InProgress{Workers: 1, Leases: map[string]bool{"x": true}}, ""},
+		{"a claim is outstanding", expiration.InProgress{Claiming: true}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPlanner(t, fakeMount("a", small), fakeMount("b", small), fakeMount("c", small))
 			for _, m := range []string{"a", "b", "c"} {
 				p.revoking(m+"/creds", 3)
 			}
-			todo := p.plan(&c.busy)
-			if got := claimIDs(todo); got != c.want || todo.LastClaimMount != c.turn {
-				t.Errorf("got %q turn %q, want %q turn %q", got, todo.LastClaimMount, c.want, c.turn)
+			if got := claimIDs(p.plan(&c.busy)); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
 	}
@@ -231,13 +244,13 @@ func TestPlanExpireServesEveryMount(t *testing.T) {
 		}
 	}
 	p.advance(time.Minute)
-	served, turn := map[string]bool{}, ""
+	served, turn := map[string]bool{}, expiration.LastServed{}
 	for range 2 {
-		todo := p.plan(&expiration.InProgress{LastExpireMount: turn})
+		todo := p.plan(&expiration.InProgress{LastExpire: turn})
 		for _, ref := range todo.Expire {
 			served[ref.Id[:4]] = true
 		}
-		turn = todo.LastExpireMount
+		turn = todo.LastExpire
 	}
 	if len(served) != 600 {
 		t.Errorf("two batches served %d of 600 mounts", len(served))

@@ -17,9 +17,9 @@ type candidate struct {
 }
 
 // attempts returns the leases of a mount that are to be claimed, at most limit.
-func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int) mountQueue {
-	q := mountQueue{mount: mount}
-	s := slotsOf(v, busy, mount)
+func attempts(now lease.Time, v *fsm.View, busy *InProgress, tenant, mount string, limit int) mountQueue {
+	var q mountQueue
+	s := slotsOf(v, busy, tenant, mount)
 	limit = min(limit, s.free)
 	if limit <= 0 {
 		return q
@@ -37,11 +37,11 @@ func attempts(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit
 
 // ratedAttempts returns the leases to be claimed at a mount with a revoke_rate, at most limit. The rate limits both counts of the mount's
 // Rate. If either is used up, the loop is woken when it has room again.
-func ratedAttempts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mount string, limit, rate int) mountQueue {
+func ratedAttempts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenant, mount string, limit, rate int) mountQueue {
 	callsLeft, nextCall := busy.Rates[mount].callsLeft(rate, now)
 	todo.wakeAt(now, nextCall)
 
-	q := attempts(now, v, busy, mount, min(limit, callsLeft))
+	q := attempts(now, v, busy, tenant, mount, min(limit, callsLeft))
 	q.rated = true
 
 	// A batch is added to the rate only when it ends, so room is kept for those under way.

@@ -1,6 +1,7 @@
 package expiration
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 // Limits of lock-outs.
 const (
 	MaxBatch   = 1024 // leases in one batch
-	MaxBatches = 16   // batches at the same time, each of another endpoint
+	MaxBatches = 16   // batches at the same time, each of another endpoint, without the reserve of InProgress.BatchLimit
 
 	maxBatchesOfMount = MaxBatches / 2 // batches of one mount at the same time
 	maxCounted        = 1 << 16        // entries in LockOut.Counted
@@ -62,6 +63,7 @@ type Position struct {
 // Batch is a lock-out that the plan wants to make.
 type Batch struct {
 	lease.Endpoint
+	Tenant  string
 	IDs     []string      // the leases of the batch; if there are none, only the cursor moves
 	Passed  Cursor        // the cursor after this batch
 	Last    bool          // no more leases are due after these
@@ -69,35 +71,44 @@ type Batch struct {
 	Collect time.Duration // how long LockOut.CollectUntil lasts, if the batch is smaller than largeBatch
 }
 
-// planLockOuts plans batches, and returns the mounts that get none. The attempts of the others are left to the next plan.
-func planLockOuts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, mounts []string) []string {
+// planLockOuts plans batches, first for the tenants that have fewest. As with claims, the loop leaves out those that do not fit together.
+func planLockOuts(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenants []tenantMounts) {
 	if busy.CanLockOut == nil || v.FeatureLevel() < feature.LockOuts {
-		return mounts
+		return
 	}
 
-	// The list is filtered in place. It is the caller's own copy; see inTurn.
-	withoutBatch := mounts[:0]
-	for _, id := range mounts {
-		m := v.Mount(id)
-		supported := m != nil && busy.CanLockOut(m.Type)
-		haveRoom := busy.Batches+len(todo.Batches) < MaxBatches
+	fewestFirst := slices.SortedStableFunc(slices.Values(tenants), func(a, b tenantMounts) int {
+		ofA, _ := usage(busy.BatchLimit, a.tenant)
+		ofB, _ := usage(busy.BatchLimit, b.tenant)
+		return cmp.Compare(ofA, ofB)
+	})
 
-		planned := false
-		if supported && haveRoom {
-			planned = planBatch(todo, now, v, busy, m)
-		}
-		if !planned {
-			withoutBatch = append(withoutBatch, id)
+	for _, t := range fewestFirst {
+		_, room := usage(busy.BatchLimit, t.tenant)
+		for _, id := range t.mounts {
+			if room == 0 || len(todo.Batches) >= MaxBatches {
+				break
+			}
+
+			m := v.Mount(id)
+			supported := m != nil && busy.CanLockOut(m.Type)
+			if supported && planBatch(todo, now, v, busy, t.tenant, m) {
+				room--
+			}
 		}
 	}
-	return withoutBatch
+}
+
+// hasBatchAt reports whether the plan has a batch that takes a slot of a mount.
+func (t *Todo) hasBatchAt(mount string) bool {
+	return slices.ContainsFunc(t.Batches, func(b Batch) bool { return b.MountID == mount && len(b.IDs) > 0 })
 }
 
 // planBatch plans the next batch of a mount, and reports whether there is one. Each endpoint has its own batches, so that one which
 // hangs delays no other, but their backlogs count together.
-func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lease.Mount) bool {
+func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, tenant string, m *lease.Mount) bool {
 	conf := m.Config.WithDefaults()
-	s := slotsOf(v, busy, m.ID)
+	s := slotsOf(v, busy, tenant, m.ID)
 	working := slices.DeleteFunc(s.inTurn, busy.isOpen)
 
 	// A batch pays only if the attempts would need several rounds for the leases that wait.
@@ -111,7 +122,7 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 	rated := conf.RevokeRate > 0
 	var next *lease.Lease
 	if rated {
-		if leases := attempts(now, v, busy, m.ID, 1).leases; len(leases) > 0 {
+		if leases := attempts(now, v, busy, tenant, m.ID, 1).leases; len(leases) > 0 {
 			next = leases[0]
 		}
 	}
@@ -124,7 +135,7 @@ func planBatch(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress, m *lea
 		}
 
 		// Each endpoint collects for as many ticks as the mount has endpoints; see tinyBatch.
-		b := Batch{Endpoint: e, Passed: lo.Passed, Rated: rated, Collect: tick * time.Duration(v.EndpointsInUse(m.ID))}
+		b := Batch{Endpoint: e, Tenant: tenant, Passed: lo.Passed, Rated: rated, Collect: tick * time.Duration(v.EndpointsInUse(m.ID))}
 		b.fill(now, v, busy, min(size, maxCounted-len(lo.Counted)))
 
 		// A tiny batch waits for more leases. With a rate, the lease whose attempt is next must be in this batch, or have been counted with

@@ -22,38 +22,65 @@ type Retry struct {
 }
 
 // planTargets plans for targets that do not respond, and for those that respond again. It plans at most one report and one retry, since
-// only one of each may be outstanding.
+// only one of each may be outstanding. The tenants take turns for both.
 func planTargets(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress) {
+	endpointsOf := make(map[string][]lease.Endpoint)
 	for _, e := range slices.SortedFunc(maps.Keys(busy.Targets), lease.Endpoint.Compare) {
-		t := busy.Targets[e]
 		m := v.Mount(e.MountID)
 		if m == nil {
 			continue
 		}
 
+		tenant := lease.Tenant(v.NamespacePath(m.Namespace))
+		endpointsOf[tenant] = append(endpointsOf[tenant], e)
+
 		// The loop has to wake when the next probe is due, and when the pause of a throttle ends.
+		t := busy.Targets[e]
 		if t.Open {
 			todo.wakeAt(now, t.ProbeAt)
 		}
 		todo.wakeAt(now, t.throttle.until)
+	}
 
-		if todo.Report == nil && !busy.Reporting {
-			todo.Report = healthReport(t, m, e.Connection)
-		}
+	if !busy.Reporting {
+		todo.Report, todo.LastReport = firstInTurn(endpointsOf, busy.LastReport, func(e lease.Endpoint) *command.SetMountHealth {
+			return healthReport(busy.Targets[e], v.Mount(e.MountID), e.Connection)
+		})
+	}
 
-		if todo.Retry != nil || busy.Retrying {
-			continue
-		}
+	if !busy.Retrying {
+		todo.Retry, todo.LastRetry = firstInTurn(endpointsOf, busy.LastRetry, func(e lease.Endpoint) *Retry {
+			return retryAt(now, v, busy, e)
+		})
+	}
+}
 
-		// A frozen mount gets no attempts, so making a lease due there would not lead to a probe.
-		probeDue := t.Open && now >= t.ProbeAt && busy.Calls[e] == 0
-		switch {
-		case t.Recovering:
-			todo.Retry = recoveryStep(v, m, e, t)
-		case probeDue && !m.IsFrozen(now):
-			todo.Retry = irrevocableProbe(now, v, e)
+// firstInTurn returns the first work that find has for an endpoint, and its tenant. It begins with the tenant after last. If there is no
+// work, it returns nil and last.
+func firstInTurn[T any](endpointsOf map[string][]lease.Endpoint, last string, find func(lease.Endpoint) *T) (*T, string) {
+	for _, tenant := range tenantsInTurn(endpointsOf, last) {
+		for _, e := range endpointsOf[tenant] {
+			if work := find(e); work != nil {
+				return work, tenant
+			}
 		}
 	}
+	return nil, last
+}
+
+// retryAt returns the leases of an endpoint to make due before their time, nil if there are none.
+func retryAt(now lease.Time, v *fsm.View, busy *InProgress, e lease.Endpoint) *Retry {
+	t := busy.Targets[e]
+	if t.Recovering {
+		return recoveryStep(v, v.Mount(e.MountID), e, t)
+	}
+
+	// A frozen mount gets no attempts, so making a lease due there would not lead to a probe.
+	probeDue := t.Open && now >= t.ProbeAt && busy.Calls[e] == 0
+	if probeDue && !v.Mount(e.MountID).IsFrozen(now) {
+		return irrevocableProbe(now, v, e)
+	}
+	return nil
 }
 
 // healthReport returns the command that records a change of a target's health in the state, nil if there is none. A recovery is

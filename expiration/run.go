@@ -26,8 +26,9 @@ type run struct {
 	tasks sync.WaitGroup // the tasks that are running
 	done  chan func()    // the callbacks of tasks that have ended
 
-	quickCalls []call // the running calls that are not slow yet, the oldest first
-	lastTurn   uint64 // the highest value in busy.Turns so far
+	quickCalls []*call      // the running calls that are not slow yet, the oldest first
+	lastTurn   uint64       // the highest value in busy.Turns so far
+	jobs       sweepingJobs // the source of busy.Jobs
 
 	unrecordedEnds   []chan struct{} // one for each proposal whose ends are not in the audit log yet (see expectEnds)
 	unrecordedSweeps []func()        // the records that wait for an outstanding Expire (see afterExpire)
@@ -80,11 +81,15 @@ func (r *run) plan(now lease.Time) Todo {
 		r.updateTargets(now, v, requested)
 		r.updateLockOuts(v)
 		r.forgetTurns(v)
+		r.jobs.walk(v)
+		r.busy.Jobs = r.jobs.oldest(v)
 		todo = Plan(now, v, &r.busy)
 	})
 
-	r.busy.LastExpireMount = todo.LastExpireMount
-	r.busy.LastClaimMount = todo.LastClaimMount
+	r.busy.LastExpire.merge(todo.LastExpire)
+	r.busy.LastSweep = todo.LastSweep
+	r.busy.LastRetry = todo.LastRetry
+	r.busy.LastReport = todo.LastReport
 	return todo
 }
 

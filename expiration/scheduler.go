@@ -8,6 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/ordered"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -123,14 +125,18 @@ func (s *Scheduler) Run(ctx context.Context) error {
 
 // newRun returns the empty memory for one leadership.
 func (s *Scheduler) newRun() *run {
+	calls := fair.New(fair.Config{Size: int64(s.cfg.Workers + MaxSlow)})
+	batches := fair.New(fair.Config{Size: MaxBatches})
+
 	// Every task sends one callback. With room for as many as can run at once, no task blocks, even after the loop has returned.
-	maxTasks := s.cfg.Workers + MaxSlow + MaxSweeps + MaxBatches + singleProposals
+	maxTasks := calls.Most() + batches.Most() + MaxSweeps + singleProposals
 
 	return &run{
 		Config:    s.cfg,
 		metrics:   s.metrics,
 		throttled: &s.throttled,
 		done:      make(chan func(), maxTasks),
+		jobs:      sweepingJobs{byTenant: map[string]ordered.Set[uint64]{}},
 		busy: InProgress{
 			Leases:     map[string]bool{},
 			Mounts:     map[string]int{},
@@ -141,8 +147,11 @@ func (s *Scheduler) newRun() *run {
 			Targets:    map[lease.Endpoint]*Target{},
 			Rates:      map[string]*Rate{},
 			LockOuts:   map[lease.Endpoint]*LockOut{},
+			BatchLimit: batches,
 			CanLockOut: s.canLockOut,
 			Workers:    s.cfg.Workers,
+			Slow:       map[string]int{},
+			CallLimit:  calls,
 		},
 	}
 }

@@ -28,9 +28,9 @@ type slots struct {
 }
 
 // slotsOf returns the slots of a mount that the work under way leaves free.
-func slotsOf(v *fsm.View, busy *InProgress, mount string) *slots {
+func slotsOf(v *fsm.View, busy *InProgress, tenant, mount string) *slots {
 	limit := mountConfig(v, mount).RevokeConcurrency
-	reduced := reducedLimit(limit, busy.Slow)
+	reduced := busy.reducedLimit(tenant, limit)
 	calls := busy.Mounts[mount]
 	endpoints := v.EndpointsInUse(mount)
 
@@ -86,13 +86,22 @@ func (s *slots) take(e lease.Endpoint, calls int) {
 	}
 }
 
-// reducedLimit returns how many calls a mount with the given limit may have while all mounts together have slowCalls slow calls. The limit
-// shrinks with the room that is left for slow calls, but not below one. So hanging mounts leave room for others, whether they begin to hang
-// at the same time or one after the other.
-func reducedLimit(limit, slowCalls int) int {
-	// This is limit * room / MaxSlow, rounded up.
-	room := MaxSlow - slowCalls
-	return max(1, (limit*room+MaxSlow-1)/MaxSlow)
+// reducedLimit returns how many calls a tenant's mount with the given limit may have. The limit shrinks with the room that the tenant has
+// left for slow calls, but not below one. So hanging mounts leave room for the tenant's others, whether they begin to hang at the same time
+// or one after the other.
+func (p *InProgress) reducedLimit(tenant string, limit int) int {
+	slow := p.Slow[tenant]
+	if slow == 0 {
+		return limit
+	}
+
+	// A tenant that is alone has room for MaxSlow slow calls. Beside others, they have the same proportion of what it can get.
+	calls, room := usage(p.CallLimit, tenant)
+	mostSlow := max((calls+room)*MaxSlow/(p.Workers+MaxSlow), 1)
+
+	// This is limit * left / mostSlow, rounded up.
+	left := mostSlow - slow
+	return max(1, (limit*left+mostSlow-1)/mostSlow)
 }
 
 // isOpen reports whether the circuit breaker of an endpoint is open.

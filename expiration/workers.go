@@ -7,17 +7,34 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
+
+// call is an attempt with its share of InProgress.CallLimit, from the proposal of its claim until its result is committed.
+type call struct {
+	Claim
+	share *fair.Share
+	begun lease.Time // when its worker started
+}
 
 // claim proposes attempts and starts a worker for each that is granted. If the response is lost, the claimed leases are due again
 // when the claim times out or a new leader takes over.
 func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) {
 	// The slots are taken before the claims are granted, so that no plan in between gives them to others.
 	cmd := &command.Claim{Epoch: r.Epoch(), Timeout: int64(timeout)}
+	var calls []*call
 	for _, c := range claims {
+		// The claims of other tenants in the same plan may have taken the room.
+		share := r.busy.CallLimit.TryAcquire(fair.BackgroundOf(c.Tenant), 1)
+		if share == nil {
+			continue
+		}
+		calls = append(calls, &call{Claim: c, share: share})
+
 		cmd.Ids = append(cmd.Ids, c.ID)
 		r.busy.Leases[c.ID] = true
+		r.busy.LastClaim.note(c.Tenant, c.MountID)
 		r.takeSlot(c.Endpoint)
 	}
 	r.busy.Claiming = true
@@ -35,13 +52,13 @@ func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) 
 		}
 
 		// A claim that was not granted gives its slot back.
-		for _, c := range claims {
+		for _, c := range calls {
 			if l := granted[c.ID]; l != nil {
-				r.beginAttempt(c)
+				r.beginAttempt(c.Claim)
 				r.noteTurn(l)
-				r.startWorker(ctx, l, timeout)
+				r.startWorker(ctx, c, l, timeout)
 			} else {
-				r.release(c.ID, c.Endpoint)
+				r.release(c)
 			}
 		}
 	})
@@ -71,8 +88,9 @@ func (r *run) beginAttempt(c Claim) {
 }
 
 // startWorker starts the task that makes the attempt at a claimed lease.
-func (r *run) startWorker(ctx context.Context, l *lease.Lease, claimTimeout time.Duration) {
-	r.quickCalls = append(r.quickCalls, call{leaseID: l.ID, begun: r.Now()})
+func (r *run) startWorker(ctx context.Context, c *call, l *lease.Lease, claimTimeout time.Duration) {
+	c.begun = r.Now()
+	r.quickCalls = append(r.quickCalls, c)
 	a := attempt{run: r, lease: l, claimTimeout: claimTimeout, earlierEnds: slices.Clone(r.unrecordedEnds)}
 
 	r.tasks.Add(1)
@@ -81,38 +99,33 @@ func (r *run) startWorker(ctx context.Context, l *lease.Lease, claimTimeout time
 		result := r.revoke(ctx, a)
 
 		r.done <- func() {
-			r.endCall(l.ID)
-			r.release(l.ID, l.Endpoint())
+			r.endCall(c)
+			r.release(c)
 			r.noteAttempt(result)
 		}
 	}()
 }
 
 // release frees the slot of a lease whose attempt has ended, or whose claim was not granted.
-func (r *run) release(id string, e lease.Endpoint) {
-	delete(r.busy.Leases, id)
-	r.freeSlot(e)
-}
-
-// call is a running attempt, from the start of its worker until its result is committed.
-type call struct {
-	leaseID string
-	begun   lease.Time
+func (r *run) release(c *call) {
+	delete(r.busy.Leases, c.ID)
+	r.freeSlot(c.Endpoint)
+	c.share.Release()
 }
 
 // noteSlow frees the workers of calls that have become slow.
 func (r *run) noteSlow(now lease.Time) {
 	for len(r.quickCalls) > 0 && r.quickCalls[0].begun.Add(slowAfter) <= now {
+		r.busy.Slow[r.quickCalls[0].Tenant]++
 		r.quickCalls = r.quickCalls[1:]
-		r.busy.Slow++
 	}
 }
 
 // endCall updates the counts after a call has ended. A call that is not among the quick ones was slow.
-func (r *run) endCall(leaseID string) {
-	at := slices.IndexFunc(r.quickCalls, func(c call) bool { return c.leaseID == leaseID })
+func (r *run) endCall(c *call) {
+	at := slices.Index(r.quickCalls, c)
 	if at < 0 {
-		r.busy.Slow--
+		decrement(r.busy.Slow, c.Tenant)
 		return
 	}
 	r.quickCalls = slices.Delete(r.quickCalls, at, at+1)
