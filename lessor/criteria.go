@@ -21,6 +21,11 @@ type Criteria struct {
 	Label       string // a label of the lease, as "key:value" or "key=value"
 }
 
+// size returns how many bytes the criteria have.
+func (k Criteria) size() int {
+	return len(k.Prefix) + len(k.Mount) + len(k.Role) + len(k.Accessor) + len(k.DisplayName) + len(k.Auth) + len(k.Address) + len(k.Label)
+}
+
 // resolve converts criteria to those of the state machine. An accessor usually becomes the hash of its token. It is returned by itself if
 // no token in this namespace or above has it, as when the token is gone: leases that are being revoked still remember it. The error has the
 // code Invalid.

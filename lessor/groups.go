@@ -13,23 +13,22 @@ const (
 	// DefaultGroups and MaxGroups are the default and the maximum number of groups that CountBy returns.
 	DefaultGroups = 100
 	MaxGroups     = 10_000
-	// maxLabelCounts is the number of counts by label that may run at once, since each looks at all leases.
-	maxLabelCounts = 2
 )
 
 // Group is the number of leases that have something in common.
 type Group struct {
 	Key   string // what they have in common, such as a display name or the path of a mount
 	Mount string // the path of the role's mount; only for roles
-	// Namespace is the ID of the namespace of the mount, for the mounts and roles of a preview.
+	// Namespace is the ID of the namespace of the leases. A preview sets it only for mounts and roles.
 	Namespace string
 	Tally     lease.Tally
 }
 
-// CountBy counts a namespace's leases by "display_name", by "auth", which is the login of the requester, by "role", "mount" or "label:KEY".
-// It returns the largest groups first, at most limit of them (zero for DefaultGroups), and the number of all groups. Only labels need a
-// look at all leases. Leases that a job has ended and not marked yet count with their former status.
-func (l *Lessor) CountBy(ns, by string, limit int) (largest []Group, total int, err error) {
+// CountBy counts the leases of some namespaces, given by their IDs, by "display_name", by "auth", which is the login of the requester, by
+// "role", "mount", "namespace" or "label:KEY". Each group is within one namespace. It returns the largest groups first, at most limit of
+// them (zero for DefaultGroups), and the number of all groups. Only labels need a look at all leases. Leases that a job has ended and not
+// marked yet count with their former status, except by namespace, where they count as in Stats.
+func (l *Lessor) CountBy(in []string, by string, limit int, now lease.Time) (largest []Group, total int, err error) {
 	switch {
 	case limit < 0 || limit > MaxGroups:
 		return nil, 0, lease.Errorf(lease.Invalid, "limit: %d is not between 1 and %d", limit, MaxGroups)
@@ -37,69 +36,93 @@ func (l *Lessor) CountBy(ns, by string, limit int) (largest []Group, total int, 
 		limit = DefaultGroups
 	}
 
-	top := ranking{limit: limit}
+	top := &ranking{limit: limit}
 	label, isLabel := strings.CutPrefix(by, "label:")
 	switch {
 	case isLabel && label != "":
-		err = l.countByLabel(ns, label, &top)
-
-	// The state ranks display names itself and returns only the largest, so their total comes from there too.
+		l.countByLabel(in, label, top)
 	case by == "display_name":
-		l.replica.Read(func(v *fsm.View) {
-			var names []fsm.NameCount
-			names, total = v.LargestNames(ns, limit)
-			for _, n := range names {
-				top.add(Group{Key: n.DisplayName, Tally: n.Tally})
-			}
-		})
-		return top.result(), total, nil
-
+		l.countByName(in, top)
 	case by == "auth":
-		l.replica.Read(func(v *fsm.View) {
-			v.Logins(ns, func(login lease.Login, n lease.Tally) { top.add(Group{Key: login.Auth + login.Role, Tally: n}) })
-		})
-
+		l.countByLogin(in, top)
 	case by == "role":
-		l.countByRole(ns, &top)
-
+		l.countByRole(in, top)
 	case by == "mount":
-		l.replica.Read(func(v *fsm.View) {
+		l.readEach(in, func(v *fsm.View, ns string) {
 			for _, m := range v.Mounts(ns) {
-				top.add(Group{Key: m.Path, Tally: v.MountCounts(m.ID)})
+				top.add(Group{Key: m.Path, Namespace: ns, Tally: v.MountCounts(m.ID)})
 			}
 		})
-
+	case by == "namespace":
+		l.readEach(in, func(v *fsm.View, ns string) {
+			top.add(Group{Key: lease.NamespaceName(v.NamespacePath(ns)), Namespace: ns, Tally: v.Stats(ns, "", now, "", 0).Tally})
+		})
 	default:
 		return nil, 0, lease.Errorf(lease.Invalid, "by: %q is unknown: use display_name, auth, role, mount or label:KEY",
 			lease.Printable(by))
 	}
-	return top.result(), top.total, err
+	return top.result(), top.total, nil
 }
 
-// countByRole adds a group for each role of the namespace's mounts.
-func (l *Lessor) countByRole(ns string, top *ranking) {
+// readEach calls read for one namespace after the other, so that commands need not wait for all of them.
+func (l *Lessor) readEach(in []string, read func(v *fsm.View, ns string)) {
+	for _, ns := range in {
+		l.replica.Read(func(v *fsm.View) { read(v, ns) })
+	}
+}
+
+// countByName adds groups for the display names with most leases.
+func (l *Lessor) countByName(in []string, top *ranking) {
+	l.readEach(in, func(v *fsm.View, ns string) {
+		// The state ranks display names itself and returns only the largest, so their total comes from there too.
+		names, total := v.LargestNames(ns, top.limit)
+		total += top.total
+		for _, n := range names {
+			top.add(Group{Key: n.DisplayName, Namespace: ns, Tally: n.Tally})
+		}
+		top.total = total
+	})
+}
+
+// countByLogin adds a group for each login in each of the namespaces.
+func (l *Lessor) countByLogin(in []string, top *ranking) {
+	covered := setOf(in)
 	l.replica.Read(func(v *fsm.View) {
-		v.Roles(func(mountID, role string, n lease.Tally) {
-			if m := v.Mount(mountID); m != nil && m.Namespace == ns {
-				top.add(Group{Key: role, Mount: m.Path, Tally: n})
+		v.Logins(func(ns string, login lease.Login, n lease.Tally) {
+			if covered[ns] {
+				top.add(Group{Key: login.Auth + login.Role, Namespace: ns, Tally: n})
 			}
 		})
 	})
 }
 
-// countByLabel adds a group for each value of a label. It refuses, and does not wait, if maxLabelCounts such counts are running.
-func (l *Lessor) countByLabel(ns, key string, top *ranking) error {
-	select {
-	case l.labelCounts <- struct{}{}:
-		defer func() { <-l.labelCounts }()
-	default:
-		return lease.Errorf(lease.Limited, "%d counts by label are running, and each scans all leases: try again", maxLabelCounts)
-	}
+// countByRole adds a group for each role of the namespaces' mounts.
+func (l *Lessor) countByRole(in []string, top *ranking) {
+	covered := setOf(in)
+	l.replica.Read(func(v *fsm.View) {
+		v.Roles(func(mountID, role string, n lease.Tally) {
+			if m := v.Mount(mountID); m != nil && covered[m.Namespace] {
+				top.add(Group{Key: role, Mount: m.Path, Namespace: m.Namespace, Tally: n})
+			}
+		})
+	})
+}
 
-	for value, n := range l.replica.State.CountByLabel(ns, key) {
-		top.add(Group{Key: value, Tally: *n})
+// countByLabel adds a group for each value of a label in each of the namespaces. It looks at all their leases.
+func (l *Lessor) countByLabel(in []string, key string, top *ranking) {
+	for _, ns := range in {
+		for value, n := range l.replica.State.CountByLabel(ns, key) {
+			top.add(Group{Key: value, Namespace: ns, Tally: *n})
+		}
 	}
-	return nil
+}
+
+func setOf(keys []string) map[string]bool {
+	set := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		set[key] = true
+	}
+	return set
 }
 
 // ranking keeps the largest groups that are added.
@@ -124,7 +147,8 @@ func (r *ranking) add(g Group) {
 // result sorts the groups, the largest first, drops those beyond the limit, and returns the rest.
 func (r *ranking) result() []Group {
 	slices.SortFunc(r.groups, func(a, b Group) int {
-		return cmp.Or(cmp.Compare(b.Tally.Total(), a.Tally.Total()), strings.Compare(a.Key, b.Key), strings.Compare(a.Mount, b.Mount))
+		return cmp.Or(cmp.Compare(b.Tally.Total(), a.Tally.Total()), strings.Compare(a.Key, b.Key), strings.Compare(a.Mount, b.Mount),
+			strings.Compare(a.Namespace, b.Namespace))
 	})
 	r.groups = r.groups[:min(r.limit, len(r.groups))]
 	return r.groups

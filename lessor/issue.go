@@ -261,7 +261,14 @@ func (i *issue) issuedAtOnce(res fsm.Result, quotaWarnings []string) *Issued {
 
 // issued returns the response for a lease, with the TTL that it has left at from. It serves first requests and repeated ones alike.
 func (i *issue) issued(le *lease.Lease, data map[string]any, from lease.Time, warnings ...[]string) *Issued {
-	allWarnings := slices.Concat(i.plan.Warnings, slices.Concat(warnings...), i.lessor.replica.TokenWarnings(le, from))
+	// The warning about the token would be taken to hold for the credential too.
+	aboutToken := i.lessor.replica.IssueWarnings(le, from)
+	if len(aboutToken) > 0 {
+		if kind := i.lessor.outlasting(i.req.Mount, le); kind != nil {
+			aboutToken = append(aboutToken, "the "+kind.Noun+" does not end with the token: it cannot be revoked, and stays valid for the whole TTL")
+		}
+	}
+	allWarnings := slices.Concat(i.plan.Warnings, slices.Concat(warnings...), aboutToken)
 
 	return &Issued{
 		Lease:    le,

@@ -56,7 +56,6 @@ type Lessor struct {
 
 	intentDeadline time.Duration
 	createTimeout  time.Duration // limits the call that creates a credential
-	labelCounts    chan struct{} // one element for each running count by label
 }
 
 // New returns a Lessor.
@@ -73,7 +72,6 @@ func New(c Config) *Lessor {
 		metrics:        newMetrics(c.Metrics, c.Replica, c.Backends),
 		intentDeadline: c.IntentDeadline,
 		createTimeout:  min(targetTimeout, c.IntentDeadline/2),
-		labelCounts:    make(chan struct{}, maxLabelCounts),
 	}
 }
 

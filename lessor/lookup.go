@@ -18,6 +18,7 @@ type LookupResult struct {
 	NamespacePath   string        // the path of the lease's namespace
 	From            lease.Origin  // who requested it
 	TokenEnd        lease.Time    // the latest end of its token, if that is before the end of an active lease; otherwise zero
+	End             lease.Time    // when an active lease ends if nobody renews it or its tokens; otherwise zero
 	Bound           lease.Bound   // the latest end that renewals can give it; zero once the lease is ending
 	Throttled       bool          // its revocation waits because the target throttles
 }
@@ -51,6 +52,7 @@ func (l *Lessor) Lookup(ns, id string, now lease.Time) (*LookupResult, error) {
 			if tokenEnd < le.ExpireTime {
 				found.TokenEnd = tokenEnd
 			}
+			found.End = endWithTokens(v, le)
 		}
 
 		if le.Ending != nil {

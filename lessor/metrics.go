@@ -68,8 +68,8 @@ var (
 	descDrill     = prometheus.NewDesc("leasehold_drill", "1 if the cluster is a drill, which never calls a target.", nil, nil)
 	descMalformed = prometheus.NewDesc("leasehold_malformed_commands",
 		"Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
-	descOverdue = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their expiry and that the "+
-		"log has not expired yet.", []string{"mount"}, nil)
+	descOverdue = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are ten seconds or more past their "+
+		"expiry, and that the log has not expired yet.", []string{"mount"}, nil)
 	descUndestroyed = prometheus.NewDesc("leasehold_mount_undestroyed_seconds",
 		"How long an ended lease of a mount has been waiting to be destroyed; 0 if none waits.", []string{"mount"}, nil)
 
@@ -80,6 +80,9 @@ var (
 
 // expiryHorizon is how far ahead leases are counted by their expiry.
 const expiryHorizon = 7 * 24 * time.Hour
+
+// overdueAfter is how long after its expiry a lease counts as overdue. A busy leader always has some that are milliseconds late.
+const overdueAfter = 10 * time.Second
 
 // stateMetrics reads the state's own counters when it is scraped, so its cost does not depend on the number of leases.
 type stateMetrics struct {
@@ -95,7 +98,7 @@ type mountMetrics struct {
 	tally     fsm.Tally
 	oldest    lease.Time // when the oldest lease was issued; 0 if there is none
 	frozen    bool
-	overdue   bool          // a lease is past its expiry, and the log has not expired it yet
+	overdue   bool          // a lease is overdueAfter past its expiry, and the log has not expired it yet
 	waiting   time.Duration // the longest wait of an ended lease for its destruction, among the heads of the queues
 	hasTarget bool
 	lastCall  backend.Call // the latest call to the target; zero if none is known
@@ -139,7 +142,7 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 		}
 	})
 
-	for _, id := range v.EndedMounts(now) {
+	for _, id := range v.EndedMounts(now.Add(-overdueAfter)) {
 		if mm := mounts[labels[id]]; mm != nil {
 			mm.overdue = true
 		}

@@ -52,8 +52,13 @@ func (l *Lessor) Own(ctx context.Context, ns string, token *lease.Token, after s
 // first.
 func endingWithTokens(v *fsm.View, le *lease.Lease) *lease.Lease {
 	shown := *le
-	shown.ExpireTime = lease.Bound{End: le.ExpireTime}.WithinToken(v.ExpiryOf(v.Token(le.Owner))).End
+	shown.ExpireTime = endWithTokens(v, le)
 	return &shown
+}
+
+// endWithTokens returns when a lease ends if neither it nor any token above it is renewed; 0 for never.
+func endWithTokens(v *fsm.View, le *lease.Lease) lease.Time {
+	return lease.Bound{End: le.ExpireTime}.WithinToken(v.ExpiryOf(v.Token(le.Owner))).End
 }
 
 // ownWalk is one call of Own.

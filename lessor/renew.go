@@ -102,7 +102,7 @@ func (l *Lessor) findRenewable(ns, id string) (renewableLease, error) {
 	case status != lease.Active:
 		return renewableLease{}, lease.ErrLeaseExpired
 	case le.ExpireTime == 0 || !le.Renewable:
-		return renewableLease{}, lease.ErrNotRenewable
+		return renewableLease{}, l.notRenewable(found.mount, le)
 	case le.Kind == lease.OfToken:
 		return renewableLease{}, lease.ErrRenewToken
 	}
@@ -165,7 +165,7 @@ func (l *Lessor) extend(
 	// The renewal is not committed yet, so the target is told the generation that the lease will have afterwards.
 	targetLimit, err := l.callRenew(ctx, target, le, found.mount, ttl, uint64(le.Generation)+1, found.extensionFence())
 	if err != nil {
-		return nil, l.extensionFailed(ctx, le, err)
+		return nil, l.extensionFailed(ctx, found.mount, le, err)
 	}
 
 	// The lease gets less if the target was slow, or has granted less.
@@ -183,7 +183,7 @@ func (l *Lessor) extend(
 }
 
 // extensionFailed returns the error for the caller after the target has not extended le. A refusal is also recorded in the raft log.
-func (l *Lessor) extensionFailed(ctx context.Context, le *lease.Lease, callErr error) error {
+func (l *Lessor) extensionFailed(ctx context.Context, mount *lease.Mount, le *lease.Lease, callErr error) error {
 	_, stateErr := l.findRenewable(le.Namespace, le.ID)
 
 	switch {
@@ -196,9 +196,23 @@ func (l *Lessor) extensionFailed(ctx context.Context, le *lease.Lease, callErr e
 
 	case errors.Is(callErr, backend.ErrRefused):
 		l.endRenewals(ctx, le)
-		return lease.ErrNotRenewable
+		return l.notRenewable(mount, le)
 	}
 	return renewFailure(callErr)
+}
+
+// notRenewable returns the error for a lease that is not renewable, or whose renewal the target has just refused.
+func (l *Lessor) notRenewable(mount *lease.Mount, le *lease.Lease) error {
+	if spec := l.backends.Of(mount); spec != nil && spec.IsGone != nil && spec.IsGone(le.ExternalName()) {
+		return errUserGone
+	}
+	return lease.ErrNotRenewable
+}
+
+// errUserGone is ErrNotRenewable with its reason. Clients match the code and the message, so the reason can only be added beside them.
+var errUserGone = &lease.Error{
+	Code: lease.ErrNotRenewable.Code, ErrorCode: lease.ErrNotRenewable.ErrorCode, Message: lease.ErrNotRenewable.Message,
+	Subcode: lease.SubcodeCredentialGone, Hint: "request a new lease: a renewal has found that this one's user is gone from the database",
 }
 
 // shorten commits cmd, and then tells the target. If the target fails, its expiry stays later than the lease's end, which is safe.

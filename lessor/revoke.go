@@ -109,6 +109,9 @@ func (l *Lessor) jobOf(res fsm.Result, id string) uint64 {
 	return job
 }
 
+// maxJobText limits the criteria of a search and their description together, in bytes.
+const maxJobText = 8 << 10
+
 // FoundOptions control how the results of a search are revoked.
 type FoundOptions struct {
 	Sync   bool // return when all leases are gone, or at the first failure
@@ -124,6 +127,11 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, search Criteria, di
 		return 0, lease.Errorf(lease.Invalid,
 			"no criteria are given, and a search without any finds everything: name a prefix, a mount, a role, "+
 				"an accessor, a display_name, an auth method, an address or a label")
+	}
+
+	// The job keeps both after it has finished, and nothing refuses a revocation for lack of memory.
+	if len(display)+search.size() > maxJobText {
+		return 0, lease.Errorf(lease.Invalid, "the criteria are longer than those of any lease: nothing was revoked, check their values")
 	}
 
 	var criteria lease.Criteria

@@ -13,11 +13,13 @@ import (
 const (
 	// searchPage is the most leases that are returned under one read lock.
 	searchPage = 2000
-	// maxSearchSteps is how many times one search may look at the state. Each time, it looks at up to several thousand leases.
-	maxSearchSteps = 40
-	// maxStepsByEnd takes the place of maxSearchSteps in a search that is sorted by expiry, whose steps are shorter.
-	maxStepsByEnd = 8 * maxSearchSteps
+	// stepCost is what each look at the state counts towards maxPassed, so that empty namespaces are not free.
+	stepCost = 16
 )
+
+// maxPassed is how many leases one search may look at without returning them, before it leaves the rest to the next page. Only tests
+// change it.
+var maxPassed = 320 << 10
 
 // SearchRequest is a search for leases. The times are exclusive bounds; 0 means none.
 type SearchRequest struct {
@@ -42,7 +44,8 @@ type FoundLease struct {
 	Lease           *lease.Lease
 	EffectiveStatus lease.Status
 	From            lease.Origin // who requested the lease, and from which address
-	Mount           string       // the path of its mount; "" if the mount no longer exists
+	Mount           *lease.Mount // nil if the mount no longer exists
+	End             lease.Time   // when it has ended, or ends if nobody renews it or its tokens; 0 for never
 	Bound           lease.Bound  // the latest possible end; Search sets it only if the lease ends with its token before it expires
 }
 
@@ -55,60 +58,111 @@ type SearchResult struct {
 // Search returns the next leases of a namespace that match, with their status at now. One call looks at a limited number of
 // leases, so a search that no index serves takes several. It works on any node whose state is fresh enough for the caller.
 func (l *Lessor) Search(ctx context.Context, ns string, req SearchRequest, now lease.Time) (*SearchResult, error) {
-	s := fsm.Search{Namespace: ns, Status: req.Status, Ended: req.Ended, Guests: req.Guests, Name: req.Name,
-		IssuedAfter: req.IssuedAfter, IssuedBefore: req.IssuedBefore,
-		ExpiresAfter: req.ExpiresAfter, ExpiresBefore: req.ExpiresBefore, Order: req.Order, Descending: req.Descending, Now: now}
+	page, err := l.newPage(req, now)
+	if err != nil {
+		return nil, err
+	}
 
+	s := &page.search
+	if s.After, err = parsePosition(req.Order, req.After); err != nil {
+		return nil, err
+	}
+	s.Namespace = ns
+	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = l.resolve(v, ns, req.Criteria) })
+	if err != nil {
+		return nil, err
+	}
+
+	return page.inOnePass(ctx)
+}
+
+// searchingPage collects one page of the results of a search.
+type searchingPage struct {
+	l      *Lessor
+	search fsm.Search // its field After follows the progress
+	limit  int
+	leases []FoundLease
+	passed int // counts towards maxPassed
+}
+
+// newPage returns an empty page, whose search has all of req that is the same in every namespace.
+func (l *Lessor) newPage(req SearchRequest, now lease.Time) (*searchingPage, error) {
 	// Leases that are marked as ended are not in the index by expiry.
 	if req.Order == fsm.ByEnd && (req.Ended || req.Status >= lease.Revoking) {
 		return nil, lease.Errorf(lease.Invalid, "sort: leases that are %s are not sorted by their expire_time, since they have ended: "+
 			"sort by issue_time or id", max(req.Status, lease.Revoking))
 	}
 
-	var err error
-	if s.After, err = parsePosition(req.Order, req.After); err != nil {
-		return nil, err
-	}
-	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = l.resolve(v, ns, req.Criteria) })
-	if err != nil {
-		return nil, err
-	}
+	s := fsm.Search{Status: req.Status, Ended: req.Ended, Guests: req.Guests, Name: req.Name,
+		IssuedAfter: req.IssuedAfter, IssuedBefore: req.IssuedBefore,
+		ExpiresAfter: req.ExpiresAfter, ExpiresBefore: req.ExpiresBefore, Order: req.Order, Descending: req.Descending, Now: now}
+	return &searchingPage{l: l, search: s, limit: req.Limit, leases: []FoundLease{}}, nil
+}
 
-	steps := maxSearchSteps
-	if req.Order == fsm.ByEnd {
-		steps = maxStepsByEnd
-	}
+// isDone reports whether the page is full, or has taken enough work.
+func (p *searchingPage) isDone() bool { return len(p.leases) >= p.limit || p.passed >= maxPassed }
+
+// fill adds the results of the search until the page is done. It reports whether there may be more of them.
+func (p *searchingPage) fill(ctx context.Context) (more bool, err error) {
+	s := &p.search
 
 	// The lock is released after each step, so that a long search does not hold up the commands of the log.
-	out := &SearchResult{Leases: []FoundLease{}}
-	for range steps {
+	for !p.isDone() {
 		if err := ctx.Err(); err != nil {
-			return nil, &lease.Error{Code: lease.Unavailable, Message: "the search timed out: ask for fewer leases", Err: err}
+			return false, &lease.Error{Code: lease.Unavailable, Message: "the search timed out: ask for fewer leases", Err: err}
 		}
-		s.Limit = min(req.Limit-len(out.Leases), searchPage)
+		s.Limit = min(p.limit-len(p.leases), searchPage)
 
 		// A long result is moved when it grows, which must not happen under the lock.
-		out.Leases = slices.Grow(out.Leases, s.Limit)
+		p.leases = slices.Grow(p.leases, s.Limit)
 		var found fsm.Found
-		l.replica.Read(func(v *fsm.View) {
-			found = v.Search(&s)
+		p.l.replica.Read(func(v *fsm.View) {
+			found = v.Search(s)
 			for _, le := range found.Leases {
-				out.Leases = append(out.Leases, describeFound(v, le, now))
+				p.leases = append(p.leases, describeFound(v, le, s.Now))
 			}
 		})
 
+		// A step that has found all it could hold is not charged, so that a page of any size can be filled.
+		if len(found.Leases) < s.Limit {
+			p.passed += stepCost + max(found.Looked-len(found.Leases), 0)
+		}
 		if !found.More {
-			return out, nil
+			return false, nil
 		}
 		s.After = found.Next
-		if len(out.Leases) >= req.Limit {
-			break
-		}
+	}
+	return true, nil
+}
+
+// inOnePass fills the page, and returns it with the position from which the caller can continue.
+func (p *searchingPage) inOnePass(ctx context.Context) (*SearchResult, error) {
+	start := p.search.After
+	more, err := p.fill(ctx)
+	if err != nil || !more {
+		return &SearchResult{Leases: p.leases}, err
 	}
 
-	// The page is full, or the steps are used up. The caller can continue from here.
-	out.Next = formatPosition(req.Order, s.After)
-	return out, nil
+	if p.search.Order == fsm.ByEnd && len(p.leases) < p.limit {
+		p.stopBeforeInstant(start)
+	}
+	return &SearchResult{Leases: p.leases, Next: formatPosition(p.search.Order, p.search.After)}, nil
+}
+
+// stopBeforeInstant ends a short page in the order of expiry before the instant that it has reached. Its position would otherwise name the
+// last lease that was passed, which may be in a namespace that the caller cannot see. start is where the page began.
+func (p *searchingPage) stopBeforeInstant(start fsm.Position) {
+	// A page that has not left its first instant would be repeated for ever.
+	instant := p.search.After.Key
+	if instant == start.Key || instant+1 == start.Key {
+		return
+	}
+
+	p.leases = slices.DeleteFunc(p.leases, func(f FoundLease) bool { return int64(f.Lease.ExpireTime) == instant })
+	p.search.After = fsm.Position{Key: instant}
+	if p.search.Descending {
+		p.search.After.Key++
+	}
 }
 
 // HasGuests reports whether criteria that name a login find no active lease, but would find one if the login could also be one with the
@@ -125,11 +179,16 @@ func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now leas
 	return finds(true) && !finds(false)
 }
 
-// describeFound adds to a lease its status at now, its requester and the path of its mount.
+// describeFound adds to a lease its status at now, its requester, its mount and its end.
 func describeFound(v *fsm.View, le *lease.Lease, now lease.Time) FoundLease {
-	found := FoundLease{Lease: le, EffectiveStatus: v.EffectiveStatus(le, now), From: v.Requester(le)}
-	if m := v.Mount(le.MountID); m != nil {
-		found.Mount = m.Path
+	found := FoundLease{Lease: le, EffectiveStatus: v.EffectiveStatus(le, now), From: v.Requester(le), Mount: v.Mount(le.MountID)}
+
+	// When a job has ended a lease is known only once it has marked the lease.
+	switch end := endWithTokens(v, le); {
+	case le.Ending != nil:
+		found.End = le.Ending.Since
+	case found.EffectiveStatus <= lease.Active || end <= now:
+		found.End = end
 	}
 
 	// An active lease ends before its own expiry if a token above it cannot live that long.

@@ -24,7 +24,7 @@ type rewoundStore struct {
 // RewoundStore returns the Store of a mount as it was before some of its values were swapped.
 func (b *Barrier) RewoundStore(mountID string, swapped []fsm.Swapped) backend.Store {
 	own := slices.DeleteFunc(slices.Clone(swapped), func(s fsm.Swapped) bool { return s.MountID != mountID })
-	return &rewoundStore{store: store{b, mountID}, swapped: own}
+	return &rewoundStore{store: store{barrier: b, mountID: mountID}, swapped: own}
 }
 
 // before returns the sealed value that a key had before an earlier attempt swapped it, and whether there is such a swap. With redo, the

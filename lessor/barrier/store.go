@@ -18,11 +18,28 @@ import (
 type store struct {
 	barrier *Barrier
 	mountID string
+	before  func(bytes int) error // see StoreWith; may be nil
 }
 
 // Store returns the configuration of the mount with this UUID. Values are sealed before they are proposed. Writes fail on a node that is
 // not the leader.
-func (b *Barrier) Store(mountID string) backend.Store { return &store{b, mountID} }
+func (b *Barrier) Store(mountID string) backend.Store { return b.StoreWith(mountID, nil) }
+
+// StoreWith returns a Store that calls before, unless that is nil, with the size of each value that it is about to decrypt. An error fails
+// the read.
+func (b *Barrier) StoreWith(mountID string, before func(bytes int) error) backend.Store {
+	return &store{barrier: b, mountID: mountID, before: before}
+}
+
+// open decrypts the value of a key.
+func (s *store) open(key string, blob []byte) ([]byte, error) {
+	if s.before != nil {
+		if err := s.before(len(blob)); err != nil {
+			return nil, err
+		}
+	}
+	return s.barrier.Open(seal.MountPath(s.mountID, key), blob)
+}
 
 // Get returns the value of key and whether it exists.
 func (s *store) Get(key string) ([]byte, bool, error) {
@@ -33,7 +50,7 @@ func (s *store) Get(key string) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 
-	value, err := s.barrier.Open(seal.MountPath(s.mountID, key), blob)
+	value, err := s.open(key, blob)
 	return value, err == nil, err
 }
 
@@ -89,7 +106,7 @@ func (s *store) GetVersioned(key string) ([]byte, backend.Version, error) {
 		return nil, "", nil
 	}
 
-	value, err := s.barrier.Open(seal.MountPath(s.mountID, key), blob)
+	value, err := s.open(key, blob)
 	return value, backend.Version(version), err
 }
 

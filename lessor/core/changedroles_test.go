@@ -196,6 +196,11 @@ func TestATokenFollowsThePeriodOfItsRole(t *testing.T) {
 	}
 }
 
+// withoutReminder leaves out the warning that a token must be renewed soon, which is not about its final end.
+func withoutReminder(warnings []string) []string {
+	return slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return strings.HasSuffix(text, "that token is renewed") })
+}
+
 func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 	no := false
 	for name, c := range map[string]struct {
@@ -227,7 +232,7 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 					}
 				}
 				issued := w.Issue(w.Enable("m", engine, lease.MountConfig{}), "creds/ci", owner, params{"ttl": "1h"})
-				want("issue", issued.Warnings, "3m")
+				want("issue", withoutReminder(issued.Warnings), "3m")
 				w.Clock.Advance(m)
 				le, warnings, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", issued.Lease.ID, 0)
 				if err != nil || issued.Duration != h || le.Remaining(w.Clock.Now()) != h {
@@ -249,7 +254,7 @@ func TestTheWarningFollowsTheRoleOfALogin(t *testing.T) {
 	token := w.logIn()
 	issued := w.Issue(w.hooks, "creds/r", token, params{"ttl": "1h"})
 	child := w.NewToken(token, tokens.Request{TTL: h})
-	if len(issued.Warnings) != 1 || len(child.Warnings) != 1 || !strings.Contains(child.Warnings[0], "parent token") {
+	if len(withoutReminder(issued.Warnings)) != 1 || len(child.Warnings) != 1 || !strings.Contains(child.Warnings[0], "parent token") {
 		t.Errorf("got %q for a lease and %q for a child, want a warning each", issued.Warnings, child.Warnings)
 	}
 	w.write(w.login, "role/r", params{"token_max_ttl": "24h"})

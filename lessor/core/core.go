@@ -25,8 +25,7 @@ import (
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
-// maxLockCallers limits the calls that wait for or hold a lock of the Core's keylock.Locks. keylock.FairLimiter describes how much
-// of that a single target can use.
+// maxLockCallers limits the calls that wait for or hold a lock of the Core's keylock.Locks.
 const maxLockCallers = 4096
 
 // Config configures a Core. All fields without a default must be set.
@@ -115,7 +114,7 @@ func New(c Config) *Core {
 	})
 
 	// The loop runs the router's jobs, and the router tells the loop of changes. So the router gets its callback afterwards.
-	jobs := append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob(), reconciler.DifferencesJob())
+	jobs := append(router.Jobs(), reconciler.Job(), reconciler.ProbeJob(), reconciler.DifferencesJob(), reconciler.UnwatchedJob())
 	loop := periodic.New(r, c.Log, jobs, router.Rotators())
 	loop.Register(c.Metrics)
 	reconciler.Register(c.Metrics)

@@ -65,6 +65,11 @@ type Request struct {
 	Now        lease.Time // log time of the request; 0 for the node's current log time
 	// Reauthorize is called at the end of a wait, and returns why the caller may no longer make the request. It may be nil.
 	Reauthorize func() error
+	// MayList is passed on as backend.Request.MayList. It may be nil.
+	MayList func(path string) bool
+	// BeforeOpening is called with the size of each stored value before that is decrypted, and may wait. It is used only by Handle,
+	// for an engine with LargeValues, and may be nil.
+	BeforeOpening func(bytes int) error
 	// CreateOnly means that the caller of a write may not change what exists.
 	CreateOnly bool
 }
@@ -86,6 +91,12 @@ func (r *Router) NormalizePath(mount *lease.Mount, path string) string {
 		return b.NormalizePath(path)
 	}
 	return path
+}
+
+// StoresData reports whether the texts in a write to a path of mount must stay as they are: see backend.Spec.StoresData.
+func (r *Router) StoresData(mount *lease.Mount, path string) bool {
+	b := r.backends.Of(mount)
+	return b != nil && b.StoresData != nil && b.StoresData(path)
 }
 
 // HasTarget reports whether the leases of mount have credentials in an external system.
@@ -159,7 +170,15 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 		return nil, errSharedAccount
 	}
 
+	// Like a scheduled rotation, a requested one must work when memory is low or the tenant's storage is full.
+	if changesAccount || (err == nil && route.Rotates) {
+		ctx = replica.WithReserve(ctx)
+	}
+
 	backendReq := r.BackendRequest(req)
+	if b.LargeValues {
+		backendReq.Store = r.barrier.StoreWith(req.Mount.ID, req.BeforeOpening)
+	}
 
 	// If the caller may only create, the store keeps the write from replacing what another call has created since the check.
 	if req.CreateOnly {
@@ -279,6 +298,7 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 		Token:      req.Token,
 		ClientAddr: req.ClientAddr,
 		Now:        now,
+		MayList:    req.MayList,
 
 		Store:     r.barrier.Store(mountID),
 		Cluster:   r.replica.ShortClusterID(),

@@ -22,6 +22,10 @@ type Filter struct {
 	Address     netip.Prefix // the network of the requester's address
 
 	Name lease.NamePattern // matches the name of the credential at its target
+
+	// ExistedAt, unless it is 0, selects the records of the history whose credentials existed at this time. One that was dropped by force
+	// may exist to this day.
+	ExistedAt lease.Time
 }
 
 // Clean brings the paths of a filter into the form in which they are compared.
@@ -41,6 +45,7 @@ func (f *Filter) Matches(r *journal.Record) bool {
 		f.DisplayName != "" && r.From.DisplayName != f.DisplayName,
 		f.AuthRole != "" && r.From.Role != lease.StoredName(r.From.Auth, f.AuthRole),
 		f.Address.IsValid() && !f.Address.Contains(r.From.Address),
+		f.ExistedAt != 0 && (r.Issued > f.ExistedAt || (r.Time < f.ExistedAt && r.Kind != journal.Forgotten)),
 		!f.Name.IsZero() && (r.Plain || r.Token || !f.Name.Matches(r.ID)):
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
@@ -92,16 +93,22 @@ func latestOf(parts []journal.Part, namespace, id string, limit int) (found []jo
 // historyBudget is the maximum number of parts of the journal that one call of History decodes: about 4 MiB of packed records.
 const historyBudget = 64
 
-// History returns up to limit leases of a namespace that are gone and that the filter selects, the latest first. before is 0 for the first
-// page, and otherwise the next of the previous page. next is 0 if there are no more. A page can be short or empty although there are more,
-// because one call decodes at most historyBudget parts.
-func (f *Feed) History(namespace string, want Filter, before uint64, limit int) (found []journal.Record, next uint64, err error) {
+// History returns up to limit leases that are gone, the latest first. filters has the filter for each namespace to search, by its ID.
+// before is 0 for the first page, and otherwise the next of the previous page. next is 0 if there are no more. A page can be short or empty
+// although there are more, because one call decodes at most historyBudget parts.
+func (f *Feed) History(filters map[string]*Filter, before uint64, limit int) (found []journal.Record, next uint64, err error) {
 	var parts []journal.Part
 	f.state.Read(func(v *fsm.View) { parts, _ = v.Journal(fsm.History, 0) })
 
+	// Most namespaces spell a filter alike, so a part is compared with each spelling only once.
+	distinct := make(map[Filter]bool)
+	for _, want := range filters {
+		distinct[*want] = true
+	}
+
 	budget := historyBudget
 	for _, p := range slices.Backward(parts) {
-		if (before != 0 && p.First >= before) || !mayMatch(p, &want) {
+		if (before != 0 && p.First >= before) || !mayMatchAny(p, distinct) {
 			continue
 		}
 
@@ -115,7 +122,7 @@ func (f *Feed) History(namespace string, want Filter, before uint64, limit int) 
 			if before != 0 && r.Number >= before {
 				return false
 			}
-			if r.Namespace == namespace && want.Matches(&r) {
+			if want := filters[r.Namespace]; want != nil && want.Matches(&r) {
 				here = append(here, r)
 			}
 			return true
@@ -133,6 +140,41 @@ func (f *Feed) History(namespace string, want Filter, before uint64, limit int) 
 		}
 	}
 	return found, 0, nil
+}
+
+// CheckHistoryAt returns an error unless the history has all leases that have gone since a time. It cannot know what it has dropped, except
+// that those records were no later than the oldest one that is left.
+func (f *Feed) CheckHistoryAt(at, now lease.Time) error {
+	var parts []journal.Part
+	var first uint64
+	f.state.Read(func(v *fsm.View) { parts, first = v.Journal(fsm.History, 0) })
+
+	oldest := now
+	if len(parts) > 0 {
+		first = parts[0].First
+		err := parts[0].Each(func(r journal.Record) bool {
+			oldest = r.Time
+			return false
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	if first == 1 || oldest <= at {
+		return nil
+	}
+	return lease.Invalidf("existed_at: the history has dropped its records before %s, so the list would be incomplete: "+
+		"ask for a later time, or see the audit log", oldest.Std().Add(time.Second-1).UTC().Format(time.RFC3339))
+}
+
+func mayMatchAny(p journal.Part, filters map[Filter]bool) bool {
+	for want := range filters {
+		if mayMatch(p, &want) {
+			return true
+		}
+	}
+	return false
 }
 
 // mayMatch reports whether a filter may select records of a part. It is much faster than reading them.

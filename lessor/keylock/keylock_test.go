@@ -3,7 +3,7 @@ package keylock
 import (
 	"context"
 	"errors"
-	"strings"
+	"fmt"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/lease"
@@ -30,8 +30,8 @@ func TestLocksAreBoundedAndLeaveNothingBehind(t *testing.T) {
 		t.Errorf("a caller that left: got %v, want Unavailable", err)
 	}
 	b()
-	if locks.callers.taken != 0 || len(locks.callers.byKey) != 0 {
-		t.Errorf("left behind: %d callers, %d targets", locks.callers.taken, len(locks.callers.byKey))
+	if left := locks.callers.Used(); left != 0 {
+		t.Errorf("left behind: %d callers", left)
 	}
 }
 
@@ -39,21 +39,25 @@ func TestLocksAreBoundedAndLeaveNothingBehind(t *testing.T) {
 // callers each of them has.
 func TestL7_NoTargetsTakeAllSlots(t *testing.T) {
 	const limit = 1000
-	limiter := NewFairLimiter(limit)
+	locks := New(limit)
 	var all []func()
 	for hanging := 1; hanging <= 20; hanging++ {
-		key := strings.Repeat("x", hanging)
-		for release, err := limiter.Acquire(key); err == nil; release, err = limiter.Acquire(key) {
-			all = append(all, release)
+		for {
+			unlock, err := locks.Lock(t.Context(), fmt.Sprint("target ", hanging), fmt.Sprint("lease ", len(all)))
+			if err != nil {
+				break
+			}
+			all = append(all, unlock)
 		}
-		if free, least := limit-limiter.taken, limit/(hanging+2); free < least {
+		if free, least := limit-len(all), limit/(hanging+2); free < least {
 			t.Errorf("%d slots are free while %d targets hang, want %d at least", free, hanging, least)
 		}
 	}
-	for _, release := range all {
-		release()
+
+	for _, unlock := range all {
+		unlock()
 	}
-	if limiter.taken != 0 || len(limiter.byKey) != 0 {
-		t.Errorf("left behind: %d slots, %d keys", limiter.taken, len(limiter.byKey))
+	if left := locks.callers.Used(); left != 0 {
+		t.Errorf("left behind: %d slots", left)
 	}
 }

@@ -48,6 +48,7 @@ type Options struct {
 	Audit         func(...audit.Event) // receives the audit events of the Core; nil for no audit log
 	Uninitialized bool                 // the cluster is not initialized, and so has no root token
 	FeatureLevel  uint32               // the cluster's feature level; 0 for that of this build
+	SealKey       *seal.StaticKey      // nil for a new one
 }
 
 // World contains everything that a Core works on.
@@ -75,6 +76,7 @@ func NewWith(t testing.TB, o Options) *World {
 	if err != nil {
 		t.Fatal(err)
 	}
+	key = cmp.Or(o.SealKey, key)
 
 	w := &World{State: fsm.New(), Clock: NewClock(), Fake: fake.New(), SealKey: key, t: t, memory: o.Memory, audit: o.Audit}
 	w.Proposer = newProposer(w.State, w.Clock)

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -183,7 +184,7 @@ var (
 
 // run runs a job once at a mount, within the job's time limit. next is the time at which the job wants to run again.
 func (l *Loop) run(ctx context.Context, j *Job, m *lease.Mount, lineage string) (next lease.Time, err error) {
-	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	ctx, cancel := context.WithTimeout(l.forTenantOf(ctx, m), j.Timeout)
 	defer cancel()
 
 	watch := awake.Start(ctx)
@@ -192,6 +193,12 @@ func (l *Loop) run(ctx context.Context, j *Job, m *lease.Mount, lineage string) 
 		return err
 	})
 	return next, excusePause(watch, err)
+}
+
+// forTenantOf returns a context whose work counts for the tenant of a mount in the limits that all mounts share, such as those of locks.
+func (l *Loop) forTenantOf(ctx context.Context, m *lease.Mount) context.Context {
+	tenant := lease.Tenant(l.replica.MountName(m).Namespace)
+	return fair.NewContext(ctx, fair.BackgroundOf(tenant))
 }
 
 // errPaused is the outcome of a run that is repeated, and counts as neither a failure nor a success.

@@ -165,7 +165,7 @@ func (s *schedule) trackRotators(ctx context.Context, m *lease.Mount, changed bo
 		k := timersKey{r, m.ID}
 		switch t := s.timers[k]; {
 		case t == nil && r.Applies(m):
-			ctx, stop := context.WithCancel(ctx)
+			ctx, stop := context.WithCancel(s.forTenantOf(ctx, m))
 			t = &timers{
 				Loop: s.Loop, rotator: r, mount: m, stop: stop, changed: make(chan struct{}, 1),
 				done: make(chan finishedRun, MaxPerServer),

@@ -1,5 +1,5 @@
-// Package quotas enforces the quotas on the number of leases when a lease is created (Keeper). It also writes and deletes quotas, both
-// those on leases and those on the rate of requests (Rules).
+// Package quotas enforces the quotas on the number of leases when a lease is created (Keeper). It also writes and deletes quotas: those
+// on leases, on the rate of requests and on stored data (Rules).
 package quotas
 
 import (
@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -19,6 +20,8 @@ type Keeper struct {
 	replica *replica.Replica
 	log     *slog.Logger
 	refused refusals
+
+	ofCluster health.Recent // refusals by a quota for the whole cluster
 
 	// MayChange reports whether a token may change a quota of leases. A request is exempt if its caller or owner may change each quota that
 	// decides about its lease, so that whoever can raise a limit can also log in: a role's quota replaces the others for its logins. If
@@ -71,7 +74,7 @@ func (k *Keeper) Admit(r LeaseRequest) error {
 		return nil
 	}
 
-	k.refused.add(refusal.Quota)
+	k.noteRefusal(refusal.Quota)
 	return refusal.Err
 }
 
@@ -90,9 +93,23 @@ func (k *Keeper) Exempts(r LeaseRequest, err error) bool {
 	if k.exempt(r, refusal) {
 		return true
 	}
-	k.refused.add(refusal.Quota)
+	k.noteRefusal(refusal.Quota)
 	return false
 }
+
+// noteRefusal records that a quota has refused a lease.
+func (k *Keeper) noteRefusal(name string) {
+	k.refused.add(name)
+
+	var q *fsm.Quota
+	k.replica.Read(func(v *fsm.View) { q = v.Quota(fsm.LeaseCount, name) })
+	if q != nil && q.Global() {
+		k.ofCluster.Note(k.replica.Now().Std(), fmt.Errorf("the quota %s of %d leases is full", name, q.MaxLeases))
+	}
+}
+
+// CheckCluster returns an error while a quota for the whole cluster keeps refusing leases at this node.
+func (k *Keeper) CheckCluster() error { return k.ofCluster.Check(k.replica.Now().Std()) }
 
 // refusal returns why a quota has no room for a lease now, or nil.
 func (k *Keeper) refusal(r LeaseRequest) (refusal *fsm.QuotaRefusal) {

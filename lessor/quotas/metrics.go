@@ -137,5 +137,5 @@ func (c ownMetrics) Collect(to chan<- prometheus.Metric) {
 func registerMetrics(reg *telemetry.Registry, r *replica.Replica, refused *refusals) {
 	c := &collector{replica: r, refused: refused}
 	reg.Vault().MustRegister(vaultMetrics{c})
-	reg.MustRegister(ownMetrics{c})
+	reg.MustRegister(ownMetrics{c}, storageMetric{r.State})
 }

@@ -188,3 +188,25 @@ func (s *Rules) Configure(ctx context.Context, change *command.SetQuotaConfig) e
 	_, err := s.replica.Propose(ctx, change)
 	return err
 }
+
+// LimitStorage sets how many bytes a tenant may store. tenant is the name of a namespace directly below the root, or fsm.RootTenant.
+func (s *Rules) LimitStorage(ctx context.Context, tenant string, maxBytes int64) error {
+	var ns *fsm.Namespace
+	s.replica.Read(func(v *fsm.View) {
+		if tenant == fsm.RootTenant {
+			ns = v.Namespace("")
+		} else if found := v.NamespaceByPath(tenant); found != nil && lease.Tenant(found.Path) == tenant+"/" {
+			ns = found
+		}
+	})
+	if ns == nil {
+		return lease.Invalidf("%q is not a tenant: name a namespace directly below the root, or %q",
+			lease.Printable(tenant), fsm.RootTenant)
+	}
+
+	if err := s.replica.AwaitLevel(ctx, feature.StorageQuotas); err != nil {
+		return err
+	}
+	_, err := s.replica.Propose(ctx, fsm.QuotaRecord(&fsm.Quota{Kind: fsm.Storage, Name: tenant, Namespace: ns.ID, MaxBytes: maxBytes}))
+	return err
+}

@@ -3,7 +3,12 @@ package reconcile
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 )
+
+// LargeInventory is the number of items above which an inventory is large.
+const LargeInventory = largeInventory
 
 // Sighted returns the number of mounts for which possible orphans are remembered.
 func (r *Reconciler) Sighted() int {
@@ -13,21 +18,56 @@ func (r *Reconciler) Sighted() int {
 }
 
 func TestOneLargeInventoryAtATime(t *testing.T) {
-	slot := make(chan struct{}, 1)
-	first, second := &largeInventoryLock{slot: slot}, &largeInventoryLock{slot: slot}
+	limits := newInventoryLimits()
+	first, second := limits.roomFor("team/"), limits.roomFor("team/")
 	for range 2 { // both inventories of one comparison
-		if err := first.lock(t.Context()); err != nil {
+		if err := first.addItem(t.Context(), largeInventory); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := second.lock(ctx); err == nil {
+	if err := second.addItem(ctx, largeInventory); err == nil {
 		t.Error("a second one did not wait")
 	}
-	second.unlock()
-	first.unlock()
-	if err := second.lock(t.Context()); err != nil {
+
+	first.release()
+	if err := second.addItem(t.Context(), largeInventory); err != nil {
 		t.Errorf("after the first has left: %v", err)
+	}
+}
+
+func TestManyInventoriesAreBoundedTogether(t *testing.T) { synctest.Test(t, testManyInventories) }
+
+func testManyInventories(t *testing.T) {
+	limits := newInventoryLimits()
+
+	// list returns how many items a comparison can hold without waiting.
+	list := func(tenant string, items int) (held int) {
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		room := limits.roomFor(tenant)
+		for held < items && room.addItem(impatient, held) == nil {
+			held++
+		}
+		return held
+	}
+
+	const comparisons = 50
+	held := 0
+	for range comparisons {
+		held += list("loud/", largeInventory)
+	}
+
+	if most := sharedItems + largeInventory + comparisons*itemStep; held > most {
+		t.Errorf("one tenant holds %d items, want at most %d", held, most)
+	}
+	if got := list("loud/", itemStep); got != itemStep {
+		t.Errorf("a small inventory of the same tenant waits after %d items", got)
+	}
+	if got := list("quiet/", largeInventory); got != largeInventory {
+		t.Errorf("an inventory of another tenant waits after %d items", got)
 	}
 }

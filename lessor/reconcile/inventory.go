@@ -30,35 +30,6 @@ const (
 
 var errNoTimeLeft = lease.Errorf(lease.Upstream, "it was not listed in the time that was left")
 
-// largeInventoryLock ensures that only one comparison at a time holds a large inventory: a million items need hundreds of
-// megabytes.
-type largeInventoryLock struct {
-	slot  chan struct{} // shared by all comparisons; holds one element while the lock is taken
-	taken bool          // this comparison holds the lock
-}
-
-// lock waits for the slot, unless this comparison holds it already.
-func (l *largeInventoryLock) lock(ctx context.Context) error {
-	if l.taken {
-		return nil
-	}
-
-	select {
-	case l.slot <- struct{}{}:
-		l.taken = true
-		return nil
-	case <-ctx.Done():
-		return errCanceled(ctx.Err())
-	}
-}
-
-func (l *largeInventoryLock) unlock() {
-	if l.taken {
-		<-l.slot
-		l.taken = false
-	}
-}
-
 // inventory is one reading of the items at a target that carry this cluster's mark.
 type inventory struct {
 	calls   *backend.CallLog
@@ -69,16 +40,16 @@ type inventory struct {
 	partsErr error                   // why the engine could not name the parts
 
 	mu      sync.Mutex // guards the fields below while parts are listed
-	large   *largeInventoryLock
+	room    *inventoryRoom
 	items   map[string]backend.Item // the items that were listed, by name
 	sources map[string]int          // the index in parts of the part that each item is from, by name; 0 is left out
 	listed  map[string]bool         // the paths of the parts that were listed to their end
 }
 
 // newInventory returns an inventory in which nothing is listed yet.
-func (r *Reconciler) newInventory(engine *backend.Spec, m *lease.Mount, large *largeInventoryLock) *inventory {
+func (r *Reconciler) newInventory(engine *backend.Spec, m *lease.Mount, room *inventoryRoom) *inventory {
 	inv := &inventory{
-		calls: r.backends.Calls(), engine: engine, large: large,
+		calls: r.backends.Calls(), engine: engine, room: room,
 		items: map[string]backend.Item{}, sources: map[string]int{}, listed: map[string]bool{},
 		request: backend.InventoryRequest{Mount: m, Store: r.barrier.Store(m.ID), Mark: backend.Mark(r.replica.ShortClusterID())},
 	}
@@ -266,8 +237,8 @@ func (inv *inventory) add(ctx context.Context, it backend.Item, index int) error
 		delete(inv.sources, it.ExternalName)
 	case len(inv.items) >= maxInventory:
 		return lease.Errorf(lease.TooLarge, "the target holds more than %d credentials of this cluster", maxInventory)
-	case len(inv.items) >= largeInventory:
-		if err := inv.large.lock(ctx); err != nil {
+	default:
+		if err := inv.room.addItem(ctx, len(inv.items)); err != nil {
 			return err
 		}
 	}

@@ -29,8 +29,6 @@ const (
 	MaxReported = 1000
 	// maxInventory limits the items of one inventory, all of which are held in memory.
 	maxInventory = 2_000_000
-	// largeInventory is the number of items above which an inventory needs the largeInventoryLock.
-	largeInventory = 100_000
 	// settleTime is how long a new credential may take to appear in a target's inventory.
 	settleTime = 5 * time.Minute
 )
@@ -58,17 +56,18 @@ type Reconciler struct {
 	log            *slog.Logger
 	intentDeadline time.Duration
 
-	seen        firstSeen     // when each orphan was first seen
-	failures    sync.Map      // the text of each mount's failure, by mount ID (see recordFailures)
-	differences sync.Map      // the knownDifferences of each mount, by mount ID (see noteDifferences)
-	large       chan struct{} // the slot that all largeInventoryLocks share
+	seen        firstSeen // when each orphan was first seen
+	failures    sync.Map  // the text of each mount's failure, by mount ID (see recordFailures)
+	differences sync.Map  // the knownDifferences of each mount, by mount ID (see noteDifferences)
+	unwatched   sync.Map  // the set of the IDs of the mounts that wait for an operator's comparison (see UnwatchedJob)
+	inventories inventoryLimits
 }
 
 // New returns a Reconciler.
 func New(c Config) *Reconciler {
 	return &Reconciler{
 		replica: c.Replica, barrier: c.Barrier, backends: c.Backends, router: c.Router, locks: c.Locks, wall: c.Wall, log: c.Log,
-		intentDeadline: c.IntentDeadline, large: make(chan struct{}, 1),
+		intentDeadline: c.IntentDeadline, inventories: newInventoryLimits(),
 	}
 }
 
@@ -214,10 +213,10 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	}
 	round := r.router.Round(ctx, m, mayGoOn)
 
-	// The first and the second reading share one lock, which is held until the comparison ends.
-	large := &largeInventoryLock{slot: r.large}
-	defer large.unlock()
-	first := r.newInventory(engine, m, large)
+	// The first and the second reading share their room, which is held until the comparison ends.
+	room := r.inventories.roomFor(lease.Tenant(r.replica.MountName(m).Namespace))
+	defer room.release()
+	first := r.newInventory(engine, m, room)
 
 	// Lost changes come first, so that a part of the target that is down does not keep the others from being repaired.
 	report := &Report{Mount: m}
@@ -245,7 +244,7 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, c compa
 	r.handleOrphans(ctx, report, unleased, c.fix, round.MayDestroy)
 	frozen := r.checkThawed(m, c)
 	if report.Failed == 0 || !watch.MostlyPaused() {
-		r.recordFailures(report, c.fix && frozen == nil)
+		r.recordFailures(report, comparison{fix: c.fix && frozen == nil, requested: c.requested})
 	}
 
 	// A comparison that a freeze has stopped fails like one that it has refused, so that it does not count as consent to destroy the rest.
@@ -313,7 +312,7 @@ func (r *Reconciler) findUnleased(
 		return unleased, nil
 	}
 
-	again := r.newInventory(first.engine, report.Mount, first.large)
+	again := r.newInventory(first.engine, report.Mount, first.room)
 	if err := again.read(ctx, report, stepReserve); err != nil {
 		return nil, lease.UpstreamError(err)
 	}

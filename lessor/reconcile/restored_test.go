@@ -2,6 +2,9 @@ package reconcile_test
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,5 +68,55 @@ func TestADrillComparesNothing(t *testing.T) {
 		if !w.Lives(orphan) {
 			t.Error("a drill destroyed an orphan")
 		}
+		if err := w.Reconciler.Unwatched(); err != nil {
+			t.Errorf("a drill reports %v", err)
+		}
+	})
+}
+
+func TestMountsThatWaitForAnOperatorAreReportedUntilNoneIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := lessortest.New(t)
+		w.Enable("names", "lease", lease.MountConfig{})
+		ofRoot := w.Enable("db", "fake", lease.MountConfig{})
+		for _, team := range []string{"a/", "b/", "c/"} {
+			w.EnableIn(team, "db", "fake")
+		}
+		w.RestoreElsewhere(t, false)
+		step := lead(t, w)
+
+		wantReport := func(when string, parts ...string) {
+			t.Helper()
+			step(time.Second)
+			err := w.Reconciler.Unwatched()
+			missing := func(part string) bool { return !strings.Contains(fmt.Sprint(err), part) }
+			if (err != nil) != (len(parts) > 0) || slices.ContainsFunc(parts, missing) {
+				t.Errorf("%s: got %v, want %q", when, err, parts)
+			}
+		}
+		reconcile := func(namespaceID string, fix bool) {
+			t.Helper()
+			if _, err := w.Reconciler.Reconcile(t.Context(), namespaceID, "db/", fix); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		wantReport("during the hold")
+		release(t, w)
+		wantReport("after the release", "mounts: 4.", `for a/db/, run "leasehold lease reconcile -namespace=a db/"`, "other cluster is gone")
+
+		reconcile(w.NamespaceID("a/"), false)
+		reconcile(w.NamespaceID("b/"), false)
+		wantReport("after two comparisons", "mounts: 2.", "c/db/")
+
+		orphanAt(t, w, ofRoot)
+		reconcile("", false)
+		wantReport("after a look at an orphan", "mounts: 2.")
+		reconcile("", true)
+		if err := w.Reconciler.Undestroyed(); !strings.Contains(fmt.Sprint(err), "db/: 1 (they were too new") {
+			t.Errorf("after a fix that has left a young orphan: got %v, want that as a problem", err)
+		}
+		reconcile(w.NamespaceID("c/"), true)
+		wantReport("after all")
 	})
 }

@@ -26,7 +26,8 @@ const (
 
 type reserveKey struct{}
 
-// WithReserve returns a context whose commands may use the memory that is kept in reserve.
+// WithReserve returns a context whose commands may use the memory that is kept in reserve. No storage quota refuses the entries that
+// they write.
 func WithReserve(ctx context.Context) context.Context {
 	return context.WithValue(ctx, reserveKey{}, true)
 }
@@ -46,8 +47,24 @@ func (r *Replica) CheckMemory() error {
 	return r.Memory.AdmitGrowth(0)
 }
 
-// admit returns an error if there is no memory for what cmd adds to the state. witness is that of the request, and may be nil.
-func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) error {
+// admit returns an error if the storage quota of a tenant or the memory of a node has no room for what cmd adds to the state. Otherwise the
+// reservation, which may be nil, must be passed to releaseStorage. witness is that of the request, and may be nil.
+func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) (*reservation, error) {
+	// The quota comes first, because what the memory admits counts as used for all tenants.
+	res, err := r.reserveStorage(ctx, cmd, witness)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := r.admitMemory(ctx, cmd, witness); err != nil {
+		r.releaseStorage(res, err)
+		return nil, err
+	}
+	return res, nil
+}
+
+// admitMemory returns an error if there is no memory for what cmd adds to the state.
+func (r *Replica) admitMemory(ctx context.Context, cmd fsm.Command, witness *Witness) error {
 	if r.Memory == nil || needsNoMemory(cmd) || ctx.Value(removalKey{}) != nil {
 		return nil
 	}
@@ -75,6 +92,7 @@ func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) 
 }
 
 // needsNoMemory reports whether a command is admitted however low memory is. A new command counts as growth until it is added here.
+// If it stores data of a tenant, it also needs a case in fsm.View.AdditionOf.
 func needsNoMemory(cmd fsm.Command) bool {
 	switch cmd := cmd.(type) {
 	case *command.Renew, *command.RenewToken, *command.UseToken, *command.Tick, *command.Init, *command.ExtendLeases:
@@ -141,19 +159,28 @@ func (r *Replica) growthOf(cmd fsm.Command) (growth int, replaces bool) {
 
 // mayUseReserve reports whether a command may use the reserve because of what it does.
 func (r *Replica) mayUseReserve(cmd fsm.Command) bool {
-	switch withGrant := cmd.(type) {
+	switch cmd.(type) {
 	// Operators need these to stop the growth.
 	case *command.PutQuota, *command.SetQuotaConfig, *command.TuneMount:
 		return true
-
-	// A repeated request already has its lease, or its place in a queue, and so adds little.
-	case interface{ GetGrant() *command.Grant }:
-		var knownKey bool
-		r.Read(func(v *fsm.View) { knownKey = v.RemembersKey(withGrant.GetGrant().GetIdempotency()) })
-
-		acquire, _ := cmd.(*command.Acquire)
-		returningWaiter := acquire.GetReplaces() != ""
-		return knownKey || returningWaiter
 	}
-	return false
+	return r.isRepeat(cmd)
+}
+
+// isRepeat reports whether a command belongs to a repeated request. That already has its lease, or its place in a queue, and so adds
+// little.
+func (r *Replica) isRepeat(cmd fsm.Command) bool {
+	withGrant, ok := cmd.(interface{ GetGrant() *command.Grant })
+	if !ok {
+		return false
+	}
+
+	var knownKey bool
+	if key := withGrant.GetGrant().GetIdempotency(); key != nil {
+		r.Read(func(v *fsm.View) { knownKey = v.RemembersKey(key) })
+	}
+
+	acquire, _ := cmd.(*command.Acquire)
+	returningWaiter := acquire.GetReplaces() != ""
+	return knownKey || returningWaiter
 }

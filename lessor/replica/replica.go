@@ -51,6 +51,7 @@ type Replica struct {
 	Rand     io.Reader // the source of random IDs and secrets; must be safe for concurrent use
 	Memory   Memory    // admits the commands that make the state grow; nil if there is no limit
 
+	storage  storageGuard
 	lastCall atomic.Uint64 // the counter behind NewCallID
 }
 
@@ -60,7 +61,8 @@ func (r *Replica) Read(f func(*fsm.View)) { r.State.Read(f) }
 // Propose appends a command to the log and returns the result of applying it. The error is a *lease.Error, see Proposer.
 func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
 	witness := witnessOf(ctx)
-	if err := r.admit(ctx, cmd, witness); err != nil {
+	reserved, err := r.admit(ctx, cmd, witness)
+	if err != nil {
 		return fsm.Result{}, err
 	}
 
@@ -68,6 +70,7 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 	attempt := attemptOf(ctx)
 	res, err := r.Proposer.Propose(ctx, attempt.step(cmd))
 
+	r.releaseStorage(reserved, err)
 	witness.noteResult(err)
 	attempt.noteResult(err)
 	if err != nil {
@@ -79,13 +82,14 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 // ProposeAll appends commands to the log in their order and returns their results, each with its own Err, as from Propose. A
 // Proposer that can put them into few entries does so.
 func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
-	admitted, refused := r.admitAll(ctx, cmds)
+	admitted, reserved, refused := r.admitAll(ctx, cmds)
 	results := r.proposeAdmitted(ctx, admitted)
 
 	witness := witnessOf(ctx)
 	attempt := attemptOf(ctx)
 	for i := range results {
 		err := results[i].Failure()
+		r.releaseStorage(reserved[i], err)
 		witness.noteResult(err)
 		attempt.noteResult(err)
 	}
@@ -104,15 +108,17 @@ func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Resu
 	return refused
 }
 
-// admitAll returns the commands for which there is memory. refused is nil if that is all of them. Otherwise it has one element for each
-// of cmds, with an Err for those that were refused.
-func (r *Replica) admitAll(ctx context.Context, cmds []fsm.Command) (admitted []fsm.Command, refused []fsm.Result) {
+// admitAll returns the commands for which there is room, and the reservation of each. refused is nil if that is all of them. Otherwise it
+// has one element for each of cmds, with an Err for those that were refused.
+func (r *Replica) admitAll(ctx context.Context, cmds []fsm.Command) (admitted []fsm.Command, reserved []*reservation,
+	refused []fsm.Result) {
 	admitted = make([]fsm.Command, 0, len(cmds))
+	reserved = make([]*reservation, 0, len(cmds))
 	for i, cmd := range cmds {
 		// The commands of a batch are independent requests, so what the witness of ctx has seen does not count for them.
-		err := r.admit(ctx, fsm.Unwrap(cmd), nil)
+		res, err := r.admit(ctx, fsm.Unwrap(cmd), nil)
 		if err == nil {
-			admitted = append(admitted, cmd)
+			admitted, reserved = append(admitted, cmd), append(reserved, res)
 			continue
 		}
 
@@ -121,7 +127,7 @@ func (r *Replica) admitAll(ctx context.Context, cmds []fsm.Command) (admitted []
 		}
 		refused[i].Err = resultError(err)
 	}
-	return admitted, refused
+	return admitted, reserved, refused
 }
 
 // proposeAdmitted proposes the commands together if the Proposer can do that, and otherwise one after the other.
@@ -178,6 +184,22 @@ func (r *Replica) TokenWarnings(l *lease.Lease, now lease.Time) []string {
 	var end lease.Time
 	r.Read(func(v *fsm.View) { end = v.TokenEnd(l) })
 	return l.TokenWarnings(now, end)
+}
+
+// IssueWarnings returns what the holder of a new lease must know about its token: TokenWarnings, and whether that token is about to expire.
+func (r *Replica) IssueWarnings(l *lease.Lease, now lease.Time) []string {
+	var end, expiry lease.Time
+	r.Read(func(v *fsm.View) {
+		end = v.TokenEnd(l)
+		expiry = v.ExpiryOf(v.Token(l.Owner))
+	})
+
+	// If no renewal can extend the token, the first warning says everything.
+	warnings := l.TokenWarnings(now, end)
+	if expiry != end {
+		warnings = append(warnings, l.RenewalWarnings(now, expiry)...)
+	}
+	return warnings
 }
 
 // CheckLevel returns an error if some member does not support the command.

@@ -23,7 +23,7 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 		case v.RestoreHold() != nil:
 			return false, v.RestoreHold().Refusal()
 		case le.Ending != nil && le.Ending.Attempts > failures:
-			return false, lease.Errorf(lease.Invalid, "%s", failure(le.Ending.Error)).WithCode(lease.CodeRevocationFailed)
+			return false, attemptFailed(le.Ending)
 		}
 
 		// A pause or a freeze can last for any length of time, so the caller is told of it at once.
@@ -107,6 +107,15 @@ func wait(ctx context.Context, r *replica.Replica, watch func() (changed <-chan 
 func notComplete(ctx context.Context, what string) *lease.Error {
 	return &lease.Error{Code: lease.Uncertain, Err: context.Cause(ctx),
 		Message: "the revocation of " + what + " was accepted and continues in the background: it did not finish in time"}
+}
+
+// attemptFailed returns the error for a caller that has waited for one lease, whose last attempt has failed.
+func attemptFailed(ending *lease.Ending) *lease.Error {
+	err := &lease.Error{Code: lease.Invalid, ErrorCode: lease.CodeRevocationFailed, Message: failure(ending.Error)}
+	if ending.WaitsForReplica() {
+		err.Subcode = lease.SubcodeReplicaPending
+	}
+	return err
 }
 
 // failure returns Vault's text for a failed revocation, which clients compare.

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"unicode/utf8"
@@ -50,7 +51,7 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 
 	// A method can ask this before it uses up a credential, so that none is spent on a token that admitLogin would refuse.
 	req.CheckLogin = func(plan *backend.LoginPlan) error {
-		_, err := s.admitLogin(req, plan)
+		_, _, err := s.admitLogin(req, plan)
 		return err
 	}
 
@@ -61,9 +62,12 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 		return nil, written.loginError(lease.UpstreamError(err))
 	}
 
-	t, err := s.admitLogin(req, plan)
+	t, exempt, err := s.admitLogin(req, plan)
 	if err != nil {
 		return nil, err
+	}
+	if exempt {
+		ctx = replica.ForAdministrator(ctx)
 	}
 
 	made, err := s.propose(ctx, nil, t, r.Earlier.Bearer, &command.CreateToken{
@@ -77,22 +81,24 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	return made, nil
 }
 
-// admitLogin returns the token for a plan, or an error if the plan is invalid or there is no memory for the token.
-func (s *Store) admitLogin(r *backend.Request, plan *backend.LoginPlan) (*lease.Token, error) {
-	t, err := loginToken(r, plan)
+// admitLogin returns the token for a plan, or an error if the plan is invalid or there is no room for the token. exempt means that there is
+// none, and the token is admitted because of its policies.
+func (s *Store) admitLogin(r *backend.Request, plan *backend.LoginPlan) (t *lease.Token, exempt bool, err error) {
+	t, err = loginToken(r, plan)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	if s.replica.FeatureLevel() >= feature.Templates {
 		t.Identity = loginIdentity(r.Mount, plan)
 	}
 
-	// When memory is low, those who can free some may still log in.
-	if err := s.replica.CheckMemory(); err != nil && (s.MayFreeMemory == nil || !s.MayFreeMemory(t)) {
-		return nil, err
+	// When memory is low or the tenant's storage is full, those who can free some may still log in.
+	refusal := cmp.Or(s.replica.CheckStorage(t), s.replica.CheckMemory())
+	if refusal != nil && (s.MayFreeMemory == nil || !s.MayFreeMemory(t)) {
+		return nil, false, refusal
 	}
-	return t, nil
+	return t, refusal != nil, nil
 }
 
 // loginToken returns the token for a plan, without its IDs yet.
@@ -137,17 +143,21 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 		return nil, lease.Invalidf("this path cannot be used in a lease ID: %v", err)
 	}
 
-	// The quotas judge the token by the lease that it would get.
 	cmd.Token = fsm.TokenRecord(t)
-	source := &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}
-	res, warnings, err := s.quotas.Propose(ctx, cmd, quotas.LeaseRequest{
-		Lease: (&lease.Lease{ID: t.LeaseID, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: t.Path}),
-		Owner: t, Caller: caller, Exempt: &cmd.QuotaExempt,
-	})
+	res, warnings, err := s.quotas.Propose(ctx, cmd, quotaRequest(caller, t, cmd))
 	if err != nil {
 		return nil, err
 	}
 	return s.created(res, bearer, warnings), nil
+}
+
+// quotaRequest describes the token t, which cmd creates, to the quotas. They judge it by the lease that it would get. caller may be nil.
+func quotaRequest(caller, t *lease.Token, cmd *command.CreateToken) quotas.LeaseRequest {
+	source := &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}
+	return quotas.LeaseRequest{
+		Lease: (&lease.Lease{ID: t.LeaseID, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: t.Path}),
+		Owner: t, Caller: caller, Exempt: &cmd.QuotaExempt,
+	}
 }
 
 // createdBefore returns the token that an earlier attempt of the call has created.

@@ -253,6 +253,9 @@ func (r *Role) restricts() bool { return r != nil && (r.allows() || r.disallows(
 // allows reports whether the role has a list of allowed policies.
 func (r *Role) allows() bool { return len(r.AllowedPolicies)+len(r.AllowedPoliciesGlob) > 0 }
 
+// GrantsAllOthers reports whether the role only disallows policies, so that its users can ask for any other.
+func (r *Role) GrantsAllOthers() bool { return r.disallows() && !r.allows() }
+
 // disallows reports whether the role has a list of disallowed policies.
 func (r *Role) disallows() bool {
 	return len(r.DisallowedPolicies)+len(r.DisallowedPoliciesGlob) > 0

@@ -135,6 +135,12 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
 	}
 
+	// A team whose storage is full may have no login, so an operator can give it a token with which it frees some.
+	isOperator := caller.Namespace == "" && decided.token.Namespace != ""
+	if isOperator && s.MayFreeMemory != nil && s.replica.CheckStorage(decided.token) != nil && s.MayFreeMemory(decided.token) {
+		ctx = replica.ForAdministrator(ctx)
+	}
+
 	cmd := &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: decided.never, Address: s.replica.ClientAddress(req.ClientAddr)}
 	created, err := s.propose(ctx, caller, decided.token, bearer, cmd)
 	if err != nil {

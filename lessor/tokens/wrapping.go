@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -37,6 +38,9 @@ type WrapRequest struct {
 	// revoked.
 	New        bool
 	ClientAddr netip.Addr // the address of the client; invalid if it is unknown
+	// Author is the caller's token if the payload is its own data, and nil for the response of another call. Lease quotas count and refuse
+	// only the former, since a response is about something that exists already.
+	Author *lease.Token
 }
 
 // Unwrapped is the content of a wrapping token.
@@ -62,6 +66,12 @@ func NewWrapping(r *replica.Replica, b *barrier.Barrier, tokens *Store, log *slo
 // Wrap stores a sealed response and returns a token that can unwrap it once within its TTL. The payload is stored as the
 // data of the token's lease and removed with it.
 func (w *Wrapping) Wrap(ctx context.Context, req WrapRequest) (*Created, error) {
+	inQuotas := req.Author != nil && w.replica.FeatureLevel() >= feature.WrapsInQuotas
+	return w.wrap(ctx, req, inQuotas)
+}
+
+// wrap creates a wrapping token, which lease quotas count if inQuotas is set. They refuse it only if the request also has an Author.
+func (w *Wrapping) wrap(ctx context.Context, req WrapRequest, inQuotas bool) (*Created, error) {
 	if len(req.Payload) > MaxWrapped {
 		return nil, lease.Errorf(lease.TooLarge, "the response has %d bytes, at most %d can be wrapped: ask without wrapping",
 			len(req.Payload), MaxWrapped)
@@ -74,7 +84,7 @@ func (w *Wrapping) Wrap(ctx context.Context, req WrapRequest) (*Created, error) 
 
 	t := &lease.Token{
 		Namespace: req.Namespace, Path: lease.WrappingPath, DisplayName: "wrapping", Policies: []string{policy.WrappingName},
-		Meta: map[string]string{metaCreationPath: req.Path}, ExplicitMaxTTL: req.TTL, NumUses: 1,
+		Meta: map[string]string{metaCreationPath: req.Path}, ExplicitMaxTTL: req.TTL, NumUses: 1, InQuotas: inQuotas,
 	}
 	if req.New {
 		t.Meta[metaNew] = "true"
@@ -89,12 +99,20 @@ func (w *Wrapping) Wrap(ctx context.Context, req WrapRequest) (*Created, error) 
 		return nil, err
 	}
 
-	res, err := w.replica.Propose(ctx, &command.CreateToken{Token: fsm.TokenRecord(t), Ttl: int64(req.TTL), Data: blob,
-		Address: w.replica.ClientAddress(req.ClientAddr)})
+	cmd := &command.CreateToken{Token: fsm.TokenRecord(t), Ttl: int64(req.TTL), Data: blob,
+		Address: w.replica.ClientAddress(req.ClientAddr), QuotaExempt: inQuotas && req.Author == nil}
+
+	var res fsm.Result
+	var warnings []string
+	if req.Author != nil {
+		res, warnings, err = w.tokens.quotas.Propose(ctx, cmd, quotaRequest(req.Author, t, cmd))
+	} else {
+		res, err = w.replica.Propose(ctx, cmd)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return &Created{Bearer: bearer, Token: res.Token, Lease: res.Lease}, nil
+	return &Created{Bearer: bearer, Token: res.Token, Lease: res.Lease, Warnings: warnings}, nil
 }
 
 // Wrapped is the public information about a wrapping token.
@@ -183,9 +201,10 @@ func (w *Wrapping) Rewrap(ctx context.Context, ns, bearer string, from netip.Add
 		return nil, nil, err
 	}
 
+	// The new token takes the place of the old one in lease quotas, so none refuses it, and a rewrap is no way out of them.
 	of = wrapped.unwrapped(payload)
-	made, err = w.Wrap(ctx, WrapRequest{Namespace: ns, Path: of.CreationPath, TTL: wrapped.Token.TTL, Payload: payload, New: of.New,
-		ClientAddr: from})
+	made, err = w.wrap(ctx, WrapRequest{Namespace: ns, Path: of.CreationPath, TTL: wrapped.Token.TTL, Payload: payload, New: of.New,
+		ClientAddr: from}, wrapped.Token.InQuotas)
 	if err != nil {
 		return nil, nil, err
 	}
