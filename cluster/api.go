@@ -143,6 +143,9 @@ func (n *Node) ReadIndex(ctx context.Context) (lease.Time, error) { return n.rea
 // "" if the node has a cluster, does not bootstrap one by gossip, or has found all servers.
 func (n *Node) Waiting() string { return n.bootstrap.waiting() }
 
+// Obstacle returns a mistake in the set-up that keeps this node from finding others by gossip, "" if it has seen none.
+func (n *Node) Obstacle() string { return n.gossip.Load().Obstacle() }
+
 // Restore replaces the replicated state of the cluster by the state of a snapshot, which nobody else may use. It works on the
 // leader only. The new state is held from then on (S23). Log time and sequence numbers never go back, and the members stay as
 // they are. The error is a *lease.Error: with Uncertain the restore may have happened, with any other code it did not.

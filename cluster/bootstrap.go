@@ -179,6 +179,10 @@ func (b *bootstrap) try(ctx context.Context) error {
 
 	servers, ok, why := bootstrapServers(b.gossip().Nodes(), b.expect)
 	if !ok {
+		if obstacle := b.gossip().Obstacle(); obstacle != "" {
+			why += ": " + obstacle
+		}
+
 		// try is called again and again, so log a reason only when it is new.
 		if why != b.waitsFor {
 			b.waitsFor = why

@@ -42,6 +42,10 @@ func (n *Node) Health() Health {
 
 	// Level 0 does not mean that an upgrade is under way: the cluster is new, or this node has not applied its log yet.
 	h.FeatureLevel, h.LevelHeldBy = n.adapter.level.Load(), n.survey.levelHolders()
+	if n.StateAge() == UnknownAge {
+		// Until then, its state has the level of its last snapshot.
+		h.FeatureLevel = 0
+	}
 	if h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
 		h.LevelWaitsFor = n.survey.awaitedAbove(h.FeatureLevel)
 	}

@@ -3,6 +3,7 @@ package disk
 // These tests are inside the package, because they report a full disk directly to the ballast.
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestL11_BallastIsGivenUpOnce: the reserved space is released once, only when the disk is full, and reserved again when there is
@@ -48,4 +51,40 @@ func TestL11_BallastIsGivenUpOnce(t *testing.T) {
 	if b := newBallast(dir, 1<<60, quiet); b.reserve() == nil || size() != 3<<20 {
 		t.Errorf("more was kept back than there is: %d bytes", size())
 	}
+}
+
+// TestL11_TheJournalLeavesTheReserveAlone: a node that starts on a full disk has no journal, and a new one would take all the space that
+// the ballast has freed. So it is created only when the ballast is back.
+func TestL11_TheJournalLeavesTheReserveAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quiet := slog.New(slog.DiscardHandler)
+		s, err := Open(t.TempDir(), quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		if err := s.ballast.reserve(); err != nil || !s.ballast.release(syscall.ENOSPC) {
+			t.Fatalf("the ballast was not created and released: %v", err)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		defer synctest.Wait()
+		defer cancel()
+		go s.KeepJournal(ctx, quiet, func() bool { return true })
+
+		time.Sleep(2 * moveInterval)
+		synctest.Wait()
+		if s.journaled.inUse() {
+			t.Error("a journal was created in the space of the ballast")
+		}
+
+		if err := s.ballast.reserve(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(moveInterval)
+		synctest.Wait()
+		if !s.journaled.inUse() {
+			t.Error("there is no journal although the ballast is back")
+		}
+	})
 }

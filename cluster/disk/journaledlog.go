@@ -408,7 +408,8 @@ func (l *journaledLog) inUse() bool {
 	return l.journal != nil
 }
 
-// KeepJournal begins to use a journal as soon as allowed returns true, and regularly moves its entries to the database, until ctx ends.
+// KeepJournal begins to use a journal as soon as allowed returns true and the ballast exists, and regularly moves its entries to the
+// database, until ctx ends.
 func (s *Stores) KeepJournal(ctx context.Context, log *slog.Logger, allowed func() bool) {
 	l := s.journaled
 	if l == nil {
@@ -421,11 +422,14 @@ func (s *Stores) KeepJournal(ctx context.Context, log *slog.Logger, allowed func
 	var write boundedWrite
 	pause, failing := 0, false
 
+	// The journal is as large as the ballast. On a full disk it would take all the space that the ballast has freed for the database.
+	due := func() bool { return !l.inUse() && s.ballast.kept.Load() && allowed() }
+
 	// A step creates the journal if that is due, and otherwise moves the tail. The pause is set beforehand, in case the creation fails.
 	step := func() error {
 		if pause > 0 {
 			pause--
-		} else if !l.inUse() && allowed() {
+		} else if due() {
 			pause = journalPause
 			return l.renew()
 		}

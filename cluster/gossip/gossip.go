@@ -58,6 +58,7 @@ type Network func(addr string) (memberlist.Transport, error)
 // Discovery knows which nodes gossip. It is safe for concurrent use. A nil Discovery knows none, but KeepJoined, Refresh and Close must not
 // be called on it.
 type Discovery struct {
+	name    string // the ID of this node
 	list    *memberlist.Memberlist
 	dialer  dial.Dialer
 	keyring *Keyring
@@ -69,12 +70,16 @@ type Discovery struct {
 	seen     map[string]Node     // the metadata of the nodes that are alive, by ID
 	ips      map[string]string   // the IP addresses at which they gossip, by ID
 	resolved map[string][]string // for each entry for KeepJoined, the addresses to which it last resolved
+
+	obstacles   map[string]string // for each address that has responded and could not be joined, the likely cause
+	nameTaken   bool              // another address has claimed this node's name, in this round of joins or the last
+	nameClaimed bool              // it has done so in this round
 }
 
 // Open starts gossip. It does not look for other nodes before KeepJoined.
 func Open(cfg Config) (*Discovery, error) {
-	d := &Discovery{dialer: cfg.Dialer, self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node),
-		ips: make(map[string]string), resolved: make(map[string][]string)}
+	d := &Discovery{name: cfg.NodeID, dialer: cfg.Dialer, self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node),
+		ips: make(map[string]string), resolved: make(map[string][]string), obstacles: make(map[string]string)}
 
 	// memberlist would panic if the metadata were too long.
 	if size := len(d.self().Encode()); size > memberlist.MetaMaxSize {
@@ -89,7 +94,7 @@ func Open(cfg Config) (*Discovery, error) {
 		return nil, fmt.Errorf("gossip keys: %w", err)
 	}
 	mc.Keyring = d.keyring.ring
-	mc.Delegate, mc.Events = d, d
+	mc.Delegate, mc.Events, mc.Conflict = d, d, d
 
 	if cfg.Network != nil {
 		mc.Transport, err = cfg.Network(cfg.Bind)
@@ -142,6 +147,7 @@ func (d *Discovery) join(ctx context.Context, known []string) error {
 		wg.Go(func() { errs[i] = d.joinEntry(ctx, entry) })
 	}
 	wg.Wait()
+	d.endRound()
 
 	if slices.Contains(errs, nil) {
 		return nil
@@ -164,11 +170,18 @@ func (d *Discovery) joinEntry(ctx context.Context, entry string) error {
 	d.resolved[entry] = addrs
 	d.mu.Unlock()
 
-	joined, err := d.list.Join(addrs)
-	if joined > 0 {
+	// The addresses are joined one by one, because memberlist drops all errors if one succeeds, as this node's own address does.
+	var errs []error
+	for _, addr := range addrs {
+		_, err := d.list.Join([]string{addr})
+		d.noteJoin(addr, err)
+		errs = append(errs, err)
+	}
+
+	if slices.Contains(errs, nil) {
 		return nil
 	}
-	return errors.Join(unresolved, err)
+	return errors.Join(unresolved, errors.Join(errs...))
 }
 
 // Nodes returns the nodes that are alive, including this one, sorted by ID.

@@ -19,9 +19,9 @@ const (
 	uses                  // the number of uses
 )
 
-// maxConns holds the limits by use. A node forwards requests over at most 2,048 connections, not counting multiplexed ones and those of
+// maxConns holds the limits by use. A node forwards requests over at most 2,560 connections, not counting multiplexed ones and those of
 // streams and of waits for a lock. Nodes of the first release use up to 512.
-var maxConns = [uses]int{unknownUse: 1024, internal: 1024, forwarded: 8192, outgoing: math.MaxInt}
+var maxConns = [uses]int{unknownUse: 1024, internal: 1024, forwarded: 10240, outgoing: math.MaxInt}
 
 // useOf returns the use of an incoming connection with this protocol.
 func useOf(proto byte) use {
