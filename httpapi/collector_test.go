@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/dial"
 )
@@ -19,6 +20,7 @@ type collector struct {
 	running bool
 	conns   []net.Conn
 	resumed chan struct{} // nil while it reads
+	rate    int           // how many bytes it reads in a second; 0 for any number
 }
 
 // enableCollector starts the collector, and enables a socket device with some more options.
@@ -44,12 +46,23 @@ func (c *collector) Dial(_ context.Context, network, _ string, _ dial.Options) (
 // Write discards records, or hangs after stopReading.
 func (c *collector) Write(records []byte) (int, error) {
 	c.mu.Lock()
-	resumed := c.resumed
+	resumed, rate := c.resumed, c.rate
 	c.mu.Unlock()
+
+	if rate > 0 {
+		time.Sleep(time.Duration(len(records)) * time.Second / time.Duration(rate))
+	}
 	if resumed != nil {
 		<-resumed
 	}
 	return len(records), nil
+}
+
+// slowDown makes the collector read a number of bytes in a second.
+func (c *collector) slowDown(rate int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rate = rate
 }
 
 func (c *collector) start() {

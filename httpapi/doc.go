@@ -10,6 +10,7 @@
 //
 //	call           parses method, path and body, within limits
 //	locator        finds the namespace, route and mount of the path
+//	findOwner      decides which tenant the limits of the following steps charge
 //	rateLimiter    counts the request, at the node that the client reached
 //	targetCalls    limits the number of calls that wait for targets
 //	consistency    forwards writes to the leader; for reads it waits until this node's state includes every
@@ -40,6 +41,7 @@
 //	trace, forwardedfor                     its span; the address of a client behind a proxy
 //	path, locate, names, pathhints          method and path; what they lead to; the spelling of names; hints for wrong paths
 //	shapehints                              hints for a URL or a token header of the wrong form
+//	owner                                   whom the node's limits charge
 //	ratelimiter, ratewait, batchlimits      rate limits
 //	body, bodybudget, sizes                 the body and the parameters; the memory for large ones; which field is too large
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets

@@ -1,10 +1,15 @@
 package httpapi_test
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -42,6 +47,7 @@ path "sys/quotas/*" { capabilities = ["deny"] }`) // quotas do not hold for thos
 				"follower": p.via(tt.method, tt.path, token, tt.body),
 			} {
 				got := client.ErrorCode(a.header.Get(client.ErrorCodeHeader))
+				delete(a.body, "hint")
 				if got != tt.code || a.status < 400 || len(a.body) != 1 {
 					t.Errorf("%s %s at the %s: got %q with %d %s, want %q", tt.path, tt.body, node, got, a.status, a.text, tt.code)
 				}
@@ -50,6 +56,64 @@ path "sys/quotas/*" { capabilities = ["deny"] }`) // quotas do not hold for thos
 		result := p.results(lessortest.RootToken, `{"operation":"renew","lease_id":"locks/a/none"}`)[0]
 		if result["error_code"] != string(client.CodeLeaseNotFound) {
 			t.Errorf("in a batch: got %v, want %s", result, client.CodeLeaseNotFound)
+		}
+	})
+}
+
+// A subcode is added to an error without changing its status, its code or its message.
+func TestErrorSubcodes(t *testing.T) {
+	const revocationFailed = "failed to revoke entry: resp: (*logical.Response)(nil) err: "
+	replica := lease.ReplicaPrefix + "db2:5432 are not ended yet"
+	failing := func(text string) func(*fake.Backend, string) {
+		return func(f *fake.Backend, _ string) {
+			f.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Waiting(errors.New(text))})
+		}
+	}
+
+	for _, tt := range []struct {
+		operation     string
+		prepare       func(f *fake.Backend, username string)
+		code          client.ErrorCode
+		subcode       client.Subcode
+		message, hint string
+	}{
+		{"renew", (*fake.Backend).Lose, client.CodeLeaseNotRenewable, client.SubcodeCredentialGone, "lease is not renewable",
+			"request a new lease: a renewal has found that this one's user is gone from the database"},
+		{"renew", func(f *fake.Backend, name string) { f.Remove(name) }, client.CodeLeaseNotRenewable, "", "lease is not renewable", ""},
+		{"revoke", failing(replica), client.CodeRevocationFailed, client.SubcodeReplicaPending, revocationFailed + replica, ""},
+		{"revoke", failing("a lock"), client.CodeRevocationFailed, "", revocationFailed + "a lock", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.Lead()
+			id := p.root("GET", "db/creds/app", "").body["lease_id"]
+			tt.prepare(p.Fake, p.Fake.Living()[0])
+
+			// Whoever asks second learns the same as the first.
+			for range 2 {
+				a := p.via("PUT", "sys/leases/"+tt.operation, lessortest.RootToken, fmt.Sprintf(`{"lease_id":%q,"sync":true}`, id))
+				h := a.header
+				delete(a.body, "hint")
+				got := fmt.Sprint(a.status, a.body, h[client.ErrorCodeHeader], h.Get(client.SubcodeHeader), h.Get(client.HintHeader))
+				want := fmt.Sprint(400, map[string]any{"errors": []string{tt.message}}, []client.ErrorCode{tt.code},
+					string(tt.subcode), tt.hint)
+				if got != want {
+					t.Errorf("%s: got %s, want %s", tt.operation, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestAnItemOfABatchHasItsSubcode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		id := p.root("GET", "db/creds/app", "").body["lease_id"]
+		p.Fake.Lose(p.Fake.Living()[0])
+
+		result := p.results(lessortest.RootToken, fmt.Sprintf(`{"operation":"renew","lease_id":%q}`, id))[0]
+		if result["error_subcode"] != string(client.SubcodeCredentialGone) {
+			t.Errorf("got %v, want %s", result, client.SubcodeCredentialGone)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strings"
@@ -57,8 +58,12 @@ func (p *pipeline) fail(c *call, err error) {
 	if f.code != "" {
 		h[client.ErrorCodeHeader] = []string{string(f.code)}
 	}
-	if hint := p.hintOf(c, err); hint != "" {
-		h[client.HintHeader] = []string{suggest.InNamespace(hint, c.namespaceOfCommands())}
+	if f.subcode != "" {
+		h[client.SubcodeHeader] = []string{string(f.subcode)}
+	}
+	hint := suggest.InNamespace(p.hintOf(c, err), c.namespaceOfCommands())
+	if hint != "" {
+		h[client.HintHeader] = []string{hint}
 	}
 	p.setIndex(h)
 	c.w.WriteHeader(f.status)
@@ -66,7 +71,7 @@ func (p *pipeline) fail(c *call, err error) {
 	if c.r.Method == http.MethodHead {
 		return
 	}
-	if _, err := c.w.Write(errorBody(c, err, f)); err != nil {
+	if _, err := c.w.Write(errorBody(c, err, f, hint)); err != nil {
 		p.log.Debug("the response could not be written", "request_id", c.id, "err", err)
 	}
 }
@@ -91,7 +96,15 @@ func (p *pipeline) hintOf(c *call, err error) string {
 	if c.mount != nil && c.path != c.fullPath && strings.Contains(hint, c.mount.Path) && !strings.Contains(hint, `"leasehold `) {
 		hint += " (in the namespace " + c.ns.path + ")"
 	}
-	return hint
+	return cmp.Or(hint, c.hintOfLogin(err), p.hintOfWaiting(err))
+}
+
+// hintOfWaiting says what keeps this node from finding the others, if it waits for them and has seen a reason.
+func (p *pipeline) hintOfWaiting(err error) string {
+	if e, ok := errors.AsType[*lease.Error](p.withoutCluster(err)); ok && e.ErrorCode == lease.CodeNoCluster {
+		return p.node.Obstacle()
+	}
+	return ""
 }
 
 // refuse records and logs an error, and returns what the client is told. It also ends the leases that earlier attempts of the call have

@@ -69,10 +69,11 @@ var (
 
 // failure is an error in the form in which it is sent.
 type failure struct {
-	status int
-	texts  []string        // the response's list of errors
-	code   lease.ErrorCode // for the header with the error code; "" if there is none
-	retry  bool            // nothing happened, or there were too many requests: retrying after a pause may help
+	status  int
+	texts   []string        // the response's list of errors
+	code    lease.ErrorCode // for the header with the error code; "" if there is none
+	subcode lease.Subcode   // for the header with the subcode; "" if there is none
+	retry   bool            // nothing happened, or there were too many requests: retrying after a pause may help
 }
 
 // describeError converts any error to its response.
@@ -97,7 +98,7 @@ func describeError(err error) failure {
 	}
 
 	// An error with an unknown code gets the status 500.
-	f := failure{status: http.StatusInternalServerError, code: e.ErrorCode}
+	f := failure{status: http.StatusInternalServerError, code: e.ErrorCode, subcode: e.Subcode}
 	if int(e.Code) < len(statusOf) && e.Code > 0 {
 		f.status = statusOf[e.Code]
 	}

@@ -1,12 +1,17 @@
 package httpapi
 
 import (
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
+	"testing"
+	"time"
+	"unsafe"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -62,26 +67,83 @@ func MountRows() map[backend.Class]Row {
 // ItemPaths are the paths of the operations of a batch, except issue.
 var ItemPaths = itemPaths
 
-// FillResponseBudget reserves the whole budget until free is called.
-func FillResponseBudget(s *Server) (free func()) {
-	c := new(call)
-	s.pipeline.budget.claim(c, maxNodeResponseBytes)
-	return func() { s.pipeline.budget.release(c) }
+// callsOf returns the owner of the calls with a valid token in a tenant, which is "" for the root namespace.
+func callsOf(tenant string) fair.Owner {
+	return fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: tenant}}
 }
 
-// ResponseBudget returns the bytes of responses in memory, and whether a request waits for budget.
-func ResponseBudget(s *Server) (used int64, awaited bool) {
-	r := s.pipeline.budget
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.used, r.freed != nil
+// FillResponseBudget reserves the whole budget for a tenant until free is called.
+func FillResponseBudget(s *Server, tenant string) (free func()) {
+	// Neither of the tenant's accounts may have room left, not even in the reserve.
+	bytes := s.pipeline.budget.bytes
+	calls, issuances := bytes.Empty(callsOf(tenant)), bytes.Empty(callsOf(tenant).Issuing())
+	calls.Adjust(maxNodeResponseBytes / 2)
+	issuances.Adjust(maxNodeResponseBytes / 2)
+	return func() {
+		calls.Release()
+		issuances.Release()
+	}
 }
+
+// ResponseBudget returns the bytes of responses in memory.
+func ResponseBudget(s *Server) int64 { return s.pipeline.budget.bytes.Used() }
+
+// BodyBudget returns the bytes that requests hold for their bodies, and for the work on them.
+func BodyBudget(s *Server) int64 {
+	r := s.pipeline.bodies
+	return r.work.Used() + r.held.Used() + r.heldByIssuances.Used()
+}
+
+// WaiterMemory is what a call is charged while it waits for a lock.
+const WaiterMemory = waiterMemory
+
+// FillWaitsForLocks takes all the waits for locks that a tenant can have by itself.
+func FillWaitsForLocks(s *Server, tenant string) {
+	s.pipeline.waiting.limit.TryAcquire(callsOf(tenant).Issuing(), maxWaiting)
+}
+
+// FillForwarding takes all the slots for forwarding that a tenant can have by itself, until free is called.
+func FillForwarding(s *Server, tenant string) (free func()) {
+	sharing := s.pipeline.forward.sharing.TryAcquire(callsOf(tenant), maxSharing)
+	alone := s.pipeline.forward.alone.TryAcquire(callsOf(tenant), maxPeers)
+	return func() {
+		sharing.Release()
+		alone.Release()
+	}
+}
+
+// MaxBuilding returns how many large responses a node builds at a time.
+func MaxBuilding(s *Server) int64 { return s.pipeline.budget.building.Size() }
+
+// HoldBuilding takes turns for large responses for a tenant, until free is called.
+func HoldBuilding(s *Server, tenant string, turns int64) (free func()) {
+	return s.pipeline.budget.building.TryAcquire(callsOf(tenant), turns).Release
+}
+
+// HoldCPUTurns takes all the turns for decoding that a tenant can have by itself, until free is called.
+func HoldCPUTurns(s *Server, tenant string) (free func()) {
+	turns := s.pipeline.budget.cpu.limit
+	return turns.TryAcquire(callsOf(tenant), turns.Size()).Release
+}
+
+// FillTargetCalls takes all the calls to targets that the issuances of a tenant can have by themselves.
+func FillTargetCalls(s *Server, tenant string) {
+	t := s.pipeline.targetCalls
+	t.served.Empty(callsOf(tenant).Issuing()).Adjust(maxServed)
+	t.forwarded.Empty(callsOf(tenant).Issuing()).Adjust(maxForwarded)
+}
+
+// ItemSize is the size of an item of a batch without what it points to, and ItemMemory what the budget counts for it.
+const (
+	ItemSize   = unsafe.Sizeof(batchItem{})
+	ItemMemory = itemMemory
+)
 
 // MaxConns is the maximum number of client connections, which LimitConnections enforces.
 const MaxConns = maxConns
 
-// LimitConnections is limitConnections.
-var LimitConnections = limitConnections
+// LimitConnections returns the listener with which a server takes the connections of clients.
+func LimitConnections(l net.Listener) net.Listener { return newClientListener(l, time.Now) }
 
 // These are the limits for failures.
 const (
@@ -98,10 +160,10 @@ const (
 	FewStreams      = fewStreams
 )
 
-// HoldStreams counts n streams for a holder, as if they were open.
-func HoldStreams(s *Server, holder string, n int) error {
+// HoldStreams counts n streams for a holder in a tenant, as if they were open.
+func HoldStreams(s *Server, tenant, holder string, n int) error {
 	for range n {
-		if err := s.pipeline.forward.streams.enter(holder); err != nil {
+		if _, err := s.pipeline.forward.streams.enter(callsOf(tenant), holder); err != nil {
 			return err
 		}
 	}
@@ -148,4 +210,13 @@ func SpecPath(path string) string {
 		return ""
 	}
 	return "/" + ep.path
+}
+
+// EncodeData encodes a response with some data. It returns the data that the response has afterwards, and its text.
+func EncodeData(t *testing.T, data any) (kept any, text []byte) {
+	resp := response{data: data}
+	if err := resp.encode(); err != nil {
+		t.Fatal(err)
+	}
+	return resp.data, resp.encoded
 }

@@ -301,7 +301,7 @@ func TestNamesOfPolicies(t *testing.T) {
 }
 
 // TestBodiesAsTheyAreSaved covers PowerShell and Windows editors, which put a byte-order mark before a file or write
-// UTF-16. The mark is never stored, whether it was before the body or before a string in it.
+// UTF-16. The mark before a body is never stored, and that before a string only if the string is a secret's data.
 func TestBodiesAsTheyAreSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{kv.New()}})
@@ -314,10 +314,14 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 			return string(b)
 		}
 		const plain = `{"a":"ü"}`
-		for what, body := range map[string]string{
-			"a mark": "\ufeff" + plain, "UTF-16": wide(plain),
-			"a mark in a text": `{"a":"` + "\ufeff" + `ü"}`, "an escaped one": `{"a":"\ufeffü"}`,
-		} {
+		for _, marked := range []string{"\ufeffü", `\ufeffü`} {
+			want(t, "a mark in a setting", r.root("POST", "sys/mounts/secret/tune", `{"description":"`+marked+`"}`), 204)
+			if got := r.root("GET", "sys/mounts/secret/tune", "").data()["description"]; got != "ü" {
+				t.Errorf("%s in a setting: got %q, want ü", marked, got)
+			}
+		}
+
+		for what, body := range map[string]string{"a mark": "\ufeff" + plain, "UTF-16": wide(plain)} {
 			want(t, what, r.root("POST", "secret/x", body), 204)
 			if got := r.root("GET", "secret/x", "").data()["a"]; got != "ü" {
 				t.Errorf("%s: got %q, want ü", what, got)

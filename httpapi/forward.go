@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -39,8 +40,10 @@ const (
 const (
 	// maxIdlePeers is how many idle connections each transport keeps.
 	maxIdlePeers = 256
-	// maxPeers limits the connections of forwarder.transport. Streams, and calls that wait for targets or locks, have other connections.
-	maxPeers = 512
+	// maxPeers limits the calls that need a connection of their own, and maxSharing those that share one. Streams, and calls that wait for
+	// targets or locks, have other limits.
+	maxPeers   = 512
+	maxSharing = 4096
 	// maxDials is how many connections are opened at the same time. The limit leaves room for raft's own connections after an election.
 	maxDials = 64
 	// idlePeer is how long an idle connection is kept. It is shorter than the other side's idleTimeout.
@@ -86,13 +89,12 @@ type forwarder struct {
 	leaders   leaderWatch   // cancels requests that were sent to a former leader
 	streams   *streams
 
-	// These all connect to the leader's listener for peers. Each kind of call has its own connections, so that those which last long
-	// do not take the connections of others.
-	small       multiplex.Client // small requests, which share a connection
-	waiting     multiplex.Client // small requests that wait for a lock
-	targetCalls *http.Transport  // calls that wait for targets
-	streamCalls *http.Transport  // responses without an end, and the waits for a lock that cannot share a connection
-	transport   *http.Transport  // all other requests
+	// These all connect to the leader's listener for peers. They have no limits of their own that a call could reach: awaitSlot admits it.
+	small     multiplex.Client // small requests, which share a connection
+	waiting   multiplex.Client // small requests that wait for a lock
+	transport *http.Transport  // all other requests
+
+	sharing, alone *fair.Limit // count calls up to maxSharing and maxPeers
 
 	canMultiplex func(leader string) bool // whether a node accepts the connections of small and waiting
 	dials        chan struct{}            // holds an element for each connection that is being opened
@@ -109,20 +111,18 @@ func newForwarder(
 		gate:          handOverGate{node: node, log: log},
 		elections:     electionWatch{node: node, now: now, hold: leaderTimeout, unreached: make(chan struct{}, 1)},
 		streams:       newStreams(),
+		sharing:       fair.New(fair.Config{Size: maxSharing}),
+		alone:         fair.New(fair.Config{Size: maxPeers}),
 		canMultiplex:  canMultiplex,
 		dials:         make(chan struct{}, maxDials),
 	}
 
 	dial := func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.small.Dial = dial
+	f.small.MaxCalls = int(f.sharing.Most())
 	f.waiting.Dial = dial
-	f.waiting.MaxCalls = maxWaiting
-
-	f.transport = f.newTransport(maxPeers)
-	f.targetCalls = f.newTransport(maxForwarded)
-
-	// These connections need no limit here: the leader limits the number of streams, and waitingCalls that of the waits for a lock.
-	f.streamCalls = f.newTransport(0)
+	f.waiting.MaxCalls = maxWaiting + reservedWaiting + int(f.alone.Most())
+	f.transport = f.newTransport()
 	return f
 }
 

@@ -9,23 +9,20 @@ import (
 	"time"
 )
 
-// close closes the shared connections to other nodes, and the idle ones of the transports.
+// close closes the shared connections to other nodes, and the idle ones of the transport.
 func (f *forwarder) close() {
 	f.small.Close()
 	f.waiting.Close()
 	f.transport.CloseIdleConnections()
-	f.targetCalls.CloseIdleConnections()
-	f.streamCalls.CloseIdleConnections()
 }
 
-// newTransport returns a transport with at most limit connections to each node; 0 means no limit. The host of an address is the member's
-// ID, so that connections to different leaders are never mixed up.
-func (f *forwarder) newTransport(limit int) *http.Transport {
+// newTransport returns the transport for calls that need a connection of their own. The host of an address is the member's ID, so that
+// connections to different leaders are never mixed up.
+func (f *forwarder) newTransport() *http.Transport {
 	return &http.Transport{
 		DialContext:           f.dialPeer,
 		MaxIdleConns:          maxIdlePeers,
 		MaxIdleConnsPerHost:   maxIdlePeers,
-		MaxConnsPerHost:       limit,
 		IdleConnTimeout:       idlePeer,
 		ResponseHeaderTimeout: slowTimeout + 5*time.Second,
 		DisableCompression:    true,

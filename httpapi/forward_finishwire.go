@@ -80,7 +80,7 @@ func (c *call) readContinuation() error {
 
 // readProgress reads the encoded progress from the beginning of the body. What remains is the body that the client has sent.
 func (c *call) readProgress(size int64) error {
-	data, err := readAtMost(c.r.Body, size, size)
+	data, err := readAtMost(c.r.Body, size, size, nil)
 	if err != nil || int64(len(data)) != size {
 		return errOutcomeUnknown
 	}
@@ -114,7 +114,7 @@ func readAhead(resp *http.Response, limit int64) error {
 		return nil
 	}
 
-	head, err := readAtMost(resp.Body, resp.ContentLength, limit)
+	head, err := readAtMost(resp.Body, resp.ContentLength, limit, nil)
 	if err != nil {
 		return err
 	}

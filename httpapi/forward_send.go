@@ -10,6 +10,7 @@ import (
 	"net/http/httptrace"
 
 	"github.com/leasehold/leasehold/httpapi/multiplex"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -43,6 +44,12 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 	defer cancel()
 	stopWatching := f.endWaits(c, cancel)
 	defer stopWatching()
+
+	slot, err := f.awaitSlot(ctx, c, leader)
+	if err != nil {
+		return errNotSent
+	}
+	defer slot.Release()
 
 	resp, err := f.send(ctx, c, leader)
 	if err != nil {
@@ -90,6 +97,18 @@ func (c *call) refusedByPeer(resp *http.Response) error {
 	return errNotSent
 }
 
+// awaitSlot waits until a call may be forwarded. The slot is nil for a call that another limit counts: a wait for a target or a lock at this
+// node, and a stream at the leader.
+func (f *forwarder) awaitSlot(ctx context.Context, c *call, leader string) (*fair.Share, error) {
+	switch {
+	case c.slots.waitCounted, c.endless():
+		return nil, nil
+	case len(c.body) <= maxSmall && c.sharesConnection() && !c.slots.waitsForLock && f.canMultiplex(leader):
+		return f.sharing.Acquire(ctx, c.owner(), 1)
+	}
+	return f.alone.Acquire(ctx, c.owner(), 1)
+}
+
 // send sends the request on the kind of connection that suits it.
 func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *http.Response, err error) {
 	// The leader is told which items this node's rate limits have refused, and what it needs to continue the call.
@@ -114,7 +133,7 @@ func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *htt
 	case small && c.sharesConnection() && f.canMultiplex(leader):
 		resp, err = f.small.RoundTrip(out)
 	default:
-		resp, err = sendAlone(out, f.transportFor(c))
+		resp, err = sendAlone(out, f.transport)
 	}
 
 	span.End(err != nil)
@@ -134,17 +153,6 @@ func (c *call) sendingFailed(err error) error {
 		return &interruption{effective: true}
 	}
 	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
-}
-
-// transportFor returns the transport for a call that needs a connection of its own.
-func (f *forwarder) transportFor(c *call) *http.Transport {
-	switch {
-	case c.endless(), c.slots.waitsForLock:
-		return f.streamCalls
-	case c.slots.waitsForTarget:
-		return f.targetCalls
-	}
-	return f.transport
 }
 
 // sendAlone sends a request on a connection that it shares with no other. The transport would itself repeat a GET or a request with an

@@ -15,29 +15,44 @@ import (
 
 // Most advice in this file is for writes that name something that does not exist. They succeed, since it may be created next.
 
-// maxAdvice is the maximum number of warnings that adviseOnRules or misplacedParameters gives for one request.
+// maxAdvice is the maximum number of warnings that adviceOnRules or misplacedParameters gives for one request.
 const maxAdvice = 3
 
-// adviseOnRules warns of a policy's rules that grant nothing on the mounts that exist now. Only a caller who may list the mounts learns
-// that (T29).
-func (h *policyHandlers) adviseOnRules(c *call, p *policy.Policy) {
-	if !c.mayUse("sys/mounts", policy.Read) {
-		return
+// listingRights says what a caller may list in the call's namespace.
+type listingRights struct{ mounts, authMethods, namespaces bool }
+
+func listingRightsOf(c *call) listingRights {
+	return listingRights{
+		mounts:      c.mayUse("sys/mounts", policy.Read),
+		authMethods: c.mayUse("sys/auth", policy.Read),
+		namespaces:  c.mayUse("sys/namespaces", policy.List),
+	}
+}
+
+// adviceOnRules returns warnings of a policy's rules that grant nothing on the mounts that exist now. Only a caller who may list the mounts
+// learns that (T29).
+func (h *policyHandlers) adviceOnRules(c *call, may listingRights, p *policy.Policy) (advice []string) {
+	if !may.mounts {
+		return nil
 	}
 
 	folders := h.foldersOf(c)
-	given := 0
 	for _, r := range p.Rules {
-		// Only rules that grant something are judged, and only if they have no template and no wildcard before their end.
-		isPlain := !strings.Contains(r.Path, "{{") && !strings.ContainsAny(strings.TrimSuffix(r.Path, "*"), "+*")
-		if !isPlain || r.Capabilities.Has(policy.Deny) || given == maxAdvice {
+		if strings.Contains(r.Path, "{{") || len(advice) == maxAdvice {
 			continue
 		}
-		if fault := h.faultOfRule(c, folders, r); fault != "" {
-			c.advise(oneLine(fmt.Sprintf("path %q on line %d: %s", r.Path, r.Line, fault), maxHint))
-			given++
+
+		// Beyond its spelling, a rule is judged only if it grants something, and has no wildcard before its end.
+		fault := h.faultOfSpelling(c, may, r.Path)
+		isPlain := !strings.ContainsAny(strings.TrimSuffix(r.Path, "*"), "+*")
+		if fault == "" && isPlain && !r.Capabilities.Has(policy.Deny) {
+			fault = h.faultOfRule(c, may, folders, r)
+		}
+		if fault != "" {
+			advice = append(advice, oneLine(fmt.Sprintf("path %q on line %d: %s", r.Path, r.Line, fault), maxHint))
 		}
 	}
+	return advice
 }
 
 // mayUse reports whether the caller's policies grant a capability on a path of the call's namespace.
@@ -46,7 +61,7 @@ func (c *call) mayUse(path string, capability policy.Capability) bool {
 }
 
 // faultOfRule returns why a rule, whose only wildcard is at its end, grants nothing; "" if it may grant something.
-func (h *policyHandlers) faultOfRule(c *call, folders folderList, r policy.Rule) string {
+func (h *policyHandlers) faultOfRule(c *call, may listingRights, folders folderList, r policy.Rule) string {
 	path, isPrefix := strings.CutSuffix(r.Path, "*")
 	if rest, ok := strings.CutPrefix(r.Path, "v1/"); ok {
 		return "a rule has the path after /v1/: write " + rest
@@ -57,19 +72,33 @@ func (h *policyHandlers) faultOfRule(c *call, folders folderList, r policy.Rule)
 
 	isAuth := strings.HasPrefix(path, "auth/")
 	switch {
-	case isAuth && !c.mayUse("sys/auth", policy.Read):
+	case isAuth && !may.authMethods:
 		return ""
 	case mount != nil:
 		return faultInMount(mount, c.engines.Routes(mount), strings.TrimPrefix(path+"/", mount.Path), r)
 	case folders.overlap(path, isPrefix):
 		return ""
 	// A caller who may not list namespaces gets no advice here, since silence for only some paths would reveal them.
-	case !isAuth && !c.mayUse("sys/namespaces", policy.List):
+	case !isAuth && !may.namespaces:
 		return ""
 	case isAuth:
 		return `no auth method is enabled there: compare the path with "leasehold auth list"`
 	}
 	return `no secrets engine is enabled there: compare the path with "leasehold secrets list"`
+}
+
+// faultOfSpelling returns why a rule's path matches no request, if it has a capital where requests are lowered before policies see them.
+func (h *policyHandlers) faultOfSpelling(c *call, may listingRights, path string) string {
+	var mount *lease.Mount
+	h.state.Read(func(v *fsm.View) { mount = v.MountOf(c.ns.id, path) })
+	if !may.authMethods || mount == nil || !lease.FoldsNames(mount.Path) {
+		return ""
+	}
+
+	if inMount, below := strings.CutPrefix(path, mount.Path); below && inMount != strings.ToLower(inMount) {
+		return "the names there are in lower case, and the path of a rule is literal: write the name in lower case"
+	}
+	return ""
 }
 
 // folderList has the paths of a namespace below which a rule may grant something, sorted. Each ends in a slash.

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -18,8 +17,8 @@ import (
 // These are the limits for batches.
 const (
 	maxBatchItems = client.MaxBatch
-	maxItemsAtAll = 20 * maxBatchItems // items of all batches together that a leader carries out at the same time
-	maxApart      = 64                 // items of one batch that wait for targets at the same time
+	maxApart      = 64 // items of one batch that wait for targets at the same time
+	auditGroup    = 64 // items of one batch whose audit records are waited for together
 )
 
 var (
@@ -38,8 +37,7 @@ var (
 type batchHandlers struct {
 	pipeline *pipeline
 	lessor   *lessor.Lessor
-	partSize int          // items of a batch that are carried out together
-	running  atomic.Int64 // items of all batches that are being carried out
+	partSize int // items of a batch that are carried out together
 }
 
 // partSizeFor returns how many items of a batch are carried out together on a node with a memory limit; a limit of 0 means that it is
@@ -95,19 +93,17 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, err
 	}
 
-	// One atomic step adds the items and checks the limit, so they have to be subtracted again even if the batch is refused.
-	defer h.running.Add(-int64(len(texts)))
-	if h.running.Add(int64(len(texts))) > maxItemsAtAll {
-		return response{}, errTooManyBatches
-	}
-
 	c.handler.nothingProposed = len(texts) == 0
 	parts, err := h.runParts(h.newBatch(c), texts)
 	if err != nil {
 		h.pipeline.budget.release(c)
 		return response{}, err
 	}
-	return h.respond(c, parts, len(texts), warnings), nil
+
+	resp := h.respond(c, parts, len(texts), warnings)
+
+	h.endTurnBeforeResponse(c, parts)
+	return resp, nil
 }
 
 // runParts carries out the items, partSize of them at a time. Those that wait for targets run beside the last part, so that they hold up no
@@ -123,6 +119,7 @@ func (h *batchHandlers) runParts(b *batch, texts [][]byte) (parts []*batchPart, 
 		waiting := h.admitItems(b, part.items, first, texts[first:end])
 		apart = append(apart, waiting...)
 		if end == len(texts) {
+			apart = h.setAside(b, parts, apart)
 			finish = h.runApart(apart)
 		}
 
@@ -153,7 +150,7 @@ func (h *batchHandlers) runParts(b *batch, texts [][]byte) (parts []*batchPart, 
 			part.shrink()
 		}
 
-		// A batch that makes progress keeps its share of the memory for bodies.
+		// A batch that makes progress keeps its turn.
 		b.call.extendTurn()
 	}
 	return parts, nil
@@ -179,19 +176,38 @@ func (h *batchHandlers) interruption(b *batch, part *batchPart, apart []*batchIt
 // admitItems takes items through the pipeline and calls their handlers, except for those that may wait for a target: these are returned.
 // first is the position of the first item in its batch.
 func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts [][]byte) (apart []*batchItem) {
+	next := 0 // the first item that is admitted, but not carried out
 	for i := range items {
 		it := &items[i]
 		it.begin(b, first+i, texts[i])
-		err := h.pipeline.admit(&it.call)
+		it.err = h.pipeline.admit(&it.call)
 
 		// The request revokes the token after its last use, so it needs the token as the item has left it.
 		if it.call.caller.useTaken {
 			b.call.caller.token = it.call.caller.token
 		}
 
+		// With audit devices, several items are admitted before the first is carried out, so that their records share a write.
+		if b.call.audit.requestRecorded && i+1-next < auditGroup && i+1 < len(items) {
+			continue
+		}
+		apart = h.proceed(b, items[next:i+1], apart)
+		next = i + 1
+	}
+	return apart
+}
+
+// proceed calls the handlers of the admitted items once their requests are recorded. It appends to apart those that may wait for a target.
+func (h *batchHandlers) proceed(b *batch, items []batchItem, apart []*batchItem) []*batchItem {
+	for i := range items {
+		it := &items[i]
+		if it.err == nil {
+			// The budget comes last, because it must know the real sizes of the responses before this one.
+			it.err = steps{h.pipeline.audit.awaitRecords, h.pipeline.budget.admit}.run(&it.call)
+		}
+
 		switch {
-		case err != nil:
-			it.err = err
+		case it.err != nil:
 		case it.call.slots.waitsForTarget:
 			// The next leader could not continue such an item, so a hand-over has to wait for the batch.
 			if it.call.callsTargetOnce() {
@@ -255,7 +271,7 @@ func splitBatch(body []byte) (texts [][]byte, warnings []string, err error) {
 		return nil, nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: " +
 			"set preview in each item that revokes")
 	case len(unknown) > 0:
-		warnings = []string{"Endpoint ignored these unrecognized parameters: [" + strings.Join(unknown, " ") + "]"}
+		warnings = []string{field.UnknownWarning(unknown)}
 	}
 	return texts, warnings, nil
 }
@@ -268,6 +284,42 @@ func (h *batchHandlers) carryOut(it *batchItem) {
 		return
 	}
 	it.finish(resp, err)
+}
+
+// setAside ends the turn of a batch whose items are about to wait for targets, and charges it for the memory that it keeps meanwhile. If
+// that does not fit, it refuses those items. It returns the ones that may wait.
+func (h *batchHandlers) setAside(b *batch, parts []*batchPart, apart []*batchItem) []*batchItem {
+	whole := b.call
+	memory := int64(len(whole.body)) * bodyFactor
+	for _, part := range parts {
+		memory += int64(len(part.items)) * itemMemory
+	}
+
+	// Issuances have a budget of their own. If that is used up, the renewals and revocations of the same batch may still wait.
+	issues := func(it *batchItem) bool { return it.call.slots.issues }
+	if slices.ContainsFunc(apart, issues) {
+		if h.pipeline.bodies.setAside(whole, whole.slots.owner.Issuing(), memory) {
+			return apart
+		}
+		apart = refuseItems(apart, issues)
+	}
+
+	if len(apart) == 0 || h.pipeline.bodies.awaitAside(whole, whole.slots.owner, memory) {
+		return apart
+	}
+	return refuseItems(apart, func(*batchItem) bool { return true })
+}
+
+// refuseItems refuses the items that match because too many others wait, and returns the rest.
+func refuseItems(items []*batchItem, match func(*batchItem) bool) (rest []*batchItem) {
+	for _, it := range items {
+		if match(it) {
+			it.err = errTooManyBatches
+		} else {
+			rest = append(rest, it)
+		}
+	}
+	return rest
 }
 
 // runApart starts to carry out the items that may wait for targets. The function that it returns waits for them.

@@ -83,7 +83,7 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 	c.basis.confirmed = b.confirmed.Load()
 
 	// Each item looks the token up for itself. One that ends during its batch was not guessed, so it counts as no failure.
-	c.caller.tokenHash = parent.caller.tokenHash
+	c.caller.hashed = parent.caller.hashed
 	c.caller.badToken = lease.ErrDenied
 
 	// The item's commands are labelled with its number, so that the next leader knows which items are committed.
@@ -97,7 +97,7 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 func (it *batchItem) read() error {
 	c := &it.call
 	var err error
-	if c.params, err = jsoncodec.DecodeObject(it.text); err != nil {
+	if c.params, err = jsoncodec.DecodeParameters(it.text); err != nil {
 		return decodeError(err)
 	}
 
@@ -214,6 +214,9 @@ func (it *batchItem) finish(resp response, err error) {
 	resp, err = p.conclude(c, resp, err)
 	if err == nil {
 		err = resp.encode()
+		if err == nil {
+			err = p.budget.settle(it, resp.encoded)
+		}
 		if err != nil {
 			// What the item has created is revoked, since the client cannot be told of it.
 			p.revokeUndelivered(c, resp)
@@ -225,5 +228,9 @@ func (it *batchItem) finish(resp response, err error) {
 	resp.data = nil
 	it.response = resp
 	it.err = err
-	p.budget.settle(it)
+
+	// A failure has no data, so this only gives back what was charged for it, and cannot fail.
+	if err != nil {
+		_ = p.budget.settle(it, nil)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/leasehold/leasehold/client"
@@ -63,42 +64,90 @@ func (h *batchHandlers) respond(c *call, parts []*batchPart, count int, warnings
 	}
 }
 
+// endTurnBeforeResponse reduces a batch whose items are recorded to its results, and ends its turn. Its client may be slow to read, which
+// must not hold up others. If the results find no room in the budget for responses, the turn goes on covering them for a while.
+func (h *batchHandlers) endTurnBeforeResponse(c *call, parts []*batchPart) {
+	if c.slots.turn == nil {
+		return
+	}
+
+	size := int64(len(c.body))
+	for _, part := range parts {
+		part.shrink()
+		size += int64(len(part.results))
+	}
+
+	// The results of lookups and issuances have been charged already.
+	share := h.pipeline.budget.shareOf(c)
+	if missing := size - share.Held(); missing <= 0 || share.TryGrow(missing) {
+		c.endTurn()
+	}
+}
+
 // recordPart writes the audit records of a part's items, and counts the items. It does nothing after shrink.
 func (h *batchHandlers) recordPart(part *batchPart) {
-	for i := range part.items {
-		it := &part.items[i]
-		h.record(it)
-		if it.err != nil {
-			part.refused++
+	for group := range slices.Chunk(part.items, auditGroup) {
+		for i := range group {
+			h.record(&group[i])
 		}
-		if it.call.audit.unrecorded {
-			part.unrecorded++
+
+		for i := range group {
+			it := &group[i]
+			if err := h.pipeline.audit.awaitRecords(&it.call); err != nil {
+				h.withhold(it, err)
+			}
+
+			if it.err != nil {
+				part.refused++
+			}
+			if it.call.audit.unrecorded {
+				part.unrecorded++
+			}
 		}
 	}
 }
 
-// recordInterruption completes the audit records of the items of an attempt that was interrupted.
+// recordInterruption completes the audit records of the items of an attempt that was interrupted, and ignores a failure to do so.
 func (h *batchHandlers) recordInterruption(parts []*batchPart) {
 	for _, part := range parts {
-		for i := range part.items {
-			h.pipeline.audit.recordInterruption(&part.items[i].call)
+		for group := range slices.Chunk(part.items, auditGroup) {
+			for i := range group {
+				h.pipeline.audit.recordInterruption(&group[i].call)
+			}
+			for i := range group {
+				_ = h.pipeline.audit.awaitRecords(&group[i].call)
+			}
 		}
 	}
 }
 
-// record writes the result of an item to the audit devices. A success that no device accepts becomes a failure: see revokeUndelivered.
+// record queues the result of an item for the audit devices.
 func (h *batchHandlers) record(it *batchItem) {
-	p, c := h.pipeline, &it.call
-	if it.err == nil {
-		if it.err = p.audit.recordResponse(c, &it.response, it.response.resultStatus(), nil); it.err == nil {
-			return
-		}
-		p.revokeUndelivered(c, it.response)
+	if it.err != nil {
+		h.refuse(it)
+	} else if err := h.pipeline.audit.recordResponse(&it.call, &it.response, it.response.resultStatus(), nil); err != nil {
+		h.withhold(it, err)
+	}
+}
+
+// withhold replaces the result of an item by err, because no audit device has accepted its record. See revokeUndelivered.
+func (h *batchHandlers) withhold(it *batchItem, err error) {
+	if it.err != nil {
+		it.failure = describeError(err)
+		return
 	}
 
+	h.pipeline.revokeUndelivered(&it.call, it.response)
+	it.err = err
+	h.refuse(it)
+}
+
+// refuse makes the error of an item its result, and queues its audit records if it has none yet.
+func (h *batchHandlers) refuse(it *batchItem) {
+	c := &it.call
 	it.response = response{}
 	c.audit.unrecorded = c.audit.unrecorded || (!c.audit.requestRecorded && !it.isRecorded())
-	it.failure = p.refuse(c, c.uncertainIfBegun(it.err))
+	it.failure = h.pipeline.refuse(c, c.uncertainIfBegun(it.err))
 }
 
 // writeResults writes the results in pieces, so that a large response is not copied as a whole.
@@ -145,6 +194,10 @@ func (it *batchItem) appendResult(b []byte) []byte {
 	if it.failure.code != "" {
 		b = append(b, `,"error_code":`...)
 		b = jsoncodec.AppendString(b, string(it.failure.code))
+	}
+	if it.failure.subcode != "" {
+		b = append(b, `,"error_subcode":`...)
+		b = jsoncodec.AppendString(b, string(it.failure.subcode))
 	}
 	b = append(b, `,"errors":`...)
 	b = jsoncodec.AppendStrings(b, it.failure.texts)

@@ -125,14 +125,14 @@ func TestT21_TheAnswersOfABatchHaveABudget(t *testing.T) {
 				len(a.text), served, refused)
 		}
 
-		free := httpapi.FillResponseBudget(r.server)
+		free := httpapi.FillResponseBudget(r.server, "")
 		before := len(r.Proposer.Commands())
 		a = r.root("POST", "sys/leases/batch", batchOf(1, lookup, lookup, `{"operation":"issue","path":"locks/b"}`, renew))
 		if got := itemStatuses(t, a); got != "map[200:2 429:2]" || len(r.Proposer.Commands()) != before+1 {
 			t.Errorf("on a full node: got %s, want the first look-up and the renewal, and nothing issued", got)
 		}
 		free()
-		if used, _ := httpapi.ResponseBudget(r.server); used != 0 {
+		if used := httpapi.ResponseBudget(r.server); used != 0 {
 			t.Errorf("%d bytes were not returned", used)
 		}
 	})
@@ -143,11 +143,11 @@ func TestT21_ALargeAnswerWaitsForRoom(t *testing.T) {
 		r := newRig(t)
 		body := `{"lease_id":"` + r.largeLease() + `"}`
 		whole := len(r.root("POST", "sys/leases/lookup", body).text)
-		free := httpapi.FillResponseBudget(r.server)
+		free := httpapi.FillResponseBudget(r.server, "")
 		answered := make(chan reply, 1)
 		go func() { answered <- quickAsk(r.server.Handler(), "POST", "sys/leases/lookup", "root", body) }()
 		synctest.Wait()
-		if _, awaited := httpapi.ResponseBudget(r.server); !awaited || len(answered) > 0 {
+		if len(answered) > 0 {
 			t.Fatal("the request does not wait on a node without room")
 		}
 		want(t, "a small answer meanwhile", r.root("LIST", "sys/leases/lookup", ""), 200)
@@ -155,7 +155,7 @@ func TestT21_ALargeAnswerWaitsForRoom(t *testing.T) {
 		if a := <-answered; a.status != 200 || len(a.text) != whole {
 			t.Errorf("got %d with %d bytes, want all %d", a.status, len(a.text), whole)
 		}
-		if used, _ := httpapi.ResponseBudget(r.server); used != 0 {
+		if used := httpapi.ResponseBudget(r.server); used != 0 {
 			t.Errorf("%d bytes were not returned", used)
 		}
 	})

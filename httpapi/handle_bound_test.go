@@ -163,7 +163,7 @@ func TestARoleWhoseMaximumItsMountCutsGetsAdvice(t *testing.T) {
 		"connection_url":"postgresql://a:b@db.example.com/app","allowed_roles":"*"}`)
 
 	const (
-		ofDatabase = `{"db_name":"main","creation_statements":"CREATE ROLE \"{{name}}\" PASSWORD '{{password}}'",`
+		ofDatabase = `{"db_name":"main","creation_statements":"CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'",`
 		ofUser     = `{"password":"correct horse",`
 		tune       = ` tune -namespace=team -max-lease-ttl=87600h `
 	)

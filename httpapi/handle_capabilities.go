@@ -38,7 +38,7 @@ func (h *capabilityHandlers) routes() []route {
 			input: field.NewTable(accessorField, askedPath, askedPaths), body: capabilitiesRequest{},
 			output: capabilities{}, form: apidoc.AtTop, serve: h.capabilitiesAccessor,
 			help: "Returns the capabilities of the token with an accessor: accessor, path or paths."},
-		{path: "sys/internal/ui/resultant-acl", operation: read, output: resultant{},
+		{path: "sys/internal/ui/resultant-acl", operation: read, large: true, output: resultant{},
 			serve: h.resultantACL, help: "Returns all rules of the calling token's policies."},
 	}
 }
@@ -109,7 +109,12 @@ func (h *capabilityHandlers) capabilitiesFound(c *call, unknown error, find func
 	if !ok {
 		return response{}, unknown
 	}
-	return h.describe(c, h.acls.get(d.token), "", paths), nil
+
+	acl, err := h.acls.get(c.ctx, d.token)
+	if err != nil {
+		return response{}, err
+	}
+	return h.describe(c, acl, "", paths), nil
 }
 
 // readPaths returns the requested paths without their leading slashes.
@@ -242,16 +247,21 @@ type resultantRule struct {
 // resultantACL serves sys/internal/ui/resultant-acl.
 func (h *capabilityHandlers) resultantACL(c *call) (response, error) {
 	data := resultant{Root: c.grant.acl.Root(), Exact: map[string]resultantRule{}, Glob: map[string]resultantRule{}}
-	for _, m := range c.grant.acl.Rules() {
-		path := c.caller.tokenNS.path + m.Pattern
-		switch {
-		case m.Exact:
-			data.Exact[path] = describeRule(m)
-		case m.Prefix:
-			data.Glob[path[:len(path)-1]] = describeRule(m)
-		default:
-			data.Glob[path] = describeRule(m)
+	err := h.acls.withRules(c.ctx, c.grant.acl, c.caller.tokenNS.path, func(rules []policy.Merged) {
+		for _, m := range rules {
+			path := c.caller.tokenNS.path + m.Pattern
+			switch {
+			case m.Exact:
+				data.Exact[path] = describeRule(m)
+			case m.Prefix:
+				data.Glob[path[:len(path)-1]] = describeRule(m)
+			default:
+				data.Glob[path] = describeRule(m)
+			}
 		}
+	})
+	if err != nil {
+		return response{}, err
 	}
 	return response{data: data, mountType: systemType}, nil
 }

@@ -92,7 +92,7 @@ func TestTheCubbyholeDoesNothingElse(t *testing.T) {
 			r.policyToken("reads", `path "cubbyhole/*" { capabilities = ["read"] }`),
 		} {
 			got, like := r.call("GET", cubbyhole+"?token="+w, token, ""), r.call("GET", "cubbyhole/other", token, "")
-			if got.status != like.status || got.text != strings.ReplaceAll(like.text, "cubbyhole/other", cubbyhole) {
+			if got.status != like.status || got.withoutHint() != strings.ReplaceAll(like.withoutHint(), "cubbyhole/other", cubbyhole) {
 				t.Errorf("%q: got %d %s, want it to be like %d %s", token, got.status, got.text, like.status, like.text)
 			}
 		}

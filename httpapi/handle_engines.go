@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -32,6 +33,13 @@ func (c *call) mountRequest() engines.Request {
 		Earlier:    c.earlier(),
 		CreateOnly: c.grant.createOnly,
 	}
+}
+
+// readOfObject returns the request that reads what the call changes.
+func (c *call) readOfObject() engines.Request {
+	read := c.mountRequest()
+	read.Operation, read.Params, read.CreateOnly = backend.Read, nil, false
+	return read
 }
 
 // mountRoutes are the routes for all paths below a mount. The engine decides the class of a path.
@@ -72,10 +80,18 @@ type engineHandlers struct {
 
 // handleMount serves the paths of a mount that create neither a lease nor a token: those of the classes Query and Change.
 func (h *engineHandlers) handleMount(c *call) (response, error) {
-	result, err := h.engines.Handle(c.ctx, c.mountRequest())
+	req := c.mountRequest()
+	req.MayList = func(path string) bool { return c.mayUse(c.mount.Path+path, policy.List) }
+	req.BeforeOpening = c.beforeDecoding
+
+	before := h.shownIfRestricted(c)
+	result, err := h.engines.Handle(c.ctx, req)
 	if err != nil {
-		return response{}, err
+		fields, _ := h.engines.Fields(c.mount, req.Operation, req.Path)
+		return response{}, withHintOfPEM(err, fields, c.params)
 	}
+
+	result = result.WithAdvice(h.adviceOnSlips(c, before))
 	h.adviseOnPolicies(c)
 
 	// An engine returns no result if a read finds nothing, or if a change has nothing to report.

@@ -38,13 +38,14 @@ type eventHandlers struct {
 	feed       *events.Feed
 	authorizer *authorizer
 	streams    *streams
+	cpu        *cpuTurns
 	now        func() time.Time
 	log        *slog.Logger
 }
 
 func newEventHandlers(cfg *Config, p *pipeline) *eventHandlers {
 	h := &eventHandlers{node: cfg.Node, state: cfg.State, lessor: cfg.Core.Lessor, authorizer: p.authorize, streams: p.forward.streams,
-		now: cfg.Now, log: cfg.Log}
+		cpu: p.budget.cpu, now: cfg.Now, log: cfg.Log}
 	h.feed = events.New(cfg.State, h.logTime)
 	registerStreamMetrics(cfg.Metrics, h.streams.count)
 	return h
@@ -131,11 +132,11 @@ func (h *eventHandlers) watch(c *call) (response, error) {
 	}
 
 	// The stream counts towards the node's limits until the call ends.
-	holder := h.holderOf(c.caller.token)
-	if err := h.streams.enter(holder); err != nil {
+	share, err := h.streams.enter(c.owner(), h.holderOf(c.caller.token))
+	if err != nil {
 		return response{}, err
 	}
-	c.atEnd(func() { h.streams.leave(holder) })
+	c.atEnd(share.Release)
 	return response{stream: s.run}, nil
 }
 

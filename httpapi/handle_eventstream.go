@@ -60,16 +60,18 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 			renewed = s.h.state.WatchRenewals()
 		}
 
-		batch, err := s.h.feed.Next(s.at, s.options, eventBatch)
+		more, err := s.readNext()
 		if err != nil {
-			s.h.log.Error("an event stream ended", "request_id", c.id, "err", err)
 			return err
 		}
-		s.add(&batch)
-		s.at = batch.Next
+
+		// The token may have ended while the stream waited for its turn.
+		if len(s.buf) > 0 && !s.viewer.refresh() {
+			return nil
+		}
 
 		// An idle stream gets a heartbeat: an empty comment, and its position.
-		if !batch.More && s.h.now().Sub(s.wrote) >= eventHeartbeat {
+		if !more && s.h.now().Sub(s.wrote) >= eventHeartbeat {
 			s.buf = append(s.buf, ":\n"...)
 			s.writePosition()
 		}
@@ -79,11 +81,32 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 			return nil
 		}
 
-		if !batch.More && !s.wait(looked, happened, renewed) {
+		if !more && !s.wait(looked, happened, renewed) {
 			return nil
 		}
 	}
 	return nil
+}
+
+// readNext adds the next events of the journals, and reports whether there are more. It does that in a turn, because a fleet of clients
+// that catch up at once would take all processors.
+func (s *eventStream) readNext() (more bool, err error) {
+	c := s.viewer.call
+	turn, err := s.h.cpu.take(c)
+	if err != nil {
+		// The client has left, or the node is busy. In that case the stream tries again after its next wait.
+		return false, nil
+	}
+	defer turn.Release()
+
+	batch, err := s.h.feed.Next(s.at, s.options, eventBatch)
+	if err != nil {
+		s.h.log.Error("an event stream ended", "request_id", c.id, "err", err)
+		return false, err
+	}
+	s.add(&batch)
+	s.at = batch.Next
+	return batch.More, nil
 }
 
 // wait waits until it is time for the next read of the journals, and returns false if the stream is over. looked is the time of the last

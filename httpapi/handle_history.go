@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor/events"
 )
 
 // maxHistory is the maximum number of leases in a page of the history, and defaultHistory the number if the request has no limit.
@@ -25,7 +28,8 @@ var errNoHistory = &lease.Error{
 func (h *eventHandlers) historyRoutes() []route {
 	return []route{
 		{path: "sys/leases/history", operation: read, access: unlessDenied, large: true,
-			input:  field.NewTable(append([]field.Field{pageAfter, pageLimit, usernameField}, recordFilter...)...),
+			input: field.NewTable(append([]field.Field{pageAfter, pageLimit, usernameField, existedAtField, childrenField},
+				recordFilter...)...),
 			output: client.HistoryPage{}, serve: h.listHistory, help: "Lists leases that have ended, newest first."},
 		{path: "sys/leases/history/config", operation: read, access: sudo, rootOnly: true,
 			output: client.HistoryConfig{}, serve: h.readHistoryConfig,
@@ -38,6 +42,12 @@ func (h *eventHandlers) historyRoutes() []route {
 			help: "Describes one lease, current or ended, and its history."},
 	}
 }
+
+var existedAtField = textField("existed_at",
+	"Only leases whose credentials existed at this time, or may have. The call fails if the history does not reach back that far.")
+
+var errHistoryOfOthers = denied("existed_at needs all leases that match: " +
+	"that takes read and sudo on sys/leases/search, and list and sudo on sys/leases/lookup and below it")
 
 var historyFields = field.NewTable(durationField("duration", "How long the history of a lease is kept."),
 	numberField("max_bytes", "The maximum memory for the history on each node, in bytes.")).Named("History")
@@ -72,58 +82,122 @@ func (h *eventHandlers) readHistory(c *call) (response, error) {
 	return response{data: history, mountType: systemType}, nil
 }
 
+// historySearch is a search of the history, in each namespace that it covers.
+type historySearch struct {
+	name      lease.NamePattern
+	existedAt lease.Time
+
+	filters map[string]*events.Filter // by the IDs of the namespaces
+	viewers map[string]*viewer        // likewise
+	onlyOwn bool                      // in some namespace, the caller sees only the leases of its own token
+}
+
+// cover adds the call's namespace to a search. It returns false if the caller may not make this search there.
+func (s *historySearch) cover(c *call, viewer *viewer) bool {
+	filter := readEventFilter(c)
+	filter.Name, filter.ExistedAt = s.name, s.existedAt
+
+	switch {
+	case viewer.acl.Root():
+	case s.existedAt != 0:
+		// A part of the leases would be taken for all that existed. The refusal of a single record shows that it matches, so this is only
+		// for callers who can search the leases that still exist anyway.
+		searching := policy.Request{Path: viewer.prefix + "sys/leases/search", Capability: policy.Read, Sudo: true}
+		if !viewer.lists(cmp.Or(filter.Prefix, filter.Mount)) || !viewer.acl.Check(searching).Allowed {
+			return false
+		}
+	case !viewer.lists(filter.Prefix):
+		// Such a caller searches its own leases, unless it names an accessor. The viewer checks each record in any case.
+		filter.Accessor = cmp.Or(filter.Accessor, c.caller.token.Accessor)
+		s.onlyOwn = true
+	}
+
+	s.filters[c.ns.id], s.viewers[c.ns.id] = &filter, viewer
+	return true
+}
+
 // listHistory serves sys/leases/history.
 func (h *eventHandlers) listHistory(c *call) (response, error) {
 	in := c.reader()
-	filter, limit, before := readEventFilter(c), in.Limit(), uint64(0)
+	search := &historySearch{filters: map[string]*events.Filter{}, viewers: map[string]*viewer{}}
 	var username string
-	username, filter.Name = c.readUsername()
-
-	// The list goes from new to old, so the parameter after names the record before which the page begins.
-	if after := in.String("after"); after != "" {
-		var err error
-		if before, err = strconv.ParseUint(after, 10, 64); err != nil || before == 0 {
-			in.Failf("after: %q is not a value of next from a response", after)
-		}
+	username, search.name = c.readUsername()
+	if search.existedAt = timeOf(in, "existed_at", c.basis.now); search.existedAt > c.basis.now {
+		in.Failf("existed_at: this time is in the future")
 	}
+
+	mayRead := func() bool { return search.cover(c, h.viewer(c)) }
+	allowed := mayRead()
+	limit, before := min(cmp.Or(in.Limit(), defaultHistory), maxHistory), readHistoryPosition(in)
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	if limit == 0 {
-		limit = defaultHistory
+	if !allowed {
+		return response{}, errHistoryOfOthers
 	}
 
-	// A caller who may not list these leases searches its own, unless it names an accessor. The viewer checks each record in any case.
-	viewer := h.viewer(c)
-	onlyOwn := !viewer.acl.Root() && !viewer.lists(filter.Prefix)
-	if filter.Accessor == "" && onlyOwn {
-		filter.Accessor = c.caller.token.Accessor
+	covered, err := h.authorizer.scopeOf(c, mayRead)
+	if err = cmp.Or(err, in.Err()); err != nil {
+		return response{}, err
 	}
-
-	found, next, err := h.feed.History(c.ns.id, filter, before, min(limit, maxHistory))
+	found, next, err := h.feed.History(search.filters, before, limit)
 	if err != nil {
 		return response{}, err
 	}
 
-	page := client.HistoryPage{Leases: []client.LeaseEvent{}, Username: username}
-	for i := range found {
-		if r := &found[i]; viewer.sees(r) {
-			page.Leases = append(page.Leases, describeRecord(r, r.Kind.String()))
+	// Records are dropped all the time, so this is checked after they were read, and for each page.
+	if search.existedAt != 0 {
+		if err := h.feed.CheckHistoryAt(search.existedAt, c.basis.now); err != nil {
+			return response{}, err
 		}
 	}
 
-	// An empty result gets hints on what may be the reason.
-	none := len(page.Leases) == 0 && next == 0
-	c.tellNoneFound(none)
-	c.explainUsername(filter.Name, none)
-	if none && onlyOwn {
-		c.tellNotCovered("the leases of other tokens were not searched: that needs list and sudo on sys/leases/lookup and below it")
+	page := client.HistoryPage{Leases: []client.LeaseEvent{}, Username: username, ExistedAt: timeOrNil(search.existedAt),
+		Scope: covered.Scope}
+	for i := range found {
+		if r := &found[i]; search.viewers[r.Namespace].sees(r) {
+			e := describeRecord(r, r.Kind.String())
+			if covered.ChildNamespaces || search.existedAt != 0 {
+				e.Namespace = covered.names[r.Namespace]
+			}
+			page.Leases = append(page.Leases, e)
+		} else if search.existedAt != 0 {
+			// Earlier pages may have had other leases of this namespace, so it is too late to leave it out.
+			c.handler.coverage.hint = "a rule of the token hides leases in the namespace " + covered.names[r.Namespace]
+			return response{}, errHistoryOfOthers
+		}
 	}
-
 	if next != 0 {
 		page.Next = strconv.FormatUint(next, 10)
 	}
+
+	c.explainHistory(search, len(page.Leases) == 0 && next == 0)
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
+}
+
+// readHistoryPosition reads the parameter after. The history goes from new to old, so it names the record before which a page begins.
+func readHistoryPosition(in *field.Reader) (before uint64) {
+	after := in.String("after")
+	if after == "" {
+		return 0
+	}
+
+	before, err := strconv.ParseUint(after, 10, 64)
+	if err != nil || before == 0 {
+		in.Failf("after: %q is not a value of next from a response", after)
+	}
+	return before
+}
+
+// explainHistory gives hints on what may be the reason for an empty result.
+func (c *call) explainHistory(search *historySearch, none bool) {
+	c.tellNoneFound(none)
+	c.explainUsername(search.name, none)
+
+	// A list of several namespaces can be complete for some, and so look complete for all.
+	if search.onlyOwn && (none || len(search.filters) > 1) {
+		c.tellNotCovered("the leases of other tokens were not searched: that needs list and sudo on sys/leases/lookup and below it")
+	}
 }
 
 // readHistoryConfig serves sys/leases/history/config.

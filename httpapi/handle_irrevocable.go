@@ -14,7 +14,7 @@ import (
 
 func (h *leaseHandlers) irrevocableRoutes() []route {
 	return []route{
-		{path: "sys/leases/count", operation: read,
+		{path: "sys/leases/count", operation: read, large: true,
 			input: field.NewTable(countedType, includeChildren), query: irrevocableQuery, output: client.LeaseCount{},
 			serve: h.countLeases, bodyOnRead: true, help: "Counts leases by mount: type=irrevocable, include_child_namespaces."},
 		{path: "sys/leases", operation: read, access: sudo, large: true,

@@ -11,7 +11,7 @@ import (
 
 func (h *leaseHandlers) jobRoutes() []route {
 	return []route{
-		{path: "sys/leases/jobs", operation: read, access: sudo, input: field.NewTable(pageLimit),
+		{path: "sys/leases/jobs", operation: read, access: sudo, large: true, input: field.NewTable(pageLimit),
 			output: client.JobList{}, serve: h.listJobs, help: "Lists revocations of many leases, newest first: limit."},
 		{path: "sys/leases/jobs/{id}", operation: read, access: sudo, input: field.NewTable(inPath("id", "The ID of the job.")),
 			output: client.Job{}, serve: h.readJob, help: "Returns the progress of a revocation."},

@@ -66,7 +66,7 @@ type joinInput struct {
 }
 
 var joinFields = field.NewTable(textField("leader_api_addr", "The URL of a member's API."),
-	textField("leader_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the system."),
+	textField("leader_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the system.").TakingPEM(),
 	ignored("retry"), ignored("leader_client_cert"), ignored("leader_client_key"), ignored("leader_tls_servername"),
 	ignored("auto_join"), ignored("auto_join_scheme"), ignored("auto_join_port"), ignored("non_voter"))
 
@@ -108,9 +108,12 @@ func (h *joinHandlers) joinCluster(c *call) (response, error) {
 		h.log.Warn("the cluster to join cannot be reached", "err", cause, "client", c.addr)
 	}
 	if err != nil {
-		return response{}, err
+		return response{}, withHintOfPEM(err, joinFields, c.params)
 	}
 
+	for _, lost := range joinFields.LostPEM(c.params) {
+		c.advise(lost)
+	}
 	return response{unenveloped: client.RaftJoin{Joined: h.node.HasState()}}, nil
 }
 

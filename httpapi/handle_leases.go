@@ -31,11 +31,12 @@ func (c *call) oneLease() error {
 
 // leaseHandlers serve the paths of leases.
 type leaseHandlers struct {
-	lessor  *lessor.Lessor
-	barrier *barrier.Barrier
-	state   *fsm.State
-	nodeID  string
-	targets targetStatus
+	lessor     *lessor.Lessor
+	barrier    *barrier.Barrier
+	state      *fsm.State
+	nodeID     string
+	targets    targetStatus
+	authorizer *authorizer
 
 	vaultStatusCodes bool // see Config
 }
@@ -108,6 +109,9 @@ func (h *leaseHandlers) lookupLease(c *call) (response, error) {
 	// A lookup shows the data that is stored with a lease only to the token that owns it.
 	isOwner := found.Lease.Owner == c.caller.token.Hash
 	if isOwner && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
+		if err := c.beforeDecoding(len(found.Lease.Data)); err != nil {
+			return response{}, err
+		}
 		lookup.Data, err = h.barrier.OpenData(found.Lease)
 		if err != nil {
 			return response{}, err
@@ -256,6 +260,8 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 		return response{}, err
 	}
 
+	c.tellOutlasting(h.lessor.OutlastingLease(c.ns.id, c.leaseID))
+
 	// An item of a batch that does not wait for its target joins the commands that are proposed together.
 	if together := c.together(); together != nil && !sync {
 		// A joined revocation does not report whether the lease existed. But an ID of another namespace cannot exist in this one.
@@ -283,6 +289,7 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 		return response{}, err
 	}
 
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, lessor.Criteria{Prefix: c.captured}))
 	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Sync: sync, Earlier: c.earlier()})
 	c.tellCriteria(lessor.Criteria{Prefix: c.captured})
 	c.tellRevoked(r, err)
@@ -291,6 +298,7 @@ func (h *leaseHandlers) revokePrefix(c *call) (response, error) {
 
 // revokeForce serves sys/leases/revoke-force, which always waits.
 func (h *leaseHandlers) revokeForce(c *call) (response, error) {
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, lessor.Criteria{Prefix: c.captured}))
 	r, err := h.lessor.RevokePrefix(c.ctx, c.ns.id, c.captured, lessor.PrefixOptions{Force: true, Earlier: c.earlier()})
 	c.tellCriteria(lessor.Criteria{Prefix: c.captured})
 	c.tellRevoked(r, err)

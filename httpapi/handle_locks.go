@@ -83,7 +83,7 @@ func (h *lockHandlers) listLocks(c *call) (response, error) {
 
 	// The holders' data is decrypted only now, when the state is no longer locked.
 	for _, l := range found {
-		shown, err := h.describeLock(l)
+		shown, err := h.describeLock(c, l)
 		if err != nil {
 			return response{}, err
 		}
@@ -129,7 +129,7 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 
 		if l.Index != asked.Index || ctx.Err() != nil {
 			stop()
-			shown, err := h.describeLock(l)
+			shown, err := h.describeLock(c, l)
 			return response{data: shown, warnings: warnings, mountType: c.mount.Type}, err
 		}
 
@@ -156,11 +156,17 @@ func (h *lockHandlers) reauthorize(c *call) error {
 }
 
 // describeLock returns a lock as clients see it, with the decrypted data of its holders.
-func (h *lockHandlers) describeLock(l fsm.Lock) (client.LockState, error) {
+func (h *lockHandlers) describeLock(c *call, l fsm.Lock) (client.LockState, error) {
 	out := client.LockState{Path: l.Path, Index: l.Index, Limit: l.Limit, Waiters: l.Waiters,
 		Holders: []client.LockHolder{}, Blocked: []client.BlockedPlace{}}
 
+	dataBytes := 0
 	for _, held := range l.Holders {
+		dataBytes += len(held.Lease.Data)
+		if err := c.beforeDecoding(dataBytes); err != nil {
+			return out, err
+		}
+
 		data, err := h.barrier.OpenData(held.Lease)
 		if err != nil {
 			return out, err

@@ -191,6 +191,7 @@ func (h *maintenanceHandlers) remount(c *call) (response, error) {
 		return response{}, lease.Errorf(lease.Invalid, "both 'from' and 'to' path must be specified as a string")
 	}
 
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, lessor.Criteria{Prefix: strings.Trim(from, "/")}))
 	job, err := h.mounts.Move(c.ctx, c.ns.id, from, to)
 	if err != nil {
 		return response{}, err

@@ -160,6 +160,7 @@ func status(w http.ResponseWriter) int {
 type metricsHandlers struct {
 	registry *telemetry.Registry
 	now      func() time.Time
+	token    *scrapeToken
 }
 
 func (h *metricsHandlers) routes() []route {
@@ -187,6 +188,7 @@ func (h *metricsHandlers) readMetrics(c *call) (response, error) {
 
 	switch format {
 	case "prometheus":
+		h.token.note(c)
 		return response{stream: func(w http.ResponseWriter) error {
 			h.registry.Prometheus().ServeHTTP(w, c.r)
 			return nil

@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/field"
@@ -31,7 +33,12 @@ var configFields = slices.Concat(settingFields(), []field.Field{
 // settingFields returns the fields of lease.MountConfig.
 func settingFields() (fields []field.Field) {
 	for _, setting := range lease.MountDurations {
-		fields = append(fields, durationField(setting.Name, setting.Help))
+		f := durationField(setting.Name, setting.Help)
+		if f.Name == "max_lease_ttl" {
+			f.Restriction = field.Restricts(fmt.Sprintf("leases and tokens can now last %d days, unless their role sets a maximum",
+				systemTTL/(24*time.Hour)))
+		}
+		fields = append(fields, f)
 	}
 	for _, setting := range lease.MountNumbers {
 		fields = append(fields, numberField(setting.Name, setting.Help))

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -20,12 +21,14 @@ import (
 type mountHandlers struct {
 	state   *fsm.State
 	mounts  *mounts.Table
+	lessor  *lessor.Lessor
 	targets targetStatus
+	log     *slog.Logger
 }
 
 func (h *mountHandlers) routes() []route {
 	return []route{
-		{path: "sys/mounts", operation: read, output: mountsByPath{}, form: apidoc.AtTop,
+		{path: "sys/mounts", operation: read, large: true, output: mountsByPath{}, form: apidoc.AtTop,
 			serve: h.listMounts, help: "Lists the secrets engines."},
 		{path: "sys/mounts/{path}", operation: read, output: client.Mount{}, form: apidoc.AtTop,
 			serve: h.readMount, help: "Describes one secrets engine."},
@@ -39,7 +42,8 @@ func (h *mountHandlers) routes() []route {
 			serve: h.readTune, help: "Reads the effective settings of a mount."},
 		{path: "sys/mounts/{path}/tune", operation: write, where: onLeader,
 			input: tuneFields, body: client.MountConfigInput{}, serve: h.tuneMount, help: "Changes the settings of a mount."},
-		{path: "sys/auth", operation: read, output: mountsByPath{}, form: apidoc.AtTop, serve: h.listAuth, help: "Lists the auth methods."},
+		{path: "sys/auth", operation: read, large: true, output: mountsByPath{}, form: apidoc.AtTop,
+			serve: h.listAuth, help: "Lists the auth methods."},
 		{path: "sys/auth/{path}", operation: read, access: sudo, output: client.Mount{},
 			form: apidoc.AtTop, serve: h.readMount, help: "Describes one auth method."},
 		{path: "sys/auth/{path}", operation: write, where: onLeader, access: sudo, input: mountFields,
@@ -52,7 +56,7 @@ func (h *mountHandlers) routes() []route {
 			help: "Reads the effective settings of an auth method."},
 		{path: "sys/auth/{path}/tune", operation: write, where: onLeader, access: sudo,
 			input: tuneFields, body: client.MountConfigInput{}, serve: h.tuneMount, help: "Changes the settings of an auth method."},
-		{path: "sys/internal/ui/mounts", operation: read, access: optionalToken, output: visibleMounts{}, serve: h.visibleMounts,
+		{path: "sys/internal/ui/mounts", operation: read, access: optionalToken, large: true, output: visibleMounts{}, serve: h.visibleMounts,
 			help: "Lists the mounts that the token can use; without a token, those that everybody can see."},
 		{path: "sys/internal/ui/mounts/{path}", operation: read, access: anyToken, output: client.MountAt{},
 			serve: h.preflight, help: "Describes the mount of a path, for clients."},
@@ -255,8 +259,10 @@ func (h *mountHandlers) disableMount(c *call) (response, error) {
 		c.tellUnchanged()
 	}
 
+	ofMount := lessor.Criteria{Prefix: strings.Trim(c.mountPath(), "/")}
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, ofMount))
 	job, err := h.mounts.Disable(c.ctx, c.ns.id, c.mountPath())
-	c.tellCriteria(lessor.Criteria{Prefix: strings.Trim(c.mountPath(), "/")})
+	c.tellCriteria(ofMount)
 	return c.revoked(job, true, err)
 }
 
@@ -294,14 +300,26 @@ func (h *mountHandlers) tuneMount(c *call) (response, error) {
 		return response{}, err
 	}
 
+	before := maxTTLOf(h.mountAtPath(c))
 	if err := h.mounts.Tune(c.ctx, c.ns.id, c.mountPath(), req); err != nil {
 		return response{}, err
 	}
 
 	var tuned *lease.Mount
 	h.state.Read(func(v *fsm.View) { tuned = v.MountOf(c.ns.id, c.mountPath()) })
+	for _, text := range slices.Concat(c.reportLifted(h.log, tuneFields, before, maxTTLOf(tuned)), adviceOnSeconds(tuneFields, c.params)) {
+		c.advise(text)
+	}
 	h.adviseOnMount(c, tuned)
 	return noContentOrWarnings(append(warnings, in.Warnings()...)), nil
+}
+
+// maxTTLOf returns the one restriction among a mount's settings, nil if there is no mount. A read would show the default for an empty one.
+func maxTTLOf(m *lease.Mount) field.Shown {
+	if m == nil {
+		return nil
+	}
+	return field.Shown{"max_lease_ttl": m.Config.MaxTTL}
 }
 
 // tunedConfig reads the settings in the request, and returns a function that applies those that were sent.

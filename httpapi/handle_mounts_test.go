@@ -71,3 +71,56 @@ func TestOptionsCannotSetAMountsSettings(t *testing.T) {
 		says(t, "the public mounts", r.call("GET", "sys/internal/ui/mounts", "", ""), 200, `"data":{"auth":{},"secret":{}}`)
 	})
 }
+
+func TestADenialOfAnAuthMethodInANamespaceCoversThePathsForSecretsEngines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithAuthMethods(t)
+		for _, team := range []string{"shop", "billing"} {
+			want(t, team, r.root("POST", "sys/namespaces/"+team, ""), 200)
+			want(t, team, r.root("POST", team+"/sys/auth/apps", `{"type":"approle"}`), 204)
+		}
+		token := r.policyToken("tuner", `path "+/sys/mounts/*" { capabilities = ["read", "update", "sudo"] }
+			path "shop/sys/auth/*" { capabilities = ["deny"] }`)
+
+		for _, path := range []string{"sys/mounts/auth/apps/tune", "sys/mounts/auth/apps"} {
+			want(t, "the denied "+path, r.call("GET", "shop/"+path, token, ""), 403)
+			want(t, "the denied "+path+" by header", r.call("GET", path, token, "", inNamespace("shop")), 403)
+			want(t, "its neighbour's "+path, r.call("GET", "billing/"+path, token, ""), 200)
+		}
+	})
+}
+
+// Terraform reads auth methods like this, and the list shows the token the same anyway.
+func TestATokenThatListsAuthMethodsReadsOneDespiteADenial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithAuthMethods(t, "apps")
+		token := r.policyToken("reader", `path "sys/mounts/*" { capabilities = ["read"] }
+			path "sys/auth" { capabilities = ["read"] }
+			path "sys/auth/*" { capabilities = ["deny"] }`)
+
+		want(t, "the read", r.call("GET", "sys/mounts/auth/apps", token, ""), 200)
+	})
+}
+
+func TestAnAppRoleHasOneNameInEverySpelling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithAuthMethods(t, "apps")
+		want(t, "the role", r.root("POST", "auth/apps/role/Jenkins", `{"token_ttl":"1h"}`), 204)
+
+		lower, capital := r.root("GET", "auth/apps/role/jenkins/role-id", ""), r.root("GET", "auth/apps/role/JENKINS/role-id", "")
+		want(t, "its ID", capital, 200)
+		if lower.data()["role_id"] != capital.data()["role_id"] {
+			t.Errorf("got two roles: %s and %s", lower.text, capital.text)
+		}
+
+		token := r.policyToken("others", `path "auth/apps/*" { capabilities = ["update"] }
+			path "auth/apps/role/jenkins/*" { capabilities = ["deny"] }`)
+		want(t, "past a denial", r.call("POST", "auth/apps/role/Jenkins/secret-id", token, ""), 403)
+
+		// The path of a rule stays literal, so one with a capital matches nothing.
+		for capability, rest := range map[string]string{"deny": "+", "update": "secret*"} {
+			rule := `path "auth/apps/role/Jenkins/` + rest + `" { capabilities = ["` + capability + `"] }`
+			wantAdvice(t, capability, r.root("PUT", "sys/policies/acl/capital", policyBody(rule)), "write the name in lower case")
+		}
+	})
+}

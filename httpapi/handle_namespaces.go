@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
@@ -31,6 +32,7 @@ func describeNamespace(ns *fsm.Namespace) namespaceInfo {
 type namespaceHandlers struct {
 	state      *fsm.State
 	namespaces *mounts.Namespaces
+	lessor     *lessor.Lessor
 }
 
 func (h *namespaceHandlers) routes() []route {
@@ -166,6 +168,7 @@ func (h *namespaceHandlers) patchNamespace(c *call) (response, error) {
 // deleteNamespace serves sys/namespaces/:path with DELETE. When it returns, nothing in the namespace can be used any more.
 // The bodies are those of OpenBao, whose client treats an empty response as an error.
 func (h *namespaceHandlers) deleteNamespace(c *call) (response, error) {
+	c.tellOutlasting(h.lessor.OutlastingNamespace(c.ns.path + strings.Trim(c.captured, "/") + "/"))
 	job, err := h.namespaces.Delete(c.ctx, c.ns.id, c.captured)
 	if err != nil {
 		return response{}, err

@@ -2,14 +2,23 @@ package httpapi
 
 import (
 	"strings"
+
+	"github.com/leasehold/leasehold/backend"
 )
 
 // needsNoToken reports whether a request is served without a token: its route is open, or the token is optional and none was sent.
 func (c *call) needsNoToken() bool {
-	if c.route == nil {
+	if c.route == nil || c.needsTokenToWrap() {
 		return false
 	}
 	return c.route.access == open || (c.route.access == optionalToken && c.bearer() == "")
+}
+
+// needsTokenToWrap reports whether a call needs a token because its response is to be wrapped, and so stored. Routes that hand out a token
+// are exempt, since their callers prove in another way who they are. Help is never wrapped.
+func (c *call) needsTokenToWrap() bool {
+	handsOutToken := c.route.class == backend.Login || c.route.givesRootToken
+	return c.wrapTTL != 0 && !handsOutToken && !c.help
 }
 
 // handleWithoutToken serves paths of a mount that require no token and create none, such as the first step of a login with
@@ -39,8 +48,9 @@ const visibleWithoutLogin = "unauth"
 // listPublicMounts serves sys/internal/ui/mounts for a caller without a token. It fills list with the mounts whose listing_visibility is
 // visibleWithoutLogin.
 func (h *mountHandlers) listPublicMounts(c *call, list visibleMounts) (response, error) {
+	// A namespace that does not exist looks like one that shows no mounts.
 	if !c.nsKnown {
-		return response{}, errNoNamespace
+		return response{data: list, mountType: systemType}, nil
 	}
 
 	for _, m := range h.mountsOf(c) {

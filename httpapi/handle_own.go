@@ -20,9 +20,10 @@ const maxOffers = 1000
 // ownHandlers tell callers which leases they and their descendants hold, and which credentials they may lease. Their routes need no policy
 // rule.
 type ownHandlers struct {
-	state   *fsm.State
-	lessor  *lessor.Lessor
-	engines *engines.Router
+	state      *fsm.State
+	lessor     *lessor.Lessor
+	engines    *engines.Router
+	authorizer *authorizer
 }
 
 func (h *ownHandlers) routes() []route {
@@ -31,7 +32,7 @@ func (h *ownHandlers) routes() []route {
 			input: field.NewTable(pageAfter, pageLimit), output: client.FoundLeases{}, serve: h.listLeases,
 			help: "Lists the active leases of the calling token and its descendants: after, limit."},
 		{path: "sys/internal/ui/credentials", operation: read, access: anyToken, large: true, aboutSelf: true,
-			input:  field.NewTable(textField("path", "Only the credential at this path.")),
+			input:  field.NewTable(textField("path", "Only the credential at this path."), childrenField),
 			output: client.Offers{}, serve: h.listOffers, help: "Lists the credentials that the calling token may lease. Issues nothing."},
 	}
 }
@@ -59,20 +60,64 @@ func (h *ownHandlers) listLeases(c *call) (response, error) {
 // listOffers serves sys/internal/ui/credentials. An offer is a role for which the caller may get a lease. The response names only roles
 // that the caller could find by reading their paths (T29).
 func (h *ownHandlers) listOffers(c *call) (response, error) {
+	covered, err := h.authorizer.scopeOf(c, nil)
+	if err != nil {
+		return response{}, err
+	}
+
 	in := c.reader()
 	only := in.String("path")
+	if only != "" && covered.ChildNamespaces {
+		in.Failf("path: it can lead into a namespace below by itself: leave out include_child_namespaces")
+	}
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
 
-	// A token may ask from a namespace above its own, as it may read the credentials. Their paths then begin with its namespace.
+	list := &offerList{Offers: client.Offers{Credentials: []client.Offer{}, Scope: covered.Scope}}
+	for _, ns := range covered.namespaces {
+		if c.ctx.Err() != nil {
+			return response{}, errScopeTooSlow
+		}
+
+		// Each namespace may take as much work to evaluate the policies as a call in it.
+		c.grant.reacher = nil
+		c.within(ns, func() { h.addOffers(c, list, only, covered.label(ns.ID)) })
+	}
+
+	found := response{data: list.Offers, warnings: append(in.Warnings(), list.unread...), mountType: systemType}
+	return found.orPartial(list.firstErr)
+}
+
+// offerList is a list of offers that is being made. A role or a mount that cannot be read does not hide the others. It gets a warning, and
+// the first such error fails the call, with the list as a partial result.
+type offerList struct {
+	client.Offers
+	unread   []string
+	firstErr error
+}
+
+// addOffers adds the offers of the call's namespace to a list, or only the one at a path. label is the name that they get for their
+// namespace, if any.
+func (h *ownHandlers) addOffers(c *call, list *offerList, only, label string) {
+	// A token may ask from a namespace above its own, as it may read the credentials. Their paths then begin with its namespace, unless the
+	// label names that.
 	above := c.caller.pathToTokenNS
+	if label != "" {
+		above = ""
+	}
 	if only != "" {
 		rest, isWithin := strings.CutPrefix(only, above)
 		if !isWithin || rest == "" {
-			return response{data: client.Offers{Credentials: []client.Offer{}}, warnings: in.Warnings(), mountType: systemType}, nil
+			return
 		}
 		only = rest
+	}
+
+	// A warning has no field for the namespace, so its path begins with that.
+	inList := ""
+	if label != "" {
+		inList = c.ns.path
 	}
 
 	scope := h.offerScope(c, only)
@@ -89,28 +134,24 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 		return d.Allowed || (only != "" && d.Refusal == policy.BadParameter)
 	}
 
-	// A role or a mount that cannot be read does not hide the others. It gets a warning, and the first such error fails the call, with the
-	// list as a partial result.
-	list := client.Offers{Credentials: []client.Offer{}}
-	var unread []string
-	var firstErr error
 	for _, m := range scope.mounts {
 		if list.More || !c.reaches(below+m.Path) {
 			continue
 		}
 		for offer, err := range h.engines.Offers(m, wanted) {
-			if len(list.Credentials)+len(unread) == maxOffers {
+			if len(list.Credentials)+len(list.unread) == maxOffers {
 				list.More = true
 				break
 			}
 			if err != nil {
-				firstErr = cmp.Or(firstErr, err)
-				unread = append(unread, below+cmp.Or(offer.Path, m.Path)+" could not be read")
+				list.firstErr = cmp.Or(list.firstErr, err)
+				list.unread = append(list.unread, inList+below+cmp.Or(offer.Path, m.Path)+" could not be read")
 				continue
 			}
 
 			shown := describeOffer(offer, c.basis.now, scope.tokenExpiry, scope.tokenEnd)
 			shown.Path = above + below + offer.Path
+			shown.Namespace = label
 			shown.Type = m.Type
 			shown.Description = m.Description
 			shown.Revocable = c.mayRevokeOwn(below, offer.Path)
@@ -120,9 +161,6 @@ func (h *ownHandlers) listOffers(c *call) (response, error) {
 			list.Credentials = append(list.Credentials, shown)
 		}
 	}
-
-	found := response{data: list, warnings: append(in.Warnings(), unread...), mountType: systemType}
-	return found.orPartial(firstErr)
 }
 
 // offerScope is what a list of offers needs from the state.

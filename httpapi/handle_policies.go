@@ -20,6 +20,7 @@ import (
 type policyHandlers struct {
 	state    *fsm.State
 	policies *mounts.Policies
+	acls     *aclCache
 }
 
 func (h *policyHandlers) routes() []route {
@@ -32,7 +33,7 @@ func (h *policyHandlers) routes() []route {
 			body: policyInput{}, serve: h.writePolicy, lowerCase: true, help: "Writes a policy: policy (HCL or JSON)."},
 		{path: "sys/policies/acl/{name}", operation: remove, where: onLeader, input: policyNameOnly,
 			serve: h.deletePolicy, lowerCase: true, help: "Deletes a policy."},
-		{path: "sys/policy", operation: list | read, canonical: "sys/policies/acl",
+		{path: "sys/policy", operation: list | read, large: true, canonical: "sys/policies/acl",
 			output: oldPolicies{}, form: apidoc.AtTop, serve: h.listPoliciesOld, help: "The old name of sys/policies/acl."},
 		{path: "sys/policy/{name}", operation: read, canonical: "sys/policies/acl",
 			input: policyNameOnly, output: client.Policy{}, form: apidoc.AtTop, serve: h.readPolicyOld, lowerCase: true,
@@ -159,13 +160,13 @@ func (h *policyHandlers) writePolicy(c *call) (response, error) {
 	if err != nil {
 		return response{}, lease.Errorf(lease.Invalid, "failed to parse policy: %s", err)
 	}
-	parsed, err := policy.Parse(c.captured, text)
+	review, err := h.review(c, text)
 	if err != nil {
-		return response{}, lease.Errorf(lease.Invalid, "failed to parse policy: %s", err)
+		return response{}, err
 	}
 
 	// Older members cannot read templates or their settings, so PutTemplated first checks the cluster's feature level.
-	if parsed.Templated() || allow != (policy.Allow{}) {
+	if review.templated || allow != (policy.Allow{}) {
 		err = h.policies.PutTemplated(c.ctx, c.ns.id, c.captured, text, allow)
 	} else {
 		err = h.policies.Put(c.ctx, c.ns.id, c.captured, text)
@@ -174,8 +175,44 @@ func (h *policyHandlers) writePolicy(c *call) (response, error) {
 		return response{}, err
 	}
 
-	h.adviseOnRules(c, parsed)
-	return noContentOrWarnings(slices.Concat(parsed.Warnings, parsed.Overruled(), h.unknownMounts(c, parsed), in.Warnings())), nil
+	for _, advice := range review.advice {
+		c.advise(advice)
+	}
+	return noContentOrWarnings(slices.Concat(review.warnings, in.Warnings())), nil
+}
+
+// policyReview is what a write needs to know of a valid policy.
+type policyReview struct {
+	templated bool
+	warnings  []string // for the body of the response
+	advice    []string // for its headers
+}
+
+// review parses a policy that is to be written. That counts as a compilation, so all that needs the parsed form is done here, and none of
+// it is kept while the write waits for the cluster.
+func (h *policyHandlers) review(c *call, text string) (policyReview, error) {
+	// Checking the caller's policies may need a compilation too, which must not wait for this one.
+	may := listingRightsOf(c)
+
+	// Writes have a queue of their own, so that they do not hold up the namespace's other requests.
+	share, err := h.acls.admit(c.ctx, lease.Tenant(c.ns.path), "writes in "+c.ns.id, workOn(text))
+	if err != nil {
+		return policyReview{}, err
+	}
+	defer share.Release()
+
+	parsed, err := policy.Parse(c.captured, text)
+	if err != nil {
+		refusal := lease.Invalidf("failed to parse policy: %s", err)
+		refusal.Hint = policy.Hint(err)
+		return policyReview{}, refusal
+	}
+
+	return policyReview{
+		templated: parsed.Templated(),
+		warnings:  slices.Concat(parsed.Warnings, parsed.Overruled(), h.unknownMounts(c, parsed)),
+		advice:    h.adviceOnRules(c, may, parsed),
+	}, nil
 }
 
 // unknownMounts returns a warning for each auth mount that a template names and that cannot give it a value: one that the call's namespace

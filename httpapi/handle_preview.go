@@ -77,6 +77,7 @@ func (h *leaseHandlers) preview(c *call, of lessor.Criteria) (response, error) {
 	}
 	c.tellNoneFound(p.Leases == 0)
 	c.tellCriteria(of)
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, of))
 
 	// Callers take a preview that finds nothing as proof that a revocation is complete. So it must also count the ended leases that the
 	// search does not find, and whose credentials may still work.

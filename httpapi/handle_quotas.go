@@ -74,7 +74,8 @@ func (a *authorizer) mayChangeQuota(t *lease.Token, quota string) bool {
 		return false
 	}
 
-	acl := a.acls.get(t)
+	acl, cancel := a.aclOf(t)
+	defer cancel()
 	return acl.Root() || acl.Check(policy.Request{Path: leaseQuotaPath + "/" + quota, Capability: policy.Update}).Allowed
 }
 

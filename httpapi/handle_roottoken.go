@@ -19,9 +19,9 @@ type rootTokenHandlers struct {
 
 func (h *rootTokenHandlers) routes() []route {
 	return []route{
-		{path: "sys/init", operation: write, where: onLeader, access: open, output: client.InitResponse{},
+		{path: "sys/init", operation: write, where: onLeader, access: open, givesRootToken: true, output: client.InitResponse{},
 			form: apidoc.Bare, serve: h.initialize, help: "Initializes the cluster and returns the root token."},
-		{path: "sys/generate-root", operation: write, where: onLeader, access: open,
+		{path: "sys/generate-root", operation: write, where: onLeader, access: open, givesRootToken: true,
 			input: rootTokenFields, body: client.RootRequest{}, output: client.RootToken{}, serve: h.generateRoot,
 			help: "Creates a root token for a holder of the seal key: nonce, time, proof."},
 	}

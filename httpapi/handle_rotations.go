@@ -2,12 +2,13 @@ package httpapi
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/suggest"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/periodic"
 )
 
@@ -18,61 +19,72 @@ const (
 )
 
 // rotationHandlers show the rotations of all engines. The leader serves them, since only it knows which ones fail.
-type rotationHandlers struct{ loop *periodic.Loop }
+type rotationHandlers struct {
+	loop       *periodic.Loop
+	authorizer *authorizer
+}
 
 func (h *rotationHandlers) routes() []route {
 	return []route{
 		{path: "sys/rotations", operation: read, where: onLeader, access: sudo, input: rotationListFields, output: client.RotationList{},
 			large: true, serve: h.listRotations,
-			help: "Lists static roles and the engines' own accounts, with next rotation and last error: contains, failing, after, limit."},
+			help: "Lists static roles and the engines' own accounts, with next rotation and last error: " +
+				"contains, failing, after, limit, include_child_namespaces."},
 	}
 }
 
 var rotationListFields = field.NewTable(textField("contains", "A part of the accounts' paths, which include the mount."),
-	flagField("failing", "Whether to list only accounts that are overdue or have an error."), pageAfter, pageLimit)
+	flagField("failing", "Whether to list only accounts that are overdue or have an error."), pageAfter, pageLimit, childrenField)
 
-// listRotations serves sys/rotations.
+// listRotations serves sys/rotations. The totals of its page count all accounts, whatever the filters.
 func (h *rotationHandlers) listRotations(c *call) (response, error) {
-	in := c.reader()
-	part, onlyFailing, after := in.String("contains"), in.Bool("failing", false), in.String("after")
-	limit := min(cmp.Or(in.Limit(), defaultRotations), maxRotations)
-	if err := in.Err(); err != nil {
-		return response{}, err
-	}
-
-	all, err := h.loop.Accounts(c.ns.id)
+	covered, err := h.authorizer.scopeOf(c, nil)
 	if err != nil {
 		return response{}, err
 	}
 
-	page := rotationPage(all, limit, func(a periodic.Account) bool {
-		return a.Path > after && strings.Contains(a.Path, part) && (!onlyFailing || a.IsFailing())
-	})
+	in := c.reader()
+	part, onlyFailing := in.String("contains"), in.Bool("failing", false)
+	limit := min(cmp.Or(in.Limit(), defaultRotations), maxRotations)
+	after, err := covered.place(in.String("after"))
+	if err = cmp.Or(in.Err(), err); err != nil {
+		return response{}, err
+	}
+
+	page := client.RotationList{Accounts: []client.RotatedAccount{}, Scope: covered.Scope}
+	var last lessor.Place
+	for _, ns := range covered.namespaces {
+		accounts, err := h.loop.Accounts(ns.ID)
+		if err != nil {
+			return response{}, err
+		}
+
+		page.Total += len(accounts)
+		for _, a := range accounts {
+			if a.IsFailing() {
+				page.Failing++
+			}
+
+			isNew := ns.Path >= after.Namespace && a.Path > after.KeyIn(ns.Path)
+			if !isNew || !strings.Contains(a.Path, part) || (onlyFailing && !a.IsFailing()) {
+				continue
+			}
+			if len(page.Accounts) == limit {
+				page.Next = covered.next(last)
+				continue
+			}
+
+			if shown, exists := describeRotated(a); exists {
+				shown.Namespace = covered.label(ns.ID)
+				shown.Held, shown.LastError = suggest.InNamespace(shown.Held, ns.Path), suggest.InNamespace(shown.LastError, ns.Path)
+				page.Accounts = append(page.Accounts, shown)
+				last = lessor.Place{Namespace: ns.Path, Key: a.Path}
+			}
+		}
+	}
+
 	c.tellNoneFound(len(page.Accounts) == 0)
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
-}
-
-// rotationPage describes the first limit accounts that are wanted. The totals of the page count all accounts, wanted or not. The slice all
-// is filtered in place.
-func rotationPage(all []periodic.Account, limit int, wanted func(periodic.Account) bool) client.RotationList {
-	page := client.RotationList{Accounts: []client.RotatedAccount{}, Total: len(all)}
-	for _, a := range all {
-		if a.IsFailing() {
-			page.Failing++
-		}
-	}
-
-	found := slices.DeleteFunc(all, func(a periodic.Account) bool { return !wanted(a) })
-	if len(found) > limit {
-		found, page.Next = found[:limit], found[limit-1].Path
-	}
-
-	for _, a := range found {
-		if shown, exists := describeRotated(a); exists {
-			page.Accounts = append(page.Accounts, shown)
-		}
-	}
-	return page
 }
 
 // describeRotated returns an account as responses show it. exists is false if it has been deleted since it was listed. An account that

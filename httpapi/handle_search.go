@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -22,7 +24,8 @@ func (h *leaseHandlers) searchRoutes() []route {
 		{path: "sys/leases/search", operation: read, access: sudo, large: true,
 			input: searchFields, output: client.FoundLeases{}, media: []string{"text/csv", "application/x-ndjson"}, serve: h.searchLeases,
 			help: "Finds leases: prefix, mount, role, accessor, display_name, auth, address, label, username, status, " +
-				"expires_before, expires_after, issued_before, issued_after, sort, after, limit, fields, format."},
+				"expires_before, expires_after, issued_before, issued_after, sort, after, limit, fields, format, " +
+				"include_child_namespaces."},
 	}
 }
 
@@ -48,8 +51,10 @@ var (
 		textField("issued_after", "Only leases that were issued after this time."),
 		textField("sort", "id, issue_time or expire_time; a leading - reverses the order."),
 		pageAfter, pageLimit,
-		field.Field{Name: "fields", Kind: field.Strings, Help: "The fields to return; default: all."},
-		textField("format", "json, ndjson or csv."))...)
+		field.Field{Name: "fields", Kind: field.Strings,
+			Help: "The fields to return; default: all but namespace, engine, username and end_time."},
+		textField("format", "json, ndjson or csv."),
+		childrenField)...)
 	previewFields      = field.NewTable(criteriaFields...)
 	revokeSearchFields = field.NewTable(append(slices.Clone(criteriaFields), syncField,
 		numberField("at_most",
@@ -58,9 +63,9 @@ var (
 
 // These limit the number of leases on a page.
 const (
-	defaultFound = 1000    // if the request has no limit
+	defaultFound = 1000    // in JSON, if the request has no limit
 	maxFound     = 10_000  // the most in JSON
-	maxLines     = 100_000 // the most in the formats that are written line by line
+	maxLines     = 100_000 // the most, and the default, in the formats that are written line by line
 )
 
 // criteriaOf reads the criteria of a search.
@@ -91,34 +96,46 @@ var (
 	leaseStatuses = []string{"any", "pending", "active", "revoking", "irrevocable", "ended"}          // lease.Status, then "ended"
 )
 
-// searchLeases serves sys/leases/search.
-func (h *leaseHandlers) searchLeases(c *call) (response, error) {
+// readSearch reads what a search selects, its order and its page. format is that of the response.
+func readSearch(c *call, format string) lessor.SearchRequest {
 	in := c.reader()
-	order := choice(in, "sort", searchOrders...)
-	format := searchFormats[choice(in, "format", searchFormats...)]
-	fields := chosenFields(in)
 
-	limit, most := in.Int("limit", 0), maxFound
+	usual, most := defaultFound, maxFound
 	if format != "json" {
-		most = maxLines
+		usual, most = maxLines, maxLines
 	}
-	if limit == 0 {
-		limit = defaultFound
-	}
+	limit := cmp.Or(in.Int("limit", 0), usual)
 	if limit < 0 || limit > most {
 		in.Failf("limit: %d is not between 1 and %d: page with 'after'", limit, most)
 	}
 
-	// The first three of searchOrders are ascending, and the other three are the same ones descending.
 	req := lessor.SearchRequest{Criteria: criteriaOf(in), Status: lease.Status(choice(in, "status", leaseStatuses...)),
 		IssuedAfter: timeOf(in, "issued_after", c.basis.now), IssuedBefore: timeOf(in, "issued_before", c.basis.now),
 		ExpiresAfter: timeOf(in, "expires_after", c.basis.now), ExpiresBefore: timeOf(in, "expires_before", c.basis.now),
-		Order: fsm.Order(order % 3), Descending: order >= 3, After: in.String("after"), Limit: limit}
+		After: in.String("after"), Limit: limit}
 
 	// "ended" is not a status of its own. It follows the last one in leaseStatuses.
 	if req.Status > lease.Irrevocable {
 		req.Status, req.Ended = 0, true
 	}
+	return req
+}
+
+// searchLeases serves sys/leases/search.
+func (h *leaseHandlers) searchLeases(c *call) (response, error) {
+	covered, err := h.authorizer.scopeOf(c, nil)
+	if err != nil {
+		return response{}, err
+	}
+
+	in := c.reader()
+	order := choice(in, "sort", searchOrders...)
+	format := searchFormats[choice(in, "format", searchFormats...)]
+	fields := chosenFields(in, covered.ChildNamespaces)
+	req := readSearch(c, format)
+
+	// The first three of searchOrders are ascending, and the other three are the same ones descending.
+	req.Order, req.Descending = fsm.Order(order%3), order >= 3
 
 	var username string
 	username, req.Name = c.readUsername()
@@ -126,24 +143,26 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 		return response{}, err
 	}
 
-	found, err := h.lessor.Search(c.ctx, c.ns.id, req, c.basis.now)
+	var found *lessor.SearchResult
+	if covered.ChildNamespaces {
+		found, err = h.lessor.SearchAcross(c.ctx, covered.namespaces, req, c.basis.now)
+	} else {
+		found, err = h.lessor.Search(c.ctx, c.ns.id, req, c.basis.now)
+	}
 	if err != nil {
 		return response{}, err
 	}
-
-	none := len(found.Leases) == 0 && found.Next == ""
-	c.tellNoneFound(none)
-	c.explainUsername(req.Name, none)
-	c.tellCriteria(req.Criteria)
+	c.explainSearch(covered, req, len(found.Leases) == 0 && found.Next == "")
 
 	// A short page that has a successor means that the search has stopped early.
 	warnings := in.Warnings()
-	if found.Next != "" && len(found.Leases) < limit {
+	if found.Next != "" && len(found.Leases) < req.Limit {
 		warnings = append(warnings,
 			"no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
 	}
+	leases := describeAllFound(found.Leases, covered, fields, c.basis.now)
 
-	// The formats with one lease on each line have no envelope, so the warnings and the start of the next page go into headers.
+	// The formats with one lease on each line have no envelope, so what it would say goes into headers.
 	if format != "json" {
 		return response{held: int64(len(found.Leases)) * sizePerItem, stream: func(w http.ResponseWriter) error {
 			for _, text := range warnings {
@@ -152,26 +171,49 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 			if found.Next != "" {
 				w.Header().Set(client.NextHeader, found.Next)
 			}
-			return writeFound(w, format, fields, found.Leases, c.basis.now)
+			w.Header().Set(client.ChildNamespacesHeader, strconv.FormatBool(covered.ChildNamespaces))
+			return writeFound(w, format, fields, leases)
 		}}, nil
 	}
 
-	page := client.FoundLeases{Leases: make([]client.FoundLease, len(found.Leases)), Next: found.Next, Username: username}
-	for i := range found.Leases {
-		page.Leases[i] = fields.pick(describeFound(&found.Leases[i], c.basis.now))
+	page := client.FoundLeases{Leases: make([]client.FoundLease, 0, len(found.Leases)), Next: found.Next, Username: username,
+		Scope: covered.Scope}
+	for l := range leases {
+		page.Leases = append(page.Leases, fields.Pick(l))
 	}
 	return response{data: page, warnings: warnings, mountType: systemType}, nil
+}
+
+// explainSearch records what a search has not covered. none means that it is over, and has found nothing.
+func (c *call) explainSearch(covered *scope, req lessor.SearchRequest, none bool) {
+	c.tellNoneFound(none)
+	c.tellReadsAsComplete()
+	c.explainUsername(req.Name, none)
+
+	// A search by user name finds ended leases too, and is about no token that could have left others.
+	if req.Name.IsZero() {
+		c.tellCriteria(req.Criteria)
+	}
+
+	if req.Auth != "" && len(covered.namespaces) > 1 {
+		c.tellNotCovered("-auth may miss what a login holds in namespaces below its own: " +
+			"leave it out, and filter -format=csv by its columns auth and auth_role")
+	}
 }
 
 // describeFound returns a lease that a search has found, with all fields.
 func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 	l := f.Lease
-	d := &client.FoundLease{ID: l.ID, Mount: f.Mount, Role: l.Role, Status: f.EffectiveStatus.String(), IssueTime: timeOrNil(l.IssueTime),
+	d := &client.FoundLease{ID: l.ID, Role: l.Role, Status: f.EffectiveStatus.String(), IssueTime: timeOrNil(l.IssueTime),
 		ExpireTime: timeOrNil(l.ExpireTime), TTL: int64(l.Remaining(now).Seconds()),
 		Renewals: int(l.Generation), LastRenewal: timeOrNil(l.LastRenewal),
 		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0,
 		Labels:    l.Labels(), Requester: describeRequester(f.From),
 		MaxExpireTime: timeOrNil(f.Bound.End), LimitedBy: string(f.Bound.Limit)}
+
+	if f.Mount != nil {
+		d.Mount = f.Mount.Path
+	}
 
 	// A lease that is not active has no time left, even if its expiry is still ahead.
 	if f.EffectiveStatus != lease.Active {
@@ -199,7 +241,9 @@ func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 
 	// A search has more parameters than a revocation, such as status and limit. Ignoring one would revoke more than the same search shows.
 	for _, f := range searchFields.Fields() {
-		if _, sent := c.params[f.Name]; sent && !slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name }) {
+		narrows := f.Name != childrenField.Name &&
+			!slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name })
+		if _, sent := c.params[f.Name]; sent && narrows {
 			in.Failf("%s: a revocation cannot be limited by this parameter: it ends all leases that meet the other criteria", f.Name)
 		}
 	}
@@ -212,6 +256,7 @@ func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 		return response{}, lease.Errorf(lease.Invalid, "nothing was revoked: %s", strings.Join(unknown, ". "))
 	}
 
+	c.tellOutlasting(h.lessor.Outlasting(c.ns.id, k))
 	job, err := h.lessor.RevokeFound(c.ctx, c.ns.id, k, displayOf(k), how)
 	c.tellCriteria(k)
 	if err == nil && h.lessor.FoundNothing(c.ctx, c.ns.id, k, job) {

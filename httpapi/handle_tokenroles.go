@@ -56,10 +56,10 @@ type shownRole struct {
 // tokenRoleFields returns the parameters of a write of a token role: its own, and roleFields with their old names.
 func tokenRoleFields() []field.Field {
 	fields := []field.Field{roleName,
-		policyNames("allowed_policies", "The policies that tokens of the role can have."),
-		globbed(policyNames("allowed_policies_glob", "Glob patterns for policy names; * matches any text.")),
-		policyNames("disallowed_policies", "The policies that tokens of the role cannot have."),
-		globbed(policyNames("disallowed_policies_glob", "Glob patterns for policy names; * matches any text.")),
+		policyNames("allowed_policies", "The policies that tokens of the role can have.").Restricting(allowList),
+		globbed(policyNames("allowed_policies_glob", "Glob patterns for policy names; * matches any text.")).Restricting(allowList),
+		policyNames("disallowed_policies", "The policies that tokens of the role cannot have.").Restricting(denyList),
+		globbed(policyNames("disallowed_policies_glob", "Glob patterns for policy names; * matches any text.")).Restricting(denyList),
 		flagField("orphan", "Whether tokens of the role have no parent."),
 		{Name: "renewable", Kind: field.Bool, Null: true, Help: "Whether tokens of the role can be renewed."},
 		textField("path_suffix", "The suffix of the path in the tokens' lease IDs."),
@@ -72,6 +72,19 @@ func tokenRoleFields() []field.Field {
 	}
 	return fields
 }
+
+// These are the restrictions of a role's lists of policies. The two allowing lists add to each other, so either one still restricts.
+var (
+	allowList = &field.Restriction{
+		Without: "tokens of the role can now have their creator's policies, or any policy if the role disallows some",
+		Holds:   func(role field.Shown) bool { return role.Lacks("allowed_policies", "allowed_policies_glob") },
+	}
+	denyList = field.Restricts("tokens of the role can now have the policies that only this list had refused")
+)
+
+// adviceOnDenyList is for a role that disallows policies and allows none by name. It works like this in Vault too.
+const adviceOnDenyList = "the role has no allowed_policies, so whoever may use it can get every policy that it does not disallow, " +
+	"also those that they do not have themselves: list what tokens may have in allowed_policies"
 
 // globbed marks a field whose texts are patterns, so that policy rules take each for all names that it matches.
 func globbed(f field.Field) field.Field {
@@ -173,15 +186,26 @@ func (h *tokenHandlers) writeTokenRole(c *call) (response, error) {
 		return response{}, errUnsupportedPath
 	}
 
-	// A copy of the role is kept for the advice below.
+	// The role before and after the change is kept for the advice below.
+	var before field.Shown
 	var written tokens.Role
 	err := h.roles.Put(c.ctx, c.ns.id, c.captured, func(r *tokens.Role) error {
+		before = describeRole(r)
 		err := changeRole(r, c.reader())
 		written = *r
 		return err
 	})
 	if err != nil {
 		return response{}, err
+	}
+
+	fields := c.route.input
+	advice := slices.Concat(c.reportLifted(h.log, fields, before, describeRole(&written)), adviceOnSeconds(fields, c.params))
+	if written.GrantsAllOthers() {
+		advice = append(advice, adviceOnDenyList)
+	}
+	for _, text := range advice {
+		c.advise(text)
 	}
 	h.adviseOnRole(c, &written)
 

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,6 +31,7 @@ type tokenHandlers struct {
 	roles   *tokens.Roles
 	barrier *barrier.Barrier
 	leases  *leaseHandlers // serves auth/token/tidy
+	log     *slog.Logger
 }
 
 func (h *tokenHandlers) routes() []route {
@@ -123,7 +126,21 @@ func (h *tokenHandlers) makeToken(c *call, req tokens.Request) (response, error)
 
 	return response{isNew: true, auth: describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer), mountType: tokenType,
 		tokenTTL: tokenTTLOf(h.state, made.Lease, made.Lease.IssueTime, made.Warnings),
-		warnings: append(made.Warnings, c.reader().Warnings()...)}, nil
+		warnings: slices.Concat(made.Warnings, c.warnOfLostPolicies(req, made.Token), c.reader().Warnings())}, nil
+}
+
+// warnOfLostPolicies warns if a request seems meant to name policies, but names none. The new token then has those of its creator or its
+// role, which are rarely fewer.
+func (c *call) warnOfLostPolicies(req tokens.Request, made *lease.Token) []string {
+	// Clients send null or an empty list when they mean none. A blank name comes from a variable that was not set.
+	list, _ := c.params["policies"].([]any)
+	_, isText := c.params["policies"].(string)
+	misnamed := c.params["policy"] != nil || c.params["token_policies"] != nil
+	if len(req.Policies) > 0 || (len(list) == 0 && !isText && !misnamed) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the field policies is empty or misspelt, so the token has got the policies %s: "+
+		"if you meant fewer, revoke it and name them", someNames(made.Policies))}
 }
 
 // tokenRequest reads the parameters of a new token, and notes whether the caller has sudo on the path.
@@ -316,6 +333,7 @@ func (h *tokenHandlers) renewAccessor(c *call) (response, error) {
 // revoke revokes a token. Its leases end at once, and so do its children unless orphanChildren is set. The response does not wait until
 // their credentials are destroyed, and names the job for that in a header.
 func (h *tokenHandlers) revoke(c *call, hash string, orphanChildren bool) (response, error) {
+	c.tellOutlasting(h.leases.lessor.OutlastingToken(hash, !orphanChildren))
 	job, err := h.tokens.Revoke(c.ctx, c.earlier(), hash, orphanChildren)
 	resp := noContent
 	resp.job = job

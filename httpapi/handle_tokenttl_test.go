@@ -45,3 +45,30 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 		})
 	}
 }
+
+func TestALeaseSaysThatItsRenewableTokenIsAboutToExpire(t *testing.T) {
+	for _, c := range []struct {
+		token, lease time.Duration
+		warned       bool
+	}{
+		{20 * time.Second, time.Hour, true},
+		{20 * time.Second, 30 * time.Second, false},
+		{10 * time.Minute, time.Hour, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			token := p.NewToken(p.Root(), tokens.Request{TTL: c.token}).Bearer
+
+			got := p.via("POST", "locks/a", token, fmt.Sprintf(`{"ttl":%q}`, c.lease))
+			want(t, "the lease", got, 200)
+			if strings.Contains(got.text, "expires in 20s: the lease ends then, unless that token is renewed") != c.warned {
+				t.Errorf("%+v: got %s", c, got.text)
+			}
+
+			// Keepers would take either of these for the final end.
+			if got.body["token_ttl"] != nil || strings.Contains(got.text, "cannot live longer") {
+				t.Errorf("%+v: got a final end in %s", c, got.text)
+			}
+		})
+	}
+}

@@ -16,13 +16,15 @@ const maxVisible = 10_000
 type viewer struct {
 	call    *call
 	h       *eventHandlers
+	ns      string          // the ID of the namespace whose records it shows
+	prefix  string          // the path of that namespace, as the caller's policies name it
 	acl     *policy.ACL     // the caller's policies, as of the last refresh
 	visible map[string]bool // by path, whether acl allows listing the leases there
 }
 
 // viewer returns a viewer for a call that has been authorized.
 func (h *eventHandlers) viewer(c *call) *viewer {
-	return &viewer{call: c, h: h, acl: c.grant.acl, visible: make(map[string]bool)}
+	return &viewer{call: c, h: h, ns: c.ns.id, prefix: c.policyPrefix(), acl: c.grant.acl, visible: make(map[string]bool)}
 }
 
 // refresh authorizes the request again, and returns false if it would be refused now, or if its namespace is gone.
@@ -51,7 +53,7 @@ func (v *viewer) refresh() bool {
 // sees reports whether the caller may see a record.
 func (v *viewer) sees(r *journal.Record) bool {
 	switch {
-	case r.Namespace != v.call.ns.id:
+	case r.Namespace != v.ns:
 		return false
 	case v.acl.Root(), r.From.Accessor != "" && r.From.Accessor == v.call.caller.token.Accessor:
 		return true
@@ -70,7 +72,7 @@ func (v *viewer) lists(path string) bool {
 	may, known := v.visible[path]
 	if !known {
 		// A rule that is limited to the caller's own leases does not show those of others.
-		at := strings.TrimSuffix(v.call.policyPrefix()+"sys/leases/lookup/"+path, "/")
+		at := strings.TrimSuffix(v.prefix+"sys/leases/lookup/"+path, "/")
 		d := v.acl.Check(policy.Request{Path: at, Capability: policy.List, Sudo: true})
 		may = d.Allowed && !d.OwnOnly
 
@@ -84,7 +86,7 @@ func (v *viewer) lists(path string) bool {
 
 // looksUp reports whether the caller may look up the lease of a record, as with sys/leases/lookup.
 func (v *viewer) looksUp(r *journal.Record) bool {
-	d := v.acl.Check(policy.Request{Path: v.call.policyPrefix() + "sys/leases/lookup", Capability: policy.Update,
+	d := v.acl.Check(policy.Request{Path: v.prefix + "sys/leases/lookup", Capability: policy.Update,
 		Params: map[string]any{"lease_id": r.ID}})
 	if !d.Allowed || !d.OwnOnly {
 		return d.Allowed

@@ -51,11 +51,17 @@ func (p *pipeline) wrap(c *call, resp response) (response, error) {
 		return resp, nil
 	}
 
+	// Only the response of sys/wrapping/wrap is the caller's own data.
+	var author *lease.Token
+	if c.route.path == lease.WrappingPath {
+		author = c.caller.token
+	}
+
 	body, err := resp.append(nil, c.id)
 	var made *tokens.Created
 	if err == nil {
 		made, err = p.wrapping.Wrap(c.ctx, tokens.WrapRequest{Namespace: c.ns.id, Path: c.path, TTL: c.wrapTTL,
-			Payload: bytes.TrimSpace(body), New: resp.isNew, ClientAddr: c.clientAddr()})
+			Payload: bytes.TrimSpace(body), New: resp.isNew, ClientAddr: c.clientAddr(), Author: author})
 	}
 	if err != nil {
 		c.handler.undelivered = true
@@ -96,7 +102,7 @@ func wrapResponse(made *tokens.Created, path string, of response) response {
 	if of.auth != nil {
 		info.WrappedAccessor = of.auth.Accessor
 	}
-	return response{wrap: info, wrappedContent: &of, mountType: of.mountType, job: of.job}
+	return response{wrap: info, wrappedContent: &of, mountType: of.mountType, job: of.job, warnings: made.Warnings}
 }
 
 // unwrappedResponse returns the part of a wrapped response that revokeUndelivered needs.

@@ -49,22 +49,23 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 
 	// The pipeline needs this group too, for previews and to complete the responses to revocations and searches.
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets,
-		vaultStatusCodes: cfg.VaultStatusCodes}
+		authorizer: p.authorize, vaultStatusCodes: cfg.VaultStatusCodes}
 	p.leases = leases
 
 	return &handlers{
-		leases:       leases,
-		own:          &ownHandlers{state: state, lessor: core.Lessor, engines: core.Router},
-		locks:        newLockHandlers(cfg, p.authorize),
-		rotations:    &rotationHandlers{loop: core.Periodic},
-		events:       newEventHandlers(cfg, p),
-		batch:        &batchHandlers{pipeline: p, lessor: core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},
-		tokens:       &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases},
-		policies:     &policyHandlers{state: state, policies: core.Policies},
+		leases:    leases,
+		own:       &ownHandlers{state: state, lessor: core.Lessor, engines: core.Router, authorizer: p.authorize},
+		locks:     newLockHandlers(cfg, p.authorize),
+		rotations: &rotationHandlers{loop: core.Periodic, authorizer: p.authorize},
+		events:    newEventHandlers(cfg, p),
+		batch:     &batchHandlers{pipeline: p, lessor: core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},
+		tokens: &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases,
+			log: cfg.Log},
+		policies:     &policyHandlers{state: state, policies: core.Policies, acls: p.authorize.acls},
 		passwords:    &passwordPolicyHandlers{state: state, policies: core.Policies, engines: core.Router},
-		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier, acls: &p.authorize.acls, locate: p.locate},
-		mounts:       &mountHandlers{state: state, mounts: core.Mounts, targets: targets},
-		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces},
+		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier, acls: p.authorize.acls, locate: p.locate},
+		mounts:       &mountHandlers{state: state, mounts: core.Mounts, lessor: core.Lessor, targets: targets, log: cfg.Log},
+		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces, lessor: core.Lessor},
 		wrapping:     &wrappingHandlers{wrapping: core.Wrapping, failures: failures},
 		maintenance:  &maintenanceHandlers{state: state, lessor: core.Lessor, mounts: core.Mounts, reconciler: core.Reconciler},
 		status: &statusHandlers{
@@ -82,7 +83,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		sealKey: &sealKeyHandlers{node: cfg.Operator, change: core.SealKeyChange, barrier: core.Barrier, keys: keys,
 			changing: make(chan struct{}, 1)},
 		clock:      &clockHandlers{node: cfg.Operator, state: state, barrier: core.Barrier, log: cfg.Log},
-		metrics:    &metricsHandlers{registry: cfg.Metrics, now: cfg.Now},
+		metrics:    &metricsHandlers{registry: cfg.Metrics, now: cfg.Now, token: watchScrapeToken(cfg)},
 		audit:      &auditHandlers{node: cfg.Operator, state: state, devices: core.AuditDevices, auditor: p.audit},
 		quotas:     &quotaHandlers{state: state, rules: core.Quotas},
 		profiles:   &profileHandlers{enabled: cfg.Pprof},
@@ -101,6 +102,6 @@ func (h *handlers) routes() []route {
 		inRoot(h.members.routes()), inRoot(h.gossip.routes()), inRoot(h.join.routes()),
 		inRoot(h.snapshots.routes()), inRoot(h.hold.routes()), inRoot(h.sealKey.routes()), inRoot(h.clock.routes()),
 		inRoot(h.metrics.routes()), inRoot(h.audit.routes()), inRoot(h.quotas.routes()),
-		inRoot(h.quotas.rateRoutes()), inRoot(h.profiles.routes()), inRoot(h.inspection.routes()),
+		inRoot(h.quotas.rateRoutes()), inRoot(h.quotas.storageRoutes()), inRoot(h.profiles.routes()), inRoot(h.inspection.routes()),
 		h.spec.routes())
 }

@@ -12,6 +12,8 @@ type Node interface {
 	statusNode
 	// Waiting returns why this node does not belong to a cluster yet, "" if it does or the reason is unknown.
 	Waiting() string
+	// Obstacle returns a mistake in the set-up that keeps the nodes from finding each other, "" if none was seen.
+	Obstacle() string
 }
 
 // Operator administers the cluster, mostly for "leasehold operator". Only handlers call it, and each group of them declares the part that

@@ -74,6 +74,8 @@ type pipeline struct {
 		LeaderID() string
 		// Waiting returns why this node does not belong to a cluster yet, "" if it does or the reason is unknown.
 		Waiting() string
+		// Obstacle returns a mistake in the set-up that keeps the nodes from finding each other, "" if none was seen.
+		Obstacle() string
 	}
 	state    *fsm.State
 	engines  *engines.Router
@@ -86,7 +88,7 @@ type pipeline struct {
 	initializesItself bool // see Config
 
 	// A request by itself and an item of a batch pass these three lists, one after the other.
-	intake   steps // parses method and path, finds the route, and applies rate limits
+	intake   steps // parses method and path, finds the route and the owner, and applies rate limits
 	arrival  steps // reads the body, and waits for the limited resources that the call needs
 	decision steps // decides by the state whether the call is served; runs again if a refusal came from an outdated state
 
@@ -99,8 +101,9 @@ type pipeline struct {
 	authorize    *authorizer
 	audit        *auditor
 	targetCalls  *targetCalls
-	waiting      waitingCalls
+	waiting      *waitingCalls
 	limits       *rateLimiter
+	bodies       *bodyBudget
 	budget       *responseBudget
 	leases       *leaseHandlers // set by newHandlers, for previews and to complete the responses to revocations and searches
 }
@@ -115,6 +118,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	}
 
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier}
+	bodies := newBodyBudget(cfg)
 	p := &pipeline{
 		node:              cfg.Node,
 		state:             cfg.State,
@@ -133,9 +137,11 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		authenticate: &authenticator{
 			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward, failures: failures,
 		},
-		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log),
+		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log, cfg.MemoryLimit),
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
 		targetCalls: newTargetCalls(cfg),
+		waiting:     newWaitingCalls(bodies),
+		bodies:      bodies,
 		budget:      newResponseBudget(cfg.MemoryLimit),
 		limits:      newRateLimiter(cfg, forward),
 	}
@@ -145,28 +151,29 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		(*call).readContinuation,
 		(*call).readTarget,
 		locate.resolve,
+		p.findOwner,
 		p.limits.admit,
 	}
 	p.arrival = steps{
 		(*call).readWrapping,
-		(*call).readBody,
-		newBodyBudget(cfg.MemoryLimit).admit,
+		p.bodies.receive,
+		p.bodies.admit,
 		(*call).readParams,
 		p.limits.admitLogin,
 		p.countItems,
-		newLoginQueue().admit,
 		p.waiting.admit,
 		p.targetCalls.admit,
+		p.bodies.beforeWaiting,
+		newLoginQueue().admit,
 	}
 	p.decision = steps{
 		p.consistency.ensure,
 		p.authenticate.authenticate,
 		p.authorize.authorize,
-		// The call's mount may have been unknown on arrival, so this limit is checked again.
+		// The call's mount or its token may have been unknown on arrival, so these limits are checked again.
 		p.waiting.admit,
-		p.targetCalls.admitInTokensNamespace,
+		p.targetCalls.admitAuthenticated,
 		(*call).attachCertificates,
-		p.budget.admit,
 	}
 	return p
 }
@@ -264,7 +271,7 @@ func (q *request) identify() {
 	}
 }
 
-// admit takes an item of a batch through the steps before its handler, and writes the audit record of its request.
+// admit takes an item of a batch through the steps before its handler, and queues the audit record of its request.
 func (p *pipeline) admit(c *call) error {
 	if err := p.receive(c); err != nil {
 		return err

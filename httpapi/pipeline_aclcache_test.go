@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -26,9 +26,11 @@ type aclRig struct {
 	t testing.TB
 }
 
-func newACLRig(t testing.TB) *aclRig {
+func newACLRig(t testing.TB) *aclRig { return newLimitedACLRig(t, 0) }
+
+func newLimitedACLRig(t testing.TB, memoryLimit uint64) *aclRig {
 	w := lessortest.New(t)
-	return &aclRig{w, newAuthorizer(w.State, w.Core.Router, slog.New(slog.DiscardHandler)), t}
+	return &aclRig{w, newAuthorizer(w.State, w.Core.Router, slog.New(slog.DiscardHandler), memoryLimit), t}
 }
 
 func (r *aclRig) write(ns, name, text string) {
@@ -43,9 +45,31 @@ func (r *aclRig) token(policies ...string) *tokens.Created {
 	return r.NewToken(r.Root(), tokens.Request{Policies: policies, NoDefaultPolicy: true, TTL: time.Hour})
 }
 
+// acl returns the compiled policies of a token.
+func (r *aclRig) acl(t *lease.Token) *policy.ACL {
+	acl, err := r.acls.get(r.t.Context(), t)
+	if err != nil {
+		r.t.Error(err)
+	}
+	return acl
+}
+
+// compiled returns what the cache has of a stored policy, nil if it has not compiled it.
+func (r *aclRig) compiled(ns, name string) *policy.Compiled {
+	var stored *fsm.Policy
+	r.State.Read(func(v *fsm.View) { stored = v.Policy(ns, name) })
+
+	r.acls.mu.RLock()
+	defer r.acls.mu.RUnlock()
+	if entry := r.acls.policies[weak.Make(stored)]; entry != nil {
+		return entry.compiled.Load()
+	}
+	return nil
+}
+
 // may reports whether a token may read a path.
 func (r *aclRig) may(t *lease.Token, path string) bool {
-	return r.acls.get(t).Check(policy.Request{Path: path, Capability: policy.Read}).Allowed
+	return r.acl(t).Check(policy.Request{Path: path, Capability: policy.Read}).Allowed
 }
 
 func reads(path string) string { return fmt.Sprintf("path %q { capabilities = [\"read\"] }", path) }
@@ -55,36 +79,22 @@ func TestPoliciesAreCompiledOnceForAllTokensThatCarryThem(t *testing.T) {
 	r.write("", "a", reads("a"))
 	r.write("", "b", reads("b"))
 	one, two := r.token("a", "b"), r.token("b", "a")
-	first := r.acls.get(one.Token)
-	if r.acls.get(one.Token) != first || r.acls.get(two.Token) != first {
+	first := r.acl(one.Token)
+	if r.acl(one.Token) != first || r.acl(two.Token) != first {
 		t.Error("equal policies were compiled more than once")
 	}
-	if r.acls.get(r.token("a").Token) == first {
-		t.Error("other policies have the same compiled form")
+
+	a := r.compiled("", "a")
+	if r.acl(r.token("a").Token) == first || a == nil || r.compiled("", "a") != a {
+		t.Error("a policy was compiled again for a token that has it beside others")
 	}
-	r.write("", "elsewhere", reads("c"))
-	if r.acls.get(one.Token) != first {
-		t.Error("a policy that the token does not carry had its policies compiled again")
-	}
-	r.write("", "b", reads("b"))
-	if r.acls.get(one.Token) != first {
-		t.Error("a policy that was written as it was had the set compiled again")
-	}
+
 	r.write("", "b", reads("c"))
-	if now := r.acls.get(two.Token); now == first || r.may(one.Token, "b") || !r.may(one.Token, "c") || r.acls.get(one.Token) != now {
+	if now := r.acl(two.Token); now == first || r.may(one.Token, "b") || !r.may(one.Token, "c") || r.acl(one.Token) != now {
 		t.Error("a changed policy is not what counts, or was compiled twice")
 	}
-	// A list that no token has for a while is created again in the state.
-	for _, n := range []*tokens.Created{one, two} {
-		if _, err := r.Tokens.Revoke(t.Context(), replica.Progress{}, n.Token.Hash, false); err != nil {
-			t.Fatal(err)
-		}
-	}
-	r.Settle()
-	old := r.acls.get(one.Token)
-	again := r.token("a", "b")
-	if &again.Token.Policies[0] == &one.Token.Policies[0] || r.acls.get(again.Token) != old {
-		t.Error("policies were compiled again though they are the same")
+	if r.compiled("", "a") != a {
+		t.Error("a policy was compiled again because another one has changed")
 	}
 }
 
@@ -116,7 +126,7 @@ func TestDeletedPoliciesGrantNothingAndBrokenOnesTakeAll(t *testing.T) {
 	if !r.may(token, "a") || !r.may(token, "b") {
 		t.Error("the mended policy does not count")
 	}
-	if r.acls.get(&lease.Token{}) != nil {
+	if r.acl(&lease.Token{}) != nil {
 		t.Error("no policies: got something")
 	}
 }
@@ -143,7 +153,7 @@ func TestPoliciesOfNamespacesAreKeptApart(t *testing.T) {
 	if !r.may(&lease.Token{Policies: []string{"default"}}, "auth/token/lookup-self") {
 		t.Error("the built-in default policy does not count where none was written")
 	}
-	wrapping := r.acls.get(&lease.Token{Policies: []string{policy.WrappingName}})
+	wrapping := r.acl(&lease.Token{Policies: []string{policy.WrappingName}})
 	if !wrapping.Check(policy.Request{Path: "sys/wrapping/unwrap", Capability: policy.Update}).Allowed {
 		t.Error("the built-in policy of wrapping tokens does not count")
 	}
@@ -221,13 +231,13 @@ func TestAChangedPolicyIsCompiledByOne(t *testing.T) {
 	r := newACLRig(t)
 	r.write("", "a", reads("x"))
 	token := r.token("a").Token
-	r.acls.get(token)
+	r.acl(token)
 	for i := range 20 {
 		r.write("", "a", reads(fmt.Sprint("x", i)))
 		var wg sync.WaitGroup
 		seen := make([]*policy.ACL, 16)
 		for j := range seen {
-			wg.Go(func() { seen[j] = r.acls.get(token) })
+			wg.Go(func() { seen[j] = r.acl(token) })
 		}
 		wg.Wait()
 		for _, acl := range seen {
@@ -235,53 +245,6 @@ func TestAChangedPolicyIsCompiledByOne(t *testing.T) {
 				t.Fatal("one policy was compiled twice at once")
 			}
 		}
-	}
-}
-
-func TestWhatIsKeptIsBounded(t *testing.T) {
-	k := recentlyUsed[int, string]{limit: 100}
-	total := func() int {
-		n := 0
-		for _, half := range []map[int]weighed[string]{k.current, k.previous} {
-			for _, w := range half {
-				n += w.weight
-			}
-		}
-		return n
-	}
-	for i := range 1000 {
-		k.put(i, "x", 7)
-		if _, ok := k.get(0); !ok {
-			t.Fatalf("what is asked for each time was forgotten after %d others", i)
-		}
-		k.put(i, "y", 9) // now with another weight
-		if total() > 100+2*9 {
-			t.Fatalf("got %d kept, want about 100", total())
-		}
-	}
-	if v, ok := k.get(999); !ok || v != "y" {
-		t.Errorf("the last: got %q, %v", v, ok)
-	}
-	if _, ok := k.get(500); ok {
-		t.Error("what nobody asks for is kept")
-	}
-	if k.generation == 0 {
-		t.Error("nothing was ever forgotten")
-	}
-
-	r := newACLRig(t)
-	r.write("", "a", reads("a"))
-	r.acls.sets.limit, r.acls.parsed.limit = 40, 40
-	for i := range 200 {
-		r.write("", "p", reads(fmt.Sprint(i)))
-		token := &lease.Token{Policies: []string{"a", "p", fmt.Sprint("none-", i)}}
-		if !r.may(token, "a") || !r.may(token, fmt.Sprint(i)) {
-			t.Fatal("got denied, want allowed")
-		}
-	}
-	if n := len(r.acls.lists) + len(r.acls.sets.current) + len(r.acls.sets.previous) +
-		len(r.acls.parsed.current) + len(r.acls.parsed.previous); n > 80 {
-		t.Errorf("%d lists, sets and policies are kept, want a few dozen", n)
 	}
 }
 
@@ -321,12 +284,12 @@ func BenchmarkAuthorize(b *testing.B) {
 			"exact": "db-0/creds/role-25", "prefix": "kv-0/app-60/x/y", "plus": "kv-0/x/service-90/y",
 		} {
 			b.Run(fmt.Sprintf("%d of 1000 policies/%s", carried[i], name), func(b *testing.B) {
-				row := &route{path: "<mount>"}
-				r.acls.get(token) // the first request after a change compiles: see BenchmarkCompile
-				c := new(call)    // every request has one, regardless of its policies
+				row, ctx := &route{path: "<mount>"}, b.Context()
+				r.acl(token)   // the first request after a change compiles: see BenchmarkCompile
+				c := new(call) // every request has one, regardless of its policies
 				b.ReportAllocs()
 				for b.Loop() {
-					*c = call{request: request{op: opRead}, resource: resource{route: row, path: path}}
+					*c = call{ctx: ctx, request: request{op: opRead}, resource: resource{route: row, path: path}}
 					c.caller.token = token
 					if err := r.authorize(c); err != nil {
 						b.Fatal(err)
@@ -347,7 +310,7 @@ func BenchmarkCompile(b *testing.B) {
 				b.StopTimer()
 				r.write("", ours, reads(fmt.Sprint(i)))
 				b.StartTimer()
-				r.acls.get(token)
+				r.acl(token)
 			}
 		})
 	}

@@ -34,22 +34,17 @@ func (r *aclRig) templatedLogins() func(name string) *lease.Token {
 	}
 }
 
-// cached returns the number of entries in the cache, and their weight.
-func (a *aclCache) cached() int {
-	return len(a.lists) + a.sets.weight + len(a.sets.previous) + a.parsed.weight + len(a.parsed.previous)
-}
-
 func TestTheCacheDoesNotGrowWithLogins(t *testing.T) {
 	r := newACLRig(t)
 	login := r.templatedLogins()
-	r.acls.get(login("first"))
-	before := r.acls.cached()
+	r.acl(login("first"))
+	before := r.acls.memory.used
 	for i := range 1000 {
 		if token := login(fmt.Sprint(i)); !r.may(token, fmt.Sprintf("kv-5/%d/x", i)) || r.may(token, "kv-5/first/x") {
 			t.Fatalf("login %d does not have the rights of its own value", i)
 		}
 	}
-	if got := r.acls.cached(); got != before {
+	if got := r.acls.memory.used; got != before {
 		t.Errorf("the cache has grown from %d to %d", before, got)
 	}
 }
@@ -64,10 +59,10 @@ func BenchmarkAuthorizeWithTemplate(b *testing.B) {
 			for i := range tokens {
 				tokens[i], paths[i] = login(fmt.Sprintf(format, i)), fmt.Sprintf("kv-0/team-%d/database/password", i)
 			}
-			row, c := &route{path: "<mount>"}, new(call)
+			row, c, ctx := &route{path: "<mount>"}, new(call), b.Context()
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i = (i + 1) % len(tokens) {
-				*c = call{request: request{op: opRead}, resource: resource{route: row, path: paths[i]}}
+				*c = call{ctx: ctx, request: request{op: opRead}, resource: resource{route: row, path: paths[i]}}
 				c.caller.token = tokens[i]
 				if err := r.authorize(c); err != nil {
 					b.Fatal(err)

@@ -29,8 +29,9 @@ func (q *request) operationName() string {
 	return operationNames[q.op]
 }
 
-// errNotAudited is Vault's response if no audit device accepts a record. The caller gets no details.
-var errNotAudited = &lease.Error{Code: lease.Internal, Message: errInternal.Message, Err: audit.ErrNotRecorded}
+// errNotAudited is Vault's response if no audit device accepts a record. The hint says no more than sys/health tells anybody.
+var errNotAudited = &lease.Error{Code: lease.Internal, Message: errInternal.Message, Err: audit.ErrNotRecorded,
+	Hint: `no audit device has accepted the call's record: "leasehold status" shows whether they are down, and the node's log has the cause`}
 
 // auditor writes requests and responses to the audit devices in the replicated state.
 type auditor struct {
@@ -57,6 +58,12 @@ func (a *auditor) records(c *call) (bool, error) {
 	if err := a.refresh(); err != nil {
 		a.log.Error("the audit devices cannot be used", "err", err)
 		return false, errNotAudited
+	}
+
+	// Monitoring must be able to report that the devices are down, and metrics contain no secret. The node's own tests of the devices notice
+	// when one works again.
+	if c.route != nil && c.route.path == metricsPath && c.wrapTTL == 0 && a.devices.AllFailing() {
+		return false, nil
 	}
 	return a.devices.Enabled(), nil
 }
@@ -88,6 +95,26 @@ func (a *auditor) recordRequest(c *call) error {
 	}
 	c.audit.requestRecorded = true
 	return nil
+}
+
+// awaitRecords waits until the records that an item of a batch has so far are written. For an item, the other methods may only queue
+// them, so that a batch does not wait for one write after the other.
+func (a *auditor) awaitRecords(c *call) (err error) {
+	entry := c.audit.entry
+	if entry == nil {
+		return nil
+	}
+
+	if a.devices.AwaitRequest(entry) != nil {
+		a.metrics.requestsUnrecorded.Add(1)
+		c.audit.requestRecorded = false
+		err = errNotAudited
+	}
+	if a.devices.AwaitResponse(entry) != nil {
+		a.metrics.responsesUnrecorded.Add(1)
+		err = errNotAudited
+	}
+	return err
 }
 
 // recordResponse records a response that is about to be sent. body is its encoded form.
@@ -207,6 +234,8 @@ func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 		Mount:     c.auditMount(),
 		Token:     c.bearer(),
 		Remote:    c.addr,
+		Owner:     c.owner(),
+		InGroup:   c.item != nil,
 		UserAgent: c.r.Header.Get("User-Agent"),
 		WrapTTL:   c.wrapTTL,
 		Data:      c.auditData(),

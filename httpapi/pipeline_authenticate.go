@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
@@ -30,12 +31,26 @@ func (q *request) bearer() string {
 	return ""
 }
 
-// hashToken returns the hash of the request's token, and keeps it so that it is not computed again.
-func (c *call) hashToken(b *barrier.Barrier) (_ string, err error) {
-	if c.caller.tokenHash == "" {
-		c.caller.tokenHash, err = b.HashToken(c.bearer())
+// hashedToken is the hash of a request's token, with the keyring that has made it.
+type hashedToken struct {
+	hash string
+	ring *seal.Keyring // nil until the hash is needed
+}
+
+// hashToken returns the hash of the request's token under the present keyring.
+//
+// The first steps need the hash before a follower has caught up, and a restore brings another keyring. So the hash is reused only while the
+// keyring is the same.
+func (c *call) hashToken(b *barrier.Barrier) (string, error) {
+	ring, err := b.Keyring()
+	if err != nil {
+		return "", err
 	}
-	return c.caller.tokenHash, err
+
+	if c.caller.hashed.ring != ring {
+		c.caller.hashed = hashedToken{hash: ring.HashToken(c.bearer()), ring: ring}
+	}
+	return c.caller.hashed.hash, nil
 }
 
 // authenticator identifies the token of a request.
@@ -86,6 +101,9 @@ func (a *authenticator) authenticate(c *call) error {
 	if err := c.enterNamespace(); err != nil {
 		return err
 	}
+
+	// This node may not have known the token or the namespace when the call arrived.
+	c.chargeTo(c.caller.tokenNS)
 	return a.chargeToken(c)
 }
 

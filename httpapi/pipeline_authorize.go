@@ -18,11 +18,11 @@ import (
 type authorizer struct {
 	state   *fsm.State
 	engines *engines.Router
-	acls    aclCache
+	acls    *aclCache
 }
 
-func newAuthorizer(state *fsm.State, router *engines.Router, log *slog.Logger) *authorizer {
-	return &authorizer{state: state, engines: router, acls: aclCache{state: state, log: log}}
+func newAuthorizer(state *fsm.State, router *engines.Router, log *slog.Logger, memoryLimit uint64) *authorizer {
+	return &authorizer{state: state, engines: router, acls: newACLCache(state, log, memoryLimit)}
 }
 
 // authorize checks whether the token may make the request. For callers without permission the response does not reveal what
@@ -39,8 +39,17 @@ func (a *authorizer) authorize(c *call) error {
 		}
 	}
 
+	// If an earlier attempt has done the work, the error must not say that the request can simply be repeated.
+	acl, err := a.acls.get(c.ctx, c.caller.token)
+	if err != nil && c.committed() {
+		return c.ctx.Err()
+	}
+	if err != nil {
+		return err
+	}
+
 	// A call may be authorized again with other policies, so what it has derived from the earlier ones is dropped.
-	c.grant.acl = a.acls.get(c.caller.token)
+	c.grant.acl = acl
 	c.grant.reacher = nil
 
 	switch {
@@ -96,9 +105,17 @@ func (a *authorizer) checkAccess(c *call) error {
 		// The route is for any token, unless a rule denies it.
 		path := c.policyPrefix() + c.path
 		d := acl.Check(policy.Request{Path: path, Capability: c.op.capability()})
+		if d.Unavailable {
+			return errCompileWait
+		}
 		if c.route.isDeniedBy(d) {
 			err = denied(d.Explain(path))
 		}
+	}
+
+	// If the request ended while policies were compiled, a denial would wrongly tell the client that its token is of no use.
+	if acl.Err() != nil {
+		return errCompileWait
 	}
 
 	// A denial takes precedence, so that only a caller with permission learns that the path does not exist.
@@ -164,6 +181,9 @@ func (a *authorizer) checkPolicies(c *call) error {
 	}
 
 	d, path := a.decide(c, request, c.policyPrefix())
+	if d.Unavailable {
+		return errCompileWait
+	}
 
 	// The resource may exist by the time of the write. So the engine is told if the caller may create it, but not update it.
 	if d.Allowed && writesToMount && c.route != nil && c.route.class != backend.Issue {
@@ -230,17 +250,29 @@ func (s *resource) tunesAuthMethod() bool {
 	return s.route != nil && s.route.path == "sys/mounts/{path}/tune" && s.isAboutAuthMethod()
 }
 
-// denialBelowAuth reports whether the request tunes an auth method on the path for secrets engines, and a rule denies that below sys/auth.
+// denialBelowAuth reports whether the request is about an auth method on the path for secrets engines, and a rule denies it below sys/auth.
 // It returns that decision, and its path. A wide rule such as that for sys/* does not count, because a more specific one for the path that
 // was sent overrides it.
 func (s *resource) denialBelowAuth(acl *policy.ACL, request policy.Request, prefix string) (d policy.Decision, path string, denied bool) {
-	if !s.tunesAuthMethod() {
+	switch {
+	case s.tunesAuthMethod():
+		request.Path = prefix + "sys/" + s.captured + "/tune"
+
+	// The list of auth methods shows the same as this read. A denial would keep nothing from a token that has the list, and stop Terraform.
+	case s.readsAuthMethod(request) && !acl.Check(policy.Request{Path: prefix + "sys/auth", Capability: policy.Read}).Allowed:
+		request.Path = prefix + "sys/" + s.captured
+
+	default:
 		return policy.Decision{}, "", false
 	}
 
-	request.Path = prefix + "sys/" + s.captured + "/tune"
 	d = acl.Check(request)
 	return d, request.Path, d.Refusal == policy.DeniedByRule && strings.Contains(d.Rule, "sys/auth")
+}
+
+// readsAuthMethod reports whether the request reads the description of an auth method on the path for secrets engines.
+func (s *resource) readsAuthMethod(request policy.Request) bool {
+	return s.route != nil && s.route.path == "sys/mounts/{path}" && request.Capability == policy.Read && s.isAboutAuthMethod()
 }
 
 // createOrUpdate returns the capability for a write to a mount: create or update, depending on whether the resource exists,

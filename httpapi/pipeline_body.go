@@ -35,7 +35,8 @@ func errBodySize(limit int64) error {
 }
 
 // readBody reads the whole body, up to the limit, unless the route takes it as a stream. Later steps parse it, or forward it to the leader.
-func (c *call) readBody() error {
+// charge is that of readAtMost.
+func (c *call) readBody(charge func(more int) error) error {
 	// An item has no body of its own: batchItem.read has taken its parameters from the batch.
 	if c.item != nil {
 		return nil
@@ -62,7 +63,10 @@ func (c *call) readBody() error {
 
 	// The length may be unknown. One byte beyond the limit then shows that the body is too large.
 	var err error
-	c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1)
+	c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1, charge)
+	if err == errBodyBudget {
+		return err
+	}
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "the body could not be read completely")
 	}
@@ -77,8 +81,9 @@ func (c *call) readBody() error {
 func (c *call) sendsBatch() bool { return c.isBatch() && c.op == opWrite }
 
 // readAtMost reads a body up to limit bytes. announced is its length, -1 if that is unknown. Beyond firstRead, the buffer grows with
-// the received data, since a client can announce any length.
-func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
+// the received data, since a client can announce any length. charge, unless it is nil, is asked before the buffer grows by more bytes, and
+// its error ends the read.
+func readAtMost(body io.Reader, announced, limit int64, charge func(more int) error) ([]byte, error) {
 	// A small body of known length gets a buffer of exactly that size.
 	if announced > 0 && announced <= firstRead {
 		text := make([]byte, announced)
@@ -86,11 +91,35 @@ func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
 		return text, err
 	}
 
-	// ReadFrom grows a buffer that has less than MinRead bytes free.
-	capacity := min(max(announced, 0), firstRead) + bytes.MinRead
-	buf := bytes.NewBuffer(make([]byte, 0, capacity))
-	_, err := buf.ReadFrom(io.LimitReader(body, limit))
-	return buf.Bytes(), err
+	// One byte beyond the announced length leaves room for the read that sees the end.
+	capacity := int64(bytes.MinRead)
+	if announced > 0 {
+		capacity = firstRead
+		limit = min(limit, announced+1)
+	}
+
+	text := make([]byte, 0, min(capacity, limit))
+	for int64(len(text)) < limit {
+		if len(text) == cap(text) {
+			capacity = min(2*capacity, limit)
+			if charge != nil && capacity > firstRead {
+				if err := charge(int(capacity) - len(text)); err != nil {
+					return nil, err
+				}
+			}
+			text = append(make([]byte, 0, capacity), text...)
+		}
+
+		n, err := body.Read(text[len(text):cap(text)])
+		text = text[:len(text)+n]
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return text, err
+		}
+	}
+	return text, nil
 }
 
 // readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it, other methods
@@ -127,7 +156,7 @@ func (c *call) readAllParams() error {
 		return nil
 	}
 
-	if err := c.bodyParams(); err != nil {
+	if err := c.bodyParams(c.mount != nil && c.engines.StoresData(c.mount, c.pathInMount)); err != nil {
 		return err
 	}
 	if c.query == nil || c.route == nil {
@@ -175,8 +204,9 @@ func (c *call) addQuery(query url.Values) error {
 	return nil
 }
 
-// bodyParams decodes the body, which is a form or a JSON object.
-func (q *request) bodyParams() error {
+// bodyParams decodes the body, which is a form or a JSON object. storedAsIs means that it is a user's data, whose strings in JSON must not
+// change.
+func (q *request) bodyParams(storedAsIs bool) error {
 	if len(q.body) == 0 {
 		q.params = nil
 		return nil
@@ -193,7 +223,11 @@ func (q *request) bodyParams() error {
 		return q.decodeForm()
 	}
 
-	params, err := jsoncodec.DecodeObject(q.body)
+	decode := jsoncodec.DecodeParameters
+	if storedAsIs {
+		decode = jsoncodec.DecodeObject
+	}
+	params, err := decode(q.body)
 	if err != nil {
 		return decodeError(err)
 	}
@@ -206,7 +240,7 @@ func (q *request) bodyParams() error {
 func (q *request) decodeForm() error {
 	values, err := url.ParseQuery(string(q.body))
 	if err != nil {
-		return lease.Errorf(lease.Invalid, "error parsing form data: the body is not a form")
+		return lease.Errorf(lease.Invalid, "error parsing form data: the body is not a form").WithHint(hintOfBody)
 	}
 	if err := boundForm(values); err != nil {
 		return err
@@ -217,7 +251,7 @@ func (q *request) decodeForm() error {
 	for name := range values {
 		if strings.ContainsAny(name, "{\"\r\n") {
 			return lease.Errorf(lease.Invalid, "error parsing form data: the body is neither a form nor a JSON object: "+
-				"send the object with nothing before it")
+				"send the object with nothing before it").WithHint(hintOfBody)
 		}
 	}
 

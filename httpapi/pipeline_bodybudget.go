@@ -1,76 +1,190 @@
 package httpapi
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (
-	// bodyShare divides a node's memory to give the budget for the work on large requests.
-	bodyShare = 16
-	// These are about how many bytes of memory the work on a request takes for each byte of its body: for a single request, and for a
-	// batch.
-	bodyFactor  = 8
-	batchFactor = 64
+	// These divide a node's memory to give the budget for the work on large requests, and each of the two for requests that wait.
+	workShare    = 16
+	waitingShare = 3
+	// assumedMemory stands in for a memory limit that is unknown, in bytes.
+	assumedMemory = 4 << 30
+
+	// These are about how many bytes of memory a request takes for each byte of its body: the work on a single request, the work on a
+	// batch, and a batch that is forwarded, with its response.
+	bodyFactor      = 8
+	batchFactor     = 64
+	forwardedFactor = 4
+	// itemMemory is about how much memory an item of a batch takes once it is admitted, apart from its parameters, in bytes.
+	itemMemory = 1536
+
 	// smallWork is the memory up to which a request needs no budget, in bytes.
 	smallWork = 128 << 10
-	// longestTurn is how long a request keeps its share without progress. After that it probably waits for a target or its client,
-	// and must not hold up others.
+	// longestTurn is how long a request keeps its turn without progress. After that it probably waits for its client, and must not hold up
+	// others.
 	longestTurn = 3 * time.Second
 )
 
 var errBodyBudget = lease.Errorf(lease.Unavailable, "this node is busy with large requests: nothing was done, try again")
 
-// bodyBudget makes large requests take turns, so that the work on them fits a node's memory. It is safe for concurrent use.
+// issueOperation is in the body of each batch that issues a lease.
+var issueOperation = []byte(`"` + client.BatchIssue + `"`)
+
+// bodyBudget keeps large requests within a node's memory. A request holds memory for its body from when that arrives. For the work on it,
+// which takes much more, it waits for a turn. If it then has to wait for something else, it ends its turn and holds only what it keeps
+// meanwhile. It is safe for concurrent use.
 type bodyBudget struct {
-	size int64               // the whole budget, in bytes; 0: no limit
-	free *semaphore.Weighted // the bytes that no request holds
+	node interface{ Ready() bool }
+
+	work *fair.Limit // bytes for the requests that have their turn
+	// These are the bytes for requests that arrive or wait. They refuse what does not fit, since a request that waited for them would stay
+	// in memory too. Issuances that wait have their own, so that they cannot take what renewals and revocations need.
+	held, heldByIssuances *fair.Limit
 }
 
-func newBodyBudget(memoryLimit uint64) *bodyBudget {
-	size := int64(memoryLimit / bodyShare)
-	return &bodyBudget{size, semaphore.NewWeighted(size)}
+func newBodyBudget(cfg *Config) *bodyBudget {
+	memory := int64(cmp.Or(cfg.MemoryLimit, assumedMemory))
+	return &bodyBudget{
+		node:            cfg.Node,
+		work:            fair.New(fair.Config{Size: memory / workShare}),
+		held:            fair.New(fair.Config{Size: memory / waitingShare, Reserve: memory / workShare}),
+		heldByIssuances: fair.New(fair.Config{Size: memory / waitingShare, Reserve: memory / workShare}),
+	}
 }
 
-// admit makes a request wait for its share of the budget, and refuses it after budgetTimeout. Its body has been read by then, so that a
-// client that sends slowly holds no share.
+// receive reads the body of a call. A large one is charged as it arrives, so that a client that sends slowly holds no more than it has
+// sent.
+func (r *bodyBudget) receive(c *call) error {
+	return c.readBody(func(more int) error {
+		if c.slots.body == nil {
+			c.holdBody(r.held.Empty(c.owner()))
+		}
+		if !c.slots.body.TryGrow(int64(more)) {
+			return errBodyBudget
+		}
+		return nil
+	})
+}
+
+// holdBody makes share the memory that a call holds until it ends, in place of what it has held so far.
+func (c *call) holdBody(share *fair.Share) {
+	c.slots.body.Release()
+	c.slots.body = share
+	c.atEnd(share.Release)
+}
+
+// admit makes a large request wait for its turn, and refuses it after budgetTimeout.
 func (r *bodyBudget) admit(c *call) error {
-	factor := int64(bodyFactor)
+	work := int64(len(c.body)) * bodyFactor
 	if c.isBatch() {
-		factor = batchFactor
+		// The body is not parsed yet, so both are estimates. A wrong one only affects the calls of the same tenant.
+		items := min(bytes.Count(c.body, []byte(",")), maxBatchItems)
+		work = max(int64(len(c.body))*batchFactor, int64(items)*itemMemory)
+		c.slots.issues = bytes.Contains(c.body, issueOperation)
 	}
 
-	// A request that needs more than the whole budget takes all of it. An item is covered by the share of its batch.
-	work := min(int64(len(c.body))*factor, r.size)
-	if work <= smallWork || c.item != nil {
+	// An item has no body, and is covered by the turn of its batch.
+	if work <= smallWork {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
-	if err := r.free.Acquire(ctx, work); err != nil {
+	turn, err := r.work.Acquire(ctx, c.owner(), work)
+	if err != nil {
 		return errBodyBudget
 	}
 
-	// The share is returned when the turn is over or the call ends, whichever comes first.
-	release := sync.OnceFunc(func() { r.free.Release(work) })
-	c.slots.bodyTurn = time.AfterFunc(longestTurn, release)
-	c.atEnd(func() {
-		c.slots.bodyTurn.Stop()
-		release()
-	})
+	c.slots.turn = turn
+	c.slots.turnTimer = time.AfterFunc(longestTurn, turn.Release)
+	c.atEnd(c.endTurn)
 	return nil
 }
 
-// extendTurn lets a request that has made progress keep its share for another longestTurn. It does not take back a share that was already
-// returned.
+// extendTurn lets a request that has made progress keep its turn for another longestTurn. It does not take back a turn that has ended.
 func (c *call) extendTurn() {
-	if c.slots.bodyTurn != nil {
-		c.slots.bodyTurn.Reset(longestTurn)
+	if c.slots.turn != nil {
+		c.slots.turnTimer.Reset(longestTurn)
 	}
+}
+
+// endTurn ends the turn of a request, if it has one.
+func (c *call) endTurn() {
+	if c.slots.turn != nil {
+		c.slots.turnTimer.Stop()
+		c.slots.turn.Release()
+		c.slots.turn = nil
+	}
+}
+
+// beforeWaiting is the step that ends the turn of a request which is about to wait: for a target, a lock, other logins, or the leader's
+// response to a batch.
+func (r *bodyBudget) beforeWaiting(c *call) error {
+	if c.slots.turn == nil {
+		return nil
+	}
+
+	size := int64(len(c.body))
+	isLogin := c.route != nil && c.route.class == backend.Login
+
+	switch {
+	case c.isBatch() && !r.node.Ready():
+		// The leader refuses the items that cannot wait, long before this budget is used up. If it is, then by batches that are merely
+		// queued there, so this one keeps its turn and is not refused.
+		r.setAside(c, c.owner(), size*forwardedFactor)
+	case c.isAnonymous():
+		// The call is about to be refused, and no limit may reveal what its path leads to.
+	case c.slots.waitsForTarget || c.slots.waitsForLock || isLogin:
+		if !r.setAside(c, c.owner(), size*bodyFactor) {
+			return errBodyBudget
+		}
+	}
+	return nil
+}
+
+// setAside ends the turn of a request, and charges owner for the memory that the request keeps while it waits. It changes nothing and
+// returns false if that does not fit.
+func (r *bodyBudget) setAside(c *call, owner fair.Owner, memory int64) bool {
+	limit := r.held
+	if owner.Kind == fair.Issuances {
+		limit = r.heldByIssuances
+	}
+
+	share := limit.TryAcquire(owner, memory)
+	if share == nil {
+		return false
+	}
+
+	c.holdBody(share)
+	c.endTurn()
+	return true
+}
+
+// awaitAside is setAside for a batch of renewals and revocations, which is refused only as a last resort. It waits for room while its turn
+// lasts, since the turn covers its memory until then.
+func (r *bodyBudget) awaitAside(c *call, owner fair.Owner, memory int64) bool {
+	if r.setAside(c, owner, memory) {
+		return true
+	}
+
+	c.extendTurn()
+	ctx, cancel := context.WithTimeout(c.ctx, longestTurn)
+	defer cancel()
+	share, err := r.held.Acquire(ctx, owner, memory)
+	if err != nil {
+		return false
+	}
+
+	c.holdBody(share)
+	c.endTurn()
+	return true
 }

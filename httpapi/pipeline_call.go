@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -17,7 +18,7 @@ import (
 //
 // The groups are values, so a call is one allocation. pipeline.serve makes the call of a request. The call of an item lies in its
 // batchItem, and batchItem.begin gives it the few fields that it inherits from its batch. After a failover, pipeline.run resets
-// perAttempt, restores ctx and releases slots.responseBytes. It keeps the rest.
+// perAttempt, restores ctx and releases slots.response. It keeps the rest.
 type call struct {
 	request  // what the client sent
 	resource // what its path leads to
@@ -81,16 +82,31 @@ type callRate struct {
 // callSlots is what a call holds of the node's limited resources. Each limiter sets its own field when it admits the call. The
 // forwarder reads what the call waits for, to choose a connection and to decide whether a hand-over must wait.
 type callSlots struct {
-	// responseBytes is the call's share of responseBudget, whose mutex guards it.
-	responseBytes int64
-	// bodyTurn is the timer that ends the call's turn in bodyBudget; nil if the call needs no turn.
-	bodyTurn *time.Timer
+	// owner is whom the limits charge for the call; findOwner sets it. issues means that the call, or an item of it, creates a lease.
+	owner  fair.Owner
+	issues bool
+	// tokenNS is the namespace of the call's token, if it has shown a valid one: see hasValidToken.
+	tokenNS namespace
+
+	// response is the call's share of responseBudget; nil if it has none.
+	response *fair.Share
+	// body is the memory that the call holds in bodyBudget while it arrives or waits; nil if it needs none.
+	body *fair.Share
+	// turn is the call's turn in bodyBudget, which turnTimer ends if it takes too long; nil if the call has none.
+	turn      *fair.Share
+	turnTimer *time.Timer
+	// cpuTurns is where the call can take a turn to decode a large value; nil unless the handler of a read is running. cpuTurn is that turn.
+	cpuTurns *cpuTurns
+	cpuTurn  *fair.Share
 	// endLoginTurn ends the call's turn in loginQueue, and may be called again; nil if it has none.
 	endLoginTurn func()
-	// waitsForTarget means that the call may wait for a target, and is counted by targetCalls.
+
+	// waitsForTarget means that the call may wait for a target.
 	waitsForTarget bool
-	// waitsForLock means that the call has asked to wait for a lock or for its change, and is counted by waitingCalls.
+	// waitsForLock means that the call has asked to wait for a lock or for its change.
 	waitsForLock bool
+	// waitCounted means that targetCalls or waitingCalls counts the call. They count none that is anonymous.
+	waitCounted bool
 }
 
 // callForward records what has happened to a call on its way to the leader. The forwarder sets it, with its finisher and its handOverGate.
@@ -120,7 +136,7 @@ type callBasis struct {
 	leaderless bool
 }
 
-// callCaller is who makes a call. The authenticator sets it, though the locator or the rate limiter may have computed tokenHash before.
+// callCaller is who makes a call. The authenticator sets it, though earlier steps may have hashed the token.
 // The authorizer, the auditor and the handlers read it.
 type callCaller struct {
 	// token is the caller's token; nil if the route needs none, or if the request has no valid one.
@@ -130,8 +146,8 @@ type callCaller struct {
 	// pathToTokenNS is the path of tokenNS relative to the namespace that the request names, if the request is served in tokenNS instead
 	// (see servedIn); else "".
 	pathToTokenNS string
-	// tokenHash is the hash of the token that the request contains; "" until it is needed.
-	tokenHash string
+	// hashed is the last result of hashToken.
+	hashed hashedToken
 	// badToken is the error for an invalid token. It is kept so that a call that is decided twice counts as one failure.
 	badToken error
 	// useTaken means that the call has consumed its use of a limited-use token.

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -59,6 +60,18 @@ func (cs *consistency) recheck(c *call, result error) (outdated bool, err error)
 // handleConfirmed calls the handler, and confirms its result unless a log entry does. If the result came from a state that turns out to be
 // outdated, it may call the handler once more.
 func (p *pipeline) handleConfirmed(c *call) (response, error) {
+	// The limits below this package learn the call's owner from its context. An item that waits for nothing has that of its batch.
+	if c.item == nil || c.item.hasTurn {
+		c.ctx = fair.NewContext(c.ctx, c.owner())
+	}
+
+	// A large credential stays in memory until it is sent. The results of a batch have a budget of their own.
+	if c.item == nil && c.slots.issues && c.slots.waitsForTarget {
+		var done func()
+		c.ctx, done = fair.WithResult(c.ctx)
+		c.atEnd(done)
+	}
+
 	c.watchWrites()
 	resp, err := p.handle(c)
 

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/lessor"
 )
 
-// A request acts in one namespace, so a result of "nothing found" holds only there. The code here tells the caller what the request has not
-// covered, so that an empty result is not taken for an all-clear. It changes neither the status nor what a request finds or revokes.
+// Most requests act in one namespace, so a result of "nothing found" holds only there. The code here tells the caller what the request has
+// not covered, so that an empty result is not taken for an all-clear. It changes neither the status nor what a request finds or revokes.
 
 // callCoverage is what a handler has searched for, whether it has found anything, and what explainCoverage derives from that.
 type callCoverage struct {
@@ -25,6 +25,12 @@ type callCoverage struct {
 	criteria *lessor.Criteria
 	// leftovers are the credentials that may belong to the tokens of criteria, and are still to be destroyed; nil until they are needed.
 	leftovers *lessor.Leftovers
+	// scope is the namespaces that a read has covered; nil if its route cannot cover those below.
+	scope *scope
+	// readsAsComplete means that a reader would take the result for that of all namespaces, even if it is not empty.
+	readsAsComplete bool
+	// outlasting are notes about credentials that a revocation, or the one of a preview, cannot end.
+	outlasting []string
 	// hint is the advice that is sent if the request fails with an error that has no hint of its own; "" if there is none.
 	hint string
 }
@@ -35,6 +41,12 @@ func (c *call) tellNoneFound(none bool) { c.handler.coverage.foundNone = none }
 // tellCriteria records which leases a request is about.
 func (c *call) tellCriteria(of lessor.Criteria) { c.handler.coverage.criteria = &of }
 
+// tellReadsAsComplete records that the result is a list or a count of leases, which must always say if it leaves namespaces out.
+func (c *call) tellReadsAsComplete() { c.handler.coverage.readsAsComplete = true }
+
+// tellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
+func (c *call) tellOutlasting(notes []string) { c.handler.coverage.outlasting = notes }
+
 // tellWaited records whether a revocation has waited for its result.
 func (c *call) tellWaited(waited bool) { c.handler.coverage.waited = waited }
 
@@ -43,6 +55,16 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	coverage := &c.handler.coverage
 	if coverage.criteria != nil {
 		p.explainLeftovers(c, resp, err)
+	}
+
+	// A revocation that has failed with a job has still ended its leases.
+	if err == nil || c.w.Header()[client.JobHeader] != nil {
+		for _, note := range coverage.outlasting {
+			c.tellNotCovered(note)
+			if resp.hasBody() || c.item != nil {
+				resp.warnings = append(resp.warnings, note)
+			}
+		}
 	}
 
 	// A search by login finds nothing for a login in a namespace above, although the leases of that login show the same name here.
@@ -55,6 +77,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	// when its result is not known yet.
 	unchanged := err == nil && c.item == nil && c.w.Header()[client.UnchangedHeader] != nil
 	if !coverage.foundNone && !unchanged && !c.endless() {
+		p.explainUnsearched(c)
 		return
 	}
 
@@ -71,10 +94,11 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	}
 }
 
-// explainUnsearched tells a caller whose search has found nothing that the namespaces below were not searched.
+// explainUnsearched tells a caller that the namespaces below were not searched, if it might take the result for that of all.
 func (p *pipeline) explainUnsearched(c *call) {
 	coverage := &c.handler.coverage
-	if !coverage.foundNone {
+	coveredBelow := coverage.scope != nil && coverage.scope.ChildNamespaces
+	if coveredBelow || (!coverage.foundNone && !coverage.readsAsComplete) {
 		return
 	}
 
@@ -103,18 +127,11 @@ func (l *locator) describeUnsearched(c *call) string {
 		return ""
 	}
 
-	var names []string
-	for _, ns := range below {
-		if c.maySeeNamespace(ns.Path) {
-			names = append(names, strings.TrimSuffix(ns.Path, "/"))
-		}
+	const text = "the namespaces below this one were not searched"
+	if c.handler.coverage.scope != nil {
+		return text + c.suchAs(below) + ": " + client.AddAllNamespaces
 	}
-
-	text := "the namespaces below this one were not searched: choose one with -namespace"
-	if len(names) > 0 {
-		text += ", such as " + someNames(names)
-	}
-	return text
+	return text + ": choose one with -namespace" + c.suchAs(below)
 }
 
 // maySeeNamespace reports whether the caller may learn the name of a namespace, given by its full path. It may for its token's own

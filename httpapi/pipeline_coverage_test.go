@@ -217,7 +217,7 @@ func TestT29_AChildIsNamedOnlyToACallerWhoMaySeeIt(t *testing.T) {
 		}
 
 		lister := r.policyToken("lister", `path "sys/namespaces" { capabilities = ["list"] }`)
-		if got := notCovered(r.call("GET", "sys/leases/history", lister, "")); !strings.HasSuffix(got, "such as blog, shop") {
+		if got := notCovered(r.call("GET", "sys/leases/history", lister, "")); !strings.HasSuffix(got, "such as blog, shop: add -all-namespaces") {
 			t.Errorf("who may list only the children is told %q", got)
 		}
 
@@ -248,13 +248,19 @@ func TestAnEmptyResultSaysThatNamespacesBelowWereNotSearched(t *testing.T) {
 		} {
 			for from, below := range map[string]string{"": "such as blog, shop, shop/eu", "shop": "such as shop/eu", "blog": ""} {
 				got := notCovered(r.root(q[0], q[1], q[2], inNamespace(from)))
-				if !strings.HasSuffix(got, below) || (below == "") != (got == "") {
+				if !strings.HasSuffix(strings.TrimSuffix(got, ": "+client.AddAllNamespaces), below) || (below == "") != (got == "") {
 					t.Errorf("%q in %q: got %q, want the end %q", q, from, got, below)
 				}
 			}
 		}
 
-		for _, path := range []string{"sys/leases/search?mount=db", "sys/leases?type=irrevocable&include_child_namespaces=true"} {
+		for _, path := range []string{"sys/leases/search?mount=db", "sys/leases/stats", "sys/leases/stats?by=role"} {
+			if got := notCovered(r.root("GET", path, "")); !strings.HasSuffix(got, client.AddAllNamespaces) {
+				t.Errorf("%s, which finds leases: got %q", path, got)
+			}
+		}
+
+		for _, path := range []string{"sys/leases/search?mount=db" + withChildren, "sys/leases?type=irrevocable" + withChildren} {
 			if got := notCovered(r.root("GET", path, "")); got != "" {
 				t.Errorf("%s: got %q, want nothing", path, got)
 			}

@@ -54,6 +54,16 @@ func (s *resource) takeToken() {
 	}
 }
 
+// withoutToken returns a path without such a token, whether or not it begins with a namespace.
+func withoutToken(path string) string {
+	for _, p := range tokenInPath {
+		if before, _, ok := strings.Cut(path, p+"/"); ok {
+			return before + p
+		}
+	}
+	return path
+}
+
 // locate finds the namespace, which the header and the beginning of the path name together, and the route for the rest of the path. Access
 // control and the handler both use the result.
 func (l *locator) locate(c *call) {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"math"
 	"sync"
 	"time"
 
@@ -26,7 +25,7 @@ type loginQueue struct{ turns *backend.KeyedLock }
 
 func newLoginQueue() *loginQueue {
 	// The number of logins that wait needs no limit of its own, because the number of connections has one.
-	return &loginQueue{backend.NewKeyedSemaphore(math.MaxInt, loginsAtOnce)}
+	return &loginQueue{backend.NewKeyedSemaphore(loginsAtOnce)}
 }
 
 // admit makes a login wait for its turn, and refuses it after loginQueueTimeout. A login that another node has forwarded has waited there.

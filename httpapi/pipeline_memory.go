@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -11,52 +12,65 @@ import (
 // These are the path prefixes of the routes with which an operator frees memory, or stops a client that fills the cluster.
 var (
 	revokeFolders = []string{"sys/leases/revoke-prefix/", "sys/revoke-prefix/", "sys/leases/revoke-force/", "sys/revoke-force/"}
-	quotaFolders  = []string{leaseQuotaPath + "/", rateQuotaPath + "/"}
+	quotaFolders  = []string{leaseQuotaPath + "/", rateQuotaPath + "/", storageQuotaPath + "/"}
 )
 
+// aclOf returns the compiled policies of a token for a question that comes without a request's context. They grant nothing if they cannot
+// be compiled in the time of a request. The caller must call cancel when it is done with them.
+func (a *authorizer) aclOf(t *lease.Token) (acl *policy.ACL, cancel context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	acl, _ = a.acls.get(ctx, t)
+	return acl, cancel
+}
+
 // mayFreeMemory reports whether a token may revoke some prefix or change some quota. Logins for such tokens go on while a node is low on
-// memory.
+// memory, or their tenant has reached its storage quota.
 func (a *authorizer) mayFreeMemory(t *lease.Token) bool {
-	acl := a.acls.get(t)
+	acl, cancel := a.aclOf(t)
+	defer cancel()
 	if acl.Root() {
+		return true
+	}
+
+	// Revoking a prefix requires sudo. Quotas exist in the root namespace only.
+	frees := func(folder, path string) bool {
+		isQuota := slices.Contains(quotaFolders, folder)
+		if isQuota && (t.Namespace != "" || !strings.HasPrefix(path, folder)) {
+			return false
+		}
+		return acl.Check(policy.Request{Path: path, Capability: policy.Update, Sudo: !isQuota}).Allowed
+	}
+
+	folders := slices.Concat(revokeFolders, quotaFolders)
+	if slices.ContainsFunc(folders, func(folder string) bool { return frees(folder, folder+anyName) }) {
 		return true
 	}
 
 	// The ACL is checked for one path at a time, so each rule supplies sample paths. They are checked against the whole ACL, because
 	// another rule may deny them.
-	for _, rule := range acl.Rules() {
-		allows := func(path string, sudo bool) bool {
-			return acl.Check(policy.Request{Path: path, Capability: policy.Update, Sudo: sudo}).Allowed
-		}
-
-		// Revoking a prefix requires sudo.
-		for _, folder := range revokeFolders {
-			if slices.ContainsFunc(pathsBelow(folder, rule.Pattern), func(path string) bool { return allows(path, true) }) {
+	for pattern := range acl.Patterns {
+		for _, folder := range folders {
+			if slices.ContainsFunc(pathsBelow(folder, pattern), func(path string) bool { return frees(folder, path) }) {
 				return true
 			}
 		}
 
-		// Quotas exist in the root namespace only.
-		for _, folder := range quotaFolders {
-			if t.Namespace == "" && slices.ContainsFunc(pathsBelow(folder, rule.Pattern), func(path string) bool {
-				return strings.HasPrefix(path, folder) && allows(path, false)
-			}) {
-				return true
-			}
+		if acl.Err() != nil {
+			break
 		}
 	}
 	return false
 }
 
-// pathsBelow returns sample paths below folder, in the token's namespace or in one below it, that a rule's pattern may match.
-func pathsBelow(folder, pattern string) []string {
-	const anyName = "x"
-	paths := []string{folder + anyName}
+// anyName takes the place of a wildcard in a sample path.
+const anyName = "x"
 
+// pathsBelow returns sample paths below folder, in the token's namespace or in one below it, that a rule's pattern may match.
+func pathsBelow(folder, pattern string) (paths []string) {
 	// If the pattern contains the folder, it becomes a sample itself, with a name in place of its wildcards.
 	stem, glob := strings.CutSuffix(strings.ReplaceAll(pattern, "+", anyName), "*")
 	if strings.Contains(stem, folder) {
-		return append(paths, stem, stem+anyName)
+		return []string{stem, stem + anyName}
 	}
 
 	// A final * can also stand for the folder, or for the rest of it: "team/sys/*" covers it in the namespace team. So the folder is tried

@@ -33,7 +33,9 @@ func (l *locator) misdirection(c *call) *misdirected {
 		return nil
 	}
 
-	if other := l.misdirectedToken(c); other != nil {
+	// A read that covers the other namespace has understood a token or a lease ID of it, which need no other spelling there.
+	covered := c.handler.coverage.scope
+	if other := l.misdirectedToken(c); other != nil && !covered.has(other.namespace) {
 		return other
 	}
 
@@ -41,7 +43,7 @@ func (l *locator) misdirection(c *call) *misdirected {
 		var ns *fsm.Namespace
 		var rest string
 		l.state.Read(func(v *fsm.View) { ns, rest = name.locate(v, c.ns) })
-		if ns == nil || !c.maySeeNamespace(ns.Path) {
+		if ns == nil || !c.maySeeNamespace(ns.Path) || (rest == name.text && covered.has(ns.Path)) {
 			continue
 		}
 

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,8 +21,8 @@ const maxHint = 600
 // maxHintNames is the maximum number of names that someNames lists.
 const maxHintNames = 8
 
-// hint returns what the caller can do about an error, "" if there is no advice. It goes into a header, because Vault's clients compare
-// the errors in the body with Vault's texts.
+// hint returns what the caller can do about an error, "" if there is no advice. It stays apart from the errors, because Vault's clients
+// compare those with Vault's texts.
 func (l *locator) hint(c *call, err error) string {
 	if e, ok := errors.AsType[*lease.Error](err); ok && e.Hint != "" {
 		return oneLine(e.Hint, maxHint)
@@ -31,6 +32,10 @@ func (l *locator) hint(c *call, err error) string {
 	}
 	if hint := c.hintOfRevocationForm(err); hint != "" {
 		return hint
+	}
+
+	if hint := c.hintOfAllowedForm(err); hint != "" {
+		return oneLine(hint, maxHint)
 	}
 
 	// The remaining hints are for a path that leads nowhere. That error is returned only after the caller's policies have allowed the path,
@@ -82,6 +87,44 @@ func (c *call) hintOfRevocationForm(err error) string {
 			"only for the token's own leases, send the ID as lease_id in the body to sys/leases/revoke"
 	}
 	return "send the ID as lease_id in the body to sys/leases/revoke, for which the token has a rule"
+}
+
+// maxMountDepth is the number of segments at the beginning of a path after which hintOfAllowedForm tries data/.
+const maxMountDepth = 3
+
+// versionedFolder matches the paths that kv version 2 has, and the paths of other engines that look like them.
+var versionedFolder = regexp.MustCompile(`/(data|metadata|delete|undelete|destroy|subkeys|config)(/|$)`)
+
+// hintOfAllowedForm is for a denied request that the token's rules allow in a form which people often miss. Adding a rule would not help
+// then. It depends on the rules alone, and so reveals nothing about the mounts (T29).
+func (c *call) hintOfAllowedForm(err error) string {
+	if c.grant.acl == nil || lease.CodeOf(err) != lease.Denied {
+		return ""
+	}
+
+	check := func(path string) policy.Decision {
+		return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: c.op.capability()})
+	}
+	if check(c.path).Refusal != policy.NoRule {
+		return ""
+	}
+
+	if c.op == opRead && c.mayUse(c.path+"/", policy.List) {
+		return `list the path, for which the token has a rule: with "leasehold list", the method LIST, or ?list=true`
+	}
+
+	// The candidates are the path with one data/ less, or with one more after what may be its mount.
+	candidates := []string{strings.Replace(c.path, "/data/data/", "/data/", 1)}
+	segments := strings.SplitN(c.path, "/", maxMountDepth+1)
+	for i := 1; i < len(segments) && !versionedFolder.MatchString(c.path); i++ {
+		candidates = append(candidates, strings.Join(segments[:i], "/")+"/data/"+strings.Join(segments[i:], "/"))
+	}
+	for _, path := range candidates {
+		if d := check(path); d.Allowed && strings.Contains(d.Rule, "/data/") {
+			return "use " + path + `, for which the token has a rule: kv version 2 needs one data/, which "leasehold kv" adds itself`
+		}
+	}
+	return ""
 }
 
 // describedOperations lists the operations that a hint can name, each with its name on the command line and its HTTP method.

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
+	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -39,6 +41,9 @@ type rateLimiter struct {
 
 	refused *prometheus.CounterVec // counts refused requests by the name of the rule
 	names   telemetry.Values       // limits the number of names in refused
+
+	ofCluster   health.Recent          // refusals by rules for the whole cluster; see noteRefusal
+	lastRefused atomic.Pointer[string] // the tenant that such a rule has refused last
 
 	counts   ratelimit.Counts
 	counting chan struct{}             // gets an element when a request is counted, which starts exchange
@@ -152,47 +157,72 @@ func (l *rateLimiter) admitLogin(c *call) error {
 
 // find returns the rules that apply to a request, in the namespace that serves it. role is that of a login, "" for other requests.
 func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
-	ns := l.servingNamespace(c)
+	counted := c.rateLimited()
+	ns := counted.ns
 	c.rate.limitedIn = ns.id
 
-	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
-	mount := c.mount
+	r := ratelimit.Request{
+		Namespace: ns.path, NamespaceID: ns.id, Path: counted.path, FullPath: counted.path, Canonical: counted.canonicalPath(), Role: role,
+	}
+	mount := counted.mount
 	l.state.Read(func(v *fsm.View) {
 		r.Above = v.NamespacesAbove(ns.id)
 
 		// The route table serves auth/token, but rules name it as a mount.
 		if mount == nil {
-			mount = v.MountOf(ns.id, c.path)
+			mount = v.MountOf(ns.id, counted.path)
 		}
 	})
 	if mount != nil {
 		r.MountID = mount.ID
-		r.Path = strings.Trim(strings.TrimPrefix(c.path+"/", mount.Path), "/")
+		r.Path = strings.Trim(strings.TrimPrefix(counted.path+"/", mount.Path), "/")
 	}
 
-	if c.item != nil {
-		return c.item.batch.withoutCounted(c, x.Find(r))
+	rules := x.Find(r)
+	switch {
+	case c.item != nil:
+		return c.item.batch.withoutCounted(c, rules)
+	case c.route != nil && slices.Contains(pathsOfOnCall, c.route.path):
+		return slices.DeleteFunc(rules, hasOneCount)
 	}
-	return x.Find(r)
+	return rules
 }
 
-// servingNamespace returns the namespace in which the request will be served. That is the one that it names, unless the authenticator is
-// going to move it into the namespace of its token.
-func (l *rateLimiter) servingNamespace(c *call) namespace {
-	if !c.followsToken() {
-		return c.ns
-	}
-	hash, err := c.hashToken(l.barrier)
-	if err != nil {
-		return c.ns
+// pathsOfOnCall are those of scrapes, "status" and "operator members". They must be able to report that the cluster's rate is used up.
+var pathsOfOnCall = []string{metricsPath, "sys/leader", "sys/ha-status"}
+
+// hasOneCount reports whether a rule is for the whole cluster, and has one count for all requests to which it applies.
+func hasOneCount(q *fsm.Quota) bool { return q.Global() && q.GroupBy == "none" }
+
+// noteRefusal records a refusal by a rule for the whole cluster, unless it is what such a rule is for: that of a stranger, or of one team's
+// client. A rule by address refuses several teams if a balancer hides their addresses.
+func (l *rateLimiter) noteRefusal(c *call, q *fsm.Quota) {
+	if !q.Global() || c.isAnonymous() {
+		return
 	}
 
-	var found tokenLookup
-	l.state.Read(func(v *fsm.View) { found.find(v, hash, v.Now()) })
-	if c.servedIn(found.namespace) {
-		return found.namespace
+	tenant := c.slots.owner.Tenant
+	if last := l.lastRefused.Swap(&tenant); hasOneCount(q) || (last != nil && *last != tenant) {
+		l.ofCluster.Note(l.now(), errors.New("the rate limit "+q.Name+" is used up"))
 	}
-	return c.ns
+}
+
+// checkCluster returns an error while noteRefusal keeps recording refusals.
+func (l *rateLimiter) checkCluster() error { return l.ofCluster.Check(l.now()) }
+
+// rateLimited returns the resource whose rate limits count a call. That is the one that it names, with two exceptions.
+func (c *call) rateLimited() resource {
+	counted := c.resource
+	switch {
+	case c.isAnonymous() && (c.ns.id != "" || !c.nsKnown):
+		// The call counts as if the namespace did not exist. Otherwise anybody could use up a team's rate, and learn from the refusal that
+		// the team exists.
+		counted = resource{path: withoutToken(c.fullPath)}
+	case c.hasValidToken() && c.servedIn(c.slots.tokenNS):
+		// The authenticator is going to move the call into the namespace of its token.
+		counted.ns = c.slots.tokenNS
+	}
+	return counted
 }
 
 // take counts a request for all rules that apply to it, and sets the headers about rate limits. If one rule refuses the request, none
@@ -231,6 +261,7 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 
 	h["Retry-After"] = []string{wholeSeconds(result.Reset)}
 	l.refused.WithLabelValues(l.names.Bound(result.Rule.Name)).Inc()
+	l.noteRefusal(c, result.Rule)
 	return refuseByRate(c, x)
 }
 
@@ -242,7 +273,7 @@ func refuseByRate(c *call, x *rateRules) error {
 	} else if c.item != nil {
 		c.item.recordsRefusal = true
 	}
-	return lease.Errorf(lease.Limited, "request path %q: rate limit quota exceeded", c.path)
+	return lease.Errorf(lease.Limited, "request path %q: rate limit quota exceeded", c.rateLimited().path)
 }
 
 // wholeSeconds formats a wait in seconds, at least one. It rounds up, so that a client that waits as long does not come back too early.
@@ -253,7 +284,7 @@ func wholeSeconds(d time.Duration) string {
 // count returns the group for which a rule counts a request. Only tokens that exist have groups of their own: otherwise each guessed token
 // would get a fresh count.
 func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count {
-	n := ratelimit.Count{Rule: q}
+	n := ratelimit.Count{Rule: q, Account: c.slots.owner.Account}
 	switch q.GroupBy {
 	case "none":
 		return n

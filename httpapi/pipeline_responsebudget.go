@@ -2,10 +2,11 @@ package httpapi
 
 import (
 	"context"
-	"sync"
+	"runtime"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -21,6 +22,8 @@ const (
 	smallResponse = 64 << 10
 	// sizePerItem is the estimated size of one result of a batch, without its data.
 	sizePerItem = 256
+	// overdraft is how many times the budget of a node the results of one tenant's issuances may take.
+	overdraft = 2
 )
 
 const (
@@ -31,7 +34,9 @@ const (
 var (
 	errBatchBudget = lease.Errorf(lease.TooLarge,
 		"the answers of this batch are larger than 16 MiB: nothing was done, send this item in another batch")
-	errNodeBudget     = lease.Errorf(lease.Limited, "this node has no room for more batch responses: nothing was done, try again")
+	errNodeBudget    = lease.Errorf(lease.Limited, "this node has no room for more batch responses: nothing was done, try again")
+	errResultDropped = lease.Errorf(lease.Limited,
+		"this node has no room for more large batch responses: the new lease is revoked, try again with fewer items")
 	errResponseBudget = lease.Errorf(lease.Unavailable, "this node is busy with large responses: nothing was done, try again")
 )
 
@@ -39,12 +44,9 @@ var (
 // then gets its whole response. An item of a batch that does not fit is refused before it is carried out. Other requests that only the
 // leader serves are not counted. It is safe for concurrent use.
 type responseBudget struct {
-	size     int64         // the whole budget, in bytes
-	building chan struct{} // holds an element for each response that is being built and may be large
-
-	mu    sync.Mutex    // guards the fields below, and changes of call.slots.responseBytes and batchItem.charged
-	used  int64         // bytes that calls hold; may exceed size
-	freed chan struct{} // closed when used falls; nil while nobody waits
+	bytes    *fair.Limit
+	building *fair.Limit // counts the responses that are being built and may be large
+	cpu      *cpuTurns   // for the reads that take no turn of building
 }
 
 // newResponseBudget returns the budget of a node with this memory limit, which is 0 if it is unknown.
@@ -53,7 +55,12 @@ func newResponseBudget(memoryLimit uint64) *responseBudget {
 	if memoryLimit > 0 {
 		size = min(size, int64(memoryLimit/responseShare))
 	}
-	return &responseBudget{size: size, building: make(chan struct{}, max(2, maxBuilding*size/maxNodeResponseBytes))}
+
+	// More turns than CPUs would finish no sooner, and every other call would queue behind them at each of its steps. There are at least
+	// two, so that a short list can pass a long one.
+	turns := max(2, min(maxBuilding*size/maxNodeResponseBytes, int64(runtime.GOMAXPROCS(0))))
+
+	return &responseBudget{bytes: fair.New(fair.Config{Size: size}), building: fair.New(fair.Config{Size: turns}), cpu: newCPUTurns()}
 }
 
 // admit charges an item of a batch for its expected response, or refuses it. Renewals and revocations are free: their responses are about
@@ -65,27 +72,36 @@ func (r *responseBudget) admit(c *call) error {
 	}
 
 	size := sizePerItem + escapedSize(it.text)
-	whole := it.batch.call
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	// The items are admitted one after the other before any of them runs concurrently, so only one can find the share missing.
+	whole := it.batch.call
+	share := r.shareOf(whole)
 
 	// An item that waits for a target is admitted twice, and pays once.
 	more := size - it.charged
-	batchSize := whole.slots.responseBytes + more
+	held := share.Held()
+	batchSize := held + more
 
 	// An item is not refused for the size of its batch if nothing else of the batch is charged.
-	othersCharged := whole.slots.responseBytes > it.charged
-	if batchSize > maxBatchResponseBytes && othersCharged {
+	switch othersCharged := held > it.charged; {
+	case batchSize > maxBatchResponseBytes && othersCharged:
 		return errBatchBudget
-	}
-	if batchSize > smallResponse && r.used+more > r.size {
+	case batchSize <= smallResponse:
+		share.Adjust(more)
+	case !share.TryGrow(more):
 		return errNodeBudget
 	}
 
 	it.charged = size
-	r.add(whole, more)
 	return nil
+}
+
+// shareOf returns the share of a batch, and creates an empty one if it has none.
+func (r *responseBudget) shareOf(c *call) *fair.Share {
+	if c.slots.response == nil {
+		c.slots.response = r.bytes.Empty(c.owner())
+	}
+	return c.slots.response
 }
 
 // escapedSize returns how large a JSON text is when a response repeats it. encoding/json writes <, > and & as escapes of six bytes.
@@ -99,78 +115,43 @@ func escapedSize(text []byte) int64 {
 	return int64(size)
 }
 
-// settle charges an item for its actual response. That may exceed the budgets: what was issued has to be delivered.
-func (r *responseBudget) settle(it *batchItem) {
+// settle charges an item for its actual response. That may exceed the budgets, because what was issued should be delivered. But the size of
+// a target's response is not known beforehand, so a large one is refused once its tenant holds overdraft times the budget.
+func (r *responseBudget) settle(it *batchItem, encoded []byte) error {
 	// An item that admit has not charged stays free.
 	if it.charged == 0 {
-		return
+		return nil
 	}
 
-	size := int64(sizePerItem + len(it.response.encoded))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.add(it.batch.call, size-it.charged)
+	whole := it.batch.call
+	size := int64(sizePerItem + len(encoded))
+	if size > smallResponse && it.hasTurn {
+		if held, _ := r.bytes.Usage(whole.owner().Account); held >= overdraft*r.bytes.Size() {
+			return errResultDropped
+		}
+	}
+
+	whole.slots.response.Adjust(size - it.charged)
 	it.charged = size
+	return nil
 }
 
 // release gives back all the budget that a request holds.
 func (r *responseBudget) release(c *call) {
-	if c.slots.responseBytes == 0 {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.add(c, -c.slots.responseBytes)
+	c.slots.response.Release()
+	c.slots.response = nil
 }
 
-// add changes the budget that a request holds by bytes, and wakes the waiting requests if some becomes free. The caller holds mu.
-func (r *responseBudget) add(c *call, bytes int64) {
-	c.slots.responseBytes += bytes
-	r.used += bytes
-	if bytes < 0 && r.freed != nil {
-		close(r.freed)
-		r.freed = nil
-	}
-}
-
-// claim reserves budget for a response, and returns nil. If too little is left, it reserves nothing, and returns a channel that is closed
-// when some is released.
-func (r *responseBudget) claim(c *call, size int64) (freed <-chan struct{}) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	// A response of any size is accepted on a node that is nearly idle. Otherwise a response larger than the budget could never be sent.
-	// A request that has already waited for its share is not made to wait again.
-	waitedFor := c.slots.responseBytes > 0
-	nearlyIdle := r.used < r.size/4
-	if waitedFor || nearlyIdle || r.used+size <= r.size {
-		r.add(c, size-c.slots.responseBytes)
-		return nil
-	}
-
-	if r.freed == nil {
-		r.freed = make(chan struct{})
-	}
-	return r.freed
-}
-
-// await waits until a request has reserved budget for its response, at most for budgetTimeout.
-func (r *responseBudget) await(c *call, size int64) error {
+// await waits until a request has an amount of a limit, at most for budgetTimeout.
+func await(c *call, limit *fair.Limit, amount int64) (*fair.Share, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
 
-	for {
-		freed := r.claim(c, size)
-		if freed == nil {
-			return nil
-		}
-
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			return errResponseBudget
-		}
+	share, err := limit.Acquire(ctx, c.owner(), amount)
+	if err != nil {
+		return nil, errResponseBudget
 	}
+	return share, nil
 }
 
 // read calls the handler of a request that does not need the leader, and charges the request for its response unless that is small.
@@ -180,43 +161,63 @@ func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (re
 	if err != nil || size <= smallResponse {
 		return resp, err
 	}
-	if freed := r.claim(c, size); freed == nil {
+
+	r.release(c)
+	if c.slots.response = r.bytes.TryAcquire(c.owner(), size); c.slots.response != nil {
 		return resp, nil
 	}
 
 	// A response that exceeds the budget is dropped, and built again when it fits.
-	if err := r.await(c, size); err != nil {
+	if c.slots.response, err = await(c, r.bytes, size); err != nil {
 		return response{}, err
 	}
 
-	// The handler reads its parameters anew. The second claim only corrects the size, and always succeeds.
+	// The handler reads its parameters anew, and its response may have another size by now.
 	c.handler.fieldReader = nil
 	resp, err = r.build(c, handle)
 	if err == nil {
-		r.claim(c, resp.size())
+		c.slots.response.Adjust(resp.size() - size)
 	}
 	return resp, err
 }
 
 // size returns how many bytes an encoded response keeps in memory.
-func (r *response) size() int64 { return int64(len(r.encoded)) + r.held }
+func (r *response) size() int64 {
+	if r.topLevel {
+		return 2 * int64(len(r.encoded))
+	}
+	return int64(len(r.encoded)) + r.held
+}
 
-// build calls a handler and encodes its data. A request whose response may be large first waits for a place in building.
+// turnsFor returns how many turns a call takes to build its response. Building takes several times the response's size, and is in vain if
+// that finds no room. So a tenant whose clients leave half of the budget unread builds one response at a time.
+func (r *responseBudget) turnsFor(c *call) int64 {
+	if unread, _ := r.bytes.Usage(c.owner().Account); 2*unread >= r.bytes.Size() {
+		return r.building.Size()
+	}
+	return 1
+}
+
+// build calls a handler and encodes its data. A request whose response may be large first waits for its turn.
 func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (response, error) {
-	if c.route.large || c.op.lists() {
-		ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
-		defer cancel()
-		select {
-		case r.building <- struct{}{}:
-			defer func() { <-r.building }()
-		case <-ctx.Done():
-			return response{}, errResponseBudget
+	handleAndEncode := func(c *call) (response, error) {
+		resp, err := handle(c)
+		if err == nil {
+			err = resp.encode()
 		}
+		return resp, err
+	}
+	if !c.route.large && !c.op.lists() {
+		return r.cpu.around(c, handleAndEncode)
 	}
 
-	resp, err := handle(c)
-	if err == nil {
-		err = resp.encode()
+	turn, err := await(c, r.building, r.turnsFor(c))
+	if err != nil {
+		return response{}, err
 	}
-	return resp, err
+	defer turn.Release()
+
+	// This is for the same reason as in cpuTurns.take.
+	runtime.Gosched()
+	return handleAndEncode(c)
 }

@@ -12,6 +12,8 @@ import (
 // do not notice the orderly stop of a node.
 func (p *pipeline) handle(c *call) (response, error) {
 	switch {
+	case c.item != nil && c.route.where != onLeader:
+		return p.budget.cpu.around(c, p.perform)
 	case c.item != nil, c.attempt != nil:
 		// pipeline.run repeats a call that can be continued, and an item is repeated with its batch.
 		return p.perform(c)

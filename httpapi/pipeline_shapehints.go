@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/lease"
@@ -18,6 +20,21 @@ const (
 	hintTokenInQuery  = "send the token in the header X-Vault-Token: one in the URL does not authenticate, and may end up in logs"
 	hintAuthorization = `send the token in the header X-Vault-Token, or as "Authorization: Bearer TOKEN": other forms are not read`
 	hintBearerInToken = "send only the token in the header X-Vault-Token, without the word Bearer"
+
+	hintQuotedToken  = "send the token alone: this one has quotes or spaces around it or in it, as after copying it from JSON or a .env file"
+	hintForeignToken = "use a token of Leasehold, which begins with lhs.: this one has the form of a token of Vault or OpenBao"
+
+	hintOfVariable = "put the header into double quotes: the token begins with $, so the shell has not replaced the variable"
+	hintNoToken    = "send a token, which begins with lhs.: this looks like an accessor, a role ID or a secret ID, which are no tokens"
+
+	hintOfBody = `send one JSON object, in single quotes for the shell, as in -d '{"ttl": "1h"}'. ` +
+		`A file such as a policy goes into a field: jq -Rs '{policy: .}' FILE | curl -d @-`
+
+	hintLoginName      = "put the user's name into the path, as in login/NAME, and send only the password in the body"
+	hintLoginMethod    = `log in with POST, and send the credentials in the body: "leasehold write" and curl -d do that`
+	hintLoginNamespace = "check the credentials and the path; if the user or role is in a namespace, " +
+		"name that with -namespace or the header X-Vault-Namespace"
+	hintPartOfID = "give the whole ID, which begins with the path that issued the lease: if a list of PREFIX showed NAME, it is PREFIX/NAME"
 )
 
 const (
@@ -39,11 +56,62 @@ func (c *call) hintOfShape(err error) string {
 		return hintDoubledPrefix
 	}
 
-	// A login needs no token. If it is refused for lack of one, its path is wrong.
-	if c.refusesToken(err) && !c.looksLikeLogin() && !c.comesFromLibrary() {
-		return c.hintOfTokenPlace()
+	// No ID is without a slash, so this says nothing about the leases that exist.
+	if c.leaseID != "" && !strings.Contains(c.leaseID, "/") && isUnknownLease(err) {
+		return hintPartOfID
+	}
+
+	// A login needs no token. If it is refused for lack of one, its path or its method is wrong.
+	switch {
+	case !c.refusesToken(err):
+		return ""
+	case c.looksLikeLogin() && c.op == opRead:
+		return hintLoginMethod
+	case c.looksLikeLogin() && c.params["username"] != nil && strings.HasSuffix(c.fullPath, "/login"):
+		return hintLoginName
+	case c.looksLikeLogin():
+		return ""
+	case c.comesFromLibrary():
+		return hintOfTokenForm(c.bearer())
+	}
+	return cmp.Or(c.hintOfTokenPlace(), hintOfTokenForm(c.bearer()))
+}
+
+// isUnknownLease reports whether err is one of Vault's errors for an ID that no lease has.
+func isUnknownLease(err error) bool {
+	e, ok := errors.AsType[*lease.Error](err)
+	return ok && e.ErrorCode == lease.ErrLeaseNotFound.ErrorCode
+}
+
+// foreignToken matches the tokens of Vault and OpenBao.
+var foreignToken = regexp.MustCompile(`^(hv[sbr]\.|[sbr]\.\w{24})`)
+
+// identifier matches an accessor and a UUID.
+var identifier = regexp.MustCompile(`^([A-Za-z0-9]{24}(\.\w+)?|[0-9a-f-]{36})$`)
+
+// hintOfTokenForm says what is wrong with the text of a token that was refused, "" if it looks like one.
+func hintOfTokenForm(token string) string {
+	switch {
+	case strings.HasPrefix(token, "$"):
+		return hintOfVariable
+	case strings.ContainsAny(token, "\"'` \t\u00a0\u201c\u201d"):
+		return hintQuotedToken
+	case foreignToken.MatchString(token):
+		return hintForeignToken
+	case identifier.MatchString(token):
+		return hintNoToken
 	}
 	return ""
+}
+
+// hintOfLogin is the hint for a refused login that names no namespace. It is the same whether or not the user exists anywhere.
+func (c *call) hintOfLogin(err error) string {
+	code := lease.CodeOf(err)
+	namesNamespace := c.r.Header.Get(headerNamespace) != "" || !strings.HasPrefix(c.fullPath, authPrefix)
+	if (code != lease.Invalid && code != lease.Denied) || !c.looksLikeLogin() || namesNamespace || c.comesFromLibrary() {
+		return ""
+	}
+	return hintLoginNamespace
 }
 
 // looksLikeLogin reports whether the path has the form of a login, in any namespace.

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -93,7 +95,7 @@ func TestT2_AMisplacedTokenGetsAHintWhateverItsValidity(t *testing.T) {
 		{"sys/leases/renew", map[string]string{"X-Vault-Request": "true", "User-Agent": "curl/8.5.0"}, missing},
 		{"sys/leases/renew", map[string]string{"X-Vault-Request": "true"}, ""},
 		{"sys/leases/renew", map[string]string{"X-Vault-Token": "unknown", "X-Token": "SECRET"}, ""},
-		{"auth/absent/login", nil, ""},
+		{"auth/absent/login", nil, "check the credentials and the path"},
 	}
 
 	synctest.Test(t, func(t *testing.T) {
@@ -120,6 +122,68 @@ func TestT2_AMisplacedTokenGetsAHintWhateverItsValidity(t *testing.T) {
 			if len(responses) != 1 {
 				t.Errorf("%s with %v: got different responses: %v", c.path, c.headers, responses)
 			}
+		}
+	})
+}
+
+func TestAHintIsInTheBodyToo(t *testing.T) {
+	const vaultToken = "hvs.CAESIJ2a8dW1xqVv5cS0example"
+
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}})
+		want(t, "the method", r.root("POST", "sys/auth/userpass", `{"type":"userpass"}`), 204)
+		root := lessortest.RootToken
+		app := r.policyToken("app", `path "secret/data/app/*" { capabilities = ["read"] }
+			path "secret/metadata/app/*" { capabilities = ["list"] }`)
+
+		for _, c := range []struct {
+			method, path, token, body string
+			status                    int
+			hint                      string
+		}{
+			{"GET", "sys/mounts", "", "", 403, "missing or empty"},
+			{"GET", "sys/mounts", `"` + root + `"`, "", 403, "quotes or spaces"},
+			{"GET", "sys/mounts", "$VAULT_TOKEN", "", 403, "double quotes"},
+			{"GET", "sys/mounts", vaultToken, "", 403, "token of Vault"},
+			{"GET", "auth/userpass/login/ann", "", "", 403, "log in with POST"},
+			{"GET", "sys/mounts", "0YC32hlVYSVDUMa6WYISNrZ2", "", 403, "looks like an accessor"},
+			{"GET", "secret/app/db", app, "", 403, "use secret/data/app/db"},
+			{"GET", "secret/data/data/app/db", app, "", 403, "use secret/data/app/db"},
+			{"GET", "secret/metadata/app/", app, "", 403, "list the path"},
+			{"POST", "auth/userpass/login/ann", "", `{password:wrong}`, 400, "single quotes"},
+			{"POST", "auth/userpass/login", "", `{"username":"ann","password":"wrong"}`, 403, "name into the path"},
+			{"GET", "auth/absent/login", "", "", 403, "log in with POST"},
+			{"POST", "auth/userpass/login/ann", "", `{"password":"wrong"}`, 400, "in a namespace"},
+			{"POST", "auth/absent/login/ann", "", `{"password":"wrong"}`, 403, "in a namespace"},
+			{"PUT", "sys/leases/renew", root, `{"lease_id":"0YC32hlVYSVDUMa6WYISNrZ2"}`, 400, "give the whole ID"},
+			{"PUT", "sys/leases/lookup", root, `{"lease_id":"0YC32hlVYSVDUMa6WYISNrZ2"}`, 400, "give the whole ID"},
+			{"PUT", "sys/policies/acl/a", root, policyBody(`path "a" { capabilities = ["get"] }`), 400, "use read for GET"},
+		} {
+			got := r.call(c.method, c.path, c.token, c.body)
+			want(t, c.path, got, c.status)
+
+			hint := got.str("hint")
+			if !strings.Contains(hint, c.hint) || hint != got.header.Get(client.HintHeader) {
+				t.Errorf("%s %s: got %s with the header %q, want %q", c.method, c.path, got.text, got.header.Get(client.HintHeader), c.hint)
+			}
+		}
+
+		for _, path := range []string{"/sys/mounts", "/ui/v1/sys/mounts"} {
+			if got := fetch(uiServer(t, true), "GET", path).Body.String(); !strings.Contains(got, `"hint":"`) {
+				t.Errorf("%s: got %s", path, got)
+			}
+		}
+	})
+}
+
+// Vault's client takes a 404 with any other key for a failure.
+func TestA404OfTheAPIHasItsHintOnlyInTheHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := newRig(t).root("GET", "absent/creds/app", "")
+
+		want(t, "a path without a mount", got, 404)
+		if got.header.Get(client.HintHeader) == "" || len(got.body) != 1 {
+			t.Errorf("got %s with the hint %q", got.text, got.header.Get(client.HintHeader))
 		}
 	})
 }

@@ -18,7 +18,11 @@ const minBlamedSize = 16 << 10
 // refusal name it.
 func decodeError(err error) error {
 	refusal := lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
-	if over, ok := errors.AsType[*jsoncodec.LimitError](err); ok && over.Member != "" {
+	over, isTooLarge := errors.AsType[*jsoncodec.LimitError](err)
+	if !isTooLarge {
+		refusal.Hint = hintOfBody
+	}
+	if isTooLarge && over.Member != "" {
 		refusal.Details = []string{fmt.Sprintf("the field %.64q is too large: a body may have %s", field.CleanText(over.Member), over.Limit)}
 	}
 	return refusal

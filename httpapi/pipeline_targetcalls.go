@@ -4,13 +4,14 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/keylock"
 )
 
-// These are the limits for calls that wait for targets. keylock.FairLimiter describes how much of that a single target can use.
+// These are the limits for calls that wait for targets. fair.ProtectTargets describes how much of that a single target can use.
 const (
 	maxServed    = 4096 // on the leader
 	maxForwarded = 1536 // on a node that forwards them, with one connection each
@@ -41,12 +42,17 @@ type targetCalls struct {
 	state   *fsm.State
 	engines *engines.Router
 
-	served, forwarded, older *keylock.FairLimiter // with the limits maxServed, maxForwarded and maxOlder
+	served, forwarded, older *fair.Limit // with the limits maxServed, maxForwarded and maxOlder
 }
 
 func newTargetCalls(cfg *Config) *targetCalls {
-	return &targetCalls{node: cfg.Node, state: cfg.State, engines: cfg.Core.Router,
-		served: keylock.NewFairLimiter(maxServed), forwarded: keylock.NewFairLimiter(maxForwarded), older: keylock.NewFairLimiter(maxOlder)}
+	limit := func(size int64) *fair.Limit {
+		return fair.New(fair.Config{Size: size, PartMayGrow: fair.ProtectTargets})
+	}
+	return &targetCalls{
+		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router,
+		served: limit(maxServed), forwarded: limit(maxForwarded), older: limit(maxOlder),
+	}
 }
 
 // admit counts a call that may wait for a target, until the call ends, or refuses it. An item of a batch is counted when its turn comes.
@@ -61,16 +67,22 @@ func (t *targetCalls) admit(c *call) error {
 		return nil
 	}
 
-	release, err := t.limiterFor(c).Acquire(key)
-	if err != nil {
-		return err
+	// A refusal would tell a caller without a valid token that the namespace and the mount exist. Its call never reaches the target.
+	if c.isAnonymous() {
+		return nil
 	}
-	c.atEnd(release)
+
+	share := t.limiterFor(c).TryAcquire(c.owner().In(key), 1)
+	if share == nil {
+		return keylock.ErrTooManyCalls
+	}
+	c.slots.waitCounted = true
+	c.atEnd(share.Release)
 	return nil
 }
 
 // limiterFor returns the limit that applies to a call, by this node's role and the release of the other node on the call's way.
-func (t *targetCalls) limiterFor(c *call) *keylock.FairLimiter {
+func (t *targetCalls) limiterFor(c *call) *fair.Limit {
 	leads := t.node.IsLeader()
 	switch {
 	case c.fromPeer && t.isOlder(c.entryNode):
@@ -83,13 +95,15 @@ func (t *targetCalls) limiterFor(c *call) *keylock.FairLimiter {
 	return t.forwarded
 }
 
-// admitInTokensNamespace runs admit again for a call that the authenticator has moved into the namespace of its token. On arrival, the
-// mount of its lease was looked for in the wrong namespace.
-func (t *targetCalls) admitInTokensNamespace(c *call) error {
-	if c.slots.waitsForTarget || c.ns.path == c.namedNS {
-		return nil
+// admitAuthenticated runs admit again for a call that could not be counted on arrival. Either its token was not known yet, or the
+// authenticator has moved it into the namespace of its token, so that the mount of its lease was looked for in the wrong one.
+func (t *targetCalls) admitAuthenticated(c *call) error {
+	wasAnonymous := c.slots.waitsForTarget && !c.slots.waitCounted && c.item == nil
+	wasMoved := !c.slots.waitsForTarget && c.ns.path != c.namedNS
+	if wasAnonymous || wasMoved {
+		return t.admit(c)
 	}
-	return t.admit(c)
+	return nil
 }
 
 // isOlder reports whether a member is known to run a release with fewer connections for these calls.

@@ -2,31 +2,46 @@ package httpapi
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxWaiting is how many calls of a node's own clients may wait for a lock, or for a change of one. It leaves a quarter of maxConns to
-// other calls.
-const maxWaiting = maxConns / 4 * 3
+// maxWaiting is how many calls of a node's own clients may wait for a lock, or for a change of one, and reservedWaiting how many more for
+// tenants that have few. Together they leave a good part of maxConns to other calls.
+const (
+	maxWaiting      = maxConns / 4 * 3
+	reservedWaiting = maxConns / 16
+)
+
+// waiterMemory is about how much memory a call keeps while it waits, with its connection and its goroutines, in bytes.
+const waiterMemory = 32 << 10
 
 var (
 	errTooManyWaiting = lease.Errorf(lease.Limited, "too many waiters: this node has %d, which is the limit: ask another node", maxWaiting).
 				WithCode(lease.CodeTooManyWaiters)
+	errNoMemoryToWait = lease.Errorf(lease.Limited, "too many waiters: a node's memory_limit has no room for more: try again later").
+				WithCode(lease.CodeTooManyWaiters)
 	errWaitInBatch = lease.Invalidf("wait: a request in a batch cannot wait: send it separately")
 )
 
-// waitingCalls counts the calls that ask to wait for a lock. They last long and cost little, so they have their own limit and their own
+// waitingCalls counts the calls that ask to wait for a lock. They last long and do little, so they have their own limit and their own
 // connection to the leader.
-type waitingCalls struct{ count atomic.Int64 }
+type waitingCalls struct {
+	limit  *fair.Limit // counts the calls of this node's own clients, which each have a connection
+	memory *fair.Limit // the bytes for issuances that wait, which forwarded calls take too
+}
+
+func newWaitingCalls(bodies *bodyBudget) *waitingCalls {
+	return &waitingCalls{limit: fair.New(fair.Config{Size: maxWaiting, Reserve: reservedWaiting}), memory: bodies.heldByIssuances}
+}
 
 // admit counts a call that asks to wait, until the call ends, or refuses it.
 func (w *waitingCalls) admit(c *call) error {
 	// The pipeline runs this step twice, and a call is counted once.
-	if c.slots.waitsForLock || !c.asksToWait() {
+	if (c.slots.waitsForLock && c.slots.waitCounted) || !c.asksToWait() {
 		return nil
 	}
 	if c.item != nil {
@@ -34,17 +49,28 @@ func (w *waitingCalls) admit(c *call) error {
 	}
 	c.slots.waitsForLock = true
 
-	// A forwarded call is counted at its entry node.
-	if c.fromPeer {
+	// An anonymous call never gets to wait, and a refusal would reveal that the mount exists.
+	if c.isAnonymous() {
 		return nil
 	}
 
-	// A call that is refused is counted too, until it ends.
-	c.atEnd(func() { w.count.Add(-1) })
-	waiting := w.count.Add(1)
-	if waiting > maxWaiting {
-		return errTooManyWaiting
+	// A forwarded call has its connection at its entry node.
+	if !c.fromPeer {
+		share := w.limit.TryAcquire(c.owner(), 1)
+		if share == nil {
+			return errTooManyWaiting
+		}
+		c.atEnd(share.Release)
 	}
+
+	waiters := fair.Owner{Account: fair.Account{Kind: fair.Waiters, Tenant: c.owner().Tenant}}
+	memory := w.memory.TryAcquire(waiters, waiterMemory)
+	if memory == nil {
+		return errNoMemoryToWait
+	}
+	c.atEnd(memory.Release)
+
+	c.slots.waitCounted = true
 	return nil
 }
 

@@ -50,9 +50,7 @@ func (a *authorizer) allowsWriteBack(c *call) bool {
 // object, every field is empty.
 func (a *authorizer) unchangedBy(c *call) func(name string, value any) bool {
 	// The object is read once, through its engine. If that fails, no parameter counts as unchanged.
-	read := c.mountRequest()
-	read.Operation, read.Params, read.CreateOnly = backend.Read, nil, false
-	stored, err := a.engines.Handle(c.ctx, read)
+	stored, err := a.engines.Handle(c.ctx, c.readOfObject())
 
 	return func(name string, value any) bool {
 		switch {

@@ -96,3 +96,16 @@ func TestAnUnverifiedConnectionWithoutItsUsernameGetsAdvice(t *testing.T) {
 		t.Errorf("got the advice %q", advice)
 	}
 }
+
+// Without group_policies, a write cannot change groups_claim. So the field that authorization has left out must not reach the engine.
+func TestAWriteBackGoesOnWithoutTheFieldsThatWereLeftOut(t *testing.T) {
+	withWriteBacks(t, func(t *testing.T, f *failover) {
+		token := f.newToken(`"policies":["writer"]`)
+		got := f.ask("POST", "auth/sso/role/a", token, `{`+openRole+`,"groups_claim":"name","group_policies":{"ops":[]}}`)
+		want(t, "another claim with the same groups", got, 400)
+
+		if claim := f.must("GET", "auth/sso/role/a", "").data()["groups_claim"]; claim != "g" {
+			t.Errorf("a caller who may not set the groups has changed their claim to %v", claim)
+		}
+	})
+}

@@ -19,6 +19,7 @@ type port struct {
 	listener net.Listener
 	closing  atomic.Bool   // set by stopAccepting
 	served   chan struct{} // closed when no further connection is accepted
+	open     atomic.Int64  // the number of open connections
 
 	mu   sync.Mutex            // guards busy
 	busy map[net.Conn]struct{} // the connections that are serving a request, or have not had their first one
@@ -64,8 +65,15 @@ func (p *port) close(ctx context.Context) error {
 	return nil
 }
 
-// track keeps busy up to date. net/http calls it whenever the state of a connection changes.
+// track keeps open and busy up to date. net/http calls it whenever the state of a connection changes.
 func (p *port) track(conn net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		p.open.Add(1)
+	case http.StateClosed, http.StateHijacked:
+		p.open.Add(-1)
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 

@@ -66,7 +66,8 @@ var ownObjects = map[string]ownObject{
 		"dead_server_last_contact_threshold": {"2h0m0s"}, "last_contact_threshold": {"20s"}, "server_stabilization_time": {"20s"},
 		"disable_upgrade_migration": {false}, // true is refused
 	}},
-	"sys/quotas/config": {path: "sys/quotas/config"},
+	"sys/quotas/config":         {path: "sys/quotas/config"},
+	"sys/quotas/storage/{name}": {path: "sys/quotas/storage/shop", values: map[string][]any{"max_bytes": {1 << 20, 1 << 30}}},
 	"sys/quotas/lease-count/{path}": {
 		path: "sys/quotas/lease-count/a", needs: params{"max_leases": 5, "path": "auth/staff/"},
 		values: map[string][]any{"path": quotaPaths, "include_secrets": {false}, "type": {}, "counter": {}},

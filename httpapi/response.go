@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -155,6 +156,9 @@ func (p *pipeline) respond(c *call, resp response) error {
 	if len(body) == 0 || c.r.Method == http.MethodHead {
 		return nil
 	}
+
+	// The client may read slowly, and the budget counts only the body.
+	resp.data, resp.encoded = nil, nil
 	return resp.writeBody(c.w, body)
 }
 
@@ -194,6 +198,12 @@ func (r *response) encode() (err error) {
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
+
+	// Decoded data can take a hundred times the memory of its text, and the budgets count only the text. So it is let go before the response
+	// waits for its client, or for the log to wrap it.
+	if len(r.encoded) > smallValue {
+		r.data = json.RawMessage(r.encoded)
+	}
 	return nil
 }
 
@@ -220,11 +230,19 @@ func (r *response) append(b []byte, id string) ([]byte, error) {
 	return r.appendEnvelope(b, id)
 }
 
+// envelopeRoom is more than the fields of an envelope usually take beside its data, in bytes.
+const envelopeRoom = 4 << 10
+
 // appendEnvelope appends Vault's envelope, with the data that has been encoded.
 func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	data := r.encoded
 	if r.data == nil {
 		data = []byte("null")
+	}
+
+	// A large buffer is allocated once. Growing it for the last fields would copy it again.
+	if len(data) > maxPooled {
+		b = slices.Grow(b, int(r.size())+envelopeRoom)
 	}
 
 	b = append(b, '{')

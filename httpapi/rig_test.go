@@ -53,6 +53,7 @@ type node struct {
 	asks      []string
 	lost      bool // it has no state
 	waiting   string
+	obstacle  string
 	restored  []string
 	refuses   error // the error of a restore; nil if it succeeds
 	onReading func()
@@ -209,6 +210,8 @@ func (n *node) HasState() bool {
 
 func (n *node) Waiting() string { n.mu.Lock(); defer n.mu.Unlock(); return n.waiting }
 
+func (n *node) Obstacle() string { n.mu.Lock(); defer n.mu.Unlock(); return n.obstacle }
+
 func (n *node) AskToJoin(addr string) error {
 	n.change(func(n *node) { n.asks = append(n.asks, addr) })
 	return nil
@@ -233,7 +236,8 @@ type rig struct {
 	dialer    *dialtest.Dialer // the dialer for the servers that are made from now on
 	collector collector
 
-	vaultStatusCodes bool // Config.VaultStatusCodes for the servers that are made from now on
+	vaultStatusCodes bool   // Config.VaultStatusCodes for the servers that are made from now on
+	memoryLimit      uint64 // Config.MemoryLimit for those servers
 
 	auditStep, auditAhead atomic.Int64 // see auditNow
 }
@@ -285,6 +289,7 @@ func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
 		cfg.Dialer = r.dialer
 		cfg.Inspector = n
 		cfg.VaultStatusCodes = r.vaultStatusCodes
+		cfg.MemoryLimit = r.memoryLimit
 	})
 }
 
@@ -303,6 +308,15 @@ func (a reply) errors() []string {
 		texts = append(texts, e.(string))
 	}
 	return texts
+}
+
+// withoutHint returns the text of the body without the hint, which differs with the form of a request.
+func (a reply) withoutHint() string {
+	before, _, hinted := strings.Cut(a.text, `,"hint":"`)
+	if !hinted {
+		return a.text
+	}
+	return before + "}\n"
 }
 
 func (a reply) data() map[string]any {

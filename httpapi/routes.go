@@ -80,6 +80,8 @@ type route struct {
 	aboutSelf  bool // it acts for the calling token, so the request may name a namespace above the token's: see followsToken
 	leaderless bool // while there is no leader, a node may respond from its own state; see pipeline_leaderless.go
 
+	givesRootToken bool // like a login, it is open and yet its response may be wrapped without a token
+
 	// The following says what the response is like.
 
 	endless    bool // it is a stream without an end, so the call has no deadline

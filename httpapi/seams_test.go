@@ -67,6 +67,7 @@ var seamExceptions = []struct{ rule, route, reason string }{
 	{"shown", "GET sys/health", "has the time"},
 	{"shown", "GET sys/leader", "has the index of the log"},
 	{"shown", "GET sys/storage/raft/clock", "counts the leases of all namespaces"},
+	{"shown", "GET sys/quotas/storage", "counts the bytes of all namespaces"},
 	{"shown", "GET sys/metrics", "counts the requests of all namespaces"},
 	{"shown", "GET sys/internal/state-hash", "covers all namespaces"},
 	{"shown", "GET sys/storage/raft/snapshot", "covers all namespaces"},

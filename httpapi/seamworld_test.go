@@ -284,6 +284,7 @@ var (
 		"POST sys/auth/{path}":              {"new", map[string]any{"type": "approle"}},
 		"POST sys/policies/password/{name}": {params: map[string]any{"policy": `length = 5 rule "charset" { charset = "b" }`}},
 		"sys/auth/":                         {name: "apps"},
+		"sys/quotas/storage/":               {name: "unit"},
 		"sys/namespaces/":                   {name: "team"},
 		"sys/leases/history/{path}":         {name: "$lease"},
 		"sys/wrapping/":                     {params: map[string]any{"token": "$wrapping"}},

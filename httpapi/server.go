@@ -13,7 +13,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/labstack/echo/v4"
-	"golang.org/x/net/netutil"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
@@ -177,6 +176,8 @@ func New(cfg Config) *Server {
 
 	// The authorizer has the compiled policies, so the parts below this package put their questions about policies to it.
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
+	cfg.Problems.Watch(health.ClusterQuota, cfg.Core.QuotaKeeper.CheckCluster)
+	cfg.Problems.Watch(health.ClusterQuota, s.pipeline.limits.checkCluster)
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
 
@@ -249,15 +250,19 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.stop = cancel
 
 	s.wg.Go(func() { s.watchLeader(ctx) })
+	s.wg.Go(func() { s.pipeline.authorize.acls.run(ctx) })
 	s.wg.Go(func() { s.pipeline.forward.elections.run(ctx) })
 	s.wg.Go(func() { s.pipeline.limits.exchange(ctx) })
 
 	// cork belongs below TLS, where it joins the encrypted writes.
-	api = limitConnections(api)
+	limited := newClientListener(api, s.now)
+	api = limited
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
-	s.clients = s.listen(api, s.clientHandler)
+	clients := s.listen(api, s.clientHandler)
+	s.clients = clients
+	s.problems.Watch(health.NoConnections, func() error { return limited.check(clients.open.Load()) })
 
 	if peers != nil {
 		s.peers = s.listen(peers, s.peerHandler)
@@ -312,9 +317,6 @@ func (s *Server) watchLeader(ctx context.Context) {
 		}
 	}
 }
-
-// limitConnections limits the number of client connections. Others wait in the kernel's queue.
-func limitConnections(l net.Listener) net.Listener { return netutil.LimitListener(l, maxConns) }
 
 // listen serves the connections of a listener in the background.
 func (s *Server) listen(l net.Listener, h http.Handler) *port {

@@ -58,6 +58,11 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 		look.TokenExpireTime, look.TokenTTL = timeOrNil(f.TokenEnd), int64(f.TokenEnd.Sub(now)/time.Second)
 	}
 
+	// A token that could be renewed has no TokenEnd, but takes the lease with it all the same unless somebody does renew it.
+	if f.End != 0 && f.End != l.ExpireTime && f.End != f.TokenEnd {
+		look.EndTime = timeOrNil(f.End)
+	}
+
 	// A lease that has ended also shows how its revocation is going, and what holds it up.
 	if e := l.Ending; e != nil {
 		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error

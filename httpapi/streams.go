@@ -3,14 +3,14 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (
-	// maxEventStreams is the maximum number of streams of events that a node serves at the same time.
+	// maxEventStreams is how many streams of events a node serves at the same time, apart from the reserve for other tenants.
 	maxEventStreams = 1000
 	// reservedStreams is how many of them, the last ones, are only for holders that have fewer than fewStreams. A holder is a token with
 	// its descendants: see eventHandlers.holderOf.
@@ -29,51 +29,33 @@ var (
 type streams struct {
 	closing context.Context // ends when the node shuts down
 	close   context.CancelFunc
-
-	mu       sync.Mutex     // guards the fields below
-	all      int            // the number of open streams
-	byHolder map[string]int // the same by the hash of the holder's token
+	open    *fair.Limit // the parts of its accounts are the holders, by the hash of their token
 }
 
 func newStreams() *streams {
-	s := &streams{byHolder: make(map[string]int)}
+	s := &streams{open: fair.New(fair.Config{Size: maxEventStreams, PartMayGrow: holderMayOpen})}
 	s.closing, s.close = context.WithCancel(context.Background())
 	return s
 }
 
-func (s *streams) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.all
+// holderMayOpen keeps the last streams that a tenant can have for its holders that have few. If other tenants leave it fewer than
+// maxEventStreams, it keeps the same fraction of those.
+func holderMayOpen(held, left, total int64) bool {
+	return held < fewStreams || left*maxEventStreams > total*reservedStreams
 }
 
-// enter counts a new stream of a holder, unless there are too many.
-func (s *streams) enter(holder string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *streams) count() int { return int(s.open.Used()) }
 
+// enter counts a new stream of a holder, unless there are too many. The caller releases the share when the stream ends.
+func (s *streams) enter(owner fair.Owner, holder string) (*fair.Share, error) {
+	share := s.open.TryAcquire(owner.In(holder), 1)
 	switch {
-	case s.all >= maxEventStreams:
-		return errTooManyStreams
-	case s.all >= maxEventStreams-reservedStreams && s.byHolder[holder] >= fewStreams:
-		return errStreamsReserved
+	case share != nil:
+		return share, nil
+	case s.count() >= maxEventStreams:
+		return nil, errTooManyStreams
 	}
-
-	s.all++
-	s.byHolder[holder]++
-	return nil
-}
-
-// leave stops counting one of the streams of a holder.
-func (s *streams) leave(holder string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.all--
-	s.byHolder[holder]--
-	if s.byHolder[holder] == 0 {
-		delete(s.byHolder, holder)
-	}
+	return nil, errStreamsReserved
 }
 
 // streamWriter sends each write to the client at once. It replaces the deadlines of the connection by one for each write.

@@ -99,7 +99,7 @@ func TestOneTokenCannotTakeAllStreams(t *testing.T) {
 		greedy := r.policyToken("watcher", fmt.Sprintf(watchesAll, ""))
 		child := r.NewToken(r.Token(greedy), tokens.Request{NoDefaultPolicy: true, TTL: time.Hour}).Bearer
 		other := r.policyToken("watcher", fmt.Sprintf(watchesAll, ""))
-		if err := httpapi.HoldStreams(r.server, r.Token(greedy).Hash, httpapi.MaxStreams-httpapi.ReservedStreams-1); err != nil {
+		if err := httpapi.HoldStreams(r.server, "", r.Token(greedy).Hash, httpapi.MaxStreams-httpapi.ReservedStreams-1); err != nil {
 			t.Fatal(err)
 		}
 		opens := func(who, token string, status int) {
@@ -116,7 +116,7 @@ func TestOneTokenCannotTakeAllStreams(t *testing.T) {
 		}
 		opens("another token, beyond its share", other, 429)
 		for i := range httpapi.ReservedStreams - httpapi.FewStreams {
-			if err := httpapi.HoldStreams(r.server, fmt.Sprint(i), 1); err != nil {
+			if err := httpapi.HoldStreams(r.server, "", fmt.Sprint(i), 1); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -308,6 +308,7 @@ func commonHeaders() object {
 			"description": "The ID of the request in logs and audit records.", "required": true, "schema": object{"type": "string"},
 		},
 		"ErrorCode": object{"description": "Identifies some errors for programs.", "schema": object{"type": "string"}},
+		"Subcode":   object{"description": "Identifies special cases of some error codes.", "schema": object{"type": "string"}},
 		"Hint":      object{"description": "What to do about some errors, for people.", "schema": object{"type": "string"}},
 		"NoStore":   object{"required": true, "schema": object{"type": "string", "enum": []string{"no-store"}}},
 		"Job": object{
@@ -328,6 +329,7 @@ func headersOf(status string) object {
 		headers[client.JobHeader] = object{"$ref": "#/components/headers/Job"}
 	} else {
 		headers[client.ErrorCodeHeader] = object{"$ref": "#/components/headers/ErrorCode"}
+		headers[client.SubcodeHeader] = object{"$ref": "#/components/headers/Subcode"}
 		headers[client.HintHeader] = object{"$ref": "#/components/headers/Hint"}
 	}
 	return headers

@@ -1,7 +1,6 @@
 package jsoncodec
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,6 +32,8 @@ type decoder struct {
 	depth   int // the number of objects and lists that are open
 	strings int // the number of strings so far, including names
 
+	unwanted string // what is removed from the beginning of each string
+
 	// These describe members of the outermost object, for a LimitError.
 	current        string // the one that is being read
 	largest        string // the one with the most strings so far
@@ -49,8 +50,16 @@ type LimitError struct {
 func (e *LimitError) Error() string { return e.text }
 
 // DecodeObject returns the members of a JSON object; nil for an empty text and for null. Numbers are json.Number.
-func DecodeObject(data []byte) (map[string]any, error) {
-	d := &decoder{data: data}
+func DecodeObject(data []byte) (map[string]any, error) { return decode(&decoder{data: data}) }
+
+// DecodeParameters is DecodeObject for settings and names, as opposed to data that is stored as it is. A byte-order mark at the beginning
+// of a string comes from the file that a client has read, and is removed.
+func DecodeParameters(data []byte) (map[string]any, error) {
+	return decode(&decoder{data: data, unwanted: charset.Mark})
+}
+
+func decode(d *decoder) (map[string]any, error) {
+	data := d.data
 	d.space()
 	if d.at == len(data) {
 		return nil, nil
@@ -262,8 +271,7 @@ func (d *decoder) list() (any, error) {
 	}
 }
 
-// text reads a string. A string without escapes, which is nearly every one, is copied directly. A byte-order mark at its
-// beginning comes from the file that a client has read, and is removed.
+// text reads a string. A string without escapes, which is nearly every one, is copied directly.
 func (d *decoder) text() (string, error) {
 	d.strings++
 	if d.strings > MaxStrings {
@@ -282,14 +290,14 @@ func (d *decoder) text() (string, error) {
 		case c == '"':
 			d.at++
 			if !escaped {
-				return string(bytes.TrimPrefix(d.data[start+1:d.at-1], []byte(charset.Mark))), nil
+				return strings.TrimPrefix(string(d.data[start+1:d.at-1]), d.unwanted), nil
 			}
 
 			var s string
 			if err := json.Unmarshal(d.data[start:d.at], &s); err != nil {
 				return "", fmt.Errorf("invalid escape in the string at byte %d", start)
 			}
-			return strings.TrimPrefix(s, charset.Mark), nil
+			return strings.TrimPrefix(s, d.unwanted), nil
 		}
 	}
 	return "", errUnexpectedEnd

@@ -6,9 +6,16 @@ import (
 )
 
 // AppendErrors appends the body of an error response in Vault's format.
-func AppendErrors(b []byte, texts []string) []byte {
+func AppendErrors(b []byte, texts []string) []byte { return AppendErrorsWithHint(b, texts, "") }
+
+// AppendErrorsWithHint is AppendErrors with the key hint, unless that is empty.
+func AppendErrorsWithHint(b []byte, texts []string, hint string) []byte {
 	b = append(b, `{"errors":`...)
 	b = AppendStrings(b, texts)
+	if hint != "" {
+		b = append(b, `,"hint":`...)
+		b = AppendString(b, hint)
+	}
 	return append(b, '}', '\n')
 }
 

@@ -55,7 +55,7 @@ func TestDecodeObject(t *testing.T) {
 func FuzzDecodeObject(f *testing.F) {
 	for _, s := range []string{
 		`{}`, `{"a":[1,{"b":null}]}`, `{"a":1,"a":2}`, `{"a":"\ud800\u00e9"}`, `{"a":1e400}`,
-		`{"a":[1,]}`, `null`, ` {"a" : true , "b":false } `, `{"a":-0.5E+3}`, `{"":""}{}`,
+		`{"a":[1,]}`, `null`, ` {"a" : true , "b":false } `, `{"a":-0.5E+3}`, `{"":""}{}`, `{"a":"\ufeffb"}`, "{\"a\":\"\ufeffb\"}",
 	} {
 		f.Add([]byte(s))
 	}

@@ -7,16 +7,19 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
-// maxWindows limits the stored windows. Once there are that many, new groups of the same rule and kind share one window.
+// maxWindows limits the stored windows. They are shared fairly between tenants. Once a tenant can have no more, its new groups of the
+// same rule and kind share one window.
 const maxWindows = 100_000
 
 // Count is one rule for a request, with the group that it counts for.
 type Count struct {
 	Rule      *fsm.Quota
-	Group     string // the group's kind, a space, and its name, such as "ip 10.0.0.1"; "" if the requests are counted together
-	Secondary bool   // the request lacks what the rule groups by, so the rule's secondary rate applies, if it has one
+	Group     string       // the group's kind, a space, and its name, such as "ip 10.0.0.1"; "" if the requests are counted together
+	Secondary bool         // the request lacks what the rule groups by, so the rule's secondary rate applies, if it has one
+	Account   fair.Account // whom a new window is charged to
 }
 
 // limit returns how many requests the group may make in one interval: the rate rounded down, but at least 1.
@@ -47,6 +50,8 @@ type key struct {
 
 // window counts the requests of a group from its first request on, for one interval.
 type window struct {
+	room *fair.Share // its share of Counts.room; nil for a window that the groups without room have in common
+
 	start    time.Time
 	interval time.Duration
 	used     int       // requests on this node
@@ -63,8 +68,9 @@ func (w *window) over(now time.Time) bool { return !now.Before(w.start.Add(w.int
 
 // Counts counts requests. It is safe for concurrent use. The zero value is ready to use.
 type Counts struct {
-	mu      sync.Mutex // guards windows
+	mu      sync.Mutex // guards the fields below
 	windows map[key]*window
+	room    *fair.Limit // counts the windows; nil until there is one
 }
 
 // Take decides whether all rules allow a request, and counts it for each of them if they do. A rule with a block interval that refuses it
@@ -114,22 +120,19 @@ func (c *Counts) Take(counts []Count, now time.Time) Decision {
 func (c *Counts) window(n Count, now time.Time) *window {
 	k := key{n.Rule.Name, n.Rule.Seq, n.Group}
 
+	var room *fair.Share
 	w := c.windows[k]
 	if w == nil {
 		// If there is no room for another window, the group shares one with the other new groups of its kind.
-		c.tidy(now)
-		if len(c.windows) >= maxWindows {
+		if room = c.makeRoom(n.Account, now); room == nil {
 			kind, _, _ := strings.Cut(n.Group, " ")
-			k.group = "_other " + kind
+			k.group = "_other " + kind + " " + n.Account.Tenant
 			w = c.windows[k]
 		}
 	}
 
 	if w == nil {
-		w = &window{interval: n.Rule.Interval, cluster: n.Rule.Cluster, start: now}
-		if c.windows == nil {
-			c.windows = make(map[key]*window)
-		}
+		w = &window{room: room, interval: n.Rule.Interval, cluster: n.Rule.Cluster, start: now}
 		c.windows[k] = w
 	}
 
@@ -138,6 +141,17 @@ func (c *Counts) window(n Count, now time.Time) *window {
 	}
 	w.touched = true
 	return w
+}
+
+// makeRoom returns the room for a new window of an account, nil if there is none.
+func (c *Counts) makeRoom(account fair.Account, now time.Time) *fair.Share {
+	if c.windows == nil {
+		c.windows = make(map[key]*window)
+		c.room = fair.New(fair.Config{Size: maxWindows})
+	}
+
+	c.tidy(now)
+	return c.room.TryAcquire(fair.Owner{Account: account}, 1)
 }
 
 // restart begins a new interval at now. It does not end a block.
@@ -154,6 +168,7 @@ func (c *Counts) tidy(now time.Time) {
 	for k, w := range c.windows {
 		if w.over(now) && !now.Before(w.blocked) {
 			delete(c.windows, k)
+			w.room.Release()
 		}
 		n++
 		if n >= tidyStep {
@@ -207,14 +222,12 @@ func (c *Counts) Merge(node string, list []Shared, now time.Time) []Shared {
 
 		w := c.windows[key{s.Rule, s.Seq, s.Group}]
 		if w == nil {
-			c.tidy(now)
-			if len(c.windows) >= maxWindows {
+			// A report does not name tenants, so the windows of other nodes are charged together.
+			room := c.makeRoom(fair.Account{Kind: fair.Background}, now)
+			if room == nil {
 				continue
 			}
-			if c.windows == nil {
-				c.windows = make(map[key]*window)
-			}
-			w = &window{interval: s.Interval, cluster: true, start: start}
+			w = &window{room: room, interval: s.Interval, cluster: true, start: start}
 			c.windows[key{s.Rule, s.Seq, s.Group}] = w
 		}
 

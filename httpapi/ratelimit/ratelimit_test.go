@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
+	"github.com/leasehold/leasehold/internal/fair"
 )
 
 // TestWhichRulesCount: the most specific rule decides alone, and additive ones hold besides.
@@ -145,5 +146,29 @@ func TestAFloodOfLoginsLeavesTokensTheirRate(t *testing.T) {
 	}
 	if !take("role auth/up/ ci") {
 		t.Error("the first request of a role's token was refused")
+	}
+}
+
+func TestATenantWithTheMostGroupsLeavesOthersTheirOwnCounts(t *testing.T) {
+	var counts ratelimit.Counts
+	rule := &fsm.Quota{Name: "all", Rate: 1, Interval: time.Hour}
+	allowed := func(tenant string, token int) bool {
+		n := ratelimit.Count{Rule: rule, Group: fmt.Sprint("token ", tenant, token), Account: fair.Account{Kind: fair.Calls, Tenant: tenant}}
+		return counts.Take([]ratelimit.Count{n}, time.Time{}).Allowed
+	}
+
+	// The groups beyond the limit share one count, which the first of them uses up.
+	tokens := 0
+	for allowed("loud/", tokens) {
+		tokens++
+	}
+	if tokens != 100_001 {
+		t.Errorf("%d tokens were served, want 100,000 with a count of their own, and one more", tokens)
+	}
+
+	for token := range 100 {
+		if !allowed("quiet/", token) {
+			t.Fatalf("the first request of token %d of another tenant was refused", token)
+		}
 	}
 }

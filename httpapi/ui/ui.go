@@ -195,8 +195,13 @@ func allowMethod(w http.ResponseWriter, r *http.Request) bool {
 	h["Allow"] = []string{"GET, HEAD"}
 	h.Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusMethodNotAllowed)
-	_, _ = w.Write(jsoncodec.AppendErrors(nil, []string{"the web UI is read-only: the API is below /v1/"}))
+	writeError(w, "the web UI is read-only: the API is below /v1/")
 	return false
+}
+
+// writeError writes the body of an error, with the hint that the headers have.
+func writeError(w http.ResponseWriter, message string) {
+	_, _ = w.Write(jsoncodec.AppendErrorsWithHint(nil, []string{message}, w.Header().Get(client.HintHeader)))
 }
 
 // setHeaders sets the security headers that all responses of the web interface have. Strict-Transport-Security is the same as for the API.
@@ -228,7 +233,7 @@ func serveFile(w http.ResponseWriter, r *http.Request, name string) {
 		h.Set("Cache-Control", "no-store")
 		h.Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusNotFound)
-		_, _ = w.Write(jsoncodec.AppendErrors(nil, []string{"no such file: the web UI is at " + prefix}))
+		writeError(w, "no such file: the web UI is at "+prefix)
 		return
 	}
 

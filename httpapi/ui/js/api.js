@@ -131,9 +131,14 @@ export async function dataAndWarning(method, path, options = {}) {
   return { found, warning: warningOf(answer) };
 }
 
-// warningOf returns the warnings in the header of a response, and what it says that it has not covered; "" if there is neither.
+// namespacesLeftOut is how the server begins to say that a result is only that of one namespace.
+export const namespacesLeftOut = "the namespaces below this one were not searched";
+
+// warningOf returns the warnings in the header of a response, and what it says that it has not covered; "" if there is neither. A page has
+// no use for the advice about a flag.
 export const warningOf = (answer) =>
-  ["X-Leasehold-Warning", "X-Leasehold-Not-Covered"].map((name) => answer.headers.get(name)).filter(Boolean).join("; ");
+  ["X-Leasehold-Warning", "X-Leasehold-Not-Covered"].map((name) => answer.headers.get(name)).filter(Boolean).join("; ")
+    .replace(": add -all-namespaces", "");
 
 // A 404 with an error text means that the path or namespace does not exist; one without is an empty list.
 function none(answer) {

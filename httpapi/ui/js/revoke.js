@@ -56,7 +56,7 @@ async function lookAhead(way, { before, unlimited }) {
   const [previewed, counts, may] = await Promise.all([preview.look(way.criteria), way.count(), capabilities([limited])]);
   const { found, reason } = previewed;
   const stats = counts.found;
-  const warning = previewed.warning || counts.warning;
+  const warning = previewed.warning || (stats?.total ? "" : counts.warning);
   if (!found) return { total: stats?.total ?? 0, more: stats?.more, stats, found, most: 0, reason, warning };
   const total = found.leases;
   // Where leases are issued all the time, the number that is shown is outdated at once. So there is room for some more.

@@ -1,12 +1,13 @@
 // Overview: number of leases, next expiries, irrevocable leases, rates, and the state of the cluster.
 
-import { data } from "../api.js";
+import { dataAndWarning } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, parseTime, perSecond, plural } from "../format.js";
 import { body, commandLine, downFor, empty, head, icon, linked, panel, when } from "../parts.js";
 import * as charts from "../charts.js";
 import * as rates from "../rates.js";
 import { href } from "../routes.js";
+import * as below from "./below.js";
 import { members, tone } from "./cluster.js";
 import { lastBackup, nodesDown, problems } from "./health.js";
 import { engines, stuck, waiting, waitingAt } from "./engines.js";
@@ -22,11 +23,13 @@ const named = 3; // targets that are down
 export const title = () => "Overview";
 
 export async function load(place, signal, part) {
-  const counts = data("GET", "sys/leases/stats", { query: { limit: prefixes, mounts: true }, signal });
+  const own = dataAndWarning("GET", "sys/leases/stats", { query: { limit: prefixes, mounts: true }, signal });
+  const counts = own.then(({ found }) => found);
   counts.then((stats) => part({ stats, cluster: null }), () => {}); // the cluster is slower
-  const [stats, cluster, largest, full, unrotated] = await Promise.all([counts, members(signal), most.load(signal), fullQuotas.load(signal), rotations.countFailing(signal)]);
+  const [stats, cluster, largest, full, unrotated, all] = await Promise.all([counts, members(signal), most.load(signal), fullQuotas.load(signal),
+    rotations.countFailing(signal), own.then(({ warning }) => below.load(warning, signal))]);
   rates.note(stats.node, stats.counters);
-  return { stats, cluster, largest, full, unrotated, failing: restored.load(cluster?.health?.hold) };
+  return { stats, cluster, largest, full, unrotated, all, failing: restored.load(cluster?.health?.hold) };
 }
 
 export const draw = (view) => [
@@ -34,9 +37,10 @@ export const draw = (view) => [
   body(view, content, { needs: "The counts are shown to tokens with read and sudo on sys/leases/stats." }),
 ];
 
-function content({ stats, cluster, largest, full, unrotated, failing }) {
+function content({ stats, cluster, largest, full, unrotated, all, failing }) {
   return h("div", { class: "stack", key: "content" },
-    nodesDown(cluster), problems(cluster), held(cluster), restored.draw(failing), targetsDown(stats), alarm(stats), fullQuotas.draw(full), rotations.notice(unrotated), figures(stats),
+    nodesDown(cluster), problems(cluster), held(cluster), restored.draw(failing), targetsDown(stats), alarm(stats), fullQuotas.draw(full), rotations.notice(unrotated),
+    below.draw(all, stats), figures(stats),
     h("div", { class: stats.counters ? "columns" : "" }, expiring(stats), stats.counters ? speed() : null),
     strip(cluster), most.draw(largest, stats.total), children(stats));
 }

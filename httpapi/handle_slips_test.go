@@ -1,0 +1,287 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// The tests in backend/all go through every restriction of the engines. These are about what a caller and the log are told.
+
+// newRigWithMounts returns a rig with engines and auth methods at paths that are named after their types.
+func newRigWithMounts(t *testing.T, paths ...string) *rig {
+	r := newRigWith(t, lessortest.Options{Backends: all.List(dialtest.InMemory())})
+	for _, path := range paths {
+		kind := path[strings.LastIndex(path, "/")+1:]
+		want(t, path, r.root("POST", "sys/"+path, `{"type":"`+kind+`","config":{"default_lease_ttl":"1h"}}`), 204)
+	}
+	return r
+}
+
+// wantAdvice checks that a write has got 204, with advice that contains a text. An empty text means that it has none.
+func wantAdvice(t *testing.T, what string, got reply, text string) {
+	t.Helper()
+	advice := strings.Join(got.header.Values(client.WarningHeader), "\n")
+	if got.status != 204 || !strings.Contains(advice, text) || (text == "" && advice != "") {
+		t.Errorf("%s: got %d %s with the advice %q, want 204 with %q", what, got.status, got.text, advice, text)
+	}
+}
+
+// step is a write, and the advice that it gets.
+type step struct{ path, body, advice string }
+
+func (r *rig) wantSteps(t *testing.T, steps ...step) {
+	t.Helper()
+	for _, s := range steps {
+		wantAdvice(t, s.path+" "+s.body, r.root("POST", s.path, s.body), s.advice)
+	}
+}
+
+func TestALiftedRestrictionIsAdviceAndIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/jwt")
+		var log bytes.Buffer
+		r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+
+		r.wantSteps(t,
+			step{"auth/jwt/role/open", `{` + openRole + `,"bound_claims":""}`, ""},
+			step{"auth/jwt/role/ci", `{` + openRole + `,"bound_claims":{"repository":"acme/shop","bound_subject":"a claim"}}`, ""},
+			step{"auth/jwt/role/ci", `{"token_ttl":"10m"}`, ""},
+			step{"auth/jwt/role/CI", `{"bound_claims":""}`, "bound_claims was removed: the role now admits every token of the issuer"},
+			step{"auth/jwt/role/ci", `{"bound_claims":""}`, ""})
+
+		got := log.String()
+		if strings.Count(got, "removed a restriction") != 1 || !strings.Contains(got, "path=auth/jwt/role/ci field=bound_claims") {
+			t.Errorf("got the log %s", got)
+		}
+	})
+}
+
+func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testing.T) {
+	withWriteBacks(t, func(t *testing.T, f *failover) {
+		f.must("POST", "team/auth/sso/role/a", `{"bound_subject":"ann","token_ttl":"10m"}`)
+		wantAdvice(t, "the team's role", f.must("POST", "team/auth/sso/role/a", `{"bound_subject":""}`), "bound_subject was removed")
+
+		// This write has always had a warning in its body, which is not repeated as advice.
+		got := f.must("POST", "auth/sso/role/a", `{"bound_subject":"","groups_claim":"","group_policies":{}}`)
+		if strings.Count(got.text, "group_policies was removed") != 1 || strings.Contains(got.text, "bound_subject was") {
+			t.Errorf("the neighbour's role: got %s", got.text)
+		}
+	})
+}
+
+func TestTheDeletionOfAFieldLiftsItsRestrictionAndThatOfARoleNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/approle")
+		r.wantSteps(t, step{"auth/approle/role/a", `{"secret_id_bound_cidrs":"10.0.0.0/8","token_bound_cidrs":"10.0.0.0/8"}`, ""})
+
+		wantAdvice(t, "the field", r.root("DELETE", "auth/approle/role/a/secret-id-bound-cidrs", ""), "logins from any address")
+		wantAdvice(t, "the role", r.root("DELETE", "auth/approle/role/a", ""), "")
+	})
+}
+
+func TestOnlyTheLastPolicyOfAnAssumedRoleIsARestriction(t *testing.T) {
+	const (
+		document = `"policy_document":"{\"Statement\":[]}"`
+		assumed  = `"credential_type":"assumed_role","role_arns":"arn:aws:iam::123456789012:role/a"`
+	)
+
+	synctest.Test(t, func(t *testing.T) {
+		newRigWithMounts(t, "mounts/aws").wantSteps(t,
+			step{"aws/roles/session", `{` + assumed + `,` + document + `,"policy_arns":"arn:aws:iam::aws:policy/B"}`, ""},
+			step{"aws/roles/session", `{"policy_arns":""}`, ""},
+			step{"aws/roles/session", `{"policy_document":""}`, "sessions now have all rights of the AWS role"},
+			step{"aws/roles/user", `{"credential_type":"iam_user",` + document + `}`, ""},
+			step{"aws/roles/user", `{"policy_document":""}`, ""})
+	})
+}
+
+func TestEveryRestrictionOfATokenRoleIsReported(t *testing.T) {
+	const path = "auth/token/roles/a"
+
+	for _, row := range httpapi.Rows() {
+		for _, f := range row.Fields {
+			// The next test is for the maximum of a mount.
+			if f.Restriction == nil || f.Name == "max_lease_ttl" {
+				continue
+			}
+			if row.Pattern != "auth/token/roles/{name}" {
+				t.Fatalf("%s has the restriction %s, which only the handler of token roles reports", row.Pattern, f.Name)
+			}
+
+			values := valuesOfKind[f.Kind]
+			if own := ownObjects[row.Pattern].values[f.Name]; own != nil {
+				values = own
+			}
+			body, err := json.Marshal(params{f.Name: values[0]})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			r := newRig(t)
+			want(t, f.Name, r.root("POST", path, string(body)), 204)
+			wantAdvice(t, f.Name, r.root("POST", path, `{"`+f.Name+`":""}`), f.Warning())
+		}
+	}
+}
+
+func TestTheMaximumTTLOfAMountIsARestriction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/database", "auth/approle")
+		for _, path := range []string{"sys/mounts/database/tune", "sys/auth/approle/tune"} {
+			r.wantSteps(t,
+				step{path, `{"max_lease_ttl":"2h"}`, ""},
+				step{path, `{"description":"another setting"}`, ""},
+				step{path, `{"max_lease_ttl":"system"}`, "max_lease_ttl was removed"},
+				step{path, `{"max_lease_ttl":"system"}`, ""})
+		}
+	})
+}
+
+// Terraform's provider sends "0" for a ca_cert that is not set.
+func TestTheCAOfRedisIsRemovedByTerraformsZero(t *testing.T) {
+	ca := certtest.SelfSigned("db.invalid").PEM()
+	body := func(ca string) string {
+		return fmt.Sprintf(`{"plugin_name":"redis-database-plugin","verify_connection":false,"host":"db.invalid","username":"a",
+			"password":"b","allowed_roles":"*","tls":true,"ca_cert":%q}`, ca)
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/database")
+		for _, s := range []struct {
+			ca     string
+			lifted bool
+		}{{ca, false}, {"0", true}, {"", false}} {
+			got := r.root("POST", "database/config/a", body(s.ca))
+			if advice := fmt.Sprint(got.header[client.WarningHeader]); got.status != 204 || strings.Contains(advice, "removed") != s.lifted {
+				t.Errorf("%.20q: got %d %s", s.ca, got.status, advice)
+			}
+		}
+	})
+}
+
+func TestATokenRoleThatOnlyDisallowsPoliciesGetsAdvice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRig(t).wantSteps(t,
+			step{"auth/token/roles/a", `{"token_explicit_max_ttl":"1h"}`, ""},
+			step{"auth/token/roles/a", `{"disallowed_policies_glob":"prod*"}`, "every policy that it does not disallow"},
+			step{"auth/token/roles/a", `{"allowed_policies":"ci","allowed_policies_glob":"ci-*"}`, ""},
+			step{"auth/token/roles/a", `{"allowed_policies":""}`, ""})
+	})
+}
+
+func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
+	const (
+		connection = `"plugin_name":"postgresql-database-plugin","verify_connection":false,` +
+			`"username":"a","password":"b","allowed_roles":"*"`
+		discovery = `"oidc_discovery_url":"https://id.example"`
+	)
+
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/userpass", "auth/jwt", "mounts/database")
+		r.wantSteps(t,
+			step{"auth/userpass/users/ann", `{"password":"secret","token_ttl":"30s"}`, ""},
+			step{"auth/userpass/users/ann", `{"token_ttl":600}`, ""},
+			step{"auth/userpass/users/ann", `{"ttl":"30"}`, "ttl=30 means 30 seconds"},
+			step{"auth/token/roles/a", `{"token_explicit_max_ttl":24}`, "token_explicit_max_ttl=24 means 24 seconds"},
+
+			step{"auth/userpass/users/ann", `{"password":"secret\n"}`, "ends with a line end"},
+			step{"auth/userpass/users/ann/password", `{"password":"secret\r\n"}`, "ends with a line end"},
+
+			step{"database/config/a", `{` + connection + `,"connection_url":"postgresql://{{username}}:{{password}}@db/a?sslpassword=c"}`,
+				"private_key"})
+		want(t, "the password as it was sent", r.call("POST", "auth/userpass/login/ann", "", `{"password":"secret\r\n"}`), 200)
+
+		// The issuer does not respond, so these writes have a warning, which the advice follows.
+		for bound, advised := range map[string]bool{"": true, "https://id.example": false} {
+			got := r.root("POST", "auth/jwt/config", `{`+discovery+`,"skip_jwks_validation":true,"bound_issuer":"`+bound+`"}`)
+			role := r.root("POST", "auth/jwt/role/a", `{`+openRole+`}`).header.Get(client.WarningHeader)
+			if strings.Contains(got.text, "has no bound_issuer") != advised || strings.Contains(role, "has no bound_issuer") != advised {
+				t.Errorf("with the issuer %q: got %s, and for a role %q", bound, got.text, role)
+			}
+		}
+	})
+}
+
+func TestLostPartsOfPEMAreAdviceOrExplainARefusal(t *testing.T) {
+	ca := certtest.Sign(x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true}, nil).PEM()
+	body := func(text string) string { return fmt.Sprintf(`{"certificate":%q}`, text) }
+
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/cert")
+		r.wantSteps(t,
+			step{"auth/cert/certs/a", body(charset.Mark + ca + ca), ""},
+			step{"auth/cert/certs/a", body(charset.Mark + ca + charset.Mark + ca), "part 2 begins with a byte-order mark"})
+
+		got := r.root("POST", "auth/cert/certs/a", body(strings.TrimSpace(ca)+ca))
+		want(t, "no part that can be read", got, 400)
+		if !strings.Contains(got.str("hint"), "part 1 has no line end") {
+			t.Errorf("got %s", got.text)
+		}
+	})
+}
+
+func TestASecretKeepsItsByteOrderMark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/kv")
+		want(t, "the write", r.root("POST", "kv/report", `{"csv":"\ufeffa,b"}`), 204)
+
+		if got := r.root("GET", "kv/report", "").data()["csv"]; got != charset.Mark+"a,b" {
+			t.Errorf("got %q", got)
+		}
+
+		// The settings of the engine are no data, and may come from a file.
+		want(t, "version 2", r.root("POST", "sys/mounts/two", `{"type":"kv-v2"}`), 204)
+		want(t, "a setting", r.root("POST", "two/metadata/a", `{"delete_version_after":"\ufeff1h"}`), 204)
+	})
+}
+
+func TestAReadOfAConnectionNeverShowsThePasswordOfItsURL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "mounts/database")
+		for plugin, url := range map[string]string{
+			"postgresql": "postgresql://boss:hunter2@db.invalid/app",
+			"mysql":      "boss:hunter2@tcp(db.invalid)/app",
+			"redis":      "redis://boss:hunter2@db.invalid/0",
+		} {
+			path := "database/config/" + plugin
+			body := fmt.Sprintf(`{"plugin_name":"%s-database-plugin","verify_connection":false,"connection_url":%q}`, plugin, url)
+			want(t, path, r.root("POST", path, body), 204)
+
+			got := r.root("GET", path, "")
+			if !strings.Contains(got.text, "db.invalid") || strings.Contains(got.text, "hunter2") {
+				t.Errorf("%s: got %s", plugin, got.text)
+			}
+		}
+	})
+}
+
+func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for body, warned := range map[string]bool{
+			`{"policies":[""]}`: true, `{"policies":""}`: true, `{"policy":"default"}`: true,
+			`{}`: false, `{"policies":null}`: false, `{"policies":[]}`: false, `{"policies":["default"]}`: false,
+		} {
+			got := r.root("POST", "auth/token/create", body)
+			want(t, body, got, 200)
+			if strings.Contains(got.text, "so the token has got the policies root") != warned || strings.Contains(got.text, "no_default") {
+				t.Errorf("%s: got %s", body, got.text)
+			}
+		}
+	})
+}

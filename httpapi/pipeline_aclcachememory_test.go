@@ -1,0 +1,282 @@
+package httpapi
+
+// These tests are inside the package because the cache is not visible from outside.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"weak"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+)
+
+// smallNode is a memory limit that leaves the cache 256 KiB.
+const smallNode = 2 << 20
+
+// namespace creates a namespace below another, and returns its ID.
+func (r *aclRig) namespace(parent, name string) (id string) {
+	r.t.Helper()
+	if _, err := r.Namespaces.Put(r.t.Context(), parent, name, nil); err != nil {
+		r.t.Fatal(err)
+	}
+	r.State.Read(func(v *fsm.View) { id = v.NamespaceByPath(v.NamespacePath(parent) + name).ID })
+	return id
+}
+
+// large writes policies that take some 20 KiB each when compiled, and returns a token with all of them. Policy i allows reading
+// kv/data/i/0 to kv/data/i/199, so every check needs all of them.
+func (r *aclRig) large(ns string, count int) *lease.Token {
+	token := &lease.Token{Namespace: ns}
+	for i := range count {
+		var text strings.Builder
+		for j := range 200 {
+			fmt.Fprintln(&text, reads(fmt.Sprintf("kv/data/%d/%d", i, j)))
+		}
+
+		name := fmt.Sprint("large-", i)
+		r.write(ns, name, text.String())
+		token.Policies = append(token.Policies, name)
+	}
+	return token
+}
+
+// checkMemory fails the test if the cache is beyond its limit, or has miscounted.
+func (r *aclRig) checkMemory() {
+	r.t.Helper()
+	var size int64
+	for _, list := range r.acls.lists {
+		size += list.size
+	}
+	for _, entry := range r.acls.policies {
+		size += entrySize
+		if compiled := entry.compiled.Load(); compiled != nil {
+			size += compiled.Size()
+		}
+	}
+
+	if m := r.acls.memory; size != m.used || size > m.limit {
+		r.t.Fatalf("the cache has %d bytes and counts %d, want the same and at most %d", size, m.used, m.limit)
+	}
+}
+
+func TestATokenCostsLittleBesideItsPolicies(t *testing.T) {
+	r := newACLRig(t)
+	r.acl(r.large("", 1))
+	before := r.acls.memory.used
+
+	for i := range 100 {
+		if !r.may(&lease.Token{Policies: []string{"large-0", fmt.Sprint("person-", i)}}, "kv/data/0/7") {
+			t.Fatal("got denied, want allowed")
+		}
+	}
+	if each := (r.acls.memory.used - before) / 100; each > 1024 {
+		t.Errorf("each list of two names takes %d bytes, want at most 1024", each)
+	}
+}
+
+func TestPoliciesThatDoNotFitTheCacheStillDecide(t *testing.T) {
+	r := newLimitedACLRig(t, smallNode)
+	token := r.large("", 20)
+	r.write("", "deny", `path "kv/data/3/3" { capabilities = ["deny"] }`)
+	token.Policies = append(token.Policies, "deny")
+
+	var wg sync.WaitGroup
+	for i := range 4 {
+		wg.Go(func() {
+			if !r.may(token, fmt.Sprintf("kv/data/%d/5", 6*i)) || r.may(token, "kv/data/3/3") || r.may(token, "kv/data/20/5") {
+				t.Error("the decisions are not those of all policies together")
+			}
+		})
+	}
+	wg.Wait()
+	r.checkMemory()
+}
+
+func TestPoliciesThatNearlyFitAreNotAllCompiledEachTime(t *testing.T) {
+	r := newLimitedACLRig(t, smallNode)
+	token := r.large("", 15)
+	r.acl(token)
+
+	kept := 0
+	for range 20 {
+		before := map[*policy.Compiled]bool{}
+		for _, name := range token.Policies {
+			before[r.compiled("", name)] = true
+		}
+		if !before[nil] {
+			t.Fatal("all policies fit: the test shows nothing")
+		}
+
+		r.may(token, "kv/data/0/0")
+		for _, name := range token.Policies {
+			if c := r.compiled("", name); c != nil && before[c] {
+				kept++
+			}
+		}
+	}
+
+	if kept < 20 {
+		t.Errorf("20 checks have spared %d compilations, want several each", kept)
+	}
+}
+
+// TestTheTenantThatHoldsMostMakesRoom also checks that namespaces within a tenant gain it nothing.
+func TestTheTenantThatHoldsMostMakesRoom(t *testing.T) {
+	r := newLimitedACLRig(t, smallNode)
+	quiet, loud := r.namespace("", "quiet"), r.namespace("", "loud")
+	token := r.large(quiet, 2)
+	acl := r.acl(token)
+	first, second := r.compiled(quiet, "large-0"), r.compiled(quiet, "large-1")
+
+	for i := range 30 {
+		r.acl(r.large(r.namespace(loud, fmt.Sprint("child-", i)), 1))
+		r.checkMemory()
+	}
+
+	if acl == nil || first == nil || r.compiled(quiet, "large-0") != first || r.compiled(quiet, "large-1") != second {
+		t.Error("the policies of the tenant that holds less were evicted")
+	}
+}
+
+// TestAHeldACLKeepsNoPolicyInMemory stands for an event stream or a long wait, whose policy is replaced meanwhile.
+func TestAHeldACLKeepsNoPolicyInMemory(t *testing.T) {
+	r := newACLRig(t)
+	r.write("", "a", reads("old"))
+	held := r.acl(&lease.Token{Policies: []string{"a"}})
+	compiled := weak.Make(r.compiled("", "a"))
+	request := policy.Request{Path: "old", Capability: policy.Read}
+
+	r.write("", "a", reads("new"))
+	r.acls.sweep()
+	runtime.GC()
+	if !held.Check(request).Allowed {
+		t.Error("a request that began just before a write and a sweep has lost its policy")
+	}
+
+	r.acls.sweep()
+	runtime.GC()
+	if compiled.Value() != nil {
+		t.Error("the replaced policy is still in memory")
+	}
+	if d := held.Check(request); d.Allowed || !d.Unavailable {
+		t.Errorf("without the policy: got %+v, want a refusal", d)
+	}
+}
+
+func TestSweepsFreeWhatWasDeleted(t *testing.T) {
+	r := newACLRig(t)
+	team := r.namespace("", "team")
+	r.acl(r.large(team, 2))
+	r.acl(r.large("", 2))
+	stays := r.compiled("", "large-0")
+
+	if err := r.Policies.Delete(t.Context(), "", "large-1"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Namespaces.Delete(t.Context(), "", "team"); err != nil {
+		t.Fatal(err)
+	}
+	r.Settle()
+
+	r.acls.sweep()
+	r.acls.sweep()
+	r.checkMemory()
+	if got, want := r.acls.memory.used, entrySize+stays.Size(); got != want || r.compiled("", "large-0") != stays {
+		t.Errorf("the cache has %d bytes, want the %d of the one policy that is still stored", got, want)
+	}
+}
+
+// TestCompilationsTakeTurns gives one tenant all memory for compilations.
+func TestCompilationsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLimitedACLRig(t, smallNode)
+		quiet, loud := r.namespace("", "quiet"), r.namespace("", "loud")
+		r.write(quiet, "small", reads("a"))
+		token := r.large(loud, 1)
+		running := r.acls.compiling.TryAcquire(fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: "loud/"}}, smallNode)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		results := make(chan error, 3)
+		for _, ctx := range []context.Context{ctx, t.Context()} {
+			go func() {
+				_, err := r.acls.get(ctx, token)
+				results <- err
+			}()
+		}
+		go func() {
+			c := &call{ctx: ctx}
+			c.ns.id, c.ns.path = loud, "loud/"
+			_, err := (&policyHandlers{state: r.State, acls: r.acls}).review(c, reads("a"))
+			results <- err
+		}()
+		synctest.Wait()
+
+		if !r.may(&lease.Token{Namespace: quiet, Policies: []string{"small"}}, "a") {
+			t.Error("another tenant's small policy: got denied, want allowed")
+		}
+		if len(results) != 0 {
+			t.Fatal("a policy was parsed beyond the limit")
+		}
+
+		cancel()
+		for range 2 {
+			if err := <-results; !errors.Is(err, errCompileWait) {
+				t.Errorf("a request that has ended: got %v, want %v", err, errCompileWait)
+			}
+		}
+
+		running.Release()
+		if err := <-results; err != nil || r.acls.compiling.Used() != 0 {
+			t.Errorf("after its turn: got %v with %d bytes still taken, want neither", err, r.acls.compiling.Used())
+		}
+	})
+}
+
+func TestARequestThatHasEndedCompilesNoMoreAndIsNotDenied(t *testing.T) {
+	r := newLimitedACLRig(t, smallNode)
+	token := r.large("", 6)
+	r.acl(token)
+	for _, entry := range r.acls.policies {
+		r.acls.drop(entry)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	c := &call{ctx: ctx, request: request{op: opRead}, resource: resource{route: &route{path: "<mount>"}, path: "kv/data/0/0"}}
+	c.caller.token = token
+
+	if err := r.authorize(c); !errors.Is(err, errCompileWait) || r.compiled("", "large-0") != nil {
+		t.Errorf("got %v, want %v and no compilation", err, errCompileWait)
+	}
+}
+
+// TestListingAllRulesCountsAsACompilation also checks that it does not wait for itself if it has to compile a policy.
+func TestListingAllRulesCountsAsACompilation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLimitedACLRig(t, smallNode)
+		acl := r.acl(r.large("", 2))
+		for _, entry := range r.acls.policies {
+			r.acls.drop(entry)
+		}
+
+		var count int
+		var taken int64
+		err := r.acls.withRules(t.Context(), acl, "", func(rules []policy.Merged) { count, taken = len(rules), r.acls.compiling.Used() })
+		if err != nil || count != 400 || taken < acl.Size() {
+			t.Errorf("got %d rules and %v with %d bytes taken, want 400 with a share of the limit", count, err, taken)
+		}
+
+		if err := r.acls.withRules(t.Context(), r.acl(r.large("", 10)), "", nil); !errors.Is(err, errTooManyRules) {
+			t.Errorf("rules that would fill the node: got %v, want %v", err, errTooManyRules)
+		}
+	})
+}
