@@ -254,6 +254,7 @@ func resultOf(secret *Secret, err error) BatchResult {
 			r.Status = refused.StatusCode
 			r.Errors = refused.Errors
 			r.ErrorCode = refused.ErrorCode
+			r.Subcode = refused.Subcode
 		}
 		return r
 	}
@@ -286,7 +287,7 @@ func (r *BatchResult) Err() error {
 		return nil
 	}
 	return &Error{StatusCode: r.Status, Code: codeOfStatus(r.Status), Method: http.MethodPost, URL: "sys/leases/batch",
-		Errors: r.Errors, ErrorCode: r.ErrorCode}
+		Errors: r.Errors, ErrorCode: r.ErrorCode, Subcode: r.Subcode}
 }
 
 // secret converts the result to what a call of its own would have returned.

@@ -20,6 +20,7 @@ type Client struct {
 	nodes     *nodes // the addresses of the cluster; shared by all copies
 	token     string
 	namespace string
+	children  bool          // set by WithChildNamespaces
 	wrapTTL   string        // the TTL of wrapped responses, as it is sent; empty for no wrapping
 	header    http.Header   // Config.Header, with canonical names
 	timeout   time.Duration // the limit for one call with all its retries

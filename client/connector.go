@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"regexp"
+	"strings"
 )
 
 // Connector returns a connector for sql.OpenDB whose connections use the Keeper's current credential. dsn returns the driver's data
@@ -46,10 +48,30 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 
 	// The credential may have been revoked, so the Keeper checks it. It does not if its token has limited uses, because the checks during
 	// an outage of the database would spend them all.
-	if h, _ := c.keeper.current(); !h.token.limitedUses {
+	h, _ := c.keeper.current()
+	switch {
+	case h.token.limitedUses:
+	case refusesLogin(err):
 		c.keeper.Check()
+	default:
+		// The database may be down, so only the lease is looked up.
+		h.renewer.s.update(h.renewer.requestCheck)
 	}
 	return nil, err
+}
+
+// refusalText matches the refusals of a user that only their text tells. MySQL's driver has no method for the code, and this package cannot
+// import it; 1130 comes if no user is left for the client's host. PgBouncer and Pgpool-II have one code for most of their errors.
+var refusalText = regexp.MustCompile(`\bError (1045|1130|1698)\b|no such user|authentication failed`)
+
+// refusesLogin reports whether a driver's error means that the database responds, but does not accept the user.
+func refusesLogin(err error) bool {
+	// PostgreSQL's drivers tell the SQLSTATE, whose class 28 is "invalid authorization specification".
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) && strings.HasPrefix(coded.SQLState(), "28") {
+		return true
+	}
+	return refusalText.MatchString(err.Error())
 }
 
 // open connects with the driver. ctx has an effect only if the driver implements driver.DriverContext.

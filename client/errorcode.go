@@ -36,12 +36,28 @@ const (
 
 	CodeNeedsRootNamespace ErrorCode = "needs_root_namespace"
 
-	CodeNoCluster          ErrorCode = "no_cluster"
-	CodeNotInitialized     ErrorCode = "not_initialized"
-	CodeAlreadyInitialized ErrorCode = "already_initialized"
-	CodeNoOtherVoter       ErrorCode = "no_other_voter"
-	CodeMemberNotFound     ErrorCode = "member_not_found"
-	CodeGossipDisabled     ErrorCode = "gossip_disabled"
-	CodeFingerprintInvalid ErrorCode = "fingerprint_invalid"
-	CodeMemoryLow          ErrorCode = "memory_low"
+	CodeNoCluster            ErrorCode = "no_cluster"
+	CodeNotInitialized       ErrorCode = "not_initialized"
+	CodeAlreadyInitialized   ErrorCode = "already_initialized"
+	CodeNoOtherVoter         ErrorCode = "no_other_voter"
+	CodeMemberNotFound       ErrorCode = "member_not_found"
+	CodeGossipDisabled       ErrorCode = "gossip_disabled"
+	CodeFingerprintInvalid   ErrorCode = "fingerprint_invalid"
+	CodeMemoryLow            ErrorCode = "memory_low"
+	CodeStorageQuotaExceeded ErrorCode = "storage_quota_exceeded"
+)
+
+// SubcodeHeader is the response header with the Subcode of an error.
+const SubcodeHeader = "X-Leasehold-Error-Subcode"
+
+// Subcode identifies a special case of an ErrorCode. Older nodes send none, so its absence does not rule that case out.
+type Subcode string
+
+// The subcodes.
+const (
+	// SubcodeReplicaPending comes with CodeRevocationFailed. The database user is disabled and its sessions at the primary were ended, but
+	// the revocation has to wait for a replica.
+	SubcodeReplicaPending Subcode = "replica_pending"
+	// SubcodeCredentialGone comes with CodeLeaseNotRenewable. The lease is still active, but its target no longer has the credential.
+	SubcodeCredentialGone Subcode = "credential_gone"
 )

@@ -53,6 +53,7 @@ type Error struct {
 	Left       *Secret       // what a 404 still says about something deleted, or nil; a read returns that as its result instead
 	RequestID  string        // identifies the request in the nodes' logs and audit devices; "" if the server sent none
 	ErrorCode  ErrorCode     // identifies the specific error; "" if the server sent none
+	Subcode    Subcode       // identifies a special case of ErrorCode; "" if the server sent none
 	Hint       string        // the server's advice on what to do, for people; "" if it sent none
 
 	partial []byte // the whole body, if it has data beside the errors
@@ -185,6 +186,7 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 		RetryAfter: retryAfter(header),
 		RequestID:  header.Get(RequestIDHeader),
 		ErrorCode:  ErrorCode(header.Get(ErrorCodeHeader)),
+		Subcode:    Subcode(header.Get(SubcodeHeader)),
 		Hint:       header.Get(HintHeader),
 	}
 

@@ -233,7 +233,28 @@ func (c *Client) History(ctx context.Context, filter LeaseFilter, page Page) (*E
 
 // HistoryOfUser returns the part of the History that belongs to a user at a target. The username may be cut short; "" selects all.
 func (c *Client) HistoryOfUser(ctx context.Context, username string, filter LeaseFilter, page Page) (*Envelope[HistoryPage], error) {
+	return c.history(ctx, filter.query(), username, page)
+}
+
+// HistoryAt returns the part of the History whose credentials existed at a time, which is written as in SearchOptions. That includes those
+// that were dropped by force before, with the type EventForgotten. The leases that are not gone yet are those that SearchLeases finds as
+// issued until then. It fails if the history does not reach back that far, or if the token may see only its own leases.
+func (c *Client) HistoryAt(ctx context.Context, at, username string, filter LeaseFilter, page Page) (*Envelope[HistoryPage], error) {
+	if at == "" {
+		return nil, errors.New("the time is empty: say when the credentials existed")
+	}
 	query := filter.query()
+	query.Set("existed_at", at)
+
+	found, err := c.history(ctx, query, username, page)
+	if err == nil && found.WrapInfo == nil && found.Data.ExistedAt == nil {
+		return nil, ErrNodeTooOld
+	}
+	return found, err
+}
+
+// history returns a page of the history. query has the filters, except for the username.
+func (c *Client) history(ctx context.Context, query url.Values, username string, page Page) (*Envelope[HistoryPage], error) {
 	if username != "" {
 		query.Set("username", username)
 	}
@@ -245,7 +266,7 @@ func (c *Client) HistoryOfUser(ctx context.Context, username string, filter Leas
 	}
 
 	// A node that can search by username repeats it in its response. An older one returns the leases of all users.
-	found, err := call[HistoryPage](ctx, c, request{method: http.MethodGet, path: "sys/leases/history", query: query})
+	found, err := readInScope[HistoryPage](ctx, c, "sys/leases/history", query)
 	if err == nil && username != "" && found.WrapInfo == nil && found.Data.Username == "" {
 		return nil, ErrUsernameIgnored
 	}

@@ -26,8 +26,8 @@ import (
 const (
 	// targetCallsPerBatch is how many items of a batch a server works on at a time. Further items wait for those.
 	targetCallsPerBatch = 64
-	// checkTimeout limits a check, which is the look-up that shows whether a lease was revoked. Giving up costs little, since a later check
-	// may succeed.
+	// checkTimeout limits a check, which shows whether a lease was revoked or its credential is lost. Giving up costs little, since a later
+	// check may succeed.
 	checkTimeout = 10 * time.Second
 )
 
@@ -276,6 +276,8 @@ func (f *flight) finish(now time.Time, results []itemResult, batchErr error) {
 		case batchErr == errSendAlone:
 			t.alone = true
 			t.schedule(now)
+		case t == &t.r.targetCheck:
+			t.r.handleTargetCheck(now, f, result)
 		case t.isCheck():
 			t.r.handleCheck(now, f, result)
 		case f.lane.operation == BatchRenew:

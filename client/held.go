@@ -20,7 +20,7 @@ type held struct {
 	token   *held    // the token that a credential was issued to; nil for the Keeper's tokens themselves
 
 	own         bool        // the Keeper has created it, and must revoke it
-	gone        atomic.Bool // it is a token, and confirmGone has found that the server refuses it
+	gone        atomic.Bool // the server refuses the token (confirmGone), or the lease was revoked (giveBackIfLost)
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
 
@@ -51,8 +51,8 @@ func (h *held) state() (s leaseState) {
 // revoked reports whether the lease is gone already, as opposed to one that only cannot be renewed.
 func (s leaseState) revoked() bool {
 	// The server refuses to renew an unknown lease with the code Invalid. If the error is also ErrEnding, that code only comes from the
-	// last failure before the deadline, and does not show that the lease is gone.
-	unknownToServer := CodeOf(s.err) == Invalid && !errors.Is(s.err, ErrEnding)
+	// last failure before the deadline, and does not show that the lease is gone. Nor does it if only the credential is lost.
+	unknownToServer := CodeOf(s.err) == Invalid && !errors.Is(s.err, ErrEnding) && !s.lost
 	return errors.Is(s.err, errRevoked) || unknownToServer
 }
 
@@ -68,7 +68,7 @@ func (h *held) end() time.Time {
 // alive reports whether the lease and its token are still valid, as far as the client knows.
 func (h *held) alive() bool {
 	s := h.state()
-	valid := !h.gone.Load() && !s.revoked() && clockNow().Before(s.end())
+	valid := !h.gone.Load() && !s.revoked() && !s.lost && clockNow().Before(s.end())
 	return valid && (h.token == nil || h.token.alive())
 }
 

@@ -63,9 +63,9 @@ type KeeperConfig struct {
 }
 
 // Keeper holds a valid credential for as long as a program runs. It renews the credential, and replaces it in time before it expires, or as
-// soon as it finds that it was revoked. It does the same with the token that the credentials are issued to, since they are revoked with it.
-// The moment of a planned replacement is random, so that programs that have started together do not change over together. It is safe for
-// concurrent use.
+// soon as it finds that it was revoked or that its target has lost it. It does the same with the token that the credentials are issued to,
+// since they are revoked with it. The moment of a planned replacement is random, so that programs that have started together do not change
+// over together. It is safe for concurrent use.
 type Keeper struct {
 	c         *Client // uses the current token
 	config    KeeperConfig
@@ -91,6 +91,9 @@ type Keeper struct {
 	loginTook, fetchTook time.Duration // how long the last login and the last fetch took
 	spread               float64       // the random share of the spread by which the credential is replaced early, from 0 to 1
 	warned               bool          // the end of the token has been reported
+
+	// targetChecked is when the last target check of any of the credentials has returned. The scheduler's mutex guards it.
+	targetChecked time.Time
 
 	// mu guards c and the fields below. Keep, the goroutine that runs the Keeper, and Stop after it read c and credential without it, and
 	// Keep sets the first credential without it.
@@ -197,9 +200,15 @@ func (k *Keeper) Client() *Client {
 
 // Check makes the Keeper check within a second whether the credential was revoked. Call it when the credential was refused where it is
 // used. The credential is replaced only if it is really gone, and only once for any number of simultaneous calls. Check returns at once.
+//
+// If the lease is still active, the Keeper renews it a second later, but at most every 30 s, to learn whether the target has lost the
+// credential, unless its token has limited uses. Nothing is replaced if that renewal merely fails, as when the target is down.
 func (k *Keeper) Check() {
 	h, _ := k.current()
-	h.renewer.s.update(h.renewer.requestCheck)
+	h.renewer.s.update(func(now time.Time) {
+		h.renewer.requestCheck(now)
+		h.renewer.requestTargetCheck(now)
+	})
 }
 
 // Done is closed when the Keeper has ended: after Stop, or because it can no longer keep a credential.

@@ -18,6 +18,10 @@ type keeperOptions struct {
 	onChange  func()        // called after each change of the leaseState; nil without a Keeper
 	fetchTook time.Duration // how long the last login and fetch took together
 	token     *Renewer      // the Renewer of the token that the lease belongs to; may be nil
+	replaces  bool          // the lease is that of a credential which the Keeper can replace
+
+	// targetChecked points to the Keeper's field of that name. It is nil if the lease gets no target checks.
+	targetChecked *time.Time
 
 	checkEvery time.Duration // the time between regular checks; if it is not positive, there are checks only on request
 	allowed    bool          // a check has succeeded, so the token was allowed to look the lease up

@@ -29,6 +29,8 @@ const (
 
 // replace makes one attempt to get a new credential, and a new token if that is needed. It logs in at most once.
 func (k *Keeper) replace(ctx context.Context) error {
+	k.giveBackIfLost()
+
 	// If the login fails, the fetch is still tried with the old token, provided that this can give a credential that lasts longer.
 	canLogIn := k.config.Login != nil
 	if canLogIn && k.needsLogin() {
@@ -125,11 +127,16 @@ func (k *Keeper) watch(h *held) {
 	r.overlap = k.config.Overlap
 	r.keeper.token = h.token.renewer
 	r.keeper.checkEvery = k.config.CheckInterval
+	r.keeper.replaces = !k.config.NoReplace
 
-	// If each request spends a use of the token, a slow fetch does not bring the renewals forward, and there are no checks by default.
+	// If each request spends a use of the token, a slow fetch does not bring the renewals forward. There are then no target checks, and by
+	// default no others.
 	spendsUses := h.token.limitedUses || r.c.limitedUses.Load()
 	if !spendsUses {
 		r.keeper.fetchTook = k.loginTook + k.fetchTook
+		if h.secret.Renewable && mountWithTarget(h.secret.LeaseID) != "" {
+			r.keeper.targetChecked = &k.targetChecked
+		}
 
 		// In whole seconds, credentials with similar TTLs have the same interval, and their checks share a batch.
 		defaultInterval := min(max(r.ttl/checkIntervalDivisor, checkPause), DefaultCheckInterval).Truncate(time.Second)

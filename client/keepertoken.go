@@ -33,7 +33,7 @@ func (k *Keeper) tokenState() leaseState {
 // of that token would end at the same time.
 func (k *Keeper) tokenUsedUp() bool {
 	s := k.credential.state()
-	return k.credential.token == k.token && s.byToken && s.final() && !s.revoked()
+	return k.credential.token == k.token && s.byToken && s.final() && !s.revoked() && !s.lost
 }
 
 // needsLogin reports whether the next fetch needs a new token: the current one is due, or cannot give a credential that lasts longer.

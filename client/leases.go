@@ -216,7 +216,7 @@ func (c *Client) Stats(ctx context.Context, prefix string, page Page) (*Envelope
 	if page.Limit != 0 {
 		query.Set("limit", strconv.Itoa(page.Limit))
 	}
-	return call[LeaseStats](ctx, c, request{method: http.MethodGet, path: "sys/leases/stats", query: query})
+	return readInScope[LeaseStats](ctx, c, "sys/leases/stats", query)
 }
 
 // CountIrrevocable counts the leases that could not be revoked.

@@ -24,6 +24,8 @@ type Offer struct {
 	// Nodes before 0.8.0 leave the fields below out.
 	TTL       int64  `json:"ttl,omitempty"`        // seconds until such a lease ends, unless it or its token is renewed
 	LimitedBy string `json:"limited_by,omitempty"` // what decides MaxTTL: LimitRole, LimitMount or LimitToken
+
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only with WithChildNamespaces, and Path is then within it
 }
 
 // Offers are the credentials that a token may lease. More means that there are too many to list them all.
@@ -34,6 +36,8 @@ type Offers struct {
 	// MissingRules are the paths on which the token needs a rule to look up, renew or revoke the lease, as its policies must name them.
 	// They are only given when one path was asked for, and not by nodes before 0.8.0.
 	MissingRules []string `json:"missing_rules,omitempty"`
+
+	Scope
 }
 
 // Offers lists the credentials that the client's token may lease, or only the one at path unless that is "". It issues nothing.
@@ -42,5 +46,5 @@ func (c *Client) Offers(ctx context.Context, path string) (*Envelope[Offers], er
 	if path != "" {
 		query.Set("path", path)
 	}
-	return call[Offers](ctx, c, request{method: http.MethodGet, path: "sys/internal/ui/credentials", query: query})
+	return readInScope[Offers](ctx, c, "sys/internal/ui/credentials", query)
 }

@@ -91,6 +91,27 @@ type QuotaUser struct {
 	Namespace   string `json:"namespace,omitempty"` // path of the leases' namespace, in QuotaUse.Logins
 }
 
+// StorageQuota limits the data of a tenant: a namespace directly below the root with all below it, or the root namespace by itself.
+type StorageQuota struct {
+	MaxBytes int64 `json:"max_bytes"`
+}
+
+// StorageUsage lists what the tenants store, the largest first.
+type StorageUsage struct {
+	Tenants []TenantStorage `json:"tenants"`
+}
+
+// TenantStorage estimates how much of a node's memory the data of a tenant takes.
+type TenantStorage struct {
+	Name     string `json:"name"`      // the name of its namespace, or "root"
+	Bytes    int64  `json:"bytes"`     // the sum of the three kinds below
+	MaxBytes int64  `json:"max_bytes"` // the limit of its StorageQuota; 0 if it has none
+
+	LeaseBytes  int64 `json:"lease_bytes"`  // leases, tokens, wrapped responses, and the waiters of locks
+	MountBytes  int64 `json:"mount_bytes"`  // mounts with their secrets, roles and users, and namespaces
+	PolicyBytes int64 `json:"policy_bytes"` // ACL policies and password policies
+}
+
 const (
 	leaseQuotas = "sys/quotas/lease-count"
 	rateQuotas  = "sys/quotas/rate-limit"
@@ -159,4 +180,9 @@ func (c *Client) QuotaUsage(ctx context.Context, limit int) (*Envelope[QuotaUsag
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	return call[QuotaUsage](ctx, c, request{method: http.MethodGet, path: "sys/quotas/usage", query: query})
+}
+
+// StorageUsage returns an estimate of what each tenant stores, the largest first.
+func (c *Client) StorageUsage(ctx context.Context) (*Envelope[StorageUsage], error) {
+	return call[StorageUsage](ctx, c, request{method: http.MethodGet, path: "sys/quotas/storage"})
 }

@@ -65,6 +65,7 @@ import (
 //	flight.go       one request: its node, its timeout, and who gets its results
 //	renewer.go      the goroutine of each lease, which calls the program's functions and watches the deadline
 //	keepercheck.go  look-ups that find out whether a lease was revoked
+//	keeperlost.go   renewals that find out whether the target has lost a credential
 //	keeping.go      when a Keeper replaces a credential; keeperreplace.go says how
 //	spares.go       further requests for a credential while the first has no response
 //	waking.go       the clock, and what happens after a sleep
@@ -225,6 +226,10 @@ func (r *Renewer) handleRenewal(now time.Time, f *flight, result itemResult) {
 
 // handleFailure records a failed attempt to renew, and decides whether and when another follows.
 func (r *Renewer) handleFailure(now time.Time, f *flight, err error) {
+	if saysLost(err) {
+		err = fmt.Errorf("%w: %w", err, errLost)
+	}
+
 	t := &r.renewal
 	r.failure = err
 	r.stuck = !nodeFailed(err)
@@ -246,6 +251,10 @@ func (r *Renewer) handleFailure(now time.Time, f *flight, err error) {
 
 	roundComplete := t.failures%attemptsPerRound == 0
 	switch {
+	case saysLost(err) && r.keeper.replaces:
+		// Without a replacement the lease is kept until its end instead, because sessions that are open may still work.
+		r.finishAsLost(err)
+
 	case atLimit(err), tokenLacksRule:
 		// The lease cannot be extended, but stays valid until its end. planRenewal cancels the other attempts and plans no new one.
 		r.renewable = false
@@ -336,10 +345,11 @@ func (r *Renewer) finish(err error) {
 	r.notify()
 }
 
-// unschedule takes the renewal and the check off the queue, and gives up their open requests.
+// unschedule takes the renewal and the checks off the queue, and gives up their open requests.
 func (r *Renewer) unschedule() {
 	r.renewal.reset()
 	r.check.reset()
+	r.targetCheck.reset()
 }
 
 // report queues a call of OnError. The Renewer's goroutine makes it, since the program's code must not run under the scheduler's mutex.

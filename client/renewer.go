@@ -54,8 +54,9 @@ type Renewer struct {
 
 	// Once the Renewer has been started, the scheduler's mutex guards the fields below.
 	leaseState
-	renewal, check task
-	calls          []func() // the calls of OnRenew and OnError that the Renewer's goroutine has yet to make or finish
+	renewal, check, targetCheck task
+
+	calls []func() // the calls of OnRenew and OnError that the Renewer's goroutine has yet to make or finish
 }
 
 // leaseState is what a Renewer knows about its lease. A Keeper plans with copies of it.
@@ -66,6 +67,7 @@ type leaseState struct {
 	denied  error // the refusal of a check, after earlier checks were allowed
 	failure error // the error of the last attempt that has failed since the lease was renewed
 	stuck   bool  // the cluster responds, but does not renew the lease
+	lost    bool  // the renewals have ended because the credential is gone, although the lease is active
 	err     error // why the renewals have ended for good
 
 	// Until lastChance the lease is not given up, because its holder has slept and could not try to renew it.
@@ -130,6 +132,7 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	}
 	r.renewal.r = r
 	r.check.r = r
+	r.targetCheck.r = r
 
 	// The first TTL counts from now even for an older secret, which may have been renewed since. A TTL of 0 means that it never expires.
 	first := grantOf(secret, now, now)

@@ -42,7 +42,12 @@ func nodeFailed(err error) bool {
 
 // atLimit reports whether the server says that the lease cannot be extended beyond its current expiry.
 func atLimit(err error) bool {
-	return hasCode(err, CodeLeaseNotRenewable, ErrNotRenewable.Error()) || hasCode(err, CodeMaxTTLReached, ErrPastMaxTTL.Error())
+	return notRenewable(err) || hasCode(err, CodeMaxTTLReached, ErrPastMaxTTL.Error())
+}
+
+// notRenewable reports whether the server says that the lease is not renewable.
+func notRenewable(err error) bool {
+	return hasCode(err, CodeLeaseNotRenewable, ErrNotRenewable.Error())
 }
 
 // finalRefusal reports whether a request was refused in a way that retrying cannot change.

@@ -49,7 +49,7 @@ type scheduler struct {
 	lastUpdate time.Time         // when update last ran
 }
 
-// task is the renewal of a lease, or the check whether it was revoked. Each Renewer has one of each.
+// task is the renewal of a lease, the check whether it was revoked, or the target check (keeperlost.go). Each Renewer has one of each.
 type task struct {
 	r        *Renewer
 	due      time.Time // when the next attempt is sent, if the task is queued
@@ -177,7 +177,7 @@ func (t *task) lane(now time.Time) lane {
 
 	// A look-up calls no target, so look-ups of all mounts can share a batch.
 	isProbe := t.probe && len(t.open) > 0
-	if t.isCheck() || isProbe {
+	if t == &t.r.check || isProbe {
 		l.operation = BatchLookup
 		return l
 	}
@@ -194,8 +194,8 @@ func mountWithTarget(leaseID string) string {
 	return leaseID[:max(strings.Index(leaseID, "/creds/"), strings.Index(leaseID, "/sts/"), 0)]
 }
 
-// isCheck reports whether the task is the check of its Renewer, not the renewal.
-func (t *task) isCheck() bool { return t == &t.r.check }
+// isCheck reports whether the task is one of the checks of its Renewer, not the renewal.
+func (t *task) isCheck() bool { return t != &t.r.renewal }
 
 func (t *task) queued() bool { return t.position > 0 }
 

@@ -1,9 +1,13 @@
 package client
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/csv"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"net/url"
@@ -15,7 +19,7 @@ import (
 // AllLeases for all of them. The token needs sudo on sys/leases/search. An unknown status, order or field is an *Error of
 // code Invalid.
 func (c *Client) SearchLeases(ctx context.Context, which Search, how SearchOptions) (*Envelope[FoundLeases], error) {
-	page, err := call[FoundLeases](ctx, c, request{method: http.MethodGet, path: "sys/leases/search", query: which.query(how)})
+	page, err := readInScope[FoundLeases](ctx, c, "sys/leases/search", which.query(how))
 
 	// A node that has searched by the username repeats it in its response. An older one returns the leases of all users.
 	if err == nil && how.Username != "" && page.WrapInfo == nil && page.Data.Username == "" {
@@ -50,6 +54,30 @@ func (c *Client) AllLeases(ctx context.Context, which Search, how SearchOptions)
 	}
 }
 
+// SearchTable is SearchLeases for a spreadsheet, with the columns of how.Fields. It costs the node and its audit log much less. It needs a
+// node from 0.9.0 on, and is never wrapped.
+func (c *Client) SearchTable(ctx context.Context, which Search, how SearchOptions) (*LeaseTable, error) {
+	query := which.query(how)
+	query.Set("format", "csv")
+	c.askForScope(query)
+
+	resp, err := c.WithWrapTTL(0).do(ctx, request{method: http.MethodGet, path: "sys/leases/search", query: query})
+	if err != nil {
+		return nil, err
+	}
+
+	// An older node could not confirm a username in this format.
+	if resp.header.Get(ChildNamespacesHeader) != strconv.FormatBool(c.children) {
+		return nil, ErrNodeTooOld
+	}
+
+	rows, err := csv.NewReader(bytes.NewReader(resp.body)).ReadAll()
+	if err != nil || len(rows) == 0 {
+		return nil, fmt.Errorf("%s %s: the response is not a table: %w", resp.method, resp.url, cmp.Or(err, io.ErrUnexpectedEOF))
+	}
+	return &LeaseTable{Columns: rows[0], Rows: rows[1:], Next: resp.header.Get(NextHeader)}, nil
+}
+
 // RevokeSearch revokes every lease that matches, and what tokens among them have leased. All are invalid when it returns,
 // unless it returns an error. It returns the ID of the revocation job. At least one criterion is needed.
 func (c *Client) RevokeSearch(ctx context.Context, which Search, how Revocation) (job string, err error) {
@@ -72,13 +100,13 @@ func (c *Client) RevokeFound(ctx context.Context, which Search, atMost int, how 
 }
 
 // CountLeasesBy counts the leases of a namespace by what they have in common: "display_name", "auth" (the requester's login),
-// "role", "mount" or "label:KEY". LeaseStats.Groups has the largest first, at most limit of them; 0 is the server's default.
+// "role", "mount", "namespace" or "label:KEY". LeaseStats.Groups has the largest first, at most limit of them; 0 is the server's default.
 func (c *Client) CountLeasesBy(ctx context.Context, by string, limit int) (*Envelope[LeaseStats], error) {
 	query := url.Values{"by": {by}}
 	if limit != 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	return call[LeaseStats](ctx, c, request{method: http.MethodGet, path: "sys/leases/stats", query: query})
+	return readInScope[LeaseStats](ctx, c, "sys/leases/stats", query)
 }
 
 // query returns the parameters of a search.

@@ -76,8 +76,7 @@ func (c *Client) RenewAccessor(ctx context.Context, accessor string, increment t
 
 // RevokeSelf revokes the calling token, its children, and all leases of any of them.
 func (c *Client) RevokeSelf(ctx context.Context) error {
-	_, err := c.do(ctx, request{method: http.MethodPut, path: "auth/token/revoke-self"})
-	return err
+	return c.revokeToken(ctx, OwnToken, "")
 }
 
 // RevokeToken revokes a token, its children, and all leases of any of them. It returns no error if the token does not
@@ -105,15 +104,17 @@ func (c *Client) RevokeTokenPath(ctx context.Context, path string) error {
 // TokenTarget says what the target of RevokeTokens is.
 type TokenTarget int
 
-// These are the targets of RevokeToken, RevokeOrphan, RevokeAccessor and RevokeTokenPath.
+// These are the targets of RevokeToken, RevokeOrphan, RevokeAccessor, RevokeTokenPath and RevokeSelf.
 const (
 	TokenWithChildren TokenTarget = iota // a token, which is revoked with its children
 	TokenAlone                           // a token, whose children stay valid
 	TokenOfAccessor                      // the accessor of a token, which is revoked with its children
 	TokensOfPath                         // the path at which the tokens were created
+	OwnToken                             // nothing: the calling token is revoked with its children
 )
 
-// RevokeTokens revokes a token, or those that were created at a path. If there was none, Revoked.Leases is 0.
+// RevokeTokens revokes a token, or those that were created at a path. If there was none, Revoked.Leases is 0. It does not wait
+// until the credentials of their leases are destroyed: Revoked.Job does that work, and WaitJob waits for it.
 func (c *Client) RevokeTokens(ctx context.Context, kind TokenTarget, target string) (Revoked, error) {
 	r := request{method: http.MethodPut, path: "auth/token/revoke", body: TokenRequest{Token: target}}
 	switch kind {
@@ -121,6 +122,8 @@ func (c *Client) RevokeTokens(ctx context.Context, kind TokenTarget, target stri
 		r.path = "auth/token/revoke-orphan"
 	case TokenOfAccessor:
 		r = request{method: http.MethodPost, path: "auth/token/revoke-accessor", body: TokenRequest{Accessor: target}}
+	case OwnToken:
+		r = request{method: http.MethodPut, path: "auth/token/revoke-self"}
 	case TokensOfPath:
 		// The lease of a token is below the path at which it was created.
 		r = request{method: http.MethodPut, path: "sys/leases/revoke-prefix/" + target}

@@ -74,6 +74,8 @@ type Auth struct {
 // another body, such as that of sys/health.
 type ErrorBody struct {
 	Errors []string `json:"errors"`
+	// Hint repeats HintHeader for people who do not see headers. A 404 below /v1/ never has it.
+	Hint string `json:"hint,omitempty"`
 
 	// Data and Warnings are what a call that spans connections or mounts could find, although some of them have failed.
 	Data     any      `json:"data,omitempty"`
@@ -106,8 +108,11 @@ type LeaseLookup struct {
 
 	TokenExpireTime *time.Time `json:"token_expire_time,omitempty"` // the latest end of its token, if that is before ExpireTime
 	TokenTTL        int64      `json:"token_ttl,omitempty"`         // whole seconds until TokenExpireTime
-	MaxExpireTime   *time.Time `json:"max_expire_time,omitempty"`   // the latest end that renewals can give an active lease, if any
-	LimitedBy       string     `json:"limited_by,omitempty"`        // what decides MaxExpireTime, such as LimitRole
+
+	// EndTime is when the lease ends with its token unless that is renewed, if that is before ExpireTime and TokenExpireTime.
+	EndTime       *time.Time `json:"end_time,omitempty"`
+	MaxExpireTime *time.Time `json:"max_expire_time,omitempty"` // the latest end that renewals can give an active lease, if any
+	LimitedBy     string     `json:"limited_by,omitempty"`      // what decides MaxExpireTime, such as LimitRole
 
 	Renewable     bool              `json:"renewable"`
 	Path          string            `json:"path"`

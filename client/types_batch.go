@@ -79,8 +79,9 @@ type BatchResult struct {
 	Warnings []string        `json:"warnings,omitempty"`
 
 	err       error     // the original error, if the item was sent as a call of its own; see Err
-	ErrorCode ErrorCode `json:"error_code,omitempty"` // identifies the specific error; most errors have none
-	Errors    []string  `json:"errors,omitempty"`     // why it was refused or failed, with a status of 400 and above
+	ErrorCode ErrorCode `json:"error_code,omitempty"`    // identifies the specific error; most errors have none
+	Subcode   Subcode   `json:"error_subcode,omitempty"` // identifies a special case of ErrorCode
+	Errors    []string  `json:"errors,omitempty"`        // why it was refused or failed, with a status of 400 and above
 }
 
 // LeaseBatchResults are the responses to a batch, in the order of its items.

@@ -26,6 +26,8 @@ type LeaseEvent struct {
 	Type string    `json:"type"`
 	Time time.Time `json:"time"` // when it happened, by the cluster's clock
 
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only from HistoryAt, or with WithChildNamespaces
+
 	LeaseID string `json:"lease_id,omitempty"`
 	Mount   string `json:"mount,omitempty"`
 	Role    string `json:"role,omitempty"`
@@ -61,9 +63,11 @@ type LeaseHistory struct {
 // HistoryPage is one page of leases that are gone, the latest first. Next is the "after" value for the next page, empty on the last
 // one. A page may be short, or empty, and have a next one.
 type HistoryPage struct {
-	Leases   []LeaseEvent `json:"leases"`
-	Next     string       `json:"next,omitempty"`
-	Username string       `json:"username,omitempty"` // the username that was searched for, if any
+	Leases    []LeaseEvent `json:"leases"`
+	Next      string       `json:"next,omitempty"`
+	Username  string       `json:"username,omitempty"`   // the username that was searched for, if any
+	ExistedAt *time.Time   `json:"existed_at,omitempty"` // the time that was asked for, if any
+	Scope
 }
 
 // HistoryConfig limits the history of leases that are gone.

@@ -8,6 +8,7 @@ type RotationList struct {
 	Total    int              `json:"total"`          // accounts in the namespace, whatever the filters
 	Failing  int              `json:"failing"`        // those of them that are overdue or have an error
 	Next     string           `json:"next,omitempty"` // the parameter after for the next page; "" on the last
+	Scope
 }
 
 // RotatedAccount is a static role, or the account with which an engine logs in at its target. It contains no password.
@@ -16,6 +17,8 @@ type RotatedAccount struct {
 	Role       string   `json:"role,omitempty"`        // the name of the static role; "" for an engine's own account
 	Usernames  []string `json:"usernames,omitempty"`   // its accounts at the target
 	RotatePath string   `json:"rotate_path,omitempty"` // a write there rotates now; "" if the account cannot be read
+
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only with include_child_namespaces
 
 	RotationPeriod   int64  `json:"rotation_period,omitempty"`   // seconds
 	RotationSchedule string `json:"rotation_schedule,omitempty"` // a cron expression

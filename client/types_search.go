@@ -44,7 +44,7 @@ type SearchOptions struct {
 	IssuedAfter   string
 
 	Sort   string   // "id", "issue_time" or "expire_time", with "-" before it for the opposite order; "": by ID
-	Fields []string // JSON names of the fields of FoundLease up to RevokeError, or of Requester; nil for all
+	Fields []string // JSON names of the fields of FoundLease, or of Requester; nil for all up to LimitedBy
 	Page
 }
 
@@ -73,6 +73,13 @@ type FoundLease struct {
 	// These fields are as in a LeaseLookup. A search sets them only if the lease ends with its token before ExpireTime.
 	MaxExpireTime *time.Time `json:"max_expire_time,omitempty"`
 	LimitedBy     string     `json:"limited_by,omitempty"`
+
+	// The fields below are set only if SearchOptions.Fields names them, and Namespace also by a search with WithChildNamespaces. Nodes
+	// before 0.9.0 do not have them.
+	Namespace string     `json:"namespace,omitempty"` // its full path, or "root"
+	Engine    string     `json:"engine,omitempty"`    // the type of its mount, such as "database"
+	Username  string     `json:"username,omitempty"`  // the name of its credential at the target
+	EndTime   *time.Time `json:"end_time,omitempty"`  // when it has ended, or ends unless it or its token is renewed; nil for never
 }
 
 // FoundLeases is one page of the results of a search. Next is the "after" value for the next page, empty on the last
@@ -81,6 +88,15 @@ type FoundLeases struct {
 	Leases   []FoundLease `json:"leases"`
 	Next     string       `json:"next,omitempty"`
 	Username string       `json:"username,omitempty"` // the username that was searched for, if any
+	Scope
+}
+
+// LeaseTable is one page of the results of a search, as cells for a spreadsheet. A cell that would begin like a formula has an apostrophe
+// before it.
+type LeaseTable struct {
+	Columns []string   // the names of the fields
+	Rows    [][]string // one for each lease
+	Next    string     // as in FoundLeases
 }
 
 // NextHeader is the response header with FoundLeases.Next, for formats that have no place for it.
@@ -92,7 +108,7 @@ type GroupStats struct {
 	Mount string `json:"mount,omitempty"` // the mount that has the role, if Key is a role
 
 	// Namespace is where a mount or role of a preview is, relative to the request's namespace. It is "" for that namespace itself,
-	// and for one that the caller may not see.
+	// and for one that the caller may not see. In statistics with WithChildNamespaces it is as in FoundLease.
 	Namespace string `json:"namespace,omitempty"`
 
 	Total       int `json:"total"`

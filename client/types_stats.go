@@ -29,12 +29,15 @@ type LeaseStats struct {
 
 	// Mounts describes all mounts of the namespace, if "mounts" was requested.
 	Mounts []MountStats `json:"mounts,omitempty"`
+
+	Scope
 }
 
 // MountStats describes a mount with the number of its leases.
 type MountStats struct {
-	Path string `json:"path"` // with a slash at the end; that of an auth method begins with "auth/"
-	Type string `json:"type"`
+	Path      string `json:"path"` // with a slash at the end; that of an auth method begins with "auth/"
+	Type      string `json:"type"`
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only with WithChildNamespaces
 	PathStats
 
 	Counters   LeaseCounters `json:"counters"`
@@ -56,7 +59,8 @@ type PathStats struct {
 
 // ChildStats counts the leases of one path segment below a prefix.
 type ChildStats struct {
-	Key string `json:"key"` // the segment, with a slash at the end
+	Key       string `json:"key"`                 // the segment, with a slash at the end
+	Namespace string `json:"namespace,omitempty"` // as in FoundLease; only with WithChildNamespaces
 	PathStats
 }
 

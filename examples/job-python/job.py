@@ -5,7 +5,7 @@ import os
 import hvac
 import psycopg2
 
-vault = hvac.Client()
+vault = hvac.Client(namespace=os.environ.get("VAULT_NAMESPACE"))
 vault.auth.approle.login(os.environ["ROLE_ID"], os.environ["SECRET_ID"])
 try:
     user = vault.read("postgresql/creds/readonly")["data"]

@@ -10,8 +10,10 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -57,14 +59,9 @@ func serve(ctx context.Context) error {
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		var user string
 		err := pool.QueryRow(r.Context(), "SELECT current_user").Scan(&user)
-
-		// PostgreSQL's error codes of class 28 mean that it has refused the login. Somebody may have revoked the user, so the Keeper checks
-		// that at once.
-		if refused, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(refused.Code, "28") {
-			keeper.Check()
-		}
-
 		if err != nil {
+			log.Print("query: ", err)
+			checkUser(r.Context(), keeper, pool, err)
 			http.Error(w, "the database is not available", http.StatusServiceUnavailable)
 			return
 		}
@@ -122,4 +119,35 @@ func connect(ctx context.Context, keeper *client.Keeper) (*pgxpool.Pool, error) 
 		return connection.Config().User == secret.Data["username"], nil
 	}
 	return pgxpool.NewWithConfig(ctx, config)
+}
+
+// resetTurns limits how often the pool's connections are closed, since a query can also lack a privilege for ordinary reasons.
+var resetTurns = time.Tick(10 * time.Second)
+
+// checkUser has the Keeper check the database user, if a query may have failed because that was revoked or the database has lost it.
+func checkUser(ctx context.Context, keeper *client.Keeper, pool *pgxpool.Pool, err error) {
+	// The sessions of a dropped user stay open, and fail with "permission denied" or "invalid role OID". Only a new login shows why.
+	if code := sqlState(err); code == "42501" || code == "42704" {
+		select {
+		case <-resetTurns:
+			pool.Reset()
+			err = pool.Ping(ctx)
+		default:
+		}
+	}
+
+	// The codes of class 28 mean that PostgreSQL has refused the login. With PgBouncer and Pgpool-II, only the text tells.
+	if strings.HasPrefix(sqlState(err), "28") || (err != nil && poolerRefusal.MatchString(err.Error())) {
+		keeper.Check()
+	}
+}
+
+var poolerRefusal = regexp.MustCompile("no such user|authentication failed")
+
+// sqlState returns PostgreSQL's code for an error, or "" if the error does not come from the server.
+func sqlState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
 }

@@ -33,7 +33,7 @@ class DatabaseUser:
 
     def hold(self, stop, changed):
         """Leases a user and returns when it can be kept no longer."""
-        vault = hvac.Client()  # VAULT_ADDR (one address), VAULT_CACERT, ...
+        vault = hvac.Client(namespace=os.environ.get("VAULT_NAMESPACE"))  # it reads VAULT_ADDR and VAULT_CACERT itself
         token = vault.auth.approle.login(os.environ["ROLE_ID"], os.environ.get("SECRET_ID"))["auth"]
         lease = vault.read("postgresql/creds/readonly")
         old, self.vault, self.data = self.vault, vault, lease["data"]

@@ -10,12 +10,16 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"regexp"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -64,12 +68,16 @@ func serve(ctx context.Context) error {
 	}()
 
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		var user string
-		if err := pool.QueryRow(r.Context(), "SELECT current_user").Scan(&user); err != nil {
+		var name string
+		if err := pool.QueryRow(r.Context(), "SELECT current_user").Scan(&name); err != nil {
+			log.Print("query: ", err)
+			if refusesLogin(r.Context(), pool, err) {
+				user.refused.Store(true)
+			}
 			http.Error(w, "the database is not available", http.StatusServiceUnavailable)
 			return
 		}
-		fmt.Fprint(w, user)
+		fmt.Fprint(w, name)
 	})
 
 	server := &http.Server{Addr: os.Getenv("LISTEN")}
@@ -83,9 +91,33 @@ func serve(ctx context.Context) error {
 	return err
 }
 
+var (
+	// resetTurns limits how often the pool's connections are closed, since a query can also lack a privilege for ordinary reasons.
+	resetTurns = time.Tick(10 * time.Second)
+
+	// refusal matches the errors with which PostgreSQL, PgBouncer and Pgpool-II refuse a login.
+	refusal = regexp.MustCompile("SQLSTATE 28|no such user|authentication failed")
+)
+
+// refusesLogin reports whether a query has failed because the database no longer accepts the user.
+func refusesLogin(ctx context.Context, pool *pgxpool.Pool, err error) bool {
+	// The sessions of a dropped user stay open, and fail with "permission denied" or "invalid role OID". Only a new login shows why.
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == "42501" || e.Code == "42704") {
+		select {
+		case <-resetTurns:
+			pool.Reset()
+			err = pool.Ping(ctx)
+		default:
+		}
+	}
+	return err != nil && refusal.MatchString(err.Error())
+}
+
 // databaseUser is a leased user that is replaced while the program runs.
 type databaseUser struct {
-	vault *api.Client
+	vault   *api.Client
+	refused atomic.Bool // the database has refused a login
+	asked   time.Time   // when isLost last asked Leasehold
 
 	mu     sync.Mutex  // guards secret; revoke is used only by the goroutine that runs keep
 	secret *api.Secret // the current user; nil before the first one
@@ -180,6 +212,22 @@ func (u *databaseUser) hold(ctx context.Context, changed func()) (held bool, err
 			if refused, ok := errors.AsType[*api.ResponseError](err); ok && refused.StatusCode < 500 {
 				return true, nil
 			}
+
+			if u.isLost(ctx, vault, secret) {
+				return true, errors.New("it is gone from the database")
+			}
 		}
 	}
+}
+
+// isLost reports whether the database has lost the user, as in a restore. Only a renewal finds that out, and it reaches the database, so
+// it is sent only after a refused login, and at most every 30 s. If the database is merely down, the renewal fails with another error.
+func (u *databaseUser) isLost(ctx context.Context, vault *api.Client, secret *api.Secret) bool {
+	if time.Since(u.asked) < 30*time.Second || !u.refused.Swap(false) {
+		return false
+	}
+	u.asked = time.Now()
+
+	_, err := vault.Sys().RenewWithContext(ctx, secret.LeaseID, 0)
+	return err != nil && strings.Contains(err.Error(), "lease is not renewable")
 }

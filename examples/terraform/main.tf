@@ -9,6 +9,13 @@ terraform {
   }
 }
 
+# Before you give a connection a rotation_period, or add a static role, uncomment this. The provider otherwise leaves out, in silence, the
+# fields that it sends only to Vault Enterprise.
+#
+# provider "vault" {
+#   vault_version_override = "1.19.0+ent"
+# }
+
 resource "vault_namespace" "team" {
   path = var.team
 }
@@ -19,7 +26,17 @@ locals {
 
 # Quotas belong to the root namespace, so that a team cannot raise its own.
 resource "vault_quota_lease_count" "team" {
-  name       = var.team
-  path       = "${local.namespace}/"
-  max_leases = var.max_leases
+  name        = var.team
+  path        = "${local.namespace}/"
+  max_leases  = var.max_leases
+  inheritable = true # or the team could leave its quota by creating a child namespace
+}
+
+resource "vault_generic_endpoint" "storage" {
+  path                 = "sys/quotas/storage/${local.namespace}"
+  ignore_absent_fields = true
+
+  data_json = jsonencode({
+    max_bytes = var.max_bytes
+  })
 }

@@ -10,6 +10,12 @@ variable "max_leases" {
   default     = 2000
 }
 
+variable "max_bytes" {
+  description = "How many bytes the team may store, in all its namespaces together."
+  type        = number
+  default     = 33554432 # 32 MiB
+}
+
 variable "database" {
   description = "The database as the nodes reach it, such as db.example.com:5432/app?sslmode=verify-full."
   type        = string
