@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -92,6 +93,7 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	s := watchServer(t, w, p.client(""), p.secured()...)
 	w.await(`leasehold_problem{kind="certificate_ends"}`, equal(1))
 	w.await("leasehold_is_leader", equal(1))
+	w.await("leasehold_has_leader", equal(1))
 	w.await("vault_raft_state_candidate", above(0))
 	w.await("process_start_time_seconds", above(0))
 	for _, which := range []string{`certificate="listener"`, `certificate="cluster_tls"`} {
@@ -157,6 +159,35 @@ func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	s.must("POST", "locks/a", `{"ttl":"1s"}`) // the hold keeps the leader from ending it
 	w.await("leasehold_mount_overdue", equal(1), `mount="locks/"`)
 	w.await("leasehold_mount_undestroyed_seconds", above(0), `mount="locks/"`)
+}
+
+func lostCollector(t *testing.T, w *seriesWatch) {
+	collector, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	args, _ := single(t, key(1))
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("PUT", "sys/audit/socket", fmt.Sprintf(`{"type":"socket","options":{"address":%q}}`, collector.Addr()))
+
+	// Closing the listener resets the connection that it has never accepted.
+	collector.Close()
+	harness.Eventually(t, "a call to fail", func() bool {
+		status, _ := s.try("GET", "sys/mounts", "")
+		return status == http.StatusInternalServerError
+	})
+	w.await(problemsThatFailCalls, equal(1), `kind="audit_down"`)
+}
+
+func usedUpRate(t *testing.T, w *seriesWatch) {
+	args, _ := single(t, key(1))
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("POST", "sys/quotas/rate-limit/all", `{"rate":1,"interval":"1h","group_by":"none"}`)
+	for range 2 {
+		s.try("GET", "sys/mounts", "")
+	}
+	w.await(`leasehold_problem{kind="cluster_quota"}`, equal(1))
+	w.await(`leasehold_http_request_duration_seconds_count{code="429"}`, above(0))
 }
 
 func restoredAsDrill(t *testing.T, w *seriesWatch) {
@@ -238,6 +269,7 @@ func slowDiskAndLostMember(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_peer_lag_entries", above(5), `peer="`+lost+`"`)
 	w.await("leasehold_peer_healthy", equal(0), `peer="`+lost+`"`)
 	w.await("leasehold_failure_tolerance", equal(0))
+	w.await("leasehold_state_age_seconds", func(age float64) bool { return age >= 0 })
 }
 
 func differingState(t *testing.T, w *seriesWatch) {

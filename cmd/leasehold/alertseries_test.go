@@ -15,6 +15,9 @@ import (
 const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|` +
 	`memory_low|rotation_overdue|two_clusters|database_differs"}`
 
+// problemsThatFailCalls selects the kinds of problems with which a leader serves nobody.
+const problemsThatFailCalls = `leasehold_problem{kind=~"audit_down|not_storing|not_applying|no_seal_key|no_connections"}`
+
 // alertScenario causes the conditions that some alerts detect.
 type alertScenario struct {
 	name      string
@@ -42,7 +45,7 @@ var databaseSelectors = []string{
 }
 
 var alertScenarios = []alertScenario{
-	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
+	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "leasehold_has_leader", "vault_raft_state_candidate",
 		`leasehold_problem{kind="certificate_ends"}`, "process_start_time_seconds",
 		"leasehold_certificate_expiration_timestamp_seconds", "leasehold_expiry_ended_seconds_bucket",
 		"leasehold_expiry_destroyed_seconds_bucket", "leasehold_mount_frozen", "leasehold_backend_up",
@@ -53,9 +56,12 @@ var alertScenarios = []alertScenario{
 		`leasehold_scheduled_snapshots_total{result="error"}`, "leasehold_restore_held", otherProblems, "leasehold_mount_overdue",
 		"leasehold_last_backup_timestamp_seconds", "leasehold_scheduled_snapshot_last_timestamp_seconds",
 		"leasehold_scheduled_snapshot_period_seconds", "leasehold_log_time_seconds"}},
+	{"an audit collector that is down", lostCollector, []string{problemsThatFailCalls}},
+	{"a used-up rate limit", usedUpRate, []string{`leasehold_problem{kind="cluster_quota"}`,
+		`leasehold_http_request_duration_seconds_count{code="429"}`}},
 	{"a drill", restoredAsDrill, []string{"leasehold_drill"}},
 	{"a slow disk and a lost member", slowDiskAndLostMember, []string{"vault_raft_peers", "leasehold_failure_tolerance",
-		"leasehold_peer_lag_entries", "leasehold_peer_healthy",
+		"leasehold_peer_lag_entries", "leasehold_peer_healthy", "leasehold_state_age_seconds",
 		`vault_raft_leader_dispatchLog{quantile="0.99"}`, `vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"}`}},
 	{"full memory", fullMemory, []string{"leasehold_memory_used_bytes", "leasehold_memory_limit_bytes", "leasehold_memory_full"}},
 	{"a state that differs", differingState, []string{"leasehold_peer_state_differs"}},

@@ -153,7 +153,8 @@ terminal. It has an engine at demo/.`,
 	// Package shellcmd has its own command for completion.
 	root.CompletionOptions.DisableDefaultCmd = true
 
-	out, in := &kit.Output{Stdout: options.Stdout, Stderr: options.Stderr}, &kit.Input{Stdin: options.Stdin}
+	out := &kit.Output{Stdout: options.Stdout, Stderr: options.Stderr}
+	in := &kit.Input{Stdin: options.Stdin, Stderr: options.Stderr}
 	conn := kit.NewConnection(out, options.NeedsSudo)
 	rep := kit.NewReporter(conn, out, options.MountTypes)
 

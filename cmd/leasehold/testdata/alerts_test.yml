@@ -2,14 +2,36 @@
 rule_files: [../../../docs/alerts.yml]
 evaluation_interval: 15s
 tests:
-  - name: "NoLeader: three nodes follow nobody"
+  - name: "NoLeader: the last node follows nobody"
     interval: 1m
     input_series:
-      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "0x10"}
-      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
-      - {series: 'leasehold_is_leader{job="leasehold", instance="n3"}', values: "0x10"}
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n1"}', values: "0x10"}
+      - {series: 'leasehold_state_age_seconds{job="leasehold", instance="n1"}', values: "5+60x10"}
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'up{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'up{job="leasehold", instance="n3"}', values: "0x10"}
     alert_rule_test:
       - eval_time: 2m
+        alertname: LeaseholdNoLeader
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "page"}
+            exp_annotations:
+              summary: "No node is the leader"
+              description: "Nothing is issued, renewed or revoked until there is one. \"leasehold operator members\" shows who is missing, at any node that runs."
+  - name: "NoLeader: the elected node does not serve"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n2"}', values: "1x10"}
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n3"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1 0x9"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n3"}', values: "0x10"}
+      - {series: 'up{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'up{job="leasehold", instance="n2"}', values: "1x10"}
+      - {series: 'up{job="leasehold", instance="n3"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 4m
         alertname: LeaseholdNoLeader
         exp_alerts:
           - exp_labels: {job: "leasehold", severity: "page"}
@@ -23,13 +45,49 @@ tests:
       - {series: 'up{job="leasehold", instance="n2"}', values: "0x10"}
       - {series: 'up{job="leasehold", instance="n3"}', values: "0x10"}
     alert_rule_test:
-      - eval_time: 2m
+      - eval_time: 5m
         alertname: LeaseholdNoLeader
+        exp_alerts: []
+  - name: "NoLeader: the leader cannot be scraped"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n2"}', values: "1x10"}
+      - {series: 'leasehold_has_leader{job="leasehold", instance="n3"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n3"}', values: "0x10"}
+      - {series: 'up{job="leasehold", instance="n1"}', values: "0x10"}
+      - {series: 'up{job="leasehold", instance="n2"}', values: "1x10"}
+      - {series: 'up{job="leasehold", instance="n3"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: LeaseholdNoLeader
+        exp_alerts: []
+  - name: "CallsFail: the disks of all nodes hang"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="not_storing"}', values: "1x10"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="not_storing"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: LeaseholdCallsFail
         exp_alerts:
-          - exp_labels: {job: "leasehold", severity: "page"}
+          - exp_labels: {job: "leasehold", kind: "not_storing", severity: "page"}
             exp_annotations:
-              summary: "No node is the leader"
-              description: "Nothing is issued, renewed or revoked until there is one. \"leasehold operator members\" shows who is missing, at any node that runs."
+              summary: "Many calls fail because of the problem not_storing"
+              description: '"leasehold operator members" shows the node with the problem, "leasehold status" there explains it without a token, and docs/operate/on-call.md says what to do.'
+  - name: "CallsFail: the audit devices of a follower fail"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="audit_down"}', values: "0x10"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="audit_down"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: LeaseholdCallsFail
+        exp_alerts: []
   - name: "NoLeader: one node leads"
     interval: 1m
     input_series:
@@ -50,7 +108,7 @@ tests:
       - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "1x10"}
       - {series: 'leasehold_is_leader{job="leasehold", instance="n3"}', values: "0x10"}
     alert_rule_test:
-      - eval_time: 2m
+      - eval_time: 4m
         alertname: LeaseholdTwoLeaders
         exp_alerts:
           - exp_labels: {job: "leasehold", severity: "page"}
@@ -78,8 +136,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: "n2", job: "leasehold", severity: "page"}
             exp_annotations:
-              summary: "n2 does not answer"
-              description: "The cluster serves while a majority is up."
+              summary: "n2 cannot be scraped"
+              description: "The cluster serves while a majority is up. If \"leasehold status\" works at this node, Prometheus' token has ended, or the node cannot check it."
   - name: "NodeDown: another program does not answer"
     interval: 1m
     input_series:
@@ -233,7 +291,7 @@ tests:
       - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_restore_held{job="leasehold", instance="n1"}', values: "0x10"}
     alert_rule_test:
-      - eval_time: 3m
+      - eval_time: 4m
         alertname: LeaseholdEndsOverdue
         exp_alerts:
           - exp_labels: {instance: "n1", job: "leasehold", mount: "db/", severity: "page"}
@@ -247,7 +305,7 @@ tests:
       - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
       - {series: 'leasehold_restore_held{job="leasehold", instance="n1"}', values: "1x10"}
     alert_rule_test:
-      - eval_time: 3m
+      - eval_time: 4m
         alertname: LeaseholdEndsOverdue
         exp_alerts: []
   - name: "DatabaseDiffers: the problem moves to the next leader"
@@ -917,3 +975,81 @@ tests:
       - eval_time: 30m
         alertname: LeaseholdSnapshotsFail
         exp_alerts: []
+  - name: "No page: Prometheus is back after three minutes, and scrapes a follower 45s before the leader of a healthy cluster"
+    interval: 15s
+    input_series:
+      - {series: 'up{job="leasehold",instance="n1"}', values: '1 _x3 1 _x15 1 _x3 1 _x3 1'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n1"}', values: '1 _x3 1 _x15 1 _x3 1 _x3 1'}
+      - {series: 'leasehold_is_leader{job="leasehold",instance="n1"}', values: '0 _x3 0 _x15 0 _x3 0 _x3 0'}
+      - {series: 'up{job="leasehold",instance="n2"}', values: '_x3 1 _x3 1 _x15 1 _x3 1'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n2"}', values: '_x3 1 _x3 1 _x15 1 _x3 1'}
+      - {series: 'leasehold_is_leader{job="leasehold",instance="n2"}', values: '_x3 1 _x3 1 _x15 1 _x3 1'}
+    alert_rule_test:
+      - {eval_time: 30s, alertname: LeaseholdNoLeader, exp_alerts: []}
+      - {eval_time: 5m30s, alertname: LeaseholdNoLeader, exp_alerts: []}
+  - name: "No page: a node is back after 80s, which two scrapes hit"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="leasehold",instance="n1"}', values: '1 1 0 0 1 1 1'}
+    promql_expr_test:
+      - {eval_time: 6m, expr: 'max_over_time(ALERTS{alertstate="firing",severity="page"}[6m])', exp_samples: []}
+  - name: "No page: a cluster of one node restarts, and one scrape meets its election"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="leasehold",instance="n1"}', values: '1x6'}
+      - {series: 'leasehold_state_age_seconds{job="leasehold",instance="n1"}', values: '0 0 0 -1 0 0 0'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n1"}', values: '1 1 1 0 1 1 1'}
+      - {series: 'leasehold_is_leader{job="leasehold",instance="n1"}', values: '1 1 1 0 1 1 1'}
+    alert_rule_test:
+      - {eval_time: 3m30s, alertname: LeaseholdNoLeader, exp_alerts: []}
+  - name: "No page: a rolling restart within a minute, in which each node's scrape meets its own restart"
+    interval: 15s
+    input_series:
+      - {series: 'up{job="leasehold",instance="n1"}', values: '1 _x3 1 _x3 0 _x3 1 _x3 1'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n1"}', values: '1 _x3 1 _x3 stale _x3 1 _x3 1'}
+      - {series: 'up{job="leasehold",instance="n2"}', values: '_ 1 _x3 1 _x3 0 _x3 1 _x3 1'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n2"}', values: '_ 1 _x3 1 _x3 stale _x3 1 _x3 1'}
+      - {series: 'up{job="leasehold",instance="n3"}', values: '_x2 1 _x3 1 _x3 1 _x3 1'}
+      - {series: 'leasehold_has_leader{job="leasehold",instance="n3"}', values: '_x2 1 _x3 1 _x3 0 _x3 1'}
+    alert_rule_test:
+      - {eval_time: 2m45s, alertname: LeaseholdNoLeader, exp_alerts: []}
+  - name: "CallsFail: a follower's clients keep being refused"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "1x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+100x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'absent(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []
+  - name: "CallsFail: a limit of the cluster refuses a call a minute"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "1x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+1x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'count(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []
+  - name: "CallsFail: a burst between two scrapes is over"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "0 0 1 1 1 0x5"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0 0 500 1000x7"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'count(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []
+  - name: "CallsFail: a team's own limit refuses most calls"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n2", kind="cluster_quota"}', values: "0x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n2", code="429"}', values: "0+9000x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+100x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'count(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []

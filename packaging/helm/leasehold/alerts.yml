@@ -1,20 +1,34 @@
 # Alert rules for Prometheus. docs/operate/on-call.md says what to do about each.
 #
-# The tests cause every series named here to occur on a node (cmd/leasehold/alertseries_test.go), and
-# check that each rule fires when it should and only then: cmd/leasehold/testdata/alerts_test.yml, for "promtool test rules".
+# The tests cause every series named here to occur on a node (cmd/leasehold/alertseries_test.go), and check that each rule fires when it
+# should and only then: cmd/leasehold/testdata/alerts_test.yml, for "promtool test rules". test/pager replays scrapes of real nodes.
+#
+# Prometheus scrapes the nodes at different moments, and by default once a minute. So a rule that pages must not rest on one moment.
 groups:
   - name: leasehold
     rules:
+      # Either no node knows of a leader, and one has been without for ten seconds. Or no node has served as the leader in 150 s, in
+      # which Prometheus was scraping. Then the leader may just not be scraped, if the others know of one.
       - alert: LeaseholdNoLeader
-        expr: sum by (job) (leasehold_is_leader) == 0 or on (job) (count by (job) (up{job="leasehold"}) unless on (job) count by (job) (leasehold_is_leader))
+        expr: (max by (job) (leasehold_has_leader) == 0 and on (job) leasehold_state_age_seconds > 10) or (max by (job) (max_over_time(leasehold_is_leader[150s])) == 0 and on (job) count_over_time(leasehold_is_leader[70s] offset 80s) and on (job) leasehold_is_leader unless on (job) (min_over_time(up{job="leasehold"}[150s]) == 0 and on (job) leasehold_has_leader == 1))
         for: 15s
         labels: {severity: page}
         annotations:
           summary: No node is the leader
           description: Nothing is issued, renewed or revoked until there is one. "leasehold operator members" shows who is missing, at any node that runs.
+      # A leader that cannot store or record hands over within seconds, if another node can do better. A limit for the whole cluster pages
+      # only by its effect: while more than one in ten of all requests is refused.
+      - alert: LeaseholdCallsFail
+        expr: max by (job, kind) (leasehold_problem{kind=~"audit_down|not_storing|not_applying|no_seal_key|no_connections"} == 1 and on (job, instance) leasehold_is_leader == 1) or (max by (job, kind) (leasehold_problem{kind="cluster_quota"}) == 1 and on (job) sum by (job) (irate(leasehold_http_request_duration_seconds_count{code="429"}[5m])) > 0.1 * sum by (job) (irate(leasehold_http_request_duration_seconds_count[5m])))
+        for: 150s
+        labels: {severity: page}
+        annotations:
+          summary: Many calls fail because of the problem {{ $labels.kind }}
+          description: '"leasehold operator members" shows the node with the problem, "leasehold status" there explains it without a token, and docs/operate/on-call.md says what to do.'
+      # After a hand-over, the last scrapes of both nodes can show a leader for up to an interval.
       - alert: LeaseholdTwoLeaders
         expr: sum by (job) (leasehold_is_leader) > 1
-        for: 30s
+        for: 3m
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} nodes claim to be the leader"
@@ -28,11 +42,11 @@ groups:
           description: Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/operate/lost-majority.md.
       - alert: LeaseholdNodeDown
         expr: up{job="leasehold"} == 0
-        for: 1m
+        for: 150s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The cluster serves while a majority is up.
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: The cluster serves while a majority is up. If "leasehold status" works at this node, Prometheus' token has ended, or the node cannot check it.
       - alert: LeaseholdNoFailureTolerance
         expr: max by (job) (leasehold_failure_tolerance) == 0 and on (job) max by (job) (vault_raft_peers) > 1
         for: 2m
@@ -90,7 +104,7 @@ groups:
           description: 'The target answers, but more leases end than it can handle, or than the mount''s rate allows. "leasehold lease search -status=ended {{ $labels.mount }}" lists those that wait. If the mount is in a namespace, its name begins with that: shop/eu/db/ can be db/ with -namespace=shop/eu. In the root namespace, the search then fails and prints the -namespace and the path to use in every command.'
       - alert: LeaseholdEndsOverdue
         expr: leasehold_mount_overdue == 1 and on (job, instance) leasehold_is_leader == 1 and on (job, instance) leasehold_restore_held == 0
-        for: 1m
+        for: 3m
         labels: {severity: page}
         annotations:
           summary: Leases of {{ $labels.mount }} have expired but are not being revoked

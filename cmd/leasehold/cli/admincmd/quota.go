@@ -21,7 +21,7 @@ path, or for a login role. A rate limit limits requests.`,
   leasehold quota write -rate logins path=auth/jwt rate=50 interval=1m
   leasehold quota delete database`,
 		quotaListCommand(conn, out), quotaReadCommand(conn, out), quotaWriteCommand(conn, out, in),
-		quotaDeleteCommand(conn, out), quotaConfigCommand(conn, out, in))
+		quotaDeleteCommand(conn, out), quotaConfigCommand(conn, out, in), quotaStorageCommand(conn, out))
 }
 
 var quotaArg = kit.Args{Min: 1, Max: 1, Missing: `Give the name of one quota; "leasehold quota list" shows them.`}

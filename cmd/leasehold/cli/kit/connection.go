@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,11 +32,16 @@ type Connection struct {
 	needsSudo func(*http.Request) bool // reports whether the API requires sudo for a request
 	coverage  *coverage                // the notes that the responses have brought, for printing after the result
 	timeout   time.Duration            // the timeout of a request, unless the user has set one; 0 is the client's default
+
+	// These are shared with the copies of the connection.
+	login     *atomic.Pointer[string] // describes the login that the command has made for its token, if any
+	variables *sync.Once              // warns of misnamed variables
 }
 
 // NewConnection returns a connection whose flags are set by Register. needsSudo is only called for -output-policy.
 func NewConnection(out *Output, needsSudo func(*http.Request) bool) *Connection {
-	return &Connection{out: out, needsSudo: needsSudo, coverage: new(coverage)}
+	return &Connection{out: out, needsSudo: needsSudo, coverage: new(coverage), login: new(atomic.Pointer[string]),
+		variables: new(sync.Once)}
 }
 
 // Register adds the flags that every command has to root.
@@ -147,6 +154,11 @@ func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {
 		return c.WithResponseCheck(conn.coverage.check), nil
 	}
 
+	if strings.HasSuffix(config.Token, "\r") || strings.HasSuffix(config.Address, "\r") {
+		return nil, Local(err, "setting up the connection",
+			"the file that sets VAULT_TOKEN and VAULT_ADDR with Unix line ends: a value ends in the carriage return of Windows.")
+	}
+
 	// Find out whether the address is the cause, by trying it without the other settings.
 	if _, wrong := client.New(client.Config{Address: config.Address, Transport: http.DefaultTransport}); wrong != nil {
 		what := fmt.Errorf("%s is not a URL: write http://host:port or https://host:port", conn.AddressSource())
@@ -167,6 +179,8 @@ func (conn *Connection) Config() (client.Config, error) {
 	if err != nil {
 		return config, Local(err, "reading the environment", "Correct or unset the variable.")
 	}
+
+	conn.variables.Do(conn.warnOfVariables)
 
 	// A person or a script should see a failure at once, so there are no retries unless the environment asks for them.
 	if config.MaxRetries == 0 {
@@ -238,18 +252,37 @@ func (conn *Connection) AddressSource() string {
 	return client.DefaultAddress + " (the default; neither -address nor VAULT_ADDR is set)"
 }
 
+// NoteLogin records that the command has logged in for its token, so that a refusal can name that login. conn may be nil.
+func (conn *Connection) NoteLogin(method, mount string) {
+	if conn != nil {
+		conn.login.Store(new("the login with -method=" + method + " at auth/" + mount + "/"))
+	}
+}
+
 // tokenSource describes where the token was set.
 func (conn *Connection) tokenSource() string {
+	if login := conn.login.Load(); login != nil {
+		return "the token came from " + *login
+	}
 	if conn.flags.token != "" {
 		return "the token came from the flag -token"
 	}
 	if _, variable := client.Env("TOKEN"); variable != "" {
-		return "the token came from the variable " + variable
+		return "the token came from the variable " + variable + conn.overridden()
 	}
 	if token, err := storedToken(); err == nil && token != "" {
 		return "the token came from ~/" + TokenFileName
 	}
 	return noToken
+}
+
+// overridden says that a variable hides the token of a login, so that another login would not help. It returns "" if none is stored.
+func (conn *Connection) overridden() string {
+	fromVariable, _ := client.Env("TOKEN")
+	if stored, err := storedToken(); err != nil || stored == "" || stored == fromVariable {
+		return ""
+	}
+	return ": unset it to use the token of your last login"
 }
 
 // noToken is what tokenSource returns if there is no token.

@@ -45,16 +45,28 @@ func (cov *coverage) check(h http.Header) error {
 
 // print prints the notes, after the result that they qualify.
 func (cov *coverage) print(out *Output) {
-	// A script that reads one field may capture both streams, and would take the notes for a part of the value.
-	if out.printedField && !IsTerminal(out.Stderr) {
-		return
-	}
-
 	cov.mu.Lock()
 	defer cov.mu.Unlock()
 	for _, note := range cov.notes {
-		fmt.Fprintf(out.Stderr, "Note: %s.\n", charset.Escape(note))
+		if out.showsNote(note) {
+			fmt.Fprintf(out.Stderr, "Note: %s.\n", charset.Escape(note))
+		}
 	}
+}
+
+// showsNote reports whether a note of the server is printed beside the command's result.
+func (out *Output) showsNote(note string) bool {
+	switch {
+	case strings.HasPrefix(note, client.SomeLeftOut):
+		// The command was asked for all namespaces, so its result is wrong without this.
+		return true
+	case out.printedField && !IsTerminal(out.Stderr):
+		// A script that reads one field may capture both streams, and would take the note for a part of the value.
+		return false
+	}
+
+	// Other commands read for their own purposes, and do not have the flag.
+	return !strings.HasSuffix(note, client.AddAllNamespaces) || out.NotesNamespaces || (out.TakesAllNamespaces && IsTerminal(out.Stderr))
 }
 
 // Suggestf prints a line for people that suggests commands, and adds the namespace of this command to them.

@@ -146,7 +146,7 @@ func (rep *Reporter) explain(f *Failure) (what, why, try string, code int) {
 	if f.local || errors.Is(f.Err, client.ErrPath) {
 		return f.Err.Error(), "", "", ExitLocal
 	}
-	if errors.Is(f.Err, client.ErrUsernameIgnored) {
+	if errors.Is(f.Err, client.ErrUsernameIgnored) || errors.Is(f.Err, client.ErrNodeTooOld) {
 		return f.Err.Error(), "", "", ExitServer
 	}
 

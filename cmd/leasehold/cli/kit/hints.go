@@ -151,8 +151,9 @@ var hints = map[client.ErrorCode]string{
 	client.CodeGossipDisabled: "set gossip.address and gossip.key_file on every node and restart it.",
 	client.CodeFingerprintInvalid: `"leasehold operator seal-key status" shows the fingerprints of the ` +
 		`keys that the nodes have.`,
-	client.CodeLeaseQuotaExceeded: `revoke leases that are not needed: "leasehold quota list" shows the largest users of each quota.`,
-	client.CodeAtMostExceeded:     "the same command with -preview instead of -at-most, to see what it covers.",
+	client.CodeLeaseQuotaExceeded:   `revoke leases that are not needed: "leasehold quota list" shows the largest users of each quota.`,
+	client.CodeStorageQuotaExceeded: `"leasehold quota storage", in the root namespace, shows what kind of data the tenant has most of.`,
+	client.CodeAtMostExceeded:       "the same command with -preview instead of -at-most, to see what it covers.",
 	client.CodeLeaseNotFound: whatIsLeased + " Or it belongs to another token, even of the same login: " +
 		"the default policy covers only a token's own leases.",
 	client.CodeLeaseExpired:      whatIsLeased,
@@ -227,6 +228,8 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 
 	// An error of verification wraps its reason, so the specific problems with a certificate come before the general case.
 	switch {
+	case errors.Is(err, syscall.ECONNREFUSED) && lacksPort(rep.conn.address()):
+		return "nothing is listening at " + at + ".", "the address with its port, usually 8200, as in " + client.DefaultAddress + "."
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "nothing is listening at " + at + ".", "start that node, or " + other + " For a trial, \"leasehold server -dev\" starts one."
 	case foreign || errors.Is(err, http.ErrSchemeMismatch):
@@ -250,6 +253,13 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 			"VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
 	}
 	return "no valid response from " + at + ".", other + " Or this is the port between the nodes, usually 8201, and not the API's."
+}
+
+// lacksPort reports whether an address, or the first of a list, is a URL without a port.
+func lacksPort(address string) bool {
+	first, _, _ := strings.Cut(address, ",")
+	target, err := url.Parse(first)
+	return err == nil && target.Host != "" && target.Port() == ""
 }
 
 // plainAddress returns an address, or a list of them, with http instead of https.

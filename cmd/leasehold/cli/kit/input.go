@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
@@ -18,8 +18,9 @@ const maxInput = 32 << 20
 
 // Input reads the arguments of a command, and what they refer to: standard input and files.
 type Input struct {
-	Stdin io.Reader
-	kept  map[string]string // the text that was read from standard input and pipes, by argument; nil before KeepStreams
+	Stdin  io.Reader
+	Stderr io.Writer         // for warnings about what was read; may be nil
+	kept   map[string]string // the text that was read from standard input and pipes, by argument; nil before KeepStreams
 }
 
 // KeepStreams makes Input remember what it reads from standard input and pipes for an argument, so that the argument can be resolved again.
@@ -33,8 +34,13 @@ func (in *Input) KeepStreams() {
 // repeated key becomes a list; "\@" escapes a leading "@" in a value.
 func (in *Input) ParseData(args []string) (map[string]any, error) {
 	data := map[string]any{}
-	for _, arg := range args {
+	for i, arg := range args {
 		key, value, isPair := strings.Cut(arg, "=")
+		if !isPair && !IsSource(arg) && i > 0 && strings.HasSuffix(args[i-1], ",") {
+			return nil, Usagef("Invalid key/value pair %s: format must be key=value. In a list, leave out the space after a comma.",
+				Quote(arg))
+		}
+
 		// An argument that begins with "@" names a file, even if the name contains "=".
 		if !isPair || strings.HasPrefix(arg, "@") {
 			object, err := in.Object(arg)
@@ -54,10 +60,33 @@ func (in *Input) ParseData(args []string) (map[string]any, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// A failed step of a script leaves an empty file. The value is still sent, since that is also a way to clear a field.
+		if IsSource(value) && strings.TrimSpace(text) == "" {
+			in.warnf("%s is empty, so %s is sent with an empty value", nameOfSource(value), key)
+		}
 		merge(data, key, text)
 	}
 	return data, nil
 }
+
+// warnf prints a warning about what was read.
+func (in *Input) warnf(format string, args ...any) {
+	if in.Stderr != nil {
+		fmt.Fprintf(in.Stderr, "Warning: "+format+".\n", args...)
+	}
+}
+
+// nameOfSource describes "-" or "@file" for a message.
+func nameOfSource(source string) string {
+	if source == "-" {
+		return "standard input"
+	}
+	return "the file " + source[1:]
+}
+
+// IsSource reports whether a value stands for standard input or a file.
+func IsSource(value string) bool { return value == "-" || strings.HasPrefix(value, "@") }
 
 // merge adds a value; a second value for the same key makes a list.
 func merge(data map[string]any, key string, value any) {
@@ -86,13 +115,18 @@ func (in *Input) Object(arg string) (map[string]any, error) {
 	if err := Decode([]byte(text), &object); err != nil {
 		return nil, Local(fmt.Errorf("not a JSON object: %w", err), "reading "+arg, "an object such as {\"key\": \"value\"}.")
 	}
+
+	// Decode stops after the first value. What follows may be a restriction from a second file.
+	if !json.Valid([]byte(text)) {
+		in.warnf("%s has more after its first JSON object, which is not sent: merge them, as with \"jq -s add\"", nameOfSource(arg))
+	}
 	return object, nil
 }
 
 // Text resolves a value: standard input, a file, or the value itself.
 func (in *Input) Text(value string) (string, error) {
 	switch {
-	case value == "-", strings.HasPrefix(value, "@"):
+	case IsSource(value):
 		return in.source(value)
 	case strings.HasPrefix(value, `\@`):
 		return value[1:], nil
@@ -133,7 +167,7 @@ func (in *Input) ReadStdin() (string, error) {
 		return "", Local(err, "reading standard input", "")
 	}
 
-	text, err := charset.Decode(content)
+	text, err := textfile.Decode(content)
 	if err != nil {
 		return "", Local(fmt.Errorf("standard input %w", err), "reading standard input", "")
 	}
@@ -156,7 +190,7 @@ func ReadFile(name string) (string, error) {
 // is not part of a password.
 func (in *Input) OneLine(value string) (string, error) {
 	text, err := in.Text(value)
-	if value == "-" || strings.HasPrefix(value, "@") {
+	if IsSource(value) {
 		text = strings.TrimRight(text, "\r\n")
 	}
 	return text, err

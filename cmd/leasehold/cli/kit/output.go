@@ -19,13 +19,20 @@ const (
 	FormatTable = "table"
 	FormatJSON  = "json"
 	FormatYAML  = "yaml"
+	FormatCSV   = "csv" // only for commands that set Output.TakesCSV
 )
 
 // Output prints the results and messages of a command in the selected format.
 type Output struct {
-	Stdout, Stderr io.Writer
-	chosen         string // the value of the flag -format
-	Field          string // the value of the flag -field, for the commands that have it
+	Stdout, Stderr     io.Writer
+	chosen             string // the value of the flag -format
+	Field              string // the value of the flag -field, for the commands that have it
+	TakesCSV           bool   // the command can print FormatCSV
+	TakesAllNamespaces bool   // the command has the flag -all-namespaces
+
+	// NotesNamespaces means that the server's note about -all-namespaces is printed even if standard error is no terminal. A program
+	// may capture both streams to get JSON, so that is not the default.
+	NotesNamespaces bool
 
 	namespace    string // the namespace that the command works in, once it has connected
 	printedField bool   // standard output has the bare value of one field
@@ -47,6 +54,14 @@ func (out *Output) CheckFormat() error {
 	switch out.Format() {
 	case FormatTable, FormatJSON, FormatYAML:
 		return nil
+	case FormatCSV:
+		if out.TakesCSV {
+			return nil
+		}
+	}
+
+	if out.TakesCSV {
+		return Usagef("Invalid output format: %s. Use table, json, yaml or csv.", Quote(out.Format()))
 	}
 	return Usagef("Invalid output format: %s. Use table, json or yaml.", Quote(out.Format()))
 }
@@ -80,7 +95,8 @@ func (out *Output) Secret(raw []byte) error {
 
 	if out.Field != "" {
 		// A person must learn that, for example, the TTL was capped. A script may capture both streams, and take all of it for the value.
-		if IsTerminal(out.Stderr) {
+		// Without the field there is no value, and a warning may say why.
+		if _, found := fieldOf(&secret, out.Field); IsTerminal(out.Stderr) || !found {
 			out.Warn(secret.Warnings)
 		}
 		return out.OneField(&secret)
@@ -218,3 +234,6 @@ func IsTerminal(w any) bool {
 	file, ok := Unwrapped(w).(*os.File)
 	return ok && terminal.Is(file)
 }
+
+// NamesNamespace reports whether the command was given a namespace, by its flag or a variable.
+func (out *Output) NamesNamespace() bool { return out.namespace != "" }

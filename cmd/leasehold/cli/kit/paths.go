@@ -3,6 +3,9 @@ package kit
 import (
 	"context"
 	"errors"
+	"maps"
+	"os"
+	"slices"
 
 	"github.com/leasehold/leasehold/client"
 )
@@ -16,6 +19,9 @@ func IsAbsent(err error) bool {
 // WritePath writes body to a path and prints the response.
 func WritePath(ctx context.Context, c *client.Client, out *Output, path string, body any) error {
 	secret, err := c.Write(ctx, path, body)
+	if try := hintOfFileName(err, body); try != "" {
+		return &Failure{Doing: "writing data to " + path, Err: err, Try: try}
+	}
 	if err != nil {
 		return Failed(err, "writing data to %s", path)
 	}
@@ -26,6 +32,24 @@ func WritePath(ctx context.Context, c *client.Client, out *Output, path string, 
 		return nil
 	}
 	return out.Secret(secret.Raw())
+}
+
+// hintOfFileName returns what to try if the server's refusal names a field whose value is the name of a file, and otherwise "".
+func hintOfFileName(err error, body any) string {
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || refused.Code != client.Invalid {
+		return ""
+	}
+
+	// The messages about PEM do not all name their field.
+	data, _ := body.(map[string]any)
+	for _, key := range slices.Sorted(maps.Keys(data)) {
+		name, _ := data[key].(string)
+		if file, err := os.Stat(name); err == nil && !file.IsDir() && (says(refused, key) || says(refused, "PEM")) {
+			return key + "=@" + name + ", with an @: the name of a file was sent instead of its content."
+		}
+	}
+	return ""
 }
 
 // ListPath prints the keys below a path.

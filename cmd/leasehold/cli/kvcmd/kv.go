@@ -190,6 +190,11 @@ Give a whole JSON object as @FILE or as - (standard input).`,
 			return kit.WritePath(cmd.Context(), c, out, at.path(""), data)
 		}
 
+		// A user who knows the API's paths may have typed "data/" as a part of the key.
+		if key, doubled := strings.CutPrefix(at.key, "data/"); doubled {
+			fmt.Fprintf(out.Stderr, "Warning: the kv commands add data/ themselves, so this is the key %q, and not %q.\n", at.key, key)
+		}
+
 		secret, err := c.Write(cmd.Context(), at.path("data"), kvBody(data, cas))
 		return printWritten(out, at.path("data"), secret, err)
 	})

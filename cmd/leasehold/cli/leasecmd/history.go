@@ -14,6 +14,7 @@ import (
 func leaseHistoryCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var filter client.LeaseFilter
 	var username string
+	var all allNamespaces
 	page := client.Page{}
 	cmd := &cobra.Command{
 		Use:   "history [ID]",
@@ -32,6 +33,7 @@ API's response.`,
 	flags.StringVar(&filter.Prefix, "prefix", "", "list leases below this prefix")
 	requesterFlags(cmd, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
 	usernameFlag(flags, &username)
+	all.register(cmd)
 	flags.IntVar(&page.Limit, "limit", 100, "list at most this many")
 	flags.StringVar(&page.After, "after", "", "continue a list: the value of next from the previous page")
 
@@ -45,7 +47,10 @@ API's response.`,
 			if len(args) > 0 {
 				return kit.Usagef("Give the ID of one lease, or -prefix and other filters, not both.")
 			}
-			return listHistory(cmd, c, out, username, filter, page)
+			return listHistory(cmd, all.apply(c, out), out, username, filter, page, all)
+		}
+		if all {
+			return kit.Usagef("The history of one lease is in its namespace: use -namespace, or find it with -all-namespaces -prefix=ID.")
 		}
 
 		id, err := idArg.First(args)
@@ -108,13 +113,16 @@ func localTime(t *time.Time) string {
 // listHistory prints leases that are gone. For a table it reads page after page until it has page.Limit of them. With JSON, YAML, -field or
 // a limit of 0, it prints only the first response.
 func listHistory(
-	cmd *cobra.Command, c *client.Client, out *kit.Output, username string, filter client.LeaseFilter, page client.Page,
+	cmd *cobra.Command, c *client.Client, out *kit.Output, username string, filter client.LeaseFilter, page client.Page, all allNamespaces,
 ) error {
 	if err := checkPage(page); err != nil {
 		return err
 	}
 
-	rows := [][]string{{"Gone", "Lease", "Event", "Cause", "Requested by", "Issued", "Display name"}}
+	// The server adds its note only to an empty result, which must never pass for that of all namespaces.
+	out.NotesNamespaces = true
+
+	rows := [][]string{all.withColumn([]string{"Gone", "Lease", "Event", "Cause", "Requested by", "Issued", "Display name"}, "Namespace")}
 	for want := page.Limit; ; {
 		found, err := c.HistoryOfUser(cmd.Context(), username, filter, page)
 		if err != nil {
@@ -127,8 +135,9 @@ func listHistory(
 		for i := range found.Data.Leases {
 			e := &found.Data.Leases[i]
 			from := cmp.Or(e.Requester, new(client.Requester))
-			rows = append(rows,
-				[]string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(from), localTime(e.IssueTime), from.DisplayName})
+			row := []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(from), localTime(e.IssueTime),
+				from.DisplayName}
+			rows = append(rows, all.withColumn(row, e.Namespace))
 		}
 
 		// The first row is the header, which does not count toward the limit.

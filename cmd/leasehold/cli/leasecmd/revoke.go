@@ -17,6 +17,7 @@ type revokeFlags struct {
 
 	// Only "lease revoke" has the flags below.
 	search, preview bool
+	all             allNamespaces // always refused
 	atMost          int           // the number of matching leases above which nothing is revoked; 0 for no limit
 	criteria        client.Search // the search flags, and the prefix once the arguments are read
 }
@@ -63,6 +64,10 @@ is left at the target.`,
 	cmd.Flags().IntVar(&flags.atMost, "at-most", 0, "with -prefix or -search: revoke nothing if more than this many leases match")
 	criteriaFlags(cmd, &flags.criteria)
 
+	// The flag of a search is known only so that its refusal can say what to do.
+	flags.all.register(cmd)
+	cmd.Flags().Lookup(allNamespacesFlag).Hidden = true
+
 	cmd.RunE = revokeRunE(conn, out, confirm, &flags)
 	return cmd
 }
@@ -75,6 +80,10 @@ func revokeRunE(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, 
 			how = client.Waiting
 		}
 
+		if flags.all {
+			return kit.Usagef(`A revocation stays in one namespace, so nothing was revoked. "leasehold lease search -all-namespaces" ` +
+				"names the namespace of each lease: repeat this command for each, with -namespace=NAME in place of -all-namespaces.")
+		}
 		if flags.force && !flags.prefix {
 			return kit.Usagef("Specifying -force requires also specifying -prefix.")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/leasetable"
 )
 
 // criteriaFlags adds the flags that select leases for both a search and a revocation, except the prefix, which is an argument.
@@ -92,6 +93,8 @@ func refuseEmptyCriteria(cmd *cobra.Command) error {
 func leaseSearchCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var which client.Search
 	var how client.SearchOptions
+	var all allNamespaces
+	var existedAt string
 	cmd := &cobra.Command{
 		Use:   "search [PREFIX]",
 		Short: "Find leases by requester, expiry, labels and more",
@@ -101,12 +104,18 @@ lists the next leases to expire first; a leading minus reverses the order. The t
 sys/leases/search. JSON and YAML give a list of the API's results, -field one of their fields per
 line.
 
+-format=csv writes all matches for a spreadsheet, unless -limit is given. -existed-at lists the
+credentials that existed at a time, also those that are gone; that needs list and sudo on
+sys/leases/lookup too.
+
 "lease revoke -search" revokes what the same flags find, except for -username and the times.`,
 		Example: `  leasehold lease search -auth=kubernetes/builds
   leasehold lease search -username=v-oidc-car-readonly-lh-0a1b2c3d-sRYMvfr0
   leasehold lease search -sort=expire_time -expires-before=+1h database/creds
   leasehold lease search -address=10.1.0.0/16 -issued-after=-30m
-  leasehold lease search -label=team:core -field=id -limit=0 > leases`,
+  leasehold lease search -label=team:core -field=id -limit=0 > leases
+  leasehold lease search -all-namespaces -format=csv > leases.csv
+  leasehold lease search -mount=database -role=app -existed-at=2026-01-27T14:00:00+01:00`,
 	}
 
 	flags := cmd.Flags()
@@ -117,11 +126,13 @@ line.
 	flags.StringVar(&how.ExpiresAfter, "expires-after", "", "ending after this time")
 	flags.StringVar(&how.IssuedBefore, "issued-before", "", "issued before this time")
 	flags.StringVar(&how.IssuedAfter, "issued-after", "", "issued after this time")
+	flags.StringVar(&existedAt, "existed-at", "", "existing at this time, even if they are gone by now")
+	all.register(cmd)
 	flags.StringVar(&how.Sort, "sort", "", "id, issue_time or expire_time; a leading minus (-id) reverses the order")
 	flags.IntVar(&how.Limit, "limit", listPage, "show at most this many; 0: all")
 	flags.StringVar(&out.Field, "field", "", "print only this field of each lease, one per line")
 
-	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+	run := conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 		if which.Prefix, err = onePrefix(args); err != nil {
 			return err
 		}
@@ -129,26 +140,73 @@ line.
 			return err
 		}
 
-		found, more, err := collectPages(how.Page, func(page client.Page) (*client.Envelope[client.FoundLeases], error) {
-			how.Page = page
-			return c.WithWrapTTL(0).SearchLeases(cmd.Context(), which, how)
-		})
-		if err != nil {
-			return kit.Failed(err, "searching leases")
+		c = all.apply(c.WithWrapTTL(0), out)
+		if out.Format() == kit.FormatCSV && out.Field != "" {
+			return kit.Usagef("Use -format=csv or -field, not both.")
 		}
 
-		if err := printFound(out, found); err != nil {
-			return err
+		// A file, and the answer to who had access, are of no use if they are cut short.
+		asksForPast := cmd.Flags().Changed("existed-at")
+		if (asksForPast || out.Format() == kit.FormatCSV) && !cmd.Flags().Changed("limit") {
+			how.Limit = 0
 		}
-		if len(found) == 0 {
-			revocation.SuggestNames(cmd.Context(), c, out, which)
+
+		switch {
+		case asksForPast:
+			return searchPast(cmd, c, out, existedAt, which, how)
+		case out.Format() == kit.FormatCSV:
+			return exportFound(cmd.Context(), c, out, which, how, all)
 		}
-		if more {
-			fmt.Fprintf(out.Stderr, "These are the first %s. There may be more: set -limit.\n", kit.Thousands(len(found)))
-		}
-		return nil
+		return showFound(cmd.Context(), c, out, which, how, all)
 	})
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		out.TakesCSV = true
+		return run(cmd, args)
+	}
 	return cmd
+}
+
+// showFound searches, and prints the result in any format but CSV.
+func showFound(
+	ctx context.Context, c *client.Client, out *kit.Output, which client.Search, how client.SearchOptions, all allNamespaces,
+) error {
+	// Some fields come only on request.
+	if leasetable.All().Has(out.Field) && !leasetable.Usual(bool(all)).Has(out.Field) {
+		how.Fields = []string{out.Field}
+	}
+
+	found, more, err := collectPages(how.Page, func(page client.Page) (*client.Envelope[client.FoundLeases], error) {
+		how.Page = page
+		return c.SearchLeases(ctx, which, how)
+	})
+	if err != nil {
+		return kit.Failed(olderNode(err), "searching leases")
+	}
+
+	// A script that reads one field may capture both streams. But an empty result must never pass for that of all namespaces.
+	out.NotesNamespaces = (out.NotesNamespaces && out.Field == "") || len(found) == 0
+	if err := printFound(out, found, all); err != nil {
+		return err
+	}
+
+	if len(found) == 0 {
+		// The advice makes calls of its own, whose notes would repeat those of the search.
+		c = c.WithResponseCheck(nil)
+		revocation.SuggestNames(ctx, c, out, which)
+		if all && how.Username != "" {
+			tellGone(ctx, c, out, which, how.Username)
+		}
+	}
+	if more {
+		tellMore(out, len(found))
+	}
+	return nil
+}
+
+// tellMore says that -limit has cut a result short.
+func tellMore(out *kit.Output, shown int) {
+	fmt.Fprintf(out.Stderr, "These are the first %s. There may be more: set -limit.\n", kit.Thousands(shown))
 }
 
 // collectPages calls fetch for page after page. It returns the first wanted.Limit leases after wanted.After, or all if the limit is 0, and
@@ -184,11 +242,11 @@ func listOwn(ctx context.Context, c *client.Client, out *kit.Output, wanted clie
 	if err != nil {
 		return kit.Failed(err, "listing your own leases")
 	}
-	return printFound(out, found)
+	return printFound(out, found, false)
 }
 
 // printFound prints the result of a search or of -own: one field of each lease, JSON or YAML, or a table.
-func printFound(out *kit.Output, found []client.FoundLease) error {
+func printFound(out *kit.Output, found []client.FoundLease, all allNamespaces) error {
 	if out.Field != "" {
 		return printFoundField(out, found)
 	}
@@ -209,6 +267,7 @@ func printFound(out *kit.Output, found []client.FoundLease) error {
 	if hasBounds {
 		rows[0] = append(rows[0], "Limited by", "Ends at the latest")
 	}
+	rows[0] = all.withColumn(rows[0], "Namespace")
 
 	for _, l := range found {
 		row := []string{l.ID, l.Status, kit.HumanSeconds(l.TTL), "", "", ""}
@@ -221,7 +280,7 @@ func printFound(out *kit.Output, found []client.FoundLease) error {
 		if hasBounds {
 			row = append(row, l.LimitedBy, localTime(l.MaxExpireTime))
 		}
-		rows = append(rows, row)
+		rows = append(rows, all.withColumn(row, l.Namespace))
 	}
 
 	out.TableOf(rows, func(row []string, column int) kit.Color {

@@ -17,6 +17,7 @@ const statsPage = 1000
 func leaseStatsCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var page client.Page
 	var by string
+	var all allNamespaces
 	cmd := &cobra.Command{
 		Use:   "stats [PREFIX]",
 		Short: "Count leases by status, in total and per path",
@@ -26,14 +27,16 @@ active ones end, and the same counts for each name below the prefix. Counting is
 number of leases. The token needs sudo. JSON and YAML give one page of the API's response.
 
 -by groups all leases, largest group first: by display_name (of the token that requested them), auth
-(that token's login), role, mount or label:KEY.`,
+(that token's login), role, mount, namespace or label:KEY.`,
 		Example: `  leasehold lease stats
   leasehold lease stats hooks/creds
   leasehold lease stats -by=auth -limit=10
+  leasehold lease stats -all-namespaces -by=namespace
   leasehold lease stats -field=irrevocable hooks`,
 	}
 
-	cmd.Flags().StringVar(&by, "by", "", "count by display_name, auth, role, mount or label:KEY")
+	cmd.Flags().StringVar(&by, "by", "", "count by display_name, auth, role, mount, namespace or label:KEY")
+	all.register(cmd)
 	cmd.Flags().IntVar(&page.Limit, "limit", 0, "show at most this many names")
 	cmd.Flags().StringVar(&page.After, "after", "", "start after this name")
 
@@ -46,11 +49,12 @@ number of leases. The token needs sudo. JSON and YAML give one page of the API's
 			return err
 		}
 
+		c = all.apply(c, out)
 		if by != "" {
 			if prefix != "" || page.After != "" {
 				return kit.Usagef("With -by, all leases are counted: leave out the prefix and -after.")
 			}
-			return countLeasesBy(cmd.Context(), c, out, by, page.Limit)
+			return countLeasesBy(cmd.Context(), c, out, by, page.Limit, all)
 		}
 
 		// Programs get one response of the API as it is. Only the table joins the pages.
@@ -59,6 +63,7 @@ number of leases. The token needs sudo. JSON and YAML give one page of the API's
 			if err != nil {
 				return kit.Failed(err, "counting leases below %s", describePrefix(prefix))
 			}
+			out.NotesNamespaces = found.Data.Total == 0
 			return out.Secret(found.Raw())
 		}
 
@@ -66,7 +71,7 @@ number of leases. The token needs sudo. JSON and YAML give one page of the API's
 		if err != nil {
 			return kit.Failed(err, "counting leases below %s", describePrefix(prefix))
 		}
-		printStats(out, stats)
+		printStats(out, stats, all)
 		return nil
 	})
 	return out.FieldFlag(cmd)
@@ -128,7 +133,7 @@ func allStats(ctx context.Context, c *client.Client, prefix string, page client.
 }
 
 // printStats prints the counts, the expiry times, and the counts by name.
-func printStats(out *kit.Output, s *client.LeaseStats) {
+func printStats(out *kit.Output, s *client.LeaseStats, all allNamespaces) {
 	rows := [][]string{{"Key", "Value"}}
 	add := func(key string, n int) { rows = append(rows, []string{key, kit.Thousands(n)}) }
 	add("total", s.Total)
@@ -166,10 +171,12 @@ func printStats(out *kit.Output, s *client.LeaseStats) {
 		return
 	}
 
-	rows = [][]string{{"Below", "Total", "Active", "Pending", "Revoking", "Irrevocable", "Next Expiry"}}
+	titles := []string{"Below", "Total", "Active", "Pending", "Revoking", "Irrevocable", "Next Expiry"}
+	rows = [][]string{all.withColumn(titles, "Namespace")}
 	for _, child := range s.Children {
-		rows = append(rows, []string{child.Key, kit.Thousands(child.Total), kit.Thousands(child.Active), kit.Thousands(child.Pending),
-			kit.Thousands(child.Revoking), kit.Thousands(child.Irrevocable), formatExpiry(out, child.NextExpiry)})
+		row := []string{child.Key, kit.Thousands(child.Total), kit.Thousands(child.Active), kit.Thousands(child.Pending),
+			kit.Thousands(child.Revoking), kit.Thousands(child.Irrevocable), formatExpiry(out, child.NextExpiry)}
+		rows = append(rows, all.withColumn(row, child.Namespace))
 	}
 
 	fmt.Fprintln(out.Stdout)
@@ -212,16 +219,22 @@ func formatExpiry(out *kit.Output, t *time.Time) string {
 }
 
 // countLeasesBy prints the counts of leases, grouped as -by says.
-func countLeasesBy(ctx context.Context, c *client.Client, out *kit.Output, by string, limit int) error {
+func countLeasesBy(ctx context.Context, c *client.Client, out *kit.Output, by string, limit int, all allNamespaces) error {
 	found, err := c.CountLeasesBy(ctx, by, limit)
 	if err != nil {
 		return kit.Failed(err, "counting leases by %s", by)
 	}
 	if out.Field != "" || out.Format() != kit.FormatTable {
+		out.NotesNamespaces = found.Data.Total == 0
 		return out.Secret(found.Raw())
 	}
 
-	rows := [][]string{{"Total", "Active", "Revoking", "Irrevocable", by}}
+	// The key of such a group names its namespace already.
+	if by == "namespace" {
+		all = false
+	}
+
+	rows := [][]string{all.withColumn([]string{"Total", "Active", "Revoking", "Irrevocable", by}, "Namespace")}
 	for _, g := range found.Data.Groups {
 		key := g.Key
 		switch {
@@ -230,8 +243,8 @@ func countLeasesBy(ctx context.Context, c *client.Client, out *kit.Output, by st
 		case g.Mount != "":
 			key = g.Mount + " " + key
 		}
-		rows = append(rows,
-			[]string{kit.Thousands(g.Total), kit.Thousands(g.Active), kit.Thousands(g.Revoking), kit.Thousands(g.Irrevocable), key})
+		row := []string{kit.Thousands(g.Total), kit.Thousands(g.Active), kit.Thousands(g.Revoking), kit.Thousands(g.Irrevocable), key}
+		rows = append(rows, all.withColumn(row, g.Namespace))
 	}
 
 	out.Table(rows)

@@ -55,9 +55,10 @@ func (auth *Authenticator) LogIn(ctx, limited context.Context, c *client.Client,
 		err = errors.New("the response contains no token")
 	}
 	if err != nil {
-		return nil, refusedLogin(err, method, given)
+		return nil, auth.refusedLogin(err, method, given)
 	}
 
+	auth.conn.NoteLogin(name, given["mount"])
 	auth.out.Warn(secret.Warnings)
 	return secret, nil
 }
@@ -76,7 +77,7 @@ func loginMethodOf(typed string) (string, loginMethod, error) {
 
 // refusedLogin returns the failure for the error of a login. If the server has refused the login, it adds the method's advice on what to
 // try.
-func refusedLogin(err error, method loginMethod, given map[string]string) error {
+func (auth *Authenticator) refusedLogin(err error, method loginMethod, given map[string]string) error {
 	err = kit.Failed(err, "authenticating")
 	switch client.CodeOf(err) {
 	case client.Invalid, client.Denied, client.NotFound:
@@ -84,6 +85,11 @@ func refusedLogin(err error, method loginMethod, given map[string]string) error 
 			f.Try = method.try
 			if check := kit.CheckLoginMount(err); check != "" {
 				f.Try = check + "; if it is, " + method.try
+			}
+
+			// The server refuses a user of another namespace like an unknown one, so this is said whatever the reason was.
+			if !auth.out.NamesNamespace() && method.secret != "token" {
+				f.Try += " If the user or role is in a namespace, add -namespace."
 			}
 
 			// A forgotten "@" explains the refusal, so this advice replaces the other.
@@ -124,6 +130,9 @@ func (auth *Authenticator) requiredParameter(ctx context.Context, given map[stri
 	return typed, err
 }
 
+// passwordAsRead is the key under which loginArgs keeps a password from a file with its line end. It is the name of no parameter.
+const passwordAsRead = "password as read"
+
 // loginArgs parses the arguments of a login into parameters by name: KEY=VALUE, KEY=@FILE, KEY=-, and a JSON object as @FILE or -. For the
 // method "token", an argument without "=" is the token itself, or the @FILE or - that has it.
 func (auth *Authenticator) loginArgs(name string, method loginMethod, args []string) (map[string]string, error) {
@@ -143,6 +152,9 @@ func (auth *Authenticator) loginArgs(name string, method loginMethod, args []str
 			// At a terminal, standard input would echo the secret. It is left out here, so that requiredParameter prompts for it without
 			// echo.
 			continue
+		case key == "password" && kit.IsSource(value):
+			given[passwordAsRead], err = auth.in.Text(value)
+			pairs[key] = strings.TrimRight(given[passwordAsRead], "\r\n")
 		default:
 			pairs[key], err = auth.in.OneLine(value)
 		}

@@ -107,7 +107,7 @@ func (auth *Authenticator) login(cmd *cobra.Command, c *client.Client, flags log
 
 	secret, err := method.login(auth, cmd.Context(), c, given)
 	if err != nil {
-		return refusedLogin(err, method, given)
+		return auth.refusedLogin(err, method, given)
 	}
 
 	// A wrapped token has to be unwrapped before it can be stored. If it is not to be stored, it is shown as it is.
@@ -142,6 +142,7 @@ func unwrapLogin(cmd *cobra.Command, c *client.Client, wrap *client.WrapInfo) (*
 // token has been printed.
 func (auth *Authenticator) loggedIn(secret *client.Secret, flags loginFlags) error {
 	var unstored error
+	var overridden string
 	if !flags.noStore {
 		if err := kit.StoreToken(secret.Auth.ClientToken); err != nil {
 			// The token is shown nevertheless, because it cannot be read again.
@@ -149,6 +150,7 @@ func (auth *Authenticator) loggedIn(secret *client.Secret, flags loginFlags) err
 			flags.noPrint = false
 		} else if _, variable := client.Env("TOKEN"); variable != "" {
 			fmt.Fprintf(auth.out.Stderr, "WARNING! The variable %s is set and overrides the stored token: unset it.\n\n", variable)
+			overridden = " once " + variable + " is unset"
 		}
 	}
 
@@ -162,7 +164,7 @@ func (auth *Authenticator) loggedIn(secret *client.Secret, flags loginFlags) err
 		case flags.noStore:
 			fmt.Fprint(auth.out.Stderr, " The token is not stored: to use it, set VAULT_TOKEN.")
 		case unstored == nil:
-			fmt.Fprintf(auth.out.Stderr, " The token is stored in ~/%s; later commands use it.", kit.TokenFileName)
+			fmt.Fprintf(auth.out.Stderr, " The token is stored in ~/%s; later commands use it%s.", kit.TokenFileName, overridden)
 		}
 		fmt.Fprint(auth.out.Stderr, "\n\n")
 	}

@@ -91,7 +91,13 @@ func (auth *Authenticator) userpass(ctx context.Context, c *client.Client, given
 	if err != nil {
 		return nil, err
 	}
-	return c.LoginUserpass(ctx, given["mount"], given["username"], password)
+	secret, err := c.LoginUserpass(ctx, given["mount"], given["username"], password)
+
+	// A write keeps the line end of a file in the password, as Vault does. So the file that has set a password gets a second try.
+	if asRead := given[passwordAsRead]; client.CodeOf(err) == client.Invalid && asRead != "" && asRead != password {
+		return c.LoginUserpass(ctx, given["mount"], given["username"], asRead)
+	}
+	return secret, err
 }
 
 func (auth *Authenticator) approle(ctx context.Context, c *client.Client, given map[string]string) (*client.Secret, error) {

@@ -3,6 +3,7 @@ package pathcmd
 
 import (
 	"github.com/spf13/cobra"
+	"strings"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
@@ -35,6 +36,12 @@ response has the lease's ID and duration. KEY=VALUE arguments become query param
 		if err != nil {
 			return err
 		}
+
+		format := strings.ToLower(strings.Join(query["format"], ","))
+		if strings.HasSuffix(path, "sys/leases/search") && (format == "csv" || format == "ndjson") {
+			return kit.Usagef(`"read" prints only responses in JSON: use "leasehold lease search -format=csv".`)
+		}
+		out.NotesNamespaces = out.Format() == kit.FormatTable
 
 		// A response without a body is reported like a path at which there is nothing.
 		secret, err := c.Read(cmd.Context(), path, query)

@@ -137,6 +137,12 @@ func (r *runner) fetchWithin(ctx context.Context, c *client.Client, left time.Du
 	}
 }
 
+// withoutRenewalWarning leaves out the server's reminder that the token of a lease must be renewed, because the command does that.
+func withoutRenewalWarning(warnings []string) []string {
+	isReminder := func(text string) bool { return strings.HasSuffix(text, "unless that token is renewed") }
+	return slices.DeleteFunc(slices.Clone(warnings), isReminder)
+}
+
 // isKeyReused reports whether an Idempotency-Key is bound to other parameters. Nodes before 0.8.0 say that only in words.
 func isKeyReused(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
@@ -158,7 +164,7 @@ func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Se
 		return nil, err
 	}
 
-	r.out.Warn(secret.Warnings)
+	r.out.Warn(withoutRenewalWarning(secret.Warnings))
 	if secret.LeaseID == "" && (secret.Auth == nil || secret.Auth.ClientToken == "") {
 		return nil, kit.Local(errors.New("the response has neither a lease nor a token"), f.doing,
 			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
@@ -256,7 +262,39 @@ func (r *runner) giveNotice() bool {
 
 // release revokes the lease, and reports whether that has succeeded.
 func (r *runner) release() bool {
-	return r.revoke(r.keeper.Stop, kit.Failure{Doing: "revoking " + r.name(),
+	return r.revoke(r.stopKeeper, kit.Failure{Doing: "revoking " + r.name(),
 		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; " +
 			"otherwise it ends when it expires."})
+}
+
+// stopKeeper stops the Keeper, and returns what it could not revoke. A revocation that only waits for a replica gets a warning instead: the
+// user is disabled, and the cluster goes on trying, so a job that has succeeded should not look as if it had to be run again.
+func (r *runner) stopKeeper() error {
+	err := r.keeper.Stop()
+	pending := onlyReplicaPending(err)
+	if pending == nil {
+		return err
+	}
+
+	fmt.Fprintf(r.out.Stderr, "%s The database user is disabled at the primary, but not dropped yet, and may still work at a replica. "+
+		"The cluster keeps trying to revoke %s: %s\n", r.out.Paint(r.out.Stderr, kit.Yellow, "WARNING!"), r.name(), kit.ForPeople(pending.Reason()))
+	return nil
+}
+
+// onlyReplicaPending returns the server's error if all that err reports is a revocation that waits for a replica, and otherwise nil.
+func onlyReplicaPending(err error) *client.Error {
+	// Stop joins the errors of the lease and of the tokens. errors.As would find the first, and overlook the others.
+	switch e := err.(type) {
+	case *client.Error:
+		if e.Subcode == client.SubcodeReplicaPending {
+			return e
+		}
+	case interface{ Unwrap() error }:
+		return onlyReplicaPending(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		if all := e.Unwrap(); len(all) == 1 {
+			return onlyReplicaPending(all[0])
+		}
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package tokencmd
 import (
 	"context"
 	"fmt"
+	"regexp"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +20,10 @@ func tokenRevokeCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 		Short: "Revoke a token, its children and all their leases",
 		Long: `Revokes a token, its children, and every lease that any of them took. With -mode=orphan the children
 are kept, without a parent. With -mode=path the argument is a path, and all tokens created through
-it are revoked. -preview shows what would be revoked.`,
+it are revoked. -preview shows what would be revoked.
+
+The credentials of the leases are destroyed in the background. After a leak, use this instead, which
+waits for them and fails if one is left: leasehold lease revoke -sync -search -accessor=ACCESSOR`,
 		Example: `  leasehold token revoke -self
   leasehold token revoke -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da
   leasehold token revoke -mode=orphan hvs.example
@@ -45,7 +49,7 @@ it are revoked. -preview shows what would be revoked.`,
 		ctx := cmd.Context()
 		switch {
 		case self:
-			err = c.RevokeSelf(ctx)
+			done, err = c.RevokeTokens(ctx, client.OwnToken, "")
 		case accessor:
 			done, err = c.RevokeTokens(ctx, client.TokenOfAccessor, args[0])
 		case mode == "orphan":
@@ -59,15 +63,31 @@ it are revoked. -preview shows what would be revoked.`,
 			return kit.Failed(err, "revoking token")
 		}
 
-		// RevokeSelf does not report how much it has revoked.
-		if !self && done.Leases == 0 {
+		if done.Leases == 0 {
 			fmt.Fprintln(out.Stderr, "Nothing was revoked: there is no such token.")
+			if !self && !accessor && mode != "path" && accessorForm.MatchString(args[0]) {
+				fmt.Fprintln(out.Stderr, "It looks like an accessor: if it is one, add -accessor. Its token may still be valid.")
+			}
 			return nil
 		}
 		out.Success("Success! Revoked token (if it existed)")
+		explainUnfinished(out, done)
 		return nil
 	})
 	return cmd
+}
+
+// explainUnfinished says that credentials are still being destroyed, if the token had anything that depended on it.
+func explainUnfinished(out *kit.Output, done client.Revoked) {
+	if done.Warning != "" {
+		out.Warn([]string{done.Warning})
+	}
+	if done.Job == "" {
+		return
+	}
+
+	fmt.Fprintln(out.Stderr, "What depended on it has ended, but any credentials are still being destroyed, and may work until then.")
+	out.Suggestf("An operator, with sudo on sys/leases/jobs/*, can wait for that: leasehold lease jobs -follow %s", done.Job)
 }
 
 // checkRevoke checks the arguments and flags of "token revoke": there must be one target, and no flags that contradict each other.
@@ -125,3 +145,6 @@ func previewToken(ctx context.Context, c *client.Client, out *kit.Output, args [
 
 	return revocation.Preview(ctx, c, out, client.Search{Accessor: found.Data.Accessor})
 }
+
+// accessorForm matches an accessor, which ends in the ID of its namespace unless that is the root.
+var accessorForm = regexp.MustCompile(`^[A-Za-z0-9]{24}(\.\w+)?$`)

@@ -2,6 +2,7 @@
 package tokencmd
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -68,6 +69,16 @@ its parent's policies.`,
 func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags createFlags, request client.TokenCreateRequest) error {
 	request.TTL, request.ExplicitMaxTTL, request.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
 	request.Renewable = &flags.renewable
+
+	// These go to standard error in every format, since a script that takes the token from JSON drops the server's warnings.
+	for _, name := range request.Policies {
+		if strings.TrimSpace(name) == "" {
+			fmt.Fprintln(out.Stderr, "Warning: a -policy is empty. A token for which no policy is named gets yours, or those of its role.")
+		}
+		if strings.Contains(name, ",") {
+			fmt.Fprintf(out.Stderr, "Warning: %q is the name of one policy: for several, repeat -policy.\n", name)
+		}
+	}
 
 	for _, pair := range flags.metadata {
 		key, value, ok := strings.Cut(pair, "=")
