@@ -25,7 +25,7 @@ test-system: ## containers, packages, browser, documents, upgrades, disk and net
 test-release: ## what only a release needs: hosts with systemd, other systems' builds, older upgrades, replay; needs root and Docker
 	scripts/test.sh release
 
-test-servers: ## the engines against current PostgreSQL, MySQL, MariaDB, Redis, Valkey and RabbitMQ; needs root and Docker
+test-servers: ## the engines with current SQL servers, Redis, Valkey and RabbitMQ, migration tools and Patroni; needs root and Docker
 	scripts/servers/test.sh
 
 check: ## linters and "make test"; installs nothing

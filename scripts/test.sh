@@ -60,7 +60,7 @@ formatted() {
   [[ -z "$files" ]] || { echo "not formatted: $files"; return 1; }
 }
 
-all_tags=integration,system,release,faults,manual,locktime
+all_tags=integration,system,release,faults,servers,manual,locktime
 
 # files_of TAG PACKAGE: lists the files that a package has with this tag, apart from tests.
 files_of() { list_paths -tags="$1" -f '{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' "$2"; }
@@ -77,7 +77,7 @@ on_all_code() {
 # Documented commands pass one tag or none. The tag release comes only with system.
 compiles_with_each_tag() {
   local tag
-  for tag in "" integration system system,release faults manual locktime; do
+  for tag in "" integration system system,release faults servers manual locktime; do
     in_both_modules quick_go list -tags="$tag" -test -export ./... >/dev/null || return
   done
 }

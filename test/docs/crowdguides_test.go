@@ -92,7 +92,7 @@ func TestARemovalInACrowdedCluster(t *testing.T) {
 	const page = "operate/revoke-access.md"
 	const search = " -search -auth=oidc -display-name=oidc-carol"
 	const check = "leasehold lease revoke -preview" + search
-	revoke := step{page: page, block: "revoke -sync -search"}.find(t).text
+	revoke := step{page: page, block: "revoke -sync -search -auth"}.find(t).text
 
 	for _, home := range []string{"root", team} {
 		t.Run("logs in at "+home, func(t *testing.T) {
@@ -189,4 +189,33 @@ func TestPeopleInACrowdedCluster(t *testing.T) {
 		}
 	}
 	c.wantNeighboursUnharmed()
+}
+
+// TestALeakedTokenByTheGuide follows "A leaked token" while the team's database refuses Leasehold's account.
+func TestALeakedTokenByTheGuide(t *testing.T) {
+	t.Parallel()
+	const page = "operate/revoke-access.md"
+	const check = `leasehold lease revoke -preview -search -accessor="$accessor"`
+	lookUp, revoke, _ := strings.Cut(step{page: page, block: "$LEAKED"}.find(t).commands(), "\n")
+
+	c := newCrowd(t)
+	c.enableLogins("kubernetes", "builds")
+	first, second := c.logIn(team, "kubernetes", "builds", "a"), c.logIn(team, "kubernetes", "builds", "b")
+	users := []login{c.lease(first, teamMount), c.lease(second, teamMount)}
+	c.chooseNamespace(page, team)
+	c.run("export VAULT_TOKEN=$operator LEAKED=" + first + "\n" + lookUp)
+
+	letIn := c.lockOutAccount()
+	c.wantFailure(revoke, "failed to revoke")
+	c.wantClean("while the revocation fails", check, false)
+
+	// The command that does not wait says so.
+	printed := c.run("leasehold token revoke " + second)
+	wantInOrder(t, printed, "Success!", "still being destroyed", "leasehold lease jobs -namespace=shop -follow")
+	c.wantWorking("while the revocations fail", true, users...)
+
+	letIn()
+	c.retryUntilGone()
+	c.wantClean("after the repair", check, true)
+	c.wantWorking("after the repair", false, users...)
 }

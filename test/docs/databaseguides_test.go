@@ -111,7 +111,7 @@ func TestRoleDoesNotWorkGuide(t *testing.T) {
 	t.Parallel()
 	const (
 		page   = "operate/role-does-not-work.md"
-		create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`
+		create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}' CONNECTION LIMIT 20`
 		issue  = "leasehold read postgresql/creds/reports"
 		check  = "leasehold database check postgresql main"
 	)

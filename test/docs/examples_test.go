@@ -15,7 +15,7 @@ var examples = []step{
 	{page: "engines/postgresql.md", block: "postgresql/rotate-root/main"},
 	{page: "engines/postgresql.md", block: "policy write", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
 	{page: "engines/postgresql.md", block: "APP_TOKEN leasehold read", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
-	{page: "engines/postgresql.md", block: "leasehold run", prints: `v-token-readonly`,
+	{page: "engines/postgresql.md", block: "leasehold run", prints: `v-token-ap-readonly`,
 		with: []string{"APP_TOKEN", "MY_APP_TOKEN", "-h db.example.com -d app ", ""}},
 	{page: "engines/database.md", block: "database check", prints: `Success!`},
 	{page: "engines/static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
@@ -64,7 +64,7 @@ lease() { VAULT_TOKEN=$token leasehold read -format=json postgresql/creds/readon
 export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 		with: []string{"leasehold lease watch", "interrupted leasehold lease watch", "database/creds/app/0YC32hl…", "$MY_LEASE"}},
 	{page: "operate/revoke-access.md", block: "lease stats"},
-	{page: "operate/revoke-access.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
+	{page: "operate/revoke-access.md", block: "search -accessor=Q", prints: `postgresql/creds/readonly/`},
 	{page: "operate/revoke-access.md", block: "lease revoke -search"},
 	// Go builds its pprof tool at the first use, which takes too long here.
 	{page: "reference/configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},

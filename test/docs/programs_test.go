@@ -126,22 +126,9 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	before := d.created()
 	out, ended := d.start(t, cmd)
-	user := func(other string) (name string) {
-		harness.Eventually(t, fmt.Sprintf("the service has another login than %q", other), func() bool {
-			response, err := http.Get("http://127.0.0.1:8590/")
-			if err != nil {
-				return false
-			}
-			defer response.Body.Close()
-			text, err := io.ReadAll(response.Body)
-			name = string(text)
-			return err == nil && response.StatusCode == http.StatusOK && name != other
-		})
-		return name
-	}
-	first := user("")
+	first := awaitOtherUser(t, "")
 	run(t, t.TempDir(), "leasehold lease revoke -prefix -sync postgresql/creds/readonly")
-	second := user(first)
+	second := awaitOtherUser(t, first)
 	if got := d.logins(t); len(got) != 1 || got[0] != second {
 		t.Errorf("the logins %q live, want only the second, %s", got, second)
 	}
@@ -158,6 +145,40 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 		}
 	case <-time.After(harness.WaitLimit):
 		t.Fatal("the service does not end")
+	}
+	d.awaitNoLogins(t)
+}
+
+// awaitOtherUser waits until the service responds with another user than the given one, and returns that.
+func awaitOtherUser(t *testing.T, other string) (name string) {
+	t.Helper()
+	harness.Eventually(t, fmt.Sprintf("the service has another login than %q", other), func() bool {
+		response, err := http.Get("http://127.0.0.1:8590/")
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		name = string(text)
+		return err == nil && response.StatusCode == http.StatusOK && name != other
+	})
+	return name
+}
+
+// loseUser runs a service, and drops its user while the pool has a session open. The lease stays active, and is not renewed for half an
+// hour, so only the service can notice.
+func (d *database) loseUser(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	out, ended := d.start(t, cmd)
+	first := awaitOtherUser(t, "")
+	d.Exec(t, `DROP ROLE "`+first+`"`)
+	awaitOtherUser(t, first)
+
+	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-ended; err != nil || !strings.Contains(out.String(), "is gone") {
+		t.Errorf("the service ended with %v, want a log that says that its user is gone:\n%s", err, out)
 	}
 	d.awaitNoLogins(t)
 }
@@ -185,8 +206,10 @@ func TestPrograms(t *testing.T) {
 		wantExcerpts(t, "docs/use/go.md", "go", "service-go/main.go", "service-go/main.go")
 		d := newDatabase(t, "use/go.md")
 		t.Run("service", func(t *testing.T) { d.runService(t, goExample(t, "service-go")) })
+		t.Run("service whose user is lost", func(t *testing.T) { d.loseUser(t, goExample(t, "service-go")) })
 		t.Run("job", func(t *testing.T) { d.runJob(t, goExample(t, "job-go")) })
 		t.Run("service with Vault's client", func(t *testing.T) { d.runService(t, goExample(t, "service-vault-go")) })
+		t.Run("service with Vault's client whose user is lost", func(t *testing.T) { d.loseUser(t, goExample(t, "service-vault-go")) })
 	})
 	t.Run("Python", func(t *testing.T) {
 		wantExcerpts(t, "docs/use/python.md", "python", "job-python/job.py", "service-python/service.py", "service-python/service.py")

@@ -3,7 +3,10 @@
 package failover_test
 
 import (
+	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -38,6 +41,7 @@ func TestL11_FullDisks(t *testing.T) {
 	many(1)
 
 	t.Log("a follower")
+	c.awaitReserves()
 	leader := c.leader()
 	follower := c.others(leader)[0]
 	heal := c.strike("full disk of a follower", follower)
@@ -52,6 +56,7 @@ func TestL11_FullDisks(t *testing.T) {
 	c.holds(ids)
 
 	t.Log("the leader")
+	c.awaitReserves()
 	leader = c.leader()
 	heal = c.strike("full disk of the leader", leader)
 	many(c.others(leader)[0])
@@ -60,6 +65,7 @@ func TestL11_FullDisks(t *testing.T) {
 	c.holds(ids)
 
 	t.Log("all")
+	c.awaitReserves()
 	heal = c.strike("full disks of all", 0)
 	refused, told := 0, false
 	c.eventually("writes are refused, and a response says why", func() bool {
@@ -87,13 +93,27 @@ func TestL11_FullDisks(t *testing.T) {
 			t.Errorf("node %d ended", node)
 		}
 		id := ids[node]
-		c.eventually("reads go on", func() bool {
+		c.eventually(fmt.Sprintf("reads go on at node %d", node), func() bool {
 			return c.send(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`).status == http.StatusOK
 		})
 	}
 	heal()
 	ids = append(ids, c.write(1, envLarge))
 	c.holds(ids)
+	c.awaitReserves()
+}
+
+// awaitReserves waits until every node has its reserve of disk space. A node looks for free space once a second, so it may catch up
+// before it has restored the reserve. If its disk were filled again then, it would have no room to follow the leader, which reads need.
+func (c *envNodes) awaitReserves() {
+	c.t.Helper()
+	const reserve = 8 << 20 // bytes
+	for node := 1; node <= c.Size(); node++ {
+		c.eventually(fmt.Sprintf("node %d has its reserve", node), func() bool {
+			info, err := os.Stat(filepath.Join(c.Dir(node), "data", "ballast"))
+			return err == nil && info.Size() == reserve
+		})
+	}
 }
 
 // TestS21_PowerCuts cuts the power of one node, then of all, during writes. Every acknowledged write survives. (S1, S21)

@@ -50,7 +50,7 @@ func wrongTokens(t *testing.T, c *cluster, id string) {
 	revoked := c.must(200, 1, "POST", "auth/token/create", `{"ttl":"1h"}`).field("auth.client_token")
 	c.must(204, 1, "POST", "auth/token/revoke", `{"token":"`+revoked+`"}`)
 	var first string
-	for i, token := range []string{"hvs.none", revoked, strings.Repeat("x", 4000), "\u00e9"} {
+	for i, token := range []string{"lhs.none", revoked, strings.Repeat("x", 4000), "\u00e9"} {
 		for node := range c.Nodes {
 			r := c.send(node+1, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`, header("X-Vault-Token", token))
 			response := requestID.ReplaceAllString(r.body, "")

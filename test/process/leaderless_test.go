@@ -135,7 +135,8 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 		{"scheme: https", "scheme: http"},
 		{"    tls_config: {ca_file: /etc/prometheus/leasehold-ca.pem}\n", ""},
 		{"/etc/prometheus/leasehold-token", write("token", token)},
-		{"10.0.0.1:8200, 10.0.0.2:8200, 10.0.0.3:8200", strings.ReplaceAll(strings.Join(c.Nodes, ", "), "http://", "")},
+		{"n1.example.com:8200, n2.example.com:8200, n3.example.com:8200",
+			strings.ReplaceAll(strings.Join(c.Nodes, ", "), "http://", "")},
 		{"leasehold-alerts.yml", filepath.Join(c.Root, "docs/alerts.yml")},
 	} {
 		if !strings.Contains(text, local[0]) {

@@ -12,7 +12,7 @@ import (
 )
 
 // testTags are the build tags of tests that "go test ./..." does not run. CONTRIBUTING.md says which command runs each.
-var testTags = []string{"integration", "system", "faults", "manual"}
+var testTags = []string{"integration", "system", "faults", "servers", "manual"}
 
 // releaseLine begins the files of "make test-release". They need both tags, because they use the helpers of the system tests.
 const releaseLine = "//go:build system && release"

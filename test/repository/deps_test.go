@@ -65,6 +65,7 @@ var allowedImports = map[string][]string{
 	"internal/dial":           {},
 	"internal/dial/dialtest":  {"internal/dial", "internal/simnet"},
 	"internal/durable":        {},
+	"internal/fair":           {},
 	"internal/feature":        {},
 	"internal/health":         {},
 	"internal/lease":          {},
@@ -76,6 +77,7 @@ var allowedImports = map[string][]string{
 	"internal/simnet":         {},
 	"internal/sleep":          {},
 	"internal/mountname":      {},
+	"internal/leasetable":     {"client"},
 	"internal/suggest":        {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {"internal/dial"},
@@ -136,7 +138,7 @@ var allowedImports = map[string][]string{
 		"lessor/revocation", "lessor/barrier",
 	},
 	"lessor/periodic": {"internal/lease", "fsm", "backend", "lessor/replica", "internal/awake"},
-	"lessor/quotas":   {"internal/lease", "fsm", "backend", "internal/telemetry", "lessor/replica"},
+	"lessor/quotas":   {"internal/lease", "fsm", "backend", "internal/health", "internal/telemetry", "lessor/replica"},
 	"lessor/reconcile": {
 		"internal/lease", "fsm", "backend", "lessor/replica", "lessor/keylock", "lessor/revocation", "lessor/barrier",
 		"lessor/periodic", "lessor/engines", "internal/awake", "internal/telemetry",
@@ -169,7 +171,7 @@ var allowedImports = map[string][]string{
 	"httpapi": {
 		"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy",
 		"lessor", "internal/snapshot", "internal/telemetry", "internal/health", "cluster/members", "httpapi", "internal/dial",
-		"internal/awake", "internal/backup",
+		"internal/awake", "internal/backup", "internal/leasetable",
 	},
 	"httpapi/apidoc":    {"internal/lease", "client", "backend"},
 	"httpapi/cork":      {},
@@ -184,7 +186,7 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/cli/kit": {"client", "internal/lease/charset", "internal/lease/spelling", "internal/textfile",
 		"cmd/leasehold/cli/terminal"},
 	"cmd/leasehold/cli/kvcmd":    commandImports(),
-	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation"),
+	"cmd/leasehold/cli/leasecmd": commandImports("cmd/leasehold/cli/revocation", "internal/leasetable"),
 	"cmd/leasehold/cli/login":    commandImports(),
 	"cmd/leasehold/cli/operatorcmd": commandImports("cmd/leasehold/cli/revocation", "internal/seal", "internal/backup",
 		"internal/keysource", "internal/keystore", "internal/dial", "internal/diagnose"),
@@ -208,7 +210,8 @@ var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/eng
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{
-	"internal/backoff", "internal/durable", "internal/feature", "internal/mountname", "internal/sleep", "internal/suggest",
+	"internal/backoff", "internal/durable", "internal/fair", "internal/feature", "internal/mountname", "internal/sleep",
+	"internal/suggest",
 }
 
 // commandImports returns what every group of commands may import, and more. No group imports another.

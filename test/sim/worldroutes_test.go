@@ -26,7 +26,7 @@ var excusedRoutes = map[string][]string{
 		`.* /auth/{mount_path}/.*`, `POST /sys/generate-root`,
 	},
 	"the fault \"all disks lost\" calls it":              {`POST /sys/storage/raft/snapshot-recover`},
-	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/(config|rate-limit/.*)`},
+	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/(config|rate-limit/.*|storage/.*)`},
 	"it stores data that reaches no target": {
 		`PATCH /{mount_path}/metadata/{path}`,
 		`PATCH /sys/namespaces/{path}`, `POST /sys/leases/history/config`, `DELETE /sys/audit/{path}`,

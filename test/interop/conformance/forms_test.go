@@ -154,10 +154,15 @@ func byteOrderMarks(t *testing.T, ask asker) {
 	for _, c := range `{"x":"y"}` {
 		wide += string(c) + "\x00"
 	}
-	for _, body := range []string{"\ufeff" + `{"x":"y"}`, wide, `{"x":"` + "\ufeff" + `y"}`} {
+	for _, body := range []string{"\ufeff" + `{"x":"y"}`, wide} {
 		ask("POST", path+"/a", "", body, nil).want(204)
 		ask("GET", path+"/a", "", nil, nil).want(200).wantGet("data.x", "y")
 	}
+
+	// Within a value, the mark is a part of the data.
+	ask("POST", path+"/a", "", `{"x":"\ufeffy"}`, nil).want(204)
+	ask("GET", path+"/a", "", nil, nil).want(200).wantGet("data.x", "\ufeffy")
+
 	for _, at := range []string{"sys", "auth/token"} {
 		ask("GET", at+"?help=1", "", nil, nil).want(200)
 	}

@@ -25,7 +25,8 @@ func TestEmptyResultsSayWhatWasNotSearched(t *testing.T) {
 	p.typeInto("#namespace", "unsearched")
 	p.logIn(cluster.Token)
 
-	const below, elsewhere = "were not searched: choose one with -namespace, such as unsearched/eu", "use -namespace=unsearched/eu"
+	const below, elsewhere = "such as unsearched/eu", "use -namespace=unsearched/eu"
+	p.sees("This page leaves out the namespaces below.")
 	p.goTo("leases?role=nobody")
 	p.sees("No match", below)
 	p.goTo("irrevocable")
