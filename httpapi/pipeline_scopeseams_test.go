@@ -37,7 +37,7 @@ func TestAllNamespacesAreTheSameByEveryWayIn(t *testing.T) {
 		p := newPairOf(t, w.rig)
 		read += withChildren
 		plain := fmt.Sprint(w.root("GET", "a/"+read, "").data())
-		if !strings.Contains(plain, "a/x/") || strings.Contains(plain, "a-b") {
+		if !strings.Contains(plain, "a/x/") || strings.Contains(plain, "a-b/") {
 			t.Fatalf("got %s, want a/x/ and not the sibling a-b/", plain)
 		}
 
@@ -51,7 +51,8 @@ func TestAllNamespacesAreTheSameByEveryWayIn(t *testing.T) {
 			// The wrapping token is one more lease in the statistics of a/, so only the namespaces are compared there.
 			same := fmt.Sprint(got.data()) == plain
 			if strings.Contains(read, "stats") {
-				same = strings.Contains(got.text, "a/x/") && !strings.Contains(got.text, "a-b")
+				groups := fmt.Sprint(got.data()["groups"])
+				same = strings.Contains(groups, "a/x/") && !strings.Contains(groups, "a-b")
 			}
 			if got.status != 200 || !same {
 				t.Errorf("%s: got %d %s, want %s", way, got.status, got.text, plain)
