@@ -22,12 +22,12 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
-	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/quotas"
 )
 
 // rateLimiter applies the rate limit quotas to requests, at the node that the client reached. It is safe for concurrent use.
@@ -35,6 +35,7 @@ type rateLimiter struct {
 	state   *fsm.State
 	engines *engines.Router
 	barrier *barrier.Barrier
+	quotas  *quotas.Keeper
 	forward *forwarder
 	now     func() time.Time
 	log     *slog.Logger
@@ -42,12 +43,17 @@ type rateLimiter struct {
 	refused *prometheus.CounterVec // counts refused requests by the name of the rule
 	names   telemetry.Values       // limits the number of names in refused
 
-	ofCluster   health.Recent          // refusals by rules for the whole cluster; see noteRefusal
-	lastRefused atomic.Pointer[string] // the tenant that such a rule has refused last
+	lastRefused atomic.Pointer[refusedClient] // whom a rule for the whole cluster has refused last; see noteRefusal
 
 	counts   ratelimit.Counts
 	counting chan struct{}             // gets an element when a request is counted, which starts exchange
 	index    atomic.Pointer[rateRules] // the latest result of rules; nil before the first
+}
+
+// refusedClient is a client that a rate limit has refused.
+type refusedClient struct {
+	group string // the group in which the rule has counted it
+	login string // the role with which its token has logged in, or else the token
 }
 
 // rateRules is the index of the rules at one state.
@@ -57,8 +63,8 @@ type rateRules struct {
 }
 
 func newRateLimiter(cfg *Config, forward *forwarder) *rateLimiter {
-	l := &rateLimiter{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier, forward: forward, now: cfg.Now, log: cfg.Log,
-		counting: make(chan struct{}, 1),
+	l := &rateLimiter{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier, quotas: cfg.Core.QuotaKeeper,
+		forward: forward, now: cfg.Now, log: cfg.Log, counting: make(chan struct{}, 1),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quota_rate_limit_violation",
 			Help: "Requests that a rate limit has refused on this node since it started."}, []string{"name"})}
 	cfg.Metrics.Vault().MustRegister(l.refused)
@@ -94,7 +100,10 @@ func (l *rateLimiter) rules() *rateRules {
 		l.refused.DeleteLabelValues(name)
 	}
 
-	l.index.Store(x)
+	// A limit that was raised must not look used up any longer.
+	if l.index.Swap(x) != nil {
+		l.quotas.ForgetClusterRefusals()
+	}
 	return x
 }
 
@@ -194,21 +203,22 @@ var pathsOfOnCall = []string{metricsPath, "sys/leader", "sys/ha-status"}
 // hasOneCount reports whether a rule is for the whole cluster, and has one count for all requests to which it applies.
 func hasOneCount(q *fsm.Quota) bool { return q.Global() && q.GroupBy == "none" }
 
-// noteRefusal records a refusal by a rule for the whole cluster, unless it is what such a rule is for: that of a stranger, or of one team's
-// client. A rule by address refuses several teams if a balancer hides their addresses.
-func (l *rateLimiter) noteRefusal(c *call, q *fsm.Quota) {
-	if !q.Global() || c.isAnonymous() {
+// noteRefusal records a refusal by a rule for the whole cluster, unless it is what such a rule is for: that of a stranger, or of a client
+// that has used up its own count. A rule by address counts different clients together if a balancer hides their addresses.
+func (l *rateLimiter) noteRefusal(c *call, n ratelimit.Count) {
+	if !n.Rule.Global() || c.isAnonymous() {
 		return
 	}
 
-	tenant := c.slots.owner.Tenant
-	if last := l.lastRefused.Swap(&tenant); hasOneCount(q) || (last != nil && *last != tenant) {
-		l.ofCluster.Note(l.now(), errors.New("the rate limit "+q.Name+" is used up"))
+	token, role := l.caller(c)
+	client := refusedClient{group: n.Group, login: cmp.Or(role, token)}
+	last := l.lastRefused.Swap(&client)
+	sharesCount := last != nil && last.group == client.group && last.login != client.login
+
+	if hasOneCount(n.Rule) || sharesCount {
+		l.quotas.NoteClusterRefusal(errors.New("the rate limit " + n.Rule.Name + " is used up"))
 	}
 }
-
-// checkCluster returns an error while noteRefusal keeps recording refusals.
-func (l *rateLimiter) checkCluster() error { return l.ofCluster.Check(l.now()) }
 
 // rateLimited returns the resource whose rate limits count a call. That is the one that it names, with two exceptions.
 func (c *call) rateLimited() resource {
@@ -261,7 +271,7 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 
 	h["Retry-After"] = []string{wholeSeconds(result.Reset)}
 	l.refused.WithLabelValues(l.names.Bound(result.Rule.Name)).Inc()
-	l.noteRefusal(c, result.Rule)
+	l.noteRefusal(c, counts[slices.Index(rules, result.Rule)])
 	return refuseByRate(c, x)
 }
 

@@ -177,7 +177,6 @@ func New(cfg Config) *Server {
 	// The authorizer has the compiled policies, so the parts below this package put their questions about policies to it.
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
 	cfg.Problems.Watch(health.ClusterQuota, cfg.Core.QuotaKeeper.CheckCluster)
-	cfg.Problems.Watch(health.ClusterQuota, s.pipeline.limits.checkCluster)
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
 

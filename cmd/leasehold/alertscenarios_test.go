@@ -190,6 +190,24 @@ func usedUpRate(t *testing.T, w *seriesWatch) {
 	w.await(`leasehold_http_request_duration_seconds_count{code="429"}`, above(0))
 }
 
+func fullQuota(t *testing.T, w *seriesWatch) {
+	args, _ := single(t, key(1))
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("POST", "sys/mounts/slots", `{"type":"lease"}`)
+	s.must("POST", "slots/a", "")
+	s.must("POST", "sys/auth/userpass", `{"type":"userpass"}`)
+	s.must("POST", "auth/userpass/users/app", `{"password":"correct horse"}`)
+	s.must("POST", "sys/quotas/lease-count/all", `{"max_leases":1}`)
+
+	for range 2 {
+		s.try("POST", "auth/userpass/login/app", `{"password":"correct horse"}`)
+	}
+
+	for _, series := range []string{"vault_quota_lease_count_violation", "vault_expire_register_count", "vault_expire_register_auth_count"} {
+		w.await(series, above(0))
+	}
+}
+
 func restoredAsDrill(t *testing.T, w *seriesWatch) {
 	production := newSite(t)
 	args, _ := single(t, key(7))

@@ -59,6 +59,8 @@ var alertScenarios = []alertScenario{
 	{"an audit collector that is down", lostCollector, []string{problemsThatFailCalls}},
 	{"a used-up rate limit", usedUpRate, []string{`leasehold_problem{kind="cluster_quota"}`,
 		`leasehold_http_request_duration_seconds_count{code="429"}`}},
+	{"a full lease quota", fullQuota, []string{"vault_quota_lease_count_violation", "vault_expire_register_count",
+		"vault_expire_register_auth_count"}},
 	{"a drill", restoredAsDrill, []string{"leasehold_drill"}},
 	{"a slow disk and a lost member", slowDiskAndLostMember, []string{"vault_raft_peers", "leasehold_failure_tolerance",
 		"leasehold_peer_lag_entries", "leasehold_peer_healthy", "leasehold_state_age_seconds",

@@ -21,6 +21,9 @@ type occurrence struct {
 // Note records an occurrence. err becomes the detail of the problem.
 func (r *Recent) Note(now time.Time, err error) { r.last.Store(&occurrence{now, err}) }
 
+// Clear forgets the last occurrence.
+func (r *Recent) Clear() { r.last.Store(nil) }
+
 // Check returns the error of the last occurrence if that was a short time ago, and otherwise nil.
 func (r *Recent) Check(now time.Time) error {
 	if last := r.last.Load(); last != nil && now.Sub(last.at) <= recentFor {

@@ -21,7 +21,7 @@ type Keeper struct {
 	log     *slog.Logger
 	refused refusals
 
-	ofCluster health.Recent // refusals by a quota for the whole cluster
+	ofCluster health.Recent // refusals by a quota or a rate limit for the whole cluster
 
 	// MayChange reports whether a token may change a quota of leases. A request is exempt if its caller or owner may change each quota that
 	// decides about its lease, so that whoever can raise a limit can also log in: a role's quota replaces the others for its logins. If
@@ -104,11 +104,17 @@ func (k *Keeper) noteRefusal(name string) {
 	var q *fsm.Quota
 	k.replica.Read(func(v *fsm.View) { q = v.Quota(fsm.LeaseCount, name) })
 	if q != nil && q.Global() {
-		k.ofCluster.Note(k.replica.Now().Std(), fmt.Errorf("the quota %s of %d leases is full", name, q.MaxLeases))
+		k.NoteClusterRefusal(fmt.Errorf("the quota %s of %d leases is full", name, q.MaxLeases))
 	}
 }
 
-// CheckCluster returns an error while a quota for the whole cluster keeps refusing leases at this node.
+// NoteClusterRefusal records that a quota or a rate limit for the whole cluster has refused a call at this node. cause names it.
+func (k *Keeper) NoteClusterRefusal(cause error) { k.ofCluster.Note(k.replica.Now().Std(), cause) }
+
+// ForgetClusterRefusals is for a change of the rules. If that was not enough, the next refusal brings the problem back.
+func (k *Keeper) ForgetClusterRefusals() { k.ofCluster.Clear() }
+
+// CheckCluster returns the cause of the last such refusal, while they keep happening.
 func (k *Keeper) CheckCluster() error { return k.ofCluster.Check(k.replica.Now().Std()) }
 
 // refusal returns why a quota has no room for a lease now, or nil.

@@ -74,6 +74,7 @@ func (c *cluster) goThroughIncidents(t *testing.T) {
 		{"a rolling restart", c.rollingRestart},
 		{"the token of the scrapes has ended", c.endedToken},
 		{"the cluster's rate limit is used up", c.usedUpRate},
+		{"the cluster's lease quota is full", c.fullQuota},
 		{"the audit collector is down", c.lostCollector},
 		{"two nodes are down", c.lostMajority},
 	} {
@@ -208,7 +209,6 @@ func (c *cluster) endedToken(t *testing.T) {
 	c.wantPages(t, ended.recordState(1, func() {}).asState(), "LeaseholdNodeDown")
 }
 
-// usedUpRate ends with a restart, since its problem would otherwise last into the next incidents.
 func (c *cluster) usedUpRate(t *testing.T) {
 	c.cli(t, "write", "sys/quotas/rate-limit/all", "rate=1", "interval=1h", "group_by=none")
 	refuseEverywhere := func() {
@@ -230,7 +230,41 @@ func (c *cluster) usedUpRate(t *testing.T) {
 	}
 	c.cli(t, "status")
 	c.cli(t, "delete", "sys/quotas/rate-limit/all")
-	c.restartEach(t)
+	c.awaitEverywhere(t, `leasehold_problem{kind="cluster_quota"}`, "0", 0, 1, 2)
+}
+
+// fullQuota refuses every new lease, although that is a small part of all calls.
+func (c *cluster) fullQuota(t *testing.T) {
+	c.cli(t, "write", "sys/policies/acl/app", `policy=path "slots/*" { capabilities = ["update"] }`)
+	token := c.cli(t, "token", "create", "-policy=app", "-field=token")
+	c.cli(t, "write", "sys/quotas/lease-count/all", "max_leases=1")
+
+	useAndAskForMore := func() {
+		for range 20 {
+			c.wantStatus(t, "GET", "auth/token/lookup-self", token, http.StatusOK)
+		}
+		c.wantStatus(t, "POST", "slots/s", token, http.StatusTooManyRequests)
+	}
+	useAndAskForMore()
+	c.wantPages(t, c.recordState(41, useAndAskForMore).asState(), "LeaseholdCallsFail")
+
+	c.cli(t, "delete", "sys/quotas/lease-count/all")
+	c.awaitEverywhere(t, `leasehold_problem{kind="cluster_quota"}`, "0", 0, 1, 2)
+}
+
+// wantStatus makes a call at the first node, and checks its status.
+func (c *cluster) wantStatus(t *testing.T, method, path, token string, status int) {
+	t.Helper()
+	req, err := http.NewRequest(method, c.Nodes[0]+"/v1/"+path, nil)
+	must(t, err)
+	req.Header.Set("X-Vault-Token", token)
+
+	resp, err := scrapeClient.Do(req)
+	must(t, err)
+	defer resp.Body.Close()
+	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != status {
+		t.Fatalf("%s %s: got %d %s, want %d", method, path, resp.StatusCode, body, status)
+	}
 }
 
 func (c *cluster) lostCollector(t *testing.T) {

@@ -1033,6 +1033,30 @@ tests:
       - eval_time: 10m
         expr: 'count(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
         exp_samples: []
+  - name: "CallsFail: the cluster's lease quota is full, and most calls are renewals"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="cluster_quota"}', values: "1x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="429"}', values: "0+20x10"}
+      - {series: 'leasehold_http_request_duration_seconds_count{job="leasehold", instance="n1", code="200"}', values: "0+5000x10"}
+      - {series: 'vault_quota_lease_count_violation{job="leasehold", instance="n1", name="all"}', values: "0+20x10"}
+      - {series: 'vault_expire_register_count{job="leasehold", instance="n1"}', values: "0+25x10"}
+      - {series: 'vault_expire_register_auth_count{job="leasehold", instance="n1"}', values: "0+5x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'absent(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []
+  - name: "CallsFail: the cluster's lease quota refuses one lease in a hundred"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="cluster_quota"}', values: "1x10"}
+      - {series: 'vault_quota_lease_count_violation{job="leasehold", instance="n1", name="all"}', values: "0+1x10"}
+      - {series: 'vault_expire_register_count{job="leasehold", instance="n1"}', values: "0+5x10"}
+      - {series: 'vault_expire_register_auth_count{job="leasehold", instance="n1"}', values: "0+95x10"}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'count(max_over_time(ALERTS{alertstate="firing", severity="page"}[10m]))'
+        exp_samples: []
   - name: "CallsFail: a burst between two scrapes is over"
     interval: 1m
     input_series:
