@@ -94,11 +94,19 @@ func (auth *Authenticator) userpass(ctx context.Context, c *client.Client, given
 	secret, err := c.LoginUserpass(ctx, given["mount"], given["username"], password)
 
 	// A write keeps the line end of a file in the password, as Vault does. So the file that has set a password gets a second try.
-	if asRead := given[passwordAsRead]; client.CodeOf(err) == client.Invalid && asRead != "" && asRead != password {
-		return c.LoginUserpass(ctx, given["mount"], given["username"], asRead)
+	asRead := given[passwordAsRead]
+	if client.CodeOf(err) != client.Invalid || asRead == "" || asRead == password {
+		return secret, err
+	}
+
+	if secret, err = c.LoginUserpass(ctx, given["mount"], given["username"], asRead); err == nil {
+		auth.out.Warn([]string{warningOfSecondTry})
 	}
 	return secret, err
 }
+
+const warningOfSecondTry = "the stored password ends with a line end, so the first try of each login fails, and several logins at once " +
+	"can lock the user: write the password again without it"
 
 func (auth *Authenticator) approle(ctx context.Context, c *client.Client, given map[string]string) (*client.Secret, error) {
 	if given["role_id"] == "" {
