@@ -88,6 +88,7 @@ func (h *engineHandlers) handleMount(c *call) (response, error) {
 	result, err := h.engines.Handle(c.ctx, req)
 	if err != nil {
 		fields, _ := h.engines.Fields(c.mount, req.Operation, req.Path)
+		c.reportUncertain(h.log, fields, before, err)
 		return response{}, withHintOfPEM(err, fields, c.params)
 	}
 

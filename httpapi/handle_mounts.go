@@ -302,6 +302,7 @@ func (h *mountHandlers) tuneMount(c *call) (response, error) {
 
 	before := maxTTLOf(h.mountAtPath(c))
 	if err := h.mounts.Tune(c.ctx, c.ns.id, c.mountPath(), req); err != nil {
+		c.reportUncertain(h.log, tuneFields, before, err)
 		return response{}, err
 	}
 
@@ -314,9 +315,10 @@ func (h *mountHandlers) tuneMount(c *call) (response, error) {
 	return noContentOrWarnings(append(warnings, in.Warnings()...)), nil
 }
 
-// maxTTLOf returns the one restriction among a mount's settings, nil if there is no mount. A read would show the default for an empty one.
+// maxTTLOf returns the one restriction among a mount's settings. A read would show the default for an empty one. It returns nil if there
+// is no mount, or if its maximum is no lower than the default, so that removing it admits nothing.
 func maxTTLOf(m *lease.Mount) field.Shown {
-	if m == nil {
+	if m == nil || m.Config.MaxTTL >= lease.DefaultMax {
 		return nil
 	}
 	return field.Shown{"max_lease_ttl": m.Config.MaxTTL}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,11 +60,29 @@ func (c *call) reportLifted(log *slog.Logger, fields *field.Table, before, after
 	}
 
 	for _, f := range fields.Lifted(before, after) {
-		log.Warn("a write has removed a restriction", "request_id", c.id, "namespace", c.ns.path, "path", c.path,
-			"field", f.Name, "effect", f.Restriction.Without, "by", c.caller.token.DisplayName)
+		c.logLifted(log, "a write has removed a restriction", f)
 		warnings = append(warnings, f.Warning())
 	}
 	return warnings
+}
+
+// reportUncertain logs the restrictions that a write has sent empty, if its error leaves open whether it was applied. If it was, its
+// repetition changes nothing and gets no advice, so nobody would ever be told.
+func (c *call) reportUncertain(log *slog.Logger, fields *field.Table, before field.Shown, err error) {
+	if before == nil || lease.CodeOf(err) != lease.Uncertain {
+		return
+	}
+
+	ifApplied := maps.Clone(before)
+	maps.Copy(ifApplied, c.params)
+	for _, f := range fields.Lifted(before, ifApplied) {
+		c.logLifted(log, "a write with an unknown result may have removed a restriction", f)
+	}
+}
+
+func (c *call) logLifted(log *slog.Logger, message string, f field.Field) {
+	log.Warn(message, "request_id", c.id, "namespace", c.ns.path, "path", c.path,
+		"field", f.Name, "effect", f.Restriction.Without, "by", c.caller.token.DisplayName)
 }
 
 // maxBareSeconds is the highest number without a unit that may have been meant as minutes or hours.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
@@ -283,5 +284,77 @@ func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
 				t.Errorf("%s: got %s", body, got.text)
 			}
 		}
+	})
+}
+
+func TestARemovalWithAnUncertainResultIsStillReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t, "auth/jwt")
+		var log bytes.Buffer
+		r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+		r.wantSteps(t, step{"auth/jwt/role/ci", `{` + openRole + `,"bound_claims":{"repository":"acme/shop"}}`, ""})
+
+		r.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.LoseAfter })
+		want(t, "the write", r.root("POST", "auth/jwt/role/ci", `{"bound_claims":""}`), 504)
+
+		if got := log.String(); !strings.Contains(got, "may have removed a restriction") || !strings.Contains(got, "field=bound_claims") {
+			t.Errorf("got the log %s", got)
+		}
+	})
+}
+
+func TestATokenRoleThatBecomesNarrowerIsNotCalledWider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.root("POST", "auth/token/roles/a", `{"disallowed_policies":"admin","token_explicit_max_ttl":"1h"}`)
+
+		got := r.root("POST", "auth/token/roles/a", `{"disallowed_policies":"","allowed_policies":"ci"}`)
+
+		want(t, "a token with admin", r.root("POST", "auth/token/create/a", `{"policies":["admin"]}`), 400)
+		wantAdvice(t, "the write that follows the advice", got, "")
+	})
+}
+
+func TestAPolicyThatIsAllowedAndNoLongerDisallowedIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRig(t).wantSteps(t,
+			step{"auth/token/roles/a", `{"allowed_policies":"ci,admin","disallowed_policies":"admin","token_explicit_max_ttl":"1h"}`, ""},
+			step{"auth/token/roles/a", `{"disallowed_policies":""}`, "disallowed_policies was removed"})
+	})
+}
+
+func TestTheHintAboutDataKeepsTheNamespaceOfThePath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithMounts(t)
+		r.namespace("ns1", "team/")
+		want(t, "the mount", r.root("POST", "team/sys/mounts/secret", `{"type":"kv-v2"}`), 204)
+		token := r.policyToken("reader", `path "team/secret/data/*" { capabilities = ["read"] }`)
+
+		byPath := r.call("GET", "team/secret/app", token, "").str("hint")
+		byHeader := r.call("GET", "secret/app", token, "", header("X-Vault-Namespace", "team")).str("hint")
+
+		if !strings.Contains(byPath, "use team/secret/data/app") {
+			t.Errorf("with the namespace in the path: got the hint %q", byPath)
+		}
+		if !strings.Contains(byHeader, "use secret/data/app") {
+			t.Errorf("with the namespace in the header: got the hint %q", byHeader)
+		}
+	})
+}
+
+func TestAShorterMaximumOfAMountIsNoRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newRigWithMounts(t, "mounts/database").wantSteps(t,
+			step{"sys/mounts/database/tune", `{"max_lease_ttl":"8760h"}`, ""},
+			step{"sys/mounts/database/tune", `{"max_lease_ttl":"system"}`, ""})
+	})
+}
+
+func TestTopicsThatAreEmptiedBelowTheirHostAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hosts = `"vhosts":{"/":{"write":".*"}}`
+		newRigWithMounts(t, "mounts/rabbitmq").wantSteps(t,
+			step{"rabbitmq/roles/a", `{` + hosts + `,"vhost_topics":{"/":{"orders":{"write":"^shop","read":"^shop"}}}}`, ""},
+			step{"rabbitmq/roles/a", `{` + hosts + `,"vhost_topics":{"/":{}}}`, "vhost_topics was removed"})
 	})
 }

@@ -188,18 +188,25 @@ func (h *tokenHandlers) writeTokenRole(c *call) (response, error) {
 
 	// The role before and after the change is kept for the advice below.
 	var before field.Shown
-	var written tokens.Role
+	var stored, written tokens.Role
 	err := h.roles.Put(c.ctx, c.ns.id, c.captured, func(r *tokens.Role) error {
-		before = describeRole(r)
+		stored, before = *r, describeRole(r)
 		err := changeRole(r, c.reader())
 		written = *r
 		return err
 	})
+	fields := c.route.input
 	if err != nil {
+		c.reportUncertain(h.log, fields, before, err)
 		return response{}, err
 	}
 
-	fields := c.route.input
+	// Whoever replaces the disallowed policies with a list of allowed ones has lifted nothing.
+	if written.ExcludesRefusalsOf(&stored) {
+		delete(before, "disallowed_policies")
+		delete(before, "disallowed_policies_glob")
+	}
+
 	advice := slices.Concat(c.reportLifted(h.log, fields, before, describeRole(&written)), adviceOnSeconds(fields, c.params))
 	if written.GrantsAllOthers() {
 		advice = append(advice, adviceOnDenyList)

@@ -119,9 +119,16 @@ func (c *call) hintOfAllowedForm(err error) string {
 	for i := 1; i < len(segments) && !versionedFolder.MatchString(c.path); i++ {
 		candidates = append(candidates, strings.Join(segments[:i], "/")+"/data/"+strings.Join(segments[i:], "/"))
 	}
+
+	// A namespace that the request has named in its path has to stay there.
+	named := ""
+	if before, found := strings.CutSuffix(c.fullPath, c.path); found {
+		named = before
+	}
+
 	for _, path := range candidates {
 		if d := check(path); d.Allowed && strings.Contains(d.Rule, "/data/") {
-			return "use " + path + `, for which the token has a rule: kv version 2 needs one data/, which "leasehold kv" adds itself`
+			return "use " + named + path + `, for which the token has a rule: kv version 2 needs one data/, which "leasehold kv" adds itself`
 		}
 	}
 	return ""

@@ -83,9 +83,21 @@ func isEmpty(value any) bool {
 		return true
 	case reflect.String:
 		return strings.TrimSpace(v.String()) == ""
-	case reflect.Slice, reflect.Map:
+	case reflect.Slice:
 		return v.Len() == 0
+	case reflect.Map:
+		return !hasEntries(v)
 	default:
 		return v.IsZero()
 	}
+}
+
+// hasEntries reports whether a map has anything but maps without entries, such as a virtual host with no topic below it.
+func hasEntries(m reflect.Value) bool {
+	for _, value := range m.Seq2() {
+		if inner := reflect.ValueOf(value.Interface()); inner.Kind() != reflect.Map || hasEntries(inner) {
+			return true
+		}
+	}
+	return false
 }
