@@ -11,14 +11,17 @@ import (
 
 func (h *leaseHandlers) jobRoutes() []route {
 	return []route{
-		{path: "sys/leases/jobs", operation: read, access: sudo, large: true, input: field.NewTable(pageLimit),
-			output: client.JobList{}, serve: h.listJobs, help: "Lists revocations of many leases, newest first: limit."},
+		{path: "sys/leases/jobs", operation: read, access: sudo, large: true, input: jobListFields,
+			output: client.JobList{}, serve: h.listJobs, help: "Lists revocations of many leases, newest first: limit, omit_expiries."},
 		{path: "sys/leases/jobs/{id}", operation: read, access: sudo, input: field.NewTable(inPath("id", "The ID of the job.")),
 			output: client.Job{}, serve: h.readJob, help: "Returns the progress of a revocation."},
 		{path: "sys/leases/jobs/{id}", operation: write, where: onLeader, access: sudo, input: paceFields, output: client.Job{},
 			serve: h.paceJob, help: "Pauses or resumes the destruction of a revocation's credentials: paused, rate (attempts a second)."},
 	}
 }
+
+var jobListFields = field.NewTable(pageLimit,
+	flagField("omit_expiries", "Whether to leave out the finished jobs of tokens that have expired. They do not count towards the limit."))
 
 var paceFields = field.NewTable(inPath("id", "The ID of the job."),
 	flagField("paused", "Whether to stop destroying the credentials of its leases. The leases stay revoked."),
@@ -27,13 +30,16 @@ var paceFields = field.NewTable(inPath("id", "The ID of the job."),
 // listJobs serves sys/leases/jobs.
 func (h *leaseHandlers) listJobs(c *call) (response, error) {
 	in := c.reader()
-	limit := in.Int("limit", 0)
+	limit, listed := in.Int("limit", 0), h.lessor.Jobs
+	if in.Bool("omit_expiries", false) {
+		listed = h.lessor.JobsWithoutExpiries
+	}
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
 
 	list := client.JobList{Jobs: []client.Job{}}
-	for _, j := range h.lessor.Jobs(c.ns.id, limit) {
+	for _, j := range listed(c.ns.id, limit) {
 		list.Jobs = append(list.Jobs, describeJob(j))
 	}
 	c.tellNoneFound(len(list.Jobs) == 0)

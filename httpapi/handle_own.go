@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 // maxOffers is the maximum number of credentials in one response.
 const maxOffers = 1000
 
-// ownHandlers tell callers which leases they and their descendants hold, and which credentials they may lease. Their routes need no policy
-// rule.
+// ownHandlers tell callers which leases they and their descendants hold, which credentials they may lease, and which namespaces they may
+// see. Their routes need no policy rule.
 type ownHandlers struct {
 	state      *fsm.State
 	lessor     *lessor.Lessor
@@ -34,6 +35,9 @@ func (h *ownHandlers) routes() []route {
 		{path: "sys/internal/ui/credentials", operation: read, access: anyToken, large: true, aboutSelf: true,
 			input:  field.NewTable(textField("path", "Only the credential at this path."), childrenField),
 			output: client.Offers{}, serve: h.listOffers, help: "Lists the credentials that the calling token may lease. Issues nothing."},
+		{path: "sys/internal/ui/namespaces", operation: read, access: anyToken, large: true, aboutSelf: true,
+			output: client.KeyList{}, serve: h.listVisibleNamespaces,
+			help: "Lists the full paths of the namespaces below this one that the calling token may list or use."},
 	}
 }
 
@@ -55,6 +59,28 @@ func (h *ownHandlers) listLeases(c *call) (response, error) {
 		page.Leases[i] = *describeFound(&found.Leases[i], c.basis.now)
 	}
 	return response{data: page, warnings: in.Warnings(), mountType: systemType}, nil
+}
+
+// listVisibleNamespaces serves sys/internal/ui/namespaces. It names only those that the caller could find in other ways (T29).
+func (h *ownHandlers) listVisibleNamespaces(c *call) (response, error) {
+	var below []*fsm.Namespace
+	h.state.Read(func(v *fsm.View) { below = v.NamespacesBelow(c.ns.id) })
+
+	visible := []string{}
+	for _, ns := range below {
+		if c.ctx.Err() != nil {
+			return response{}, errScopeTooSlow
+		}
+
+		// Each namespace may take as much work to evaluate the policies as a call in it.
+		c.grant.reacher = nil
+		if c.maySeeNamespace(ns.Path) {
+			visible = append(visible, ns.Path)
+		}
+	}
+
+	slices.Sort(visible)
+	return response{data: client.KeyList{Keys: visible}, mountType: systemType}, nil
 }
 
 // listOffers serves sys/internal/ui/credentials. An offer is a role for which the caller may get a lease. The response names only roles

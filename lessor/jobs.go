@@ -23,10 +23,19 @@ func (l *Lessor) Job(ns string, id uint64) (*lease.Job, error) {
 
 // Jobs returns the newest limit revocation jobs of a namespace, newest first. Zero means all.
 func (l *Lessor) Jobs(ns string, limit int) []*lease.Job {
+	return l.jobsOf(ns, limit, func(*lease.Job) bool { return true })
+}
+
+// JobsWithoutExpiries is Jobs without those that have finished the expiry of a token. Every login leaves one, so they bury the others.
+func (l *Lessor) JobsWithoutExpiries(ns string, limit int) []*lease.Job {
+	return l.jobsOf(ns, limit, func(j *lease.Job) bool { return j.Cause != lease.CauseTokenExpired || j.State != lease.JobFinished })
+}
+
+func (l *Lessor) jobsOf(ns string, limit int, wanted func(*lease.Job) bool) []*lease.Job {
 	var jobs []*lease.Job
 	l.replica.Read(func(v *fsm.View) {
 		v.Jobs(func(j *lease.Job) bool {
-			if j.Selector.Namespace == ns {
+			if j.Selector.Namespace == ns && wanted(j) {
 				jobs = append(jobs, j)
 			}
 			return limit <= 0 || len(jobs) < limit
