@@ -86,3 +86,29 @@ func TestAClientIsForOneKindOfDatabase(t *testing.T) {
 		t.Error("psql got a URL of Redis")
 	}
 }
+
+func TestTheTLSModeIsInTheWordsOfTheDatabase(t *testing.T) {
+	const unset = "not set in the URL: the client decides, and may connect unencrypted"
+	for url, want := range map[string]string{
+		"postgresql://db/app?sslmode=verify-full": "verify-full",
+		"postgres://db/app?sslmode=Disable":       "disable",
+		"postgresql://db/app":                     unset,
+		"mysql://db?ssl-mode=verify_ca":           "VERIFY_CA",
+		"mysql://db?tls=true":                     "VERIFY_IDENTITY",
+		"mariadb://db?tls=skip-verify":            "REQUIRED",
+		"mariadb://db?tls=preferred":              "PREFERRED",
+		"mariadb://db?tls=false":                  "DISABLED",
+		"mysql://db":                              unset,
+		"rediss://db":                             "TLS (rediss://)",
+		"redis://db":                              "no TLS (redis://)",
+	} {
+		target, err := Parse(url)
+		if err != nil {
+			t.Fatalf("%s: %v", url, err)
+		}
+
+		if got := target.TLSMode(); got != want {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+}

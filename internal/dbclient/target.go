@@ -57,6 +57,34 @@ func (t *Target) Parts() (host, port, database, password string) {
 	return t.host, t.port, t.database, t.password
 }
 
+// TLSMode returns the URL's TLS mode in the words of the database's own clients. Graphical clients have a field for it, and may ignore the
+// options of a URL.
+func (t *Target) TLSMode() string {
+	switch {
+	case t.scheme == "rediss":
+		return "TLS (rediss://)"
+	case t.scheme == "redis":
+		return "no TLS (redis://)"
+	case t.tls == tlsDefault:
+		return "not set in the URL: the client decides, and may connect unencrypted"
+	case t.kind == postgres:
+		return t.tlsName("sslmode")
+	}
+
+	// MySQL's clients do not know the option "tls", so its values are translated too.
+	return strings.ToUpper(t.tlsName("ssl-mode"))
+}
+
+// tlsName returns the value of a URL's option that stands for the target's TLS mode, or "" if there is none.
+func (t *Target) tlsName(option string) string {
+	for name, mode := range t.kind.tlsOptions[option] {
+		if mode == t.tls {
+			return name
+		}
+	}
+	return ""
+}
+
 // hostName matches a host's name. It excludes what a client would read as an option, a socket or a list of hosts.
 var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
 
