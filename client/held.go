@@ -24,6 +24,9 @@ type held struct {
 	explained   []error     // the refusals that checkToken has looked into
 	limitedUses bool        // it is a token with a limited number of uses
 
+	// belowExpiringToken is set for a token whose look-up has shown that a token above it limits its life.
+	belowExpiringToken bool
+
 	// hasLeftovers is set for a token whose revocation must end a credential that could not be revoked by itself.
 	hasLeftovers atomic.Bool
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/attended"
 )
 
 // Defaults of a KeeperConfig.
@@ -72,6 +74,8 @@ type Keeper struct {
 	callbacks callbacks    // the goroutines that are running Fetch, Login or OnError
 	changes   chan *Secret // see Changes; it holds only the newest credential
 
+	observer attended.Observer // nil unless a person uses the credential; see attending.go
+
 	life context.Context    // ends with Stop
 	end  context.CancelFunc // ends life
 	done chan struct{}      // closed when the Keeper has ended
@@ -83,14 +87,15 @@ type Keeper struct {
 	left     error         // the error of what could not be revoked; written before stopped is closed
 
 	// These fields are used by Keep, then by the goroutine that runs the Keeper, and by Stop after it.
-	token                *held         // the token with which the next credential is fetched
-	key                  *leaseKey     // the idempotency key of the attempts at the next credential; nil before the first
-	attempts             int           // the number of recent attempts to replace the credential
-	lastAttempt          time.Time     // when the latest of them ended
-	pause                time.Duration // the least time until the next
-	loginTook, fetchTook time.Duration // how long the last login and the last fetch took
-	spread               float64       // the random share of the spread by which the credential is replaced early, from 0 to 1
-	warned               bool          // the end of the token has been reported
+	token                *held          // the token with which the next credential is fetched
+	key                  *leaseKey      // the idempotency key of the attempts at the next credential; nil before the first
+	attempts             int            // the number of recent attempts to replace the credential
+	lastAttempt          time.Time      // when the latest of them ended
+	pause                time.Duration  // the least time until the next
+	loginTook, fetchTook time.Duration  // how long the last login and the last fetch took
+	spread               float64        // the random share of the spread by which the credential is replaced early, from 0 to 1
+	warned               bool           // the end of the token has been reported
+	announced            attended.Cause // the cause in the last notice to the observer
 
 	// targetChecked is when the last target check of any of the credentials has returned. The scheduler's mutex guards it.
 	targetChecked time.Time
@@ -120,6 +125,7 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 	k := &Keeper{
 		c: c.WithWrapTTL(0), config: config, changes: make(chan *Secret, 1),
 		done: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{}),
+		observer: attended.FromContext(ctx),
 	}
 
 	// The Keeper outlives ctx, and takes only its values.

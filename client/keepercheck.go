@@ -19,6 +19,7 @@ type keeperOptions struct {
 	fetchTook time.Duration // how long the last login and fetch took together
 	token     *Renewer      // the Renewer of the token that the lease belongs to; may be nil
 	replaces  bool          // the lease is that of a credential which the Keeper can replace
+	attended  bool          // the lease is that of a credential which a person uses
 
 	// targetChecked points to the Keeper's field of that name. It is nil if the lease gets no target checks.
 	targetChecked *time.Time
@@ -81,6 +82,8 @@ func (r *Renewer) handleCheck(now time.Time, f *flight, result itemResult) {
 		r.verifyByRenewal(now, err)
 
 	case found != nil:
+		r.noteTokenExpiry(now, f.sent, found.tokensLeft)
+
 		// If the cluster responds to a look-up while several renewals have no response, it is not down: the renewal itself hangs.
 		shortened := r.acceptIfShortened(grantOf(found, f.sent, now))
 		if !shortened && len(r.renewal.open) > 1 {
@@ -158,7 +161,7 @@ func (r *Renewer) readLookup(result itemResult) (*Secret, error) {
 		return nil, nil
 	}
 
-	secret := &Secret{LeaseID: r.leaseID, Renewable: l.Renewable, LeaseDuration: l.TTL}
+	secret := &Secret{LeaseID: r.leaseID, Renewable: l.Renewable, LeaseDuration: l.TTL, tokensLeft: l.tokensLeft()}
 	if l.TokenExpireTime != nil {
 		secret.TokenTTL = &l.TokenTTL
 	}

@@ -128,6 +128,7 @@ func (k *Keeper) watch(h *held) {
 	r.keeper.token = h.token.renewer
 	r.keeper.checkEvery = k.config.CheckInterval
 	r.keeper.replaces = !k.config.NoReplace
+	r.keeper.attended = k.observer != nil
 
 	// If each request spends a use of the token, a slow fetch does not bring the renewals forward. There are then no target checks, and by
 	// default no others.

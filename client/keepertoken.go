@@ -77,7 +77,7 @@ func (k *Keeper) checkToken(ctx context.Context) {
 func (k *Keeper) warnOfTokenEnd() time.Duration {
 	s := k.token.state()
 	willBeReplaced := k.config.Login != nil && !k.config.NoReplace
-	if k.warned || !s.final() || s.err != nil || willBeReplaced {
+	if k.warned || !s.final() || s.err != nil || willBeReplaced || k.observer != nil {
 		return forever
 	}
 
@@ -160,6 +160,7 @@ func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 
 		secret = found
 		token.limitedUses = found.Auth.NumUses > 0
+		token.belowExpiringToken = found.belowExpiringToken
 	}
 
 	var err error
@@ -181,6 +182,7 @@ func lookedUp(token string, found *TokenLookup) *Secret {
 	secret.Auth.LeaseDuration = found.TTL
 	secret.Auth.Renewable = found.Renewable
 	secret.Auth.NumUses = found.NumUses
+	secret.belowExpiringToken = !found.Orphan && found.LimitedBy == LimitToken
 
 	// In its last second a token shows a TTL of 0, which would mean that it never expires.
 	if found.ExpireTime != nil {

@@ -25,6 +25,7 @@ import (
 //
 // There is one exception, without a Login and without NoReplace. A token that is not final may still be renewed, so its renewals get all
 // of its time. If they fail until it expires, as in an outage, the Keeper ends at that expiry, and the program has no grace.
+// A Keeper whose credential a person uses has no grace either (attending.go).
 
 // Limits of the waits between attempts to replace what a Keeper holds.
 const (
@@ -83,6 +84,7 @@ func (k *Keeper) begin(ctx context.Context) error {
 	}
 
 	k.watch(k.credential)
+	k.beginAttending(ctx)
 	return nil
 }
 
@@ -99,6 +101,9 @@ func (k *Keeper) run() {
 		untilWarning := k.warnOfTokenEnd()
 
 		wait = min(wait, untilWarning)
+		if k.observer != nil && wait > 0 {
+			wait = min(wait, k.attend())
+		}
 		if wait > 0 {
 			select {
 			case <-k.life.Done():
@@ -110,6 +115,10 @@ func (k *Keeper) run() {
 
 		// The credential is no longer renewed, but stays valid for the program until it expires or Stop revokes it.
 		if endErr != nil {
+			// A refusal may have come since the check above, and a person is told whether it means that their token is gone.
+			if k.observer != nil {
+				k.checkToken(k.life)
+			}
 			k.credential.stop()
 			k.err = endErr
 			return
@@ -217,6 +226,10 @@ func (k *Keeper) untilUsuallyDue(s leaseState, irreplaceable bool) time.Duration
 	notice := s.notice(s.overlap, k.loginTook+k.fetchTook)
 
 	switch {
+	case irreplaceable && k.observer != nil:
+		// A person needs no time to shut down, and gets a notice instead.
+		return left
+
 	case irreplaceable:
 		return left - s.grace(s.overlap)
 

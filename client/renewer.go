@@ -72,6 +72,8 @@ type leaseState struct {
 
 	// Until lastChance the lease is not given up, because its holder has slept and could not try to renew it.
 	lastChance time.Time
+
+	ancestor ancestor // kept only for a credential that a person uses
 }
 
 // KeepRenewed starts to renew the lease of secret, or the token in its Auth. The Renewer runs until Stop, until ctx

@@ -31,6 +31,10 @@ type Envelope[T any] struct {
 	job      string    // the value of the response's JobHeader
 	path     string    // the path of the request, if the response has a lease
 	issuer   *string   // the namespace of the request, if the response has a lease or a token
+
+	// These are set only in a Secret that stands for a look-up (attending.go).
+	belowExpiringToken bool          // the life of the token is limited by a token above it
+	tokensLeft         time.Duration // see LeaseLookup.tokensLeft
 }
 
 // Raw returns the response as the server sent it, for fields that this type does not have.

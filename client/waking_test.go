@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/attended"
 )
 
 // These tests are not parallel, because a suspension is that of the whole process.
@@ -59,8 +60,10 @@ func (s *awakeServer) sleep(d time.Duration, wakesWithoutNetwork bool) {
 	synctest.Wait()
 }
 
-func (s *awakeServer) keep(t *testing.T) *client.Keeper {
-	k, err := newClient(t, client.Config{Transport: s}).Keep(t.Context(), client.KeeperConfig{
+func (s *awakeServer) keep(t *testing.T) *client.Keeper { return s.keepWith(t.Context(), t) }
+
+func (s *awakeServer) keepWith(ctx context.Context, t *testing.T) *client.Keeper {
+	k, err := newClient(t, client.Config{Transport: s}).Keep(ctx, client.KeeperConfig{
 		NoReplace: true,
 		Fetch:     func(ctx context.Context, c *client.Client) (*client.Secret, error) { return c.Read(ctx, "a", nil) },
 	})
@@ -131,6 +134,37 @@ func TestTheLastChanceLeavesTimeToStop(t *testing.T) {
 		s.sleep(time.Hour, true)
 		if left := k.Remaining(); left != 0 {
 			t.Errorf("after another sleep, %v are left", left)
+		}
+	})
+}
+
+// causes is an Observer that passes on the cause of each notice.
+type causes chan attended.Cause
+
+func (c causes) Begin(attended.Ancestors)      {}
+func (c causes) Notify(notice attended.Notice) { c <- notice.Cause }
+
+func TestAPersonsKeeperWaitsForTheNetworkAfterASleep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, notices := new(awakeServer), make(causes, 10)
+		k := s.keepWith(attended.NewContext(t.Context(), notices), t)
+
+		// The network returns five seconds before the end.
+		s.sleep(57*time.Minute, true)
+		time.Sleep(k.Remaining() - 5*time.Second)
+		s.sleep(0, false)
+
+		if left := k.Remaining(); isClosed(k.Done()) || left < 59*time.Minute {
+			t.Fatalf("the Keeper has ended or has only %v left", left)
+		}
+		if len(notices) != 2 || <-notices != attended.NotRenewed || <-notices != attended.None {
+			t.Error("want a notice of the end, and one that withdraws it")
+		}
+
+		// After a sleep beyond the end, it neither waits nor gives a notice.
+		s.sleep(2*time.Hour, true)
+		if !isClosed(k.Done()) || k.Remaining() != 0 || len(notices) > 0 {
+			t.Errorf("the Keeper goes on, has %v left, or has given %d notices", k.Remaining(), len(notices))
 		}
 	})
 }
