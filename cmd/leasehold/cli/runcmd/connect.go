@@ -15,9 +15,9 @@ client runs, the user is dropped when it ends, and the exit code is the client's
 go to the client. KEY=VALUE arguments go with the request, such as wait=1m for a role with
 max_holders.
 
--print starts no client. It shows the host, the user, the password and the URL for a graphical
-client, keeps the user valid until Ctrl-C, and then drops it. -exec runs the command after -- with
-the variables that psql would get. It is for PostgreSQL only, whose tools all read those.
+-print starts no client. It shows the host, the user, the password, the TLS mode and the URL for a
+graphical client, keeps the user valid until Ctrl-C, and then drops it. -exec runs the command after
+-- with the variables that psql would get. It is for PostgreSQL only, whose tools all read those.
 
 The address and the TLS mode come from client_url of the role's connection, whatever your defaults
 say: MySQL's option files are not read, and PGSERVICE and PGHOSTADDR are ignored. The client gets
@@ -77,7 +77,7 @@ func ConnectCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *k
 		h.noWait = flags.wait == 0
 		h.keeperRenews = true
 
-		s.runner = &runner{holder: h, flags: flags, prepare: s.prepare, forPerson: true, mayNotRenew: s.mayNotRenew()}
+		s.attach(h, flags)
 		if use.print {
 			return h.hold(cmd.Context(), printedSession{s.runner, s}, flags.doing)
 		}

@@ -39,6 +39,9 @@ type holder struct {
 	auth *login.Authenticator
 	rep  *kit.Reporter
 
+	// session is set for "connect", where a person uses the lease and reads the messages.
+	session *session
+
 	// shared has the flags that "lock" and "run" have in common.
 	shared  *holderFlags
 	program string    // the path of the command's executable; "" if there is no command
@@ -200,6 +203,11 @@ func (h *holder) resultOrSignal(done <-chan error, from time.Time) (os.Signal, e
 
 // reportFailure prints the error of a failed attempt, once for each reason.
 func (h *holder) reportFailure(err error) {
+	if h.session != nil {
+		h.session.reportFailure(err)
+		return
+	}
+
 	// The rest of a server's error names the request and differs each time, so only the reason is compared.
 	reason := err.Error()
 	if refused, ok := errors.AsType[*client.Error](err); ok {

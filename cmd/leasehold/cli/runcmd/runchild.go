@@ -115,7 +115,6 @@ type execution struct {
 	signalled        bool      // a signal that was forwarded has asked the command to end
 	terminated       bool      // the command has got SIGTERM
 	othersTerminated bool      // the processes that it has started have got SIGTERM too
-	onNotice         bool      // a person was told that the lease is about to end
 	warned           bool      // the loss of the lease was printed
 	killAt           time.Time // when SIGKILL is due; zero until the command is being stopped
 }
@@ -141,20 +140,11 @@ func (e *execution) attend() (code int) {
 				changes = nil
 			}
 		case <-done:
-			// The Keeper has given the lease up. A person gets a notice and may use the time that is left; otherwise the lease is lost now.
 			done = nil
-			e.onNotice = e.giveNotice()
-			if !e.onNotice && e.lose(e.keeper.Err()) {
+			if e.lose(e.keeper.Err()) {
 				e.failed = true
 			}
 		case <-e.nextPoll():
-		}
-
-		// After a notice, the lease is lost when it has really ended. That is polled, since timers stand still while the machine is
-		// suspended.
-		if e.onNotice && e.keeper.Remaining() == 0 {
-			e.onNotice = false
-			e.failed = e.lose(e.keeper.Err())
 		}
 
 		// A command whose result is already waiting in ended has exited by itself, and must not be restarted.
@@ -190,7 +180,7 @@ func (e *execution) nextPoll() <-chan time.Time {
 	switch {
 	case !e.killAt.IsZero():
 		return time.After(supervise.PollInterval)
-	case e.flags.restart, e.onNotice:
+	case e.flags.restart:
 		return time.After(leasePoll)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
+	"github.com/leasehold/leasehold/internal/attended"
 )
 
 const (
@@ -35,8 +36,6 @@ type runner struct {
 
 	// prepare returns the command that gets a leased secret.
 	prepare func(*client.Secret) (supervise.Command, error)
-	// forPerson means that a lease which is about to end only gets a note, and is used until it has ended.
-	forPerson bool
 	// mayNotRenew means that the token is known to lack the right to renew the lease.
 	mayNotRenew bool
 
@@ -95,6 +94,11 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 	}
 
 	keep := func(ctx context.Context) (err error) {
+		// A program needs time to shut down before its lease ends, but that would cut a person's session short.
+		if r.session != nil {
+			ctx = attended.NewContext(ctx, r.session)
+		}
+
 		if r.keeper, err = c.Keep(ctx, config); err == nil {
 			r.secret, err = r.keeper.Secret(ctx)
 		}
@@ -223,41 +227,38 @@ func (r *runner) lost(err error) {
 // whyLost describes the error with which the lease was given up, as a clause that follows the lease's name.
 func (r *runner) whyLost(err error) string {
 	hasEnded := r.keeper.Remaining() == 0
+
+	// If a check finds the token gone before a renewal does, the Keeper's error has no code, and says so only in words.
+	checkFoundTokenGone := r.session != nil && err != nil && strings.HasPrefix(err.Error(), "the token is gone")
+
 	switch {
-	// The Keeper's text says that the lease is about to end, which is no longer true after the machine has slept, or after a notice.
+	// The Keeper's text says that the lease is about to end, which is no longer true after the machine has slept, or in a session.
 	case hasEnded && errors.Is(err, client.ErrEnding):
-		return "which has expired" + renewalFailure(err)
-	case hasEnded && client.CodeOf(err) == client.Denied:
+		return "which has expired" + r.renewalFailure(err)
+	case hasEnded && (client.CodeOf(err) == client.Denied || checkFoundTokenGone):
 		return "because its token has expired or was revoked, so a new login is needed"
 	case errors.Is(err, client.ErrLeaseNotFound), errors.Is(err, client.ErrLeaseExpired):
 		return "which has expired or was revoked"
 	case err == nil, err == client.ErrEnding:
 		return "which is about to end and cannot be renewed any further"
+	case r.session != nil:
+		return "for this reason: " + withoutRequest(err)
 	}
 	return "for this reason: " + kit.ForPeople(err.Error())
 }
 
 // renewalFailure returns the cause in an ErrEnding as the rest of a sentence; "" if the lease has simply reached its limit.
-func renewalFailure(err error) string {
+func (r *runner) renewalFailure(err error) string {
 	_, failure, failed := strings.Cut(err.Error(), client.ErrEnding.Error()+": ")
 	if !failed {
 		return ""
 	}
-	return ", because its renewal has failed (" + kit.ForPeople(failure) + ")"
-}
 
-// giveNotice tells a person that the Keeper has given their lease up, if the lease still lasts for a while, and reports whether it did. The
-// Keeper gives a lease up shortly before its end. A program needs that time to shut down, but it would cut a session short.
-func (r *runner) giveNotice() bool {
-	left, err := r.keeper.Remaining(), r.keeper.Err()
-	if !r.forPerson || left == 0 || !errors.Is(err, client.ErrEnding) {
-		return false
+	// An error without a request in it has only its text, of which the Keeper's part was cut off above.
+	if reason := plainReason(err); r.session != nil && reason != err.Error() {
+		failure = reason
 	}
-
-	// The lines end in \r\n, because the database's client may have put the terminal into raw mode.
-	const note = "\r\nNote: this database user cannot be renewed any further%s, and ends by %s. Finish your work, and connect again.\r\n"
-	fmt.Fprintf(r.out.Stderr, note, renewalFailure(err), time.Now().Add(left).Format(time.TimeOnly))
-	return true
+	return ", because its renewal has failed (" + kit.ForPeople(failure) + ")"
 }
 
 // release revokes the lease, and reports whether that has succeeded.

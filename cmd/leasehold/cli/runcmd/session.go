@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
+	"github.com/leasehold/leasehold/internal/attended"
 	"github.com/leasehold/leasehold/internal/dbclient"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
@@ -32,6 +33,14 @@ type session struct {
 	client       *dbclient.Client // set by check; it has no program with -exec, and is nil with -print
 	// runner holds the lease; it is set after check.
 	runner *runner
+
+	ancestors attended.Ancestors // the tokens above the person's own; set when the lease is taken
+}
+
+// attach sets the runner with which h holds the session's lease.
+func (s *session) attach(h *holder, flags *runFlags) {
+	h.session = s
+	s.runner = &runner{holder: h, flags: flags, prepare: s.prepare, mayNotRenew: s.mayNotRenew()}
 }
 
 // doing returns what the command was doing, as error messages say it.
@@ -198,7 +207,17 @@ func (s *session) describeEnd() string {
 	expiresIn := time.Duration(s.runner.secret.LeaseDuration) * time.Second
 	endsIn := time.Duration(s.offer.MaxTTL) * time.Second
 
+	// The offer's limit assumes that the tokens above the person's own are renewed, which this command cannot do.
+	ancestorLeft := s.ancestors.Left
+	if ancestorLeft > 0 && endsIn-ancestorLeft > time.Second && !s.runner.mayNotRenew {
+		return fmt.Sprintf("The session ends at %s, in %s, when a token above yours expires. This command does not renew that token.",
+			endTime(ancestorLeft), humanDuration(ancestorLeft))
+	}
+
 	if s.runner.mayNotRenew {
+		if ancestorLeft > 0 {
+			expiresIn = min(expiresIn, ancestorLeft)
+		}
 		return fmt.Sprintf("%s\n%s Your token may not renew the database user. To keep it for longer, %s\n",
 			describeLatest(min(expiresIn, endsIn)), s.out.Paint(s.out.Stderr, kit.Yellow, "WARNING!"), s.askForRules())
 	}
@@ -211,6 +230,9 @@ func (s *session) describeEnd() string {
 	// A renewal comes after half of the TTL, so only the other half is certain to be left when the machine goes to sleep.
 	text := describeLatest(endsIn) + limitTexts[s.offer.LimitedBy]
 	if endsIn-expiresIn > time.Second {
+		if s.ancestors.Expire {
+			text += "\nIt ends sooner if a token above yours expires, which this command does not renew."
+		}
 		text += fmt.Sprintf("\nThe user expires in %s, and is renewed while this runs. A sleep of more than %s can end it.",
 			humanDuration(expiresIn), humanDuration(expiresIn/2))
 	}
@@ -219,8 +241,11 @@ func (s *session) describeEnd() string {
 
 // describeLatest returns the sentence that says when the session ends at the latest.
 func describeLatest(endsIn time.Duration) string {
-	end := time.Now().Add(endsIn).Format("2006-01-02 15:04 MST")
-	return fmt.Sprintf("The session ends at %s at the latest, in %s.", end, humanDuration(endsIn))
+	return fmt.Sprintf("The session ends at %s at the latest, in %s.", endTime(endsIn), humanDuration(endsIn))
+}
+
+func endTime(endsIn time.Duration) string {
+	return time.Now().Add(endsIn).Format("2006-01-02 15:04 MST")
 }
 
 func humanDuration(d time.Duration) string { return kit.HumanSeconds(int64(d / time.Second)) }

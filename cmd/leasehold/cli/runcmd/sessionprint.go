@@ -2,7 +2,6 @@ package runcmd
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
@@ -20,30 +19,17 @@ func (p printedSession) execute() (code int, gone bool) {
 		return p.rep.Report(nil, err), true
 	}
 
-	// Once the Keeper has given the lease up, the person gets a notice, and the lease is polled until it has really ended.
-	done := p.keeper.Done()
-	var poll <-chan time.Time
 	for {
-		var lasts bool
 		select {
 		case s := <-p.signals:
 			// This includes SIGHUP: the database user must not outlive the terminal.
 			if !supervise.Ignorable(s) {
 				return kit.ExitOK, true
 			}
-			continue
-		case <-done:
-			done = nil
-			lasts = p.giveNotice()
-		case <-poll:
-			lasts = p.keeper.Remaining() > 0
-		}
-
-		if !lasts {
+		case <-p.keeper.Done():
 			p.lost(p.keeper.Err())
 			return kit.ExitServer, true
 		}
-		poll = time.After(leasePoll)
 	}
 }
 
@@ -58,7 +44,8 @@ func (p printedSession) show() error {
 	url := fmt.Sprint(p.secret.Data["client_url"])
 	rows := [][]string{
 		{"Key", "Value"},
-		{"host", host}, {"port", port}, {"database", database}, {"username", target.User}, {"password", password}, {"url", url},
+		{"host", host}, {"port", port}, {"database", database}, {"username", target.User}, {"password", password},
+		{"tls_mode", target.TLSMode()}, {"url", url},
 	}
 
 	// The other formats get the same rows, without the heading.
