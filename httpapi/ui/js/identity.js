@@ -12,16 +12,27 @@ const segments = (mount) => mount.split("/").map(encodeURIComponent).join("/");
 export async function listed(namespace, signal) {
   const answer = await call("GET", "sys/internal/ui/mounts", { as: { namespace }, signal });
   const kinds = { userpass: "userpass", oidc: "oidc", jwt: "oidc" };
-  return Object.entries(answer.body?.data?.auth ?? {}).filter(([, mount]) => kinds[mount.type]).map(([path, { type, description }]) => {
+  const usable = Object.entries(answer.body?.data?.auth ?? {}).filter(([, { type }]) => kinds[type]);
+
+  return usable.map(([path, { type, description }]) => {
     const mount = path.replace(/\/$/, "");
-    return { kind: kinds[type], mount, words: description ? `${description} (${mount})` : mount };
+    return { kind: kinds[type], mount, words: wordsFor(mount, kinds[type], description) };
   });
+}
+
+// wordsFor returns what people call a login method. Few of them know that "oidc" is their company's login.
+function wordsFor(mount, kind, description) {
+  if (description) return `${description} (${mount})`;
+  if (kind !== "oidc") return mount;
+  return mount === "oidc" ? "single sign-on" : `single sign-on (${mount})`;
 }
 
 // byPassword returns the token for a name and password.
 export async function byPassword({ mount, username, password, namespace }) {
   if (!username || !password) throw new Failure(400, ["give a name and a password"]);
-  const answer = await call("POST", `auth/${segments(mount)}/login/${encodeURIComponent(username)}`, { body: { password }, as: { namespace } });
+
+  const path = `auth/${segments(mount)}/login/${encodeURIComponent(username)}`;
+  const answer = await call("POST", path, { body: { password }, as: { namespace } });
   return answer.body?.auth?.client_token;
 }
 
@@ -30,13 +41,17 @@ export async function byPassword({ mount, username, password, namespace }) {
 export async function leave({ mount, role, namespace }) {
   const nonce = [...crypto.getRandomValues(new Uint8Array(20))].map((b) => b.toString(16).padStart(2, "0")).join("");
   const back = `${location.origin}/ui/vault/auth/${segments(mount)}/oidc/callback`;
-  const answer = await call("POST", `auth/${segments(mount)}/oidc/auth_url`, { body: { role, redirect_uri: back, client_nonce: nonce }, as: { namespace } });
+  const body = { role, redirect_uri: back, client_nonce: nonce };
+  const answer = await call("POST", `auth/${segments(mount)}/oidc/auth_url`, { body, as: { namespace } });
+
   const address = answer.body?.data?.auth_url;
   if (!address) {
     throw new Failure(400, [`this login cannot start: there is no such role, or its allowed_redirect_uris lack ${back}`]);
   }
+
   const url = new URL(address);
-  if (url.protocol !== "https:" && url.protocol !== "http:") throw new Failure(400, ["the identity provider's address is not a web address"]);
+  if (!["https:", "http:"].includes(url.protocol)) throw new Failure(400, ["the identity provider's address is not a web address"]);
+
   try {
     sessionStorage.setItem(begun, JSON.stringify({ state: url.searchParams.get("state"), nonce, mount, namespace, place: location.hash }));
   } catch {
@@ -50,6 +65,7 @@ export async function leave({ mount, role, namespace }) {
 export function returned() {
   const [place, search = ""] = location.hash.split("?", 2);
   if (place !== "#/signed-in") return null;
+
   let login = null;
   try {
     login = JSON.parse(sessionStorage.getItem(begun));
@@ -64,10 +80,14 @@ export function returned() {
 // finish exchanges the provider's response for a token and returns it with its namespace.
 export async function finish({ login, came }) {
   const state = came.get("state");
-  if (!login || !state || login.state !== state) throw new Failure(400, ["this login did not start in this tab, or it has expired: log in again"]);
-  if (came.get("error")) {
-    throw new Failure(400, [`the identity provider has refused: ${[came.get("error"), came.get("error_description")].filter(Boolean).join(" ")}`]);
+  if (!login || !state || login.state !== state) {
+    throw new Failure(400, ["this login did not start in this tab, or it has expired: log in again"]);
   }
+  if (came.get("error")) {
+    const reason = [came.get("error"), came.get("error_description")].filter(Boolean).join(" ");
+    throw new Failure(400, [`the identity provider has refused: ${reason}`]);
+  }
+
   const answer = await call("GET", `auth/${segments(login.mount)}/oidc/callback`,
     { query: { state, code: came.get("code"), client_nonce: login.nonce }, as: { namespace: login.namespace } });
   return { token: answer.body?.auth?.client_token, namespace: login.namespace };

@@ -5,84 +5,107 @@ import { Failure } from "./api.js";
 import { watch } from "./events.js";
 
 const period = 2000; // ms between a response and the next request
-const told = 10_000; // the same while events tell what happens
-const apart = 700; // ms between requests because of events
-const slower = 5000; // while there is no response
-const moment = 250; // ms for which the previous view remains, to avoid flicker
+const periodWithEvents = 10_000; // the same while events tell what happens
+const periodWithoutData = 5000; // the same while the node has never responded
+const eventDelay = 700; // ms between requests because of events
+const calmFor = 250; // ms for which the previous view remains, to avoid flicker
 
-let running = null;
+let running = null; // the feed of the view that is shown
 const watchers = new Set();
 
-// Link is the state of the connection to the node: {state: "live" | "waiting" | "paused" | "lost", good, fault}. events is that
+// link is the state of the connection to the node: {state: "live" | "waiting" | "paused" | "lost", good, fault}. events is that
 // of the stream of events: see watch. leaderless means that the node answers, but the cluster has no leader.
 export const link = { state: "waiting", good: 0, fault: null, events: "none", leaderless: false };
 
+// onLink calls watcher whenever link changes. It returns a function that ends that.
 export function onLink(watcher) {
   watchers.add(watcher);
+  return () => watchers.delete(watcher);
 }
 
-function tell(state, fault = null) {
-  link.state = state;
-  link.fault = fault;
-  if (state === "live") link.good = Date.now();
-  for (const w of watchers) w(link);
+function changeLink(change) {
+  Object.assign(link, change);
+  for (const watcher of watchers) watcher(link);
 }
 
-// start calls load for data until another start or stop, and passes the result to draw: {data, fault, whole}. data is
-// that of the last successful request; fault is null or the Failure of the last request. load may pass partial data to
-// its second argument. It is shown until everything has arrived, but only if nothing was shown before, so that later
-// updates appear as a whole. With calm, the previous view remains for a moment until data arrives. events selects the events
-// after which the data is requested again; null if none do.
-export function start(load, draw, ended, calm = false, events = null) {
+function setState(state, fault = null) {
+  changeLink({ state, fault, good: state === "live" ? Date.now() : link.good });
+}
+
+// start keeps one view supplied with data, until another start or stop.
+//
+//   load(signal, part)   returns the data. What it passes to part is shown until then, but only if nothing was shown before, so that
+//                        later updates appear as a whole
+//   draw(view)           gets {data, fault, whole}: the data of the last successful request, and the Failure of the last one, or null
+//   denied()             is called after a 403, and may end the session
+//   calm                 the previous view remains for a moment, until data arrives
+//   events               selects the events after which the data is requested again; null if none do
+export function start({ load, draw, denied, calm = false, events = null }) {
   stop();
-  const mine = { events, unwatch: null, soon: 0, abort: new AbortController(), timer: 0, load, draw, ended, view: { data: null, fault: null, whole: false }, busy: false, again: false };
-  running = mine;
-  ask(mine); // first, so that the request is on its way while the rest is drawn
-  follow(mine);
-  if (calm) setTimeout(() => running === mine && !mine.view.data && !mine.view.fault && draw(mine.view), moment);
-  else draw(mine.view);
+  const feed = {
+    load, draw, denied, events,
+    view: { data: null, fault: null, whole: false },
+    abort: new AbortController(),
+    busy: false, // a request is under way
+    outdated: false, // something has changed since that began
+    pollTimer: 0,
+    eventTimer: 0,
+    unwatch: null,
+  };
+  running = feed;
+
+  // The request comes first, so that it is on its way while the rest is drawn.
+  request(feed);
+  follow(feed);
+
+  const drawIfStillEmpty = () => {
+    if (running === feed && !feed.view.data && !feed.view.fault) draw(feed.view);
+  };
+  if (calm) setTimeout(drawIfStillEmpty, calmFor);
+  else draw(feed.view);
 }
 
 export function stop() {
   if (!running) return;
+
   unfollow(running);
-  clearTimeout(running.timer);
+  clearTimeout(running.pollTimer);
   running.abort.abort();
   running = null;
 }
 
 // follow requests the data anew after events, though not after each of many.
-function follow(mine) {
-  if (!mine.events || mine.unwatch || document.hidden) return;
-  const changed = () => {
-    mine.soon ||= setTimeout(() => {
-      mine.soon = 0;
-      if (running === mine && !document.hidden) refresh();
-    }, apart);
+function follow(feed) {
+  if (!feed.events || feed.unwatch || document.hidden) return;
+
+  const refreshNow = () => {
+    feed.eventTimer = 0;
+    if (running === feed && !document.hidden) refresh();
   };
-  mine.unwatch = watch(mine.events, changed, (state) => {
-    link.events = state;
-    for (const w of watchers) w(link);
-  });
+  const changed = () => {
+    feed.eventTimer ||= setTimeout(refreshNow, eventDelay);
+  };
+  feed.unwatch = watch(feed.events, changed, (events) => changeLink({ events }));
 }
 
-function unfollow(mine) {
-  mine.unwatch?.();
-  mine.unwatch = null;
-  clearTimeout(mine.soon);
-  mine.soon = 0;
+function unfollow(feed) {
+  feed.unwatch?.();
+  feed.unwatch = null;
+  clearTimeout(feed.eventTimer);
+  feed.eventTimer = 0;
   link.events = "none";
 }
 
 // refresh requests data immediately, after a change made by this page.
 export function refresh() {
   if (!running) return;
+
   if (running.busy) {
-    running.again = true;
-    return;
+    running.outdated = true;
+  } else {
+    clearTimeout(running.pollTimer);
+    request(running);
   }
-  clearTimeout(running.timer);
-  ask(running);
 }
 
 // redraw draws the existing data again, after a choice that needs no new data.
@@ -90,51 +113,73 @@ export function redraw() {
   running?.draw(running.view);
 }
 
-async function ask(mine) {
-  mine.busy = true;
-  mine.again = false;
+async function request(feed) {
+  feed.busy = true;
+  feed.outdated = false;
+
   try {
-    const data = await mine.load(mine.abort.signal, (part) => {
-      if (running !== mine || mine.view.data) return;
-      mine.view = { data: part, fault: null, whole: false };
-      mine.draw(mine.view);
-    });
-    if (running !== mine) return;
-    mine.view = { data, fault: null, whole: true };
-    link.leaderless = Boolean(data.alone);
-    tell("live");
+    received(feed, await feed.load(feed.abort.signal, (part) => receivedPart(feed, part)));
   } catch (fault) {
-    if (running !== mine || mine.abort.signal.aborted) return;
-    if (!(fault instanceof Failure)) console.error(fault);
-    mine.view = { ...mine.view, fault };
-    link.leaderless = Boolean(fault.leaderless);
-    if (!(fault instanceof Failure) || fault.away) tell("lost", fault);
-    else tell("live"); // the node responds, even if it refuses
-    if (fault.status === 403 && (await mine.ended?.(fault))) return;
-    if (running !== mine) return;
+    await failed(feed, fault);
   }
-  mine.busy = false;
-  mine.draw(mine.view);
-  plan(mine);
+  if (running !== feed) return;
+
+  feed.busy = false;
+  feed.draw(feed.view);
+  schedule(feed);
 }
 
-function plan(mine) {
-  clearTimeout(mine.timer);
-  if (document.hidden) {
-    tell("paused");
-    return;
-  }
-  mine.timer = setTimeout(() => ask(mine), mine.again ? 0 : link.state === "lost" && mine.view.data === null ? slower : link.events === "live" ? told : period);
+function receivedPart(feed, data) {
+  if (running !== feed || feed.view.data) return;
+
+  feed.view = { data, fault: null, whole: false };
+  feed.draw(feed.view);
+}
+
+function received(feed, data) {
+  if (running !== feed) return;
+
+  feed.view = { data, fault: null, whole: true };
+  link.leaderless = Boolean(data.alone);
+  setState("live");
+}
+
+async function failed(feed, fault) {
+  if (running !== feed) return;
+
+  const isBug = !(fault instanceof Failure);
+  if (isBug) console.error(fault);
+  feed.view = { ...feed.view, fault };
+  link.leaderless = Boolean(fault.leaderless);
+
+  // A node that refuses the request does respond.
+  if (isBug || fault.away) setState("lost", fault);
+  else setState("live");
+
+  if (fault.status === 403) await feed.denied();
+}
+
+function schedule(feed) {
+  clearTimeout(feed.pollTimer);
+  if (document.hidden) setState("paused");
+  else feed.pollTimer = setTimeout(() => request(feed), delayOf(feed));
+}
+
+function delayOf(feed) {
+  if (feed.outdated) return 0;
+  if (link.state === "lost" && feed.view.data === null) return periodWithoutData;
+  return link.events === "live" ? periodWithEvents : period;
 }
 
 document.addEventListener("visibilitychange", () => {
   if (!running) return;
+
   if (document.hidden) {
     unfollow(running);
-    clearTimeout(running.timer);
-    if (!running.busy) tell("paused");
+    clearTimeout(running.pollTimer);
+    if (!running.busy) setState("paused");
   } else {
     follow(running);
-    if (!running.busy) ask(running);
+    if (!running.busy) request(running);
   }
 });

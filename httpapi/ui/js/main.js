@@ -1,14 +1,18 @@
-// The page's entry point: it selects the view for the address and the user, and handles keys.
+// The page's entry point: it selects the namespace and the view for the address and the user, and handles keys.
 
-import { closedViews } from "./access.js";
-import { call, capabilities, current, end, Failure } from "./api.js";
-import { show } from "./dom.js";
+import { closedViews, completeLogin, lookUpToken, refusalOf } from "./access.js";
+import { call, capabilities, Failure } from "./api.js";
+import { closeAll } from "./dialogs.js";
+import { h, show } from "./dom.js";
 import { returned } from "./identity.js";
 import * as live from "./live.js";
+import * as namespaces from "./namespaces.js";
 import * as rates from "./rates.js";
-import { tick } from "./parts.js";
-import { read } from "./routes.js";
-import { make, tips } from "./shell.js";
+import { head, loading, tick } from "./parts.js";
+import { completeAddress, go, href, read } from "./routes.js";
+import * as session from "./session.js";
+import { make } from "./shell.js";
+import { tips } from "./tips.js";
 import * as login from "./views/login.js";
 import * as overview from "./views/overview.js";
 import * as leases from "./views/leases.js";
@@ -24,80 +28,156 @@ import * as mine from "./views/mine.js";
 
 const views = { overview, leases, lease, irrevocable, jobs, cluster, engines, quotas, locks, rotations, mine };
 const root = document.getElementById("app");
-let frame = null;
-const patience = 1500; // ms for which the first view waits to learn what the token may open
+const patience = 1500; // ms for which the first view of a namespace waits to learn what the token may open
 const loggedOut = "You are logged out. This page has only forgotten the token: it and its leases last until they expire or are revoked.";
-let shown = "";
 
-// enter builds the frame for a user who has just logged in, and opens their first view.
-async function enter() {
-  const entered = make(root, { logout: () => logOut(loggedOut) });
-  frame = entered;
+let frame = null;
 
-  // Without a leader the answer takes long or fails. All views are offered then, and the overview says what is wrong.
-  const late = setTimeout(() => frame === entered && route(), patience);
-  const closed = await closedViews().catch(() => []);
-  clearTimeout(late);
-  if (frame !== entered) return;
-
-  frame.hide(closed);
-  if (closed.length || !shown) route();
-}
+// visit is the stay in one namespace: {namespace, state, refusal}. Its state is "entering", "open" or "refused". It is null before the
+// first one, and while the login is being completed.
+let visit = null;
+let shown = ""; // the name and the rest of the view that is drawn
 
 function route() {
   const back = returned(); // ignored if the user is already logged in, for example after a step back
-  if (!current()) return logIn("", back);
-  if (!frame) return enter();
+  if (!session.login()) {
+    logIn("", back);
+    return;
+  }
+  if (!frame) {
+    begin();
+    return;
+  }
+  if (!visit) return;
+
   const place = read();
+  completeAddress(place);
+  if (place.namespace !== visit.namespace) enter(place.namespace);
+  else if (visit.state === "open") open(place);
+}
+
+// begin builds the frame for a user who has just logged in.
+async function begin() {
+  const built = make(root, { logout: () => logOut(loggedOut) });
+  frame = built;
+
+  await inTime(completeLogin());
+  if (frame === built) enter(read().namespace);
+}
+
+// inTime waits for a promise, but not for long, and ignores its failure. Without a leader, answers take long or fail. All views are
+// offered then, and say what is wrong.
+function inTime(promise) {
+  return Promise.race([promise.catch(() => {}), new Promise((resolve) => setTimeout(resolve, patience))]);
+}
+
+// enter switches to a namespace. Nothing of the one before may remain, or a click would act on what it has shown.
+async function enter(namespace) {
+  leave();
+  session.switchTo(namespace);
+  const entered = { namespace, state: "entering" };
+  visit = entered;
+  frame.enter();
+  frame.main.setAttribute("aria-busy", "true");
+  show(frame.main, loading());
+
+  const checks = Promise.all([refusalOf(namespace).catch(() => ""), closedViews(namespace).catch(() => [])]);
+  await inTime(checks.then(([refusal, closed]) => {
+    if (visit !== entered) return;
+
+    frame.hide(closed);
+    if (refusal) refuse(refusal);
+    else if (entered.state === "open") route(); // the answer is late, and may change the first view
+  }));
+
+  if (visit === entered && entered.state === "entering") {
+    entered.state = "open";
+    route();
+  }
+}
+
+function leave() {
+  closeAll();
+  live.stop();
+  rates.clear();
+  shown = "";
+}
+
+// refuse shows why the namespace of the address cannot be opened. The page never shows another one in its place.
+function refuse(reason) {
+  leave();
+  visit.state = "refused";
+  frame.hide(Object.keys(views));
+  frame.mark("");
+
+  const home = session.login().namespace;
+  const title = `The namespace ${namespaces.name(visit.namespace)} cannot be opened`;
+  document.title = `${title} · Leasehold`;
+  show(frame.main, head(title, ""), h("div", { class: "state failed", role: "alert", key: "refused" },
+    h("p", null, reason),
+    h("a", { class: "button", href: href("", "", {}, home) }, `Go to ${namespaces.name(home)}`)));
+  frame.main.setAttribute("aria-busy", "false");
+}
+
+// open shows a view of the namespace that was entered.
+function open(place) {
   const first = frame.offered().includes("overview") ? "overview" : "mine";
   const name = Object.hasOwn(views, place.name) ? place.name : first;
   const view = views[name];
   frame.mark(name);
-  const title = view.title(place);
-  document.title = `${title} · Leasehold`;
+  document.title = [view.title(place), place.namespace, "Leasehold"].filter(Boolean).join(" · ");
+
   const same = shown === `${name}/${place.rest}`; // another page of the same view, or another filter
   const moved = shown !== "" && !same;
-  if (!same) {
-    frame.main.replaceChildren();
-    if (moved) scrollTo(0, 0);
-  }
   shown = `${name}/${place.rest}`;
+  if (!same) frame.main.replaceChildren();
+  if (moved) scrollTo(0, 0);
+
   frame.main.setAttribute("aria-busy", "true");
-  live.start(
-    async (signal, part) => {
-      try {
-        const [data] = await Promise.all([load(view, place, signal, part), countIrrevocable(signal)]);
-        return data;
-      } catch (fault) {
-        if (fault instanceof Failure && fault.away) fault.leaderless = await cluster.leaderless(signal).catch(() => null);
-        throw fault;
-      }
-    },
-    (state) => {
-      const within = frame.main.contains(document.activeElement);
-      const lost = state.fault?.leaderless;
-      show(frame.main, lost ? cluster.missing(lost, !state.data) : null, lost && !state.data ? null : view.draw(state, place));
-      // The focused element may be gone, for example with a revoked lease. Keyboard navigation then continues from the title.
-      if (within && !frame.main.contains(document.activeElement)) frame.main.querySelector("h1")?.focus({ preventScroll: true });
-      frame.main.setAttribute("aria-busy", String(!state.whole && !state.fault));
-    },
-    refused, same, view.events?.(place));
+  live.start({
+    load: (signal, part) => load(view, place, signal, part),
+    draw: (state) => draw(view, place, state),
+    denied: checkToken,
+    calm: same,
+    events: view.events?.(place),
+  });
+
   // After a navigation, screen readers start with the new title.
-  if (moved) frame.main.querySelector("h1")?.focus({ preventScroll: true });
+  if (moved) focusTitle();
 }
+
+const focusTitle = () => frame.main.querySelector("h1")?.focus({ preventScroll: true });
 
 async function load(view, place, signal, part) {
   const rights = capabilities(view.needs?.(place) ?? [], signal);
   const first = (data) => rights.then((may) => part({ ...data, may }), () => {}); // failures are handled below
-  const [data, may] = await Promise.all([view.load(place, signal, first), rights]);
-  return { ...data, may };
+
+  try {
+    const [data, may] = await Promise.all([view.load(place, signal, first), rights, countIrrevocable(signal)]);
+    return { ...data, may };
+  } catch (fault) {
+    if (fault instanceof Failure && fault.away) fault.leaderless = await cluster.leaderless(signal).catch(() => null);
+    throw fault;
+  }
+}
+
+function draw(view, place, state) {
+  const hadFocus = frame.main.contains(document.activeElement);
+  const members = state.fault?.leaderless;
+  const onlyMembers = members && !state.data;
+  show(frame.main, members ? cluster.missing(members, !state.data) : null, onlyMembers ? null : view.draw(state, place));
+
+  // The focused element may be gone, for example with a revoked lease. Keyboard navigation then continues from the title.
+  if (hadFocus && !frame.main.contains(document.activeElement)) focusTitle();
+  frame.main.setAttribute("aria-busy", String(!state.whole && !state.fault));
 }
 
 // countIrrevocable updates the number in the navigation on every view. It is hidden if the user may not read it.
 async function countIrrevocable(signal) {
   if (!frame?.offered().includes("irrevocable")) return;
+
   try {
-    const answer = await call("GET", "sys/leases/count", { query: { type: "irrevocable" }, signal });
+    const answer = await call("GET", "sys/leases/count", { query: { type: "irrevocable", include_child_namespaces: true }, signal });
     frame?.irrevocable(answer.body?.data?.total_count ?? null);
   } catch (fault) {
     if (!(fault instanceof Failure)) throw fault;
@@ -105,31 +185,24 @@ async function countIrrevocable(signal) {
   }
 }
 
-// refused checks whether a denial means that the token has ended.
-async function refused() {
-  try {
-    await call("GET", "auth/token/lookup-self");
-  } catch (fault) {
-    if (fault instanceof Failure && fault.status === 403) {
-      logOut("Your token has ended: log in with another.");
-      return true;
-    }
-  }
-  return false;
+// checkToken logs out if a denial means that the token has ended.
+async function checkToken() {
+  const asked = session.login();
+  const fault = await lookUpToken().then(() => null, (failure) => failure);
+  if (fault?.status === 403 && session.login() === asked) logOut("Your token has ended: log in with another.");
 }
 
 function logOut(message) {
-  end();
+  session.end();
   logIn(message);
 }
 
 function logIn(message, back = null) {
-  live.stop();
-  rates.clear();
+  leave();
   frame?.remove();
   frame = null;
-  shown = "";
-  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  visit = null;
+
   document.title = "Log in · Leasehold";
   login.draw(root, { message, back, entered: route });
 }
@@ -137,21 +210,24 @@ function logIn(message, back = null) {
 function key(event) {
   if (event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey || !frame) return;
   if (event.target instanceof Element && event.target.closest("input, textarea, select, dialog")) return;
-  if (event.key === "/") {
-    const filter = document.getElementById("filter") ?? document.getElementById("sought");
-    if (!filter) return;
+
+  const field = document.getElementById("search") ?? document.getElementById("filter");
+  const numbered = /^[1-9]$/.test(event.key) && frame.offered()[event.key - 1];
+  if (event.key === "/" && field) {
     event.preventDefault();
-    filter.focus();
-    filter.select();
-  } else if (/^[1-9]$/.test(event.key) && frame.offered()[event.key - 1]) {
-    location.hash = `#/${frame.offered()[event.key - 1]}`;
+    field.focus();
+    field.select();
+  } else if (numbered) {
+    go(href(numbered));
   }
 }
 
 addEventListener("hashchange", route);
 addEventListener("keydown", key);
+
 // A step back from an identity provider may restore the old form although the user is already logged in.
-addEventListener("pageshow", (event) => event.persisted && !current() && location.reload());
+addEventListener("pageshow", (event) => event.persisted && !session.login() && location.reload());
+
 setInterval(() => !document.hidden && tick(), 1000);
 tips();
 route();

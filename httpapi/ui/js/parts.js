@@ -169,10 +169,6 @@ export const loading = (what = "Loading") =>
 export const empty = (title, text, ...more) =>
   h("div", { class: "state", key: "empty" }, h("p", { class: "state-title" }, title), text ? h("p", null, text) : null, more);
 
-// unsearched shows the server's warning beside an empty result, which would otherwise read as an all-clear for other namespaces.
-export const unsearched = (warning) =>
-  (warning ? h("div", { class: "notice warn", key: "unsearched", "data-unsearched": true }, icon("irrevocable"), h("p", { class: "breaks" }, warning)) : null);
-
 // commandLine returns a command for the namespace that the page shows. Without the flag, it would act on another mount of the same name.
 export function commandLine(name, ...args) {
   const namespace = current()?.namespace;

@@ -1,239 +1,290 @@
-// Revocation, which cannot be undone. The dialogs show what would end, ask for a confirmation to type, and then show the progress
-// and the result.
+// Revocation of many leases, which cannot be undone. The dialog shows what would end, asks for a confirmation to type, and then shows the
+// progress and the result. All its requests go to its own namespace.
 
 import { call, capabilities, data, dataAndWarning, encode, Failure, warningOf } from "./api.js";
+import { closeButton, open, typed } from "./dialogs.js";
 import { h, keep } from "./dom.js";
 import { count, plural } from "./format.js";
-import { button, lacks, loading, meter, sentence, unsearched } from "./parts.js";
-import { open, typed } from "./dialogs.js";
 import { refresh } from "./live.js";
+import { note } from "./notes.js";
+import { button, lacks, loading, meter, sentence } from "./parts.js";
 import * as preview from "./preview.js";
-import { note, pause, progress, rights } from "./progress.js";
+import { note as noteProgress, pause, progress, rights } from "./progress.js";
 import { href } from "./routes.js";
 
-const jobHeader = "X-Leasehold-Job";
+export const searchPath = "sys/leases/revoke-search"; // takes at_most, and does the same with a prefix as revoke-prefix
+
 const poll = 500; // ms between requests for a job's state
-const limited = "sys/leases/revoke-search"; // takes at_most, and does the same with a prefix as revoke-prefix
 const counted = 2 ** 19; // leases that the server counts to keep to at_most
 const upgrading = /feature level/; // what the server says of at_most while some members run an earlier version
 
-// prefix revokes all leases below a prefix.
+// A selection is what a dialog revokes:
+//
+//   title, where, shown   its words: the leases are "below" or "with" what is shown
+//   label, want           what has to be typed
+//   criteria              those of the preview
+//   count(self)           returns {found: {total, more}, warning}, for a node or a token without previews
+//   send(most, self)      begins the revocation of at most so many leases, or of all for 0
+//   hasOlderRoute         send works without a limit also while members of an earlier version cannot keep one
+//   afterwards            a sentence for the result, about what was not covered
+
+// prefix revokes all leases below a prefix, in the namespace that the page shows.
 export function prefix(path) {
   const plain = path.replace(/\/$/, "");
-  return many(`${plain}/`, {
-    title: "Revoke a prefix", where: "below", label: "To continue, type the prefix:", want: `${plain}/`, criteria: { prefix: plain }, older: true,
-    count: () => dataAndWarning("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 } }),
-    send: (most) => (most ? call("PUT", limited, { body: { prefix: plain, at_most: most } }) : call("PUT", `sys/leases/revoke-prefix/${encode(plain)}`, { body: {} })),
+  const send = (most, { namespace }) => {
+    if (most) return call("PUT", searchPath, { body: { prefix: plain, at_most: most }, namespace });
+    return call("PUT", `sys/leases/revoke-prefix/${encode(plain)}`, { body: {}, namespace });
+  };
+
+  return begin({
+    title: "Revoke a prefix", where: "below", shown: `${plain}/`,
+    label: "To continue, type the prefix:", want: `${plain}/`,
+    criteria: { prefix: plain },
+    count: ({ namespace }) => dataAndWarning("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 }, namespace }),
+    send,
+    hasOlderRoute: true,
   });
 }
 
-// found revokes all leases that a search finds. shown describes its criteria, and known how many leases are known to meet them.
-export function found(criteria, shown, known) {
-  return many(shown, {
-    title: "Revoke what was found", where: "with", label: "To continue, type this word:", want: "revoke", criteria, count: async () => ({ found: { total: known.n, more: known.more } }),
-    send: (most) => call("PUT", limited, { body: { ...criteria, at_most: most || undefined } }),
-  });
+// found revokes all leases that a search finds in a namespace. shown describes its criteria. known is {total, more}: how many leases are
+// known to meet them there.
+export function found(criteria, { namespace, shown, known, afterwards }) {
+  return begin({
+    title: "Revoke what was found", where: "with", shown,
+    label: "To continue, type this word:", want: "revoke",
+    criteria,
+    count: async () => ({ found: known }),
+    send: (most, self) => call("PUT", searchPath, { body: { ...criteria, at_most: most || undefined }, namespace: self.namespace }),
+    afterwards,
+  }, namespace);
 }
 
-function many(shown, way) {
-  const state = { stage: "counting", ahead: null, before: 0, refused: "", unlimited: "", fault: null, refusal: null, job: null, rights: null, id: "", warning: "", form: null };
-  return open(way.title, (self) => {
-    if (state.stage === "counting") {
-      state.stage = "wait";
-      lookAhead(way, state)
-        .then((ahead) => Object.assign(state, { stage: "confirm", ahead, form: null }))
-        .catch((fault) => Object.assign(state, { stage: "failed", fault }))
-        .finally(self.redraw);
-    }
-    const draw = { wait: () => loading("Checking what would end"), confirm, going, done, failed };
-    return draw[state.stage]({ self, state, shown, way });
-  }).then(refresh);
+// The stages of the dialog, with what each shows.
+const stages = { checking: () => loading("Checking what would end"), nothing, confirming, revoking, done, failed };
+
+function begin(selection, namespace) {
+  const state = {
+    selection,
+    stage: "checking",
+    ahead: null, // the result of lookAhead
+    form: null,
+    retry: null, // after a refused attempt: {notice, shownBefore, whyUnlimited}
+    fault: null,
+    jobID: "",
+    job: null,
+    pauseLack: null, // the result of rights
+    pauseFault: null,
+    warning: "",
+  };
+
+  const draw = (self) => stages[state.stage](self, state);
+  return open(selection.title, draw, { namespace, start: (self) => check(self, state) }).then(refresh);
+}
+
+function enter(self, state, stage, changes = {}) {
+  Object.assign(state, changes, { stage });
+  self.redraw();
+}
+
+async function check(self, state, retry = null) {
+  enter(self, state, "checking", { ahead: null, form: null, retry });
+
+  try {
+    const ahead = await lookAhead(self, state.selection, retry ?? {});
+    enter(self, state, ahead.total ? "confirming" : "nothing", { ahead });
+  } catch (fault) {
+    enter(self, state, "failed", { fault });
+  }
 }
 
 // lookAhead returns what a revocation would end: {total, more, stats, found, most, reason, warning}. It may end at most so many; with
-// most 0 there is no such limit, and reason says why. before is the number that was shown earlier, if there were more when it began.
-async function lookAhead(way, { before, unlimited }) {
-  const [previewed, counts, may] = await Promise.all([preview.look(way.criteria), way.count(), capabilities([limited])]);
-  const { found, reason } = previewed;
+// most 0 there is no such limit, and reason says why.
+async function lookAhead(self, selection, { shownBefore, whyUnlimited }) {
+  const [previewed, counts, may] = await Promise.all([
+    preview.look(selection.criteria, self), selection.count(self), capabilities([searchPath], self.signal, self.namespace),
+  ]);
+
   const stats = counts.found;
   const warning = previewed.warning || (stats?.total ? "" : counts.warning);
-  if (!found) return { total: stats?.total ?? 0, more: stats?.more, stats, found, most: 0, reason, warning };
-  const total = found.leases;
-  // Where leases are issued all the time, the number that is shown is outdated at once. So there is room for some more.
-  const room = before ? Math.max(10, 2 * (total - before)) : 0;
-  const lack = may(limited, "update", "sudo") ? "" : lacks(limited, "update", "sudo");
-  const why = unlimited || lack || (total + room > counted ? "There are too many to limit their number." : "");
-  return { total, more: false, stats, found, most: why ? 0 : total + room, reason: why, warning };
+  if (!previewed.found) {
+    return { total: stats?.total ?? 0, more: stats?.more, stats, found: null, most: 0, reason: previewed.reason, warning };
+  }
+
+  // Where leases are issued all the time, the number that is shown is outdated at once. So a second attempt has room for some more.
+  const total = previewed.found.leases;
+  const most = total + (shownBefore ? Math.max(10, 2 * (total - shownBefore)) : 0);
+
+  const reason = whyUnlimited || whyNoLimit(most, may);
+  return { total, more: false, stats, found: previewed.found, most: reason ? 0 : most, reason, warning };
 }
 
-function confirm({ self, state, shown, way }) {
-  const { total, more, stats, found, most, reason } = state.ahead;
-  if (!total) return nothing({ self, state, shown, way });
-  const action = more ? "Revoke them all" : `Revoke ${most > total ? "up to " : ""}${plural(Math.max(most, total), "lease")}`;
-  state.form ??= keep(typed(self, { want: way.want, label: way.label, slash: true, value: state.refused ? way.want : "", action, act: () => send(self, state, way) }));
+function whyNoLimit(most, may) {
+  if (!may(searchPath, "update", "sudo")) return lacks(searchPath, "update", "sudo");
+  return most > counted ? "There are too many to limit their number." : "";
+}
+
+const selected = ({ where, shown }) => [`${where} `, h("code", null, shown)];
+
+function confirming(self, state) {
+  const { selection, ahead, retry } = state;
+  state.form ??= keep(typed(self, {
+    want: selection.want, label: selection.label, slash: true, value: retry ? selection.want : "",
+    action: actionOf(ahead), act: () => send(self, state),
+  }));
+
+  const number = `${ahead.more ? "At least " : ""}${plural(ahead.total, "lease")}`;
+  const limit = ahead.most
+    ? `If there are more than ${count(ahead.most)} by then, none is revoked.`
+    : `Leases that are issued until then end too. ${ahead.reason}`;
+
   return h("div", { key: "confirm" },
-    state.refused ? h("p", { class: "error", role: "alert" }, state.refused) : null,
-    h("p", { class: "big" }, h("strong", { "data-count": total }, more ? `At least ${plural(total, "lease")}` : plural(total, "lease")), ` ${way.where} `, h("code", null, shown)),
-    found ? preview.draw(found) : stats?.active === undefined ? null : h("dl", { class: "facts inline" }, fact("active", stats.active), fact("being revoked", stats.revoking), fact("irrevocable", stats.irrevocable)),
+    retry ? h("p", { class: "error", role: "alert" }, retry.notice) : null,
+    h("p", { class: "big" }, h("strong", { "data-count": ahead.total }, number), " ", selected(selection)),
+    ahead.found ? preview.draw(ahead.found) : byStatus(ahead.stats),
     h("p", null, "They become invalid at once. Their credentials are destroyed right after, in the background. This cannot be undone."),
-    h("p", { class: "hint", "data-most": most }, most ? `If there are more than ${count(most)} by then, none is revoked.` : `Leases that are issued until then end too. ${reason}`),
+    h("p", { class: "hint", "data-most": ahead.most }, limit),
     state.form);
 }
 
-// nothing is shown if no living lease would end.
-function nothing({ self, state, shown, way }) {
-  const { revoking = 0, irrevocable = 0 } = state.ahead.stats ?? {};
-  const undestroyed = state.ahead.found?.undestroyed ?? revoking + irrevocable;
-  return h("div", { key: "nothing" }, h("p", null, `There are no leases ${way.where} `, h("code", null, shown), " in this namespace: nothing is left to revoke here."),
-    unsearched(state.ahead.warning),
-    undestroyed ? h("p", { class: "hint" }, `${plural(undestroyed, "lease")} ended earlier, with credentials still to be destroyed. `,
-      irrevocable ? h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable") : null) : null,
-    h("div", { class: "dialog-actions" }, button("Close", { click: self.close })));
+function actionOf({ total, more, most }) {
+  if (more) return "Revoke them all";
+  return most > total ? `Revoke up to ${plural(most, "lease")}` : `Revoke ${plural(total, "lease")}`;
 }
 
-const fact = (name, n) => h("div", null, h("dt", null, name), h("dd", { class: "num" }, count(n)));
+function byStatus(stats) {
+  if (stats?.active === undefined) return null;
 
-async function send(self, state, way) {
-  const { most, total } = state.ahead;
-  Object.assign(state, { stage: "going", job: null });
-  self.redraw();
+  const fact = (name, n) => h("div", null, h("dt", null, name), h("dd", { class: "num" }, count(n)));
+  return h("dl", { class: "facts inline" },
+    fact("active", stats.active), fact("being revoked", stats.revoking), fact("irrevocable", stats.irrevocable));
+}
+
+// linkOut leaves the dialog for a view of its namespace.
+const linkOut = (self, view, text, attributes = {}) =>
+  h("a", { ...attributes, href: href(view, "", {}, self.namespace), on: { click: self.close } }, text);
+
+// nothing is shown if no living lease would end.
+function nothing(self, { selection, ahead }) {
+  const { revoking: waiting = 0, irrevocable = 0 } = ahead.stats ?? {};
+  const undestroyed = ahead.found?.undestroyed ?? waiting + irrevocable;
+  const earlier = h("p", { class: "hint" }, `${plural(undestroyed, "lease")} ended earlier, with credentials still to be destroyed. `,
+    irrevocable ? linkOut(self, "irrevocable", "See what is irrevocable") : null);
+
+  return h("div", { key: "nothing" },
+    h("p", null, "There are no leases ", selected(selection), " in this namespace: nothing is left to revoke here."),
+    note(ahead.warning),
+    undestroyed ? earlier : null,
+    closeButton(self));
+}
+
+async function send(self, state) {
+  if (self.closed || state.stage !== "confirming") return;
+  enter(self, state, "revoking");
+
+  let answer;
   try {
-    const answer = await way.send(most);
-    state.id = answer.headers.get(jobHeader) ?? "";
-    state.warning = warningOf(answer);
-    if (!state.id) Object.assign(state, { stage: "done" });
-    else await follow(self, state);
+    answer = await state.selection.send(state.ahead.most, self);
   } catch (fault) {
-    const again = (why) => Object.assign(state, { stage: "counting", ahead: null, ...why });
-    if (state.id) Object.assign(state, { stage: "done", fault });
-    else if (most && fault.status === 409) again({ before: total, refused: "There are now more leases than were shown, so nothing was revoked." });
-    else if (most && way.older && upgrading.test(fault.message)) again({ unlimited: "Members of an earlier version cannot limit the number.", refused: "Nothing was revoked yet." });
-    else Object.assign(state, { stage: "failed", fault });
+    refused(self, state, fault);
+    return;
   }
-  self.redraw();
+
+  state.jobID = answer.headers.get("X-Leasehold-Job") ?? "";
+  state.warning = warningOf(answer);
+  try {
+    if (state.jobID) await follow(self, state);
+    enter(self, state, "done");
+  } catch (fault) {
+    enter(self, state, "done", { fault });
+  }
+}
+
+// refused asks again if the revocation was only refused because of its limit.
+function refused(self, state, fault) {
+  const { most, total } = state.ahead;
+
+  if (most && fault.status === 409) {
+    check(self, state, { notice: "There are now more leases than were shown, so nothing was revoked.", shownBefore: total });
+  } else if (most && state.selection.hasOlderRoute && upgrading.test(fault.message)) {
+    check(self, state, { notice: "Nothing was revoked yet.", whyUnlimited: "Members of an earlier version cannot limit the number." });
+  } else {
+    enter(self, state, "failed", { fault });
+  }
 }
 
 // follow requests a job's state until it is done or the dialog is closed.
 async function follow(self, state) {
   while (!self.closed) {
     try {
-      state.job = await data("GET", `sys/leases/jobs/${state.id}`);
+      state.job = await data("GET", `sys/leases/jobs/${state.jobID}`, { namespace: self.namespace });
       state.fault = null;
-      note(state.job);
-      if (state.job.state === "finished") break;
-      state.rights ??= await rights([state.job]).catch(() => null);
+      noteProgress(state.job);
+      if (state.job.state === "finished") return;
+      state.pauseLack ??= await rights([state.job], self).catch(() => null);
     } catch (fault) {
       if (!(fault instanceof Failure) || !fault.away) throw fault;
       state.fault = fault; // for example during a change of leaders: the job continues
     }
+
     self.redraw();
     await new Promise((wake) => setTimeout(wake, poll));
   }
-  state.stage = "done";
 }
 
-function going({ self, state, shown }) {
-  const { job } = state;
-  const said = state.fault ? `${sentence(state.fault)} The job continues.`
-    : job?.paused ? "Paused: nothing more is destroyed until the job is resumed. The leases are invalid either way."
-      : "The leases are already invalid. You may close this: the job continues in the background.";
-  const changed = (next) => (Object.assign(state, { job: next, refusal: null }), self.redraw());
-  const refused = (refusal) => (Object.assign(state, { refusal }), self.redraw());
+function revoking(self, state) {
+  const { selection, job, jobID } = state;
+  const pauseButton = () => pause(job, {
+    namespace: self.namespace,
+    reason: state.pauseLack(job),
+    changed: (next) => enter(self, state, state.stage, { job: next, pauseFault: null }),
+    failed: (pauseFault) => enter(self, state, state.stage, { pauseFault }),
+  });
+
   return h("div", { key: "going" },
-    h("p", null, "Revoking ", h("code", null, shown), state.id ? [" as job ", h("code", null, state.id)] : null),
+    h("p", null, "Revoking ", h("code", null, selection.shown), jobID ? [" as job ", h("code", null, jobID)] : null),
     job ? progress(job) : meter(0, state.ahead.total, "Revoked"),
-    h("p", { class: "hint", role: "status" }, said),
-    state.refusal ? h("p", { class: "error", role: "alert" }, sentence(state.refusal)) : null,
-    h("div", { class: "dialog-actions" }, job && state.rights ? pause(job, state.rights(job), changed, refused) : null,
-      state.id ? h("a", { class: "button", key: "jobs", href: href("jobs"), on: { click: self.close } }, "See all jobs") : null,
+    h("p", { class: "hint", role: "status" }, outlook(state)),
+    state.pauseFault ? h("p", { class: "error", role: "alert" }, sentence(state.pauseFault)) : null,
+    h("div", { class: "dialog-actions" },
+      job && state.pauseLack ? pauseButton() : null,
+      jobID ? linkOut(self, "jobs", "See all jobs", { class: "button", key: "jobs" }) : null,
       button("Close", { click: self.close, key: "close" })));
 }
 
-function done({ self, state, shown, way }) {
-  const { job, fault } = state;
-  const text = fault
-    ? [`The leases ${way.where} `, h("code", null, shown), " are invalid. The job's progress is unavailable: ", sentence(fault)]
-    : [`All leases ${way.where} `, h("code", null, shown), " are revoked."];
+function outlook({ fault, job, jobID }) {
+  if (!jobID) return "Waiting for the cluster …";
+  if (fault) return `${sentence(fault)} The job continues.`;
+  if (job?.paused) return "Paused: nothing more is destroyed until the job is resumed. The leases are invalid either way.";
+  return "The leases are already invalid. You may close this: the job continues in the background.";
+}
+
+function done(self, state) {
+  const { selection, job } = state;
+  const retried = h("p", null, "They are retried with increasing delays. ", linkOut(self, "irrevocable", "See what is irrevocable"));
+
   return h("div", { key: "done" },
-    job?.failed
-      ? h("p", { class: "big" }, `${plural(job.failed, "lease")} could not be destroyed at the target yet.`)
-      : h("p", { class: "big", role: "status", "data-done": true }, text),
-    unsearched(state.warning),
+    result(state),
+    note(state.warning),
     job ? progress(job) : null,
-    job?.failed ? h("p", null, "They are retried with increasing delays. ", h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable")) : null,
-    h("div", { class: "dialog-actions" }, button("Close", { kind: "primary", click: self.close, key: "close" })));
+    job?.failed ? retried : null,
+    selection.afterwards ? h("p", { class: "breaks", "data-afterwards": true }, selection.afterwards) : null,
+    closeButton(self, "primary"));
 }
 
-function failed({ self, state }) {
-  const unknown = state.ahead && [0, 504].includes(state.fault.status); // it was sent, and no answer came
-  return h("div", { key: "failed" }, h("p", { class: "big" }, unknown ? "Whether anything was revoked is not known." : "Nothing was revoked."), h("p", { role: "alert" }, sentence(state.fault)),
-    h("div", { class: "dialog-actions" }, button("Close", { click: self.close })));
+function result({ selection, job, fault }) {
+  if (job?.failed) return h("p", { class: "big" }, `${plural(job.failed, "lease")} could not be destroyed at the target yet.`);
+
+  const text = fault
+    ? ["The leases ", selected(selection), " are invalid. The job's progress is unavailable: ", sentence(fault)]
+    : ["All leases ", selected(selection), " are revoked in this namespace."];
+  return h("p", { class: "big", role: "status", "data-done": true }, text);
 }
 
-// lease revokes one lease. If it is that of a token, it shows first what depends on the token and ends too.
-export function lease(id, path) {
-  const state = { fault: null, busy: false, looking: id.startsWith("auth/") ? null : false, with: 0, found: null };
-  return open("Revoke this lease?", (self) => {
-    state.looking ??= preview.look({ prefix: id }).then(({ found }) => Object.assign(state, { found, with: Math.max(0, (found?.leases ?? 0) - 1) }))
-      .catch(() => {}) // it can be revoked without a preview, too
-      .finally(() => ((state.looking = false), self.redraw()));
-    const go = async () => {
-      Object.assign(state, { busy: true, fault: null });
-      self.redraw();
-      try {
-        await call("PUT", path, { body: { lease_id: id } });
-        self.close();
-      } catch (fault) {
-        Object.assign(state, { busy: false, fault });
-        self.redraw();
-      }
-    };
-    return h("div", { key: "one" },
-      h("p", null, h("code", { class: "id" }, id)),
-      state.with ? [h("p", { class: "big" }, "It is a token's lease. With it ", state.with === 1 ? "ends " : "end ", h("strong", { "data-with": state.with }, plural(state.with, "other lease")), ":"), preview.draw(state.found)] : null,
-      h("p", null, "It becomes invalid at once. Its credential is destroyed right after. This cannot be undone."),
-      state.fault ? h("p", { class: "error", role: "alert" }, sentence(state.fault)) : null,
-      h("div", { class: "dialog-actions" }, button("Cancel", { click: self.close, key: "cancel" }),
-        button(state.with ? `Revoke ${plural(state.with + 1, "lease")}` : "Revoke", { kind: "danger", key: "go", click: go, busy: state.busy,
-          reason: state.looking ? "Checking what would end with it …" : "" })));
-  }).then(refresh);
-}
+function failed(self, { ahead, fault }) {
+  const wasSentInVain = ahead && [0, 504].includes(fault.status);
 
-// force removes leases whose targets refuse the revocation, one after the other.
-export function force(ids) {
-  const state = { stage: "confirm", form: null, done: 0, failed: [], stopped: false };
-  const act = async (self) => {
-    state.stage = "going";
-    for (const id of ids) {
-      if (self.closed || state.stopped) break;
-      self.redraw();
-      try {
-        await call("PUT", `sys/leases/revoke-force/${encode(id)}`, { body: {} });
-        state.done++;
-      } catch (fault) {
-        state.failed.push({ id, fault });
-        if (fault.status === 403) break;
-      }
-    }
-    state.stage = "done";
-    self.redraw();
-  };
-  return open(ids.length === 1 ? "Give up on a lease" : `Give up on ${plural(ids.length, "lease")}`, (self) => {
-    if (state.stage !== "confirm") return forcing(self, state, ids);
-    state.form ??= keep(typed(self, { want: "force", label: "To continue, type this word:", action: `Give up on ${plural(ids.length, "lease")}`, act: () => act(self) }));
-    return h("div", { key: "confirm" },
-      h("p", null, "The target is asked once more. If it refuses, the lease is forgotten, and its credential ",
-        h("strong", null, "stays alive at the target"), " until somebody removes it there by hand."),
-      h("ul", { class: "ids" }, ids.slice(0, 5).map((id) => h("li", null, h("code", null, id)))),
-      ids.length > 5 ? h("p", { class: "hint" }, `and ${count(ids.length - 5)} more`) : null, state.form);
-  }).then(refresh);
-}
-
-function forcing(self, state, ids) {
-  const finished = state.stage === "done";
-  return h("div", { key: "going" },
-    h("p", { class: "big", role: "status", "data-done": finished ? true : null }, finished ? `Gave up on ${plural(state.done, "lease")}.` : "Giving up …"),
-    meter(state.done + state.failed.length, ids.length, "Given up"),
-    state.failed.length ? h("p", { class: "error", role: "alert" }, `${plural(state.failed.length, "lease")} stayed: ${sentence(state.failed[0].fault)}`) : null,
-    h("div", { class: "dialog-actions" }, button(finished ? "Close" : "Stop here", { kind: finished ? "primary" : "", click: self.close, key: "close" })));
+  return h("div", { key: "failed" },
+    h("p", { class: "big" }, wasSentInVain ? "Whether anything was revoked is not known." : "Nothing was revoked."),
+    h("p", { role: "alert" }, sentence(fault)),
+    closeButton(self));
 }

@@ -1,13 +1,22 @@
-// Addresses of the views, in the part of the URL after the "#", which is not sent to the server.
+// Addresses of the views, in the part of the URL after the "#", which is not sent to the server. Each names its namespace.
 
 import { encode } from "./api.js";
+import * as namespaces from "./namespaces.js";
+import { current, login } from "./session.js";
 
-// read returns the view in the current address: {name, rest, query}. name is "" for the first page. rest never ends in a slash, however it was typed.
+// read returns the view in the current address: {name, rest, query, namespace}. name is "" for the first page. rest never ends in a slash,
+// however it was typed. An address without a namespace means that of the login.
 export function read() {
-  const text = location.hash.replace(/^#\/?/, "");
-  const [path, search = ""] = text.split("?", 2);
+  const [, path, search] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash);
   const [name, ...rest] = path.split("/");
-  return { name, rest: decode(rest.join("/")).replace(/\/+$/, ""), query: Object.fromEntries(new URLSearchParams(search)) };
+  const { namespace, ...query } = Object.fromEntries(new URLSearchParams(search));
+
+  return {
+    name,
+    rest: decode(rest.join("/")).replace(/\/+$/, ""),
+    query,
+    namespace: namespace ? namespaces.parse(namespace) : login().namespace,
+  };
 }
 
 function decode(path) {
@@ -18,11 +27,17 @@ function decode(path) {
   }
 }
 
-// href returns the address of a view.
-export function href(name, rest = "", query = {}) {
-  const given = Object.entries(query).filter(([, v]) => v !== undefined && v !== null && v !== "");
-  const search = given.length ? `?${new URLSearchParams(given)}` : "";
-  return `#/${name}${rest ? `/${encode(rest)}` : ""}${search}`;
+// href returns the address of a view, by default in the namespace that the page shows.
+export function href(name, rest = "", query = {}, namespace = current().namespace) {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
+  const search = new URLSearchParams([["namespace", namespaces.name(namespace)], ...given]);
+  return `#/${name}${rest ? `/${encode(rest)}` : ""}?${search}`;
+}
+
+// completeAddress adds the namespace to an address that has none, so that a copy of it opens the same page for a colleague.
+export function completeAddress(place) {
+  if (/[?&]namespace=[^&]/.test(location.hash)) return;
+  history.replaceState(null, "", href(place.name, place.rest, place.query, place.namespace));
 }
 
 // go opens a view. With instead, it replaces the current entry of the browser's history.

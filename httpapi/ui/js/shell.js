@@ -1,88 +1,142 @@
-// The frame around every view: navigation, the state of the connection, and the current user.
+// The frame around every view: the namespace, navigation, the state of the connection, and the current user.
 
-import { call, current } from "./api.js";
+import { call } from "./api.js";
 import { h, keep, show } from "./dom.js";
-import { count, duration, exact } from "./format.js";
+import { count, duration } from "./format.js";
 import { link, onLink } from "./live.js";
+import * as namespaces from "./namespaces.js";
 import { button, icon, logo } from "./parts.js";
 import { href } from "./routes.js";
+import { login } from "./session.js";
+import { switcher } from "./switcher.js";
 
 const places = [
-  ["overview", "Overview"], ["leases", "Leases"], ["irrevocable", "Irrevocable"], ["jobs", "Jobs"], ["cluster", "Cluster"], ["engines", "Engines"],
-  ["quotas", "Quotas"], ["locks", "Locks"], ["rotations", "Rotations"], ["mine", "My access"],
+  ["overview", "Overview"], ["leases", "Leases"], ["irrevocable", "Irrevocable"], ["jobs", "Jobs"], ["cluster", "Cluster"],
+  ["engines", "Engines"], ["quotas", "Quotas"], ["locks", "Locks"], ["rotations", "Rotations"], ["mine", "My access"],
 ];
 
-const owner = { lease: "leases" };
+const owner = { lease: "leases" }; // the place in the navigation for views that have none
 
-// make builds the frame. Its button calls logout. It returns {main, mark, hide, offered, irrevocable, remove}; mark draws the
-// navigation, hide leaves views out of it, and offered returns the names of those that are in it.
+// make builds the frame. Its button calls logout. It returns:
+//
+//   main             the element for the views
+//   enter()          shows the namespace to which the page has switched, and forgets what was known of the one before
+//   mark(name)       draws the navigation, with this view as the current one
+//   hide(names)      leaves views out of it; offered() returns the names of the others
+//   irrevocable(n)   shows the number of irrevocable leases
+//   remove()         ends its updates
 export function make(root, { logout }) {
+  const state = { at: "overview", irrevocable: null, drill: false, places };
   const main = keep(h("main", { id: "main", tabindex: -1 }));
+  const top = h("div", { class: "side-top" });
   const nav = h("ul", { class: "nav" });
   const foot = h("div", { class: "foot" });
   const banner = h("div", { class: "banner-slot" });
-  const state = { at: "overview", irrevocable: null, drill: false, places };
-  const skip = (event) => {
-    event.preventDefault();
-    main.focus();
-  };
-  root.replaceChildren(
-    h("a", { class: "skip", href: "#main", on: { click: skip } }, "Skip to the content"),
-    h("div", { class: "frame" },
-      h("aside", { class: "side" },
-        h("a", { class: "brand", href: href("") }, h("img", { src: logo, alt: "", width: 24, height: 24 }), "Leasehold"),
-        h("nav", { "aria-label": "Main" }, nav), foot),
-      h("div", { class: "content" }, banner, main)),
-    h("div", { id: "toasts", role: "status" }), h("div", { id: "tip", role: "tooltip", hidden: true }));
 
-  const paintNav = () => show(nav, state.places.map(([name, title]) =>
-    h("li", { key: name }, h("a", { href: href(name), "aria-current": (owner[state.at] ?? state.at) === name ? "page" : null }, icon(name), h("span", null, title),
-      name === "irrevocable" && state.irrevocable ? h("span", { class: "nav-count num", "aria-label": `${count(state.irrevocable)} leases` }, count(state.irrevocable)) : null))));
+  root.replaceChildren(
+    skipLink(main),
+    h("div", { class: "frame" },
+      h("aside", { class: "side" }, top, h("nav", { "aria-label": "Main" }, nav), foot),
+      h("div", { class: "content" }, banner, main)),
+    h("div", { id: "toasts", role: "status" }),
+    h("div", { id: "tip", role: "tooltip", hidden: true }));
+
+  const paintNav = () => show(nav, state.places.map((place) => navItem(place, state)));
   const paintLink = () => {
     show(banner, state.drill ? drill() : null, warning());
-    show(foot, status(), who(), h("div", { class: "foot-buttons" }, themeButtons(paintLink), button(h("span", { class: "word" }, "Log out"), { kind: "small", picture: "leave", click: logout, key: "logout" })));
+    show(foot, status(), who(), h("div", { class: "foot-buttons" }, themeButtons(paintLink),
+      button(h("span", { class: "word" }, "Log out"), { kind: "small", picture: "leave", click: logout, key: "logout" })));
   };
+
   paintLink();
-  onLink(paintLink);
+  const unwatch = onLink(paintLink);
   const timer = setInterval(paintLink, 1000);
+
   return {
     main,
-    mark: (name) => {
+    enter() {
+      Object.assign(state, { irrevocable: null, places });
+      show(top, brand(), switcher());
+      show(nav);
+      document.getElementById("toasts").replaceChildren();
+    },
+    mark(name) {
       state.at = name;
       paintNav();
-      if (!state.drill) isDrill().then((yes) => (state.drill ||= yes), () => {}); // nothing ends a drill
+
+      // On a phone the navigation is one row that scrolls.
+      const current = nav.querySelector("[aria-current]");
+      if (current) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
+
+      // Nothing ends a drill, so one that was seen is not asked for again.
+      if (!state.drill) noteDrill(state).catch(() => {});
     },
-    hide: (closed) => {
+    hide(closed) {
       state.places = places.filter(([name]) => !closed.includes(name));
     },
     offered: () => state.places.map(([name]) => name),
-    irrevocable: (n) => {
+    irrevocable(n) {
       if (n === state.irrevocable) return;
       state.irrevocable = n;
       paintNav();
     },
-    remove: () => clearInterval(timer),
+    remove() {
+      clearInterval(timer);
+      unwatch();
+    },
   };
+}
+
+function skipLink(main) {
+  const click = (event) => {
+    event.preventDefault();
+    main.focus();
+  };
+  return h("a", { class: "skip", href: "#main", on: { click } }, "Skip to the content");
+}
+
+const brand = () => h("a", { class: "brand", href: href(""), key: "brand" },
+  h("img", { src: logo, alt: "", width: 24, height: 24 }), h("span", { class: "word" }, "Leasehold"));
+
+function navItem([name, title], state) {
+  const isCurrent = (owner[state.at] ?? state.at) === name;
+  const n = name === "irrevocable" ? state.irrevocable : null;
+  const badge = n ? h("span", { class: "nav-count num", "aria-label": `${count(n)} leases` }, count(n)) : null;
+
+  return h("li", { key: name },
+    h("a", { href: href(name), "aria-current": isCurrent ? "page" : null }, icon(name), h("span", null, title), badge));
 }
 
 const words = { live: "Live", waiting: "Loading", paused: "Paused", lost: "Reconnecting", leaderless: "No leader" };
 
+function connectionState() {
+  if (link.leaderless && link.state !== "paused") return "leaderless";
+
+  // Without events the data is still up to date, but later.
+  if (link.state === "live" && link.events === "lost") return "lost";
+  return link.state;
+}
+
 function status() {
-  const late = link.state === "live" && link.events === "lost"; // the data is still up to date, but later
-  const state = link.leaderless && link.state !== "paused" ? "leaderless" : late ? "lost" : link.state;
-  return h("p", { class: `link ${state}`, key: "link" }, h("span", { class: "link-dot", "aria-hidden": "true" }), words[state],
+  const state = connectionState();
+  return h("p", { class: `link ${state}`, key: "link" },
+    h("span", { class: "link-dot", "aria-hidden": "true" }), h("span", { class: "word" }, words[state]),
     h("span", { class: "quiet host" }, location.host));
 }
 
 // warning is shown above the data while no new data arrives.
 function warning() {
   if (link.state !== "lost") return null;
+
+  const cause = link.fault?.message ? `${link.fault.message}. ` : "";
   const age = link.good ? `What you see is ${duration((Date.now() - link.good) / 1000)} old.` : "";
-  return h("div", { class: "banner", role: "status", key: "lost" }, h("strong", null, "Reconnecting …"), " ",
-    link.fault?.message ? `${link.fault.message}. ` : "", age);
+  return h("div", { class: "banner", role: "status", key: "lost" }, h("strong", null, "Reconnecting …"), " ", cause, age);
 }
 
-const isDrill = () => call("GET", "sys/leader", { root: true, as: null }).then((answer) => Boolean(answer.body?.drill));
+async function noteDrill(state) {
+  const answer = await call("GET", "sys/leader", { root: true, as: null });
+  state.drill ||= Boolean(answer.body?.drill);
+}
 
 // drill is shown above every view of a cluster that was restored as a drill, which looks just like the real one.
 function drill() {
@@ -91,50 +145,40 @@ function drill() {
 }
 
 function who() {
-  const s = current();
-  if (!s) return null;
-  return h("p", { class: "who", key: "who" }, h("span", { class: "who-name" }, s.name || "token"),
-    h("span", { class: "quiet" }, s.namespace ? `namespace ${s.namespace}` : "root namespace"));
+  const user = login();
+  if (!user) return null;
+
+  return h("p", { class: "who", key: "who" },
+    h("span", { class: "who-name" }, user.name || "token"),
+    h("span", { class: "quiet" }, `logged in at ${namespaces.name(user.namespace)}`));
 }
 
 const themes = [["system", "The system's theme"], ["light", "Light theme"], ["dark", "Dark theme"]];
 
-function themeButtons(painted) {
-  const now = document.documentElement.dataset.theme ?? "system";
-  return h("div", { class: "themes", role: "group", "aria-label": "Theme", key: "themes" }, themes.map(([theme, words]) =>
-    h("button", { type: "button", key: theme, "data-theme-button": theme, "aria-label": words, "data-tip": words, "aria-pressed": String(theme === now), on: { click: () => (choose(theme), painted()) } }, icon(theme))));
+function themeButtons(repaint) {
+  const chosen = document.documentElement.dataset.theme ?? "system";
+  const themeButton = ([theme, label]) => {
+    const click = () => {
+      choose(theme);
+      repaint();
+    };
+    return h("button", {
+      type: "button", key: theme, "data-theme-button": theme, "aria-label": label, "data-tip": label,
+      "aria-pressed": String(theme === chosen), on: { click },
+    }, icon(theme));
+  };
+
+  return h("div", { class: "themes", role: "group", "aria-label": "Theme", key: "themes" }, themes.map(themeButton));
 }
 
 function choose(theme) {
   if (theme === "system") delete document.documentElement.dataset.theme;
   else document.documentElement.dataset.theme = theme;
+
   try {
     if (theme === "system") localStorage.removeItem("leasehold.theme");
     else localStorage.setItem("leasehold.theme", theme);
   } catch {
     // The setting lasts until the page is reloaded.
   }
-}
-
-// tips shows the exact time or the reason for the element under the pointer or with the focus.
-export function tips() {
-  const told = "[data-tip], time[data-at]";
-  const of = (target) => target.closest(told) ?? target.closest("tr")?.querySelector("time[data-at]");
-  const place = (el) => {
-    const tip = document.getElementById("tip");
-    if (!tip) return;
-    tip.hidden = !el;
-    if (!el) return;
-    tip.textContent = el.dataset.tip ?? exact(Number(el.dataset.at));
-    const box = el.getBoundingClientRect();
-    const size = tip.getBoundingClientRect();
-    const above = box.top - size.height - 6;
-    tip.style.top = `${above < 4 ? box.bottom + 6 : above}px`;
-    tip.style.left = `${Math.max(4, Math.min(innerWidth - size.width - 4, box.left + box.width / 2 - size.width / 2))}px`;
-  };
-  document.addEventListener("mouseover", (event) => place(event.target instanceof Element ? event.target.closest(told) : null));
-  document.addEventListener("focusin", (event) => place(event.target.matches(":focus-visible") ? of(event.target) : null));
-  document.addEventListener("focusout", () => place(null));
-  document.addEventListener("scroll", () => place(null), true);
-  document.addEventListener("keydown", (event) => event.key === "Escape" && place(null));
 }

@@ -19,12 +19,45 @@ export function criteria(r) {
 export function person(r) {
   // A child token has its ancestor's login, but a name of its own, which the children of other people share.
   if (!r?.auth_role || !r.display_name || /^token(-|$)/.test(r.display_name)) return "";
-  const method = login(r.auth).replaceAll("/", "-");
+
+  const method = methodIn(r);
   return [method, `${method}-${r.auth_role}`].includes(r.display_name) ? "" : r.display_name;
 }
 
-// personCriteria returns the search for a person's leases, whichever role they logged in with.
-export const personCriteria = (r) => ({ auth: login(r.auth), display_name: r.display_name });
+// ownName returns a requester's display name if its login has given it to one person or service, and otherwise "".
+export function ownName(r) {
+  const isOfLogin = r?.auth_role && r.display_name?.startsWith(`${methodIn(r)}-`) && !/^token-/.test(r.display_name);
+  return isOfLogin ? r.display_name : person(r);
+}
+
+// methodIn returns how display names spell the method of a requester's login.
+const methodIn = (r) => login(r.auth ?? "").replaceAll("/", "-");
+
+// holder returns the shortest name of a requester: "sam" for the display name "oidc-sam", "ci" for a login with the AppRole of that name.
+export function holder(r) {
+  const own = ownName(r) || (r?.auth_role ? "" : r?.display_name);
+  if (!own) return r?.auth_role ?? "";
+
+  const prefix = `${methodIn(r)}-`;
+  return own.startsWith(prefix) ? own.slice(prefix.length) : own;
+}
+
+// title says who holds what, such as "sam: readonly at orders". The lease needs its id, and may have a requester, a role and a mount.
+export function title({ id, requester, role, mount }) {
+  const path = id.slice(0, Math.max(0, id.lastIndexOf("/")));
+  const what = subject(path, role, mount?.replace(/\/$/, ""));
+  return holder(requester) ? `${holder(requester)}: ${what}` : what;
+}
+
+// subject says what was leased at a path. A lookup and a list do not name the mount, which is then taken from the path.
+function subject(path, role, mount) {
+  if (path.startsWith("auth/token/")) return "a token";
+  if (path.startsWith("auth/")) return `a login at ${login(mount ?? path.replace(/\/(login|oidc\/callback)(\/.*)?$/, ""))}`;
+
+  const [, engine, roleInPath] = /^(.+)\/(?:creds|sts)\/([^/]+)$/.exec(path) ?? [];
+  if (role && mount) return `${role} at ${mount}`;
+  return engine ? `${roleInPath} at ${engine}` : path;
+}
 
 // inFull is name with the person, if there is one.
 export const inFull = (r) => (person(r) ? `${name(r)} as ${person(r)}` : name(r));

@@ -103,8 +103,8 @@ func TestAccessibilityTree(t *testing.T) {
 			"region Cluster", "region By prefix", "link access/")...)
 	p.goTo("leases/access")
 	p.sees("1 lease")
-	check("a prefix", append(frame, "navigation Prefix", "heading access/", "navigation Prefixes", "searchbox Names that begin with",
-		"button Close access/", "table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
+	check("a prefix", append(frame, "navigation Prefix", "heading access/", "searchbox Search leases", "button Export",
+		"button Namespace root: switch", "table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
 	p.press("main", "Revoke all …")
 	p.sees("To continue, type the prefix:")
 	p.until("the dialog alone", `document.querySelector("dialog").open`)
@@ -116,8 +116,7 @@ func TestAccessibilityTree(t *testing.T) {
 	p.goTo("lease/" + id)
 	p.sees("Facts")
 	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now",
-		"button Renew", "group Common times", "button Revoke …", "group What to do", "button Copy for curl",
-		"button Copy for Command line")...)
+		"button Renew", "group Common times", "button Revoke …", "heading root: access/creds/app")...)
 	p.goTo("irrevocable")
 	p.sees("1 lease at accesshooks/")
 	check("the irrevocable",
@@ -181,9 +180,9 @@ func TestKeysAlone(t *testing.T) {
 	p.until("the table", `document.querySelectorAll(".leases tbody tr").length === 3`)
 
 	p.run(chromedp.Reload()) // so that the focus starts at the beginning
-	p.until("the table", `document.querySelectorAll(".leases tbody tr").length === 3 && document.querySelector(".tree .here")`)
+	p.until("the table", `document.querySelectorAll(".leases tbody tr").length === 3 && document.querySelector(".summary")`)
 	want := js[int](p,
-		`[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")]
+		`[...document.querySelectorAll("a[href], button, input, select, summary, [tabindex='0']")]
 			.filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
 	p.keys(kb.Tab)
 	var stops []focus
@@ -205,8 +204,8 @@ func TestKeysAlone(t *testing.T) {
 	if len(stops) != want {
 		t.Errorf("%d stops of the focus, want the %d things that can be used: %q", len(stops), want, names)
 	}
-	order := []string{"Skip to the content", "Leasehold", "Overview", "Cluster", "Light theme", "Log out", "Leases", "alone/", "creds/",
-		"Close alone/", "filter", "Revoke all …"}
+	order := []string{"Skip to the content", "Leasehold", "Namespace root: switch", "Overview", "Cluster", "Light theme", "Log out",
+		"Leases", "alone/", "creds/", "Export", "Search leases", "More filters", "Revoke all …"}
 	at := -1
 	for _, name := range order {
 		next := slices.Index(names[at+1:], name)
@@ -222,7 +221,7 @@ func TestKeysAlone(t *testing.T) {
 		t.Helper()
 		p.until("the focus on the button again", `document.activeElement.textContent === "Revoke all …"`)
 	}
-	js[bool](p, `(document.querySelector("#filter").focus(), true)`)
+	js[bool](p, `(document.querySelector("#search").focus(), true)`)
 	for range 8 {
 		p.keys(kb.Tab)
 		if p.focus().Text == "Revoke all …" {

@@ -62,6 +62,9 @@ func TestHostileNames(t *testing.T) {
 		{"lease/" + evil, "There is no such lease"},
 		{"lease/evil/%252F%22'", "There is no such lease"},
 		{evil, "What expires next"},
+		{"leases?namespace=" + evil, evil + " cannot be opened"},
+		{"leases?namespace=日本%0A", "日本 cannot be opened"},
+		{"leases?display_name=x&q=" + evil, "Read as a person"},
 		{"leases/..", "names no path that a lease can have"},
 		{"leases/../../sys/policies/acl", "names no path that a lease can have"},
 		{"leases/%2e%2e/mounts", "names no path that a lease can have"},
@@ -76,7 +79,7 @@ func TestHostileNames(t *testing.T) {
 		t.Error("a name became an element")
 	}
 	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts",
-		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage", "sys/rotations"}
+		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage", "sys/rotations", "sys/internal/ui/namespaces"}
 	for _, r := range p.requests() {
 		ok := false
 		for _, k := range known {

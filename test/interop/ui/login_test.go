@@ -129,7 +129,7 @@ func TestLogInByPassword(t *testing.T) {
 	p.keys(kb.Enter)
 	p.until("the page", `document.querySelector(".nav")`)
 	p.run(chromedp.EmulateViewport(1280, 800)) // a narrow page does not show who is logged in
-	p.sees("namespace crew", "people-ann")
+	p.sees("logged in at crew", "people-ann")
 	if kept := js[string](p, "JSON.stringify(localStorage) + JSON.stringify(sessionStorage)"); strings.Contains(kept, "horse") {
 		t.Errorf("the password is kept: %s", kept)
 	}

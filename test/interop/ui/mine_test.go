@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 )
@@ -32,8 +33,59 @@ func TestManyRolesHaveALineEachAndAFilter(t *testing.T) {
 
 	p.typeInto("#filter", "Billing -1")
 	p.until("the roles b-1 and b-10 to b-14", `document.querySelectorAll("[data-offer]").length === 6`)
-	p.sees("PostgreSQL · billing.example.com · lasts 20m")
+	p.sees("PostgreSQL · app on billing.example.com · lasts 20m")
 
 	p.run(chromedp.EmulateViewport(360, 740))
 	p.until("no sideways scrolling on a phone", "document.documentElement.scrollWidth <= 360")
+}
+
+func TestMyAccessLeadsToARoleBelowWhoseRenewalShortensNothing(t *testing.T) {
+	team(t, "below")
+	s := newTarget(t)
+	s.hooksIn(t, "below/", "vpn", "staff")
+	developer := token(t, "below", `path "below/vpn/creds/*" { capabilities = ["read"] }
+path "below/sys/leases/lookup" { capabilities = ["update"] }
+path "below/sys/leases/renew" { capabilities = ["update"] }`)
+
+	p := newTab(t, cluster.Nodes[1])
+	p.choose("Token")
+	p.logIn(developer)
+	p.press(`[data-offer="vpn/creds/staff"]`, "Open in below")
+	p.isIn("below")
+	p.press("[data-offer]", "Take a credential")
+	p.sees("Namespace below", "It is shown only once.")
+	p.press("dialog", "Close")
+	p.sees("staff at vpn")
+
+	// The lease began with one hour, and the token with two.
+	id := js[string](p, `document.querySelector("[data-lease]").dataset.lease`)
+	ask(t, 200, "POST", "auth/token/renew", fmt.Sprintf(`{"token":%q,"increment":"20h"}`, developer))
+	ask(t, 200, "PUT", "below/sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"10h"}`, id))
+	expiries := func() (ofLease, ofToken time.Time) {
+		return expiryIn(t, ask(t, 200, "PUT", "below/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))),
+			expiryIn(t, ask(t, 200, "POST", "auth/token/lookup", fmt.Sprintf(`{"token":%q}`, developer)))
+	}
+	leaseBefore, tokenBefore := expiries()
+
+	p.press("[data-lease]", "Renew")
+	p.sees("Renewed.")
+
+	leaseAfter, tokenAfter := expiries()
+	if !leaseAfter.After(leaseBefore) {
+		t.Errorf("the lease's expiry went from %s to %s", leaseBefore, leaseAfter)
+	}
+	if tokenAfter.Before(tokenBefore) {
+		t.Errorf("the token's expiry went from %s to %s", tokenBefore, tokenAfter)
+	}
+}
+
+// expiryIn returns the expiry in the response to a lookup.
+func expiryIn(t *testing.T, response map[string]any) time.Time {
+	t.Helper()
+	data, _ := response["data"].(map[string]any)
+	expiry, err := time.Parse(time.RFC3339Nano, fmt.Sprint(data["expire_time"]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return expiry
 }

@@ -10,15 +10,16 @@ import (
 // TestOverviewShowsTheLargest: if there are more prefixes than rows, the page shows those with the most leases. The exact time of
 // an end appears under the pointer.
 func TestOverviewShowsTheLargest(t *testing.T) {
+	team(t, "largest", "zz-large")
 	for i := range 8 {
-		path := fmt.Sprintf("aa%d", i)
-		mount(t, path, "lease", "{}")
-		issue(t, path+"/one", "1h")
+		ask(t, 204, "POST", fmt.Sprint("largest/sys/mounts/aa", i), `{"type":"lease"}`)
+		issue(t, fmt.Sprintf("largest/aa%d/one", i), "1h")
 	}
-	mount(t, "zz-large", "lease", "{}")
-	sendMany(t, 60, func(int) (string, string) { return "zz-large/many", `{"ttl":"1h"}` })
+	sendMany(t, 60, func(int) (string, string) { return "largest/zz-large/many", `{"ttl":"1h"}` })
+
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=largest")
 	p.until("the largest prefix", `[...document.querySelectorAll(".wide-first tbody th")].some((th) => th.textContent === "zz-large/")`)
 	p.until("the way to the others", `[...document.querySelectorAll(".panel-head a")].some((a) => a.textContent === "All prefixes")`)
 	js[bool](p, `document.querySelector(".wide-first time").dispatchEvent(new MouseEvent("mouseover", { bubbles: true }))`)

@@ -53,15 +53,14 @@ func TestBrowse(t *testing.T) {
 		`[...document.querySelectorAll(".leases tr")].some((r) => r.textContent.includes("deep/") && r.textContent.includes("61 leases"))`)
 	p.press(".leases", "deep/")
 	p.until("a page of fifty", `document.querySelectorAll(".leases tbody tr").length === 50`)
-	p.until("the tree with the way to it", `document.querySelector('.tree [aria-current]')?.textContent === "deep/"`)
+	p.until("the way to it", `document.querySelector(".trail").textContent === "Leasesbrowse/deep/"`)
 	p.press(".pager", "Next page")
 	p.until("the other ten", `document.querySelectorAll(".leases tbody tr").length === 10`)
 	js[bool](p, "history.back() ?? true")
 	p.until("the first page again", `document.querySelectorAll(".leases tbody tr").length === 50`)
 
-	js[bool](p, "document.activeElement.blur() ?? true")
-	p.pressSlash()
-	p.keys("p0")
+	p.unfoldFilters()
+	p.typeInto("#filter", "p0")
 	p.until("the names that begin with it",
 		`document.querySelectorAll(".leases tbody tr").length === 10 && document.activeElement.id === "filter"`)
 	p.keys("zz")
@@ -69,8 +68,8 @@ func TestBrowse(t *testing.T) {
 	js[bool](p, `(document.activeElement.blur(), true)`)
 	p.goTo("leases/browse/deep/p07")
 	p.until("its two leases", `document.querySelectorAll(".leases .badge.active").length === 2`)
-	p.press(".leases", strings.TrimPrefix(id, "browse/deep/p07/"))
-	p.sees("Facts", id, "env=production", "leasehold lease renew "+id, "curl --request PUT")
+	p.openLease(id)
+	p.sees("Facts", id, "env=production", "root: browse/deep/p07")
 	if js[bool](p, fmt.Sprintf("document.body.innerText.includes(%q)", cluster.Token)) {
 		t.Error("the token is shown")
 	}
@@ -89,7 +88,6 @@ func TestRenewAndRevoke(t *testing.T) {
 	p.sees("Write a duration")
 	js[bool](p, `(document.querySelector("#increment").value = "", true)`)
 	p.typeInto("#increment", "3h")
-	p.sees("-increment=3h")
 	p.keys(kb.Enter)
 	p.sees("Renewed: it lives 3h from now.", "in 2h 59m")
 	if left := ttlOf(t, id); left < 10000 || left > 10800 {
@@ -256,6 +254,8 @@ func TestKeyboard(t *testing.T) {
 	p.until("the content", `document.activeElement.id === "main"`)
 	var order []string
 	js[bool](p, `(document.querySelector(".brand").focus(), true)`)
+	p.keys(kb.Tab)
+	p.until("the switcher", `document.activeElement.matches(".switcher")`)
 	for range 6 {
 		p.keys(kb.Tab)
 		order = append(order, js[string](p, `document.activeElement.querySelector("span")?.textContent ?? ""`))
@@ -267,11 +267,14 @@ func TestKeyboard(t *testing.T) {
 		t.Errorf("the focus went through %s", got)
 	}
 	p.keys(kb.Enter)
-	p.until("the engines", `location.hash === "#/engines" && document.querySelector(".engine")`)
+	p.until("the engines", `location.hash === "#/engines?namespace=root" && document.querySelector(".engine")`)
 	p.until("the focus on the new title", `document.activeElement.id === "title"`)
 	p.keys("2")
-	p.until("the leases", `location.hash === "#/leases" && document.querySelector(".leases")`)
+	p.until("the leases", `location.hash === "#/leases?namespace=root" && document.querySelector(".leases")`)
 	p.pressSlash()
+	p.until("the empty search box", `document.activeElement.id === "search" && document.activeElement.value === ""`)
+	p.keys(kb.Tab + kb.Tab + kb.Enter + kb.Tab)
+	p.until("the first of the other filters", `document.activeElement.id === "filter"`)
 	p.keys("keys")
 	p.until("one row", `document.querySelectorAll(".leases tbody tr").length === 1`)
 	p.keys(kb.Tab)
@@ -284,10 +287,10 @@ func TestKeyboard(t *testing.T) {
 	}
 	asked := js[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length`)
 	p.until("the page has asked anew",
-		fmt.Sprintf(`performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length > %d`, asked+3))
+		fmt.Sprintf(`performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length > %d`, asked+1))
 	p.until("the focus still in the row", `document.activeElement.closest(".leases tbody")`)
 	p.keys(kb.Enter)
-	p.until("the prefix", `location.hash === "#/leases/keys"`)
+	p.until("the prefix", `location.hash === "#/leases/keys?namespace=root"`)
 }
 
 // TestThemeAndWidth switches the theme, and checks that everything fits into a width of 360 points.

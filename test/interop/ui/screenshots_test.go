@@ -28,7 +28,7 @@ type scene struct{ place, ready string }
 var (
 	overviewScene = scene{"overview", `document.querySelector(".expiry") && document.querySelectorAll(".strip li").length === 3`}
 	leasesScene   = scene{"leases/database/creds/app",
-		`document.querySelectorAll(".leases tbody tr").length > 10 && document.querySelector(".tree .here")`}
+		`document.querySelectorAll(".leases tbody tr").length > 10`}
 	locksScene     = scene{"locks", `document.querySelectorAll("[data-waiter]").length === 2`}
 	rotationsScene = scene{"rotations", `document.querySelector("[data-account]")`}
 )

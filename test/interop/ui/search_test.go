@@ -57,6 +57,7 @@ func TestSearch(t *testing.T) {
 	p.logIn(cluster.Token)
 	p.goTo("leases/sought/") // elsewhere is the lease of her token
 	p.until("a prefix that ends in a slash", `document.querySelector("[data-total]")?.dataset.total === "3"`)
+	p.unfoldFilters()
 	js[bool](p, `(document.getElementById("criterion").value = "display_name",
 		document.getElementById("criterion").dispatchEvent(new Event("change")))`)
 	p.typeInto("#sought", who)
@@ -74,7 +75,7 @@ func TestSearch(t *testing.T) {
 	shows("the same after a reload", long, short)
 	js[bool](p, "history.back() ?? true")
 	shows("the former order after a step back", short, long)
-	p.press(".found", strings.TrimSpace(short))
+	p.openLease(short)
 	p.sees("Requested by", who)
 
 	p.goTo("overview")

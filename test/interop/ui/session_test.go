@@ -68,14 +68,14 @@ func TestNamespace(t *testing.T) {
 	js[bool](p, `(document.querySelector("#namespace").value = "", true)`)
 	p.typeInto("#namespace", "/tenant/")
 	p.keys(kb.Enter)
-	p.sees("What expires next", "namespace tenant")
+	p.sees("What expires next", "logged in at tenant")
 	p.goTo("leases")
 	p.until("the mount of the namespace", `[...document.querySelectorAll(".leases .name")].some((n) => n.textContent === "inner/")`)
 	if js[bool](p, `document.body.innerText.includes("outer/")`) {
 		t.Error("a mount of the root namespace is shown")
 	}
 	p.goTo("lease/" + inside)
-	p.sees("Facts", "-namespace=tenant", "X-Vault-Namespace: tenant")
+	p.sees("Facts", "tenant/")
 	p.typeInto("#increment", "2h")
 	p.keys(kb.Enter)
 	p.sees("Renewed: it lives 2h from now.")
@@ -84,10 +84,11 @@ func TestNamespace(t *testing.T) {
 	for _, place := range []string{"irrevocable", "jobs", "cluster"} {
 		p.goTo(place)
 		p.until("the data of "+place, `document.querySelector("main").getAttribute("aria-busy") === "false"`)
-		p.sees("namespace tenant")
+		p.isIn("tenant")
 	}
 	p.sees("Members")
-	ofCluster := []string{"/v1/sys/health", "/v1/sys/ha-status", "/v1/sys/leader", "/v1/sys/storage/raft/autopilot/state"}
+	ofCluster := []string{"/v1/sys/health", "/v1/sys/ha-status", "/v1/sys/leader", "/v1/sys/storage/raft/autopilot/state",
+		"/v1/sys/quotas/usage"}
 	n := 0
 	for _, r := range p.requests() {
 		want := "tenant"

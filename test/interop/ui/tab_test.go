@@ -193,6 +193,21 @@ func (p *tab) press(within, text string) {
 	js[bool](p, find+".click() ?? true")
 }
 
+// openLease clicks the link of a lease in a table.
+func (p *tab) openLease(id string) {
+	p.t.Helper()
+	link := fmt.Sprintf(`document.querySelector('[data-lease=%q] a')`, id)
+	p.until("the lease "+id, link)
+	js[bool](p, link+".click() ?? true")
+}
+
+// unfoldFilters shows the fields that narrow the leases besides the search box.
+func (p *tab) unfoldFilters() {
+	p.t.Helper()
+	p.until("the filters", `document.querySelector(".filters > summary")`)
+	js[bool](p, `document.querySelector(".filters > summary").click() ?? true`)
+}
+
 // typeInto types a text into a field, key by key.
 func (p *tab) typeInto(selector, text string) {
 	p.t.Helper()

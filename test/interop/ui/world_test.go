@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,16 @@ func ask(t testing.TB, status int, method, path, body string) map[string]any {
 func mount(t testing.TB, path, kind, config string) {
 	t.Helper()
 	ask(t, 204, "POST", "sys/mounts/"+path, fmt.Sprintf(`{"type":%q,"config":%s}`, kind, config))
+}
+
+// team creates a namespace, whose parent must exist, with mounts of plain leases.
+func team(t testing.TB, namespace string, mounts ...string) {
+	t.Helper()
+	parent, name := path.Split(namespace)
+	ask(t, 200, "POST", parent+"sys/namespaces/"+name, "{}")
+	for _, at := range mounts {
+		ask(t, 204, "POST", namespace+"/sys/mounts/"+at, `{"type":"lease"}`)
+	}
 }
 
 // issue creates a plain lease and returns its ID.
@@ -120,7 +131,15 @@ func (s *target) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // hooks mounts a webhook engine with one role that calls the target. A lease becomes irrevocable after one failed attempt.
 func (s *target) hooks(t testing.TB, path, role string) {
 	t.Helper()
-	mount(t, path, "webhook", `{"revoke_attempts":1}`)
+	s.hooksIn(t, "", path, role)
+}
+
+// hooksIn is hooks in a namespace, whose path ends with a slash.
+func (s *target) hooksIn(t testing.TB, namespace, path, role string) {
+	t.Helper()
+	ask(t, 204, "POST", namespace+"sys/mounts/"+path, `{"type":"webhook","config":{"revoke_attempts":1}}`)
+
+	path = namespace + path
 	ask(t, 204, "POST", path+"/config", fmt.Sprintf(`{"allowed_hosts":[%q]}`, strings.TrimPrefix(s.server.URL, "http://")))
 	ask(t, 204, "POST", path+"/roles/"+role, fmt.Sprintf(`{"issue_url":"%[1]s/issue","renew_url":"%[1]s/renew","revoke_url":"%[1]s/revoke",
 		"secret":"thirty-two bytes of a shared key","default_ttl":"1h","max_ttl":"24h"}`, s.server.URL))
@@ -129,19 +148,25 @@ func (s *target) hooks(t testing.TB, path, role string) {
 // irrevocable creates n leases that the target refuses to revoke.
 func (s *target) irrevocable(t testing.TB, path, role string, n int, no refusal) []string {
 	t.Helper()
+	return s.irrevocableIn(t, "", path, role, n, no)
+}
+
+// irrevocableIn is irrevocable in a namespace, whose path ends with a slash.
+func (s *target) irrevocableIn(t testing.TB, namespace, path, role string, n int, no refusal) []string {
+	t.Helper()
 	before := irrevocables(t)
 	ids := make([]string, n)
 	for i := range ids {
-		ids[i], _ = ask(t, 200, "POST", path+"/creds/"+role, `{"ttl":"30m"}`)["lease_id"].(string)
+		ids[i], _ = ask(t, 200, "POST", namespace+path+"/creds/"+role, `{"ttl":"30m"}`)["lease_id"].(string)
 	}
 	s.refuses.Store(&no)
 	for _, id := range ids {
-		ask(t, 202, "PUT", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
+		ask(t, 202, "PUT", namespace+"sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
 	}
 	harness.Eventually(t, "irrevocable leases", func() bool { return irrevocables(t) == before+n })
 	t.Cleanup(func() { // other tests expect none
 		s.refuses.Store(nil)
-		ask(t, 202, "PUT", "sys/leases/retry", fmt.Sprintf(`{"mount":"%s/"}`, path))
+		ask(t, 202, "PUT", namespace+"sys/leases/retry", fmt.Sprintf(`{"mount":"%s/"}`, path))
 		harness.Eventually(t, "none of them irrevocable", func() bool { return irrevocables(t) <= before })
 	})
 	return ids
@@ -149,7 +174,7 @@ func (s *target) irrevocable(t testing.TB, path, role string, n int, no refusal)
 
 func irrevocables(t testing.TB) int {
 	t.Helper()
-	data, _ := ask(t, 200, "GET", "sys/leases/count?type=irrevocable", "")["data"].(map[string]any)
+	data, _ := ask(t, 200, "GET", "sys/leases/count?type=irrevocable&include_child_namespaces=true", "")["data"].(map[string]any)
 	n, _ := data["lease_count"].(float64)
 	return int(n)
 }

@@ -164,12 +164,12 @@ func findUser(p *tab, user, status, person string) {
 
 	// The page keeps the results of the previous search until the new ones arrive, and those contain this lease too.
 	p.until("a single lease", `document.querySelectorAll("[data-lease]").length === 1`)
-	p.sees("postgresql/creds/readonly/", status, person)
+	p.sees("carol: readonly at postgresql", status, person)
 	if shown := p.shown(); strings.Contains(shown, "dave") || strings.Contains(shown, "Revoke") {
 		p.t.Errorf("the search for %s shows\n%s", user, shown)
 	}
 
-	p.press(".found", js[string](p, `document.querySelector("[data-lease]").dataset.lease`))
+	p.openLease(js[string](p, `document.querySelector("[data-lease]").dataset.lease`))
 	p.sees("Requested by", person)
 }
 
@@ -210,18 +210,18 @@ func (o *office) arrive(name, group, role, other string) *person {
 
 	p := &person{t: o.t, page: newTab(o.t, o.node)}
 	p.page.expect("a request to another host: "+o.provider.URL, "status of 403", "status of 503", "status of 504", "status of 412")
-	p.page.press(".providers", "Log in with oidc")
-	p.page.sees("postgresql/creds/"+role, "PostgreSQL · "+o.database.Addr+" · lasts 1h", "No leases")
+	p.page.press(".providers", "Log in with single sign-on")
+	p.page.sees("postgresql/creds/"+role, "PostgreSQL · "+o.database.Database+" on "+o.database.Addr+" · lasts 1h", "No leases")
 	if shown := p.page.shown(); strings.Contains(shown, other) || strings.Contains(shown, "Overview") || len(o.users()) != before {
 		o.t.Errorf("%s's first page has created a user, or shows too much:\n%s", name, shown)
 	}
 
 	p.page.press("[data-offer]", "Take a credential")
-	p.page.sees("Your credential for postgresql/creds/"+role, "It is shown only once.", "URL")
+	p.page.sees("Your credential for postgresql/creds/"+role, "It is shown only once.", "URL", "TLS mode", "verify-full")
 	masked := js[string](p.page, "document.body.innerHTML")
 	p.page.press("dialog", "Show")
-	p.user = js[string](p.page, `document.querySelectorAll("dialog .copyable code")[3].textContent`)
-	password := js[string](p.page, `document.querySelectorAll("dialog .copyable code")[4].textContent`)
+	p.user = js[string](p.page, `document.querySelectorAll("dialog .copyable code")[4].textContent`)
+	password := js[string](p.page, `document.querySelectorAll("dialog .copyable code")[5].textContent`)
 	if strings.Contains(masked, password) {
 		o.t.Error("the page has the password before it is asked for")
 	}

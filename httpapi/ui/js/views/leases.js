@@ -1,129 +1,193 @@
-// Leases: a tree of prefixes with counts, and one level of it as a table with pages.
+// Leases: the result of a search, or one level of the prefixes of a namespace, as a table with pages.
 
 import { dataAndWarning, encode } from "../api.js";
-import { h } from "../dom.js";
-import { count, parseTime, plural } from "../format.js";
-import { badge, body, button, empty, endOf, icon, lacks, unsearched, when, why } from "../parts.js";
 import * as charts from "../charts.js";
+import { h } from "../dom.js";
+import { exportButton } from "../export.js";
+import { count, parseTime, plural } from "../format.js";
 import { filterField, pager } from "../lists.js";
-import { href } from "../routes.js";
+import { note } from "../notes.js";
+import { badge, body, button, empty, endOf, icon, lacks, when, why } from "../parts.js";
 import * as revoke from "../revoke.js";
+import { href } from "../routes.js";
+import { leavesOutBelow } from "../wording.js";
+import * as criteria from "./criteria.js";
 import * as search from "./search.js";
-import { branch, tree } from "./tree.js";
+import { searchBox } from "./searchbox.js";
 
 const page = 50; // rows per page
+const searchPath = "sys/leases/search";
+const needsToBrowse = "Leases are listed to tokens with list and sudo on sys/leases/lookup, and counted to those with read and sudo on " +
+  "sys/leases/stats.";
 
 export const title = (place) => (place.rest ? `${place.rest}/` : "Leases");
 
 const revokePath = (prefix) => `sys/leases/revoke-prefix/${prefix}`;
 
-export const needs = (place) => (search.active(place.query) ? [search.revokePath] : place.rest ? [revokePath(place.rest)] : []);
+export const needs = (place) => (place.rest ? [searchPath, revokePath(place.rest)] : [searchPath]);
 
-// events are those below the prefix, or those of the leases that a search finds.
-export const events = (place) => ({ prefix: place.rest ? `${place.rest}/` : "", ...search.selected(place.query) });
+// events are those below the prefix. A search has none, since a stream is of one namespace.
+export const events = (place) => (criteria.isSearch(place.query) ? null : { prefix: place.rest ? `${place.rest}/` : "" });
 
-export async function load(place, signal, part) {
-  if (search.active(place.query)) return { found: await search.load(place, signal) };
+export async function load(place, signal) {
+  if (criteria.isSearch(place.query)) return { found: await search.load(place, signal) };
+
   const prefix = place.rest ? `${place.rest}/` : "";
   const filter = place.query.filter ?? "";
   const after = place.query.after || (filter ? justBefore(filter) : "");
-  const table = Promise.all([
+  const listPath = place.rest ? `sys/leases/lookup/${encode(place.rest)}` : "sys/leases/lookup";
+
+  const [stats, list] = await Promise.all([
     dataAndWarning("GET", "sys/leases/stats", { query: { prefix, after, limit: page }, signal }),
-    dataAndWarning("GET", `sys/leases/lookup${place.rest ? `/${encode(place.rest)}` : ""}`, { query: { list: true, details: true, after, limit: page }, signal }),
-  ]).then(([stats, list]) => ({ stats: stats.found, warning: stats.warning || list.warning, ...rows(stats.found, list.found, filter) }));
-  table.then((found) => part({ ...found, branches: null }), () => {});
-  const [found, branches] = await Promise.all([table, branch(place.rest, signal)]);
-  return { ...found, branches };
+    dataAndWarning("GET", listPath, { query: { list: true, details: true, after, limit: page }, signal }),
+  ]);
+  return { stats: stats.found, warning: stats.warning || list.warning, ...rows(stats.found, list.found, filter) };
 }
 
 // justBefore returns a text that sorts directly before a filter, so that a page after it begins with the filter's first match.
 function justBefore(filter) {
   const points = [...filter];
   const code = points.pop().codePointAt(0);
-  return code <= 0x21 ? points.join("") : `${points.join("")}${String.fromCodePoint(code - 1 === 0xdfff ? 0xd7ff : code - 1)}\u{10ffff}`;
+  if (code <= 0x21) return points.join("");
+
+  // Surrogates are no characters.
+  const before = code - 1 === 0xdfff ? 0xd7ff : code - 1;
+  return `${points.join("")}${String.fromCodePoint(before)}\u{10ffff}`;
 }
 
 function rows(stats, list, filter) {
-  const counts = new Map((stats?.children ?? []).map((c) => [c.key, c]));
+  const counts = new Map((stats?.children ?? []).map((child) => [child.key, child]));
   const all = (list?.keys ?? []).map((key) => ({ key, counts: counts.get(key) ?? null, info: list.key_info?.[key] ?? null }));
+
+  // The matches of a filter follow each other, so there is a next page only if the last row is one.
   const kept = all.filter((row) => row.key.startsWith(filter));
-  return { rows: kept, next: kept.length === all.length ? (list?.next ?? "") : "" };
+  return { rows: kept, next: kept.length === all.length ? list?.next ?? "" : "" };
 }
 
 export function draw(view, place) {
-  if (search.active(place.query)) {
-    return [trail(place), h("div", { class: "split-main", key: "search" }, search.bar(place),
-      body(view, ({ found, may }) => search.content(found, place, may), { needs: search.needs }))];
-  }
+  const isSearch = criteria.isSearch(place.query);
+  const result = isSearch
+    ? body(view, ({ found }) => search.content(found, place), { needs: search.needs })
+    : body(view, (found) => content(found, place), { needs: needsToBrowse });
+
+  const cannotExport = view.data && !view.data.may(searchPath, "read", "sudo") ? lacks(searchPath, "read", "sudo") : "";
+  const exported = { ...criteria.parameters(place), sort: place.query.sort };
+
   return [
-    trail(place),
-    h("div", { class: "split", key: "tree" }, tree(view.data?.branches ?? (view.fault ? new Map() : null), place.rest), h("div", { class: "split-main", key: "main" },
-      filterField(place, "Names that begin with"), search.bar(place),
-      body(view, (found) => content(found, place), { needs: "Leases are listed to tokens with list and sudo on sys/leases/lookup, and counted to those with read and sudo on sys/leases/stats." }))),
+    h("header", { class: "leases-head", key: "head" }, trail(place), exportButton(exported, cannotExport)),
+    searchBox(place),
+    h("div", { class: "results", key: "results" }, filters(place, isSearch), isSearch ? criteria.chips(place) : null, result),
   ];
 }
 
-// trail shows the current prefix and its number of leases.
+let filtersAreOpen = false;
+
+// filters has the ways to narrow the leases besides the search box.
+function filters(place, isSearch) {
+  const toggle = (event) => {
+    filtersAreOpen = event.target.open;
+  };
+
+  const open = filtersAreOpen || Boolean(place.query.filter);
+  return h("details", { class: "filters", key: "filters", "aria-label": "More filters", open, on: { toggle } },
+    h("summary", null, "More filters"),
+    h("div", { class: "criteria" }, isSearch ? null : filterField(place, "Names that begin with"), criteria.form(place)));
+}
+
+// trail shows the current prefix, with links to those above it.
 function trail(place) {
   const parts = place.rest ? place.rest.split("/") : [];
+  const heading = (text, label) => h("h1", { id: "title", tabindex: -1, "aria-label": label }, text);
+  const step = (part, i) => {
+    if (i === parts.length - 1) return heading(`${part}/`, `${place.rest}/`);
+    return h("a", { href: href("leases", parts.slice(0, i + 1).join("/")) }, `${part}/`);
+  };
+
   return h("nav", { class: "trail", "aria-label": "Prefix", key: "trail" }, h("ol", null,
-    h("li", null, parts.length ? h("a", { href: href("leases") }, "Leases") : h("h1", { id: "title", tabindex: -1 }, "Leases")),
-    parts.map((part, i) => h("li", { class: "mono" }, i === parts.length - 1
-      ? h("h1", { id: "title", tabindex: -1, "aria-label": `${place.rest}/` }, `${part}/`)
-      : h("a", { href: href("leases", parts.slice(0, i + 1).join("/")) }, `${part}/`)))));
+    h("li", null, parts.length ? h("a", { href: href("leases") }, "Leases") : heading("Leases")),
+    parts.map((part, i) => h("li", { class: "mono" }, step(part, i)))));
 }
 
 function content(found, place) {
-  const { stats } = found;
-  return h("div", { class: "stack tight", key: "content" }, summary(stats, place, found.may),
-    found.rows.length ? table(found, place) : [unsearched(found.warning), nothing(stats, place)],
+  return h("div", { class: "stack tight", key: "content" },
+    summary(found, place),
+    coverage(found, place),
+    found.rows.length ? table(found, place) : nothing(found.stats, place),
     pager(place, found.rows.length, found.next));
 }
 
-function summary(stats, place, may) {
+// coverage says what the prefixes leave out.
+function coverage({ warning, rows: list }, place) {
+  if (leavesOutBelow(warning)) {
+    return h("p", { class: "hint", key: "below", "data-unsearched": true }, "These are the leases of this namespace alone. ",
+      h("a", { href: criteria.changed(place, { sort: "id" }) }, "Include the namespaces below"));
+  }
+  return list.length ? null : note(warning, (prefix, namespace) => href("leases", prefix.replace(/\/$/, ""), {}, namespace));
+}
+
+function summary({ stats, may }, place) {
   const parts = [
     { n: stats.active, tone: "ok", word: "active" }, { n: stats.pending, tone: "rest", word: "pending" },
     { n: stats.revoking, tone: "warn", word: "being revoked" }, { n: stats.irrevocable, tone: "bad", word: "irrevocable" },
   ];
-  const denied = place.rest && !may(revokePath(place.rest), "update", "sudo") ? lacks(revokePath(place.rest), "update", "sudo") : "";
+  const present = parts.filter((part) => part.n > 0);
+  const named = stats.active === stats.total ? [] : present;
+  const next = h("span", { class: "quiet" }, "next ends ", when(parseTime(stats.next_expiry), { alone: true, coming: true }));
+
   return h("section", { class: "summary", "aria-label": "Counts", key: "summary" },
     h("div", { class: "summary-text" },
       h("p", null, h("strong", { class: "num", "data-total": stats.total }, plural(stats.total, "lease")), " ",
-        parts.filter((p, i) => p.n > 0 && (i > 0 || p.n < stats.total)).map((p) => h("span", { class: `part ${p.tone}` }, `${count(p.n)} ${p.word}`)),
-        stats.next_expiry ? h("span", { class: "quiet" }, "next ends ", when(parseTime(stats.next_expiry), { alone: true, coming: true })) : null),
-      parts.filter((p) => p.n > 0).length > 1 ? charts.shares(parts) : null),
-    place.rest ? h("div", { class: "summary-action" }, button("Revoke all …", { kind: "danger", key: "revoke", reason: denied, click: () => revoke.prefix(place.rest) }), why(denied)) : null);
+        named.map((part) => h("span", { class: `part ${part.tone}` }, `${count(part.n)} ${part.word}`)),
+        stats.next_expiry ? next : null),
+      present.length > 1 ? charts.shares(parts) : null),
+    place.rest ? revokeAll(place.rest, may) : null);
+}
+
+function revokeAll(prefix, may) {
+  const reason = may(revokePath(prefix), "update", "sudo") ? "" : lacks(revokePath(prefix), "update", "sudo");
+
+  return h("div", { class: "summary-action" },
+    button("Revoke all …", { kind: "danger", key: "revoke", reason, click: () => revoke.prefix(prefix) }), why(reason));
 }
 
 function nothing(stats, place) {
   if (place.query.filter) return empty("No match", `No name here begins with “${place.query.filter}”.`);
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
   if (stats.total) return empty("Nothing to list", "What is here is being issued at this moment.");
-  return empty(place.rest ? "No leases below this prefix" : "No leases yet", place.rest ? "They have ended, or there never were any." : "Each login and each request for a credential creates one, and it appears here.");
+  if (place.rest) return empty("No leases below this prefix", "They have ended, or there never were any.");
+  return empty("No leases yet", "Each login and each request for a credential creates one, and it appears here.");
 }
 
 function table({ rows: list }, place) {
   return h("div", { class: "scroll", key: "table" }, h("table", { class: "leases" },
     h("caption", { class: "hidden" }, `Below ${place.rest ? `${place.rest}/` : "the root"}`),
-    h("thead", null, h("tr", null, h("th", { scope: "col" }, "Name"), h("th", { scope: "col" }, "Status"), search.issued(place), search.ends(place))),
+    h("thead", null, h("tr", null,
+      h("th", { scope: "col" }, "Name"), h("th", { scope: "col" }, "Status"), search.issued(place), search.ends(place))),
     h("tbody", null, list.map((row) => (row.key.endsWith("/") ? folder(row, place) : leaf(row, place))))));
 }
 
 const join = (place, key) => (place.rest ? `${place.rest}/${key}` : key);
 
 function folder({ key, counts }, place) {
+  const address = href("leases", join(place, key).replace(/\/$/, ""));
+  const numbers = () => [
+    h("span", { class: "num" }, plural(counts.total, "lease")),
+    counts.irrevocable ? h("span", { class: "part bad" }, `${count(counts.irrevocable)} irrevocable`) : null,
+    counts.revoking ? h("span", { class: "part warn" }, `${count(counts.revoking)} being revoked`) : null,
+  ];
+
   return h("tr", { key, class: "folder" },
-    h("th", { scope: "row" }, h("a", { href: href("leases", join(place, key).replace(/\/$/, "")) }, icon("folder"), h("span", { class: "mono name" }, key))),
-    h("td", null, counts ? [h("span", { class: "num" }, plural(counts.total, "lease")),
-      counts.irrevocable ? h("span", { class: "part bad" }, `${count(counts.irrevocable)} irrevocable`) : null,
-      counts.revoking ? h("span", { class: "part warn" }, `${count(counts.revoking)} being revoked`) : null] : null),
+    h("th", { scope: "row" }, h("a", { href: address }, icon("folder"), h("span", { class: "mono name" }, key))),
+    h("td", null, counts ? numbers() : null),
     h("td", { class: "num drop quiet" }, ""),
     h("td", { class: "num" }, counts ? when(parseTime(counts.next_expiry), { none: "–", coming: true }) : ""));
 }
 
 function leaf({ key, info }, place) {
-  return h("tr", { key },
-    h("th", { scope: "row" }, h("a", { href: href("lease", join(place, key)) }, icon("lease"), h("span", { class: "mono name" }, key))),
+  const id = join(place, key);
+
+  return h("tr", { key, "data-lease": id },
+    h("th", { scope: "row" }, search.leaseLink({ id, requester: info?.requester }, key, place.namespace)),
     h("td", null, info ? badge(info.status) : null),
     h("td", { class: "num drop" }, info ? when(parseTime(info.issue_time)) : ""),
     h("td", { class: "num" }, info ? endOf(info) : ""));

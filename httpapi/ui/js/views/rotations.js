@@ -21,15 +21,8 @@ export async function load(place, signal) {
   return { list, allowed: await capabilities((list?.accounts ?? []).map((a) => a.rotate_path).filter(Boolean), signal) };
 }
 
-// countFailing returns the number for notice; 0 if it is not available, so that the rest of the overview still shows.
-export async function countFailing(signal) {
-  if (!(await capabilities([path], signal))(path, "read", "sudo")) return 0;
-  const answer = await call("GET", path, { query: { limit: 1, failing: true }, signal, accept: [403, 404, 500] });
-  return answer.body?.data?.failing ?? 0;
-}
-
 // notice leads to the rotations that fail, which may be on any page.
-export function notice(failing) {
+function notice(failing) {
   if (!failing) return null;
   return h("section", { class: "notice bad", key: "rotations", "aria-label": "Rotations that fail" }, icon("rotations"),
     h("p", null, h("strong", null, `${plural(failing, "rotation is", "rotations are")} failing or overdue. `), "Old passwords may still work."),

@@ -1,0 +1,34 @@
+// The server's notes are written for the command line. Here they lose their commands and flags, since the page has links for those.
+
+const notIncluded = "the namespaces below this one are not included";
+
+const rewrites = [
+  [/the namespaces below this one were not searched(: choose one with -namespace)?/, notIncluded],
+  [/: add -all-namespaces/, ""],
+  [/is in another namespace than this request: use -namespace=([^\s,]+), or the header X-Vault-Namespace/, "belongs to the namespace $1"],
+  [/, and write (".*?")/, ", as $1"],
+  [/, and a path within that namespace/, ""],
+  [/"leasehold lease search -namespace=(\S+) -status=ended"/g, "the ended leases of $1"],
+  [/"leasehold lease search" finds the leases that still exist, and "leasehold lease history" the others\. Both need/, "a name needs"],
+  [/-auth may miss what a login holds in namespaces below its own: .*? auth and auth_role/,
+    "the filter Who misses what a login holds in namespaces below its own: search for the person instead"],
+  [/which -auth does not cover here/, "which the filter Who does not cover here"],
+];
+
+// inPlainWords returns notes of the server as the page shows them.
+export const inPlainWords = (text) => rewrites.reduce((result, [pattern, words]) => result.replace(pattern, words), text);
+
+// otherNamespace returns where a note in plain words says that a name belongs, and how it is written there: {namespace, name}. It returns
+// null for other notes.
+export function otherNamespace(text) {
+  const found = /"([^"]*)" belongs to the namespace ([^\s,;]+)(?:, as "([^"]*)")?/.exec(text);
+  if (!found) return null;
+
+  // A name that is only the path of the namespace stands for everything in it.
+  const [, asked, namespace, there] = found;
+  const isNamespace = `/${namespace}`.endsWith(`/${asked.replace(/\/$/, "")}`);
+  return { namespace, name: there ?? (isNamespace ? "" : asked) };
+}
+
+// leavesOutBelow reports whether a note in plain words says that a result is only that of one namespace.
+export const leavesOutBelow = (text) => text.includes(notIncluded);

@@ -1,0 +1,100 @@
+//go:build system
+
+package ui
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"testing"
+)
+
+// row waits until the row of a team has these cells.
+func (p *tab) row(team string, cells ...string) {
+	p.t.Helper()
+	for i, cell := range cells {
+		p.until(fmt.Sprintf("%q in the row of %s", cell, team),
+			fmt.Sprintf(`document.querySelector('[data-team=%q]')?.cells[%d].innerText === %q`, team, i+1, cell))
+	}
+}
+
+func TestTheOverviewPutsTheTeamInTroubleFirstAndLeadsToIt(t *testing.T) {
+	for _, namespace := range []string{"firm", "firm/big", "firm/stuck", "firm/stuck/eu"} {
+		team(t, namespace, "db")
+	}
+	sendMany(t, 5, func(int) (string, string) { return "firm/big/db/app", `{"ttl":"1h"}` })
+	ask(t, 204, "POST", "sys/quotas/lease-count/firm-big", `{"path":"firm/big/","max_leases":50}`)
+	t.Cleanup(func() { ask(t, 204, "DELETE", "sys/quotas/lease-count/firm-big", "") })
+	s := newTarget(t)
+	s.hooksIn(t, "firm/stuck/eu/", "vpn", "staff")
+	s.irrevocableIn(t, "firm/stuck/eu/", "vpn", "staff", 2, refusal{403, "not now"})
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=firm")
+	p.row("firm/stuck", "2", "2 irrevocable in firm/stuck/eu", "none")
+	p.row("firm/big", "5", "nothing", "5 of 50 leases")
+	if first := js[string](p, `document.querySelector("[data-team]").dataset.team`); first != "firm/stuck" {
+		t.Errorf("the first row is that of %s", first)
+	}
+
+	p.press(".teams", "2 irrevocable")
+	p.isIn("firm/stuck/eu")
+	p.sees("2 leases at vpn/", "not now")
+
+	// The page above does not give an all-clear either.
+	p.goTo("irrevocable?namespace=firm")
+	p.press("main", "2 in firm/stuck/eu")
+	p.isIn("firm/stuck/eu")
+}
+
+func TestATeamThatWasNotReadIsUnknown(t *testing.T) {
+	for _, namespace := range []string{"part", "part/read", "part/half", "part/half/unread", "part/unread"} {
+		team(t, namespace, "db")
+		issue(t, namespace+"/db/app", "1h")
+	}
+	p := newTab(t, cluster.Nodes[1])
+	p.expect("status of 403")
+	p.logIn(token(t, "part", `path "part/sys/leases/stats" { capabilities = ["read", "sudo"] }
+path "part/read/sys/leases/stats" { capabilities = ["read", "sudo"] }
+path "part/half/sys/leases/stats" { capabilities = ["read", "sudo"] }
+path "part/half/unread/db/*" { capabilities = ["update"] }
+path "part/unread/db/*" { capabilities = ["update"] }`))
+
+	p.goTo("overview?namespace=part")
+
+	p.row("part/read", "1", "no lease; rotations unknown")
+	p.row("part/half", "at least 1", "unknown")
+	p.row("part/unread", "unknown", "unknown")
+	p.sees("the figures on this page leave them out")
+}
+
+func TestTheRequestsOfTheOverviewDoNotGrowWithTheTeams(t *testing.T) {
+	team(t, "few")
+	team(t, "few/one")
+	team(t, "lots")
+	for i := range 30 {
+		team(t, fmt.Sprint("lots/team-", i))
+	}
+
+	// The page repeats its requests, so each counts once.
+	distinctRequests := func(namespace, seen string) int {
+		p := newTab(t, cluster.Nodes[2])
+		p.goTo("overview?namespace=" + namespace)
+		p.logIn(cluster.Token)
+		p.sees(seen)
+		p.until("the whole page", `document.querySelector("main").getAttribute("aria-busy") === "false"`)
+
+		var sent []string
+		for _, r := range p.requests() {
+			to, _ := url.Parse(r.URL) // the browser has sent it
+			sent = append(sent, fmt.Sprint(r.Headers["X-Vault-Namespace"], to.RequestURI()))
+		}
+		slices.Sort(sent)
+		return len(slices.Compact(sent))
+	}
+
+	if few, lots := distinctRequests("few", "few/one"), distinctRequests("lots", "Show all 31"); few != lots {
+		t.Errorf("the overview makes %d requests for one team, and %d for thirty", few, lots)
+	}
+}
