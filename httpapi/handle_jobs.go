@@ -30,16 +30,16 @@ var paceFields = field.NewTable(inPath("id", "The ID of the job."),
 // listJobs serves sys/leases/jobs.
 func (h *leaseHandlers) listJobs(c *call) (response, error) {
 	in := c.reader()
-	limit, listed := in.Int("limit", 0), h.lessor.Jobs
+	limit, jobsOf := in.Int("limit", 0), h.lessor.Jobs
 	if in.Bool("omit_expiries", false) {
-		listed = h.lessor.JobsWithoutExpiries
+		jobsOf = h.lessor.JobsWithoutExpiries
 	}
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
 
 	list := client.JobList{Jobs: []client.Job{}}
-	for _, j := range listed(c.ns.id, limit) {
+	for _, j := range jobsOf(c.ns.id, limit) {
 		list.Jobs = append(list.Jobs, describeJob(j))
 	}
 	c.tellNoneFound(len(list.Jobs) == 0)

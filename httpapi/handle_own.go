@@ -36,8 +36,9 @@ func (h *ownHandlers) routes() []route {
 			input:  field.NewTable(textField("path", "Only the credential at this path."), childrenField),
 			output: client.Offers{}, serve: h.listOffers, help: "Lists the credentials that the calling token may lease. Issues nothing."},
 		{path: "sys/internal/ui/namespaces", operation: read, access: anyToken, large: true, aboutSelf: true,
+			input:  field.NewTable(flagField("include_child_namespaces", "Whether to list the namespaces further down too.")),
 			output: client.KeyList{}, serve: h.listVisibleNamespaces,
-			help: "Lists the full paths of the namespaces below this one that the calling token may list or use."},
+			help: "Lists the full paths of the namespaces directly below this one that the calling token may list or use."},
 	}
 }
 
@@ -63,6 +64,12 @@ func (h *ownHandlers) listLeases(c *call) (response, error) {
 
 // listVisibleNamespaces serves sys/internal/ui/namespaces. It names only those that the caller could find in other ways (T29).
 func (h *ownHandlers) listVisibleNamespaces(c *call) (response, error) {
+	in := c.reader()
+	allLevels := in.Bool("include_child_namespaces", false)
+	if err := in.Err(); err != nil {
+		return response{}, err
+	}
+
 	var below []*fsm.Namespace
 	h.state.Read(func(v *fsm.View) { below = v.NamespacesBelow(c.ns.id) })
 
@@ -72,15 +79,31 @@ func (h *ownHandlers) listVisibleNamespaces(c *call) (response, error) {
 			return response{}, errScopeTooSlow
 		}
 
-		// Each namespace may take as much work to evaluate the policies as a call in it.
-		c.grant.reacher = nil
-		if c.maySeeNamespace(ns.Path) {
+		isChild := strings.Count(strings.TrimPrefix(ns.Path, c.ns.path), "/") == 1
+		if (isChild || allLevels) && h.mayListOrUse(c, ns) {
 			visible = append(visible, ns.Path)
 		}
 	}
 
 	slices.Sort(visible)
-	return response{data: client.KeyList{Keys: visible}, mountType: systemType}, nil
+	return response{data: client.KeyList{Keys: visible}, warnings: in.Warnings(), mountType: systemType}, nil
+}
+
+// mayListOrUse reports whether the caller may list a namespace below its own, or do anything at one of its mounts or its sys/. That is
+// stricter than maySeeNamespace: a rule such as "+/creds/app" is meant for mounts, and must not reveal the names of all teams.
+func (h *ownHandlers) mayListOrUse(c *call, ns *fsm.Namespace) bool {
+	relative := strings.TrimPrefix(ns.Path, c.caller.tokenNS.path)
+	if c.mayListNamespace(relative) {
+		return true
+	}
+
+	var mounts []*lease.Mount
+	h.state.Read(func(v *fsm.View) { mounts = v.Mounts(ns.ID) })
+
+	// Each namespace may take as much work to evaluate the policies as a call in it.
+	c.grant.reacher = nil
+	reachesMount := func(m *lease.Mount) bool { return c.grant.reaches(relative + m.Path) }
+	return c.grant.reaches(relative) && (c.grant.reaches(relative+"sys/") || slices.ContainsFunc(mounts, reachesMount))
 }
 
 // listOffers serves sys/internal/ui/credentials. An offer is a role for which the caller may get a lease. The response names only roles

@@ -12,7 +12,8 @@ import (
 func TestATokenIsOfferedOnlyTheNamespacesThatItMaySee(t *testing.T) {
 	for name, c := range map[string]struct{ rules, want string }{
 		"no rule":         {`path "one/*" { capabilities = ["read"] }`, "[]"},
-		"one mount below": {`path "a/x/one/*" { capabilities = ["update"] }`, "[a/ a/x/]"},
+		"one mount below": {`path "a/x/one/*" { capabilities = ["update"] }`, "[a/x/]"},
+		"all mounts here": {`path "+/creds/app" { capabilities = ["read"] }`, "[]"},
 		"the list":        {`path "sys/namespaces" { capabilities = ["list"] }`, "[a-b/ a/ b/]"},
 		"all but one":     {`path "+/one/*" { capabilities = ["read"] } path "b/*" { capabilities = ["deny"] }`, "[a-b/ a/]"},
 	} {
@@ -21,7 +22,7 @@ func TestATokenIsOfferedOnlyTheNamespacesThatItMaySee(t *testing.T) {
 				w := newScopeWorld(t)
 				token := w.policyToken("some", c.rules)
 
-				got := w.call("GET", "sys/internal/ui/namespaces", token, "")
+				got := w.call("GET", "sys/internal/ui/namespaces?include_child_namespaces=true", token, "")
 
 				if keys := fmt.Sprint(got.data()["keys"]); keys != c.want {
 					t.Errorf("got %d %s, want %s", got.status, keys, c.want)

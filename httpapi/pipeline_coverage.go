@@ -144,11 +144,14 @@ func (c *call) maySeeNamespace(path string) bool {
 	case relative == "":
 		return true
 	}
+	return c.mayListNamespace(relative) || c.grant.reaches(relative)
+}
 
+// mayListNamespace reports whether the caller may list a namespace, given by its path below that of the token.
+func (c *call) mayListNamespace(relative string) bool {
 	// A namespace is listed at sys/namespaces of its parent, whose path is the same without the last segment.
 	parent := relative[:strings.LastIndexByte(strings.TrimSuffix(relative, "/"), '/')+1]
-	listed := c.grant.acl.Check(policy.Request{Path: parent + "sys/namespaces", Capability: policy.List})
-	return listed.Allowed || c.grant.reaches(relative)
+	return c.grant.acl.Check(policy.Request{Path: parent + "sys/namespaces", Capability: policy.List}).Allowed
 }
 
 // namespaceOfMount returns the path of the namespace with an ID, relative to the call's namespace, as responses show it. It returns "" for
