@@ -4,12 +4,13 @@ import { call, capabilities, Failure } from "./api.js";
 import * as namespaces from "./namespaces.js";
 import * as session from "./session.js";
 
+const searchPath = "sys/leases/search";
 const stats = ["sys/leases/stats", "read", "sudo"];
 
 // A view opens with any one of its permissions: a path, and the capabilities on it.
 const needs = {
   overview: [stats],
-  leases: [stats, ["sys/leases/search", "read", "sudo"]],
+  leases: [stats, [searchPath, "read", "sudo"]],
   irrevocable: [["sys/leases", "read", "sudo"]],
   jobs: [["sys/leases/jobs", "read", "sudo"]],
   engines: [stats],
@@ -46,25 +47,40 @@ export async function lookUpToken() {
   return answer.body.data;
 }
 
-// completeLogin adds the token's own namespace to the login. A team's token may log in without naming that, and then works in it.
-export async function completeLogin() {
-  const login = session.login();
-  if (login.tokenNamespace !== undefined) return;
+// widestSearch returns the namespace from which a search finds the most of a person: that of the login, if the page shows one below it and
+// the token may search there.
+export async function widestSearch(signal) {
+  const [here, home] = [session.current().namespace, session.login().namespace];
+  if (here === home || !namespaces.within(here, home)) return here;
 
-  const tokenNamespace = namespaces.parse((await lookUpToken()).namespace_path ?? "");
-  if (login !== session.login()) return;
+  const may = await capabilities([searchPath], signal, home);
+  return may(searchPath, "read", "sudo") ? home : here;
+}
 
-  const typed = namespaces.parse(login.namespace);
-  session.replace({ ...login, tokenNamespace, namespace: namespaces.within(typed, tokenNamespace) ? typed : tokenNamespace });
+// listedNamespaces returns those below a namespace that the token may see. It returns null if a policy denies the list, or if the node
+// runs an earlier version.
+async function listedNamespaces(namespace, signal) {
+  const query = { include_child_namespaces: true };
+  const answer = await call("GET", "sys/internal/ui/namespaces", { query, namespace, accept: [403, 404], signal });
+  return answer.body?.data?.keys?.map(namespaces.parse) ?? null;
 }
 
 // visibleNamespaces returns the token's own namespace, and those below it that it may see.
 export async function visibleNamespaces(signal) {
   const own = session.outermost();
+  return [own, ...(await listedNamespaces(own, signal) ?? [])];
+}
 
-  // A node of an earlier version has no such list, and a policy may deny it.
-  const answer = await call("GET", "sys/internal/ui/namespaces", { namespace: own, accept: [403, 404], signal });
-  return [own, ...(answer.body?.data?.keys ?? []).map(namespaces.parse)];
+let below = { of: null, exists: false }; // of is the result of current
+
+// hasNamespacesBelow reports whether the token may see a namespace below that of the page. It asks once for each visit.
+export async function hasNamespacesBelow(signal) {
+  const of = session.current();
+  if (below.of !== of) {
+    const listed = await listedNamespaces(of.namespace, signal);
+    below = { of, exists: listed?.length > 0 };
+  }
+  return below.exists;
 }
 
 // refusalOf returns why the page cannot show a namespace, "" if it can. Whether one exists is told only to a token that may see it.
@@ -73,9 +89,7 @@ export async function refusalOf(namespace) {
   if (namespace === own || namespace === session.login().namespace) return "";
   if (!namespaces.within(namespace, own)) return `This token belongs to the namespace ${own}, and works only there and below.`;
 
-  const answer = await call("GET", "sys/internal/ui/namespaces", { namespace: own, accept: [403, 404] });
-  const visible = answer.body?.data?.keys?.map(namespaces.parse);
-
   // Without the list, each view reports what the server says.
-  return !visible || visible.includes(namespace) ? "" : "It does not exist, or this token has no permission in it.";
+  const listed = await listedNamespaces(own);
+  return !listed || listed.includes(namespace) ? "" : "It does not exist, or this token has no permission in it.";
 }

@@ -8,7 +8,7 @@ import { current } from "./session.js";
 
 const opened = new Set();
 
-// closeAll closes the dialogs at once. The page calls it before it switches to another namespace.
+// closeAll closes the dialogs at once. The page calls it before it shows another view or namespace.
 export function closeAll() {
   for (const self of opened) self.close();
 }

@@ -7,6 +7,7 @@ import { count, forShell, plural } from "./format.js";
 import * as namespaces from "./namespaces.js";
 import { note } from "./notes.js";
 import { button, commandLine, copyable, loading, sentence } from "./parts.js";
+import { href } from "./routes.js";
 
 const mostRows = 100_000; // a browser holds the whole file in memory
 const page = 10_000;
@@ -18,7 +19,7 @@ const nameColumns = 8; // so many, from the first, hold names that users have ch
 // exportButton saves the leases that a search with these parameters finds. With a reason, it is disabled.
 export const exportButton = (parameters, reason) => button("Export", { key: "export", reason, click: () => begin(parameters) });
 
-const stages = { reading, saved, tooMany, failed };
+const stages = { reading, saved, none, tooMany, failed };
 
 function begin(parameters) {
   const state = { stage: "reading", parameters, rows: 0, warning: "", fault: null, name: "" };
@@ -28,8 +29,9 @@ function begin(parameters) {
       const parts = await readAll(self, state);
       if (self.closed) return;
 
-      state.stage = parts ? "saved" : "tooMany";
-      if (parts) state.name = save(parts, self.namespace);
+      if (!parts) state.stage = "tooMany";
+      else if (!state.rows) state.stage = "none";
+      else Object.assign(state, { stage: "saved", name: save(parts, self.namespace) });
     } catch (fault) {
       Object.assign(state, { stage: "failed", fault });
     }
@@ -119,9 +121,18 @@ function reading(self, { rows }) {
 function saved(self, { rows, name, warning }) {
   return h("div", { key: "saved" },
     h("p", { class: "big", role: "status", "data-done": true }, `Saved ${plural(rows, "lease")} as `, h("code", null, name)),
-    h("p", { class: "hint" }, "The file covers this namespace and those below it. It has no leases that are gone."),
+    h("p", { class: "hint" }, "It has those of this namespace and below that the token may search, and none that are gone."),
     note(warning),
     closeButton(self, "primary"));
+}
+
+function none(self, { warning }) {
+  const all = h("a", { href: href("leases", "", { sort: "id" }, self.namespace), on: { click: self.close } }, "List all leases");
+
+  return h("div", { key: "none" },
+    h("p", { role: "alert" }, "Nothing was saved: no lease meets these filters, and those that are gone are not exported. ", all),
+    note(warning),
+    closeButton(self));
 }
 
 function tooMany(self, { parameters }) {

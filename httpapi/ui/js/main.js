@@ -1,6 +1,6 @@
 // The page's entry point: it selects the namespace and the view for the address and the user, and handles keys.
 
-import { closedViews, completeLogin, lookUpToken, refusalOf } from "./access.js";
+import { closedViews, hasNamespacesBelow, lookUpToken, refusalOf } from "./access.js";
 import { call, capabilities, Failure } from "./api.js";
 import { closeAll } from "./dialogs.js";
 import { h, show } from "./dom.js";
@@ -9,7 +9,7 @@ import * as live from "./live.js";
 import * as namespaces from "./namespaces.js";
 import * as rates from "./rates.js";
 import { head, loading, tick } from "./parts.js";
-import { completeAddress, go, href, read } from "./routes.js";
+import { completeAddress, go, href, namedNamespace, read } from "./routes.js";
 import * as session from "./session.js";
 import { make } from "./shell.js";
 import { tips } from "./tips.js";
@@ -27,42 +27,35 @@ import * as rotations from "./views/rotations.js";
 import * as mine from "./views/mine.js";
 
 const views = { overview, leases, lease, irrevocable, jobs, cluster, engines, quotas, locks, rotations, mine };
+const ofOneNamespace = [jobs, engines, locks, rotations]; // the views that neither cover nor mention the namespaces below
 const root = document.getElementById("app");
 const patience = 1500; // ms for which the first view of a namespace waits to learn what the token may open
 const loggedOut = "You are logged out. This page has only forgotten the token: it and its leases last until they expire or are revoked.";
 
 let frame = null;
 
-// visit is the stay in one namespace: {namespace, state, refusal}. Its state is "entering", "open" or "refused". It is null before the
-// first one, and while the login is being completed.
+// visit is the stay in one namespace: {namespace, state, refusal}. Its state is "entering", "open" or "refused".
 let visit = null;
 let shown = ""; // the name and the rest of the view that is drawn
 
 function route() {
   const back = returned(); // ignored if the user is already logged in, for example after a step back
   if (!session.login()) {
-    logIn("", back);
+    logIn(aboutLink(), back);
     return;
   }
-  if (!frame) {
-    begin();
-    return;
-  }
-  if (!visit) return;
+  frame ??= make(root, { logout: () => logOut(loggedOut) });
 
   const place = read();
   completeAddress(place);
-  if (place.namespace !== visit.namespace) enter(place.namespace);
+  if (place.namespace !== visit?.namespace) enter(place.namespace);
   else if (visit.state === "open") open(place);
 }
 
-// begin builds the frame for a user who has just logged in.
-async function begin() {
-  const built = make(root, { logout: () => logOut(loggedOut) });
-  frame = built;
-
-  await inTime(completeLogin());
-  if (frame === built) enter(read().namespace);
+// aboutLink returns a hint for somebody who has followed a link into a namespace. The link itself never decides where they log in.
+function aboutLink() {
+  const namespace = namedNamespace();
+  return namespace ? `This link leads to ${namespace}. If your account is in that namespace, enter it above.` : "";
 }
 
 // inTime waits for a promise, but not for long, and ignores its failure. Without a leader, answers take long or fail. All views are
@@ -153,8 +146,10 @@ async function load(view, place, signal, part) {
   const first = (data) => rights.then((may) => part({ ...data, may }), () => {}); // failures are handled below
 
   try {
-    const [data, may] = await Promise.all([view.load(place, signal, first), rights, countIrrevocable(signal)]);
-    return { ...data, may };
+    const [data, may, leavesOutBelow] = await Promise.all([
+      view.load(place, signal, first), rights, ofOneNamespace.includes(view) && hasNamespacesBelow(signal), countIrrevocable(signal),
+    ]);
+    return { ...data, may, leavesOutBelow };
   } catch (fault) {
     if (fault instanceof Failure && fault.away) fault.leaderless = await cluster.leaderless(signal).catch(() => null);
     throw fault;
@@ -165,7 +160,9 @@ function draw(view, place, state) {
   const hadFocus = frame.main.contains(document.activeElement);
   const members = state.fault?.leaderless;
   const onlyMembers = members && !state.data;
-  show(frame.main, members ? cluster.missing(members, !state.data) : null, onlyMembers ? null : view.draw(state, place));
+  const [top, ...rest] = onlyMembers ? [] : view.draw(state, place);
+  const scope = h("p", { class: "hint scope", key: "scope" }, "This page is about this namespace alone. Each one below it has its own.");
+  show(frame.main, members ? cluster.missing(members, !state.data) : null, top, state.data?.leavesOutBelow ? scope : null, rest);
 
   // The focused element may be gone, for example with a revoked lease. Keyboard navigation then continues from the title.
   if (hadFocus && !frame.main.contains(document.activeElement)) focusTitle();
@@ -222,7 +219,11 @@ function key(event) {
   }
 }
 
-addEventListener("hashchange", route);
+// A dialog belongs to the page that it was opened on, so a step back closes it too.
+addEventListener("hashchange", () => {
+  closeAll();
+  route();
+});
 addEventListener("keydown", key);
 
 // A step back from an identity provider may restore the old form although the user is already logged in.

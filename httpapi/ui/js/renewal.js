@@ -12,13 +12,16 @@ export function lastGranted(lease) {
   return Math.ceil((parseTime(lease.expire_time) - from) / 1000);
 }
 
-// renewToken renews the session's token, unless it has more time left than that would give it.
+// renewToken renews the session's token, unless it has more time left than that would give it. It returns the expiry that the token had
+// before, null for none.
 export async function renewToken() {
   const { namespace } = login();
   const token = await lookUpToken();
-  if (!token.renewable || !token.expire_time) return;
 
   // A periodic token gets its period, whatever it asks for.
   const increment = token.period || token.creation_ttl;
-  if (increment > token.ttl) await call("POST", "auth/token/renew-self", { body: { increment }, namespace, accept: [400, 403] });
+  if (token.renewable && token.expire_time && increment > token.ttl) {
+    await call("POST", "auth/token/renew-self", { body: { increment }, namespace, accept: [400, 403] });
+  }
+  return parseTime(token.expire_time);
 }

@@ -4,18 +4,29 @@ import { encode } from "./api.js";
 import * as namespaces from "./namespaces.js";
 import { current, login } from "./session.js";
 
+// split returns the path and the query of the address.
+function split() {
+  const [, path, search] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash);
+  return { path, query: Object.fromEntries(new URLSearchParams(search)) };
+}
+
+// namedNamespace returns the namespace of the address, null if it has none. Links to Vault's UI have it before the "#".
+export function namedNamespace() {
+  const name = split().query.namespace || new URLSearchParams(location.search).get("namespace");
+  return name ? namespaces.parse(name) : null;
+}
+
 // read returns the view in the current address: {name, rest, query, namespace}. name is "" for the first page. rest never ends in a slash,
 // however it was typed. An address without a namespace means that of the login.
 export function read() {
-  const [, path, search] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash);
+  const { path, query: { namespace, ...query } } = split();
   const [name, ...rest] = path.split("/");
-  const { namespace, ...query } = Object.fromEntries(new URLSearchParams(search));
 
   return {
     name,
     rest: decode(rest.join("/")).replace(/\/+$/, ""),
     query,
-    namespace: namespace ? namespaces.parse(namespace) : login().namespace,
+    namespace: namedNamespace() ?? login().namespace,
   };
 }
 
@@ -36,8 +47,8 @@ export function href(name, rest = "", query = {}, namespace = current().namespac
 
 // completeAddress adds the namespace to an address that has none, so that a copy of it opens the same page for a colleague.
 export function completeAddress(place) {
-  if (/[?&]namespace=[^&]/.test(location.hash)) return;
-  history.replaceState(null, "", href(place.name, place.rest, place.query, place.namespace));
+  if (split().query.namespace && !location.search) return;
+  history.replaceState(null, "", location.pathname + href(place.name, place.rest, place.query, place.namespace));
 }
 
 // go opens a view. With instead, it replaces the current entry of the browser's history.

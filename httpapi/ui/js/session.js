@@ -1,6 +1,8 @@
 // Who is logged in, and which namespace the page shows. The login is kept in the tab's session storage. The namespace is not: it is in
 // the address, so that a link changes nothing that is stored.
 
+import * as namespaces from "./namespaces.js";
+
 const storageKey = "leasehold.session";
 
 let stored = load();
@@ -16,7 +18,7 @@ function load() {
 }
 
 // login returns the login of this tab, null if there is none: {token, namespace, tokenNamespace, name, policies}. namespace is where it
-// was made. tokenNamespace is the one that the token belongs to, and is missing until it has been looked up.
+// was made. tokenNamespace is the one that the token belongs to, and is missing if an earlier version has stored the login.
 export const login = () => stored;
 
 // current returns the login with the namespace that the page shows. It is a new object after each switch, so caches can compare it.
@@ -25,16 +27,16 @@ export const current = () => shown;
 // outermost returns the namespace of the token, outside of which it can do nothing.
 export const outermost = () => stored.tokenNamespace ?? stored.namespace;
 
-export function begin(next) {
-  shown = next;
-  replace(next);
-}
+// begin stores a login. tokenPath is the namespace of its token, if that is known. A team's token may log in without naming its namespace,
+// and then works in it.
+export function begin(made, tokenPath = made.namespace) {
+  const tokenNamespace = namespaces.parse(tokenPath);
+  const typed = namespaces.parse(made.namespace);
+  stored = { ...made, tokenNamespace, namespace: namespaces.within(typed, tokenNamespace) ? typed : tokenNamespace };
+  shown = stored;
 
-// replace stores a login with more details. The page stays in its namespace.
-export function replace(next) {
-  stored = next;
   try {
-    sessionStorage.setItem(storageKey, JSON.stringify(next));
+    sessionStorage.setItem(storageKey, JSON.stringify(stored));
   } catch {
     // The session lasts until the page is reloaded.
   }

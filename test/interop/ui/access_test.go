@@ -116,7 +116,7 @@ func TestAccessibilityTree(t *testing.T) {
 	p.goTo("lease/" + id)
 	p.sees("Facts")
 	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now",
-		"button Renew", "group Common times", "button Revoke …", "heading root: access/creds/app")...)
+		"button Renew", "group Common times", "button Revoke …", "heading root: one at access")...)
 	p.goTo("irrevocable")
 	p.sees("1 lease at accesshooks/")
 	check("the irrevocable",

@@ -100,3 +100,24 @@ func TestAnExportThatIsNotWholeSavesNothing(t *testing.T) {
 		t.Errorf("%d files were saved", n)
 	}
 }
+
+func TestExportHasEndedLeasesInAnyOrderAndSavesNoEmptyFile(t *testing.T) {
+	team(t, "sorted")
+	s := newTarget(t)
+	s.hooksIn(t, "sorted/", "vpn", "staff")
+	s.irrevocableIn(t, "sorted/", "vpn", "staff", 2, refusal{403, "not now"})
+	ask(t, 200, "POST", "sorted/vpn/creds/staff", "{}")
+	p := newTab(t, cluster.Nodes[2])
+	p.logIn(cluster.Token)
+
+	p.goTo("leases?namespace=sorted&role=staff&sort=expire_time")
+	p.sees("staff at vpn")
+	p.press("main", "Export")
+	p.sees("Saved 3 leases")
+	p.press("dialog", "Close")
+
+	p.goTo("leases?namespace=sorted&role=nobody")
+	p.sees("No match")
+	p.press("main", "Export")
+	p.sees("Nothing was saved: no lease meets these filters")
+}

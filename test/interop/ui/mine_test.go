@@ -79,6 +79,29 @@ path "below/sys/leases/renew" { capabilities = ["update"] }`)
 	}
 }
 
+func TestRenewWithoutALookupDoesNotCutALeaseToItsTokensEnd(t *testing.T) {
+	team(t, "blind", "db")
+	developer := token(t, "blind", `path "blind/db/*" { capabilities = ["create", "update"] }
+path "blind/sys/leases/renew" { capabilities = ["update"] }`)
+	id := issueAs(t, developer, "blind/db/app", "10h")
+	expiry := func() time.Time {
+		return expiryIn(t, ask(t, 200, "PUT", "blind/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id)))
+	}
+	before := expiry()
+
+	p := newTab(t, cluster.Nodes[0])
+	p.expect("/v1/sys/leases/lookup")
+	p.choose("Token")
+	p.logIn(developer)
+	p.goTo("mine?namespace=blind")
+	p.press("[data-lease]", "Renew")
+	p.sees("The lease lasts as long as your token")
+
+	if after := expiry(); after.Before(before) {
+		t.Errorf("the lease's expiry went from %s to %s", before, after)
+	}
+}
+
 // expiryIn returns the expiry in the response to a lookup.
 func expiryIn(t *testing.T, response map[string]any) time.Time {
 	t.Helper()

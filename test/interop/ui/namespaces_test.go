@@ -122,7 +122,9 @@ func TestALinkOpensItsNamespaceAndAnOldOneThatOfTheLogin(t *testing.T) {
 
 	// The link is opened before the login, which does not even name the token's namespace.
 	p := newTab(t, cluster.Nodes[2])
+	p.expect("/v1/sys/ha-status") // the overview does without the members
 	p.goTo("lease/" + id + "?namespace=linked/eu")
+	p.sees("This link leads to linked/eu.")
 	p.logIn(fmt.Sprint(auth["client_token"]))
 	p.sees("Facts", "logged in at linked")
 	p.isIn("linked/eu")
@@ -132,6 +134,10 @@ func TestALinkOpensItsNamespaceAndAnOldOneThatOfTheLogin(t *testing.T) {
 
 	p.goTo("jobs")
 	p.isIn("linked")
+	p.sees("This page is about this namespace alone.")
+
+	p.run(chromedp.Navigate(p.at + "/ui/?namespace=linked/eu"))
+	p.isIn("linked/eu")
 
 	for _, outside := range []string{"root", "linked-not"} {
 		p.goTo("mine?namespace=" + outside)

@@ -3,38 +3,13 @@
 package ui
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
-
-// issueAs creates a plain lease with another token and returns its ID.
-func issueAs(t testing.TB, token, path, ttl string) string {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), "POST", cluster.Nodes[0]+"/v1/"+path,
-		strings.NewReader(fmt.Sprintf(`{"ttl":%q}`, ttl)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("X-Vault-Token", token)
-	response, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	var made struct {
-		ID string `json:"lease_id"`
-	}
-	if err := json.NewDecoder(response.Body).Decode(&made); err != nil || made.ID == "" {
-		t.Fatalf("%s: %s and no lease, %v", path, response.Status, err)
-	}
-	return made.ID
-}
 
 // found is the IDs in the table of a search, in order.
 const found = `[...document.querySelectorAll(".found [data-lease]")].map((r) => r.dataset.lease).join()`

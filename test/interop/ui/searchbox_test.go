@@ -4,6 +4,7 @@ package ui
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -17,16 +18,6 @@ func (p *tab) search(text string) {
 	p.typeInto("#search", text+kb.Enter)
 }
 
-// logInByPassword creates a user with a policy in a namespace that has userpass, and returns a token of theirs.
-func logInByPassword(t *testing.T, namespace, name, rules string) string {
-	t.Helper()
-	ask(t, 204, "PUT", namespace+"/sys/policies/acl/"+name, fmt.Sprintf(`{"policy":%q}`, rules))
-	ask(t, 204, "POST", namespace+"/auth/userpass/users/"+name, `{"password":"long enough","token_ttl":"1h","token_policies":"`+name+`"}`)
-
-	auth, _ := ask(t, 200, "POST", namespace+"/auth/userpass/login/"+name, `{"password":"long enough"}`)["auth"].(map[string]any)
-	return fmt.Sprint(auth["client_token"])
-}
-
 func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	team(t, "staff")
 	team(t, "staff/shop", "orders")
@@ -35,16 +26,16 @@ func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	for _, namespace := range []string{"staff", "staff/bank"} {
 		ask(t, 204, "POST", namespace+"/sys/auth/userpass", `{"type":"userpass"}`)
 	}
-	ofSam := issueAs(t, logInByPassword(t, "staff", "sam", everywhere), "staff/shop/orders/readonly", "1h")
-	ofSamira := issueAs(t, logInByPassword(t, "staff", "samira", everywhere), "staff/shop/orders/readonly", "1h")
-	ofNamesake := issueAs(t, logInByPassword(t, "staff/bank", "sam", everywhere), "staff/bank/ledger/readonly", "1h")
+	ofSam := issueAs(t, logInByPassword(t, "staff/", "sam", everywhere), "staff/shop/orders/readonly", "1h")
+	ofSamira := issueAs(t, logInByPassword(t, "staff/", "samira", everywhere), "staff/shop/orders/readonly", "1h")
+	ofNamesake := issueAs(t, logInByPassword(t, "staff/bank/", "sam", everywhere), "staff/bank/ledger/readonly", "1h")
 
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
 	p.goTo("overview?namespace=staff")
 	p.isIn("staff")
 	p.search("Sam")
-	p.sees("Read as a person: userpass-sam", "sam: orders/readonly", "sam: a login at userpass")
+	p.sees("Read as a person: userpass-sam", "sam: orders/readonly", "sam: a login at userpass", "may be different people")
 	const offered = `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`
 	p.until("a revocation for each namespace", offered+` === "staff,staff/bank,staff/shop"`)
 
@@ -52,7 +43,7 @@ func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	p.sees("Namespace staff", "shop/orders/")
 	p.typeInto("dialog input", "revoke")
 	p.press("dialog", "Revoke 2 leases")
-	p.sees("The search had matches in 2 other namespaces too")
+	p.sees("Close this to see whether other matches remain.", "This does not stop a new login")
 	p.press("dialog", "Close")
 	p.until("what remains", offered+` === "staff/bank"`)
 
@@ -62,6 +53,40 @@ func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	if !lives(t, "staff/shop", ofSamira) || !lives(t, "staff/bank", ofNamesake) {
 		t.Error("the lease of somebody else was revoked")
 	}
+}
+
+func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
+	const everywhere = `path "*" { capabilities = ["create", "update"] }`
+	team(t, "alike")
+	team(t, "alike/shop", "orders")
+	for _, namespace := range []string{"alike", "alike/shop"} {
+		ask(t, 204, "POST", namespace+"/sys/auth/userpass", `{"type":"userpass"}`)
+	}
+	ofGuest := issueAs(t, logInByPassword(t, "alike/", "alex", everywhere), "alike/shop/orders/app", "1h")
+	ofLocal := issueAs(t, logInByPassword(t, "alike/shop/", "alex", everywhere), "alike/shop/orders/app", "1h")
+	p := newTab(t, cluster.Nodes[1])
+	p.logIn(cluster.Token)
+
+	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
+	p.press("main", "Find or revoke all that this person holds")
+	p.until("the login of that lease first", `document.querySelector("[data-holding]")?.dataset.holding === "alike/shop"`)
+	p.sees("This is the login that you came from.", "Revoking here leaves it.", "logged in at alike")
+	p.press(".holdings", "Revoke in alike/shop …")
+	p.typeInto("dialog input", "revoke")
+	p.press("dialog", "Revoke 2 leases")
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+	if lives(t, "alike/shop", ofLocal) {
+		t.Error("the person's lease lives")
+	}
+	if !lives(t, "alike/shop", ofGuest) {
+		t.Error("the namesake's lease was revoked")
+	}
+
+	// From within the team, the other login cannot be seen, and the page says so.
+	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
+	p.until("no dialog on another page", `!document.querySelector("dialog")`)
+	p.sees("No login with this name was found here.", "Search from root")
 }
 
 func TestTheSearchBoxSaysHowItHasReadItsText(t *testing.T) {
@@ -96,4 +121,49 @@ func TestTheSearchBoxSaysHowItHasReadItsText(t *testing.T) {
 	p.openLease(living)
 	p.isIn("boxed/eu")
 	p.sees("Facts")
+}
+
+func TestANameIsNotReplacedByThatOfAnotherPerson(t *testing.T) {
+	team(t, "namesakes")
+	ask(t, 204, "POST", "namesakes/sys/auth/userpass", `{"type":"userpass"}`)
+	logInByPassword(t, "namesakes/", "mary-ann", `path "db/*" { capabilities = ["update"] }`)
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=namesakes")
+	p.isIn("namesakes")
+
+	p.search("ann")
+
+	p.sees("Who do you mean?", "userpass-mary-ann")
+	if shown := p.shown(); strings.Contains(shown, "Revoke") || !strings.Contains(shown, "display_name=ann&") {
+		t.Errorf("the page has chosen somebody:\n%s", shown)
+	}
+}
+
+func TestThePersonsLinkStaysWhereTheTokenMaySearch(t *testing.T) {
+	team(t, "confined")
+	ask(t, 204, "POST", "confined/sys/auth/userpass", `{"type":"userpass"}`)
+	logInByPassword(t, "confined/", "sam", `path "db/*" { capabilities = ["update"] }`)
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(token(t, "confined", `path "confined/*" { capabilities = ["read", "list", "update", "sudo"] }`))
+
+	p.goTo("leases?namespace=confined&sort=id")
+	p.press(".found tbody", "userpass-sam")
+
+	p.sees("Revoke all found …")
+	p.isIn("confined")
+}
+
+func TestASearchAtAnOlderNodeSaysThatItCoversOneNamespace(t *testing.T) {
+	team(t, "older", "db")
+	id := issue(t, "older/db/app", "1h")
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+
+	// Such a node ignores the parameter.
+	js[bool](p, `(globalThis.fetch = ((send) => (to, how) =>
+		send(String(to).replace("include_child_namespaces=true", "include_child_namespaces=false"), how))(fetch), true)`)
+	p.goTo("leases?namespace=older&display_name=root")
+
+	p.sees(id, "This node runs an earlier version, so the namespaces below this one are not included.", "Revoke in older …")
 }

@@ -49,24 +49,23 @@ func TestTheOverviewPutsTheTeamInTroubleFirstAndLeadsToIt(t *testing.T) {
 }
 
 func TestATeamThatWasNotReadIsUnknown(t *testing.T) {
-	for _, namespace := range []string{"part", "part/read", "part/half", "part/half/unread", "part/unread"} {
+	for _, namespace := range []string{"part", "part/half", "part/half/unread", "part/unread"} {
 		team(t, namespace, "db")
 		issue(t, namespace+"/db/app", "1h")
 	}
 	p := newTab(t, cluster.Nodes[1])
 	p.expect("status of 403")
 	p.logIn(token(t, "part", `path "part/sys/leases/stats" { capabilities = ["read", "sudo"] }
-path "part/read/sys/leases/stats" { capabilities = ["read", "sudo"] }
 path "part/half/sys/leases/stats" { capabilities = ["read", "sudo"] }
-path "part/half/unread/db/*" { capabilities = ["update"] }
 path "part/unread/db/*" { capabilities = ["update"] }`))
 
 	p.goTo("overview?namespace=part")
 
-	p.row("part/read", "1", "no lease; rotations unknown")
-	p.row("part/half", "at least 1", "unknown")
+	p.row("part", "1", "nothing stuck; rotations unknown")
+	p.row("part/half", "at least 1", "nothing in what was read")
 	p.row("part/unread", "unknown", "unknown")
 	p.sees("the figures on this page leave them out")
+	p.until("no all-clear", `document.querySelector('[data-figure="Irrevocable"]').textContent === "unknown"`)
 }
 
 func TestTheRequestsOfTheOverviewDoNotGrowWithTheTeams(t *testing.T) {
@@ -96,5 +95,26 @@ func TestTheRequestsOfTheOverviewDoNotGrowWithTheTeams(t *testing.T) {
 
 	if few, lots := distinctRequests("few", "few/one"), distinctRequests("lots", "Show all 31"); few != lots {
 		t.Errorf("the overview makes %d requests for one team, and %d for thirty", few, lots)
+	}
+}
+
+func TestATeamWhoseRevocationIsBeingRetriedNeedsAttention(t *testing.T) {
+	team(t, "retried")
+	team(t, "retried/shop")
+	s := newTarget(t)
+	s.hooksIn(t, "retried/shop/", "vpn", "staff")
+	ask(t, 204, "POST", "retried/shop/sys/mounts/vpn/tune", `{"revoke_attempts":10,"revoke_backoff":"5m","revoke_backoff_max":"5m"}`)
+	id, _ := ask(t, 200, "POST", "retried/shop/vpn/creds/staff", "{}")["lease_id"].(string)
+
+	s.refuses.Store(&refusal{409, "the user is in use"})
+	ask(t, 202, "PUT", "retried/shop/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
+	t.Cleanup(func() { ask(t, 204, "PUT", "retried/shop/sys/leases/revoke-force/vpn", "") })
+
+	// Each node must know, although only the leader calls the target.
+	for _, node := range cluster.Nodes {
+		p := newTab(t, node)
+		p.logIn(cluster.Token)
+		p.goTo("overview?namespace=retried")
+		p.row("retried/shop", "1", "1 waits for vpn/, whose last call has failed")
 	}
 }

@@ -75,6 +75,40 @@ func token(t testing.TB, name, rules string) string {
 	return made
 }
 
+// issueAs creates a plain lease with another token and returns its ID.
+func issueAs(t testing.TB, token, path, ttl string) string {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), "POST", cluster.Nodes[0]+"/v1/"+path,
+		strings.NewReader(fmt.Sprintf(`{"ttl":%q}`, ttl)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("X-Vault-Token", token)
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	var made struct {
+		ID string `json:"lease_id"`
+	}
+	if err := json.NewDecoder(response.Body).Decode(&made); err != nil || made.ID == "" {
+		t.Fatalf("%s: %s and no lease, %v", path, response.Status, err)
+	}
+	return made.ID
+}
+
+// logInByPassword creates a user with a policy in a namespace that has userpass, whose path ends with a slash,
+// and returns a token of theirs.
+func logInByPassword(t *testing.T, namespace, name, rules string) string {
+	t.Helper()
+	ask(t, 204, "PUT", namespace+"sys/policies/acl/"+name, fmt.Sprintf(`{"policy":%q}`, rules))
+	ask(t, 204, "POST", namespace+"auth/userpass/users/"+name, `{"password":"long enough","token_ttl":"1h","token_policies":"`+name+`"}`)
+
+	auth, _ := ask(t, 200, "POST", namespace+"auth/userpass/login/"+name, `{"password":"long enough"}`)["auth"].(map[string]any)
+	return fmt.Sprint(auth["client_token"])
+}
+
 // target is the service of a webhook mount. It issues everything, and revokes until it is set to refuse.
 type target struct {
 	server  *httptest.Server

@@ -78,14 +78,22 @@ export function troubles({ stats, rotations }, here) {
 
   const blocked = engines(stats).filter((m) => m.target_down || stuck(m)).map((m) => {
     const namespace = namespaceOf(m, here);
-    const text = m.target_down ? `the target of ${m.path} is down` : `${count(m.revoking)} wait for the frozen ${m.path}`;
+    const text = m.target_down ? `the target of ${m.path} is down` : `${plural(m.revoking, "waits", "wait")} for the frozen ${m.path}`;
     return { namespace, urgency: 3, text, address: href("engines", "", {}, namespace) };
+  });
+
+  // Such leases are still being retried, and are not irrevocable yet.
+  const isRetrying = (m) => m.revoking > 0 && !m.target_down && !m.frozen && ["failed", "refused"].includes(m.target?.last_call?.result);
+  const retrying = engines(stats).filter(isRetrying).map((m) => {
+    const namespace = namespaceOf(m, here);
+    const address = href("leases", "", { mount: m.path, status: "revoking" }, namespace);
+    return { namespace, urgency: 3, text: `${plural(m.revoking, "waits", "wait")} for ${m.path}, whose last call has failed`, address };
   });
 
   const failing = failingIn(rotations, here).map(([namespace, n]) => (
     { namespace, urgency: 2, text: `${plural(n, "rotation fails", "rotations fail")}`, address: failingAt(namespace) }));
 
-  return [...irrevocable, ...blocked, ...failing];
+  return [...irrevocable, ...blocked, ...retrying, ...failing];
 }
 
 // notices returns what the overview shows above its figures.

@@ -5,6 +5,7 @@ import * as namespaces from "../namespaces.js";
 import * as preview from "../preview.js";
 import { searchPath } from "../revoke.js";
 import { current } from "../session.js";
+import * as who from "../who.js";
 import * as criteria from "./criteria.js";
 
 export const page = 50; // rows per page
@@ -13,6 +14,7 @@ const patience = 700; // ms for a search that no index serves, which the server 
 const calm = 10_000; // ms for which the result of a costly search is shown before it is repeated
 const counted = 10_000; // matches that are counted by namespace, and names that are compared with that of a person
 const suggested = 10;
+const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
 
 let kept = null; // {of, address, at, found}
 
@@ -26,7 +28,7 @@ export function forget() {
 //   rows       a page of leases, and after them those that are gone, if a user's name or a lease ID was sought. Each has its namespace
 //   next       where the next page begins
 //   warning    what was not covered
-//   similar    if a person was sought in vain: {names, isWhole}
+//   similar    if a person was sought in vain: {names, isWhole, meant}
 //   holdings   if the result can be revoked: see countByNamespace
 export async function find(place, signal) {
   const key = { of: current(), address: location.hash };
@@ -43,7 +45,9 @@ export async function find(place, signal) {
   if (parameters.username || (isEmpty && place.query.prefix)) {
     const past = await history(place, parameters, signal);
     found.rows = [...found.rows, ...past.rows];
-    found.warning = living.rows.length && !past.isDenied ? living.warning : past.warning || living.warning;
+
+    // The search that has found nothing has advice that is needless if the other has found something.
+    found.warning = living.rows.length && !past.isDenied ? living.warning : past.warning;
   }
 
   if (isEmpty && parameters.display_name) found.similar = await similarNames(place, parameters, signal);
@@ -54,17 +58,16 @@ export async function find(place, signal) {
   return found;
 }
 
-// leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one,
-// and those of one namespace for all.
+// leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
 function leasesOf(found, query, place) {
   if (query.username && !found?.username) {
     throw new Failure(400, ["this node cannot search by a user's name, because it runs an earlier version"]);
   }
-  if (found && !found.include_child_namespaces) {
-    throw new Failure(400, ["this node cannot search the namespaces below, because it runs an earlier version"]);
-  }
   return (found?.leases ?? []).map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
 }
+
+// warningIn returns what a response does not cover. An older node answers for its own namespace, and does not always say so.
+const warningIn = ({ found, warning }) => (found && !found.include_child_namespaces ? onlyThisNamespace : warning);
 
 // search returns a page of the leases that exist: {rows, next, warning, pieces}, or null if the node has no such route.
 async function search(place, parameters, signal) {
@@ -76,7 +79,7 @@ async function search(place, parameters, signal) {
     do {
       const piece = await dataAndWarning("GET", "sys/leases/search", { query: { ...query, limit: page - result.rows.length }, signal });
       result.rows.push(...leasesOf(piece.found, query, place));
-      result.warning ||= piece.warning;
+      result.warning ||= warningIn(piece);
       result.pieces++;
       query.after = piece.found?.next ?? "";
     } while (query.after && result.rows.length < page && (query.username || performance.now() - begin < patience));
@@ -107,11 +110,11 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
   }
 
   const rows = records.map((record) => ({ ...record, id: record.lease_id, status: "gone", expire_time: record.end_time ?? record.time }));
-  return { rows, warning: piece.warning, isDenied: false };
+  return { rows, warning: warningIn(piece), isDenied: false };
 }
 
-// similarNames returns the display names with leases that contain a sought one, or else those that resemble it: {names, isWhole}. People
-// type "sam" for "oidc-sam@example.com". isWhole means that all names were compared.
+// similarNames returns the display names with leases that contain a sought one, or else those that resemble it: {names, isWhole,
+// meant}. People type "sam" for "oidc-sam@example.com". isWhole means that all names were compared. meant is the result of onlyNameOf.
 async function similarNames(place, { auth, display_name }, signal) {
   const statsPath = "sys/leases/stats";
   const may = await capabilities([statsPath], signal);
@@ -127,40 +130,70 @@ async function similarNames(place, { auth, display_name }, signal) {
 
   const sought = display_name.toLowerCase();
   const containing = groups.map((group) => group.key).filter((name) => name !== display_name && name.toLowerCase().includes(sought));
-  const names = [...new Set(containing)].sort((a, b) => isNameOf(b, sought) - isNameOf(a, sought) || a.length - b.length);
-  if (names.length) return { names: names.slice(0, suggested), isWhole };
+  const names = [...new Set(containing)].sort((a, b) => endsWithName(b, sought) - endsWithName(a, sought) || a.length - b.length);
+  if (names.length) {
+    return { names: names.slice(0, suggested), isWhole, meant: isWhole ? await onlyNameOf(sought, names, signal) : "" };
+  }
 
   const { found } = await preview.look({ auth, display_name }, { namespace: place.namespace, signal });
-  return { names: found?.nearest_names ?? [], isWhole };
+  return { names: found?.nearest_names ?? [], isWhole, meant: "" };
 }
 
-// isNameOf reports whether a display name is that of a person, with the path of an auth method before it, and perhaps a domain after it.
-export function isNameOf(displayName, person) {
-  const [name, sought] = [displayName.toLowerCase(), person.toLowerCase()];
-  return [name, name.replace(/@.*$/, "")].some((text) => text === sought || text.endsWith(`-${sought}`));
+// spellings returns a name in lower case, with and without a domain.
+const spellings = (name) => [name.toLowerCase(), name.toLowerCase().replace(/@.*$/, "")];
+
+const endsWithName = (displayName, person) => spellings(displayName).some((text) => text === person || text.endsWith(`-${person}`));
+
+// onlyNameOf returns the one display name that stands for a person, or "" if there is none or more than one. "userpass-mary-ann" is not
+// ann's, and only a lease tells which part of it is the path of the auth method.
+async function onlyNameOf(person, names, signal) {
+  const candidates = names.filter((name) => endsWithName(name, person));
+  if (candidates.length !== 1) return "";
+
+  const query = { display_name: candidates[0], limit: 1, include_child_namespaces: true };
+  const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
+  const holder = who.holder(found?.leases[0]?.requester);
+  return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
 }
 
-// countByNamespace returns where the matches of a search are: {list, isWhole, may}. The list has {namespace, living, ended}, and may
-// reports whether the token may revoke in one of them.
+// countByNamespace returns where the matches of a search are: {list, isWhole, logins, may}. The list is that of holdingsOf. logins has the
+// namespace of each login among the matches, by its accessor. may reports whether the token may revoke in a namespace.
 async function countByNamespace(place, living, parameters, signal) {
   let { rows, next } = living;
 
   // One page tells only of the first namespaces, and some orders leave out the leases that have ended.
   if (next || place.query.after || place.query.sort) {
-    const query = { ...parameters, fields: "namespace,status", limit: counted, include_child_namespaces: true };
+    const query = { ...parameters, fields: "namespace,status,mount,accessor,auth", limit: counted, include_child_namespaces: true };
     const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
     rows = leasesOf(found, query, place);
     next = found?.next;
   }
 
-  const byNamespace = new Map(living.rows.map(({ namespace }) => [namespace, { namespace, living: 0, ended: 0 }]));
-  for (const { namespace, status } of rows) {
-    if (!byNamespace.has(namespace)) byNamespace.set(namespace, { namespace, living: 0, ended: 0 });
-    byNamespace.get(namespace)[["revoking", "irrevocable"].includes(status) ? "ended" : "living"]++;
-  }
+  const logins = new Map(rows.filter(isLogin).map((lease) => [lease.requester.accessor, lease.namespace]));
+  const list = holdingsOf(rows, living.rows, logins);
 
-  const list = [...byNamespace.values()].sort((a, b) => (a.namespace < b.namespace ? -1 : 1));
   const pathIn = (namespace) => namespaces.prefixFrom(place.namespace, namespace) + searchPath;
   const may = await capabilities(list.map(({ namespace }) => pathIn(namespace)), signal);
-  return { list, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
+  return { list, isWhole: !next, logins, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
+}
+
+const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
+
+// isLogin reports whether a lease is that of a token which has logged in at the lease's own namespace.
+const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester?.accessor) && lease.mount === lease.requester.auth;
+
+// holdingsOf counts leases by namespace: {namespace, living, ended, method, guests}. method is the auth method of a login there, if any.
+// guests are those of the living whose login is elsewhere. The namespaces of shown are listed even if the count has stopped before them.
+function holdingsOf(rows, shown, logins) {
+  const paths = [...new Set([...rows, ...shown].map((lease) => lease.namespace))].sort();
+  const byNamespace = new Map(paths.map((namespace) => [namespace, { namespace, living: 0, ended: 0, method: "", guests: 0 }]));
+
+  for (const lease of rows) {
+    const holding = byNamespace.get(lease.namespace);
+    holding[hasEnded(lease) ? "ended" : "living"]++;
+
+    if (isLogin(lease)) holding.method ||= who.login(lease.mount);
+    else if (!hasEnded(lease) && logins.get(lease.requester?.accessor) !== lease.namespace) holding.guests++;
+  }
+  return [...byNamespace.values()];
 }

@@ -129,7 +129,9 @@ function none(stats) {
 
   if (!stats) return empty(soFar, `Leases may still be waiting for their targets. ${lacks(statsPath, "read", "sudo")}`);
   if (stats.revoking) return empty(soFar, `The credentials of ${plural(stats.revoking, "lease")} that ended are still to be destroyed.`);
-  return empty("Nothing is irrevocable", "Every lease of this namespace that ended was destroyed at its target.");
+
+  const allClear = stats.namespaces_left_out ? "Nothing is irrevocable where this token may look" : "Nothing is irrevocable";
+  return empty(allClear, "Every lease of this namespace that ended was destroyed at its target.");
 }
 
 // below leads to the namespaces below that have irrevocable leases.

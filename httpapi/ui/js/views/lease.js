@@ -1,5 +1,6 @@
 // A single lease: who holds what, its properties and lifetime, and how to renew and revoke it.
 
+import { widestSearch } from "../access.js";
 import { call, warningOf } from "../api.js";
 import * as charts from "../charts.js";
 import { h } from "../dom.js";
@@ -23,14 +24,15 @@ const seen = new Set(); // leases that this page has shown, with their namespace
 const seenAs = (place) => `${place.namespace} ${place.rest}`;
 
 export async function load(place, signal) {
-  const [answer, { found: past, warning }] = await Promise.all([
+  const [answer, { found: past, warning }, widest] = await Promise.all([
     call("PUT", "sys/leases/lookup", { body: { lease_id: place.rest }, accept: [400], signal }),
     timeline.load(place.rest, signal),
+    widestSearch(signal),
   ]);
-  if (answer.status === 400) return { lease: null, past, warning: warningOf(answer) || warning };
+  if (answer.status === 400) return { lease: null, past, widest, warning: warningOf(answer) || warning };
 
   seen.add(seenAs(place));
-  return { lease: answer.body.data, past };
+  return { lease: answer.body.data, past, widest };
 }
 
 const folderOf = (id) => id.slice(0, Math.max(0, id.lastIndexOf("/")));
@@ -53,20 +55,21 @@ export function draw(view, place) {
   ];
 }
 
-function content({ lease, past, warning, may }, place) {
+function content({ lease, past, warning, widest, may }, place) {
   if (!lease) {
-    return h("div", { class: "stack", key: "gone" }, note(warning, (id, namespace) => href("lease", id, {}, namespace)), gone(place, past));
+    const elsewhere = (id, namespace) => href("lease", id, {}, namespace);
+    return h("div", { class: "stack", key: "gone" }, note(warning, elsewhere), gone(place, past, widest));
   }
 
   return h("div", { class: "stack", key: place.rest },
     ending(lease),
     life(lease, past),
-    h("div", { class: "columns" }, panel("Facts", facts(lease)), panel("Change", actions.draw(lease, may))),
+    h("div", { class: "columns" }, panel("Facts", facts(lease, widest)), panel("Change", actions.draw(lease, may))),
     timeline.draw(past));
 }
 
 // gone is shown for a lease that does not exist any more, with what became of it if that is known.
-function gone(place, past) {
+function gone(place, past, widest) {
   const up = h("p", null, h("a", { class: "button", href: href("leases", folderOf(place.rest)) }, "To the prefix"));
   if (!past && seen.has(seenAs(place))) return empty("This lease has ended", "It was revoked or expired, and its credential is gone.", up);
   if (!past) {
@@ -77,7 +80,7 @@ function gone(place, past) {
   return h("div", { class: "stack", key: "past" },
     empty("This lease has ended", `It is gone, because ${timeline.why(past.cause) || "it ended"}.`, up),
     panel("Facts", factList([
-      ["Requested by", requester(past.requester)],
+      ["Requested by", requester(past.requester, widest)],
       ["Role", past.role],
       ["Issued", time(past.issue_time)],
       ["Ended", time(past.end_time)],
@@ -152,11 +155,11 @@ function life(lease, past) {
       h("span", null, quiet(active ? "Ends " : "Ended "), end, earlierEnd(lease))));
 }
 
-function facts(lease) {
+function facts(lease, widest) {
   const latest = lease.max_expire_time && [time(lease.max_expire_time), h("span", { class: "sub quiet" }, limitOf(lease))];
 
   return factList([
-    ["Requested by", requester(lease.requester)],
+    ["Requested by", requester(lease.requester, widest)],
     ["Role", lease.role],
     ["Namespace", lease.namespace_path],
     ["Time left", timeLeft(lease)],
@@ -178,7 +181,7 @@ function timeLeft(lease) {
 }
 
 // requester says who asked for a lease, as far as it is known.
-function requester(r) {
+function requester(r, widest) {
   if (!r) return null;
 
   const name = who.name(r);
@@ -188,6 +191,6 @@ function requester(r) {
     r.display_name && r.display_name !== name ? [" as ", h("span", { class: "breaks" }, r.display_name)] : null,
     r.address ? [" from ", h("span", { class: "mono" }, r.address)] : null,
     r.accessor ? h("span", { class: "sub quiet breaks" }, "token accessor ", h("span", { class: "mono" }, r.accessor)) : null,
-    person ? h("a", { class: "sub", href: personAddress(person) }, "Find or revoke all that this person holds") : null,
+    person ? h("a", { class: "sub", href: personAddress(r, widest) }, "Find or revoke all that this person holds") : null,
   ];
 }

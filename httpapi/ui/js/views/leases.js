@@ -70,14 +70,19 @@ export function draw(view, place) {
     ? body(view, ({ found }) => search.content(found, place), { needs: search.needs })
     : body(view, (found) => content(found, place), { needs: needsToBrowse });
 
-  const cannotExport = view.data && !view.data.may(searchPath, "read", "sudo") ? lacks(searchPath, "read", "sudo") : "";
-  const exported = { ...criteria.parameters(place), sort: place.query.sort };
+  // The file has its own order. One by the end would leave out the leases that have ended.
+  const saveResult = exportButton(criteria.parameters(place), cannotExport(view, place));
 
   return [
-    h("header", { class: "leases-head", key: "head" }, trail(place), exportButton(exported, cannotExport)),
+    h("header", { class: "leases-head", key: "head" }, trail(place), saveResult),
     searchBox(place),
     h("div", { class: "results", key: "results" }, filters(place, isSearch), isSearch ? criteria.chips(place) : null, result),
   ];
+}
+
+function cannotExport(view, place) {
+  if (place.query.filter) return "The filter by names does not apply to the file: clear it first.";
+  return view.data && !view.data.may(searchPath, "read", "sudo") ? lacks(searchPath, "read", "sudo") : "";
 }
 
 let filtersAreOpen = false;

@@ -135,7 +135,7 @@ export function draw(root, { message, entered, back = null }) {
       const session = await earn();
       if (!session) return; // the browser is leaving the page
       const self = await ask(session);
-      begin({ ...session, name: self.display_name, policies: self.policies });
+      begin({ ...session, name: self.display_name, policies: self.policies }, self.accessor ? self.namespace_path ?? "" : undefined);
       field.token.value = field.password.value = "";
       root.replaceChildren();
       entered();

@@ -155,16 +155,21 @@ function ends(held) {
 async function renew(held, path, namespace) {
   try {
     // The lease ends with the token, which nothing else renews here. Only the list knows the result of both.
-    await renewToken();
+    const tokenExpiry = await renewToken();
 
     // The list shows the token's expiry if that is sooner, so only a lookup tells how much the lease itself has left.
     const lookup = await call("PUT", "sys/leases/lookup", { body: { lease_id: held.id }, namespace, accept: [403] });
-    const increment = lastGranted(lookup.body?.data ?? held);
+    if (lookup.status === 403 && tokenExpiry !== null && parseTime(held.expire_time) >= tokenExpiry) {
+      toast("The lease lasts as long as your token, so only that was renewed, if it needed to be.");
+      return;
+    }
 
+    const increment = lastGranted(lookup.body?.data ?? held);
     const { body: renewed } = await call("PUT", path, { body: { lease_id: held.id, increment }, namespace });
     toast(["Renewed.", ...(renewed.warnings ?? [])].join(" "));
   } catch (fault) {
     toast(sentence(fault), true);
+  } finally {
+    refresh();
   }
-  refresh();
 }

@@ -80,18 +80,23 @@ function held(cluster) {
       h("code", null, "leasehold operator raft snapshot release"), "."));
 }
 
+const isPartial = (stats) => Boolean(stats.namespaces_left_out);
+
+// notAllRead takes the place of a 0 that would read as an all-clear.
+const notAllRead = { shown: "unknown", note: "none in the namespaces that were read" };
+
 function figures(stats) {
   const hasTeams = teams.hasTeams(stats);
   const blocked = engines(stats).filter(stuck).reduce((n, m) => n + m.revoking, 0);
-  const share = ((stats.active / stats.total) * 100).toFixed(stats.active === stats.total ? 0 : 1);
+  const share = Math.floor((stats.active / stats.total) * 1000) / 10; // rounded down, so that 100 % means all
 
   const all = hasTeams
     ? { note: "here and in the namespaces below", to: href("leases", "", { sort: "id" }) }
     : { note: "of all kinds, tokens too", to: href("leases") };
 
   // Jobs and engines are those of one namespace.
-  const ending = revoking(stats.revoking, blocked);
-  if (hasTeams) ending.to = href("leases", "", { status: "revoking" });
+  const ending = !stats.revoking && isPartial(stats) ? notAllRead : revoking(stats.revoking, blocked);
+  if (hasTeams && stats.revoking) ending.to = href("leases", "", { status: "revoking" });
 
   return h("dl", { class: "figures", key: "figures" },
     figure("Leases", stats.total, all),
@@ -100,10 +105,10 @@ function figures(stats) {
     figure("Irrevocable", stats.irrevocable, irrevocable(stats, blocked)));
 }
 
-function figure(name, n, { note: text, kind = "", to = null }) {
+function figure(name, n, { note: text, kind = "", to = null, shown = count(n) }) {
   return h("div", { class: `figure ${kind}`, key: name },
     h("dt", null, name),
-    h("dd", { class: "num", "data-figure": name }, to && n ? h("a", { href: to }, count(n)) : count(n)),
+    h("dd", { class: "num", "data-figure": name }, to && n ? h("a", { href: to }, shown) : shown),
     h("dd", { class: "quiet note" }, text));
 }
 
@@ -116,7 +121,7 @@ function revoking(n, blocked) {
 
 function irrevocable(stats, blocked) {
   if (stats.irrevocable) return { note: "need attention", kind: "bad", to: attention.irrevocableAddress(stats, current().namespace) };
-  if (stats.namespaces_left_out || !stats.include_child_namespaces) return { note: "of those that were read" };
+  if (isPartial(stats)) return notAllRead;
   return blocked ? { note: "none so far" } : { note: "none", kind: "good" };
 }
 

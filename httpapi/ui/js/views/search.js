@@ -1,36 +1,33 @@
 // The result of a search, in one table for all namespaces that it covers.
 
+import { widestSearch } from "../access.js";
 import { h } from "../dom.js";
 import { count, parseTime } from "../format.js";
 import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, empty, endOf, icon, when } from "../parts.js";
 import { go, href } from "../routes.js";
-import { current, login } from "../session.js";
 import * as who from "../who.js";
 import * as criteria from "./criteria.js";
-import { find, isNameOf, page } from "./finding.js";
+import { find, page } from "./finding.js";
 import * as holdings from "./holdings.js";
 
 export const needs = "Leases are searched with read and sudo on sys/leases/search.";
 
+// load returns the result of find, with the namespace in which the links of people search.
 export async function load(place, signal) {
-  const found = await find(place, signal);
+  const [found, widest] = await Promise.all([find(place, signal), widestSearch(signal)]);
 
-  // A typed name that can only mean one display name is replaced by that. With several, the user chooses.
-  const { q, display_name: sought } = place.query;
-  const meant = found?.similar?.isWhole && q === sought ? found.similar.names.filter((name) => isNameOf(name, q)) : [];
-  if (meant.length === 1 && !signal.aborted) go(criteria.changed(place, { display_name: meant[0] }), true);
+  // A typed name that can only mean one display name is replaced by that. Otherwise the user chooses.
+  const meant = place.query.q === place.query.display_name && found?.similar?.meant;
+  if (meant && !signal.aborted) go(criteria.changed(place, { display_name: meant }), true);
 
-  return found;
+  return found && { ...found, widest };
 }
 
-// widest returns the namespace from which a search finds the most of a person: that of the login, if the page shows one below it.
-const widest = () => (namespaces.within(current().namespace, login().namespace) ? login().namespace : current().namespace);
-
-// personAddress returns the search for all that has a display name. It has no other filter: whoever revokes what it finds must not leave
-// the person's token behind.
-export const personAddress = (name) => href("leases", "", { display_name: name }, widest());
+// personAddress returns the search for all that has a requester's display name, from a namespace. It has no other filter: whoever revokes
+// what it finds must not leave the person's token behind. The accessor only tells the person from others of that name.
+export const personAddress = (r, widest) => href("leases", "", { display_name: r.display_name, from: r.accessor }, widest);
 
 export function content(found, place) {
   if (!found) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix.");
@@ -40,20 +37,19 @@ export function content(found, place) {
 
   return h("div", { class: "stack tight", key: "found" },
     note(found.warning, place.query.prefix ? prefixIn : null),
-    fromAbove(place),
+    fromAbove(place, found.widest),
     isCutShort ? h("p", { class: "hint" }, "Several leases match this name. Tell them apart by their roles and times.") : null,
     holdings.draw(found, place),
-    found.rows.length ? table(found.rows, place) : nothing(found, place),
+    found.rows.length ? table(found, place) : nothing(found, place),
     pager(found, place));
 }
 
-// fromAbove reminds whoever looks for a person in a team that their login may be above it, and would stay.
-function fromAbove(place) {
-  const name = place.query.display_name;
-  if (!name || widest() === place.namespace) return null;
+// fromAbove offers to repeat a search in the namespace above. Whoever has looked at one team may not notice that they are still in it.
+function fromAbove({ namespace, query }, widest) {
+  if (widest === namespace || !(query.q || query.display_name)) return null;
 
-  return h("p", { class: "hint", key: "above" }, "A login in a namespace above is not found here. ",
-    h("a", { href: personAddress(name) }, `Search from ${namespaces.name(widest())}`));
+  return h("p", { class: "breaks", key: "above" }, `This covers only ${namespace} and the namespaces below it. `,
+    h("a", { href: href("leases", "", { ...query, after: "" }, widest) }, `Search from ${namespaces.name(widest)}`));
 }
 
 function nothing({ next, similar }, place) {
@@ -91,8 +87,8 @@ export const issued = (place) => column(place, "Issued", "issue_time", { first: 
 export const leaseLink = (lease, shownID, namespace) => h("a", { class: "lease-link", href: href("lease", lease.id, {}, namespace) },
   h("span", { class: "name" }, who.title(lease)), h("span", { class: "mono sub quiet lease-id" }, shownID));
 
-function table(rows, place) {
-  const hasOthers = rows.some((lease) => lease.namespace !== place.namespace);
+function table(found, place) {
+  const hasOthers = found.rows.some((lease) => lease.namespace !== place.namespace);
 
   return h("div", { class: "scroll", key: "table" }, h("table", { class: "leases found" },
     h("caption", { class: "hidden" }, "Leases that were found"),
@@ -100,24 +96,25 @@ function table(rows, place) {
       column(place, "Lease", "id"),
       hasOthers ? h("th", { scope: "col", class: "drop" }, "Namespace") : null,
       h("th", { scope: "col" }, "Status"), h("th", { scope: "col", class: "drop" }, "Who"), issued(place), ends(place))),
-    h("tbody", null, rows.map((lease) => row(lease, place, hasOthers)))));
+    h("tbody", null, found.rows.map((lease) => row(lease, () => requester(lease, place, found), hasOthers)))));
 }
 
-function row(lease, place, withNamespace) {
+function row(lease, drawRequester, withNamespace) {
   const namespace = namespaces.name(lease.namespace);
 
+  // A narrow screen has no room for some columns, and shows their values below the name.
   return h("tr", { key: lease.id, "data-lease": lease.id },
     h("th", { scope: "row" }, leaseLink(lease, lease.id, lease.namespace),
-      h("div", { class: "narrow breaks" }, withNamespace ? h("span", { class: "sub" }, `in ${namespace}`) : null, requester(lease, place))),
+      h("div", { class: "narrow breaks" }, withNamespace ? h("span", { class: "sub" }, `in ${namespace}`) : null, drawRequester())),
     withNamespace ? h("td", { class: "drop breaks" }, namespace) : null,
     h("td", null, badge(lease.status)),
-    h("td", { class: "drop breaks" }, requester(lease, place)),
+    h("td", { class: "drop breaks" }, drawRequester()),
     h("td", { class: "num drop" }, when(parseTime(lease.issue_time))),
     h("td", { class: "num" }, endOf(lease)));
 }
 
 // requester names who asked for a lease, with a link to all that they hold.
-function requester({ requester: r, namespace }, place) {
+function requester({ requester: r, namespace }, place, { widest, holdings }) {
   const name = who.ownName(r);
   const its = who.criteria(r);
   if (!name && !its) return who.name(r) || h("span", { class: "quiet" }, "not known");
@@ -127,7 +124,9 @@ function requester({ requester: r, namespace }, place) {
   if (!name) return h("a", { href: ofLogin }, who.name(r));
 
   const role = who.person(r) ? h("a", { class: "sub quiet", href: ofLogin }, who.name(r)) : null;
-  return [h("a", { href: personAddress(name) }, name), role];
+  const loginAt = holdings?.logins.get(r.accessor) ?? namespace;
+  const home = loginAt === namespace ? null : h("span", { class: "sub quiet" }, `logged in at ${namespaces.name(loginAt)}`);
+  return [h("a", { href: personAddress(r, widest) }, name), role, home];
 }
 
 function pager({ rows, next }, place) {

@@ -19,22 +19,19 @@ function teamsOf(found, here) {
   const byPath = new Map();
   const teamAt = (namespace) => {
     const path = namespaces.teamOf(namespace, here);
-    if (!byPath.has(path)) byPath.set(path, { path, leases: 0, isRead: false, isPartial: false, troubles: [], quota: null });
+    if (!byPath.has(path)) byPath.set(path, { path, leases: 0, isRead: false, troubles: [], quota: null });
     return byPath.get(path);
   };
 
   // Every namespace has a mount for its tokens, so the mounts also tell which were read.
-  const read = new Set();
   for (const mount of found.stats.mounts ?? []) {
-    const namespace = namespaces.parse(mount.namespace ?? here);
-    const team = teamAt(namespace);
-    read.add(namespace);
+    const team = teamAt(namespaces.parse(mount.namespace ?? here));
     team.isRead = true;
     team.leases += mount.total;
   }
 
   for (const namespace of found.visible ?? []) {
-    if (namespaces.within(namespace, here) && !read.has(namespace)) teamAt(namespace).isPartial = true;
+    if (namespaces.within(namespace, here)) teamAt(namespace);
   }
   for (const trouble of troubles(found, here)) teamAt(trouble.namespace).troubles.push(trouble);
 
@@ -85,25 +82,29 @@ export function draw(found) {
 
 function row(team, found, here) {
   const name = namespaces.name(team.path);
+
+  // The token may not learn which namespaces were left out, so any team can have one of them below it.
+  const isPartial = Boolean(found.stats.namespaces_left_out) && team.path !== here;
+
   const title = team.path === here
     ? [name, h("span", { class: "quiet" }, " itself")]
     : h("a", { href: href("", "", {}, team.path) }, name);
 
   return h("tr", { key: `/${team.path}`, "data-team": name },
     h("th", { scope: "row", class: "breaks" }, title),
-    h("td", { class: "num", "data-label": "Leases" }, leases(team)),
-    h("td", { class: "breaks", "data-label": "Needs attention" }, attention(team, found)),
+    h("td", { class: "num", "data-label": "Leases" }, leases(team, isPartial)),
+    h("td", { class: "breaks", "data-label": "Needs attention" }, attention(team, isPartial, found)),
     found.quotas ? h("td", { "data-label": "Fullest quota" }, quotaUse(team.quota, found.quotas)) : null);
 }
 
 const unknown = (text = "unknown") => h("span", { class: "quiet" }, text);
 
-function leases(team) {
+function leases(team, isPartial) {
   if (!team.isRead) return unknown();
-  return team.isPartial ? `at least ${count(team.leases)}` : count(team.leases);
+  return isPartial ? `at least ${count(team.leases)}` : count(team.leases);
 }
 
-function attention(team, { rotations }) {
+function attention(team, isPartial, { rotations }) {
   const item = ({ namespace, text, address }) => h("li", null,
     h("a", { class: "bad-text", href: address }, text), namespace === team.path ? null : ` in ${namespace}`);
   const rest = team.troubles.length - named;
@@ -111,13 +112,18 @@ function attention(team, { rotations }) {
   if (team.troubles.length) {
     return h("ul", null, team.troubles.slice(0, named).map(item), rest > 0 ? h("li", { class: "quiet" }, `and ${count(rest)} more`) : null);
   }
-  if (!team.isRead || team.isPartial) return unknown();
-  return unknown(rotations?.isWhole ? "nothing" : "no lease; rotations unknown");
+  if (isFull(team.quota)) return h("a", { class: "bad-text", href: href("quotas") }, "a quota is full");
+  if (!team.isRead) return unknown();
+  if (isPartial) return unknown("nothing in what was read");
+
+  // The rotations are undefined while they are on their way, and null if they cannot be read.
+  if (rotations === undefined) return unknown("…");
+  return unknown(rotations?.isWhole ? "nothing" : "nothing stuck; rotations unknown");
 }
 
 function quotaUse(quota, { isWhole }) {
   if (!quota) return unknown(isWhole ? "none" : "unknown");
 
   const use = `${count(quota.counter)} of ${plural(quota.max_leases, "lease")}`;
-  return h("a", { class: isFull(quota) ? "bad-text num" : "num", href: href("quotas") }, isFull(quota) ? `full: ${use}` : use);
+  return h("a", { class: "num", href: href("quotas") }, use);
 }
