@@ -9,15 +9,17 @@ const rewrites = [
   [/, and write (".*?")/, ", as $1"],
   [/, and a path within that namespace/, ""],
   [/"leasehold lease search -namespace=(\S+) -status=ended"/g, "the ended leases of $1"],
-  [/"leasehold lease search" finds the leases that still exist, and "leasehold lease history" the others\. Both need/,
-    "a name that is cut short needs"],
+  [/"leasehold lease search" finds the leases that still exist, .*? such as lh-0a1b2c3d-([,;] )?/, ""], // the page searches both
   [/-auth may miss what a login holds in namespaces below its own: .*? auth and auth_role/,
     "the filter Who misses what a login holds in namespaces below its own: search for the person instead"],
   [/which -auth does not cover here/, "which the filter Who does not cover here"],
 ];
 
 // inPlainWords returns notes of the server as the page shows them.
-export const inPlainWords = (text) => rewrites.reduce((result, [pattern, words]) => result.replace(pattern, words), text);
+export function inPlainWords(text) {
+  const rewritten = rewrites.reduce((result, [pattern, words]) => result.replace(pattern, words), text);
+  return rewritten.replace(/[,;] $/, "");
+}
 
 // otherNamespace returns where a note in plain words says that a name belongs, and how it is written there: {namespace, name}. It returns
 // null for other notes.

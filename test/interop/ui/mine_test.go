@@ -25,7 +25,7 @@ func TestManyRolesHaveALineEachAndAFilter(t *testing.T) {
 
 	p := newTab(t, cluster.Nodes[0])
 	p.choose("Token")
-	p.logIn(token(t, "many", `path "many/creds/*" { capabilities = ["read"] }`))
+	p.logInWithFewRights(token(t, "many", `path "many/creds/*" { capabilities = ["read"] }`))
 	p.until("30 lines", `[...document.querySelectorAll("[data-offer]")].filter((line) => line.offsetHeight < 45).length === 30`)
 	if shown := p.shown(); strings.Index(shown, "What you hold") > strings.Index(shown, "What you may take") {
 		t.Errorf("the leases are not first:\n%s", shown)
@@ -49,7 +49,7 @@ path "below/sys/leases/renew" { capabilities = ["update"] }`)
 
 	p := newTab(t, cluster.Nodes[1])
 	p.choose("Token")
-	p.logIn(developer)
+	p.logInWithFewRights(developer)
 	p.press(`[data-offer="vpn/creds/staff"]`, "Open in below")
 	p.isIn("below")
 	p.press("[data-offer]", "Take a credential")
@@ -90,9 +90,8 @@ path "blind/sys/leases/renew" { capabilities = ["update"] }`)
 	before := expiry()
 
 	p := newTab(t, cluster.Nodes[0])
-	p.expect("/v1/sys/leases/lookup")
 	p.choose("Token")
-	p.logIn(developer)
+	p.logInWithFewRights(developer)
 	p.goTo("mine?namespace=blind")
 	p.press("[data-lease]", "Renew")
 	p.sees("The lease lasts as long as your token")

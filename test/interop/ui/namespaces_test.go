@@ -89,9 +89,8 @@ func TestTheSwitcherOffersWhatTheTokenMaySee(t *testing.T) {
 		team(t, namespace, "db")
 	}
 	p := newTab(t, cluster.Nodes[1])
-	p.expect("/v1/sys/ha-status") // the overview does without the members
 	p.run(chromedp.EmulateViewport(360, 740))
-	p.logIn(token(t, "offered", `path "offered/*" { capabilities = ["read", "list", "sudo", "update"] }`))
+	p.logInWithFewRights(token(t, "offered", `path "offered/*" { capabilities = ["read", "list", "sudo", "update"] }`))
 	p.isIn("root")
 	stored := js[string](p, "JSON.stringify(sessionStorage)")
 
@@ -122,10 +121,9 @@ func TestALinkOpensItsNamespaceAndAnOldOneThatOfTheLogin(t *testing.T) {
 
 	// The link is opened before the login, which does not even name the token's namespace.
 	p := newTab(t, cluster.Nodes[2])
-	p.expect("/v1/sys/ha-status") // the overview does without the members
 	p.goTo("lease/" + id + "?namespace=linked/eu")
 	p.sees("This link leads to linked/eu.")
-	p.logIn(fmt.Sprint(auth["client_token"]))
+	p.logInWithFewRights(fmt.Sprint(auth["client_token"]))
 	p.sees("Facts", "logged in at linked")
 	p.isIn("linked/eu")
 	if n := js[int](p, `[...document.querySelectorAll('a[href^="#/"]')].filter((a) => !a.href.includes("namespace=")).length`); n > 0 {

@@ -4,6 +4,7 @@ package ui
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -69,8 +70,10 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.until("the login of that lease first", `document.querySelector("[data-holding]")?.dataset.holding === "alike/shop"`)
-	p.sees("This is the login that you came from.", "Revoking here leaves it.", "logged in at alike")
+	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "logged in at alike")
+	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
+		t.Errorf("%d revocations are offered, want that of the lease's login", n)
+	}
 	p.press(".holdings", "Revoke in alike/shop …")
 	p.typeInto("dialog input", "revoke")
 	p.press("dialog", "Revoke 2 leases")
@@ -83,10 +86,39 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 		t.Error("the namesake's lease was revoked")
 	}
 
+	// Only the namesake is left, who must not be taken for the person.
+	p.press("dialog", "Close")
+	p.sees("The login that you came from has ended")
+	if shown := p.shown(); strings.Contains(shown, "Revoke") {
+		t.Errorf("the namesake's revocation is offered:\n%s", shown)
+	}
+	p.press(".holdings", "Go by the name alone")
+	p.press(".holdings", "Revoke in alike …")
+
 	// From within the team, the other login cannot be seen, and the page says so.
 	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
 	p.until("no dialog on another page", `!document.querySelector("dialog")`)
 	p.sees("No login with this name was found here.", "Search from root")
+}
+
+func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {
+	team(t, "handed", "db")
+	ask(t, 204, "POST", "handed/sys/auth/userpass", `{"type":"userpass"}`)
+	admin := logInByPassword(t, "handed/", "admin", `path "*" { capabilities = ["create", "update"] }`)
+	child := exec.Command(cluster.Bin, "token", "create", "-namespace=handed", "-display-name=contractor", "-field=token")
+	child.Env = append(cluster.Env(), "VAULT_TOKEN="+admin)
+	contractor, err := child.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	issueAs(t, strings.TrimSpace(string(contractor)), "handed/db/app", "1h")
+
+	p := newTab(t, cluster.Nodes[2])
+	p.logIn(cluster.Token)
+	p.goTo("leases?namespace=handed&display_name=token-contractor")
+
+	p.press("main", "Revoke all found …")
+	p.until("the token and its lease", `document.querySelector("dialog [data-count]")?.textContent === "2 leases"`)
 }
 
 func TestTheSearchBoxSaysHowItHasReadItsText(t *testing.T) {
@@ -145,12 +177,12 @@ func TestThePersonsLinkStaysWhereTheTokenMaySearch(t *testing.T) {
 	ask(t, 204, "POST", "confined/sys/auth/userpass", `{"type":"userpass"}`)
 	logInByPassword(t, "confined/", "sam", `path "db/*" { capabilities = ["update"] }`)
 	p := newTab(t, cluster.Nodes[0])
-	p.logIn(token(t, "confined", `path "confined/*" { capabilities = ["read", "list", "update", "sudo"] }`))
+	p.logInWithFewRights(token(t, "confined", `path "confined/*" { capabilities = ["read", "list", "update", "sudo"] }`))
 
 	p.goTo("leases?namespace=confined&sort=id")
 	p.press(".found tbody", "userpass-sam")
 
-	p.sees("Revoke all found …")
+	p.sees("Revoke in confined …")
 	p.isIn("confined")
 }
 

@@ -236,6 +236,13 @@ func (p *tab) pressSlash() {
 	}))
 }
 
+// logInWithFewRights is logIn for a token that may not open all views. If the page does not learn that in time, it tries them.
+func (p *tab) logInWithFewRights(token string) {
+	p.t.Helper()
+	p.expect("status of 403", "status of 404")
+	p.logIn(token)
+}
+
 // logIn logs in with a token.
 func (p *tab) logIn(token string) {
 	p.t.Helper()

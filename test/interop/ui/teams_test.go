@@ -48,14 +48,29 @@ func TestTheOverviewPutsTheTeamInTroubleFirstAndLeadsToIt(t *testing.T) {
 	p.isIn("firm/stuck/eu")
 }
 
+func TestAFullQuotaOfTheNamespaceAboveShowsInATeam(t *testing.T) {
+	for _, namespace := range []string{"capped", "capped/shop", "capped/shop/eu"} {
+		team(t, namespace, "db")
+	}
+	ask(t, 204, "POST", "sys/quotas/lease-count/capped", `{"path":"capped/","max_leases":1,"inheritable":true}`)
+	t.Cleanup(func() { ask(t, 204, "DELETE", "sys/quotas/lease-count/capped", "") })
+	issue(t, "capped/shop/eu/db/app", "1h")
+
+	p := newTab(t, cluster.Nodes[2])
+	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=capped/shop")
+
+	p.sees("The quota capped is full")
+	p.row("capped/shop/eu", "1", "a quota is full", "1 of 1 lease")
+}
+
 func TestATeamThatWasNotReadIsUnknown(t *testing.T) {
 	for _, namespace := range []string{"part", "part/half", "part/half/unread", "part/unread"} {
 		team(t, namespace, "db")
 		issue(t, namespace+"/db/app", "1h")
 	}
 	p := newTab(t, cluster.Nodes[1])
-	p.expect("status of 403")
-	p.logIn(token(t, "part", `path "part/sys/leases/stats" { capabilities = ["read", "sudo"] }
+	p.logInWithFewRights(token(t, "part", `path "part/sys/leases/stats" { capabilities = ["read", "sudo"] }
 path "part/half/sys/leases/stats" { capabilities = ["read", "sudo"] }
 path "part/unread/db/*" { capabilities = ["update"] }`))
 

@@ -185,7 +185,7 @@ func findPerson(p *tab, typed, name string) {
 	}
 	p.press(".found", name)
 	p.sees("auth/oidc/oidc/callback/")
-	p.press("main", "Revoke all found …")
+	p.press("main", "Revoke in root …")
 	p.until("the person in the preview", fmt.Sprintf(`document.querySelector('[data-preview="Display names"]')?.innerText.includes(%q)`, name))
 	p.typeInto("dialog input", kb.Escape)
 }

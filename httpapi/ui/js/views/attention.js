@@ -156,9 +156,12 @@ function alarm(stats, here) {
     h("a", { class: "button", href: irrevocableAddress(stats, here) }, "Look at them"));
 }
 
+// isInherited reports whether a quota is that of a namespace, or of one above it, and also counts the leases below.
+export const isInherited = (q, here) => Boolean(q.inheritable && q.path) && namespaces.within(here, namespaces.parse(q.path));
+
 // fullQuotas names the quotas that refuse new leases in a namespace or below it.
 function fullQuotas(quotas, here) {
-  const applies = (q) => !q.path || namespaces.within(namespaces.parse(q.path), here);
+  const applies = (q) => !q.path || namespaces.within(namespaces.parse(q.path), here) || isInherited(q, here);
   const full = quotas?.list.filter((q) => q.used_ratio >= 1 && applies(q)) ?? [];
   if (!full.length) return null;
 

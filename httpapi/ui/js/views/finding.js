@@ -179,8 +179,8 @@ async function countByNamespace(place, living, parameters, signal) {
 
 const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
 
-// isLogin reports whether a lease is that of a token which has logged in at the lease's own namespace.
-const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester?.accessor) && lease.mount === lease.requester.auth;
+// isLogin reports whether a lease is that of a valid token, whether a login or another token has created it.
+const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester?.accessor && lease.mount?.startsWith("auth/"));
 
 // holdingsOf counts leases by namespace: {namespace, living, ended, method, guests}. method is the auth method of a login there, if any.
 // guests are those of the living whose login is elsewhere. The namespaces of shown are listed even if the count has stopped before them.
@@ -192,7 +192,7 @@ function holdingsOf(rows, shown, logins) {
     const holding = byNamespace.get(lease.namespace);
     holding[hasEnded(lease) ? "ended" : "living"]++;
 
-    if (isLogin(lease)) holding.method ||= who.login(lease.mount);
+    if (isLogin(lease)) holding.method ||= who.login(lease.requester.auth ?? lease.mount);
     else if (!hasEnded(lease) && logins.get(lease.requester?.accessor) !== lease.namespace) holding.guests++;
   }
   return [...byNamespace.values()];

@@ -1,4 +1,7 @@
 // The offer to revoke what a search has found. A revocation acts in one namespace, so there is one for each that has matches.
+//
+// A name does not identify a person: each namespace can have its own "userpass-alex". So the link of a lease's holder names the token too,
+// as "from", and then only the namespace of that login is offered. If that login is not found, the page does not guess, and offers none.
 
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
@@ -14,6 +17,7 @@ let unfoldedAt = ""; // the address of the search whose offer for everybody is u
 
 export function draw({ rows, holdings }, place) {
   if (!holdings) return null;
+  if (place.query.from && isOfPerson(place)) return ofOneLogin(holdings, place);
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
   const hasGuests = isOfPerson(place) && holdings.list.some((holding) => holding.guests);
@@ -46,17 +50,30 @@ function here(holdings, place) {
 // isOfPerson reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
 const isOfPerson = (place) => Object.keys(criteria.parameters(place)).join() === "display_name";
 
+// ofOneLogin offers to revoke the person whose lease was followed here.
+function ofOneLogin(holdings, place) {
+  const home = holdings.logins.get(place.query.from);
+  const holding = holdings.list.find(({ namespace }) => namespace === home);
+  const byName = h("a", { href: criteria.changed(place, { from: "" }) }, "Go by the name alone");
+  const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
+
+  if (!holding) {
+    return section(h("p", null, h("strong", null, "The login that you came from has ended, or is in a namespace that was not searched. "),
+      "The leases below have its name, but may be somebody else's. ", byName));
+  }
+
+  return section(
+    h("p", null, `This person logs in at ${namespaces.name(home)}. Revoking there also ends all that they hold in the namespaces below. `,
+      holdings.list.length > 1 || holding.guests ? byName : null),
+    h("ul", { class: "rows" }, row(holding, holdings, place)));
+}
+
 function byNamespace(holdings, place) {
   const uncounted = "Not all matches were counted, so there may be more, also in other namespaces. They appear as these end.";
 
-  // The link of a person names the token that it was followed from. Namespaces with logins come next.
-  const origin = holdings.logins.get(place.query.from);
-  const rank = (holding) => (holding.namespace === origin ? 2 : Number(Boolean(holding.method)));
-  const list = [...holdings.list].sort((a, b) => rank(b) - rank(a));
-
   return h("section", { class: "panel holdings", key: "holdings", "aria-label": "Matches by namespace" },
     advice(holdings, place),
-    h("ul", { class: "rows" }, list.map((holding) => row(holding, holdings, place, holding.namespace === origin))),
+    h("ul", { class: "rows" }, holdings.list.map((holding) => row(holding, holdings, place))),
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
 }
 
@@ -74,7 +91,7 @@ function advice({ list }, place) {
   return h("p", { class: "hint" }, `A revocation acts in one namespace. ${ofLogin}`);
 }
 
-function row(holding, holdings, place, isOrigin) {
+function row(holding, holdings, place) {
   const name = namespaces.name(holding.namespace);
   const reason = lackIn(holding.namespace, holdings);
 
@@ -82,10 +99,10 @@ function row(holding, holdings, place, isOrigin) {
   if (holding.method) facts.push("with a login");
   if (holding.ended) facts.push(`${count(holding.ended)} ended but not yet destroyed`);
 
-  const remarks = [isOrigin ? "This is the login that you came from." : "", isOfPerson(place) ? ofGuests(holding) : ""];
+  const remark = isOfPerson(place) ? ofGuests(holding) : "";
 
   return h("li", { key: `/${holding.namespace}`, "data-holding": name },
-    h("span", { class: "breaks" }, h("strong", null, name), `: ${facts.join(", ")}`, h("span", { class: "sub" }, remarks.join(" "))),
+    h("span", { class: "breaks" }, h("strong", null, name), `: ${facts.join(", ")}`, h("span", { class: "sub" }, remark)),
     button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason, click: () => begin(holding, holdings, place) }));
 }
 
@@ -93,24 +110,29 @@ function row(holding, holdings, place, isOrigin) {
 function ofGuests({ guests, method }) {
   if (!guests) return "";
 
-  const leases = `${plural(guests, "lease belongs", "leases belong")} to a login in another namespace`;
-  return method ? `${leases}. Revoking here leaves ${guests === 1 ? "it" : "them"}.` : `${leases}, which stays if you revoke here.`;
+  if (method) return `Revoking here leaves ${plural(guests, "lease")} of a login of this name in another namespace.`;
+  return "The login is in another namespace. Revoking here ends these leases, but not the login.";
 }
 
 async function begin(holding, holdings, place) {
   const chosen = criteria.parameters(place);
 
   // The auth method keeps the revocation from somebody of the same name who has logged in above.
-  if (isOfPerson(place) && holding.method) chosen.auth = holding.method;
+  const mayHaveGuests = holding.guests > 0 || !holdings.isWhole;
+  if (isOfPerson(place) && holding.method && mayHaveGuests) chosen.auth = holding.method;
 
   const afterwards = [];
   if (holdings.list.length > 1 || holding.guests) afterwards.push("Close this to see whether other matches remain.");
   if (chosen.display_name) afterwards.push("This does not stop a new login: for that, remove the account where it logs in.");
 
+  // This number is for a token without previews. A login may hold more in the namespaces below.
+  const spared = isOfPerson(place) && chosen.auth ? holding.guests : 0;
+  const known = { total: holding.living + holding.ended - spared, more: !holdings.isWhole || Boolean(holding.method) };
+
   await revoke.found(chosen, {
     namespace: holding.namespace,
     shown: Object.entries(chosen).map(([name, value]) => `${name}=${value}`).join(" "),
-    known: { total: holding.living + holding.ended, more: !holdings.isWhole },
+    known,
     afterwards: afterwards.join(" "),
   });
 

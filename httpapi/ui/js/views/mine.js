@@ -1,7 +1,7 @@
 // The page for people without an operator's rights: what this sign-in holds, and the credentials that it may take. Only a button issues
 // anything.
 
-import { call, data, encode } from "../api.js";
+import { call, data, encode, Failure } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, last, parseTime } from "../format.js";
 import { filterField } from "../lists.js";
@@ -137,7 +137,7 @@ function lease(held, may, namespace) {
         h("span", { class: "mono quiet" }, last(held.id))),
       h("span", { class: "sub quiet" }, ends(held))),
     h("div", { class: "actions" },
-      button("Renew", { key: "renew", reason: cannotRenew, click: () => renew(held, pathFor("renew"), namespace) }),
+      button("Renew", { key: "renew", reason: cannotRenew, click: () => renew(held.id, pathFor("renew"), namespace) }),
       button("Revoke …", { key: "revoke", kind: "danger", click: () => revokeOne(held, pathFor("revoke")) })));
 }
 
@@ -152,24 +152,34 @@ function ends(held) {
   return ["Ends ", at(expiry), " unless you renew it, and ", at(latest), ` at the latest: ${limitOf(held)}`];
 }
 
-async function renew(held, path, namespace) {
+async function renew(id, path, namespace) {
   try {
+    const { found, isOwnExpiry } = await lookUp(id, namespace);
+
     // The lease ends with the token, which nothing else renews here. Only the list knows the result of both.
     const tokenExpiry = await renewToken();
-
-    // The list shows the token's expiry if that is sooner, so only a lookup tells how much the lease itself has left.
-    const lookup = await call("PUT", "sys/leases/lookup", { body: { lease_id: held.id }, namespace, accept: [403] });
-    if (lookup.status === 403 && tokenExpiry !== null && parseTime(held.expire_time) >= tokenExpiry) {
+    if (!isOwnExpiry && tokenExpiry !== null && parseTime(found.expire_time) >= tokenExpiry) {
       toast("The lease lasts as long as your token, so only that was renewed, if it needed to be.");
       return;
     }
 
-    const increment = lastGranted(lookup.body?.data ?? held);
-    const { body: renewed } = await call("PUT", path, { body: { lease_id: held.id, increment }, namespace });
+    const { body: renewed } = await call("PUT", path, { body: { lease_id: id, increment: lastGranted(found) }, namespace });
     toast(["Renewed.", ...(renewed.warnings ?? [])].join(" "));
   } catch (fault) {
     toast(sentence(fault), true);
   } finally {
     refresh();
   }
+}
+
+// lookUp returns a lease as it is now: {found, isOwnExpiry}. A token that may not look it up gets it from the list, which shows the token's
+// expiry instead if that is sooner.
+async function lookUp(id, namespace) {
+  const lookup = await call("PUT", "sys/leases/lookup", { body: { lease_id: id }, namespace, accept: [403] });
+  if (lookup.status !== 403) return { found: lookup.body.data, isOwnExpiry: true };
+
+  const own = await data("GET", "sys/leases/own", { query: { limit: most }, namespace });
+  const found = own.leases.find((held) => held.id === id);
+  if (!found) throw new Failure(400, ["this lease has ended"]);
+  return { found, isOwnExpiry: false };
 }

@@ -52,16 +52,18 @@ function fromAbove({ namespace, query }, widest) {
     h("a", { href: href("leases", "", { ...query, after: "" }, widest) }, `Search from ${namespaces.name(widest)}`));
 }
 
-function nothing({ next, similar }, place) {
+function nothing({ next, similar, warning }, place) {
   if (next) return empty("Nothing found yet", "No index covers this search, so the leases are scanned in batches.");
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
-  if (!similar) return empty("No match", "No lease here or in a namespace below meets all of the filters.");
+
+  const none = warning ? "No lease that was searched" : "No lease here or in a namespace below";
+  if (!similar) return empty("No match", `${none} meets all of the filters.`);
 
   const link = (name, i) => [i ? ", " : null, h("a", { href: criteria.changed(place, { display_name: name }) }, name)];
   const names = h("p", { class: "breaks", "data-nearest": true }, "The nearest display names that have leases: ", similar.names.map(link));
   const whole = "Not all names could be compared, so type the whole display name, such as oidc-sam@example.com.";
 
-  return empty(similar.names.length ? "Who do you mean?" : "No match", "No lease here or in a namespace below has exactly this name.",
+  return empty(similar.names.length ? "Who do you mean?" : "No match", `${none} has exactly this name.`,
     similar.names.length ? names : null,
     similar.isWhole ? null : h("p", null, whole));
 }

@@ -7,7 +7,7 @@ import * as namespaces from "../namespaces.js";
 import { button, linked } from "../parts.js";
 import { href } from "../routes.js";
 import { current } from "../session.js";
-import { troubles } from "./attention.js";
+import { isInherited, troubles } from "./attention.js";
 
 const few = 8; // rows without trouble that are shown at first
 const named = 3; // troubles of one team
@@ -43,6 +43,9 @@ function teamsOf(found, here) {
     const team = byPath.get(namespaces.teamOf(path, here)) ?? teamAt(here);
     team.quota ??= quota;
   }
+
+  const inherited = found.quotas?.list.find((quota) => isInherited(quota, here));
+  for (const team of byPath.values()) team.quota ??= inherited;
 
   const urgency = (team) => Math.max(0, ...team.troubles.map((trouble) => trouble.urgency), isFull(team.quota) ? 1 : 0);
   return [...byPath.values()].sort((a, b) => urgency(b) - urgency(a) || b.leases - a.leases || (a.path < b.path ? -1 : 1));
