@@ -255,6 +255,7 @@ function outlook({ fault, job, jobID }) {
   if (!jobID) return "Waiting for the cluster …";
   if (fault) return `${sentence(fault)} The job continues.`;
   if (job?.paused) return "Paused: nothing more is destroyed until the job is resumed. The leases are invalid either way.";
+  if (job?.failed) return "Some credentials could not be destroyed yet, and may still work at their target. The job keeps trying.";
   return "The leases are already invalid. You may close this: the job continues in the background.";
 }
 

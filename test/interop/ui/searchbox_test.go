@@ -88,17 +88,20 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	// Only the namesake is left, who must not be taken for the person.
 	p.press("dialog", "Close")
-	p.sees("The login that you came from has ended")
+	p.sees("None of these leases is of the login that you came from.")
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("the namesake's revocation is offered:\n%s", shown)
 	}
-	p.press(".holdings", "Go by the name alone")
-	p.press(".holdings", "Revoke in alike …")
 
 	// From within the team, the other login cannot be seen, and the page says so.
 	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
-	p.until("no dialog on another page", `!document.querySelector("dialog")`)
 	p.sees("No login with this name was found here.", "Search from root")
+
+	// Another page closes a dialog, also in the same namespace.
+	p.press(".holdings", "Revoke in alike/shop …")
+	p.sees("Revoke what was found")
+	p.goTo("jobs?namespace=alike/shop")
+	p.until("no dialog", `!document.querySelector("dialog")`)
 }
 
 func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {

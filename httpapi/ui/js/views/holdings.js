@@ -17,7 +17,7 @@ let unfoldedAt = ""; // the address of the search whose offer for everybody is u
 
 export function draw({ rows, holdings }, place) {
   if (!holdings) return null;
-  if (place.query.from && isOfPerson(place)) return ofOneLogin(holdings, place);
+  if (place.query.from && isOfPerson(place)) return ofOneLogin(rows, holdings, place);
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
   const hasGuests = isOfPerson(place) && holdings.list.some((holding) => holding.guests);
@@ -51,21 +51,24 @@ function here(holdings, place) {
 const isOfPerson = (place) => Object.keys(criteria.parameters(place)).join() === "display_name";
 
 // ofOneLogin offers to revoke the person whose lease was followed here.
-function ofOneLogin(holdings, place) {
+function ofOneLogin(rows, holdings, place) {
   const home = holdings.logins.get(place.query.from);
   const holding = holdings.list.find(({ namespace }) => namespace === home);
-  const byName = h("a", { href: criteria.changed(place, { from: "" }) }, "Go by the name alone");
   const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
 
-  if (!holding) {
-    return section(h("p", null, h("strong", null, "The login that you came from has ended, or is in a namespace that was not searched. "),
-      "The leases below have its name, but may be somebody else's. ", byName));
+  if (holding) {
+    return section(
+      h("p", null, `This person logs in at ${namespaces.name(home)}. Revoking there also ends all that they hold in the namespaces below.`),
+      h("ul", { class: "rows" }, row(holding, holdings, place)));
   }
 
-  return section(
-    h("p", null, `This person logs in at ${namespaces.name(home)}. Revoking there also ends all that they hold in the namespaces below. `,
-      holdings.list.length > 1 || holding.guests ? byName : null),
-    h("ul", { class: "rows" }, row(holding, holdings, place)));
+  const others = "All other leases with this name may be somebody else's, so no revocation by name is offered.";
+  if (rows.some((lease) => lease.requester?.accessor === place.query.from)) {
+    return section(h("p", null, h("strong", null, "The login that you came from has ended, or is in a namespace above. "),
+      `Its leases are marked below: open one to revoke it. ${others}`));
+  }
+  return section(h("p", null, h("strong", null, "None of these leases is of the login that you came from. "),
+    "They have its name, but may be somebody else's, so no revocation by name is offered."));
 }
 
 function byNamespace(holdings, place) {

@@ -128,7 +128,9 @@ function requester({ requester: r, namespace }, place, { widest, holdings }) {
   const role = who.person(r) ? h("a", { class: "sub quiet", href: ofLogin }, who.name(r)) : null;
   const loginAt = holdings?.logins.get(r.accessor) ?? namespace;
   const home = loginAt === namespace ? null : h("span", { class: "sub quiet" }, `logged in at ${namespaces.name(loginAt)}`);
-  return [h("a", { href: personAddress(r, widest) }, name), role, home];
+  const isFollowed = Boolean(r.accessor) && r.accessor === place.query.from;
+  const mark = isFollowed ? h("strong", { class: "sub" }, "the login that you came from") : null;
+  return [h("a", { href: personAddress(r, widest) }, name), role, home, mark];
 }
 
 function pager({ rows, next }, place) {
