@@ -42,6 +42,8 @@ var tinyModule = map[string]string{
 	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
 	"test/d/d_test.go": tinyTest("", "TestSized", "_ = testing.Short()"),
 
+	"scripts/lint-scripts.sh": "#!/bin/sh\n", // the tiny module has no scripts to check
+
 	"test/interop/go.mod":           "module tiny/test/interop\n\ngo 1.26\n",
 	"test/interop/c/plain_test.go":  tinyTest("", "TestNested", ""),
 	"test/interop/c/tagged_test.go": tinyTest("//go:build integration", "TestNestedIntegration", ""),
