@@ -51,7 +51,15 @@ func (c *core) requester(l *lease.Lease) lease.Requester {
 	} else if rec := c.leases.Get(t.LeaseID); rec != nil {
 		tokenLease = rec.Lease
 	}
-	return lease.Requester{Accessor: t.Accessor, DisplayName: t.DisplayName, Login: c.mounts.LoginOf(t, tokenLease)}
+	who := lease.Requester{Accessor: t.Accessor, DisplayName: t.DisplayName, Login: c.mounts.LoginOf(t, tokenLease)}
+
+	// The result is stored when the lease ends, so it must not say more than an older member would store.
+	if c.level >= feature.LoginNamespaces {
+		if home, ok := c.mounts.Namespace(c.mounts.LoginNamespace(t)); ok {
+			who.LoginNamespace = lease.NamespaceName(home.Path)
+		}
+	}
+	return who
 }
 
 // rememberRequester returns the requester to store with a lease that ends, because its token may be gone before it. Leases of one token

@@ -6329,6 +6329,7 @@ type Requester struct {
 	DisplayName   string                 `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Auth          string                 `protobuf:"bytes,3,opt,name=auth,proto3" json:"auth,omitempty"` // path of the auth method of its login
 	AuthRole      string                 `protobuf:"bytes,4,opt,name=auth_role,json=authRole,proto3" json:"auth_role,omitempty"`
+	AuthNamespace string                 `protobuf:"bytes,5,opt,name=auth_namespace,json=authNamespace,proto3" json:"auth_namespace,omitempty"` // name of the namespace of that login; from level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6387,6 +6388,13 @@ func (x *Requester) GetAuth() string {
 func (x *Requester) GetAuthRole() string {
 	if x != nil {
 		return x.AuthRole
+	}
+	return ""
+}
+
+func (x *Requester) GetAuthNamespace() string {
+	if x != nil {
+		return x.AuthNamespace
 	}
 	return ""
 }
@@ -9528,12 +9536,13 @@ const file_command_proto_rawDesc = "" +
 	"\trequester\x18\n" +
 	" \x01(\v2\x1c.leasehold.command.RequesterR\trequester\x12\x14\n" +
 	"\x05paced\x18\v \x01(\bR\x05paced\x12\x14\n" +
-	"\x05waits\x18\f \x01(\x05R\x05waits\"{\n" +
+	"\x05waits\x18\f \x01(\x05R\x05waits\"\xa2\x01\n" +
 	"\tRequester\x12\x1a\n" +
 	"\baccessor\x18\x01 \x01(\tR\baccessor\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x12\n" +
 	"\x04auth\x18\x03 \x01(\tR\x04auth\x12\x1b\n" +
-	"\tauth_role\x18\x04 \x01(\tR\bauthRole\"\xb9\x05\n" +
+	"\tauth_role\x18\x04 \x01(\tR\bauthRole\x12%\n" +
+	"\x0eauth_namespace\x18\x05 \x01(\tR\rauthNamespace\"\xb9\x05\n" +
 	"\x05Lease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +

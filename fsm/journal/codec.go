@@ -22,7 +22,8 @@ const (
 	textAddress
 	textCause
 	textError
-	sharedTexts // the number of these fields
+	textLoginNamespace // written only if a flag says so, since earlier releases have none
+	sharedTexts        // the number of these fields
 )
 
 // encoder writes the records of one chunk. The bytes depend only on the records of the chunk, not on when the encoder was made.
@@ -89,7 +90,7 @@ func appendTime(buf []byte, t, base lease.Time) []byte {
 
 // append writes a record. decoder.record reads the fields in the same order.
 func (e *encoder) append(buf []byte, r *Record) []byte {
-	// The flags hold the booleans, and whether the digest of a name follows.
+	// The flags hold the booleans, and whether the record has the digest of a name, and the namespace of the login.
 	var flags byte
 	if r.Plain {
 		flags |= 1
@@ -105,6 +106,9 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		flags |= 8
 		name = r.Name[:]
 	}
+	if r.From.LoginNamespace != "" {
+		flags |= 16
+	}
 
 	buf = append(buf, byte(r.Kind), flags)
 	buf = append(buf, name...)
@@ -117,12 +121,15 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		e.address, e.bytes = r.From.Address, string(r.From.Address.AsSlice())
 	}
 
-	for field, s := range [sharedTexts]string{
+	for field, s := range [textLoginNamespace]string{
 		textDirectory: r.ID[:cut], textNamespace: r.Namespace, textMount: r.Mount, textRole: r.Role,
 		textAccessor: r.From.Accessor, textDisplayName: r.From.DisplayName, textAuth: r.From.Auth, textAuthRole: r.From.Role,
 		textAddress: e.bytes, textCause: string(r.Cause), textError: r.Error,
 	} {
 		buf = e.text(buf, field, s)
+	}
+	if r.From.LoginNamespace != "" {
+		buf = e.text(buf, textLoginNamespace, r.From.LoginNamespace)
 	}
 	buf = appendText(buf, r.ID[cut:])
 
@@ -219,6 +226,9 @@ func (d *decoder) record(number uint64) Record {
 	r.From.Accessor, r.From.DisplayName, r.From.Auth, r.From.Role = d.text(), d.text(), d.text(), d.text()
 	r.From.Address, _ = netip.AddrFromSlice([]byte(d.text()))
 	r.Cause, r.Error = lease.Cause(d.text()), d.text()
+	if head[1]&16 != 0 {
+		r.From.LoginNamespace = d.text()
+	}
 	r.ID = directory + d.take(d.number())
 
 	r.Issued, r.Expires, r.LastRenewal, r.Ended = d.time(r.Time), d.time(r.Time), d.time(r.Time), d.time(r.Time)

@@ -24,7 +24,8 @@ func sample(n int) journal.Record {
 		Seq: uint64(10 + n), Time: at, Kind: journal.Revoked, ID: fmt.Sprintf("database/creds/app-%d/lease%07d", n%5, n),
 		Namespace: "ns1", Mount: "database/", Role: fmt.Sprint("app-", n%5),
 		From: lease.Origin{Requester: lease.Requester{Accessor: fmt.Sprint("acc", n%7), DisplayName: "kubernetes-bot",
-			Login: lease.Login{Auth: "auth/kubernetes/", Role: "builds"}}, Address: netip.MustParseAddr("10.1.2.3")},
+			Login: lease.Login{Auth: "auth/kubernetes/", Role: "builds"}, LoginNamespace: []string{"", "root", "shop/"}[n%3]},
+			Address: netip.MustParseAddr("10.1.2.3")},
 		Plain: n%2 == 0, Token: n%3 == 0, Issued: at - 3600*second, Expires: at + 5*second, LastRenewal: at - second, Renewals: uint32(n),
 		Cause: lease.CauseExpired, Ended: at - 2*second, Attempts: uint32(n % 4), Error: strings.Repeat("é", n%3),
 	}

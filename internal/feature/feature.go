@@ -102,7 +102,8 @@ const (
 
 	// Level 15: no commands.
 
-	KeptTurns     = 15 // a lease that is due keeps its place in its queue when it is revoked again
-	WrapsInQuotas = 15 // the tokens of sys/wrapping/wrap count in lease quotas
-	StorageQuotas = 15 // a quota may limit the bytes of a tenant, which an older leader would ignore
+	KeptTurns       = 15 // a lease that is due keeps its place in its queue when it is revoked again
+	WrapsInQuotas   = 15 // the tokens of sys/wrapping/wrap count in lease quotas
+	StorageQuotas   = 15 // a quota may limit the bytes of a tenant, which an older leader would ignore
+	LoginNamespaces = 15 // ended leases, events and history keep the namespace in which the requester has logged in
 )

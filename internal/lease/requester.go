@@ -15,6 +15,10 @@ type Requester struct {
 	Accessor    string
 	DisplayName string
 	Login
+
+	// LoginNamespace is the NamespaceName of the namespace in which the login took place: that of the lease, or one above it. Each
+	// namespace has its own auth methods, so two people can be alike in all other names.
+	LoginNamespace string
 }
 
 // IsNameOfChild reports whether a display name has the form that a token gets when another token creates it, and not a login.

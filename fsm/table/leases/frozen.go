@@ -171,7 +171,7 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits}
 		if who := e.Requester; who != nil {
 			rec.Ending.Requester = &command.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
-				Auth: who.Auth, AuthRole: who.Role}
+				Auth: who.Auth, AuthRole: who.Role, AuthNamespace: who.LoginNamespace}
 		}
 	}
 	return rec
@@ -197,7 +197,7 @@ func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 			OtherJobs: e.OtherJobs, Paced: e.Paced, Waits: e.Waits}
 		if who := e.Requester; who != nil {
 			l.Ending.Requester = &lease.Requester{Accessor: who.Accessor, DisplayName: who.DisplayName,
-				Login: lease.Login{Auth: who.Auth, Role: who.AuthRole}}
+				Login: lease.Login{Auth: who.Auth, Role: who.AuthRole}, LoginNamespace: who.AuthNamespace}
 		}
 	}
 	return l

@@ -92,13 +92,15 @@ func (r *Record) NextSecret() *Record { return r.ownNext }
 // SharedRequester returns who requested a lease whose token exists. The secrets of one token share the value for as long as the token has
 // any that have not ended.
 func (t *Table) SharedRequester(l *lease.Lease) *lease.Requester {
+	who := t.lookups.Requester(l)
 	o := t.owners[l.Owner]
 	if o == nil {
-		return new(t.lookups.Requester(l))
+		return new(who)
 	}
 
-	if o.requester == nil {
-		o.requester = new(t.lookups.Requester(l))
+	// A value from before a rise of the feature level says less than the one that a node with a fresh snapshot would store.
+	if o.requester == nil || *o.requester != who {
+		o.requester = new(who)
 	}
 	return o.requester
 }
