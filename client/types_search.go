@@ -13,6 +13,9 @@ type Requester struct {
 	Auth     string `json:"auth,omitempty"`
 	AuthRole string `json:"auth_role,omitempty"`
 
+	// AuthNamespace is the namespace of that login, such as "payments/" or "root". It tells people of the same name apart.
+	AuthNamespace string `json:"auth_namespace,omitempty"`
+
 	Address string `json:"address,omitempty"` // IP address of the client
 }
 

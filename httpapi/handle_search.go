@@ -197,7 +197,7 @@ func (c *call) explainSearch(covered *scope, req lessor.SearchRequest, none bool
 
 	if req.Auth != "" && len(covered.namespaces) > 1 {
 		c.tellNotCovered("-auth may miss what a login holds in namespaces below its own: " +
-			"leave it out, and filter -format=csv by its columns auth and auth_role")
+			"leave it out, and filter -format=csv by its columns auth_namespace, auth and auth_role")
 	}
 }
 

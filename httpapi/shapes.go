@@ -80,7 +80,7 @@ func describeRequester(f lease.Origin) *client.Requester {
 	if f == (lease.Origin{}) {
 		return nil
 	}
-	r := &client.Requester{Accessor: f.Accessor, DisplayName: f.DisplayName, Auth: f.Auth, AuthRole: f.Role}
+	r := &client.Requester{Accessor: f.Accessor, DisplayName: f.DisplayName, Auth: f.Auth, AuthRole: f.Role, AuthNamespace: f.LoginNamespace}
 	if f.Address.IsValid() {
 		r.Address = f.Address.String()
 	}

@@ -70,6 +70,7 @@ func (c Choice) Pick(l *client.FoundLease) (picked client.FoundLease) {
 	}
 	if c.isFull {
 		picked.MaxExpireTime, picked.LimitedBy = l.MaxExpireTime, l.LimitedBy
+		authNamespace.keep(&picked, l)
 	}
 	return picked
 }

@@ -77,7 +77,11 @@ var onRequest = []field{
 	{"engine", func(to, from *foundLease) { to.Engine = from.Engine }, func(l *foundLease) string { return l.Engine }},
 	{"username", func(to, from *foundLease) { to.Username = from.Username }, func(l *foundLease) string { return l.Username }},
 	{"end_time", func(to, from *foundLease) { to.EndTime = from.EndTime }, func(l *foundLease) string { return timeCell(l.EndTime) }},
+	authNamespace,
 }
+
+// authNamespace is also in every result that has all usual fields, unless that is a table.
+var authNamespace = requesterField("auth_namespace", func(r *client.Requester) *string { return &r.AuthNamespace })
 
 // requesterFields are the fields that the name "requester" stands for.
 var requesterFields = []string{"accessor", "display_name", "auth", "auth_role", "address"}

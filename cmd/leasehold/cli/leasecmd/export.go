@@ -18,8 +18,8 @@ import (
 const exportPage = 10_000
 
 // exportColumns are the columns of a file for people.
-var exportColumns = []string{"namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "address",
-	"issue_time", "status", "expire_time", "end_time", "id"}
+var exportColumns = []string{"namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "auth_namespace",
+	"address", "issue_time", "status", "expire_time", "end_time", "id"}
 
 // nameColumns is how many of exportColumns, from the first, hold names that users have chosen.
 const nameColumns = 8

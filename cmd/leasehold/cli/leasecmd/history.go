@@ -83,6 +83,10 @@ func printHistory(out *kit.Output, h *client.LeaseHistory) {
 		{"renewals", fmt.Sprint(h.Renewals)}, {"last renewal", localTime(h.LastRenewal)}, {"expires", localTime(h.ExpireTime)},
 		{"ended", localTime(h.EndTime)}, {"cause", h.Cause}, {"failed attempts", fmt.Sprint(h.Attempts)}, {"last error", h.RevokeError}}
 
+	if from.AuthNamespace != "" {
+		rows = append(rows, []string{"logged in at", from.AuthNamespace})
+	}
+
 	// For a lease that is gone, h.Time is when it was removed.
 	if !h.Living {
 		rows = append(rows, []string{"gone", localTime(&h.Time)})

@@ -1,0 +1,113 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// newRigForAlex returns a rig at a feature level, with the namespace team and an engine at team/db.
+func newRigForAlex(t *testing.T, level uint32) *rig {
+	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}, FeatureLevel: level})
+	want(t, "the namespace", r.root("POST", "sys/namespaces/team", ""), 200)
+	want(t, "the engine", r.root("POST", "team/sys/mounts/db", `{"type":"fake"}`), 204)
+	return r
+}
+
+// logInAlex creates the user alex in a namespace, and returns the token of a login.
+func (r *rig) logInAlex(namespace string) string {
+	rules := policyBody(`path "*" { capabilities = ["read", "update"] }`)
+	want(r.t, "the policy", r.root("PUT", namespace+"sys/policies/acl/staff", rules), 204)
+	want(r.t, "the method", r.root("POST", namespace+"sys/auth/userpass", `{"type":"userpass"}`), 204)
+	want(r.t, "the user", r.root("POST", namespace+"auth/userpass/users/alex", `{"password":"secret","policies":"staff"}`), 204)
+
+	login := r.call("POST", namespace+"auth/userpass/login/alex", "", `{"password":"secret"}`)
+	want(r.t, "the login", login, 200)
+	return login.body["auth"].(map[string]any)["client_token"].(string)
+}
+
+// homeInLookup returns the auth_namespace in the lookup of a lease of the namespace team.
+func (r *rig) homeInLookup(id string) string {
+	return homeIn(r.t, r.root("PUT", "team/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id)))
+}
+
+// homeInHistory is homeInLookup for the history.
+func (r *rig) homeInHistory(id string) string {
+	return homeIn(r.t, r.root("GET", "team/sys/leases/history/"+id, ""))
+}
+
+func homeIn(t testing.TB, got reply) string {
+	requester, ok := got.data()["requester"].(map[string]any)
+	if !ok {
+		t.Fatalf("got %d %s, want a requester", got.status, got.text)
+	}
+
+	name, _ := requester["auth_namespace"].(string)
+	return name
+}
+
+func TestALeaseTellsPeopleOfOneNameApartAlsoOnceTheirTokensAreGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		guest, local := r.logInAlex(""), r.logInAlex("team/")
+		homes := map[string]string{r.issue("team/db/creds/app", guest, ""): "root", r.issue("team/db/creds/app", local, ""): "team/"}
+
+		check := func(when string, homeOf func(id string) string) {
+			t.Helper()
+			for id, home := range homes {
+				if got := homeOf(id); got != home {
+					t.Errorf("%s, the login is in %q, want %q", when, got, home)
+				}
+			}
+		}
+		check("while they are active", r.homeInLookup)
+
+		table := r.root("GET", "team/sys/leases/search?mount=db&format=csv&fields=id,auth_namespace", "").text
+		for id, home := range homes {
+			if row := id + "," + home + "\n"; !strings.Contains(table, row) {
+				t.Errorf("the table lacks the row %q:\n%s", row, table)
+			}
+		}
+
+		want(t, "the guest's logout", r.call("POST", "auth/token/revoke-self", guest, ""), 204)
+		want(t, "the local logout", r.call("POST", "team/auth/token/revoke-self", local, ""), 204)
+		if err := r.Proposer.Reload(); err != nil {
+			t.Fatal(err)
+		}
+		check("after their end and a restart", r.homeInLookup)
+
+		r.Settle()
+		check("once they are gone", r.homeInHistory)
+	})
+}
+
+// An older member stores no namespace of a login, so no member may. The token's other leases get it once the level has risen.
+func TestTheNamespaceOfALoginIsKeptOnlyFromItsFeatureLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.LoginNamespaces-1)
+		alex := r.logInAlex("")
+		early, late := r.issue("team/db/creds/app", alex, ""), r.issue("team/db/creds/app", alex, "")
+		revoke := func(id string) { r.root("PUT", "team/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":false}`, id)) }
+
+		revoke(early)
+		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: feature.LoginNamespaces}); err != nil {
+			t.Fatal(err)
+		}
+		revoke(late)
+		r.Settle()
+
+		if got := r.homeInHistory(early); got != "" {
+			t.Errorf("the lease that ended before the rise has the login in %q, want none", got)
+		}
+		if got := r.homeInHistory(late); got != "root" {
+			t.Errorf("the lease that ended after the rise has the login in %q, want root", got)
+		}
+	})
+}
