@@ -12,8 +12,8 @@ import { href } from "./routes.js";
 const mostRows = 100_000; // a browser holds the whole file in memory
 const page = 10_000;
 
-const columns = ["namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "address",
-  "issue_time", "status", "expire_time", "end_time", "id"];
+const columns = ["namespace", "engine", "mount", "role", "username", "display_name", "auth", "auth_role", "auth_namespace",
+  "address", "issue_time", "status", "expire_time", "end_time", "id"];
 const nameColumns = 8; // so many, from the first, hold names that users have chosen
 
 // exportButton saves the leases that a search with these parameters finds. With a reason, it is disabled.

@@ -1,7 +1,12 @@
 // Who requested a lease. For machines that is the login, by method and role, since all AppRole clients share one display name. People
 // share a role instead, and their display names tell them apart.
 
+import * as namespaces from "./namespaces.js";
+
 const plainTokens = "token";
+
+// home returns the namespace in which a requester has logged in. It is null for what an earlier version has recorded.
+export const home = (r) => (r?.auth_namespace ? namespaces.parse(r.auth_namespace) : null);
 
 // login shortens the path of an auth method, with or without a role after it, to the form that a search takes: "approle/ci".
 export const login = (path) => path.replace(/^auth\//, "").replace(/\/$/, "");

@@ -70,7 +70,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "logged in at alike")
+	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "not this person: logged in at alike")
 	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
@@ -88,10 +88,17 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	// Only the namesake is left, who must not be taken for the person.
 	p.press("dialog", "Close")
-	p.sees("None of these leases is of the login that you came from.")
+	p.sees("They are not logged in now, and no lease has their name.", "not this person: logged in at alike")
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("the namesake's revocation is offered:\n%s", shown)
 	}
+
+	// The history knows as well whose a lease was.
+	p.expect("status of 400") // the lookup of a lease that is gone
+	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
+	p.sees("logged in at alike/shop")
+	p.press("main", "Find or revoke all that this person holds")
+	p.sees("This person logs in at alike/shop.", "They are not logged in now")
 
 	// From within the team, the other login cannot be seen, and the page says so.
 	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
@@ -102,6 +109,38 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 	p.sees("Revoke what was found")
 	p.goTo("jobs?namespace=alike/shop")
 	p.until("no dialog", `!document.querySelector("dialog")`)
+}
+
+// Whoever asks who ran a query has a lease that is gone, and a person who has logged in anew since.
+func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
+	const everywhere = `path "*" { capabilities = ["create", "update"] }`
+	team(t, "again")
+	team(t, "again/shop", "orders")
+	for _, namespace := range []string{"again", "again/shop"} {
+		ask(t, 204, "POST", namespace+"/sys/auth/userpass", `{"type":"userpass"}`)
+	}
+	gone := issueAs(t, logInByPassword(t, "again/", "kim", everywhere), "again/shop/orders/app", "1h")
+	ask(t, 204, "PUT", "again/sys/leases/revoke-prefix/auth/userpass", `{"sync":true}`)
+	ofPerson := issueAs(t, logInByPassword(t, "again/", "kim", everywhere), "again/shop/orders/app", "1h")
+	ofNamesake := issueAs(t, logInByPassword(t, "again/shop/", "kim", everywhere), "again/shop/orders/app", "1h")
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.expect("status of 400") // the lookup of a lease that is gone
+	p.goTo("lease/" + gone + "?namespace=again/shop")
+	p.press("main", "Find or revoke all that this person holds")
+	p.sees("This person logs in at again.")
+	p.press(".holdings", "Revoke in again …")
+	p.typeInto("dialog input", "revoke")
+	p.press("dialog", "Revoke 2 leases")
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+	if lives(t, "again/shop", ofPerson) {
+		t.Error("the person's lease lives")
+	}
+	if !lives(t, "again/shop", ofNamesake) {
+		t.Error("the namesake's lease was revoked")
+	}
 }
 
 func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {

@@ -52,7 +52,9 @@ export function canRevoke(query) {
 
 // changed returns the address of a search with other values, from its first page.
 export function changed(place, changes) {
-  return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", ...changes });
+  // Where one person logs in says nothing about another.
+  const home = "display_name" in changes ? "" : place.query.home;
+  return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", home, ...changes });
 }
 
 let chosen = criteria[0][0];

@@ -50,7 +50,7 @@ export async function find(place, signal) {
     found.warning = living.rows.length && !past.isDenied ? living.warning : past.warning;
   }
 
-  if (isEmpty && parameters.display_name) found.similar = await similarNames(place, parameters, signal);
+  if (isEmpty && parameters.display_name && !place.query.home) found.similar = await similarNames(place, parameters, signal);
   if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countByNamespace(place, living, parameters, signal);
 
   const wasCostly = living.pieces > 1 || parameters.username || found.similar || (found.holdings && found.next);
@@ -156,44 +156,65 @@ async function onlyNameOf(person, names, signal) {
   return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
 }
 
-// countByNamespace returns where the matches of a search are: {list, isWhole, logins, may}. The list is that of holdingsOf. logins has the
-// namespace of each login among the matches, by its accessor. may reports whether the token may revoke in a namespace.
+// countByNamespace returns where the matches of a search are: {list, isWhole, homes, may}. The list is that of holdingsOf. homes counts
+// the matches by where their holders have logged in. may reports whether the token may revoke in a namespace.
 async function countByNamespace(place, living, parameters, signal) {
   let { rows, next } = living;
 
   // One page tells only of the first namespaces, and some orders leave out the leases that have ended.
   if (next || place.query.after || place.query.sort) {
-    const query = { ...parameters, fields: "namespace,status,mount,accessor,auth", limit: counted, include_child_namespaces: true };
+    const fields = living.warning === onlyThisNamespace ? "status,mount,auth" : "namespace,status,mount,auth,auth_namespace";
+    const query = { ...parameters, fields, limit: counted, include_child_namespaces: true };
     const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
     rows = leasesOf(found, query, place);
     next = found?.next;
   }
 
-  const logins = new Map(rows.filter(isLogin).map((lease) => [lease.requester.accessor, lease.namespace]));
-  const list = holdingsOf(rows, living.rows, logins);
+  const list = holdingsOf(rows, living.rows);
 
   const pathIn = (namespace) => namespaces.prefixFrom(place.namespace, namespace) + searchPath;
   const may = await capabilities(list.map(({ namespace }) => pathIn(namespace)), signal);
-  return { list, isWhole: !next, logins, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
+  return { list, isWhole: !next, homes: homesOf(rows), may: (namespace) => may(pathIn(namespace), "update", "sudo") };
 }
 
 const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
 
 // isLogin reports whether a lease is that of a valid token, whether a login or another token has created it.
-const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester?.accessor && lease.mount?.startsWith("auth/"));
+const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester && lease.mount?.startsWith("auth/"));
 
-// holdingsOf counts leases by namespace: {namespace, living, ended, method, guests}. method is the auth method of a login there, if any.
-// guests are those of the living whose login is elsewhere. The namespaces of shown are listed even if the count has stopped before them.
-function holdingsOf(rows, shown, logins) {
+// holdingsOf counts leases by namespace: {namespace, living, ended, method, guests, unplaced}. method is the auth method of a login there,
+// if any. Of the living, guests have their login elsewhere, and unplaced do not say where. The namespaces of shown are listed even if the
+// count has stopped before them.
+function holdingsOf(rows, shown) {
   const paths = [...new Set([...rows, ...shown].map((lease) => lease.namespace))].sort();
-  const byNamespace = new Map(paths.map((namespace) => [namespace, { namespace, living: 0, ended: 0, method: "", guests: 0 }]));
+  const byNamespace = new Map(paths.map((path) => [path, { namespace: path, living: 0, ended: 0, method: "", guests: 0, unplaced: 0 }]));
 
   for (const lease of rows) {
     const holding = byNamespace.get(lease.namespace);
-    holding[hasEnded(lease) ? "ended" : "living"]++;
+    if (hasEnded(lease)) {
+      holding.ended++;
+      continue;
+    }
 
-    if (isLogin(lease)) holding.method ||= who.login(lease.requester.auth ?? lease.mount);
-    else if (!hasEnded(lease) && logins.get(lease.requester?.accessor) !== lease.namespace) holding.guests++;
+    holding.living++;
+    const home = who.home(lease.requester);
+    if (home !== null && home !== lease.namespace) holding.guests++;
+    else if (isLogin(lease)) holding.method ||= who.login(lease.requester.auth ?? lease.mount);
+    else if (home === null) holding.unplaced++;
   }
   return [...byNamespace.values()];
+}
+
+// homesOf counts leases by the namespace of their login, as far as that is known: a Map of {living, ended}.
+function homesOf(rows) {
+  const homes = new Map();
+
+  for (const lease of rows) {
+    const home = who.home(lease.requester);
+    if (home === null) continue;
+
+    if (!homes.has(home)) homes.set(home, { living: 0, ended: 0 });
+    homes.get(home)[hasEnded(lease) ? "ended" : "living"]++;
+  }
+  return homes;
 }

@@ -1,7 +1,7 @@
 // The offer to revoke what a search has found. A revocation acts in one namespace, so there is one for each that has matches.
 //
-// A name does not identify a person: each namespace can have its own "userpass-alex". So the link of a lease's holder names the token too,
-// as "from", and then only the namespace of that login is offered. If that login is not found, the page does not guess, and offers none.
+// A name does not identify a person: each namespace can have its own "userpass-alex". So the link of a lease's holder also names the
+// namespace of the login, as "home", and then only that is offered. If the lease does not say it, the page does not guess, and offers none.
 
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
@@ -15,12 +15,17 @@ import { forget } from "./finding.js";
 
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
-export function draw({ rows, holdings }, place) {
+export const unknownHome = "?"; // no namespace can have this name
+
+// isOfOnePerson reports whether a search has come from the link of a lease's holder.
+export const isOfOnePerson = (place) => Boolean(place.query.home) && isOfPerson(place);
+
+export function draw({ rows, holdings, next, warning }, place) {
+  if (isOfOnePerson(place)) return ofOnePerson(holdings, !warning && (holdings?.isWhole ?? !next), place);
   if (!holdings) return null;
-  if (place.query.from && isOfPerson(place)) return ofOneLogin(rows, holdings, place);
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
-  const hasGuests = isOfPerson(place) && holdings.list.some((holding) => holding.guests);
+  const hasGuests = isOfPerson(place) && holdings.list.some((holding) => holding.guests || !holding.method);
   const offer = isOnlyHere && !hasGuests ? here(holdings, place) : byNamespace(holdings, place);
 
   // Whoever looks for one person must not meet the button that ends everybody's access first.
@@ -50,25 +55,40 @@ function here(holdings, place) {
 // isOfPerson reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
 const isOfPerson = (place) => Object.keys(criteria.parameters(place)).join() === "display_name";
 
-// ofOneLogin offers to revoke the person whose lease was followed here.
-function ofOneLogin(rows, holdings, place) {
-  const home = holdings.logins.get(place.query.from);
-  const holding = holdings.list.find(({ namespace }) => namespace === home);
+// ofOnePerson offers to revoke the person whose lease was followed here, and says what they still hold. isWhole means that the search has
+// left nothing out. holdings is null if it has found nothing.
+function ofOnePerson(holdings, isWhole, place) {
   const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
+  const verdict = (lead, rest) => h("p", null, h("strong", null, lead), ` ${rest}`);
+
+  if (place.query.home === unknownHome) {
+    return section(verdict("It was not recorded where this person has logged in.",
+      "Leases with this name may be somebody else's, so no revocation by name is offered."));
+  }
+
+  const home = namespaces.parse(place.query.home);
+  const { living = 0, ended = 0 } = holdings?.homes.get(home) ?? {};
+  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
+  const where = `This person logs in at ${namespaces.name(home)}.`;
+
+  const haveEnded = ended === 1 ? "1 lease of theirs has ended" : `${count(ended)} leases of theirs have ended`;
+  const remains = ended ? h("p", { class: "warn-text" }, `${haveEnded}, but the credential may work until it is destroyed.`) : null;
 
   if (holding) {
     return section(
-      h("p", null, `This person logs in at ${namespaces.name(home)}. Revoking there also ends all that they hold in the namespaces below.`),
-      h("ul", { class: "rows" }, row(holding, holdings, place)));
+      h("p", null, `${where} Revoking there also ends all that they hold in the namespaces below.`),
+      h("ul", { class: "rows" }, row(holding, holdings, place)),
+      remains);
   }
+  if (!namespaces.within(home, place.namespace)) {
+    return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."), remains);
+  }
+  if (living || !isWhole) {
+    return section(verdict(where, "Their login is not among what was searched. Open a lease of theirs to revoke it."), remains);
+  }
+  if (ended) return section(verdict(where, "They are not logged in now."), remains);
 
-  const others = "All other leases with this name may be somebody else's, so no revocation by name is offered.";
-  if (rows.some((lease) => lease.requester?.accessor === place.query.from)) {
-    return section(h("p", null, h("strong", null, "The login that you came from has ended, or is in a namespace above. "),
-      `Its leases are marked below: open one to revoke it. ${others}`));
-  }
-  return section(h("p", null, h("strong", null, "None of these leases is of the login that you came from. "),
-    "They have its name, but may be somebody else's, so no revocation by name is offered."));
+  return section(verdict(where, "They are not logged in now, and no lease has their name. That does not stop a new login."));
 }
 
 function byNamespace(holdings, place) {
@@ -80,14 +100,15 @@ function byNamespace(holdings, place) {
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
 }
 
-function advice({ list }, place) {
-  const withLogin = list.filter((holding) => holding.method).length;
+function advice({ list, homes }, place) {
+  const withLogin = list.filter((holding) => holding.method).map((holding) => holding.namespace);
+  const people = new Set([...withLogin, ...homes.keys()]).size;
   const ofLogin = "Revoking a login also ends all that it holds in the namespaces below.";
 
-  if (isOfPerson(place) && withLogin > 1) {
-    return h("p", { class: "warn-text" }, `This name has logins in ${withLogin} namespaces, which may be different people. ${ofLogin}`);
+  if (isOfPerson(place) && people > 1) {
+    return h("p", { class: "warn-text" }, `This name has logins in ${people} namespaces, which may be different people. ${ofLogin}`);
   }
-  if (isOfPerson(place) && !withLogin) {
+  if (isOfPerson(place) && !withLogin.length) {
     return h("p", { class: "warn-text" }, "No login with this name was found here. It may be in a namespace above, and can then take ",
       "new credentials until it is revoked there.");
   }
@@ -121,7 +142,7 @@ async function begin(holding, holdings, place) {
   const chosen = criteria.parameters(place);
 
   // The auth method keeps the revocation from somebody of the same name who has logged in above.
-  const mayHaveGuests = holding.guests > 0 || !holdings.isWhole;
+  const mayHaveGuests = holding.guests > 0 || holding.unplaced > 0 || !holdings.isWhole;
   if (isOfPerson(place) && holding.method && mayHaveGuests) chosen.auth = holding.method;
 
   const afterwards = [];

@@ -5,6 +5,7 @@ import { call, warningOf } from "../api.js";
 import * as charts from "../charts.js";
 import { h } from "../dom.js";
 import { duration, exact, last, now, parseTime, plural } from "../format.js";
+import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, body, downFor, earlierEnd, empty, icon, limitOf, panel, when } from "../parts.js";
 import { href } from "../routes.js";
@@ -190,6 +191,7 @@ function requester(r, widest) {
     h("strong", { class: "breaks" }, name || "somebody"),
     r.display_name && r.display_name !== name ? [" as ", h("span", { class: "breaks" }, r.display_name)] : null,
     r.address ? [" from ", h("span", { class: "mono" }, r.address)] : null,
+    who.home(r) === null ? null : h("span", { class: "sub breaks" }, `logged in at ${namespaces.name(who.home(r))}`),
     r.accessor ? h("span", { class: "sub quiet breaks" }, "token accessor ", h("span", { class: "mono" }, r.accessor)) : null,
     person ? h("a", { class: "sub", href: personAddress(r, widest) }, "Find or revoke all that this person holds") : null,
   ];

@@ -26,8 +26,11 @@ export async function load(place, signal) {
 }
 
 // personAddress returns the search for all that has a requester's display name, from a namespace. It has no other filter: whoever revokes
-// what it finds must not leave the person's token behind. The accessor only tells the person from others of that name.
-export const personAddress = (r, widest) => href("leases", "", { display_name: r.display_name, from: r.accessor }, widest);
+// what it finds must not leave the person's token behind. The namespace of the login only tells the person from others of that name.
+export function personAddress(r, widest) {
+  const home = who.home(r) === null ? holdings.unknownHome : namespaces.name(who.home(r));
+  return href("leases", "", { display_name: r.display_name, home }, widest);
+}
 
 export function content(found, place) {
   if (!found) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix.");
@@ -116,21 +119,32 @@ function row(lease, drawRequester, withNamespace) {
 }
 
 // requester names who asked for a lease, with a link to all that they hold.
-function requester({ requester: r, namespace }, place, { widest, holdings }) {
+function requester({ requester: r, namespace }, place, { widest }) {
   const name = who.ownName(r);
   const its = who.criteria(r);
   if (!name && !its) return who.name(r) || h("span", { class: "quiet" }, "not known");
 
-  // A login belongs to one namespace, so its link leads there.
-  const ofLogin = href("leases", place.rest, { ...place.query, after: "", q: "", ...its }, namespace);
-  if (!name) return h("a", { href: ofLogin }, who.name(r));
+  // A login belongs to one namespace, so its link leads there if the token can follow.
+  const home = who.home(r) ?? namespace;
+  const reachable = namespaces.within(home, widest) ? home : namespace;
+  const ofLogin = href("leases", place.rest, { ...place.query, after: "", q: "", home: "", ...its }, reachable);
+  if (!name) return [h("a", { href: ofLogin }, who.name(r)), homeOf(r, namespace, place)];
 
   const role = who.person(r) ? h("a", { class: "sub quiet", href: ofLogin }, who.name(r)) : null;
-  const loginAt = holdings?.logins.get(r.accessor) ?? namespace;
-  const home = loginAt === namespace ? null : h("span", { class: "sub quiet" }, `logged in at ${namespaces.name(loginAt)}`);
-  const isFollowed = Boolean(r.accessor) && r.accessor === place.query.from;
-  const mark = isFollowed ? h("strong", { class: "sub" }, "the login that you came from") : null;
-  return [h("a", { href: personAddress(r, widest) }, name), role, home, mark];
+  return [h("a", { href: personAddress(r, widest) }, name), role, homeOf(r, namespace, place)];
+}
+
+// homeOf says where the requester of a lease in a namespace has logged in, if that is elsewhere or tells people of one name apart.
+function homeOf(r, namespace, place) {
+  const home = who.home(r);
+  if (home === null) return null;
+
+  const text = `logged in at ${namespaces.name(home)}`;
+  const isSought = holdings.isOfOnePerson(place) && place.query.home !== holdings.unknownHome;
+  if (isSought && home !== namespaces.parse(place.query.home)) return h("strong", { class: "sub" }, `not this person: ${text}`);
+
+  const isAboutWho = place.query.display_name || place.query.username;
+  return isAboutWho || home !== namespace ? h("span", { class: "sub quiet" }, text) : null;
 }
 
 function pager({ rows, next }, place) {
