@@ -65,6 +65,7 @@ func BenchmarkIssueWithRestrictedParameters(b *testing.B) {
 func BenchmarkLookupOfAThousandPolicies(b *testing.B) {
 	r := newRig(b)
 	r.Enable("locks/", "lease", lease.MountConfig{})
+
 	names := make([]string, 1000)
 	for i := range names {
 		names[i] = fmt.Sprintf("team-%03d", i)
@@ -76,10 +77,12 @@ func BenchmarkLookupOfAThousandPolicies(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	h := r.server.Handler()
 	for _, n := range []int{10, 1000} {
 		token := r.NewToken(r.Root(), tokens.Request{Policies: names[:n], TTL: time.Hour}).Bearer
 		body := `{"lease_id":"` + r.issue("locks/build/42", token, `{"ttl":"1h"}`) + `"}`
+
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

@@ -45,6 +45,7 @@ func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
 			r := newRig(t) // without duties in the background, one of which could still be destroying a login when Settle returns
 			r.Enable("db/", "fake", lease.MountConfig{})
 			address := "http://" + r.serve(r.server.Handler()).addr
+
 			for what, take := range map[string]func(c *client.Client) (*client.Secret, error){
 				"read": func(c *client.Client) (*client.Secret, error) { return c.Read(t.Context(), "db/creds/a", nil) },
 				"write": func(c *client.Client) (*client.Secret, error) {
@@ -68,16 +69,25 @@ func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				secret, err := take(c)
 				if err != nil {
 					t.Fatalf("%s: %v", what, err)
 				}
 				r.Settle()
+
 				living := r.Fake.Living()
-				if len(living) != before+1 || !slices.Contains(living, secret.Data["username"].(string)) || !wire.lost {
-					t.Errorf("%s, renewed %v: got %v, and living are %v, want one more than %d", what, renewed, secret.Data, living, before)
+				if len(living) != before+1 {
+					t.Errorf("%s, renewed %v: living are %v, want one more than %d", what, renewed, living, before)
+				}
+				if !slices.Contains(living, secret.Data["username"].(string)) {
+					t.Errorf("%s, renewed %v: living are %v, want the user of %v among them", what, renewed, living, secret.Data)
+				}
+				if !wire.lost {
+					t.Errorf("%s, renewed %v: no answer was lost", what, renewed)
 				}
 			}
+
 			if calls := r.Fake.Calls(fake.Create); len(calls) != 4 {
 				t.Errorf("renewed %v: got %d calls to create, want each login asked for twice", renewed, len(calls))
 			}

@@ -60,18 +60,23 @@ func TestAConnectionCanBeCorrectedWhileItsMountIsEmptied(t *testing.T) {
 			t.Errorf("%s has a target, and no row in corrections", spec.Type)
 		}
 	}
+
 	for engine, writes := range corrections {
 		for how := range emptyings {
 			t.Run(engine+", "+how, func(t *testing.T) {
 				r, older := beingEmptied(t, feature.Corrections, engine, how), beingEmptied(t, feature.Corrections-1, engine, how)
+
 				for _, c := range writes {
 					if got := r.root("POST", "team/m/"+c.path, c.body); got.status/100 != 2 {
 						t.Errorf("write %s: got %d %s, want success", c.path, got.status, got.text)
 					}
-					if got := r.root("GET", "team/m/"+c.path, ""); got.status != 200 || !strings.Contains(got.text, c.shown) {
-						t.Errorf("read %s: got %d %s, want %s", c.path, got.status, got.text, c.shown)
+					if got := r.root("GET", "team/m/"+c.path, ""); got.status != 200 {
+						t.Errorf("read %s: got %d %s, want 200", c.path, got.status, got.text)
+					} else if !strings.Contains(got.text, c.shown) {
+						t.Errorf("read %s: got %s, want %s", c.path, got.text, c.shown)
 					}
 				}
+
 				want(t, "at the level before", older.root("POST", "team/m/"+writes[0].path, writes[0].body), 404)
 			})
 		}

@@ -53,8 +53,10 @@ func TestTheDefaultPolicyDoesNotNarrowAnOperator(t *testing.T) {
 				for form, got := range map[string]reply{
 					"body": r.call("PUT", base, operator, `{"lease_id":"`+inBody+`"}`), "path": r.call("PUT", base+"/"+inPath, operator, ""),
 				} {
-					if got.status/100 != 2 || got.header.Get("X-Leasehold-Revoked") != "1" {
-						t.Errorf("path %q, %s with the ID in the %s: got %d %s", path, base, form, got.status, got.text)
+					if got.status/100 != 2 {
+						t.Errorf("path %q, %s with the ID in the %s: got %d %s, want success", path, base, form, got.status, got.text)
+					} else if got.header.Get("X-Leasehold-Revoked") != "1" {
+						t.Errorf("path %q, %s with the ID in the %s: revoked %q, want 1", path, base, form, got.header.Get("X-Leasehold-Revoked"))
 					}
 				}
 			}

@@ -22,6 +22,7 @@ func TestErrorCodes(t *testing.T) {
 		want(t, "a quota", p.root("POST", "sys/quotas/lease-count/two", `{"path":"locks","max_leases":2}`), 200)
 		token := p.policyToken("most", `path "*" { capabilities = ["create", "read", "update", "sudo"] }
 path "sys/quotas/*" { capabilities = ["deny"] }`) // quotas do not hold for those who may change them
+
 		for _, tt := range []struct {
 			method, path, body string
 			code               client.ErrorCode
@@ -48,11 +49,19 @@ path "sys/quotas/*" { capabilities = ["deny"] }`) // quotas do not hold for thos
 			} {
 				got := client.ErrorCode(a.header.Get(client.ErrorCodeHeader))
 				delete(a.body, "hint")
-				if got != tt.code || a.status < 400 || len(a.body) != 1 {
-					t.Errorf("%s %s at the %s: got %q with %d %s, want %q", tt.path, tt.body, node, got, a.status, a.text, tt.code)
+
+				if got != tt.code {
+					t.Errorf("%s %s at the %s: code = %q with %d %s, want %q", tt.path, tt.body, node, got, a.status, a.text, tt.code)
+				}
+				if a.status < 400 {
+					t.Errorf("%s %s at the %s: got %d %s, want a refusal", tt.path, tt.body, node, a.status, a.text)
+				}
+				if len(a.body) != 1 {
+					t.Errorf("%s %s at the %s: body = %s, want one field besides the hint", tt.path, tt.body, node, a.text)
 				}
 			}
 		}
+
 		result := p.results(lessortest.RootToken, `{"operation":"renew","lease_id":"locks/a/none"}`)[0]
 		if result["error_code"] != string(client.CodeLeaseNotFound) {
 			t.Errorf("in a batch: got %v, want %s", result, client.CodeLeaseNotFound)

@@ -28,9 +28,11 @@ func TestChildrenAreOrphansAtOnce(t *testing.T) {
 		parent := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour})
 		child := r.NewToken(parent.Token, tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
 		orphan := func() any { return r.call("GET", "auth/token/lookup-self", child.Bearer, "").data()["orphan"] }
+
 		if got := orphan(); got != false {
 			t.Errorf("before: orphan is %v, want false", got)
 		}
+
 		want(t, "revoke-orphan", r.root("POST", "auth/token/revoke-orphan", `{"token":"`+parent.Bearer+`"}`), 204)
 		if r.Token(child.Bearer).Orphan() {
 			t.Fatal("the job has come to the child already: this test shows nothing")
@@ -38,6 +40,7 @@ func TestChildrenAreOrphansAtOnce(t *testing.T) {
 		if got := orphan(); got != true {
 			t.Errorf("right after: orphan is %v, want true", got)
 		}
+
 		renewed := r.call("POST", "auth/token/renew-self", child.Bearer, "")
 		if auth, _ := renewed.body["auth"].(map[string]any); auth["orphan"] != true {
 			t.Errorf("renewed: got %s, want an orphan", renewed.text)
@@ -51,6 +54,7 @@ func TestATokenInThePath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		made := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
+
 		for _, c := range []struct {
 			method, path string
 			status       int
@@ -61,12 +65,14 @@ func TestATokenInThePath(t *testing.T) {
 				t.Errorf("%s lookup: got the token %v", c.method, id)
 			}
 		}
+
 		may := r.policyToken("may", `path "auth/token/renew" { capabilities = ["update"] }`)
 		got := r.call("DELETE", "auth/token/renew/"+made.Bearer, may, "")
 		want(t, "the wrong verb", got, 403)
 		if strings.Contains(got.text, made.Bearer) {
 			t.Errorf("the refusal tells the token: %s", got.text)
 		}
+
 		want(t, "the calling token", r.root("GET", "auth/token/lookup", ""), 200)
 	})
 }
@@ -96,9 +102,11 @@ func TestATokenFromBelowAboutItself(t *testing.T) {
 		team := inNamespace("team")
 		want(t, "mount", r.root("POST", "sys/mounts/locks", `{"type":"lease"}`, team), 204)
 		token := r.NewToken(r.Root(), tokens.Request{Namespace: "abc12", Policies: []string{"root"}, TTL: time.Hour}).Bearer
+
 		issued := r.call("POST", "team/locks/a", token, "")
 		want(t, "issue by the path alone", issued, 200)
 		id := `{"lease_id":"` + issued.str("lease_id") + `"}`
+
 		for _, c := range []struct {
 			method, path, body string
 			status             int
@@ -110,6 +118,7 @@ func TestATokenFromBelowAboutItself(t *testing.T) {
 			want(t, c.path+" from a sibling", r.call(c.method, c.path, token, c.body, inNamespace("other")), 403)
 			want(t, c.path, r.call(c.method, c.path, token, c.body), c.status)
 		}
+
 		want(t, "revoke-self", r.call("POST", "auth/token/revoke-self", token, ""), 204)
 	})
 }
@@ -145,6 +154,7 @@ func TestScan(t *testing.T) {
 		for _, path := range all {
 			want(t, path, r.root("POST", "secret/"+path, `{"x":1}`), 204)
 		}
+
 		keys := func(got reply) []string {
 			list, _ := got.data()["keys"].([]any)
 			names := make([]string, len(list))
@@ -153,6 +163,7 @@ func TestScan(t *testing.T) {
 			}
 			return names
 		}
+
 		check := func(what string, got reply, names ...string) {
 			t.Helper()
 			want(t, what, got, 200)
@@ -160,10 +171,12 @@ func TestScan(t *testing.T) {
 				t.Errorf("%s: got %q, want %q", what, keys(got), names)
 			}
 		}
+
 		check("all", r.root("GET", "secret?scan=true", ""), all...)
 		check("by verb", r.root("SCAN", "secret/", ""), all...)
 		check("below a path", r.root("GET", "secret/a?scan=true", ""), "b", "c/d")
 		want(t, "nothing there", r.root("GET", "secret/none?scan=true", ""), 404)
+
 		var paged []string
 		for after := ""; ; {
 			got := r.root("GET", "secret?scan=true&limit=2&after="+after, "")
@@ -176,6 +189,7 @@ func TestScan(t *testing.T) {
 		if !slices.Equal(paged, all) {
 			t.Errorf("by pages: got %q, want %q", paged, all)
 		}
+
 		closed := r.policyToken("closed", `path "secret/*" { capabilities = ["list"] } path "secret/a/*" { capabilities = ["deny"] }`)
 		check("with a folder that is closed", r.call("GET", "secret?scan=true", closed, ""), "a", "a-b", "a/", "e/f", "g")
 		want(t, "who may not list", r.call("GET", "secret/a?scan=true", closed, ""), 403)
@@ -254,29 +268,48 @@ func TestSettingsOfMountsAreReadBack(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", what, got, want)
 			}
 		}
+
 		got := r.root("POST", "sys/mounts/secret", `{"type":"kv-v1","seal_wrap":true,"config":{`+settings+`}}`)
 		want(t, "enable", got, 200)
 		if !strings.Contains(got.text, "without effect here: audit_non_hmac_request_keys") {
 			t.Errorf("enable: got %s, want a warning of what has no effect", got.text)
 		}
 		check("enabled", "unauth [user] [a b] [X-A] [X-B] true 0")
+
 		mount := r.root("GET", "sys/mounts/secret", "").data()
-		if mount["type"] != "kv" || fmt.Sprint(mount["options"]) != "map[version:1]" ||
-			mount["seal_wrap"] != true || mount["local"] != false {
-			t.Errorf("got %v, want kv of version 1, wrapped and not local", mount)
+		if mount["type"] != "kv" {
+			t.Errorf("type = %v, want kv", mount["type"])
 		}
+		if fmt.Sprint(mount["options"]) != "map[version:1]" {
+			t.Errorf("options = %v, want version 1", mount["options"])
+		}
+		if mount["seal_wrap"] != true {
+			t.Errorf("seal_wrap = %v, want true", mount["seal_wrap"])
+		}
+		if mount["local"] != false {
+			t.Errorf("local = %v, want false", mount["local"])
+		}
+
 		want(t, "tune something else",
 			r.root("POST", "sys/mounts/secret/tune", `{"default_lease_ttl":"1h","options":{"version":"1"}}`), 204)
 		check("the rest stays", "unauth [user] [a b] [X-A] [X-B] true 3600")
+
 		want(t, "tune", r.root("POST", "sys/mounts/secret/tune",
 			`{"listing_visibility":"hidden","audit_non_hmac_request_keys":[],"audit_non_hmac_response_keys":null,"force_no_cache":false}`),
 			204)
 		check("tuned", "hidden <nil> <nil> [X-A] [X-B] false 3600")
+
 		want(t, "no such visibility", r.root("POST", "sys/mounts/secret/tune", `{"listing_visibility":"seen"}`), 400)
+
 		want(t, "version 2", r.root("POST", "sys/mounts/two", `{"type":"kv-v2"}`), 204)
-		if two := r.root("GET", "sys/mounts/two", "").data(); two["type"] != "kv" || fmt.Sprint(two["options"]) != "map[version:2]" {
-			t.Errorf("got %v, want kv of version 2", two)
+		two := r.root("GET", "sys/mounts/two", "").data()
+		if two["type"] != "kv" {
+			t.Errorf("version 2: type = %v, want kv", two["type"])
 		}
+		if fmt.Sprint(two["options"]) != "map[version:2]" {
+			t.Errorf("version 2: options = %v, want version 2", two["options"])
+		}
+
 		want(t, "version 3", r.root("POST", "sys/mounts/three", `{"type":"kv","options":{"version":"3"}}`), 400)
 		want(t, "the oldest name", r.root("POST", "sys/mounts/old", `{"type":"generic"}`), 204)
 	})
@@ -334,8 +367,10 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 		form := contentType("application/x-www-form-urlencoded") // as curl's -d announces for all data
 		for _, body := range []string{"// what ci gets\n" + plain, "```json\n" + plain + "\n```"} {
 			got := r.root("POST", "auth/token/create", body, form)
-			if got.status != 400 || !strings.Contains(got.text, "neither a form nor a JSON object") {
-				t.Errorf("%q: got %d %s, want it refused", body, got.status, got.text)
+			if got.status != 400 {
+				t.Errorf("%q: got %d %s, want 400", body, got.status, got.text)
+			} else if !strings.Contains(got.text, "neither a form nor a JSON object") {
+				t.Errorf("%q: got %s, want it refused as neither a form nor a JSON object", body, got.text)
 			}
 		}
 
@@ -363,12 +398,14 @@ func TestMetadataIsAnyText(t *testing.T) {
 		const text = "two\nlines,\u00a0👩\u200d💻\u202e\x1b"
 		encoded, _ := json.Marshal(map[string]any{"meta": map[string]string{"note": text}, "labels": map[string]string{"note": text},
 			"custom_metadata": map[string]string{"note": text}, "description": text})
+
 		made := r.root("POST", "auth/token/create", string(encoded))
 		want(t, "a token", made, 200)
 		token := made.body["auth"].(map[string]any)["client_token"].(string)
 		id := r.issue("locks/a", "root", string(encoded))
 		want(t, "a namespace", r.root("POST", "sys/namespaces/team", string(encoded)), 200)
 		want(t, "a mount", r.root("POST", "sys/mounts/more", `{"type":"lease",`+string(encoded[1:])), 200)
+
 		for what, got := range map[string]any{
 			"meta":            r.call("GET", "auth/token/lookup-self", token, "").data()["meta"].(map[string]any)["note"],
 			"labels":          r.root("PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`).data()["labels"].(map[string]any)["note"],

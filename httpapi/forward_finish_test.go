@@ -38,10 +38,12 @@ func TestS25_ALateCreationOverwritesNothing(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFailover(t, "n2", "n2")
 				f.servers["n2"].Open(f.listen(), nil) // to give up the silent leader
+
 				release := f.Fake.Hang(fake.Create)
 				response := later(func() reply { return f.ask("GET", "db/creds/r", "root", "", edit) })
 				synctest.Wait()
 				old := f.Fake.Calls(fake.Create)[0].ExternalName
+
 				f.afterwards = f.Fake.Heal
 				f.depose()
 				got := <-response
@@ -50,6 +52,7 @@ func TestS25_ALateCreationOverwritesNothing(t *testing.T) {
 				if want(t, "issue", got, 200); strings.Contains(got.text, old) {
 					t.Fatalf("the credential has the name that the first leader was creating: %s", got.text)
 				}
+
 				f.Settle()
 				f.Fake.Add(old, f.Clock.Wall())
 				f.Clock.Advance(lessor.DefaultIntentDeadline)
@@ -74,6 +77,7 @@ func TestS31_AWaiterWithoutAKeyKeepsItsPlace(t *testing.T) {
 			waiters = append(waiters, later(func() reply { return f.ask("POST", "mutex/job", "root", `{"wait":"50s"}`) }))
 			f.awaitWaiters(n + 1)
 		}
+
 		f.Clock.Advance(20 * time.Second)
 		f.afterwards = func() {
 			if _, err := f.Lessor.RevokeLease(t.Context(), replica.Progress{}, f.Root().Hash, "", held, false); err != nil {
@@ -82,6 +86,7 @@ func TestS31_AWaiterWithoutAKeyKeepsItsPlace(t *testing.T) {
 		}
 		f.depose()
 		time.Sleep(time.Second)
+
 		for n, waiter := range waiters {
 			f.awaitWaiters(len(waiters) - n - 1)
 			got := <-waiter
@@ -96,6 +101,7 @@ func TestS31_AWaiterWithoutAKeyKeepsItsPlace(t *testing.T) {
 func TestTheWaiterOfADeadNodeGetsNothing(t *testing.T) {
 	withFailover(t, func(t *testing.T, f *failover) {
 		held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+
 		ctx, die := context.WithCancel(t.Context())
 		dead := later(func() reply {
 			return f.root("POST", "mutex/job", `{"wait":"50s"}`, func(r *http.Request) { *r = *r.WithContext(ctx) })
@@ -103,14 +109,17 @@ func TestTheWaiterOfADeadNodeGetsNothing(t *testing.T) {
 		f.awaitWaiters(1)
 		living := later(func() reply { return f.ask("POST", "mutex/job", "root", `{"wait":"50s"}`) })
 		f.awaitWaiters(2)
+
 		f.Proposer.CrashAt(0, lessortest.Refuse)
 		die()
 		<-dead
 		f.depose()
 		time.Sleep(time.Second)
+
 		f.must("POST", "sys/leases/revoke/"+held, "")
 		f.wantCount("mutex/", 0)
 		f.Clock.Advance(lease.LockHandOver)
+
 		f.Settle()
 		want(t, "the next waiter", <-living, 200)
 	})
@@ -145,6 +154,7 @@ func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
 			f.t.Error(err)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		path   string
 		edit   func(*http.Request)
@@ -162,13 +172,22 @@ func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
 				if c.during != nil {
 					time.AfterFunc(electionTime/2, func() { c.during(f) })
 				}
+
 				f.loseResponse.Store(true)
 				before := len(f.Proposer.Commands())
 				got := f.ask("POST", c.path, "root", "", c.edit)
 				time.Sleep(time.Second)
+
 				after := f.Proposer.Commands()[before:]
-				if _, last := after[len(after)-1].(*command.Epoch); got.status != 504 || !strings.Contains(got.text, unknown) || !last {
-					t.Errorf("got %d %s, and the log has %v", got.status, got.text, after)
+				_, last := after[len(after)-1].(*command.Epoch)
+				if got.status != 504 {
+					t.Errorf("got %d %s, want 504", got.status, got.text)
+				}
+				if !strings.Contains(got.text, unknown) {
+					t.Errorf("got %s, want %q in it", got.text, unknown)
+				}
+				if !last {
+					t.Errorf("the log has %v, want the new epoch last", after)
 				}
 			})
 		})
@@ -183,6 +202,7 @@ func TestACallIsNotContinuedAcrossARestore(t *testing.T) {
 			if err := f.State.Snapshot().Pack(&packed); err != nil {
 				t.Fatal(err)
 			}
+
 			restore := func() {
 				synctest.Wait()
 				epoch := f.Proposer.Term()
@@ -200,6 +220,7 @@ func TestACallIsNotContinuedAcrossARestore(t *testing.T) {
 			} else {
 				time.AfterFunc(electionTime/2, restore)
 			}
+
 			f.loseResponse.Store(true)
 			want(t, "issue", f.ask("POST", "plain/a", "root", ""), 504)
 		})
@@ -246,8 +267,10 @@ func TestS26_AttemptsAreAuditedUnderOneID(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFailover(t, entry, "n1")
 			file := f.auditFile()
+
 			f.loseAt(0, lessortest.LoseAfter)
 			got := f.must("POST", "auth/token/create", `{"ttl":"1h"}`)
+
 			lines, text := auditLines(t, file)
 			var kinds []string
 			for _, line := range lines {
@@ -258,6 +281,7 @@ func TestS26_AttemptsAreAuditedUnderOneID(t *testing.T) {
 			if !slices.Equal(kinds, []string{"request false", "response true", "request false", "response false"}) {
 				t.Errorf("at %s the call has the records %q", entry, kinds)
 			}
+
 			if bytes.Contains(text, []byte(f.tokenIn(got))) {
 				t.Error("the audit log has the token")
 			}

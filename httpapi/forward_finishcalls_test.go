@@ -149,13 +149,22 @@ func issuanceWith(edit ...func(*http.Request)) finishedCall {
 			got := f.ask("GET", "db/creds/r", "root", "", edit...)
 			want(f.t, "issue", got, 200)
 			f.wantCount("db/", 1)
+
 			f.Proposer.Fault(nil)
 			f.Settle()
 			f.Clock.Advance(lessor.DefaultIntentDeadline)
 			f.Settle()
+
 			le, living := f.Lease(got.str("lease_id")), f.Fake.Living()
-			if le == nil || le.Status != lease.Active || !slices.Equal(living, []string{le.ExternalName()}) || !strings.Contains(got.text, living[0]) {
-				f.t.Errorf("got %s for the lease %+v, and the target has %v", got.text, le, living)
+			switch {
+			case le == nil:
+				f.t.Errorf("got %s, whose lease does not exist", got.text)
+			case le.Status != lease.Active:
+				f.t.Errorf("the lease %+v has the status %v, want active", le, le.Status)
+			case !slices.Equal(living, []string{le.ExternalName()}):
+				f.t.Errorf("the target has %v, want only %s", living, le.ExternalName())
+			case !strings.Contains(got.text, living[0]):
+				f.t.Errorf("got %s, want the credential %s", got.text, living[0])
 			}
 		}
 	}
@@ -217,8 +226,10 @@ func appRoleLogin(uses int) finishedCall {
 		return func() {
 			for range uses {
 				token := f.Token(f.tokenIn(f.ask("POST", "auth/approle/login", "", body)))
-				if token == nil || token.Meta["host"] != "a" {
-					f.t.Errorf("got the token %+v", token)
+				if token == nil {
+					f.t.Error("the token of the login does not exist")
+				} else if token.Meta["host"] != "a" {
+					f.t.Errorf("the token's metadata = %v, want the host a", token.Meta)
 				}
 				f.Proposer.Fault(nil)
 			}
@@ -278,6 +289,7 @@ func TestS25_ACallIsFinishedOnce(t *testing.T) {
 				entry, next string
 				twice       bool
 			}{{"n2", "n1", false}, {"n2", "n2", true}, {"n1", "n2", true}, {"n1", "n1", false}}
+
 			for _, way := range testsize.Pick(ways[:1], ways) {
 				run := func(what string, arm func(*failover)) (struck bool) {
 					synctest.Test(t, func(t *testing.T) {
@@ -286,6 +298,7 @@ func TestS25_ACallIsFinishedOnce(t *testing.T) {
 						if way.twice {
 							f.afterwards = func() { f.loseAt(0, lessortest.LoseAfter) }
 						}
+
 						arm(f)
 						do()
 						if struck = f.struck.Load(); t.Failed() {
@@ -294,6 +307,7 @@ func TestS25_ACallIsFinishedOnce(t *testing.T) {
 					})
 					return struck
 				}
+
 				for _, outcome := range []lessortest.Outcome{lessortest.Refuse, lessortest.LoseBefore, lessortest.LoseAfter} {
 					n := 0
 					for run(fmt.Sprintf("command %d has the outcome %d", n, outcome), func(f *failover) { f.loseAt(n, outcome) }) {
@@ -303,6 +317,7 @@ func TestS25_ACallIsFinishedOnce(t *testing.T) {
 						t.Fatal("the call has proposed nothing")
 					}
 				}
+
 				if way.entry == "n2" {
 					run("the response is lost", func(f *failover) { f.loseResponse.Store(true) })
 				}

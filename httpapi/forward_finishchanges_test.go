@@ -33,11 +33,13 @@ func (f *failover) atNext(requests ...[3]string) {
 func TestACommittedCallTakesNoLockWithoutAuthorization(t *testing.T) {
 	withFailover(t, func(t *testing.T, f *failover) {
 		token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+
 		f.loseAt(0, lessortest.LoseAfter)
 		f.afterwards = func() {
 			if err := f.Policies.Delete(t.Context(), "", "app"); err != nil {
 				t.Error(err)
 			}
+
 			disabled := make(chan error, 1)
 			go func() {
 				_, err := f.Mounts.Disable(t.Context(), "", "plain/")
@@ -50,6 +52,7 @@ func TestACommittedCallTakesNoLockWithoutAuthorization(t *testing.T) {
 			}
 			f.Enable("plain/", "lock", lease.MountConfig{})
 		}
+
 		got := f.ask("POST", "plain/a", token, "")
 		if strings.Contains(got.text, "fencing_token") {
 			t.Errorf("a token without a policy has got a lock: %d %s", got.status, got.text)
@@ -155,11 +158,13 @@ func TestACommittedCallWritesNothingWithoutAuthorization(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFailover(t, entry, entry)
 				token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+
 				f.loseAt(0, lessortest.LoseAfter)
 				f.afterwards = func() {
 					if _, err := f.Tokens.Revoke(t.Context(), replica.Progress{}, f.Token(token).Hash, false); err != nil {
 						t.Error(err)
 					}
+
 					disabled := make(chan error, 1)
 					go func() {
 						_, err := f.Mounts.Disable(t.Context(), "", "plain/")
@@ -172,6 +177,7 @@ func TestACommittedCallWritesNothingWithoutAuthorization(t *testing.T) {
 					}
 					f.Enable("plain/", "fake", lease.MountConfig{})
 				}
+
 				got := f.ask("POST", "plain/config", token, `{"value":"unauthorized"}`)
 				if stored := f.ask("GET", "plain/config", "root", ""); strings.Contains(stored.text, "unauthorized") {
 					t.Errorf("a revoked token has written the configuration of a new mount: %d %s", got.status, got.text)
@@ -189,6 +195,7 @@ func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 				f.must("POST", "sys/namespaces/blue", "")
 				f.must("POST", "blue/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\"] }"}`)
 				token := f.tokenIn(f.must("POST", "blue/auth/token/create", `{"ttl":"1h","policies":["all"]}`))
+
 				id := f.must("GET", "db/creds/r", "").str("lease_id")
 				f.must("POST", "sys/leases/revoke/"+id, "") // its credential is not destroyed yet
 				f.afterwards = func() {
@@ -196,6 +203,7 @@ func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
 						t.Error(err)
 					}
 				}
+
 				f.loseResponse.Store(lose)
 				got := f.ask("POST", "sys/leases/revoke", token, `{"lease_id":"`+id+`"}`)
 				if n := got.header.Get(client.RevokedHeader); n != "0" {
@@ -243,6 +251,7 @@ func TestACommittedCallReachesNoOtherRoute(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFailover(t, func(t *testing.T, f *failover) {
 				token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+
 				f.loseAt(0, lessortest.LoseAfter)
 				f.atNext([3]string{"POST", "sys/namespaces/plain", ""}, [3]string{"POST", "plain/sys/mounts/own", `{"type":"lease"}`},
 					[3]string{"POST", "plain/own/secret-name", ""})
@@ -260,12 +269,16 @@ func TestACommittedCallReachesNoOtherRoute(t *testing.T) {
 					}
 					create()
 				}
+
 				got := f.ask("POST", c.path, token, c.body)
 				if !f.struck.Load() {
 					t.Fatalf("the first attempt has issued nothing: %d %s", got.status, got.text)
 				}
-				if got.status < 300 || got.status == 500 {
-					t.Errorf("a token without sudo has got %d %s", got.status, got.text)
+				if got.status < 300 {
+					t.Errorf("a token without sudo has got %d %s, want a refusal", got.status, got.text)
+				}
+				if got.status == 500 {
+					t.Errorf("a token without sudo has got an internal error: %s", got.text)
 				}
 			})
 		})

@@ -87,6 +87,7 @@ func TestANodeThatIsElectedWhileItStopsServesTheOthers(t *testing.T) {
 		f.multiplex()
 		api := f.listen()
 		f.servers["n2"].Open(api, nil)
+
 		release := f.Fake.Hang(fake.Create)
 		slow := later(func() reply {
 			req, _ := http.NewRequest("GET", "http://"+api.Addr().String()+"/v1/db/creds/r", nil)
@@ -99,11 +100,14 @@ func TestANodeThatIsElectedWhileItStopsServesTheOthers(t *testing.T) {
 			return reply{status: resp.StatusCode}
 		})
 		time.Sleep(time.Second)
+
 		go f.servers["n2"].Close(context.Background())
 		synctest.Wait()
 		f.depose()
 		time.Sleep(2 * electionTime)
+
 		want(t, "a write through the other node", f.ask("POST", "plain/a", "root", ""), 200)
+
 		release()
 		want(t, "the slow call", <-slow, 200)
 		time.Sleep(time.Second)

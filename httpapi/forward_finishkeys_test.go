@@ -21,12 +21,14 @@ func TestS25_ACallWhoseKeyIsDroppedTakesEffectOnce(t *testing.T) {
 		usual := idempotency.IdempotencyMax
 		idempotency.IdempotencyMax = size
 		defer func() { idempotency.IdempotencyMax = usual }()
+
 		items := make([]string, size)
 		for i := range items {
 			items[i] = item("issue", "path", "plain/a")
 		}
 		fill := f.root("POST", "sys/leases/batch", batchBody(items...), header("Idempotency-Key", "n"), header("Idempotency-Key-TTL", "10m"))
 		want(t, "batch", fill, 200)
+
 		f.loseResponse.Store(true)
 		f.afterwards = func() {
 			term := f.Proposer.Term()
@@ -34,6 +36,7 @@ func TestS25_ACallWhoseKeyIsDroppedTakesEffectOnce(t *testing.T) {
 			other := f.root("POST", "plain/a", "", header("Idempotency-Key", "other"), header("Idempotency-Key-TTL", "10m"))
 			want(t, "another client", other, 200)
 		}
+
 		got := f.ask("GET", "db/creds/r", "root", "", header("Idempotency-Key", "k"), header("Idempotency-Key-TTL", "5m"))
 		want(t, "issue", got, 200)
 		f.wantCount("db/", 1)
@@ -79,18 +82,26 @@ func TestS25_AThawedEntryNodeKeepsThePasswordOfARepeat(t *testing.T) {
 			engine.Type, engine.Fenced = "paused", fenced
 			f := newFailover(t, "n2", "n2", engine)
 			f.Enable("p/", "paused", lease.MountConfig{})
+
 			key := header("Idempotency-Key", "k")
 			first := later(func() reply { return f.root("GET", "p/creds/r", "", key) })
 			synctest.Wait()
+
 			f.depose()
 			time.Sleep(5 * time.Second)
+
 			got := f.ask("GET", "p/creds/r", "root", "", key)
 			want(t, "the repeat", got, 200)
+
 			before := f.Lease(got.str("lease_id"))
 			close(paused.thaw)
 			want(t, "the first call", <-first, 504)
-			if after := f.Lease(before.ID); after.Fence != before.Fence || after.Status != lease.Active {
-				t.Errorf("the thawed node has changed the lease from %+v to %+v", before, after)
+			after := f.Lease(before.ID)
+			if after.Fence != before.Fence {
+				t.Errorf("the thawed node has changed the fence from %v to %v", before.Fence, after.Fence)
+			}
+			if after.Status != lease.Active {
+				t.Errorf("the lease's status after the thaw = %v, want active", after.Status)
 			}
 		})
 	}

@@ -37,6 +37,7 @@ func TestARepeatCreatesTheCredentialOfARenamedLease(t *testing.T) {
 				engine.Type, engine.Target = "strict", strictTarget{engine.Target, target}
 				f := newFailover(t, "n2", "n1", engine)
 				f.Enable("strict/", "strict", lease.MountConfig{})
+
 				failOnce := func() { target.Inject(fake.Fault{Action: fake.Create, Times: 1}) }
 				f.afterwards = failOnce
 				if twice {
@@ -46,12 +47,15 @@ func TestARepeatCreatesTheCredentialOfARenamedLease(t *testing.T) {
 					}
 				}
 				f.loseResponse.Store(true)
+
 				issue := func() reply { return f.ask("GET", "strict/creds/r", "root", "", header("Idempotency-Key", "k")) }
 				if got := issue(); got.status < 500 {
 					t.Fatalf("the target has failed, and the call got %d %s", got.status, got.text)
 				}
+
 				f.Settle()
 				want(t, "the repeat", issue(), 200)
+
 				f.Settle()
 				if leases, living := f.count("strict/"), target.Living(); leases != len(living) {
 					t.Errorf("%d leases live, and the target has %v", leases, living)

@@ -79,6 +79,7 @@ func TestS26_WhatTheFirstLeaderTookBackIsNotDelivered(t *testing.T) {
 			withFailover(t, func(t *testing.T, f *failover) {
 				f.next = "n2"
 				f.enableCollector(`"socket_type":"tcp"`)
+
 				f.Proposer.Fault(func(fsm.Command) lessortest.Outcome {
 					f.collector.stop()
 					f.exhaust()
@@ -86,6 +87,7 @@ func TestS26_WhatTheFirstLeaderTookBackIsNotDelivered(t *testing.T) {
 				})
 				time.AfterFunc(electionTime/2, f.collector.start)
 				f.loseResponse.Store(true)
+
 				method := "POST"
 				if path == "db/creds/r" {
 					method = "GET"
@@ -113,6 +115,7 @@ func TestS25_ALeaseThatEndsDuringTheElectionIsNotIssuedAgain(t *testing.T) {
 						t.Error(err)
 					}
 				}
+
 				want(t, "the call", f.ask(method, path, "root", ""), 409)
 				f.wantCount(path, 0)
 			})
@@ -174,14 +177,21 @@ func TestAContinuedCallOfASpentTokenStaysInItsNamespace(t *testing.T) {
 					f.must("POST", "blue/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\"] }"}`)
 					token := f.tokenIn(f.must("POST", "blue/auth/token/create", `{"ttl":"1h","policies":["all"],"num_uses":1}`))
 					id := f.issue("plain/a", "root", `{"ttl":"1h"}`)
+
 					path, body := "sys/leases/batch", batchBody(item(strings.TrimPrefix(call, "batch "), "lease_id", id))
 					if call == "renew" {
 						path, body = "sys/leases/renew", `{"lease_id":"`+id+`","increment":1}`
 					}
+
 					f.loseResponse.Store(lose)
 					got := f.ask("POST", path, token, body)
-					if le := f.Lease(id); le == nil || le.Generation != 0 || strings.Contains(got.text, id) {
-						t.Errorf("a token of blue/ has reached a lease of the root namespace: %d %s", got.status, got.text)
+					switch le := f.Lease(id); {
+					case le == nil:
+						t.Errorf("a token of blue/ has ended a lease of the root namespace: %d %s", got.status, got.text)
+					case le.Generation != 0:
+						t.Errorf("a token of blue/ has renewed a lease of the root namespace: %d %s", got.status, got.text)
+					case strings.Contains(got.text, id):
+						t.Errorf("a token of blue/ is told of a lease of the root namespace: %d %s", got.status, got.text)
 					}
 				})
 			})

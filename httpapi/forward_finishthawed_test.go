@@ -42,13 +42,16 @@ func TestS25_AThawedWaiterKeepsThePasswordOfARepeat(t *testing.T) {
 		engine.Type, engine.API = "limited", role
 		f := newFailover(t, "n2", "n2", engine)
 		f.Enable("one/", "limited", lease.MountConfig{})
+
 		key := header("Idempotency-Key", "k")
 		held := f.must("GET", "one/creds/r", "").str("lease_id")
 		first := later(func() reply { return f.root("GET", "one/creds/r", "", key) })
 		f.awaitWaiters(1)
+
 		thaw := f.replaceUnnoticed()
 		second := later(func() reply { return f.ask("GET", "one/creds/r", "root", "", key) })
 		synctest.Wait()
+
 		f.must("POST", "sys/leases/revoke/"+held, "")
 		f.Settle()
 		wantSecretKept(t, f, target, <-second, thaw, first)
@@ -66,6 +69,7 @@ func TestS25_AThawedProposerKeepsThePasswordOfARepeat(t *testing.T) {
 					want(t, "the call whose response was lost", f.root("GET", "db/creds/r", "", key), 200)
 					commits = 1
 				}
+
 				f.Proposer.Fault(func(fsm.Command) lessortest.Outcome {
 					if commits--; commits >= 0 {
 						return lessortest.Commit
@@ -76,6 +80,7 @@ func TestS25_AThawedProposerKeepsThePasswordOfARepeat(t *testing.T) {
 				first := later(func() reply { return f.root("GET", "db/creds/r", "", key) })
 				synctest.Wait()
 				f.Proposer.Fault(nil)
+
 				thaw := f.replaceUnnoticed()
 				wantSecretKept(t, f, f.Fake, f.ask("GET", "db/creds/r", "root", "", key), thaw, first)
 			})

@@ -57,6 +57,7 @@ func TestARenewerGetsPastANodeThatIsCutOffFromTheLeader(t *testing.T) {
 		f.nodes["n2"].change(func(n *node) { n.leader, n.alone = "", true })
 		first := f.listen()
 		f.servers["n2"].Open(first, nil)
+
 		c, err := client.New(client.Config{
 			Address: "http://" + first.Addr().String(), Addresses: []string{"http://" + f.serve(f.servers["n1"].Handler()).addr},
 			Token: "root", Transport: f.transport(),
@@ -64,12 +65,14 @@ func TestARenewerGetsPastANodeThatIsCutOffFromTheLeader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		renewer, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
 		renewer.Stop()
+
 		if f.Lease(secret.LeaseID).Generation == 0 {
 			t.Errorf("the lease was not renewed within its TTL: %v", renewer.Err())
 		}

@@ -73,8 +73,10 @@ func TestARefusalDuringTheHandOverNamesNoRestore(t *testing.T) {
 			if _, err := f.Lessor.RevokeLease(t.Context(), replica.Progress{}, f.Root().Hash, "", held, false); err != nil {
 				t.Error(err)
 			}
-			if got := f.root("POST", "mutex/job", ""); got.status != 409 || strings.Contains(got.text, "restore") {
-				t.Errorf("got %d %s, want a refusal that says that others wait", got.status, got.text)
+			if got := f.root("POST", "mutex/job", ""); got.status != 409 {
+				t.Errorf("got %d %s, want 409", got.status, got.text)
+			} else if strings.Contains(got.text, "restore") {
+				t.Errorf("got %s, want a refusal that says that others wait, not one about a restore", got.text)
 			}
 		}
 		f.depose()
@@ -112,12 +114,14 @@ func waitThroughChange(
 				engine.Type, engine.API = "limited", role
 				f := newFailover(t, "n2", "n1", engine)
 				f.Enable("one/", "limited", lease.MountConfig{})
+
 				var held string
 				for range holders {
 					held = f.must("GET", "one/creds/r", "").str("lease_id")
 				}
 				waiter := later(func() reply { return f.ask("GET", "one/creds/r", "root", "", edit...) })
 				f.awaitWaiters(1)
+
 				change(role)
 				f.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
 					if _, leaves := cmd.(*command.Leave); !leaves || !lose || f.struck.Load() {
@@ -126,6 +130,7 @@ func waitThroughChange(
 					f.depose()
 					return lessortest.LoseBefore
 				})
+
 				f.must("POST", "sys/leases/revoke/"+held, "")
 				f.Settle()
 				check(t, f, <-waiter)

@@ -65,8 +65,11 @@ func TestAPlannedHandOverHoldsUpOnlyCallsThatCannotBeContinued(t *testing.T) {
 		want(t, "a read", f.ask("GET", "sys/mounts", "root", ""), 200)
 		want(t, "a read at the leader", f.ask("GET", "sys/ha-status", "root", ""), 200)
 		for i, response := range held {
-			if len(response) > 0 || f.struck.Load() {
-				t.Errorf("new call %d or the hand-over (%t) has not waited", i, f.struck.Load())
+			if len(response) > 0 {
+				t.Errorf("new call %d has not waited", i)
+			}
+			if f.struck.Load() {
+				t.Errorf("at new call %d, the hand-over has not waited", i)
 			}
 		}
 		release()
@@ -154,15 +157,18 @@ func TestAPlannedHandOverWaitsForABatchThatCannotBeContinued(t *testing.T) {
 		send := func() reply {
 			return f.ask("POST", "sys/leases/batch", "root", batchBody(item("issue", "path", "sts/creds/r")))
 		}
+
 		release := engine.Hang(fake.Create)
 		running := later(send)
 		time.Sleep(time.Second)
+
 		f.handOver()
 		held := later(send)
 		time.Sleep(time.Second)
 		if f.struck.Load() {
 			t.Error("the hand-over has not waited")
 		}
+
 		release()
 		for _, got := range []reply{<-running, <-held} {
 			if !strings.Contains(got.text, `"status":200`) {
@@ -181,12 +187,14 @@ func TestASlowCallIsInterruptedByOneHandOverOnly(t *testing.T) {
 			f := newFailover(t, entry, "n1")
 			release := f.Fake.Hang(fake.Create)
 			running := later(func() reply { return f.ask("GET", "db/creds/r", "root", "") })
+
 			for _, waits := range []bool{false, true} {
 				time.Sleep(2 * time.Second)
 				f.struck.Store(false)
 				if f.handOver(); f.struck.Load() == waits {
 					t.Errorf("at %s, a hand-over has waited: %t, want %t", entry, !waits, waits)
 				}
+
 				time.Sleep(time.Second)
 				earlier := release
 				if !waits {
@@ -194,6 +202,7 @@ func TestASlowCallIsInterruptedByOneHandOverOnly(t *testing.T) {
 				}
 				earlier()
 			}
+
 			want(t, "the call", <-running, 200)
 			time.Sleep(time.Second)
 		})

@@ -16,12 +16,17 @@ func (f *failover) askAcrossHandOver(token string, meanwhile func()) reply {
 	f.t.Helper()
 	running, release := f.hangWrapped()
 	f.handOver()
+
 	held := later(func() reply { return f.ask("POST", "plain/a", token, "", wrappedForAMinute) })
 	time.Sleep(3 * time.Second)
 	meanwhile()
-	if len(held) > 0 || f.struck.Load() {
-		f.t.Errorf("the call or the hand-over (%t) has not waited", f.struck.Load())
+	if len(held) > 0 {
+		f.t.Error("the call has not waited")
 	}
+	if f.struck.Load() {
+		f.t.Error("the hand-over has not waited")
+	}
+
 	release()
 	want(f.t, "the running call", <-running, 200)
 	return <-held

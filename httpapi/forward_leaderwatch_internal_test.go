@@ -15,6 +15,7 @@ func TestOnlyALeaderThatAnswersGetsAGracePeriod(t *testing.T) {
 		atOther, cancel := w.bind(t.Context(), "other")
 		defer cancel()
 		isSilent := func(id string) bool { return id == "silent" }
+
 		for _, step := range []struct {
 			leader      string
 			wait        time.Duration
@@ -23,8 +24,11 @@ func TestOnlyALeaderThatAnswersGetsAGracePeriod(t *testing.T) {
 			w.update(step.leader, isSilent)
 			time.Sleep(step.wait)
 			synctest.Wait()
-			if (atSilent.Err() != nil) != step.silent || (atOther.Err() != nil) != step.all {
-				t.Errorf("%+v: got %v at the silent leader and %v at the other", step, atSilent.Err(), atOther.Err())
+			if (atSilent.Err() != nil) != step.silent {
+				t.Errorf("%+v: got %v at the silent leader, want ended to be %t", step, atSilent.Err(), step.silent)
+			}
+			if (atOther.Err() != nil) != step.all {
+				t.Errorf("%+v: got %v at the other leader, want ended to be %t", step, atOther.Err(), step.all)
 			}
 		}
 	})

@@ -86,33 +86,42 @@ func TestANodeThatStandsAsideForwardsDespiteItsOldTerm(t *testing.T) {
 func TestForwardedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
+
 		issued := p.via("POST", "locks/build/42", "root", `{"ttl":"1h"}`)
 		want(t, "issue", issued, 200)
 		id := issued.str("lease_id")
 		if p.Lease(id) == nil {
 			t.Fatalf("the lease %q is not in the leader's state", id)
 		}
+
 		renewed := p.via("PUT", "sys/leases/renew", "root", `{"lease_id":"`+id+`","increment":600}`)
 		want(t, "renew", renewed, 200)
 		if d := fmt.Sprint(renewed.body["lease_duration"]); d != "600" {
 			t.Errorf("renew: got a duration of %s, want 600", d)
 		}
+
 		looked := p.via("PUT", "sys/leases/lookup", "root", `{"lease_id":"`+id+`"}`)
 		want(t, "lookup on the follower", looked, 200)
 		if ttl := fmt.Sprint(looked.data()["ttl"]); ttl != "600" {
 			t.Errorf("lookup: got a ttl of %s, want 600", ttl)
 		}
+
 		want(t, "a refusal comes back as it is", p.via("PUT", "sys/leases/renew", "root", `{"lease_id":"none"}`), 400, "lease not found")
 		want(t, "a form", p.via("PUT", "sys/leases/renew", "root", "lease_id="+id, contentType(form)), 200)
 		want(t, "an escaped path", p.via("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%2F"), "root", ""), 200)
+
 		queued := p.via("PUT", "sys/leases/revoke-prefix/locks", "root", "")
 		want(t, "revoke-prefix", queued, 202)
-		if queued.header.Get("X-Leasehold-Job") == "" || queued.text != "" {
-			t.Errorf("revoke-prefix: got %v and body %q, want a job and no body", queued.header, queued.text)
+		if queued.header.Get("X-Leasehold-Job") == "" {
+			t.Errorf("revoke-prefix: got the headers %v, want a job", queued.header)
+		}
+		if queued.text != "" {
+			t.Errorf("revoke-prefix: got the body %q, want none", queued.text)
 		}
 		if got, wantIndex := queued.header.Get("X-Vault-Index"), strconv.FormatUint(p.State.Applied(), 10); got != wantIndex {
 			t.Errorf("got X-Vault-Index %s, want the leader's %s", got, wantIndex)
 		}
+
 		want(t, "a GET that makes a lease", p.via("GET", "db/creds/r", "root", ""), 200)
 		want(t, "no token", p.via("POST", "locks/x", "", ""), 403, "permission denied", "invalid token")
 	})
@@ -147,8 +156,11 @@ func TestForwardedRequestIDIsOne(t *testing.T) {
 		var got string
 		p.node.change(func(n *node) { n.apiAddr = "x" })
 		a := p.via("POST", "locks/x", "root", "", header("X-Leasehold-Request-Id", "forged"))
-		if got = a.str("request_id"); got == "forged" || len(got) != 36 {
+		got = a.str("request_id")
+		if got == "forged" {
 			t.Errorf("got request ID %q, want one made by the server", got)
+		} else if len(got) != 36 {
+			t.Errorf("got request ID %q, want 36 characters", got)
 		}
 	})
 }
@@ -163,15 +175,22 @@ func TestT6_InternalHeadersOfClientsAreIgnored(t *testing.T) {
 			r.Header.Set("X-Leasehold-Not-Leader", "1")
 			r.Header["X-Leasehold-Peer"] = []string{"1"}
 		}
+
 		for what, a := range map[string]reply{
 			"at the leader": p.root("POST", "locks/x", "", forged), "through the follower": p.via("POST", "locks/x", "root", "", forged),
 			"without a token": p.call("POST", "locks/x", "", "", forged),
 		} {
-			if strings.Contains(a.text, "forged") || (what == "without a token" && a.status != 403) ||
-				(what != "without a token" && a.status != 200) {
-				t.Errorf("%s: got %d %s", what, a.status, a.text)
+			if strings.Contains(a.text, "forged") {
+				t.Errorf("%s: got %s, want nothing of the forged headers", what, a.text)
+			}
+			if what == "without a token" && a.status != 403 {
+				t.Errorf("%s: got %d %s, want 403", what, a.status, a.text)
+			}
+			if what != "without a token" && a.status != 200 {
+				t.Errorf("%s: got %d %s, want 200", what, a.status, a.text)
 			}
 		}
+
 		// On a connection from another node the request ID of the first node is kept.
 		if a := ask(t, p.server.PeerHandler(), "POST", "locks/x", "root", "", forged); a.str("request_id") != "forged" {
 			t.Errorf("peer connection: got request ID %q, want the one in the header", a.str("request_id"))
@@ -186,8 +205,11 @@ func TestOneHopOnly(t *testing.T) {
 		for _, c := range [][2]string{{"POST", "locks/x"}, {"GET", "sys/mounts"}} {
 			a := ask(t, p.second.PeerHandler(), c[0], c[1], "root", "")
 			want(t, c[1]+" forwarded to a follower", a, 503)
-			if a.header.Get("Retry-After") == "" || a.header.Get("X-Leasehold-Not-Leader") == "" {
-				t.Errorf("%s: got %v, want Retry-After and the note that nothing was done", c[1], a.header)
+			if a.header.Get("Retry-After") == "" {
+				t.Errorf("%s: got %v, want Retry-After", c[1], a.header)
+			}
+			if a.header.Get("X-Leasehold-Not-Leader") == "" {
+				t.Errorf("%s: got %v, want the note that nothing was done", c[1], a.header)
 			}
 		}
 		if n := len(p.Proposer.Commands()); n != before {
@@ -201,8 +223,12 @@ func TestNoForwardingIsARedirect(t *testing.T) {
 		p := newPair(t)
 		a := p.via("PUT", "sys/leases/renew/locks%2Fx?a=b", "root", "", header("X-Vault-No-Request-Forwarding", "1"))
 		want(t, "write", a, 307)
-		if l := a.header.Get("Location"); l != "http://n1:8200/v1/sys/leases/renew/locks%2Fx?a=b" || a.text != "" {
-			t.Errorf("got location %q and body %q, want the leader's and none", l, a.text)
+		l := a.header.Get("Location")
+		if l != "http://n1:8200/v1/sys/leases/renew/locks%2Fx?a=b" {
+			t.Errorf("got location %q, want the leader's", l)
+		}
+		if a.text != "" {
+			t.Errorf("got body %q, want none", a.text)
 		}
 		want(t, "a read needs no forwarding", p.via("GET", "sys/mounts", "root", "", header("X-Vault-No-Request-Forwarding", "1")), 200)
 		p.follower.change(func(n *node) { n.leader = "" })
@@ -232,6 +258,7 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 				seen++
 				panic(http.ErrAbortHandler)
 			})
+
 			shared := multiplex.NewServer(handler)
 			if c.leader != "older" {
 				handler = shared
@@ -239,7 +266,9 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 			l, server := p.listen(), &http.Server{Handler: handler}
 			go server.Serve(l)
 			p.follower.change(func(n *node) { n.leader, n.peers = c.leader, map[string]string{c.leader: l.Addr().String()} })
+
 			want(t, "warm up", p.via("POST", "locks/warm", "root", ""), 200)
+
 			a := p.via(c.method, c.path, "root", "", func(r *http.Request) {
 				if c.key != "" {
 					r.Header.Set("Idempotency-Key", c.key)
@@ -251,6 +280,7 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 				t.Errorf("%s %s %s: the leader saw it %d times, want once", c.method, c.path, c.key, seen)
 			}
 			mu.Unlock()
+
 			server.Close()
 			if err := shared.Shutdown(t.Context()); err != nil {
 				t.Error(err)
@@ -321,8 +351,11 @@ func TestL14_NoLeaderIsToldSoon(t *testing.T) {
 			begin := time.Now()
 			a := p.via(c[0], c[1], "root", "")
 			want(t, c[1], a, 503)
-			if a.header.Get("Retry-After") != "1" || time.Since(begin) > 2*time.Second {
-				t.Errorf("%s: got Retry-After %q after %v, want 1 within two seconds", c[1], a.header.Get("Retry-After"), time.Since(begin))
+			if a.header.Get("Retry-After") != "1" {
+				t.Errorf("%s: got Retry-After %q, want 1", c[1], a.header.Get("Retry-After"))
+			}
+			if time.Since(begin) > 2*time.Second {
+				t.Errorf("%s: answered after %v, want two seconds at most", c[1], time.Since(begin))
 			}
 		}
 		want(t, "health", p.via("GET", "sys/health", "", ""), 503)
@@ -418,15 +451,18 @@ func TestS6_ALeaderConfirmsWhatItOnlyReads(t *testing.T) {
 			"of a mount":                func() reply { return p.root("GET", "db/config", "", active) },
 			"of what only leaders know": func() reply { return p.root("GET", "sys/storage/raft/autopilot/state", "") },
 		}
+
 		for what, ask := range reads {
 			if got := ask(); got.status >= 500 {
 				t.Errorf("%s: got %d %s", what, got.status, got.text)
 			}
 		}
+
 		p.node.change(func(n *node) { n.alone = true })
 		for what, ask := range reads {
 			want(t, what+", without a majority", ask(), 503)
 		}
+
 		want(t, "a state that may be old, if asked for", p.root("GET", "sys/mounts?consistency=stale", "", active), 200)
 	})
 }
@@ -443,16 +479,19 @@ func TestAHangingLeaderIsGivenUp(t *testing.T) {
 			arrived <- struct{}{}
 			<-release
 		}))).addr
+
 		for what, next := range map[string]string{"another leads": "n1", "nobody does": ""} {
 			p.follower.change(func(n *node) { n.leader = "n3" })
 			answered := make(chan reply, 1)
 			go func() { answered <- p.via("POST", "locks/x", "root", "") }()
 			<-arrived
+
 			p.follower.change(func(n *node) { n.leader = next })
 			if next != "" {
 				p.nextTerm()
 				p.sync() // by a snapshot, so it cannot continue the call
 			}
+
 			select {
 			case got := <-answered:
 				want(t, what, got, 504, "the leader was lost while it served the request: it may have happened, check before you retry")
@@ -460,6 +499,7 @@ func TestAHangingLeaderIsGivenUp(t *testing.T) {
 				t.Fatalf("%s: no answer after 2 s", what)
 			}
 		}
+
 		p.follower.change(func(n *node) { n.leader = "n1" })
 		want(t, "the next one", p.via("POST", "locks/x", "root", ""), 200)
 	})

@@ -15,6 +15,7 @@ import (
 func FuzzRequest(f *testing.F) {
 	r := newRig(f)
 	r.Enable("locks/", "lease", lease.MountConfig{})
+
 	for _, seed := range [][3]string{
 		{"PUT", "sys/leases/lookup", `{"lease_id":"a"}`}, {"LIST", "sys/leases/lookup/locks/", ""}, {"GET", "sys/leases/../x", ""},
 		{"POST", "locks/a/b", `{"ttl":"1h","labels":{"a":"b"}}`},
@@ -25,6 +26,7 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add(seed[0], seed[1], seed[2])
 	}
+
 	f.Fuzz(func(t *testing.T, method, path, body string) {
 		target, err := url.Parse("/v1/" + path)
 		if err != nil || target.Host != "" || (strings.Contains(path, "revoke") && strings.Contains(path, "token")) ||
@@ -32,14 +34,17 @@ func FuzzRequest(f *testing.F) {
 			strings.Contains(path, "force") || strings.Contains(body, "sync") || strings.Contains(path, "sync") {
 			return // these revoke the token or wait for the leader's duties
 		}
+
 		req := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))
 		req.Method, req.URL = method, target
 		req.Header.Set("X-Vault-Token", "root")
 		if strings.HasPrefix(body, "l") {
 			req.Header.Set("Content-Type", form)
 		}
+
 		rec := httptest.NewRecorder()
 		r.server.Handler().ServeHTTP(rec, req)
+
 		if rec.Code >= 500 && rec.Code != http.StatusNotImplemented {
 			t.Fatalf("%s %q %q: got %d %s", method, path, body, rec.Code, rec.Body)
 		}

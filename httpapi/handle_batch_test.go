@@ -35,6 +35,7 @@ func TestABatchAnswersAsSingleCallsDo(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		r.Enable("db/", "fake", lease.MountConfig{})
 		r.namespace("ns1", "team/")
+
 		token := r.policyToken("mine", `
 path "locks/mine/*" {
   capabilities      = ["create", "update"]
@@ -48,6 +49,7 @@ path "sys/leases/renew" {
 path "sys/leases/lookup" { capabilities = ["update"] }`)
 		mine, ending := r.issue("locks/mine/a", token, `{"ttl":"1h"}`), r.issue("locks/mine/z", token, `{"ttl":"1h"}`)
 		others := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
+
 		tests := []struct{ operation, path, params string }{
 			{"issue", "locks/mine/c", `"ttl":"10m","data":{"host":"ci-7"},"labels":{"team":"core"}`},
 			{"issue", "locks/mine/c", `"ttl":"9h"`},
@@ -66,6 +68,7 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 			{"lookup", "sys/leases/lookup", `"lease_id":"locks/none/x"`},
 			{"revoke", "sys/leases/revoke", `"lease_id":"` + ending + `"`},
 		}
+
 		for _, token := range []string{token, r.policyToken("all", `path "*" { capabilities = ["create", "read", "update", "sudo"] }`)} {
 			var items []string
 			for _, tt := range tests {
@@ -75,6 +78,7 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 				}
 				items = append(items, item)
 			}
+
 			for i, got := range r.results(token, strings.Join(items, ",")) {
 				alone := r.call("POST", tests[i].path, token, "{"+tests[i].params+"}")
 				if status, _ := got["status"].(json.Number).Int64(); int(status) != alone.status {
@@ -100,8 +104,10 @@ func TestABatchLimits(t *testing.T) {
 			`[]`:                       `failed to decode JSON input: no object that begins with {"items": [`,
 			strings.Repeat(" ", 5<<20): "the body is larger than 4194304 bytes: send less",
 		} {
-			if a := r.root("POST", "sys/leases/batch", body); a.status < 400 || a.errors()[0] != text {
-				t.Errorf("%.20s: got %d %v, want %s", body, a.status, a.errors(), text)
+			if a := r.root("POST", "sys/leases/batch", body); a.status < 400 {
+				t.Errorf("%.20s: got %d %v, want a refusal", body, a.status, a.errors())
+			} else if a.errors()[0] != text {
+				t.Errorf("%.20s: got the errors %v, want %s", body, a.errors(), text)
 			}
 		}
 		if got := r.results(lessortest.RootToken, ""); len(got) != 0 {
@@ -118,8 +124,10 @@ func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		id := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
 		file := r.auditFile()
+
 		a := r.root("POST", "sys/leases/batch", `{"items":[{"operation":"issue","path":"locks/b","ttl":"1h","data":{"password":"CANARY"}},`+
 			`{"operation":"renew","lease_id":"`+id+`"},{"operation":"renew","lease_id":"none"},{"operation":"revoke","lease_id":7}]}`)
+
 		lines, text := auditLines(t, file)
 		got := make(map[string]int)
 		for _, l := range lines {
@@ -127,6 +135,7 @@ func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 				got[fmt.Sprintf("%s %s %s %d", after, l.Type, l.Request.Path, l.Leasehold.Status)]++
 			}
 		}
+
 		wanted := map[string]int{
 			" request sys/leases/batch 0": 1, " response sys/leases/batch 200": 1,
 			".0 request locks/b 0": 1, ".0 response locks/b 200": 1,
@@ -136,6 +145,7 @@ func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 		if !maps.Equal(got, wanted) {
 			t.Errorf("records: got %v, want %v", got, wanted)
 		}
+
 		if strings.Contains(string(text), "CANARY") {
 			t.Error("a secret is in the audit log")
 		}
@@ -159,9 +169,14 @@ func TestS26_AnItemThatIsNotRecordedIsNotAnswered(t *testing.T) {
 		a := r.root("POST", "sys/leases/batch",
 			`{"items":[{"operation":"lookup","lease_id":"`+large+`"},{"operation":"lookup","lease_id":"`+small+`"}]}`)
 		want(t, "the batch", a, 200)
-		if !strings.Contains(a.text, `"results":[{"status":500,`) ||
-			!strings.Contains(a.text, `},{"status":200,`) || strings.Contains(a.text, "CANARY") {
-			t.Errorf("got %.300s, want 500 without the data, and 200", a.text)
+		if !strings.Contains(a.text, `"results":[{"status":500,`) {
+			t.Errorf("got %.300s, want 500 for the first item", a.text)
+		}
+		if !strings.Contains(a.text, `},{"status":200,`) {
+			t.Errorf("got %.300s, want 200 for the second item", a.text)
+		}
+		if strings.Contains(a.text, "CANARY") {
+			t.Errorf("got %.300s, want nothing of the lease's data", a.text)
 		}
 	})
 }
@@ -196,6 +211,7 @@ func TestABatchWithAKeyIsNotCarriedOutTwice(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		key := func(req *http.Request) { req.Header.Set("Idempotency-Key", "k1") }
 		items := `{"operation":"issue","path":"locks/a"},{"operation":"issue","path":"locks/a"}`
+
 		first, second := r.results(lessortest.RootToken, items, key), r.results(lessortest.RootToken, items, key)
 		if first[0]["lease_id"] == first[1]["lease_id"] {
 			t.Error("two items made one lease")
@@ -205,6 +221,7 @@ func TestABatchWithAKeyIsNotCarriedOutTwice(t *testing.T) {
 				t.Errorf("item %d: got %v again as %v", i, first[i]["lease_id"], second[i]["lease_id"])
 			}
 		}
+
 		issues := 0
 		for _, cmd := range r.Proposer.Commands() {
 			if _, ok := cmd.(*command.Issue); ok {

@@ -44,10 +44,12 @@ func TestRateLimitsCountItemsOnce(t *testing.T) {
 			want(t, name, p.root("POST", "sys/quotas/rate-limit/"+name, `{`+rule+`,"interval":"1h"}`), 204)
 		}
 		p.sync()
+
 		batch := func(h http.Handler, body string, edit ...func(*http.Request)) string {
 			return itemStatuses(t, ask(t, h, "POST", "sys/leases/batch", "root", body, edit...))
 		}
 		follower, leader, other := p.second.Handler(), p.server.Handler(), `{"operation":"issue","path":"team/locks/a"}`
+
 		for _, c := range []struct{ what, got, want string }{
 			{"at a follower", batch(follower, batchOf(30, issue, `{"operation":"lookup","lease_id":"none"}`)), "map[200:20 400:30 429:10]"},
 			{"with a forged header", batch(follower, batchOf(3, issue), header("X-Leasehold-Limited-Items", "items=")), "map[429:3]"},
@@ -62,6 +64,7 @@ func TestRateLimitsCountItemsOnce(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", c.what, c.got, c.want)
 			}
 		}
+
 		want(t, "the sixth batch", p.via("POST", "sys/leases/batch", "root", batchOf(1, issue)), 429)
 	})
 }
@@ -85,6 +88,7 @@ func TestT13_ItemsThatCostNothingAreOnlyCounted(t *testing.T) {
 		holder := func(uses int) string {
 			return r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour, NumUses: uses}).Bearer
 		}
+
 		for _, c := range []struct {
 			token, body, statuses string
 			lines                 int
@@ -99,10 +103,18 @@ func TestT13_ItemsThatCostNothingAreOnlyCounted(t *testing.T) {
 			got := itemStatuses(t, r.call("POST", "sys/leases/batch", c.token, c.body))
 			lines, _ := auditLines(t, file)
 			record := fmt.Sprint(lines[len(lines)-1].Response.Data)
-			if got != c.statuses || len(lines)-len(before) != c.lines || record != c.record {
-				t.Errorf("got %s, %d lines and %s, want %s, %d and %s", got, len(lines)-len(before), record, c.statuses, c.lines, c.record)
+
+			if got != c.statuses {
+				t.Errorf("statuses = %s, want %s", got, c.statuses)
+			}
+			if len(lines)-len(before) != c.lines {
+				t.Errorf("for %s: got %d audit lines, want %d", c.statuses, len(lines)-len(before), c.lines)
+			}
+			if record != c.record {
+				t.Errorf("the batch's record = %s, want %s", record, c.record)
 			}
 		}
+
 		want(t, "the items were no guesses of tokens", r.call("GET", "sys/mounts", "lhs.guess", ""), 403)
 	})
 }
@@ -120,17 +132,26 @@ func TestT21_TheAnswersOfABatchHaveABudget(t *testing.T) {
 		lookup, renew := `{"operation":"lookup","lease_id":"`+id+`"}`, `{"operation":"renew","lease_id":"`+id+`"}`
 		a := quickAsk(r.server.Handler(), "POST", "sys/leases/batch", "root", batchOf(200, lookup, renew))
 		served, refused := strings.Count(a.text, `{"status":200,`), strings.Count(a.text, `{"status":413,`)
-		if len(a.text) > 17<<20 || served != 200+43 || refused != 200-43 {
-			t.Errorf("got %d bytes, %d items served and %d refused; want 16 MiB, all renewals and 43 look-ups",
-				len(a.text), served, refused)
+		if len(a.text) > 17<<20 {
+			t.Errorf("got %d bytes, want about 16 MiB", len(a.text))
+		}
+		if served != 200+43 {
+			t.Errorf("got %d items served, want all 200 renewals and 43 look-ups", served)
+		}
+		if refused != 200-43 {
+			t.Errorf("got %d items refused, want the other %d look-ups", refused, 200-43)
 		}
 
 		free := httpapi.FillResponseBudget(r.server, "")
 		before := len(r.Proposer.Commands())
 		a = r.root("POST", "sys/leases/batch", batchOf(1, lookup, lookup, `{"operation":"issue","path":"locks/b"}`, renew))
-		if got := itemStatuses(t, a); got != "map[200:2 429:2]" || len(r.Proposer.Commands()) != before+1 {
-			t.Errorf("on a full node: got %s, want the first look-up and the renewal, and nothing issued", got)
+		if got := itemStatuses(t, a); got != "map[200:2 429:2]" {
+			t.Errorf("on a full node: got %s, want the first look-up and the renewal served, and the others refused", got)
 		}
+		if len(r.Proposer.Commands()) != before+1 {
+			t.Errorf("on a full node: got %d commands, want only the renewal", len(r.Proposer.Commands())-before)
+		}
+
 		free()
 		if used := httpapi.ResponseBudget(r.server); used != 0 {
 			t.Errorf("%d bytes were not returned", used)
@@ -143,6 +164,7 @@ func TestT21_ALargeAnswerWaitsForRoom(t *testing.T) {
 		r := newRig(t)
 		body := `{"lease_id":"` + r.largeLease() + `"}`
 		whole := len(r.root("POST", "sys/leases/lookup", body).text)
+
 		free := httpapi.FillResponseBudget(r.server, "")
 		answered := make(chan reply, 1)
 		go func() { answered <- quickAsk(r.server.Handler(), "POST", "sys/leases/lookup", "root", body) }()
@@ -150,10 +172,14 @@ func TestT21_ALargeAnswerWaitsForRoom(t *testing.T) {
 		if len(answered) > 0 {
 			t.Fatal("the request does not wait on a node without room")
 		}
+
 		want(t, "a small answer meanwhile", r.root("LIST", "sys/leases/lookup", ""), 200)
+
 		free()
-		if a := <-answered; a.status != 200 || len(a.text) != whole {
-			t.Errorf("got %d with %d bytes, want all %d", a.status, len(a.text), whole)
+		if a := <-answered; a.status != 200 {
+			t.Errorf("got status %d, want 200", a.status)
+		} else if len(a.text) != whole {
+			t.Errorf("got %d bytes, want all %d", len(a.text), whole)
 		}
 		if used := httpapi.ResponseBudget(r.server); used != 0 {
 			t.Errorf("%d bytes were not returned", used)
@@ -198,16 +224,19 @@ func TestATargetHoldsUpNoItemInTheTokensNamespace(t *testing.T) {
 			t.Fatal(err)
 		}
 		token, _ := r.root("POST", "team/auth/token/create", `{"policies":["p"]}`).object("auth")["client_token"].(string)
+
 		renewal := func() string {
 			return `{"operation":"renew","lease_id":"` + r.issue("team/db/creds/app", token, "") + `"}`
 		}
 		body := batchOf(1, renewal(), renewal())
+
 		heal := r.Fake.Hang(fake.Renew)
 		answered := make(chan reply)
 		go func() { answered <- quickAsk(r.server.Handler(), "POST", "sys/leases/batch", token, body) }()
 		if err := r.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return r.Fake.Running("") == 2 }); err != nil {
 			t.Errorf("the second renewal waits for the first: %v", err)
 		}
+
 		heal()
 		if a := <-answered; strings.Count(a.text, `{"status":200,`) != 2 {
 			t.Errorf("got %s, want both renewed", a.text)

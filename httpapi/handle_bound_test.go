@@ -121,8 +121,12 @@ func TestALookupSaysWhenRenewalsEnd(t *testing.T) {
 				text, _ := found["max_expire_time"].(string)
 				promised, _ := time.Parse(time.RFC3339Nano, text) // zero if there is none
 
-				if end := h.renewUntilTheEnd(); limit != c.limit || !end.Equal(promised) {
-					t.Errorf("the lookup says %q and %q, want %q and the real end, %v", limit, text, c.limit, end)
+				end := h.renewUntilTheEnd()
+				if limit != c.limit {
+					t.Errorf("limited_by = %q, want %q", limit, c.limit)
+				}
+				if !end.Equal(promised) {
+					t.Errorf("max_expire_time = %q, want the real end, %v", text, end)
 				}
 			})
 		})
@@ -146,8 +150,10 @@ func TestAnEndedLeaseHasNoBound(t *testing.T) {
 		h := holder{failover: f, leaseID: f.issue("db/creds/app", "root", `{"ttl":"1h"}`)}
 		f.must("POST", "sys/mounts/db/freeze", `{"reason":"test"}`)
 		f.must("POST", "sys/leases/revoke/"+h.leaseID, "")
-		if found := h.lookUp(); found.status != 200 || strings.Contains(found.text, "max_expire_time") {
-			t.Errorf("got %d %s", found.status, found.text)
+		if found := h.lookUp(); found.status != 200 {
+			t.Errorf("got %d %s, want 200", found.status, found.text)
+		} else if strings.Contains(found.text, "max_expire_time") {
+			t.Errorf("got %s, want no max_expire_time", found.text)
 		}
 	})
 }
@@ -167,6 +173,7 @@ func TestARoleWhoseMaximumItsMountCutsGetsAdvice(t *testing.T) {
 		ofUser     = `{"password":"correct horse",`
 		tune       = ` tune -namespace=team -max-lease-ttl=87600h `
 	)
+
 	for i, c := range []struct {
 		path, body string
 		status     int
@@ -183,8 +190,13 @@ func TestARoleWhoseMaximumItsMountCutsGetsAdvice(t *testing.T) {
 	} {
 		got := r.root("POST", fmt.Sprint("team/", c.path, "r", i), c.body)
 		advice := strings.Join(got.header.Values(client.WarningHeader), " ")
-		if got.status != c.status || !strings.Contains(advice, c.advice) || (c.advice == "") != (advice == "") {
-			t.Errorf("%s %s: got %d and %q, want %d and %q", c.path, c.body, got.status, advice, c.status, c.advice)
+		switch {
+		case got.status != c.status:
+			t.Errorf("%s %s: got %d %s, want %d", c.path, c.body, got.status, got.text, c.status)
+		case !strings.Contains(advice, c.advice):
+			t.Errorf("%s %s: got the advice %q, want %q in it", c.path, c.body, advice, c.advice)
+		case (c.advice == "") != (advice == ""):
+			t.Errorf("%s %s: got the advice %q, want none", c.path, c.body, advice)
 		}
 	}
 }

@@ -38,11 +38,15 @@ func TestClockRequests(t *testing.T) {
 				t.Fatal(got.text)
 			}
 		}
+
 		for query, want := range map[string]string{"": "1", "?by=30m": "0", "?by=100h": "2"} {
-			if got := r.root("GET", "sys/storage/raft/clock"+query, ""); got.status != 200 || fmt.Sprint(got.data()["ending"]) != want {
-				t.Errorf("%q: got %d %s, want %v that end", query, got.status, got.text, want)
+			if got := r.root("GET", "sys/storage/raft/clock"+query, ""); got.status != 200 {
+				t.Errorf("%q: got %d %s, want 200", query, got.status, got.text)
+			} else if fmt.Sprint(got.data()["ending"]) != want {
+				t.Errorf("%q: got %s, want %v that end", query, got.text, want)
 			}
 		}
+
 		body := func(r seal.ClockRequest, by int64) string {
 			return fmt.Sprintf(`{"log_time_ms":%d,"by_ms":%d,"proof":%q}`, r.LogTime, by, base64.StdEncoding.EncodeToString(r.Proof))
 		}
@@ -51,6 +55,7 @@ func TestClockRequests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, tt := range []struct {
 			name, body, want string
 			status           int
@@ -61,13 +66,18 @@ func TestClockRequests(t *testing.T) {
 			{"another amount than was signed", body(request, 6000), "not made with the seal key", 403},
 			{"another key", body(foreign.NewClockRequest(1_700_000_000_000, 5000), 5000), "not made with the seal key", 403},
 		} {
-			if got := r.root("POST", "sys/storage/raft/clock", tt.body); got.status != tt.status || !strings.Contains(got.text, tt.want) {
-				t.Errorf("%s: got %d %s, want %d and %q", tt.name, got.status, got.text, tt.status, tt.want)
+			if got := r.root("POST", "sys/storage/raft/clock", tt.body); got.status != tt.status {
+				t.Errorf("%s: got %d %s, want %d", tt.name, got.status, got.text, tt.status)
+			} else if !strings.Contains(got.text, tt.want) {
+				t.Errorf("%s: got %s, want %q", tt.name, got.text, tt.want)
 			}
 		}
+
 		got := r.call("POST", "sys/storage/raft/clock", "", body(request, 5000))
-		if got.status != 200 || fmt.Sprint(got.data()["ending"]) != "1" {
-			t.Errorf("without a token: got %d %s", got.status, got.text)
+		if got.status != 200 {
+			t.Errorf("without a token: got %d %s, want 200", got.status, got.text)
+		} else if fmt.Sprint(got.data()["ending"]) != "1" {
+			t.Errorf("without a token: got %s, want 1 that ends", got.text)
 		}
 		r.node.change(func(n *node) {
 			if len(n.confirmed) != 1 || n.confirmed[0] != "1700000000000 by 5s" {

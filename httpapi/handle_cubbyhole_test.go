@@ -33,8 +33,11 @@ func TestAWrappingTokenReadsItsResponseOnce(t *testing.T) {
 
 				got := call("GET", cubbyhole, w, "", wrapFor(wrapTTL))
 				want(t, name, got, 200)
-				if id, _ := got.quoted()["lease_id"].(string); p.Lease(id) == nil || got.quoted()["data"] == nil {
-					t.Errorf("%s, wrapping for %q: got %s, want the credential and its lease in data.response", name, wrapTTL, got.text)
+				if id, _ := got.quoted()["lease_id"].(string); p.Lease(id) == nil {
+					t.Errorf("%s, wrapping for %q: got %s, want the lease in data.response", name, wrapTTL, got.text)
+				}
+				if got.quoted()["data"] == nil {
+					t.Errorf("%s, wrapping for %q: got %s, want the credential in data.response", name, wrapTTL, got.text)
 				}
 
 				want(t, name+", again", call("GET", cubbyhole, w, ""), 403, "permission denied", "invalid token")
@@ -92,8 +95,11 @@ func TestTheCubbyholeDoesNothingElse(t *testing.T) {
 			r.policyToken("reads", `path "cubbyhole/*" { capabilities = ["read"] }`),
 		} {
 			got, like := r.call("GET", cubbyhole+"?token="+w, token, ""), r.call("GET", "cubbyhole/other", token, "")
-			if got.status != like.status || got.withoutHint() != strings.ReplaceAll(like.withoutHint(), "cubbyhole/other", cubbyhole) {
-				t.Errorf("%q: got %d %s, want it to be like %d %s", token, got.status, got.text, like.status, like.text)
+			if got.status != like.status {
+				t.Errorf("%q: got %d %s, want the status %d", token, got.status, got.text, like.status)
+			}
+			if got.withoutHint() != strings.ReplaceAll(like.withoutHint(), "cubbyhole/other", cubbyhole) {
+				t.Errorf("%q: got %s, want it to be like %s", token, got.text, like.text)
 			}
 		}
 
@@ -114,8 +120,13 @@ func TestTheCubbyholeIsInTheTokensNamespace(t *testing.T) {
 		for _, elsewhere := range []string{"", "team/inner/", "other/", "absent/"} {
 			got := r.call("GET", cubbyhole, w, "", inNamespace(elsewhere))
 			like := r.call("POST", "sys/wrapping/unwrap", w, "", inNamespace(elsewhere))
-			if got.status == http.StatusOK || got.status != like.status || got.text != like.text {
-				t.Errorf("in %q: got %d %s, want the refusal %d %s", elsewhere, got.status, got.text, like.status, like.text)
+			switch {
+			case got.status == http.StatusOK:
+				t.Errorf("in %q: got 200 %s, want a refusal", elsewhere, got.text)
+			case got.status != like.status:
+				t.Errorf("in %q: got %d %s, want the status %d of an unwrap", elsewhere, got.status, got.text, like.status)
+			case got.text != like.text:
+				t.Errorf("in %q: got %s, want the refusal %s", elsewhere, got.text, like.text)
 			}
 		}
 
@@ -132,16 +143,25 @@ func TestAReadOfTheCubbyholeIsAuditedLikeAnUnwrap(t *testing.T) {
 		lastResponse := func(w, method, path string) auditLine {
 			want(t, path, r.call(method, path, w, ""), 200)
 			lines, text := auditLines(t, file)
-			if strings.Contains(string(text), "canary") || strings.Contains(string(text), w) {
-				t.Errorf("%s: got a secret in the log:\n%s", path, text)
+			if strings.Contains(string(text), "canary") {
+				t.Errorf("%s: got the wrapped secret in the log:\n%s", path, text)
+			}
+			if strings.Contains(string(text), w) {
+				t.Errorf("%s: got the wrapping token in the log:\n%s", path, text)
 			}
 			return lines[len(lines)-1]
 		}
 		fresh := func() string { return r.wrapped("POST", "sys/wrapping/wrap", "root", `{"password":"canary"}`) }
 
 		got, like := lastResponse(fresh(), "GET", cubbyhole), lastResponse(fresh(), "POST", "sys/wrapping/unwrap")
-		if got.Request.Path != cubbyhole || got.Response.Data["password"] == nil || !reflect.DeepEqual(got.Response, like.Response) {
-			t.Errorf("got %+v at %s, want %+v", got.Response, got.Request.Path, like.Response)
+		if got.Request.Path != cubbyhole {
+			t.Errorf("the recorded path = %s, want %s", got.Request.Path, cubbyhole)
+		}
+		if got.Response.Data["password"] == nil {
+			t.Errorf("the recorded data = %v, want a password field", got.Response.Data)
+		}
+		if !reflect.DeepEqual(got.Response, like.Response) {
+			t.Errorf("the recorded response = %+v, want that of an unwrap, %+v", got.Response, like.Response)
 		}
 
 		got = lastResponse(r.wrapped("GET", "db/creds/ci", "root", ""), "GET", cubbyhole)

@@ -31,6 +31,7 @@ func follow(t *testing.T, at site, token, query, lastID string, edit ...func(*ht
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	t.Cleanup(cancel)
+
 	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+at.addr+"/v1/sys/leases/events"+query, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -42,11 +43,13 @@ func follow(t *testing.T, at site, token, query, lastID string, edit ...func(*ht
 	for _, e := range edit {
 		e(req)
 	}
+
 	resp, err := at.client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { resp.Body.Close() })
+
 	s := &stream{t: t, lines: bufio.NewScanner(resp.Body), resp: resp, cancel: cancel}
 	if resp.StatusCode == 200 {
 		s.block() // the place where the stream begins
@@ -97,8 +100,11 @@ func (s *stream) wants(events ...string) {
 			s.t.Fatalf("the stream ended before %q", want)
 		}
 		got := strings.TrimSpace(e.Type + " " + max(e.LeaseID, e.Mount))
-		if (e.LeaseID != "" && got != want) || (e.LeaseID == "" && !strings.HasPrefix(want, e.Type)) {
+		if e.LeaseID != "" && got != want {
 			s.t.Fatalf("got %q, want %q", got, want)
+		}
+		if e.LeaseID == "" && !strings.HasPrefix(want, e.Type) {
+			s.t.Fatalf("got an event of the type %q without a lease, want %q", e.Type, want)
 		}
 	}
 }
@@ -141,8 +147,13 @@ func TestEventsGoOnWhereTheyWere(t *testing.T) {
 		r.root("POST", "sys/leases/history/config", `{"duration":"1m"}`)
 		d := r.issue("locks/d", lessortest.RootToken, `{"ttl":"1h"}`)
 		late := follow(t, at, lessortest.RootToken, "?types=issued,gap", seen)
-		if e := late.next(); e == nil || e.Type != client.EventGap || e.Missing != 3 {
-			t.Fatalf("in place of a gap: %+v", e)
+		switch e := late.next(); {
+		case e == nil:
+			t.Fatal("the stream has ended, want a gap")
+		case e.Type != client.EventGap:
+			t.Fatalf("got the event %+v, want a gap", e)
+		case e.Missing != 3:
+			t.Fatalf("the gap has %d missing events, want 3", e.Missing)
 		}
 		late.wants("issued " + d)
 		go r.server.Close(context.Background())
@@ -160,9 +171,11 @@ func TestEventsShowWhatThePoliciesAllow(t *testing.T) {
 		own := r.policyToken("own", watch)
 		some := r.policyToken("some", watch+` path "sys/leases/lookup/locks/a" { capabilities = ["list", "sudo"] }`)
 		none := r.policyToken("none", `path "locks/*" { capabilities = ["create", "update"] }`)
+
 		if s := follow(t, at, none, "", ""); s.resp.StatusCode != 403 {
 			t.Errorf("without a policy for events: %d", s.resp.StatusCode)
 		}
+
 		ofOwn, ofSome := follow(t, at, own, "", ""), follow(t, at, some, "", "")
 		a := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
 		b := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
@@ -198,10 +211,16 @@ func TestEventsShowWhatThePoliciesAllow(t *testing.T) {
 				t.Errorf("history%s: got %q, want %q", c.query, got, c.want)
 			}
 		}
+
 		want(t, "the lease of somebody else", r.call("GET", "sys/leases/history/"+b, own, ""), 404)
 		gone := r.call("GET", "sys/leases/history/"+mine, own, "")
-		if d := gone.data(); d["living"] != false || d["cause"] != "revoked" || len(d["events"].([]any)) != 2 {
-			t.Errorf("the history of a lease that is gone: %s", gone.text)
+		switch d := gone.data(); {
+		case d["living"] != false:
+			t.Errorf("the history of a lease that is gone: living = %v, want false: %s", d["living"], gone.text)
+		case d["cause"] != "revoked":
+			t.Errorf("the history of a lease that is gone: cause = %v, want revoked", d["cause"])
+		case len(d["events"].([]any)) != 2:
+			t.Errorf("the history of a lease that is gone: events = %v, want two", d["events"])
 		}
 		if living := r.root("GET", "sys/leases/history/"+last, ""); living.data()["type"] != "active" {
 			t.Errorf("the history of a lease that lives: %s", living.text)
@@ -211,7 +230,7 @@ func TestEventsShowWhatThePoliciesAllow(t *testing.T) {
 		r.root("PUT", "auth/token/revoke", `{"token":"`+own+`"}`)
 		for e := ofOwn.next(); e != nil; e = ofOwn.next() {
 			if e.LeaseID == a || e.LeaseID == b {
-				t.Errorf("the token saw %+v", e)
+				t.Errorf("the token saw %+v, want no event of another token's lease", e)
 			}
 		}
 	})

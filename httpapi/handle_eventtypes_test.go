@@ -54,7 +54,12 @@ func TestEveryDocumentedEventOccurs(t *testing.T) {
 		beginning := streams[client.EventGap].lastID
 		sees := func(kind, about string) {
 			t.Helper()
-			if e := streams[kind].next(); e == nil || e.Type != kind || !strings.Contains(e.LeaseID+e.Mount+e.Path, about) {
+			switch e := streams[kind].next(); {
+			case e == nil:
+				t.Fatalf("the stream has ended, want the event %s about %q", kind, about)
+			case e.Type != kind:
+				t.Fatalf("got %+v, want the type %s", e, kind)
+			case !strings.Contains(e.LeaseID+e.Mount+e.Path, about):
 				t.Fatalf("got %+v, want the event %s about %q", e, kind, about)
 			}
 			delete(streams, kind)

@@ -36,6 +36,7 @@ func TestHealthOfARestartedNode(t *testing.T) {
 			w := lessortest.New(t)
 			n := &node{id: "n1", world: w, state: fsm.New(), term: tt.term, leader: tt.leader, ready: tt.ready, age: tt.age}
 			server := newServer(n)
+
 			if got := ask(t, server.Handler(), "GET", "sys/health", "", ""); got.status != tt.health {
 				t.Errorf("sys/health: got %d, want %d", got.status, tt.health)
 			}
@@ -54,8 +55,11 @@ func TestVersionIsThatOfTheAPI(t *testing.T) {
 		r := newRig(t)
 		for _, path := range []string{"sys/seal-status", "sys/health"} {
 			got := r.call("GET", path, "", "")
-			if api, own := got.str("version"), got.str("leasehold_version"); api != "1.18.0" || own != "1.2.3" {
-				t.Errorf("%s: got version %q and leasehold_version %q, want 1.18.0 and 1.2.3", path, api, own)
+			if api := got.str("version"); api != "1.18.0" {
+				t.Errorf("%s: version = %q, want 1.18.0", path, api)
+			}
+			if own := got.str("leasehold_version"); own != "1.2.3" {
+				t.Errorf("%s: leasehold_version = %q, want 1.2.3", path, own)
 			}
 		}
 	})
@@ -97,6 +101,7 @@ func TestHealthAndReadiness(t *testing.T) {
 			server := newServer(n, func(cfg *httpapi.Config) {
 				cfg.Health = func() *client.NodeHealth { return &client.NodeHealth{Healthy: tt.healthy, Votes: tt.votes} }
 			})
+
 			for query, want := range map[string]int{"": tt.plain, "&voter=true&uninitcode=200": tt.ready, "&voter=perhaps": 400} {
 				if got := ask(t, server.Handler(), "GET", "sys/health?standbyok=true"+query, "", ""); got.status != want {
 					t.Errorf("%s, %q: got %d, want %d", tt.name, query, got.status, want)

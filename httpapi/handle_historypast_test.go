@@ -67,8 +67,10 @@ func TestTheHistoryAtATimeFailsIfItWouldBeIncomplete(t *testing.T) {
 		endOne()
 		late := w.existedAt()
 
-		if a := w.root("GET", early, ""); a.status != 400 || !strings.Contains(a.text, "has dropped its records") {
-			t.Errorf("before the oldest record that is left: got %d %s", a.status, a.text)
+		if a := w.root("GET", early, ""); a.status != 400 {
+			t.Errorf("before the oldest record that is left: got %d %s, want 400", a.status, a.text)
+		} else if !strings.Contains(a.text, "has dropped its records") {
+			t.Errorf("before the oldest record that is left: got %s, want to be told of the dropped records", a.text)
 		}
 		want(t, "after it", w.root("GET", late, ""), 200)
 		want(t, "in the future", w.root("GET", "sys/leases/history?existed_at=%2B1h", ""), 400)

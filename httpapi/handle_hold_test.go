@@ -45,17 +45,22 @@ func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
 				r := newRig(t)
 				r.dialer = dialtest.Simulated(r.network, "n1")
 				r.server = r.serverOf(r.node, r.Core)
+
 				member := &httptest.Server{Listener: r.listen(), TLS: &tls.Config{ClientAuth: tt.clientAuth}}
 				member.Config = &http.Server{ErrorLog: log.New(io.Discard, "", 0)}
 				member.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					if r.URL.Path != "/v1/sys/health" || r.Header.Get("X-Vault-Token") != "" {
-						t.Errorf("%s was asked for %s with %v", tt.name, r.URL, r.Header)
+					if r.URL.Path != "/v1/sys/health" {
+						t.Errorf("%s was asked for %s, want /v1/sys/health", tt.name, r.URL)
+					}
+					if r.Header.Get("X-Vault-Token") != "" {
+						t.Errorf("%s was asked with the headers %v, want no token", tt.name, r.Header)
 					}
 					w.WriteHeader(http.StatusTooManyRequests) // a follower
 					io.WriteString(w, tt.health)
 				})
 				member.StartTLS()
 				defer member.Close()
+
 				propose := func(cmd fsm.Command) {
 					if _, err := r.Proposer.Propose(t.Context(), cmd); err != nil {
 						t.Fatal(err)
@@ -69,6 +74,7 @@ func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
 						Id: "n1", ApiAddr: strings.Replace(member.URL, r.network.Host("server").IP().String(), "server", 1),
 					})
 				}
+
 				want(t, "release", r.root("DELETE", "sys/storage/raft/hold", ""), tt.status)
 				want(t, "by force", r.root("DELETE", "sys/storage/raft/hold?force=true", ""), 204)
 			})
@@ -103,8 +109,11 @@ func TestAHoldNamesTheConnectionsThatWereNotTested(t *testing.T) {
 			t.Fatal(err)
 		}
 		test := status.Data.Connections
-		if len(test.UntestedPaths) != test.Untested || !slices.Contains(test.UntestedPaths, "shop/db/config/c99") {
-			t.Errorf("got %q, want %d paths with their namespace", test.UntestedPaths, test.Untested)
+		if len(test.UntestedPaths) != test.Untested {
+			t.Errorf("got %d untested paths, want %d: %q", len(test.UntestedPaths), test.Untested, test.UntestedPaths)
+		}
+		if !slices.Contains(test.UntestedPaths, "shop/db/config/c99") {
+			t.Errorf("untested paths = %q, want shop/db/config/c99 among them, with its namespace", test.UntestedPaths)
 		}
 	})
 }

@@ -28,11 +28,23 @@ func (r *rig) newForeignNode(respond http.HandlerFunc) *foreignNode {
 	e.Server = r.dialer.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e.asked.Add(1)
 		body, _ := io.ReadAll(r.Body)
-		if r.Method != "GET" || r.URL.String() != "/v1/sys/leader" || len(body) > 0 || r.Header.Get("X-Vault-Token") != "" {
-			t.Errorf("asked for %s %s with body %q and headers %v", r.Method, r.URL, body, r.Header)
+
+		if r.Method != "GET" {
+			t.Errorf("asked with the method %s, want GET", r.Method)
 		}
+		if r.URL.String() != "/v1/sys/leader" {
+			t.Errorf("asked for %s, want /v1/sys/leader", r.URL)
+		}
+		if len(body) > 0 {
+			t.Errorf("asked with the body %q, want none", body)
+		}
+		if r.Header.Get("X-Vault-Token") != "" {
+			t.Errorf("asked with the headers %v, want no token", r.Header)
+		}
+
 		e.respond(w, r)
 	}))
+
 	e.Start()
 	return e
 }
@@ -78,20 +90,39 @@ func TestT16_JoinReachesNodesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLostRig(t)
 		other := r.newForeignNode(leaderAt("10.0.0.1:8201"))
+
 		r.node.change(func(n *node) { n.lost = false })
 		a := r.join(other.URL, fromHere)
-		if a.status != 200 || a.text != "{\"joined\":true}\n" || other.asked.Load() != 0 || len(r.asks()) != 0 {
-			t.Errorf("a node with state: %d %q, asked %d times, asks %v", a.status, a.text, other.asked.Load(), r.asks())
+		if a.status != 200 {
+			t.Errorf("a node with state: got %d %q, want 200", a.status, a.text)
 		}
+		if a.text != "{\"joined\":true}\n" {
+			t.Errorf("a node with state: got %q, want joined to be true", a.text)
+		}
+		if other.asked.Load() != 0 {
+			t.Errorf("a node with state: the other node was asked %d times, want never", other.asked.Load())
+		}
+		if len(r.asks()) != 0 {
+			t.Errorf("a node with state: asks at %v, want nowhere", r.asks())
+		}
+
 		r.node.change(func(n *node) { n.lost = true })
 		want(t, "this machine's ports, for a caller on another", r.join(other.URL), 503, noClusterFound)
 		if other.asked.Load() != 0 {
 			t.Error("a caller on another machine had this machine's loopback address called")
 		}
-		if a := r.join(other.URL+"/", fromHere); a.status != 200 ||
-			a.text != "{\"joined\":false}\n" || fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
-			t.Errorf("a good address: %d %q, asks %v", a.status, a.text, r.asks())
+
+		good := r.join(other.URL+"/", fromHere)
+		if good.status != 200 {
+			t.Errorf("a good address: got %d %q, want 200", good.status, good.text)
 		}
+		if good.text != "{\"joined\":false}\n" {
+			t.Errorf("a good address: got %q, want joined to be false", good.text)
+		}
+		if fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
+			t.Errorf("a good address: asks at %v, want 10.0.0.1:8201", r.asks())
+		}
+
 		asked := other.asked.Load()
 		for _, addr := range []string{"", "n1:8200", "ftp://n1", "http://",
 			"http://:8200", "http://u:p@n1:8200", "http://n1/other", "http://n1?a=b",
@@ -103,6 +134,7 @@ func TestT16_JoinReachesNodesOnly(t *testing.T) {
 		if got := other.asked.Load(); got != asked {
 			t.Errorf("%d requests for addresses that are none", got-asked)
 		}
+
 		want(t, "a certificate that is none",
 			r.call("POST", "sys/storage/raft/join", "", `{"leader_api_addr":"https://n1","leader_ca_cert":"x"}`), 400,
 			"leader_ca_cert contains no PEM certificate")
@@ -116,6 +148,7 @@ func TestT16_JoinTellsNothing(t *testing.T) {
 		r := newLostRig(t)
 		target := r.newForeignNode(leaderAt("10.0.0.1:8201"))
 		other := r.newForeignNode(nil)
+
 		for what, respond := range map[string]http.HandlerFunc{
 			"a redirect": func(w http.ResponseWriter, q *http.Request) {
 				http.Redirect(w, q, target.URL+"/v1/sys/leader", http.StatusTemporaryRedirect)
@@ -134,12 +167,19 @@ func TestT16_JoinTellsNothing(t *testing.T) {
 			other.respond = respond
 			a := r.join(other.URL, fromHere)
 			want(t, what, a, 503, noClusterFound)
-			if strings.Contains(a.text, "HIDDEN") || len(a.errors()) != 1 {
-				t.Errorf("%s: the reply tells %q", what, a.text)
+			if strings.Contains(a.text, "HIDDEN") {
+				t.Errorf("%s: the reply tells %q, want nothing of the other node's answer", what, a.text)
+			}
+			if len(a.errors()) != 1 {
+				t.Errorf("%s: got the errors %q, want one", what, a.errors())
 			}
 		}
-		if target.asked.Load() != 0 || len(r.asks()) != 0 {
-			t.Errorf("a redirect was followed %d times; the node asks at %v", target.asked.Load(), r.asks())
+
+		if target.asked.Load() != 0 {
+			t.Errorf("a redirect was followed %d times, want never", target.asked.Load())
+		}
+		if len(r.asks()) != 0 {
+			t.Errorf("the node asks at %v, want nowhere", r.asks())
 		}
 	})
 }
@@ -149,6 +189,7 @@ func TestT16_JoinChecksTheResolvedAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLostRig(t)
 		var asked atomic.Int64
+
 		for ip, status := range map[string]int{"10.9.9.9": 200, "169.254.169.254": 503} {
 			listener, err := r.network.Host("other").Listen(ip + ":80")
 			if err != nil {
@@ -159,11 +200,13 @@ func TestT16_JoinChecksTheResolvedAddress(t *testing.T) {
 				asked.Add(1)
 				leaderAt("10.0.0.1:8201")(w, q)
 			}))
+
 			r.dialer.SetHost("leader.test", ip)
 			if a := r.join("http://leader.test", fromHere); a.status != status {
 				t.Errorf("a name for %s: got %d %q, want %d", ip, a.status, a.text, status)
 			}
 		}
+
 		if asked.Load() != 1 {
 			t.Errorf("got %d requests, want only the one to the allowed address", asked.Load())
 		}

@@ -57,12 +57,17 @@ func TestALockIsHandedOver(t *testing.T) {
 		path "sys/leases/renew" { capabilities = ["update"] }
 		path "sys/leases/revoke" { capabilities = ["update"] }`)
 		first := r.issue("mutex/a", holder, `{"data":{"host":"one"}}`)
-		if got := r.root("POST", "mutex/a", ""); got.status != 409 || !strings.Contains(got.text, "is held by") {
-			t.Errorf("a held name: got %d %s", got.status, got.text)
+		if got := r.root("POST", "mutex/a", ""); got.status != 409 {
+			t.Errorf("a held name: got %d %s, want 409", got.status, got.text)
+		} else if !strings.Contains(got.text, "is held by") {
+			t.Errorf("a held name: got %s, want to be told who holds it", got.text)
 		}
 		seen := r.root("GET", "mutex/a", "")
-		if !strings.Contains(seen.text, `"host":"one"`) || strings.Contains(seen.text, first) {
-			t.Errorf("got %s, want the holder's data and no lease ID", seen.text)
+		if !strings.Contains(seen.text, `"host":"one"`) {
+			t.Errorf("got %s, want the holder's data", seen.text)
+		}
+		if strings.Contains(seen.text, first) {
+			t.Errorf("got %s, want no lease ID", seen.text)
 		}
 		change := later(func() reply {
 			return ask(t, follower, "GET", fmt.Sprint("mutex/a?wait=50s&index=", seen.data()["index"]), lessortest.RootToken, "")
@@ -110,22 +115,30 @@ func TestARepeatKeepsItsPlaceAfterItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		first, key := r.issue("mutex/a", lessortest.RootToken, ""), header("Idempotency-Key", "k")
+
 		early := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"5s"}`, key) })
 		r.awaitWaiters(1)
 		late := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`) })
 		r.awaitWaiters(2)
+
 		r.Clock.Advance(5 * time.Second)
 		r.Settle()
 		want(t, "the end of the wait", <-early, 409, "lock is held")
+
 		early = later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`, key) })
 		r.awaitWaiters(2)
 		var list client.Envelope[client.LockList]
 		if err := json.Unmarshal([]byte(r.root("GET", "sys/locks", "").text), &list); err != nil {
 			t.Fatal(err)
 		}
-		if w := list.Data.Locks[0].Queue[0]; w.Since.Sub(w.WaitingSince) != 5*time.Second || w.Requester.Auth != "auth/token/" {
-			t.Errorf("got %+v by %+v, want its login, and its first call 5s before the last", w, w.Requester)
+		w := list.Data.Locks[0].Queue[0]
+		if w.Since.Sub(w.WaitingSince) != 5*time.Second {
+			t.Errorf("the waiter's first call was %v before its last, want 5s: %+v", w.Since.Sub(w.WaitingSince), w)
 		}
+		if w.Requester.Auth != "auth/token/" {
+			t.Errorf("the waiter's requester = %+v, want the login auth/token/", w.Requester)
+		}
+
 		r.root("PUT", "sys/leases/revoke/"+first, "")
 		r.root("PUT", "sys/leases/revoke/"+(<-early).str("lease_id"), "")
 		want(t, "the later one", <-late, 200)

@@ -30,12 +30,14 @@ func TestAWaiterLearnsWhyItGetsNothing(t *testing.T) {
 				held := r.issue("mutex/a", lessortest.RootToken, "")
 				resp := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
 				r.awaitWaiters(1)
+
 				if got := r.root(c.method, c.path, strings.Replace(c.body, "TOKEN", token, 1)); got.status >= 300 {
 					t.Fatalf("got %d %s", got.status, got.text)
 				}
 				if c.status == 403 {
 					r.root("PUT", "sys/leases/revoke/"+held, "")
 				}
+
 				want(t, "the waiter", <-resp, c.status)
 			})
 		})
@@ -115,8 +117,17 @@ func TestAWaiterInANamespaceIsAuthorizedAgainWithItsParameters(t *testing.T) {
 				requests[l.Request.ID]++
 			case l.Leasehold.Status == 403:
 				refusals++
-				if requests[l.Request.ID] != 1 || l.Error == "" || l.Request.Namespace.Path != "team/" || l.Response.Secret.Lease_ID != "" {
-					t.Errorf("got %+v after %d requests, want a refusal in team/ after one", l, requests[l.Request.ID])
+				if requests[l.Request.ID] != 1 {
+					t.Errorf("the refusal %+v follows %d requests, want one", l, requests[l.Request.ID])
+				}
+				if l.Error == "" {
+					t.Errorf("the refusal %+v has no error", l)
+				}
+				if l.Request.Namespace.Path != "team/" {
+					t.Errorf("the refusal's namespace = %q, want team/", l.Request.Namespace.Path)
+				}
+				if l.Response.Secret.Lease_ID != "" {
+					t.Errorf("the refusal names the lease %s, want none", l.Response.Secret.Lease_ID)
 				}
 			}
 		}
@@ -175,11 +186,19 @@ func TestLocksInABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		batch := func(items string) string { return r.root("POST", "sys/leases/batch", `{"items":[`+items+`]}`).text }
+
 		const take = `{"operation":"issue","path":"mutex/a"}`
 		got := batch(take + "," + take + `,{"operation":"issue","path":"mutex/b","wait":"1s"}`)
-		if strings.Count(got, `"fencing_token":`) != 1 || !strings.Contains(got, "lock is held") || !strings.Contains(got, "cannot wait") {
-			t.Errorf("got %s, want one grant and two refusals", got)
+		if strings.Count(got, `"fencing_token":`) != 1 {
+			t.Errorf("got %s, want one grant", got)
 		}
+		if !strings.Contains(got, "lock is held") {
+			t.Errorf("got %s, want a refusal because the lock is held", got)
+		}
+		if !strings.Contains(got, "cannot wait") {
+			t.Errorf("got %s, want a refusal because an item cannot wait", got)
+		}
+
 		id := r.issue("mutex/c", lessortest.RootToken, "")
 		got = batch(fmt.Sprintf(`{"operation":"renew","lease_id":%q},{"operation":"revoke","lease_id":%[1]q}`, id))
 		if !strings.Contains(got, `"ttl_ms":15000`) {
@@ -223,8 +242,10 @@ func TestWaitersDoNotHoldUpANodeThatStops(t *testing.T) {
 		if err := r.server.Close(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if got := <-resp; got.status < 500 || !strings.Contains(got.text, "interrupted") {
-			t.Errorf("got %d %s, want to be told to repeat the call", got.status, got.text)
+		if got := <-resp; got.status < 500 {
+			t.Errorf("got %d %s, want 500 or above", got.status, got.text)
+		} else if !strings.Contains(got.text, "interrupted") {
+			t.Errorf("got %s, want to be told that the call was interrupted", got.text)
 		}
 		r.awaitWaiters(0)
 	})

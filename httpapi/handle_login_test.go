@@ -24,26 +24,45 @@ func newLoginRig(t *testing.T) *rig {
 func TestLoginMakesALeasedToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLoginRig(t)
+
 		got := r.call("POST", "auth/userpass/login/Ann", "", `{"password":"correct horse"}`)
 		want(t, "login", got, 200)
 		auth, _ := got.body["auth"].(map[string]any)
-		if fmt.Sprint(auth["policies"]) != "[default dev]" || fmt.Sprint(auth["lease_duration"]) != "3600" || auth["renewable"] != true ||
-			fmt.Sprint(auth["metadata"]) != "map[username:ann]" || auth["orphan"] != true {
-			t.Errorf("got auth %v", auth)
+		if fmt.Sprint(auth["policies"]) != "[default dev]" {
+			t.Errorf("policies = %v, want default and dev", auth["policies"])
 		}
+		if fmt.Sprint(auth["lease_duration"]) != "3600" {
+			t.Errorf("lease_duration = %v, want 3600", auth["lease_duration"])
+		}
+		if auth["renewable"] != true {
+			t.Errorf("renewable = %v, want true", auth["renewable"])
+		}
+		if fmt.Sprint(auth["metadata"]) != "map[username:ann]" {
+			t.Errorf("metadata = %v, want the username ann", auth["metadata"])
+		}
+		if auth["orphan"] != true {
+			t.Errorf("orphan = %v, want true", auth["orphan"])
+		}
+
 		token, _ := auth["client_token"].(string)
 		self := r.call("GET", "auth/token/lookup-self", token, "")
-		if self.data()["path"] != "auth/userpass/login/ann" || self.data()["display_name"] != "userpass-ann" {
-			t.Errorf("got %s", self.text)
+		if self.data()["path"] != "auth/userpass/login/ann" {
+			t.Errorf("lookup-self: got %s, want the path auth/userpass/login/ann", self.text)
 		}
+		if self.data()["display_name"] != "userpass-ann" {
+			t.Errorf("lookup-self: got %s, want the display name userpass-ann", self.text)
+		}
+
 		l := r.Lease(r.Token(token).LeaseID)
 		if l == nil || !strings.HasPrefix(l.ID, "auth/userpass/login/ann/h") {
 			t.Fatalf("got lease %+v, want one at the path of the login", l)
 		}
+
 		want(t, "renew", r.call("POST", "auth/token/renew-self", token, `{"increment":"10h"}`), 200)
 		if left := r.Lease(l.ID).Remaining(r.Clock.Now()); left.Hours() != 2 {
 			t.Errorf("renewed to %s, want the user's limit of 2h", left)
 		}
+
 		want(t, "other policies", r.root("POST", "auth/userpass/users/ann/policies", `{"token_policies":"ops"}`), 204)
 		want(t, "renew after that", r.call("POST", "auth/token/renew-self", token, ""), 400, "policies have changed, not renewing")
 	})
@@ -67,6 +86,7 @@ func TestT4_PathsOfLoginsAreFolded(t *testing.T) {
 func TestAuthMountsHaveTheirOwnPaths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLoginRig(t)
+
 		for _, c := range []struct {
 			method, path, body string
 			status             int
@@ -89,20 +109,24 @@ func TestAuthMountsHaveTheirOwnPaths(t *testing.T) {
 				t.Errorf("%s %s: got %d %s, want %d", c.method, c.path, got.status, got.text, c.status)
 			}
 		}
+
 		// Tuning on the path of secrets engines requires sudo, as on that of auth methods.
 		plain := r.policyToken("plain", `path "sys/mounts/*" { capabilities = ["read", "update"] }`)
 		if got := r.call("POST", "sys/mounts/auth/userpass/tune", plain, `{"default_lease_ttl":"1h"}`); !isDenied(got) {
 			t.Errorf("tune without sudo: got %d %s, want it denied", got.status, got.text)
 		}
 		want(t, "reading takes none", r.call("GET", "sys/mounts/auth/userpass", plain, ""), 200)
+
 		want(t, "tune", r.root("POST", "sys/mounts/auth/userpass/tune",
 			`{"default_lease_ttl":"1h","user_lockout_config":{"lockout_threshold":"2","lockout_counter_reset_duration":"1m"}}`), 204)
 		options := r.root("GET", "sys/auth/userpass", "").data()["options"]
 		if fmt.Sprint(options) != "map[lockout_counter_reset:1m lockout_threshold:2]" {
 			t.Errorf("got options %v, want those of the lock-out", options)
 		}
+
 		want(t, "a bad lock-out",
 			r.root("POST", "sys/mounts/auth/userpass/tune", `{"user_lockout_config":{"lockout_threshold":"none"}}`), 400)
+
 		for i := range 3 {
 			status := 400
 			if i == 2 {

@@ -22,17 +22,26 @@ func TestNumber8_ALongListIsCutWithOneWarning(t *testing.T) {
 		for range 10_050 {
 			r.Issue(m, "creds/r", r.Root(), nil)
 		}
+
 		want(t, "revoke all", r.root("PUT", "sys/leases/revoke-prefix/db", ""), 202)
 		r.Settle()
+
 		got := r.root("GET", "sys/leases?type=irrevocable", "")
 		leases, _ := got.data()["leases"].([]any)
-		if warnings, _ := got.body["warnings"].([]any); len(leases) != 10_000 || len(warnings) != 1 {
-			t.Errorf("got %d leases and %d warnings, want 10000 and 1", len(leases), len(warnings))
+		if len(leases) != 10_000 {
+			t.Errorf("got %d leases, want 10000", len(leases))
 		}
+		if warnings, _ := got.body["warnings"].([]any); len(warnings) != 1 {
+			t.Errorf("got %d warnings, want 1", len(warnings))
+		}
+
 		got = r.root("GET", "sys/leases?type=irrevocable&limit=none", "")
 		leases, _ = got.data()["leases"].([]any)
-		if len(leases) != 10_050 || got.body["warnings"] != nil {
-			t.Errorf("without a limit: got %d leases and warnings %v, want 10050 and none", len(leases), got.body["warnings"])
+		if len(leases) != 10_050 {
+			t.Errorf("without a limit: got %d leases, want 10050", len(leases))
+		}
+		if got.body["warnings"] != nil {
+			t.Errorf("without a limit: got the warnings %v, want none", got.body["warnings"])
 		}
 	})
 }

@@ -33,8 +33,13 @@ func TestAnSTSRoleGetsNoWarningAboutTheTTLsOfUsers(t *testing.T) {
 		} {
 			got := r.root("POST", c.path, c.body)
 			warning := got.header.Get(client.WarningHeader)
-			if got.status != 204 || !strings.Contains(warning, c.want) || (c.want == "" && warning != "") {
-				t.Errorf("%s %s: got %d with the warning %q, want 204 with %q", c.path, c.body, got.status, warning, c.want)
+			switch {
+			case got.status != 204:
+				t.Errorf("%s %s: got %d %s, want 204", c.path, c.body, got.status, got.text)
+			case !strings.Contains(warning, c.want):
+				t.Errorf("%s %s: got the warning %q, want %q in it", c.path, c.body, warning, c.want)
+			case c.want == "" && warning != "":
+				t.Errorf("%s %s: got the warning %q, want none", c.path, c.body, warning)
 			}
 		}
 	})

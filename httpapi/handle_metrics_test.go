@@ -51,8 +51,10 @@ func TestMetricsNeedATokenThatMayReadThem(t *testing.T) {
 			r.call("GET", "sys/metrics", r.policyToken("scrape", `path "sys/metrics" { capabilities = ["read"] }`), ""), 200)
 		want(t, "with a method that it has not", r.root("POST", "sys/metrics", "{}"), 405)
 		a := r.root("GET", "sys/metrics?format=xml", "")
-		if a.status != 400 || !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
-			t.Errorf("an unknown format: got %d %s", a.status, a.text)
+		if a.status != 400 {
+			t.Errorf("an unknown format: got %d %s, want 400", a.status, a.text)
+		} else if !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
+			t.Errorf("an unknown format: got %s, want the format named as unknown", a.text)
 		}
 	})
 }
@@ -83,10 +85,12 @@ func TestMetricsFollowTheState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := measured(t, true)
 		text := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
+
 		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`,
 			`leasehold_leases{mount="locks/",status="irrevocable"} 0`,
 			"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_mount_frozen{mount="locks/"} 0`,
 			"leasehold_restore_held 0", "vault_expire_register_count 0", "leasehold_forwarded_total 0")
+
 		before := gaugeOf(t, r, "vault.expire.num_leases", nil)
 		for i := range 3 {
 			r.issue(fmt.Sprintf("locks/build/%d", i), "root", `{"ttl":"1h"}`)
@@ -99,6 +103,7 @@ func TestMetricsFollowTheState(t *testing.T) {
 		if got := gaugeOf(t, r, "leasehold_leases", map[string]string{"mount": "locks/", "status": "active"}); got != 3 {
 			t.Errorf("leases of the mount in JSON: got %v, want 3", got)
 		}
+
 		want(t, "revoke", r.root("PUT", "sys/leases/revoke-prefix/locks", ""), 202)
 		wantLines(t, text(), "vault_expire_revoke_prefix_count 1")
 	})
@@ -115,6 +120,7 @@ func gaugeOf(t *testing.T, r *rig, name string, labels map[string]string) float6
 	if _, err := time.Parse("2006-01-02 15:04:05 -0700 MST", shown.Timestamp); err != nil {
 		t.Errorf("time: %v", err)
 	}
+
 next:
 	for _, g := range shown.Gauges {
 		for k, v := range labels {
@@ -126,6 +132,7 @@ next:
 			return g.Value
 		}
 	}
+
 	t.Fatalf("no gauge %s%v in %s", name, labels, a.text)
 	return 0
 }
@@ -181,11 +188,13 @@ func TestMetricsOfManyMounts(t *testing.T) {
 			r.Enable(fmt.Sprintf("m%03d/", i), "lease", lease.MountConfig{})
 		}
 		r.issue("m299/x", "root", `{"ttl":"1h"}`)
+
 		for range 2 {
 			text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
 			if n := strings.Count(text, "\nleasehold_mount_frozen{"); n > 201 {
 				t.Errorf("%d series of one family", n)
 			}
+
 			// The random UUIDs decide which mounts have their own series, so the root token's mount may be counted under the
 			// others.
 			shown, all := 0.0, -1.0
@@ -198,8 +207,11 @@ func TestMetricsOfManyMounts(t *testing.T) {
 					all = v
 				}
 			}
-			if shown != all || all < 1 {
+			if shown != all {
 				t.Errorf("leases of all mounts: got %v, want %v", shown, all)
+			}
+			if all < 1 {
+				t.Errorf("vault_expire_num_leases = %v, want 1 or more", all)
 			}
 		}
 	})
@@ -210,6 +222,7 @@ func TestDeletedMountsAndQuotasFreeTheirLabels(t *testing.T) {
 		r := measured(t, true)
 		r.Lead()
 		token := r.policyToken("lease", `path "m*" { capabilities = ["create", "update"] }`)
+
 		for round := range 3 {
 			for i := range 80 {
 				name := fmt.Sprintf("m%d-%d", round, i)
@@ -220,13 +233,18 @@ func TestDeletedMountsAndQuotasFreeTheirLabels(t *testing.T) {
 					r.call("POST", name+"/a", token, `{"ttl":"1h"}`)
 				}
 			}
+
 			last := fmt.Sprintf("m%d-79", round)
 			text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
 			wantLines(t, text, `vault_quota_rate_limit_violation{name="`+last+`"} 1`,
 				`vault_quota_lease_count_violation{name="`+last+`"} 1`)
-			if strings.Contains(text, `"`+telemetry.Other) || strings.Contains(text, fmt.Sprintf(`"m%d-`, round-1)) {
-				t.Fatalf("round %d: there are series of %s or of the round before", round, telemetry.Other)
+			if strings.Contains(text, `"`+telemetry.Other) {
+				t.Fatalf("round %d: there are series of %s", round, telemetry.Other)
 			}
+			if strings.Contains(text, fmt.Sprintf(`"m%d-`, round-1)) {
+				t.Fatalf("round %d: there are series of the round before", round)
+			}
+
 			for i := range 80 {
 				for _, kind := range []string{"quotas/rate-limit", "quotas/lease-count", "mounts"} {
 					want(t, kind, r.root("DELETE", fmt.Sprintf("sys/%s/m%d-%d", kind, round, i), ""), 204)

@@ -30,11 +30,13 @@ func BenchmarkMetricsMillion(b *testing.B) {
 		cfg.Metrics = reg
 		cfg.OpenMetrics = true
 	})
+
 	owner := r.Root().Hash
 	ids := make([]string, mounts)
 	for i := range ids {
 		ids[i] = r.Enable(fmt.Sprintf("m%02d/", i), "lease", lease.MountConfig{}).ID
 	}
+
 	for at := 0; at < leases; at += batch {
 		framed := make([][]byte, batch)
 		for i := range framed {
@@ -53,11 +55,13 @@ func BenchmarkMetricsMillion(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	var have int
 	r.State.Read(func(v *fsm.View) { have = v.Counts().Total() })
 	if have < leases {
 		b.Fatalf("%d leases, want %d", have, leases)
 	}
+
 	h := r.server.Handler()
 	for name, path := range map[string]string{"prometheus": "/v1/sys/metrics?format=prometheus", "json": "/v1/sys/metrics"} {
 		b.Run(name, func(b *testing.B) {

@@ -21,6 +21,7 @@ func TestNamespacePaths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
 		c := tenants["a/c/"]
+
 		for _, form := range [][2]string{{"a/c", ""}, {"/a/c/", ""}, {"a", "c/"}, {"a/", "c/"}, {"", "a/c/"}, {"/", "a/c/"}} {
 			what := fmt.Sprintf("header %q and path %q", form[0], form[1])
 			got := r.call("GET", form[1]+"sys/mounts", c.admin, "", inNamespace(form[0]))
@@ -28,17 +29,22 @@ func TestNamespacePaths(t *testing.T) {
 			if got.data()[c.mount+"/"] == nil {
 				t.Errorf("%s: got %v, want the mounts of a/c/", what, got.data())
 			}
+
 			issued := r.call("POST", form[1]+"locks/x", c.admin, "", inNamespace(form[0]))
 			want(t, what, issued, 200)
-			if id := issued.str("lease_id"); !strings.HasPrefix(id, "locks/x/") || !strings.HasSuffix(id, "."+c.id) {
-				t.Errorf("%s: got the lease %q, want one of locks/x in a/c/", what, id)
+			if id := issued.str("lease_id"); !strings.HasPrefix(id, "locks/x/") {
+				t.Errorf("%s: got the lease %q, want one of locks/x", what, id)
+			} else if !strings.HasSuffix(id, "."+c.id) {
+				t.Errorf("%s: got the lease %q, want one in a/c/, whose ID is %s", what, id, c.id)
 			}
+
 			revoked := r.call("PUT", form[1]+"sys/leases/revoke/"+issued.str("lease_id"), c.admin, "", inNamespace(form[0]))
 			want(t, what, revoked, 202)
 			if l := r.Lease(issued.str("lease_id")); l != nil && l.Ending == nil {
 				t.Errorf("%s: the lease was not revoked", what)
 			}
 		}
+
 		for _, form := range [][2]string{
 			{"c", "a/"}, {"a/c", "a/c/"}, {"A", "c/"}, {"", "A/C/"}, {"", "a/C/"},
 			{"a/c/c", ""}, {"a//c", ""}, {"", "c/"}, {"..", "a/c/"}, {"a/../a", "c/"},
@@ -51,6 +57,7 @@ func TestNamespacePaths(t *testing.T) {
 				t.Errorf("%s by root: got %d %s, want it not found", what, got.status, got.text)
 			}
 		}
+
 		want(t, "the namespace itself", r.root("GET", "a/c", ""), 404)
 		want(t, "the namespace itself, with a slash", r.root("GET", "a/c/", ""), 404)
 		want(t, "a way up", r.root("GET", "a/c/../sys/mounts", ""), 400)
@@ -63,6 +70,7 @@ func TestNamespacePaths(t *testing.T) {
 func TestNamespacesAndMountsDoNotOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
+
 		for _, c := range []struct{ what, method, path, body, in string }{
 			{"a namespace where a mount is", "POST", "sys/namespaces/locks", "", ""},
 			{"the same in a child", "POST", "sys/namespaces/locks", "", "a"},
@@ -84,24 +92,30 @@ func TestNamespacesAndMountsDoNotOverlap(t *testing.T) {
 				t.Errorf("%s: it was refused and done", c.what)
 			}
 		}
+
 		// Once one of them is removed, the other can be created.
 		want(t, "a mount", r.root("POST", "sys/mounts/x/y", `{"type":"lease"}`), 204)
 		if got := r.root("POST", "sys/namespaces/x", ""); got.status/100 != 4 {
 			t.Errorf("a namespace above a mount: got %d %s, want a refusal", got.status, got.text)
 		}
+
 		r.Lead()
 		want(t, "disable", r.root("DELETE", "sys/mounts/x/y", ""), 204)
 		want(t, "then the namespace", r.root("POST", "sys/namespaces/x", ""), 200)
 		want(t, "then the mount again", r.root("POST", "sys/mounts/x/y", `{"type":"lease"}`), 400, "path is already in use by namespace x/")
+
 		// Inside the namespace all names are available again.
 		want(t, "a mount in it", r.root("POST", "x/sys/mounts/x", `{"type":"lease"}`), 204)
 		want(t, "a lease of it", r.root("POST", "x/x/y", ""), 200)
+
 		// A repeated request only replaces the metadata of the namespace.
 		again := r.root("POST", "sys/namespaces/a", `{"custom_metadata":{"owner":"core"}}`)
 		want(t, "again", again, 200)
-		if again.data()["id"] != tenants["a/"].id ||
-			fmt.Sprint(r.root("GET", "sys/namespaces/a", "").data()["custom_metadata"]) != "map[owner:core]" {
-			t.Errorf("got %s, want the same namespace with new metadata", again.text)
+		if again.data()["id"] != tenants["a/"].id {
+			t.Errorf("again: got %s, want the same namespace, %s", again.text, tenants["a/"].id)
+		}
+		if got := fmt.Sprint(r.root("GET", "sys/namespaces/a", "").data()["custom_metadata"]); got != "map[owner:core]" {
+			t.Errorf("again: metadata = %s, want the new owner core", got)
 		}
 	})
 }
@@ -121,14 +135,21 @@ func TestDeletingANamespace(t *testing.T) {
 		want(t, "one with another in it", r.root("DELETE", "sys/namespaces/a", ""), 409)
 		never := r.root("DELETE", "sys/namespaces/never", "")
 		want(t, "one that is not there", never, 200)
-		if fmt.Sprint(never.body["warnings"]) != "[requested namespace does not exist]" || never.body["data"] != nil {
-			t.Errorf("deleting what is not there: got %s, want a warning and no data", never.text)
+		if fmt.Sprint(never.body["warnings"]) != "[requested namespace does not exist]" {
+			t.Errorf("deleting what is not there: got %s, want a warning", never.text)
 		}
+		if never.body["data"] != nil {
+			t.Errorf("deleting what is not there: got %s, want no data", never.text)
+		}
+
 		deleted := r.root("DELETE", "sys/namespaces/b", "")
 		want(t, "delete", deleted, 202)
 		job := deleted.header.Get(client.JobHeader)
-		if job == "" || deleted.data()["status"] != "in-progress" {
-			t.Fatalf("got job %q and %q, want a job that is in progress", job, deleted.text)
+		if job == "" {
+			t.Fatalf("delete: got %q without a job", deleted.text)
+		}
+		if deleted.data()["status"] != "in-progress" {
+			t.Fatalf("delete: got %q, want the status in-progress", deleted.text)
 		}
 
 		// Everything is unusable at once.
@@ -138,11 +159,18 @@ func TestDeletingANamespace(t *testing.T) {
 		} {
 			for _, path := range []string{"sys/mounts", "auth/token/lookup-self", "sys/wrapping/unwrap"} {
 				got, unknown := r.call("POST", path, token, "", in), r.call("POST", path, "lhs.unknown", "", in)
-				if got.text != unknown.text || got.status != unknown.status || got.status/100 != 4 {
-					t.Errorf("%s by %s: got %d %s, want what an unknown token gets", path, who, got.status, got.text)
+				if got.text != unknown.text {
+					t.Errorf("%s by %s: got %s, want what an unknown token gets, %s", path, who, got.text, unknown.text)
+				}
+				if got.status != unknown.status {
+					t.Errorf("%s by %s: got status %d, want %d as for an unknown token", path, who, got.status, unknown.status)
+				}
+				if got.status/100 != 4 {
+					t.Errorf("%s by %s: got %d %s, want a refusal", path, who, got.status, got.text)
 				}
 			}
 		}
+
 		want(t, "unwrap", r.unwrap(b.wrapping, in), 400, badWrapping)
 		want(t, "wrapping lookup", r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+b.wrapping+`"}`, in), 400, badWrapping)
 		for what, id := range map[string]string{"lease": b.lease, "target": b.target, "login": b.login} {
@@ -152,6 +180,7 @@ func TestDeletingANamespace(t *testing.T) {
 			}
 			want(t, "renew the "+what, r.root("PUT", "sys/leases/renew", `{"lease_id":"`+id+`"}`, in), 400)
 		}
+
 		for _, c := range [][3]string{
 			{"POST", "locks/x", ""}, {"GET", "db/creds/ci", ""},
 			{"POST", "sys/mounts/more", `{"type":"lease"}`}, {"POST", "auth/token/create", ""},
@@ -163,14 +192,18 @@ func TestDeletingANamespace(t *testing.T) {
 				t.Errorf("%s %s in what is being deleted: got %d %s, want it refused", c[0], c[1], got.status, got.text)
 			}
 		}
+
 		if d := r.root("GET", "sys/namespaces/b", "").data(); d["tainted"] != true {
 			t.Errorf("got %v, want it tainted", d)
 		}
 		path := "sys/leases/jobs/" + job
 		reading := r.root("GET", path, "")
 		want(t, "the job in the parent", reading, 200)
-		if reading.data()["cause"] != "namespace-deleted" || !strings.Contains(fmt.Sprint(reading.data()["selector"]), "b/") {
-			t.Errorf("got %s, want the job that deletes b/", reading.text)
+		if reading.data()["cause"] != "namespace-deleted" {
+			t.Errorf("the job's cause = %v, want namespace-deleted", reading.data()["cause"])
+		}
+		if !strings.Contains(fmt.Sprint(reading.data()["selector"]), "b/") {
+			t.Errorf("the job's selector = %v, want b/ in it", reading.data()["selector"])
 		}
 		want(t, "the job in the namespace", r.root("GET", path, "", in), 404)
 		want(t, "the job beside it", r.root("GET", path, "", inNamespace("a")), 404)
@@ -227,6 +260,7 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 		path "team/sys/storage/raft/*" { capabilities = ["read", "sudo"] }`)
 		other := r.policyToken("other", `path "locks/*" { capabilities = ["update"] }
 		path "sys/mounts" { capabilities = ["read"] }`)
+
 		var made *fsm.Namespace
 		// The body is read after the path and before any decision.
 		meanwhile := func(do func()) func(*http.Request) {
@@ -234,12 +268,14 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 				req.Body, req.ContentLength = io.NopCloser(&lateBody{do: do}), -1
 			}
 		}
+
 		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		create := func() {
 			var err error
 			made, err = r.Namespaces.Put(t.Context(), "", "team", nil)
@@ -252,6 +288,7 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 			must(err)
 			r.Settle()
 		}
+
 		for _, c := range []struct {
 			method, path, token string
 			without, with       int // expected status with and without the namespace
@@ -271,6 +308,7 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 			}
 			want(t, what+", with it", r.call(c.method, c.path, c.token, ""), c.with)
 			want(t, what+", while it is deleted", r.call(c.method, c.path, c.token, "", meanwhile(drop)), c.without)
+
 			create()
 			byHeader := r.call(c.method, strings.TrimPrefix(c.path, "team/"), c.token, "", inNamespace("team"), meanwhile(drop))
 			if c.token == "" {
@@ -279,6 +317,7 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 				want(t, what+", by header, while it is deleted", byHeader, 404, "namespace not found")
 			}
 		}
+
 		r.State.Read(func(v *fsm.View) {
 			v.Ascend("", "locks", func(l *lease.Lease) bool {
 				t.Errorf("the lease %s was made in the root namespace", l.ID)

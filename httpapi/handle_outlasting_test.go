@@ -91,9 +91,11 @@ func TestRevocationsSayThatAWSSessionsStayValid(t *testing.T) {
 				fill := strings.NewReplacer("$role", role, "$accessor", accessor, "$lease", w.take("aws/creds/"+role, child).str("lease_id"))
 
 				a := w.root(c.method, fill.Replace(c.path), fill.Replace(c.body))
-				if a.status != c.status || warnsOfSessions(a) != wantWarning {
-					t.Errorf("%s %s for a %s: got %d %v %s, want %d and a warning: %v", c.path, c.body, role, a.status, a.header, a.text,
-						c.status, wantWarning)
+				if a.status != c.status {
+					t.Errorf("%s %s for a %s: got %d %s, want %d", c.path, c.body, role, a.status, a.text, c.status)
+				}
+				if warnsOfSessions(a) != wantWarning {
+					t.Errorf("%s %s for a %s: got %v %s, want a warning: %v", c.path, c.body, role, a.header, a.text, wantWarning)
 				}
 			})
 		}
@@ -106,8 +108,10 @@ func TestAPreviewOfARoleWithSessionsIsNeverAnAllClear(t *testing.T) {
 		for prefix, wantWarning := range map[string]bool{
 			"aws": true, "aws/creds": true, "aws/sts/session": true, "aws/creds/user": false, "aws/creds/sess": false, "names": false,
 		} {
-			if a := w.root("GET", "sys/leases/preview?prefix="+prefix, ""); a.status != 200 || warnsOfSessions(a) != wantWarning {
-				t.Errorf("%s without leases: got %d %s, want a warning: %v", prefix, a.status, a.text, wantWarning)
+			if a := w.root("GET", "sys/leases/preview?prefix="+prefix, ""); a.status != 200 {
+				t.Errorf("%s without leases: got %d %s, want 200", prefix, a.status, a.text)
+			} else if warnsOfSessions(a) != wantWarning {
+				t.Errorf("%s without leases: got %s, want a warning: %v", prefix, a.text, wantWarning)
 			}
 		}
 	})
@@ -120,8 +124,10 @@ func TestASessionIsReportedBehindManyLeasesAndInANamespaceBelow(t *testing.T) {
 		want(t, "many leases", w.call("POST", "sys/leases/batch", token, batchOf(1500, `{"operation":"issue","path":"names/a"}`)), 200)
 		w.take("team/aws/creds/session", token)
 
-		if a := w.call("PUT", "auth/token/revoke-self", token, ""); a.status != 204 || !warnsOfSessions(a) {
-			t.Errorf("got %d %v, want 204 with a warning", a.status, a.header)
+		if a := w.call("PUT", "auth/token/revoke-self", token, ""); a.status != 204 {
+			t.Errorf("revoke-self: got %d %s, want 204", a.status, a.text)
+		} else if !warnsOfSessions(a) {
+			t.Errorf("revoke-self: got %v, want a warning", a.header)
 		}
 
 		// Among more tokens than are looked at, a session can only be suspected.
@@ -129,8 +135,10 @@ func TestASessionIsReportedBehindManyLeasesAndInANamespaceBelow(t *testing.T) {
 			w.child(lessortest.RootToken, "")
 		}
 		a := w.root("GET", "sys/leases/preview?prefix=auth/token/create", "")
-		if !warnsOfSessions(a) || !strings.Contains(a.text, "too many leases to tell") {
-			t.Errorf("got %s, want a warning that says that it is a guess", a.text)
+		if !warnsOfSessions(a) {
+			t.Errorf("got %s, want a warning about sessions", a.text)
+		} else if !strings.Contains(a.text, "too many leases to tell") {
+			t.Errorf("got %s, want the warning to say that it is a guess", a.text)
 		}
 	})
 }
@@ -140,8 +148,10 @@ func TestTheEndOfAMountSaysThatAWSSessionsStayValid(t *testing.T) {
 		{"DELETE", "sys/mounts/aws"}, {"DELETE", "sys/namespaces/team"}, {"POST", "sys/remount", `{"from":"aws/","to":"cloud/"}`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			if a := newAWSWorld(t).root(call[0], call[1], call[2]); a.status/100 != 2 || !warnsOfSessions(a) {
-				t.Errorf("%s: got %d %v %s, want a warning", call, a.status, a.header, a.text)
+			if a := newAWSWorld(t).root(call[0], call[1], call[2]); a.status/100 != 2 {
+				t.Errorf("%s: got %d %s, want success", call, a.status, a.text)
+			} else if !warnsOfSessions(a) {
+				t.Errorf("%s: got %v %s, want a warning", call, a.header, a.text)
 			}
 		})
 	}
@@ -154,10 +164,15 @@ func TestAnIssuanceSaysThatASessionDoesNotEndWithItsToken(t *testing.T) {
 
 		session := w.take("aws/creds/session", short)
 		warnings, _ := session.body["warnings"].([]any)
-		if len(warnings) != 2 || !strings.Contains(warnings[0].(string), "it ends with its token") ||
-			!strings.Contains(warnings[1].(string), "the AWS session does not end with the token") ||
-			fmt.Sprint(session.body["token_ttl"]) != fmt.Sprint((20*time.Minute).Seconds()) {
-			t.Errorf("got %s, want the warning about the token with its token_ttl, and then that about the session", session.text)
+		switch {
+		case len(warnings) != 2:
+			t.Errorf("got %s, want two warnings", session.text)
+		case !strings.Contains(warnings[0].(string), "it ends with its token"):
+			t.Errorf("the first warning = %q, want that about the token", warnings[0])
+		case !strings.Contains(warnings[1].(string), "the AWS session does not end with the token"):
+			t.Errorf("the second warning = %q, want that about the session", warnings[1])
+		case fmt.Sprint(session.body["token_ttl"]) != fmt.Sprint((20 * time.Minute).Seconds()):
+			t.Errorf("token_ttl = %v, want 20 minutes in seconds", session.body["token_ttl"])
 		}
 
 		for _, a := range []reply{w.take("aws/creds/user", short), w.take("aws/creds/session", lessortest.RootToken)} {

@@ -141,8 +141,11 @@ func TestOffersInAChildNamespaceFollowTheRulesForItsPaths(t *testing.T) {
 		path "team/db/creds/b" { capabilities = ["read"] }`)
 
 	got := fmt.Sprint(r.call("GET", "team/sys/internal/ui/credentials", token, "").data()["credentials"])
-	if !strings.Contains(got, "path:db/creds/b") || strings.Contains(got, "path:db/creds/a") {
-		t.Errorf("got %s, want only the role b", got)
+	if !strings.Contains(got, "path:db/creds/b") {
+		t.Errorf("got %s, want the role b", got)
+	}
+	if strings.Contains(got, "path:db/creds/a") {
+		t.Errorf("got %s, want it without the role a", got)
 	}
 }
 
@@ -153,8 +156,13 @@ func TestATokenAsksForOffersFromAboveItsNamespace(t *testing.T) {
 	for query, found := range map[string]bool{"": true, "?path=team/db/creds/a": true, "?path=db/creds/a": false, "?path=team/": false} {
 		got := r.call("GET", "sys/internal/ui/credentials"+query, token, "")
 		list, _ := got.data()["credentials"].([]any)
-		if got.status != 200 || strings.Contains(got.text, `"team/db/creds/a"`) != found || (len(list) == 1) != found {
-			t.Errorf("%q: got %d %s, want the team's role: %v", query, got.status, got.text, found)
+		switch {
+		case got.status != 200:
+			t.Errorf("%q: got %d %s, want 200", query, got.status, got.text)
+		case strings.Contains(got.text, `"team/db/creds/a"`) != found:
+			t.Errorf("%q: got %s, want the team's role: %v", query, got.text, found)
+		case (len(list) == 1) != found:
+			t.Errorf("%q: got the offers %v, want exactly one: %v", query, list, found)
 		}
 	}
 }
@@ -240,8 +248,10 @@ func TestAPreviewSuggestsTheNearestNames(t *testing.T) {
 			capabilities = ["read", "sudo"]
 			denied_parameters = {"display_name" = ["token-carol"]}
 		}`)
-		if got := r.call("GET", "sys/leases/preview?display_name=carol", limited, ""); got.status != 200 || got.data()["nearest_names"] != nil {
-			t.Errorf("a name that the caller may not ask for: got %d %s", got.status, got.text)
+		if got := r.call("GET", "sys/leases/preview?display_name=carol", limited, ""); got.status != 200 {
+			t.Errorf("a name that the caller may not ask for: got %d %s, want 200", got.status, got.text)
+		} else if got.data()["nearest_names"] != nil {
+			t.Errorf("a name that the caller may not ask for: got %s, want no nearest_names", got.text)
 		}
 	})
 }
@@ -258,8 +268,11 @@ func TestAPreviewCountsAPersonsUndestroyedCredentials(t *testing.T) {
 		r.root("POST", "sys/leases/revoke-search", `{"display_name":"token-carol"}`)
 		r.Settle()
 		got := r.root("GET", "sys/leases/preview?display_name=token-carol", "").data()
-		if got["leases"] != json.Number("0") || got["undestroyed"] != json.Number("1") {
-			t.Errorf("got %v, want no lease and one undestroyed credential", got)
+		if got["leases"] != json.Number("0") {
+			t.Errorf("leases = %v, want 0", got["leases"])
+		}
+		if got["undestroyed"] != json.Number("1") {
+			t.Errorf("undestroyed = %v, want 1", got["undestroyed"])
 		}
 	})
 }

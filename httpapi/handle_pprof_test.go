@@ -40,23 +40,33 @@ func TestPprofNeedsSudo(t *testing.T) {
 		reader := r.policyToken("reader", `path "sys/pprof/*" { capabilities = ["read"] }`)
 		other := r.policyToken("other", `path "sys/metrics" { capabilities = ["read", "sudo"] }`)
 		admin := r.policyToken("admin", `path "sys/pprof/*" { capabilities = ["read", "sudo"] }`)
+
 		for _, path := range []string{"/v1/sys/pprof/heap", "/debug/pprof/heap", "/debug/pprof/heap/"} {
 			want(t, path+" without a token", r.call("GET", "", "", "", at(path)), 403, "permission denied")
 			want(t, path+" with a wrong token", r.call("GET", "", "wrong", "", at(path)), 403, "permission denied")
 			want(t, path+" without sudo", r.call("GET", "", reader, "", at(path)), 403)
 			want(t, path+" with sudo elsewhere", r.call("GET", "", other, "", at(path)), 403)
+
 			a := r.call("GET", "", admin, "", at(path))
-			if a.status != 200 || a.header.Get("Content-Type") != "application/octet-stream" || !strings.HasPrefix(a.text, "\x1f\x8b") {
-				t.Errorf("%s with sudo: got %d, %q and %.40q, want a packed profile", path, a.status, a.header.Get("Content-Type"), a.text)
+			switch {
+			case a.status != 200:
+				t.Errorf("%s with sudo: got %d %.200q, want 200", path, a.status, a.text)
+			case a.header.Get("Content-Type") != "application/octet-stream":
+				t.Errorf("%s with sudo: content type = %q, want application/octet-stream", path, a.header.Get("Content-Type"))
+			case !strings.HasPrefix(a.text, "\x1f\x8b"):
+				t.Errorf("%s with sudo: got %.40q, want a packed profile", path, a.text)
 			}
+
 			want(t, path+" in another namespace", r.call("GET", "", "root", "", at(path), inNamespace("none/")), 404)
 		}
+
 		want(t, "a path beside", r.call("GET", "", admin, "", at("/debug/pprofile")), 404)
 	})
 }
 
 func TestProfiles(t *testing.T) {
 	r := profiled(t)
+
 	list := r.root("GET", "sys/pprof", "")
 	want(t, "the list", list, 200)
 	keys, _ := list.data()["keys"].([]any)
@@ -64,20 +74,29 @@ func TestProfiles(t *testing.T) {
 		if !slices.Contains(keys, any(name)) {
 			t.Errorf("the list lacks %s: %v", name, keys)
 		}
+
 		path := "sys/pprof/" + name
 		if name == "profile" || name == "trace" {
 			path += "?seconds=1"
 		}
-		if a := r.root("GET", path, ""); a.status != 200 || a.text == "" {
-			t.Errorf("%s: got %d and %d bytes", name, a.status, len(a.text))
+		if a := r.root("GET", path, ""); a.status != 200 {
+			t.Errorf("%s: got status %d, want 200", name, a.status)
+		} else if a.text == "" {
+			t.Errorf("%s: the profile is empty", name)
 		}
 	}
-	if a := r.root("GET", "sys/pprof/goroutine?debug=2", ""); a.status != 200 || !strings.Contains(a.text, "TestProfiles") {
-		t.Errorf("goroutines as text: got %d %.200s", a.status, a.text)
+
+	if a := r.root("GET", "sys/pprof/goroutine?debug=2", ""); a.status != 200 {
+		t.Errorf("goroutines as text: got %d %.200s, want 200", a.status, a.text)
+	} else if !strings.Contains(a.text, "TestProfiles") {
+		t.Errorf("goroutines as text: got %.200s, want this test among them", a.text)
 	}
-	if a := r.root("GET", "sys/pprof/nothing", ""); a.status != 404 || !strings.Contains(a.text, "the profiles are allocs, ") {
-		t.Errorf("no such profile: got %d %s", a.status, a.text)
+	if a := r.root("GET", "sys/pprof/nothing", ""); a.status != 404 {
+		t.Errorf("no such profile: got %d %s, want 404", a.status, a.text)
+	} else if !strings.Contains(a.text, "the profiles are allocs, ") {
+		t.Errorf("no such profile: got %s, want the names of the profiles", a.text)
 	}
+
 	want(t, "the command line, which may hold secrets", r.root("GET", "sys/pprof/cmdline", ""), 404)
 	want(t, "too long", r.root("GET", "sys/pprof/profile?seconds=51", ""), 400)
 	want(t, "backwards", r.root("GET", "sys/pprof/profile?seconds=-1", ""), 400)

@@ -11,13 +11,19 @@ import (
 func TestPreview(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ids := newSearchRig(t)
+
 		got := r.root("GET", "sys/leases/preview?auth=approle", "")
 		want(t, "by login", got, 200)
 		owners, _ := got.data()["owners"].([]any)
-		if d := got.data(); fmt.Sprint(d["leases"]) != "4" || len(owners) != 1 { // two logins, and a lease of each
-			t.Errorf("got %s, want four leases of one owner", got.text)
+		if d := got.data(); fmt.Sprint(d["leases"]) != "4" { // two logins, and a lease of each
+			t.Errorf("got %s, want four leases", got.text)
 		}
+		if len(owners) != 1 {
+			t.Errorf("got %s, want one owner", got.text)
+		}
+
 		want(t, "nothing given", r.root("GET", "sys/leases/preview", ""), 400)
+
 		for _, c := range []struct{ method, path, body string }{
 			{"PUT", "sys/leases/revoke-prefix/locks?preview=true", ""},
 			{"PUT", "sys/leases/revoke-force/locks", `{"preview":"true"}`},
@@ -30,17 +36,26 @@ func TestPreview(t *testing.T) {
 		} {
 			got := r.root(c.method, c.path, c.body)
 			want(t, c.path, got, 200)
-			if fmt.Sprint(got.data()["leases"]) == "0" || got.data()["examples"] == nil {
+			if fmt.Sprint(got.data()["leases"]) == "0" {
 				t.Errorf("%s: got %s, want leases", c.path, got.text)
 			}
+			if got.data()["examples"] == nil {
+				t.Errorf("%s: got %s, want examples", c.path, got.text)
+			}
 		}
+
 		got = r.root("PUT", "sys/leases/revoke", `{"lease_id":"locks","preview":true}`)
-		if fmt.Sprint(got.data()["leases"]) != "0" || strings.Contains(got.text, ids["bot"]) {
+		if fmt.Sprint(got.data()["leases"]) != "0" {
 			t.Errorf("a prefix in place of a lease's ID: got %s, want no leases", got.text)
 		}
+		if strings.Contains(got.text, ids["bot"]) {
+			t.Errorf("a prefix in place of a lease's ID: got %s, want it without %s", got.text, ids["bot"])
+		}
+
 		want(t, "a batch",
 			r.root("POST", "sys/leases/batch", `{"items":[{"operation":"revoke","lease_id":"`+ids["bot"]+`","preview":true}]}`), 200)
 		want(t, "a spelling that is no flag", r.root("PUT", "sys/leases/revoke-prefix/locks?preview=perhaps", ""), 400)
+
 		if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
 			t.Errorf("%q are left, want all", left)
 		}
@@ -76,6 +91,7 @@ func TestSafeguardsAreNeverIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ids := newSearchRig(t)
 		want(t, "a namespace", r.root("POST", "sys/namespaces/team", ""), 200)
+
 		for _, c := range []struct{ method, path, body string }{
 			{"PUT", "sys/leases/revoke-prefix/locks", `{"at_most":1}`},
 			{"PUT", "sys/leases/revoke-force/locks?at_most=1", ""},
@@ -88,10 +104,12 @@ func TestSafeguardsAreNeverIgnored(t *testing.T) {
 		} {
 			want(t, c.path+" "+c.body, r.root(c.method, c.path, c.body), 400)
 		}
+
 		if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
 			t.Errorf("%q are left, want all", left)
 		}
 		says(t, "the namespace", r.root("GET", "sys/namespaces/team", ""), 200, `"tainted":false`)
+
 		for _, body := range []string{"{}", "null"} { // what some clients send with every DELETE
 			want(t, body, r.root("DELETE", "sys/mounts/absent", body), 204)
 		}

@@ -29,8 +29,10 @@ func TestQuotaOfLeases(t *testing.T) {
 		r := newLoginRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		token := r.policyToken("work", `path "locks/*" { capabilities = ["create", "update"] }`)
+
 		says(t, "none", r.root("LIST", "sys/quotas/lease-count", ""), 404)
 		says(t, "write", r.root("POST", "sys/quotas/lease-count/team", `{"path":"locks/","max_leases":3}`), 204)
+
 		var last reply
 		for i := range 3 {
 			last = r.call("POST", "locks/build", token, `{"ttl":"1h"}`)
@@ -39,6 +41,7 @@ func TestQuotaOfLeases(t *testing.T) {
 				t.Errorf("lease %d: %s, want a warning with the third only", i+1, last.text)
 			}
 		}
+
 		full := r.call("POST", "locks/build", token, `{"ttl":"1h"}`)
 		says(t, "beyond", full, 429, `1 error occurred:\n\t* request path \"locks/build\": lease count quota exceeded\n\n`,
 			`allows 3 leases below \"locks/\"`,
@@ -46,6 +49,7 @@ func TestQuotaOfLeases(t *testing.T) {
 		if full.header.Get("Retry-After") == "" {
 			t.Error("the refusal has no Retry-After")
 		}
+
 		says(t, "root", r.root("POST", "locks/build", `{"ttl":"1h"}`), 200)
 		got := r.root("GET", "sys/quotas/lease-count/team", "")
 		says(t, "read", got, 200)
@@ -53,9 +57,11 @@ func TestQuotaOfLeases(t *testing.T) {
 			"inheritable:false max_leases:3 name:team path:locks/ role: type:lease-count]" {
 			t.Errorf("the quota is %s", text)
 		}
+
 		usage := r.root("GET", "sys/quotas/usage", "")
 		says(t, "usage", usage, 200, `"counter":4`, `"users":[{"display_name":"token","auth":"`, `"leases":3}`)
 		says(t, "usage with a negative limit", r.root("GET", "sys/quotas/usage?limit=-1", ""), 200, `"counter":4`)
+
 		id := fmt.Sprint(last.body["lease_id"])
 		says(t, "renew", r.root("POST", "sys/leases/renew", `{"lease_id":"`+id+`","increment":"2h"}`), 200)
 		says(t, "revoke", r.root("POST", "sys/leases/revoke-prefix/locks", ""), 202)
@@ -66,9 +72,11 @@ func TestQuotaOfLeases(t *testing.T) {
 		says(t, "a login", login(), 200)
 		says(t, "another", login(), 429, `request path \"auth/userpass/login/ann\": lease count quota exceeded`,
 			`logins with the role \"ann\"`)
+
 		says(t, "let her change it", r.root("PUT", "sys/policies/acl/dev",
 			`{"policy":"path \"sys/quotas/lease-count/logins\" { capabilities = [\"update\"] }"}`), 204)
 		says(t, "whoever may change it", login(), 200)
+
 		says(t, "delete", r.root("DELETE", "sys/quotas/lease-count/logins", ""), 204)
 		says(t, "delete again", r.root("DELETE", "sys/quotas/lease-count/logins", ""), 204)
 		says(t, "gone", r.root("GET", "sys/quotas/lease-count/logins", ""), 404)
@@ -158,8 +166,11 @@ func TestRateLimit(t *testing.T) {
 		says(t, "the first", r.call("POST", "locks/x", one, `{"ttl":"1h"}`), 200)
 		refused := r.call("POST", "locks/x", one, "{")
 		says(t, "the second", refused, 429, `{"errors":["request path \"locks/x\": rate limit quota exceeded"]}`)
-		if after := refused.header.Get("Retry-After"); after != "7200" || refused.header.Get("X-Ratelimit-Limit") != "" {
-			t.Errorf("a blocked client gets %v, want Retry-After alone, 7200", refused.header)
+		if after := refused.header.Get("Retry-After"); after != "7200" {
+			t.Errorf("a blocked client gets Retry-After %q, want 7200", after)
+		}
+		if refused.header.Get("X-Ratelimit-Limit") != "" {
+			t.Errorf("a blocked client gets %v, want no X-Ratelimit-Limit", refused.header)
 		}
 		says(t, "health", r.call("GET", "sys/health", "", ""), 200)
 		says(t, "read it", r.root("GET", "sys/quotas/rate-limit/all", ""), 200,
@@ -171,8 +182,11 @@ func TestRateLimit(t *testing.T) {
 			for left := 1; left >= -1; left-- {
 				got := r.call("POST", "locks/x", token, `{"ttl":"1h"}`)
 				status := map[bool]int{true: 200, false: 429}[left >= 0]
-				if got.status != status || got.header.Get("X-Ratelimit-Remaining") != fmt.Sprint(max(left, 0)) {
-					t.Errorf("%d left: got %d with %v", left, got.status, got.header)
+				if got.status != status {
+					t.Errorf("%d left: got status %d, want %d", left, got.status, status)
+				}
+				if got.header.Get("X-Ratelimit-Remaining") != fmt.Sprint(max(left, 0)) {
+					t.Errorf("%d left: got %v, want %d remaining", left, got.header, max(left, 0))
 				}
 			}
 		}
@@ -195,6 +209,7 @@ func TestRateLimit(t *testing.T) {
 func TestLongLivedLeasesAreWarnedOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLoginRig(t)
+
 		for _, c := range []struct {
 			path, body string
 			warned     bool
@@ -209,8 +224,10 @@ func TestLongLivedLeasesAreWarnedOf(t *testing.T) {
 			{"auth/token/roles/ci", `{"token_explicit_max_ttl":"1h"}`, false},
 		} {
 			got := r.root("POST", c.path, c.body)
-			if warned := strings.Contains(got.header.Get("X-Leasehold-Warning"), "32 days"); got.status != 204 || warned != c.warned {
-				t.Errorf("%s %s: got %d with %v, want a warning: %v", c.path, c.body, got.status, got.header, c.warned)
+			if warned := strings.Contains(got.header.Get("X-Leasehold-Warning"), "32 days"); got.status != 204 {
+				t.Errorf("%s %s: got %d %s, want 204", c.path, c.body, got.status, got.text)
+			} else if warned != c.warned {
+				t.Errorf("%s %s: got %v, want a warning: %v", c.path, c.body, got.header, c.warned)
 			}
 		}
 	})

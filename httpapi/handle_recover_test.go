@@ -57,9 +57,11 @@ func TestT32_AnOverheardRecoveryAuthorizesNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		but := func(edit func(*seal.Recovery)) seal.Recovery { changed := allowed; edit(&changed); return changed }
 		old := but(func(r *seal.Recovery) { r.Time -= 301 })
 		noBody := func(q *http.Request) { q.Body = io.NopCloser(unread{t}) }
+
 		for name, path := range map[string]string{
 			"another key":        recoverPath(other, allowed, allowed),
 			"another cluster":    recoverPath(r.SealKey, but(func(r *seal.Recovery) { r.StorageID = "other" }), allowed),
@@ -71,6 +73,7 @@ func TestT32_AnOverheardRecoveryAuthorizesNothing(t *testing.T) {
 			want(t, name, r.root("POST", path, archive, noBody), 403)
 		}
 		want(t, "a root token in place of a proof", r.root("POST", "sys/storage/raft/snapshot-recover", archive, noBody), 400)
+
 		path := recoverPath(r.SealKey, allowed, allowed)
 		want(t, "another body", r.call("POST", path, "", r.saved()), 400)
 		want(t, "the request itself", r.call("POST", path, "", archive), 204)
@@ -100,8 +103,10 @@ func TestARecoveryRefusesAMemberWithoutTheKey(t *testing.T) {
 		r.node.change(func(n *node) {
 			n.sealKeys = []barrier.SealKeyMember{{ID: "n2", Answered: true, Keys: []string{"0a1b2c3d"}}}
 		})
-		if got := r.call("POST", recoverPath(r.SealKey, allowed, allowed), "", archive); got.status != 409 || !strings.Contains(got.text, "n2") {
-			t.Errorf("got %d %s", got.status, got.text)
+		if got := r.call("POST", recoverPath(r.SealKey, allowed, allowed), "", archive); got.status != 409 {
+			t.Errorf("got %d %s, want 409", got.status, got.text)
+		} else if !strings.Contains(got.text, "n2") {
+			t.Errorf("got %s, want the member n2 named", got.text)
 		}
 	})
 }

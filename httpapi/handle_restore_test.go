@@ -32,6 +32,7 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 		r, dir := newRig(t), t.TempDir()
 		server := r.configured(func(cfg *httpapi.Config) { cfg.PreviousDir = dir })
 		backup := r.saved()
+
 		saved := func() string {
 			files, err := os.ReadDir(dir)
 			return fmt.Sprint(files, err)
@@ -40,8 +41,10 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 			time.Sleep(time.Second) // a saved state is named after its time
 			return ask(t, server, "POST", restorePath, "root", backup)
 		}
+
 		want(t, "a restore", restore(), 204)
 		before := saved()
+
 		r.node.change(func(n *node) { n.refuses = lease.Errorf(lease.Unavailable, "not now") })
 		for range 3 {
 			want(t, "a refused restore", restore(), 503)
@@ -49,6 +52,7 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 		if after := saved(); after != before {
 			t.Errorf("the directory has %s, and had %s", after, before)
 		}
+
 		r.node.change(func(n *node) { n.refuses = lease.Errorf(lease.Uncertain, "the leader was lost") })
 		restore()
 		if saved() == before {
@@ -62,8 +66,10 @@ func TestARestoreSaysWhenNothingGuardsTheOtherCluster(t *testing.T) {
 		for level, warns := range map[uint32]bool{feature.Drills - 1: true, feature.Drills: false} {
 			r := newRigWith(t, lessortest.Options{FeatureLevel: level})
 			got := r.root("POST", forcePath, r.foreign())
-			if text := got.header.Get(client.WarningHeader); got.status != 204 || strings.Contains(text, "nothing checks") != warns {
-				t.Errorf("level %d: got %d and the warning %q", level, got.status, text)
+			if text := got.header.Get(client.WarningHeader); got.status != 204 {
+				t.Errorf("level %d: got %d %s, want 204", level, got.status, got.text)
+			} else if strings.Contains(text, "nothing checks") != warns {
+				t.Errorf("level %d: got the warning %q, want one that nothing checks: %v", level, text, warns)
 			}
 		}
 	})
@@ -76,12 +82,14 @@ func TestARestoreAsksForTheMemoryThatTokensTake(t *testing.T) {
 		for range 2000 {
 			want(t, "a token", r.root("POST", "auth/token/create", `{"ttl":"1h","policies":["default"]}`), 200)
 		}
+
 		var asked uint64
 		backup := r.saved()
 		server := r.configured(func(cfg *httpapi.Config) {
 			cfg.CheckMemory = func(bytes uint64) error { asked = bytes; return nil }
 		})
 		want(t, "a restore", ask(t, server, "POST", restorePath, "root", backup), 204)
+
 		heap := func() int64 {
 			var m runtime.MemStats
 			runtime.GC()
@@ -89,6 +97,7 @@ func TestARestoreAsksForTheMemoryThatTokensTake(t *testing.T) {
 			runtime.ReadMemStats(&m)
 			return int64(m.HeapAlloc)
 		}
+
 		var taken int64
 		for range 5 { // what other tests have left behind may be freed at the same time
 			archive, err := snapshot.Read(strings.NewReader(backup), 1<<30, nil)

@@ -44,6 +44,7 @@ func TestTheRulesInForceNameWholePaths(t *testing.T) {
 		}
 		token := r.NewToken(r.Root(),
 			tokens.Request{Namespace: "abc12", Policies: []string{"app"}, NoDefaultPolicy: true, TTL: time.Hour}).Bearer
+
 		for _, ns := range []string{"team", "team/inner"} {
 			got := r.call("GET", "sys/internal/ui/resultant-acl", token, "", inNamespace(ns))
 			want(t, ns, got, 200)
@@ -52,8 +53,10 @@ func TestTheRulesInForceNameWholePaths(t *testing.T) {
 			} {
 				listed, _ := got.data()[paths].(map[string]any)
 				for _, name := range names {
-					if listed[name] == nil || len(listed) != len(names) {
-						t.Errorf("in %s: got %s of %v, want %q", ns, paths, fmt.Sprint(listed), names)
+					if listed[name] == nil {
+						t.Errorf("in %s: %s = %v, want %q among them", ns, paths, fmt.Sprint(listed), name)
+					} else if len(listed) != len(names) {
+						t.Errorf("in %s: %s = %v, want only %q", ns, paths, listed, names)
 					}
 				}
 			}

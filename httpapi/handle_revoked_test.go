@@ -18,6 +18,7 @@ func TestRevocationsTellHowMany(t *testing.T) {
 		one := r.issue("locks/a", "root", "")
 		r.issue("locks/b", "root", "")
 		r.issue("locks/b", "root", "")
+
 		for _, q := range []struct {
 			path   string
 			status int
@@ -29,9 +30,10 @@ func TestRevocationsTellHowMany(t *testing.T) {
 			{"revoke-prefix/lock", 202, "0"},
 			{"revoke-prefix/locks/b", 202, "2"},
 		} {
-			if got := r.root("PUT", "sys/leases/"+q.path, ""); got.status != q.status || got.header.Get("X-Leasehold-Revoked") != q.count {
-				t.Errorf("%s: got %d with %q, want %d with %s",
-					q.path, got.status, got.header.Get("X-Leasehold-Revoked"), q.status, q.count)
+			if got := r.root("PUT", "sys/leases/"+q.path, ""); got.status != q.status {
+				t.Errorf("%s: got %d %s, want %d", q.path, got.status, got.text, q.status)
+			} else if got.header.Get("X-Leasehold-Revoked") != q.count {
+				t.Errorf("%s: got the count %q, want %s", q.path, got.header.Get("X-Leasehold-Revoked"), q.count)
 			}
 		}
 	})
@@ -49,8 +51,10 @@ func TestSearchesAndTokensTellOfNone(t *testing.T) {
 			{"auth/token/revoke", `{"token":"hvs.unknown"}`, "0"},
 			{"auth/token/revoke-accessor", `{"accessor":"unknown"}`, "0"},
 		} {
-			if got := r.root("PUT", q.path, q.body); got.status >= 300 || got.header.Get("X-Leasehold-Revoked") != q.count {
-				t.Errorf("%s %s: got %d with %v, want the count %q", q.path, q.body, got.status, got.header, q.count)
+			if got := r.root("PUT", q.path, q.body); got.status >= 300 {
+				t.Errorf("%s %s: got %d %s, want success", q.path, q.body, got.status, got.text)
+			} else if got.header.Get("X-Leasehold-Revoked") != q.count {
+				t.Errorf("%s %s: got %v, want the count %q", q.path, q.body, got.header, q.count)
 			}
 		}
 	})
@@ -82,19 +86,27 @@ func TestT29_ARevocationBeyondTheOwnScopeSaysWhy(t *testing.T) {
 			}
 
 			got := living.header.Get(client.HintHeader)
-			if living.text != missing.text || got != missing.header.Get(client.HintHeader) {
-				t.Errorf("a living lease gets %s %v, and a missing one %s %v", living.text, living.header, missing.text, missing.header)
+			if living.text != missing.text {
+				t.Errorf("a living lease gets %s, and a missing one %s", living.text, missing.text)
 			}
-			if !strings.HasPrefix(got, hint) || (hint == "") != (got == "") {
-				t.Errorf("got the hint %q, want %q", got, hint)
+			if got != missing.header.Get(client.HintHeader) {
+				t.Errorf("a living lease gets the hint %q, and a missing one %q", got, missing.header.Get(client.HintHeader))
+			}
+			if !strings.HasPrefix(got, hint) {
+				t.Errorf("got the hint %q, want it to begin with %q", got, hint)
+			} else if (hint == "") != (got == "") {
+				t.Errorf("got the hint %q, want none", got)
 			}
 		}
 
 		// The refusal of the path must not send the caller to a form that cannot work either.
 		denied := r.call("PUT", "sys/leases/revoke/"+others, plain, "")
 		hint := denied.header.Get(client.HintHeader)
-		if denied.status != 403 || !strings.HasPrefix(hint, "for a lease of another token, add a rule") {
-			t.Errorf("with the ID in the path: got %d with the hint %q", denied.status, hint)
+		if denied.status != 403 {
+			t.Errorf("with the ID in the path: got %d %s, want 403", denied.status, denied.text)
+		}
+		if !strings.HasPrefix(hint, "for a lease of another token, add a rule") {
+			t.Errorf("with the ID in the path: got the hint %q, want the advice to add a rule", hint)
 		}
 
 		item := r.call("PUT", "sys/leases/batch", plain, batchBody(item("revoke", "lease_id", others)))

@@ -17,6 +17,7 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 		r := newRig(t)
 		r.Lead()
 		m := r.Enable("db", "fake", lease.MountConfig{})
+
 		for _, c := range []struct {
 			warning lease.Warning
 			status  int
@@ -31,15 +32,22 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 				if c.warning.Text != "" {
 					text = "lease " + id + " is revoked, but a session is left"
 				}
+
 				got := ask(t, r.server.Handler(), "PUT", "sys/leases/"+route+"/"+id, "root", `{"sync": true}`)
 				want(t, what, got, c.status)
-				if header := got.header.Get(client.WarningHeader); header != text || (c.status == 200 && !strings.Contains(got.text, text)) {
-					t.Errorf("%s: got the header %q and the body %s, want the warning %q", what, header, got.text, text)
+				if header := got.header.Get(client.WarningHeader); header != text {
+					t.Errorf("%s: got the header %q, want the warning %q", what, header, text)
 				}
+				if c.status == 200 && !strings.Contains(got.text, text) {
+					t.Errorf("%s: got the body %s, want the warning %q", what, got.text, text)
+				}
+
 				history := ask(t, r.server.Handler(), "GET", "sys/leases/history/"+id, "root", "")
-				if strings.Contains(history.text, `"reason":"a session is left"`) != (text != "") ||
-					strings.Contains(history.text, "revoke_error") {
-					t.Errorf("%s: the history is %s", what, history.text)
+				if strings.Contains(history.text, `"reason":"a session is left"`) != (text != "") {
+					t.Errorf("%s: the history is %s, want the warning as its reason: %v", what, history.text, text != "")
+				}
+				if strings.Contains(history.text, "revoke_error") {
+					t.Errorf("%s: the history is %s, want no revoke_error", what, history.text)
 				}
 			}
 		}
@@ -72,8 +80,11 @@ func TestTheWarningOfARevocationInANamespaceReachesEveryCaller(t *testing.T) {
 				id, warning := issue()
 				got := ask(t, follower, "PUT", "sys/leases/"+route+"/"+id, lessortest.RootToken, `{"sync":true}`, team)
 				want(t, route+" at a follower", got, status)
-				if header := got.header.Get(client.WarningHeader); header != warning || (!minor && !strings.Contains(got.text, warning)) {
-					t.Errorf("%s at a follower: got the header %q and the body %s, want %q", route, header, got.text, warning)
+				if header := got.header.Get(client.WarningHeader); header != warning {
+					t.Errorf("%s at a follower: got the header %q, want %q", route, header, warning)
+				}
+				if !minor && !strings.Contains(got.text, warning) {
+					t.Errorf("%s at a follower: got the body %s, want %q", route, got.text, warning)
 				}
 			}
 
@@ -89,8 +100,13 @@ func TestTheWarningOfARevocationInANamespaceReachesEveryCaller(t *testing.T) {
 			}
 
 			for range 4 {
-				if e := events.next(); e == nil || e.Reason != "a session is left" || e.RevokeError != "" {
+				switch e := events.next(); {
+				case e == nil:
+					t.Fatal("the stream has ended, want an event with the warning")
+				case e.Reason != "a session is left":
 					t.Fatalf("got the event %+v, want the warning as its reason", e)
+				case e.RevokeError != "":
+					t.Fatalf("got the event %+v, want no error of the revocation", e)
 				}
 			}
 		}

@@ -83,8 +83,11 @@ func (l *warnedLease) warning() string { return "lease " + l.id + " is revoked, 
 func (l *warnedLease) wantWarning(t *testing.T, got reply) {
 	t.Helper()
 	want(t, "the revocation", got, 200)
-	if header := got.header.Get(client.WarningHeader); header != l.warning() || !strings.Contains(got.text, l.warning()) {
-		t.Errorf("got the header %q and the body %s, want the warning in both", header, got.text)
+	if header := got.header.Get(client.WarningHeader); header != l.warning() {
+		t.Errorf("got the header %q, want %q", header, l.warning())
+	}
+	if !strings.Contains(got.text, l.warning()) {
+		t.Errorf("got the body %s, want the warning in it", got.text)
 	}
 }
 
@@ -151,6 +154,7 @@ func TestALeaderThatIsLostWhileItRecordsTheWarningLogsIt(t *testing.T) {
 
 func TestTheWarningOutlastsAPauseOfTheLeader(t *testing.T) {
 	paused := func(t *testing.T) context.Context { return awake.NewContext(t.Context(), awaketest.Clock(true)) }
+
 	t.Run("the call to the target times out", func(t *testing.T) {
 		eachRevocation(t, func(t *testing.T, l *warnedLease) {
 			l.elect(paused(t))
@@ -162,6 +166,7 @@ func TestTheWarningOutlastsAPauseOfTheLeader(t *testing.T) {
 			l.wantInHistory(t)
 		})
 	})
+
 	t.Run("the request times out too", func(t *testing.T) {
 		eachRevocation(t, func(t *testing.T, l *warnedLease) {
 			l.elect(paused(t))
@@ -190,16 +195,19 @@ func TestAWrappedRevocationKeepsItsWarning(t *testing.T) {
 			eachRevocation(t, func(t *testing.T, l *warnedLease) {
 				l.Fake.Warn(lease.Warning{Text: sessionLeft, Minor: c.minor})
 				l.elect(t.Context())
+
 				response := l.revoke(header("X-Vault-Wrap-TTL", "1m"))
 				if c.wrappingFails {
 					l.Proposer.CrashAt(1, lessortest.Refuse) // after the end of the lease
 				}
 				close(l.responds)
+
 				got := <-response
 				want(t, "the revocation", got, c.status)
 				if header := got.header.Get(client.WarningHeader); header != l.warning() {
 					t.Errorf("got the header %q, want %q", header, l.warning())
 				}
+
 				if c.status != 200 {
 					return
 				}

@@ -42,6 +42,7 @@ func rotatingEngine(paths ...string) backend.Backend {
 		}
 		return a.Schedule, a.Username, err
 	}
+
 	engine := fake.New().Spec()
 	engine.Type = "rotating"
 	engine.Rotators = []backend.Rotator{rotation.Root{
@@ -106,8 +107,11 @@ func (r *rig) passBothClocks(d time.Duration) {
 func rotationsIn(t *testing.T, got reply) client.RotationList {
 	t.Helper()
 	var body struct{ Data client.RotationList }
-	if err := json.Unmarshal([]byte(got.text), &body); err != nil || got.status != http.StatusOK {
+	if err := json.Unmarshal([]byte(got.text), &body); err != nil {
 		t.Fatalf("got %d %s and %v, want a list of rotations", got.status, got.text, err)
+	}
+	if got.status != http.StatusOK {
+		t.Fatalf("got %d %s, want 200", got.status, got.text)
 	}
 	return body.Data
 }
@@ -116,8 +120,14 @@ func rotationsIn(t *testing.T, got reply) client.RotationList {
 func onlyRotation(t *testing.T, got reply) client.RotatedAccount {
 	t.Helper()
 	list := rotationsIn(t, got)
-	if len(list.Accounts) != 1 || list.Total != 1 || list.Failing != 1 {
-		t.Fatalf("got %s, want one account, which fails", got.text)
+	if len(list.Accounts) != 1 {
+		t.Fatalf("got %s, want one account listed", got.text)
+	}
+	if list.Total != 1 {
+		t.Fatalf("got %s, want a total of 1", got.text)
+	}
+	if list.Failing != 1 {
+		t.Fatalf("got %s, want one failing account", got.text)
 	}
 	return list.Accounts[0]
 }
@@ -130,6 +140,7 @@ func TestRotationsComeInPagesOfAtMost500(t *testing.T) {
 		}
 		r := newRotatingRig(t, paths...)
 		r.storeAccounts("", "app", paths...)
+
 		for _, c := range []struct {
 			query        string
 			first, count int
@@ -146,9 +157,14 @@ func TestRotationsComeInPagesOfAtMost500(t *testing.T) {
 			{"failing=true", 0, 0, ""},
 		} {
 			page := rotationsIn(t, r.root("GET", "sys/rotations?"+c.query, ""))
-			if len(page.Accounts) != c.count || page.Next != c.next || page.Total != len(paths) {
-				t.Errorf("%q: got %d of %d and next %q, want %d of %d and %q",
-					c.query, len(page.Accounts), page.Total, page.Next, c.count, len(paths), c.next)
+			if len(page.Accounts) != c.count {
+				t.Errorf("%q: got %d accounts, want %d", c.query, len(page.Accounts), c.count)
+			}
+			if page.Next != c.next {
+				t.Errorf("%q: next = %q, want %q", c.query, page.Next, c.next)
+			}
+			if page.Total != len(paths) {
+				t.Errorf("%q: total = %d, want %d", c.query, page.Total, len(paths))
 			}
 			for i, a := range page.Accounts {
 				if path := fmt.Sprintf("rot/a%04d", c.first+i); a.Path != path {
@@ -167,8 +183,17 @@ func TestRotationsSkipADeletedAccountAndShowAnUnreadableOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := rotationsIn(t, r.root("GET", "sys/rotations", "")).Accounts
-		if len(got) != 2 || got[0].LastError == "" || got[0].RotatePath != "" || got[1].RotatePath != "rot/rotate/good" {
-			t.Errorf("got %+v, want the damaged account with its error, and the good one", got)
+		if len(got) != 2 {
+			t.Fatalf("got %+v, want the damaged account and the good one", got)
+		}
+		if got[0].LastError == "" {
+			t.Errorf("the damaged account %+v has no error", got[0])
+		}
+		if got[0].RotatePath != "" {
+			t.Errorf("the damaged account's rotate path = %q, want none", got[0].RotatePath)
+		}
+		if got[1].RotatePath != "rot/rotate/good" {
+			t.Errorf("the good account's rotate path = %q, want rot/rotate/good", got[1].RotatePath)
 		}
 	})
 }
@@ -203,8 +228,11 @@ func TestRotationsStayInTheirNamespace(t *testing.T) {
 						continue
 					}
 					a, user := onlyRotation(t, got), "user@"+ns
-					if !slices.Equal(a.Usernames, []string{user}) || a.LastError != user+" is refused" {
-						t.Errorf("%q: got %+v, want the name and error of %s", ns, a, user)
+					if !slices.Equal(a.Usernames, []string{user}) {
+						t.Errorf("%q: usernames = %q, want %s", ns, a.Usernames, user)
+					}
+					if a.LastError != user+" is refused" {
+						t.Errorf("%q: last error = %q, want that %s is refused", ns, a.LastError, user)
 					}
 				}
 			}
@@ -218,23 +246,37 @@ func TestRotationsAfterAChangeOfLeader(t *testing.T) {
 		f := newFailover(t, "n1", "n2", rotatingEngine("main"))
 		f.storeAccounts("", "app", "main")
 		stop := f.runRotations(f.cores["n1"])
+
 		for _, f.next = range []string{"n2", "n1"} {
 			f.passBothClocks(2 * periodic.OverdueAfter)
 			before := onlyRotation(t, f.must("GET", "sys/rotations", ""))
 			if before.Failures < 2 {
 				t.Fatalf("before %s leads: got %+v, want several failures", f.next, before)
 			}
+
 			stop()
 			f.depose()
 			got := rotationsIn(t, f.must("GET", "sys/rotations", "")).Accounts // waits for the election
-			if len(got) != 1 || got[0].LastError != "" || !got[0].NextRotation.Equal(*before.NextRotation) {
-				t.Errorf("before %s has tried: got %+v, want the date %s and no error", f.next, got, before.NextRotation)
+			switch {
+			case len(got) != 1:
+				t.Errorf("before %s has tried: got %+v, want one account", f.next, got)
+			case got[0].LastError != "":
+				t.Errorf("before %s has tried: last error = %q, want none", f.next, got[0].LastError)
+			case !got[0].NextRotation.Equal(*before.NextRotation):
+				t.Errorf("before %s has tried: next rotation = %s, want %s", f.next, got[0].NextRotation, before.NextRotation)
 			}
+
 			stop = f.runRotations(f.cores[f.next])
 			for _, f.entry = range []string{"n2", "n1"} {
 				a := onlyRotation(t, f.must("GET", "sys/rotations", ""))
-				if !a.Overdue || a.Failures != 1 || a.LastError != "app is refused" {
-					t.Errorf("at %s, after %s has tried: got %+v, want it overdue with one failure", f.entry, f.next, a)
+				if !a.Overdue {
+					t.Errorf("at %s, after %s has tried: got %+v, want it overdue", f.entry, f.next, a)
+				}
+				if a.Failures != 1 {
+					t.Errorf("at %s, after %s has tried: got %d failures, want 1", f.entry, f.next, a.Failures)
+				}
+				if a.LastError != "app is refused" {
+					t.Errorf("at %s, after %s has tried: last error = %q, want that app is refused", f.entry, f.next, a.LastError)
 				}
 			}
 		}
@@ -267,16 +309,22 @@ func TestRotationsShowNoPasswordThatATargetQuotes(t *testing.T) {
 						fmt.Fprint(w, `{"name":"admin","tags":["administrator"]}`)
 					}
 				}))
+
 				r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{rabbitmq.New(rabbitmq.Options{Dialer: dialer})}})
 				r.Enable("mq/", "rabbitmq", lease.MountConfig{})
 				want(t, "write the connection", r.root("POST", "mq/config/connection", fmt.Sprintf(
 					`{"connection_uri":%q,"username":"admin","password":%q,"verify_connection":false,"rotation_period":"1m"}`,
 					url, c.password)), 204)
+
 				r.runRotations(r.Core)
 				r.passBothClocks(time.Minute + 5*time.Second)
+
 				got := r.root("GET", "sys/rotations", "")
-				if a := onlyRotation(t, got); !strings.Contains(a.LastError, "([redacted])") || strings.Contains(got.text, plain[:8]) {
-					t.Errorf("got %s, want the broker's error without the password", got.text)
+				if a := onlyRotation(t, got); !strings.Contains(a.LastError, "([redacted])") {
+					t.Errorf("last error = %q, want the broker's error with the password redacted", a.LastError)
+				}
+				if strings.Contains(got.text, plain[:8]) {
+					t.Errorf("got %s, want nothing of the password", got.text)
 				}
 			})
 		})

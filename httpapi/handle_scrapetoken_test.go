@@ -25,8 +25,10 @@ func TestTheEndOfTheTokenThatScrapesIsAnnounced(t *testing.T) {
 		}
 		wantProblem := func(when string, want bool) {
 			t.Helper()
-			if got := fmt.Sprint(problems.List()); strings.Contains(got, "token-prometheus") != want || (got != "[]") != want {
+			if got := fmt.Sprint(problems.List()); strings.Contains(got, "token-prometheus") != want {
 				t.Errorf("%s: got the problems %s, want that of the token: %v", when, got, want)
+			} else if (got != "[]") != want {
+				t.Errorf("%s: got the problems %s, want none", when, got)
 			}
 		}
 

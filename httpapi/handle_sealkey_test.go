@@ -25,6 +25,7 @@ func TestSealKeyRoutes(t *testing.T) {
 		if err := r.Barrier.SetSealKeys(seal.StaticKeys{r.SealKey, anew}); err != nil {
 			t.Fatal(err)
 		}
+
 		members := func(cleared uint64, keys ...string) {
 			r.node.change(func(n *node) {
 				n.sealKeys = []barrier.SealKeyMember{
@@ -35,16 +36,21 @@ func TestSealKeyRoutes(t *testing.T) {
 		state := func(what, want string) {
 			t.Helper()
 			got := r.root("GET", "sys/seal-key", "")
-			if got.status != 200 || got.data()["state"] != want {
-				t.Errorf("%s: got %d %s, want the state %s", what, got.status, got.text, want)
+			if got.status != 200 {
+				t.Errorf("%s: got %d %s, want 200", what, got.status, got.text)
+			} else if got.data()["state"] != want {
+				t.Errorf("%s: got %s, want the state %s", what, got.text, want)
 			}
 		}
 		refused := func(path, body string, status int, text string) {
 			t.Helper()
-			if got := r.root("POST", path, body); got.status != status || !strings.Contains(got.text, text) {
-				t.Errorf("%s %s: got %d %s, want %d and %q", path, body, got.status, got.text, status, text)
+			if got := r.root("POST", path, body); got.status != status {
+				t.Errorf("%s %s: got %d %s, want %d", path, body, got.status, got.text, status)
+			} else if !strings.Contains(got.text, text) {
+				t.Errorf("%s %s: got %s, want %q", path, body, got.text, text)
 			}
 		}
+
 		members(0, r.SealKey.ID())
 		state("a new cluster", "unchanged")
 		refused("sys/seal-key/use", `{}`, 400, "never sent")
@@ -58,15 +64,19 @@ func TestSealKeyRoutes(t *testing.T) {
 			t.Fatal(err)
 		}
 		members(0, r.SealKey.ID(), anew.ID())
-		if got := r.root("POST", "sys/seal-key/use", `{"key":" `+strings.ToUpper(anew.ID())+`"}`); got.status != 200 ||
-			got.data()["key"] != anew.ID() {
-			t.Fatalf("use: got %d %s", got.status, got.text)
+		used := r.root("POST", "sys/seal-key/use", `{"key":" `+strings.ToUpper(anew.ID())+`"}`)
+		if used.status != 200 {
+			t.Fatalf("use: got %d %s, want 200", used.status, used.text)
+		}
+		if used.data()["key"] != anew.ID() {
+			t.Fatalf("use: got %s, want the key %s", used.text, anew.ID())
 		}
 		state("after use", "sealing")
 		if got := r.root("GET", "sys/seal-key", "").text; strings.Contains(got, `"cleared":true`) {
 			t.Errorf("no disk is clear before all is resealed: %s", got)
 		}
 		refused("sys/seal-key/finish", "", 409, "1 of 1 values are still to be resealed")
+
 		ctx, stop := context.WithCancel(t.Context())
 		go r.Resealer.Run(ctx)
 		var clear uint64
@@ -75,10 +85,13 @@ func TestSealKeyRoutes(t *testing.T) {
 		}
 		stop()
 		state("when all is resealed", "clearing")
+
 		members(clear, anew.ID())
 		state("when the disks are clear", "ready")
+
 		want(t, "finish", r.root("POST", "sys/seal-key/finish", ""), 200)
 		state("at the end", "finished")
+
 		if got := r.call("GET", "sys/seal-key", "", ""); got.status != 403 {
 			t.Errorf("without a token: got %d", got.status)
 		}

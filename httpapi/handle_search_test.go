@@ -27,10 +27,12 @@ func newSearchRig(t *testing.T) (*rig, map[string]string) {
 	if err := r.Policies.Put(t.Context(), "", "all", `path "*" { capabilities = ["create", "read", "update"] }`); err != nil {
 		t.Fatal(err)
 	}
+
 	want(t, "enable", r.root("POST", "sys/auth/approle", `{"type":"approle"}`), 204)
 	want(t, "role",
 		r.root("POST", "auth/approle/role/ci", `{"bind_secret_id":false,"token_bound_cidrs":["0.0.0.0/0"],"token_policies":"all"}`), 204)
 	roleID, _ := r.root("GET", "auth/approle/role/ci/role-id", "").data()["role_id"].(string)
+
 	ids := map[string]string{}
 	issue := func(name, path, token, body, address string) {
 		t.Helper()
@@ -39,12 +41,14 @@ func newSearchRig(t *testing.T) (*rig, map[string]string) {
 		ids[name] = a.str("lease_id")
 		r.Clock.Advance(time.Minute)
 	}
+
 	for _, name := range []string{"ci", "ci2"} {
 		login := r.call("POST", "auth/approle/login", "", `{"role_id":"`+roleID+`"}`, from("10.1.0.7:9"))
 		want(t, "login", login, 200)
 		auth, _ := login.body["auth"].(map[string]any)
 		issue(name, "locks/"+name, auth["client_token"].(string), `{"ttl":"3h","labels":{"team":"core"}}`, "10.1.0.7")
 	}
+
 	bot := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, DisplayName: "bot", TTL: 100 * time.Hour})
 	issue("old", "locks/old", bot.Bearer, `{"ttl":"2m"}`, "10.2.0.1")
 	issue("bot", "locks/bot", bot.Bearer, `{"ttl":"30m","labels":{"team":"=cmd()","x":"1"}}`, "10.2.0.1")
@@ -75,6 +79,7 @@ func TestSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ids := newSearchRig(t)
 		now := r.Clock.Now().Std()
+
 		for query, expected := range map[string]string{
 			"prefix=locks":                                              "bot ci ci2 old",
 			"prefix=/locks/ci/":                                         "ci",
@@ -107,6 +112,7 @@ func TestSearch(t *testing.T) {
 				t.Errorf("%s: found %q, want %q", query, got, expected)
 			}
 		}
+
 		for query, message := range map[string]string{
 			"status=dead": `status: "dead" is unknown: ` +
 				`use one of any, pending, active, revoking, irrevocable, ended`,
@@ -124,10 +130,13 @@ func TestSearch(t *testing.T) {
 			"sort=expire_time&status=irrevocable": "sort: leases that are irrevocable are not sorted",
 		} {
 			a := r.root("GET", "sys/leases/search?"+query, "")
-			if a.status != 400 || !strings.Contains(a.errors()[0], message) {
-				t.Errorf("%s: got %d %s, want %q", query, a.status, a.text, message)
+			if a.status != 400 {
+				t.Errorf("%s: got %d %s, want 400", query, a.status, a.text)
+			} else if !strings.Contains(a.errors()[0], message) {
+				t.Errorf("%s: got %s, want %q", query, a.text, message)
 			}
 		}
+
 		weak := r.policyToken("weak", `path "sys/leases/search" { capabilities = ["read"] }`)
 		want(t, "without sudo", r.call("GET", "sys/leases/search", weak, ""), 403)
 	})
@@ -144,7 +153,10 @@ func TestSearchPages(t *testing.T) {
 				paged = append(paged, d["leases"].([]any)...)
 				after, _ = d["next"].(string)
 			}
-			if len(paged) < 6 || fmt.Sprint(paged) != fmt.Sprint(all) {
+			if len(paged) < 6 {
+				t.Errorf("%s: the pages have %v, want six leases or more", order, paged)
+			}
+			if fmt.Sprint(paged) != fmt.Sprint(all) {
 				t.Errorf("%s: the pages have %v, want %v", order, paged, all)
 			}
 		}
@@ -156,11 +168,25 @@ func TestSearchFormats(t *testing.T) {
 		r, ids := newSearchRig(t)
 		a := r.root("GET", "sys/leases/search?mount=locks&format=csv&fields=id,display_name,labels,ttl&limit=3&sort=issue_time", "")
 		rows, err := csv.NewReader(strings.NewReader(a.text)).ReadAll()
-		if err != nil || len(rows) != 4 || fmt.Sprint(rows[0]) != "[id display_name labels ttl]" ||
-			rows[1][0] != ids["ci"] || rows[1][2] != "team:core" ||
-			!strings.HasPrefix(a.header.Get("Content-Type"), "text/csv") || a.header.Get(client.NextHeader) == "" {
-			t.Errorf("csv: %v %v\n%s", err, a.header, a.text)
+		switch {
+		case err != nil:
+			t.Errorf("csv: %v\n%s", err, a.text)
+		case len(rows) != 4:
+			t.Errorf("csv: got %d rows, want a header and three leases:\n%s", len(rows), a.text)
+		case fmt.Sprint(rows[0]) != "[id display_name labels ttl]":
+			t.Errorf("csv: header = %v, want id, display_name, labels and ttl", rows[0])
+		case rows[1][0] != ids["ci"]:
+			t.Errorf("csv: the first lease = %s, want %s", rows[1][0], ids["ci"])
+		case rows[1][2] != "team:core":
+			t.Errorf("csv: the first lease's labels = %q, want team:core", rows[1][2])
 		}
+		if !strings.HasPrefix(a.header.Get("Content-Type"), "text/csv") {
+			t.Errorf("csv: got the headers %v, want the content type text/csv", a.header)
+		}
+		if a.header.Get(client.NextHeader) == "" {
+			t.Errorf("csv: got the headers %v, want %s", a.header, client.NextHeader)
+		}
+
 		lines := strings.Split(
 			strings.TrimSpace(r.root("GET", "sys/leases/search?label=x:1&format=ndjson&fields=id,accessor,status", "").text), "\n")
 		want := fmt.Sprintf(`{"id":%q,"status":"active","requester":{"accessor":`, ids["bot"])
@@ -188,6 +214,7 @@ func TestSearchCellsAreNoFormulas(t *testing.T) {
 func TestRevokeSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ids := newSearchRig(t)
+
 		for body, message := range map[string]string{
 			``:                                    "no criteria are given",
 			`{"prefix":""}`:                       "no criteria are given",
@@ -197,13 +224,16 @@ func TestRevokeSearch(t *testing.T) {
 			`{"accessor":"gone"}`:                      `no token has the accessor "gone"`,
 		} {
 			a := r.root("POST", "sys/leases/revoke-search", body)
-			if a.status != 400 || !strings.Contains(a.errors()[0], message) {
-				t.Errorf("%s: got %d %s, want %q", body, a.status, a.text, message)
+			if a.status != 400 {
+				t.Errorf("%s: got %d %s, want 400", body, a.status, a.text)
+			} else if !strings.Contains(a.errors()[0], message) {
+				t.Errorf("%s: got %s, want %q", body, a.text, message)
 			}
 		}
 		if got := names(t, r.root("GET", "sys/leases/search?mount=locks&status=active", ""), ids); got != "bot ci ci2" {
 			t.Fatalf("after refusals, %q are active", got)
 		}
+
 		// The criterion in the query counts too: without it, everything of the mount would end.
 		a := r.root("PUT", "sys/leases/revoke-search?label=team:core", `{"mount":"locks"}`)
 		want(t, "revoke", a, 202)
@@ -213,9 +243,13 @@ func TestRevokeSearch(t *testing.T) {
 		if got := names(t, r.root("GET", "sys/leases/search?status=revoking", ""), ids); got != "down ci ci2 old" {
 			t.Errorf("%q are being revoked, want down ci ci2 old", got)
 		}
+
 		job := r.root("GET", "sys/leases/jobs/"+a.header.Get(client.JobHeader), "").data()
-		if job["selector"] != "search:mount=locks label=team:core" || job["cause"] != "revoke-search" {
-			t.Errorf("got the job %v", job)
+		if job["selector"] != "search:mount=locks label=team:core" {
+			t.Errorf("the job's selector = %v, want the mount and the label", job["selector"])
+		}
+		if job["cause"] != "revoke-search" {
+			t.Errorf("the job's cause = %v, want revoke-search", job["cause"])
 		}
 	})
 }
@@ -223,6 +257,7 @@ func TestRevokeSearch(t *testing.T) {
 func TestCountsByGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newSearchRig(t)
+
 		for by, expected := range map[string]string{
 			"display_name": "[{approle 4} {token-bot 4}", "auth": "[{auth/token/ 5} {auth/approle/ci 4}]",
 			"mount": "[{locks/ 4}", "role": "[{ci 2 auth/approle/} {deploy 1 db/}]",
@@ -236,9 +271,15 @@ func TestCountsByGroup(t *testing.T) {
 				t.Errorf("by %s: got %s, want %s", by, text, expected)
 			}
 		}
-		if s := statsOf(t, r.root("GET", "sys/leases/stats?by=mount&limit=1", "")); len(s.Groups) != 1 || s.GroupCount != 4 {
-			t.Errorf("with a limit: %+v", s)
+
+		s := statsOf(t, r.root("GET", "sys/leases/stats?by=mount&limit=1", ""))
+		if len(s.Groups) != 1 {
+			t.Errorf("with a limit: got the groups %+v, want one", s.Groups)
 		}
+		if s.GroupCount != 4 {
+			t.Errorf("with a limit: group count = %d, want 4", s.GroupCount)
+		}
+
 		for _, query := range []string{"by=owner", "by=label:", "by=mount&prefix=locks", "by=mount&limit=10001"} {
 			want(t, query, r.root("GET", "sys/leases/stats?"+query, ""), 400)
 		}

@@ -23,8 +23,13 @@ func TestOneCallReachesTheDefaultLimitOfAFile(t *testing.T) {
 		for _, order := range []string{"id", "issue_time"} {
 			a := quickAsk(w.server.Handler(), "GET", "sys/leases/search?prefix=many&format="+format+"&sort="+order+withChildren, "root", "")
 			rows := strings.Count(a.text, "\n") - header
-			if a.status != 200 || rows != 100_000 || a.header.Get(client.NextHeader) == "" {
-				t.Errorf("%s by %s: got status %d, %d rows and %v, want 100,000 rows and the next page", format, order, a.status, rows, a.header)
+			switch {
+			case a.status != 200:
+				t.Errorf("%s by %s: got status %d, want 200", format, order, a.status)
+			case rows != 100_000:
+				t.Errorf("%s by %s: got %d rows, want 100,000", format, order, rows)
+			case a.header.Get(client.NextHeader) == "":
+				t.Errorf("%s by %s: got the headers %v, want the next page", format, order, a.header)
 			}
 		}
 	}

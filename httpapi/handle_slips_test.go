@@ -37,8 +37,13 @@ func newRigWithMounts(t *testing.T, paths ...string) *rig {
 func wantAdvice(t *testing.T, what string, got reply, text string) {
 	t.Helper()
 	advice := strings.Join(got.header.Values(client.WarningHeader), "\n")
-	if got.status != 204 || !strings.Contains(advice, text) || (text == "" && advice != "") {
-		t.Errorf("%s: got %d %s with the advice %q, want 204 with %q", what, got.status, got.text, advice, text)
+	switch {
+	case got.status != 204:
+		t.Errorf("%s: got %d %s, want 204", what, got.status, got.text)
+	case !strings.Contains(advice, text):
+		t.Errorf("%s: got the advice %q, want %q in it", what, advice, text)
+	case text == "" && advice != "":
+		t.Errorf("%s: got the advice %q, want none", what, advice)
 	}
 }
 
@@ -66,8 +71,11 @@ func TestALiftedRestrictionIsAdviceAndIsLoggedOnce(t *testing.T) {
 			step{"auth/jwt/role/ci", `{"bound_claims":""}`, ""})
 
 		got := log.String()
-		if strings.Count(got, "removed a restriction") != 1 || !strings.Contains(got, "path=auth/jwt/role/ci field=bound_claims") {
-			t.Errorf("got the log %s", got)
+		if strings.Count(got, "removed a restriction") != 1 {
+			t.Errorf("got the log %s, want one removed restriction", got)
+		}
+		if !strings.Contains(got, "path=auth/jwt/role/ci field=bound_claims") {
+			t.Errorf("got the log %s, want the role ci and the field bound_claims", got)
 		}
 	})
 }
@@ -79,8 +87,11 @@ func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testi
 
 		// This write has always had a warning in its body, which is not repeated as advice.
 		got := f.must("POST", "auth/sso/role/a", `{"bound_subject":"","groups_claim":"","group_policies":{}}`)
-		if strings.Count(got.text, "group_policies was removed") != 1 || strings.Contains(got.text, "bound_subject was") {
-			t.Errorf("the neighbour's role: got %s", got.text)
+		if strings.Count(got.text, "group_policies was removed") != 1 {
+			t.Errorf("the neighbour's role: got %s, want one warning about group_policies", got.text)
+		}
+		if strings.Contains(got.text, "bound_subject was") {
+			t.Errorf("the neighbour's role: got %s, want none about bound_subject", got.text)
 		}
 	})
 }
@@ -168,8 +179,10 @@ func TestTheCAOfRedisIsRemovedByTerraformsZero(t *testing.T) {
 			lifted bool
 		}{{ca, false}, {"0", true}, {"", false}} {
 			got := r.root("POST", "database/config/a", body(s.ca))
-			if advice := fmt.Sprint(got.header[client.WarningHeader]); got.status != 204 || strings.Contains(advice, "removed") != s.lifted {
-				t.Errorf("%.20q: got %d %s", s.ca, got.status, advice)
+			if advice := fmt.Sprint(got.header[client.WarningHeader]); got.status != 204 {
+				t.Errorf("%.20q: got %d %s, want 204", s.ca, got.status, got.text)
+			} else if strings.Contains(advice, "removed") != s.lifted {
+				t.Errorf("%.20q: got the advice %s, want that of a removal: %v", s.ca, advice, s.lifted)
 			}
 		}
 	})
@@ -211,8 +224,11 @@ func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
 		for bound, advised := range map[string]bool{"": true, "https://id.example": false} {
 			got := r.root("POST", "auth/jwt/config", `{`+discovery+`,"skip_jwks_validation":true,"bound_issuer":"`+bound+`"}`)
 			role := r.root("POST", "auth/jwt/role/a", `{`+openRole+`}`).header.Get(client.WarningHeader)
-			if strings.Contains(got.text, "has no bound_issuer") != advised || strings.Contains(role, "has no bound_issuer") != advised {
-				t.Errorf("with the issuer %q: got %s, and for a role %q", bound, got.text, role)
+			if strings.Contains(got.text, "has no bound_issuer") != advised {
+				t.Errorf("with the issuer %q: got %s, want advice about bound_issuer: %v", bound, got.text, advised)
+			}
+			if strings.Contains(role, "has no bound_issuer") != advised {
+				t.Errorf("with the issuer %q: got %q for a role, want advice about bound_issuer: %v", bound, role, advised)
 			}
 		}
 	})
@@ -264,8 +280,11 @@ func TestAReadOfAConnectionNeverShowsThePasswordOfItsURL(t *testing.T) {
 			want(t, path, r.root("POST", path, body), 204)
 
 			got := r.root("GET", path, "")
-			if !strings.Contains(got.text, "db.invalid") || strings.Contains(got.text, "hunter2") {
-				t.Errorf("%s: got %s", plugin, got.text)
+			if !strings.Contains(got.text, "db.invalid") {
+				t.Errorf("%s: got %s, want the host", plugin, got.text)
+			}
+			if strings.Contains(got.text, "hunter2") {
+				t.Errorf("%s: got %s, want it without the password", plugin, got.text)
 			}
 		}
 	})
@@ -280,8 +299,11 @@ func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
 		} {
 			got := r.root("POST", "auth/token/create", body)
 			want(t, body, got, 200)
-			if strings.Contains(got.text, "so the token has got the policies root") != warned || strings.Contains(got.text, "no_default") {
-				t.Errorf("%s: got %s", body, got.text)
+			if strings.Contains(got.text, "so the token has got the policies root") != warned {
+				t.Errorf("%s: got %s, want a warning that names the policies: %v", body, got.text, warned)
+			}
+			if strings.Contains(got.text, "no_default") {
+				t.Errorf("%s: got %s, want nothing about no_default", body, got.text)
 			}
 		}
 	})
@@ -297,8 +319,12 @@ func TestARemovalWithAnUncertainResultIsStillReported(t *testing.T) {
 		r.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.LoseAfter })
 		want(t, "the write", r.root("POST", "auth/jwt/role/ci", `{"bound_claims":""}`), 504)
 
-		if got := log.String(); !strings.Contains(got, "may have removed a restriction") || !strings.Contains(got, "field=bound_claims") {
-			t.Errorf("got the log %s", got)
+		got := log.String()
+		if !strings.Contains(got, "may have removed a restriction") {
+			t.Errorf("got the log %s, want a restriction that may have been removed", got)
+		}
+		if !strings.Contains(got, "field=bound_claims") {
+			t.Errorf("got the log %s, want the field bound_claims", got)
 		}
 	})
 }

@@ -40,8 +40,11 @@ func TestAdviceBesideASecretIsWrappedWithIt(t *testing.T) {
 		if wrapped.data() != nil {
 			t.Errorf("the wrapped response has data: %s", wrapped.text)
 		}
-		if opened.data()["secret_id"] == nil || !strings.Contains(fmt.Sprint(opened.body["warnings"]), "ttl=30 means 30 seconds") {
-			t.Errorf("got %s, want the secret ID with the advice", opened.text)
+		if opened.data()["secret_id"] == nil {
+			t.Errorf("got %s, want the secret ID", opened.text)
+		}
+		if !strings.Contains(fmt.Sprint(opened.body["warnings"]), "ttl=30 means 30 seconds") {
+			t.Errorf("got %s, want the advice about the ttl", opened.text)
 		}
 	})
 }
@@ -96,12 +99,18 @@ func TestAHintIsNoPartOfTheAuditedError(t *testing.T) {
 
 		got := r.call("GET", "secret/app", `"`+token+`"`, "")
 
-		if !strings.Contains(got.str("hint"), "has quotes") || strings.Contains(got.text, token) {
-			t.Errorf("got %s, want a hint about the quotes that does not repeat the token", got.text)
+		if !strings.Contains(got.str("hint"), "has quotes") {
+			t.Errorf("got %s, want a hint about the quotes", got.text)
+		}
+		if strings.Contains(got.text, token) {
+			t.Errorf("got %s, want it without the token", got.text)
 		}
 		lines, text := auditLines(t, file)
-		if last := lines[len(lines)-1]; last.Error != got.errors()[0] || bytes.Contains(text, []byte(token)) {
-			t.Errorf("got the records %s, want the error %q and no token", text, got.errors()[0])
+		if last := lines[len(lines)-1]; last.Error != got.errors()[0] {
+			t.Errorf("the recorded error = %q, want %q", last.Error, got.errors()[0])
+		}
+		if bytes.Contains(text, []byte(token)) {
+			t.Errorf("got the records %s, want them without the token", text)
 		}
 	})
 }

@@ -110,6 +110,7 @@ func (r *rig) foreign() string {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	framed, err := fsm.EncodeCommand(&command.Init{ClusterId: "another", ClusterName: "test", Keyring: wrapped,
 		TokenMount: &command.EnableMount{Id: "m-token", Accessor: "acc", Path: "auth/token/", Type: "token"},
 		Root: fsm.TokenRecord(&lease.Token{Hash: "root", Accessor: "acc-root", LeaseID: "auth/token/root/h",
@@ -121,6 +122,7 @@ func (r *rig) foreign() string {
 	if _, err := state.Apply(3, fsm.EncodeEntry(r.Clock.Now(), [][]byte{framed})); err != nil {
 		r.t.Fatal(err)
 	}
+
 	var body, out bytes.Buffer
 	if err := state.Snapshot().Write(&body); err != nil {
 		r.t.Fatal(err)

@@ -20,6 +20,7 @@ func TestASourceMemberWithoutHealthMayStillRun(t *testing.T) {
 			return s.URL
 		}
 		paused := dialer.Listen(t).Addr().String() // its connections are established, but never accepted
+
 		for name, c := range map[string]struct {
 			address string
 			want    string
@@ -34,8 +35,13 @@ func TestASourceMemberWithoutHealthMayStillRun(t *testing.T) {
 			"another program":       {serve(http.NotFound), ""},
 		} {
 			health, got := askHealth(t.Context(), dialer, c.address)
-			if health != nil || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-				t.Errorf("%s: got %v and %q, want no health and %q", name, health, got, c.want)
+			if health != nil {
+				t.Errorf("%s: got the health %v, want none", name, health)
+			}
+			if !strings.Contains(got, c.want) {
+				t.Errorf("%s: got %q, want %q in it", name, got, c.want)
+			} else if (got == "") != (c.want == "") {
+				t.Errorf("%s: got %q, want no reason", name, got)
 			}
 		}
 	})

@@ -107,8 +107,14 @@ func TestAllStoredDataCountsForItsTenant(t *testing.T) {
 				if grown := after["shop"].Bytes - before["shop"].Bytes; grown < int64(len(storagePadding)) {
 					t.Errorf("%s in %s has added %d bytes", c.path, ns, grown)
 				}
-				if len(after) != 3 || after["bank"] != before["bank"] || after["root"] != before["root"] {
-					t.Errorf("%s in %s has changed other tenants from %+v to %+v", c.path, ns, before, after)
+				if len(after) != 3 {
+					t.Errorf("after %s in %s: got the tenants %+v, want three", c.path, ns, after)
+				}
+				if after["bank"] != before["bank"] {
+					t.Errorf("%s in %s has changed bank from %+v to %+v", c.path, ns, before["bank"], after["bank"])
+				}
+				if after["root"] != before["root"] {
+					t.Errorf("%s in %s has changed root from %+v to %+v", c.path, ns, before["root"], after["root"])
 				}
 			}
 		}
@@ -317,8 +323,11 @@ func TestT30_StorageIsShownButNotLimitedBelowItsLevel(t *testing.T) {
 		says(t, "a limit", r.root("POST", "sys/quotas/storage/shop", `{"max_bytes":1}`), 503, "feature level 15")
 		r.must("DELETE", "sys/quotas/storage/shop", "")
 
-		if r.storage()["shop"].Bytes == 0 || r.Proposer.HighestLevel() >= feature.StorageQuotas {
-			t.Errorf("got %+v, and commands of level %d", r.storage(), r.Proposer.HighestLevel())
+		if r.storage()["shop"].Bytes == 0 {
+			t.Errorf("got %+v, want the bytes of shop shown", r.storage())
+		}
+		if r.Proposer.HighestLevel() >= feature.StorageQuotas {
+			t.Errorf("got commands of level %d, want them below %d", r.Proposer.HighestLevel(), feature.StorageQuotas)
 		}
 	})
 }

@@ -17,6 +17,7 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 		r := measured(t, true)
 		r.Enable("target/", "fake", lease.MountConfig{})
 		metrics := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
+
 		wantStatus := func(call string, down bool) {
 			t.Helper()
 			shown := []map[string]any{
@@ -27,15 +28,20 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 					shown = append(shown, m)
 				}
 			}
+
 			for _, m := range shown {
 				got := "none"
 				if last, ok := m["target"].(map[string]any)["last_call"].(map[string]any); ok {
 					got = fmt.Sprint(last["kind"], " ", last["result"])
 				}
-				if got != call || (m["target_down"] != nil) != down {
-					t.Errorf("got %v and target_down %v, want the last call %q and down: %v", m["target"], m["target_down"], call, down)
+				if got != call {
+					t.Errorf("got %v, want the last call %q", m["target"], call)
+				}
+				if (m["target_down"] != nil) != down {
+					t.Errorf("after the call %q: got target_down %v, want down: %v", call, m["target_down"], down)
 				}
 			}
+
 			wantLines(t, metrics(), `leasehold_backend_up{mount="target/"} `+map[bool]string{true: "0", false: "1"}[down])
 			_, result, known := strings.Cut(call, " ")
 			series := `leasehold_backend_last_call_timestamp_seconds{mount="target/",result="` + result
@@ -43,6 +49,7 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 				t.Errorf("after the call %q, the series %s exists: %v", call, series, !known)
 			}
 		}
+
 		wantStatus("none", false)
 		id := fmt.Sprintf(`{"lease_id":%q,"increment":7200}`, r.root("GET", "target/creds/ci", "").str("lease_id"))
 		wantStatus("issue ok", false)
@@ -65,9 +72,11 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 		}
 		wantStatus("issue refused", false)
 
-		if m := r.root("GET", "sys/mounts/locks", "").data(); m["target"] != nil ||
-			strings.Contains(metrics(), `leasehold_backend_up{mount="locks/"}`) {
-			t.Errorf("a mount without a target has the status %v, or a series of leasehold_backend_up", m["target"])
+		if m := r.root("GET", "sys/mounts/locks", "").data(); m["target"] != nil {
+			t.Errorf("a mount without a target has the status %v, want none", m["target"])
+		}
+		if strings.Contains(metrics(), `leasehold_backend_up{mount="locks/"}`) {
+			t.Error("a mount without a target has a series of leasehold_backend_up")
 		}
 	})
 }
@@ -80,8 +89,11 @@ func TestARollbackDoesNotHideFailedIssuances(t *testing.T) {
 			t.Helper()
 			m := r.root("GET", "sys/mounts/target", "").data()
 			last := m["target"].(map[string]any)["last_call"].(map[string]any)
-			if fmt.Sprint(last["kind"], " ", last["result"]) != call || (m["target_down"] != nil) != down {
-				t.Errorf("got %v and target_down %v, want the last call %q and down: %v", last, m["target_down"], call, down)
+			if fmt.Sprint(last["kind"], " ", last["result"]) != call {
+				t.Errorf("got %v, want the last call %q", last, call)
+			}
+			if (m["target_down"] != nil) != down {
+				t.Errorf("after the call %q: got target_down %v, want down: %v", call, m["target_down"], down)
 			}
 		}
 		r.root("GET", "target/creds/ci", "")
@@ -106,6 +118,7 @@ func TestAConnectionKeepsItsMountDownUntilItIsDeleted(t *testing.T) {
 		if err := store.Put(t.Context(), "config/b", []byte("{}")); err != nil {
 			t.Fatal(err)
 		}
+
 		for range 5 {
 			_ = r.Calls.Observe(t.Context(), m.ID, backend.CallIssue, func(ctx context.Context) error {
 				backend.NoteContactAt(ctx, "config/b")
@@ -113,6 +126,7 @@ func TestAConnectionKeepsItsMountDownUntilItIsDeleted(t *testing.T) {
 			})
 			r.root("GET", "target/creds/ci", "")
 		}
+
 		want := func(connections, up string) {
 			t.Helper()
 			target, _ := r.root("GET", "sys/mounts/target", "").data()["target"].(map[string]any)
@@ -121,7 +135,9 @@ func TestAConnectionKeepsItsMountDownUntilItIsDeleted(t *testing.T) {
 			}
 			wantLines(t, r.call("GET", "sys/metrics?format=prometheus", "", "").text, `leasehold_backend_up{mount="target/"} `+up)
 		}
+
 		want("[config/b]", "0")
+
 		if err := store.Delete(t.Context(), "config/b"); err != nil {
 			t.Fatal(err)
 		}

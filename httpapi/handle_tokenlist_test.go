@@ -35,6 +35,7 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.namespace("abc12", "team/")
+
 		living := map[string][]string{"": {r.Root().Accessor}}
 		put := func(ns string, i int, parent string) {
 			tok := &lease.Token{Hash: fmt.Sprint("hash-", ns, i), Accessor: fmt.Sprintf("acc-%04d-%s", i, ns),
@@ -49,16 +50,19 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for i := range 2500 {
 			put("", i, "")
 		}
 		for i := range 20 {
 			put("abc12", i, "")
 		}
+
 		revoked := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
 		r.NewToken(revoked.Token, tokens.Request{TTL: time.Hour}) // so that it remains until its job has processed it
 		want(t, "revoke", r.root("POST", "auth/token/revoke", `{"token":"`+revoked.Bearer+`"}`), 204)
 		r.Clock.Advance(2 * time.Minute)
+
 		for ns, path := range map[string]string{"": "", "abc12": "team"} {
 			want := living[ns]
 			slices.Sort(want)
@@ -70,9 +74,16 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 						break
 					}
 					keys, _ := a.data()["keys"].([]any)
-					if a.status != 200 || len(keys) == 0 || (limit > 0 && len(keys) > limit) {
-						t.Fatalf("namespace %q, limit %d: got %d %s", path, limit, a.status, a.text)
+					if a.status != 200 {
+						t.Fatalf("namespace %q, limit %d: got %d %s, want 200", path, limit, a.status, a.text)
 					}
+					if len(keys) == 0 {
+						t.Fatalf("namespace %q, limit %d: got %s, want keys", path, limit, a.text)
+					}
+					if limit > 0 && len(keys) > limit {
+						t.Fatalf("namespace %q, limit %d: got %d keys, want no more than the limit", path, limit, len(keys))
+					}
+
 					for _, k := range keys {
 						got = append(got, k.(string))
 					}
@@ -82,6 +93,7 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 					}
 					after = next
 				}
+
 				if !slices.Equal(got, want) {
 					t.Errorf("namespace %q, limit %d: got %d accessors, want %d: those of its living tokens",
 						path, limit, len(got), len(want))

@@ -16,12 +16,19 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 			p := newPair(t)
 			token := p.NewToken(p.Root(), tokens.Request{TTL: limit, ExplicitMaxTTL: limit}).Bearer
 			p.Clock.Advance(time.Minute)
+
 			check := func(what string, body map[string]any) {
 				t.Helper()
 				ttl, present := body["token_ttl"]
 				warned := strings.Contains(fmt.Sprint(body["warnings"]), `cannot live longer than "2m"`)
-				if fmt.Sprint(ttl) != wantTTL || present != warned || body["errors"] != nil {
+				if fmt.Sprint(ttl) != wantTTL {
 					t.Errorf("%s with a token of %v: got %v, want token_ttl %s", what, limit, body, wantTTL)
+				}
+				if present != warned {
+					t.Errorf("%s with a token of %v: got %v, want token_ttl and its warning only together", what, limit, body)
+				}
+				if body["errors"] != nil {
+					t.Errorf("%s with a token of %v: got the errors %v, want none", what, limit, body["errors"])
 				}
 			}
 			post := func(path, token, params string) reply {
@@ -30,6 +37,7 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 				check(path, got.body)
 				return got
 			}
+
 			const hour = `"ttl":"1h"`
 			for _, path := range []string{"locks/a", "db/creds/app"} {
 				id := `"lease_id":"` + post(path, token, hour+`,"unknown":1`).str("lease_id") + `"`
@@ -40,6 +48,7 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 					check(item, p.results(token, `{"operation":`+item+`}`)[0])
 				}
 			}
+
 			child, _ := post("auth/token/create", token, hour).object("auth")["client_token"].(string)
 			post("auth/token/renew-self", child, "")
 		})
@@ -66,8 +75,11 @@ func TestALeaseSaysThatItsRenewableTokenIsAboutToExpire(t *testing.T) {
 			}
 
 			// Keepers would take either of these for the final end.
-			if got.body["token_ttl"] != nil || strings.Contains(got.text, "cannot live longer") {
-				t.Errorf("%+v: got a final end in %s", c, got.text)
+			if got.body["token_ttl"] != nil {
+				t.Errorf("%+v: got %s, want no token_ttl", c, got.text)
+			}
+			if strings.Contains(got.text, "cannot live longer") {
+				t.Errorf("%+v: got %s, want no warning of a final end", c, got.text)
 			}
 		})
 	}

@@ -34,8 +34,14 @@ func TestALeaseIsFoundByTheNameOfItsUser(t *testing.T) {
 				got := f.must("GET", path+"?username="+url.QueryEscape(typed), "")
 				leases := got.data()["leases"].([]any)
 				right := len(leases) == 1 && strings.Contains(got.text, id) && strings.Contains(got.text, "token-ann")
-				if right != found || len(leases) > 1 || got.data()["username"] != typed {
+				if right != found {
 					t.Errorf("%s with %s: got %s, want it found: %v", path, typed, got.text, found)
+				}
+				if len(leases) > 1 {
+					t.Errorf("%s with %s: got %d leases, want one at most", path, typed, len(leases))
+				}
+				if got.data()["username"] != typed {
+					t.Errorf("%s with %s: username = %v, want it as typed", path, typed, got.data()["username"])
 				}
 				if !found && got.header.Get(client.NotCoveredHeader) == "" {
 					t.Errorf("%s with %s does not say what it has not covered", path, typed)
@@ -65,8 +71,10 @@ func TestANameThatIsTooShortIsRefused(t *testing.T) {
 	withUser(t, func(t *testing.T, f *failover, _, name string) {
 		for _, typed := range []string{"", "v-oidc-car-readonly", name[:len(name)-21]} {
 			for _, path := range []string{"team/sys/leases/search", "team/sys/leases/history"} {
-				if got := f.ask("GET", path+"?username="+typed, "root", ""); got.status != 400 || !strings.Contains(got.text, "too short") {
-					t.Errorf("%s with %q: got %d %s", path, typed, got.status, got.text)
+				if got := f.ask("GET", path+"?username="+typed, "root", ""); got.status != 400 {
+					t.Errorf("%s with %q: got %d %s, want 400", path, typed, got.status, got.text)
+				} else if !strings.Contains(got.text, "too short") {
+					t.Errorf("%s with %q: got %s, want to be told that it is too short", path, typed, got.text)
 				}
 			}
 		}

@@ -19,6 +19,7 @@ func TestVaultStatusCodes(t *testing.T) {
 			r.vaultStatusCodes = enabled
 			r.server = r.serverOf(r.node, r.Core)
 			p := newPairOf(t, r)
+
 			for _, c := range []struct {
 				path, params string
 				status       int
@@ -40,12 +41,14 @@ func TestVaultStatusCodes(t *testing.T) {
 				what := fmt.Sprintf("%s {%s} with the setting %t", c.path, c.params, enabled)
 				fill := strings.NewReplacer("ID", p.issue("db/creds/app", root, `{"ttl":"1h"}`)).Replace
 				path, params := fill(c.path), fill(c.params)
+
 				for _, got := range []reply{p.via("PUT", path, root, "{"+params+"}"), p.root("PUT", path, "{"+params+"}")} {
 					want(t, what, got, c.status)
 					if c.header != "" && got.header.Get(c.header) == "" {
 						t.Errorf("%s: got the headers %v, want %s", what, got.header, c.header)
 					}
 				}
+
 				if path != "sys/leases/revoke" {
 					continue
 				}

@@ -37,8 +37,11 @@ func (r *rig) wrapped(method, path, token, body string, edit ...func(*http.Reque
 	r.t.Helper()
 	got := r.call(method, path, token, body, append(edit, wrapFor("1m"))...)
 	bearer, _ := got.object("wrap_info")["token"].(string)
-	if got.status != http.StatusOK || bearer == "" {
-		r.t.Fatalf("%s %s wrapped: got %d %s", method, path, got.status, got.text)
+	if got.status != http.StatusOK {
+		r.t.Fatalf("%s %s wrapped: got %d %s, want 200", method, path, got.status, got.text)
+	}
+	if bearer == "" {
+		r.t.Fatalf("%s %s wrapped: got %s, want a wrapping token", method, path, got.text)
 	}
 	return bearer
 }
@@ -64,6 +67,7 @@ func TestWrappingEveryKindOfAnswer(t *testing.T) {
 		r.Enable("db/", "fake", lease.MountConfig{})
 		want(t, "config", r.root("POST", "db/config", `{"value":"canary"}`), 204)
 		id := r.issue("locks/old", "root", "")
+
 		for _, c := range []struct {
 			what, method, path, body string
 			inside                   string // a part of the wrapped response
@@ -83,21 +87,50 @@ func TestWrappingEveryKindOfAnswer(t *testing.T) {
 			got := r.root(c.method, c.path, c.body, wrapFor("90s"))
 			want(t, c.what, got, 200)
 			info := got.object("wrap_info")
-			if strings.Contains(got.text, "canary") || got.body["data"] != nil ||
-				got.body["auth"] != nil || got.str("lease_id") != "" || got.str("request_id") != "" {
-				t.Errorf("%s: got %s, want nothing but wrap_info", c.what, got.text)
+
+			if strings.Contains(got.text, "canary") {
+				t.Errorf("%s: got %s, want nothing of the secret", c.what, got.text)
 			}
+			if got.body["data"] != nil {
+				t.Errorf("%s: got %s, want no data", c.what, got.text)
+			}
+			if got.body["auth"] != nil {
+				t.Errorf("%s: got %s, want no auth", c.what, got.text)
+			}
+			if got.str("lease_id") != "" {
+				t.Errorf("%s: got %s, want no lease_id", c.what, got.text)
+			}
+			if got.str("request_id") != "" {
+				t.Errorf("%s: got %s, want no request_id", c.what, got.text)
+			}
+
 			path, _, _ := strings.Cut(c.path, "?")
-			if fmt.Sprint(info["ttl"]) != "90" || info["creation_path"] != path ||
-				info["accessor"] == "" || info["creation_time"] != "2030-01-02T03:04:05Z" {
-				t.Errorf("%s: got wrap_info %v", c.what, info)
+			if fmt.Sprint(info["ttl"]) != "90" {
+				t.Errorf("%s: wrap_info's ttl = %v, want 90", c.what, info["ttl"])
 			}
+			if info["creation_path"] != path {
+				t.Errorf("%s: wrap_info's creation_path = %v, want %s", c.what, info["creation_path"], path)
+			}
+			if info["accessor"] == "" {
+				t.Errorf("%s: wrap_info's accessor is empty", c.what)
+			}
+			if info["creation_time"] != "2030-01-02T03:04:05Z" {
+				t.Errorf("%s: wrap_info's creation_time = %v, want 2030-01-02T03:04:05Z", c.what, info["creation_time"])
+			}
+
 			bearer, _ := info["token"].(string)
 			opened := r.unwrap(bearer)
 			want(t, c.what+", opened", opened, 200)
-			if !strings.Contains(opened.text, c.inside) || opened.body["wrap_info"] != nil || opened.str("request_id") == "" {
-				t.Errorf("%s: got %s, want the answer with %s", c.what, opened.text, c.inside)
+			if !strings.Contains(opened.text, c.inside) {
+				t.Errorf("%s, opened: got %s, want the answer with %s", c.what, opened.text, c.inside)
 			}
+			if opened.body["wrap_info"] != nil {
+				t.Errorf("%s, opened: got %s, want no wrap_info", c.what, opened.text)
+			}
+			if opened.str("request_id") == "" {
+				t.Errorf("%s, opened: got %s, want a request_id", c.what, opened.text)
+			}
+
 			want(t, c.what+", again", r.unwrap(bearer), 400, badWrapping)
 			r.Settle()
 			if tok := r.Token(bearer); tok != nil {
@@ -116,7 +149,9 @@ func TestWrappedTokensAreNamedByAccessor(t *testing.T) {
 		accessor, _ := got.object("wrap_info")["wrapped_accessor"].(string)
 		bearer, _ := got.object("wrap_info")["token"].(string)
 		opened := r.unwrap(bearer)
-		if made, _ := opened.object("auth")["accessor"].(string); made == "" || made != accessor {
+		if made, _ := opened.object("auth")["accessor"].(string); made == "" {
+			t.Errorf("got %s, want a token with an accessor", opened.text)
+		} else if made != accessor {
 			t.Errorf("got wrapped_accessor %q, want the new token's, %q", accessor, made)
 		}
 		other := r.root("GET", "sys/mounts", "", wrapFor("60")).object("wrap_info")
@@ -134,7 +169,9 @@ func TestWrappedSecretIDsAreNamedByAccessor(t *testing.T) {
 		want(t, "a role", r.root("POST", "auth/approle/role/ci", `{}`), 204)
 		info := r.root("POST", "auth/approle/role/ci/secret-id", "", wrapFor("60")).object("wrap_info")
 		accessor, _ := info["wrapped_accessor"].(string)
-		if made := r.unwrap(info["token"].(string)).data()["secret_id_accessor"]; accessor == "" || made != accessor {
+		if made := r.unwrap(info["token"].(string)).data()["secret_id_accessor"]; accessor == "" {
+			t.Errorf("got wrap_info %v, want a wrapped_accessor", info)
+		} else if made != accessor {
 			t.Errorf("got wrapped_accessor %q, want the secret_id's, %q", accessor, made)
 		}
 		if info := r.root("GET", "auth/approle/role/ci/role-id", "", wrapFor("60")).object("wrap_info"); info["wrapped_accessor"] != nil &&
@@ -150,7 +187,10 @@ func TestWrappingForLessThanASecond(t *testing.T) {
 		r := newRig(t)
 		for _, ttl := range []string{"500ms", "0.5s", "1ns"} {
 			got := r.root("GET", "sys/mounts", "", wrapFor(ttl))
-			if got.body["data"] != nil || fmt.Sprint(got.object("wrap_info")["ttl"]) != "1" {
+			if got.body["data"] != nil {
+				t.Errorf("%s: got %s, want no data", ttl, got.text)
+			}
+			if fmt.Sprint(got.object("wrap_info")["ttl"]) != "1" {
 				t.Errorf("%s: got %s, want it wrapped for a second", ttl, got.text)
 			}
 		}
@@ -164,6 +204,7 @@ func TestWrappingLeavesErrorsAndEmptyAnswersAlone(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		before := r.tokenCount()
+
 		for _, c := range []struct {
 			what, method, path, token, body, ttl string
 			status                               int
@@ -194,6 +235,7 @@ func TestWrappingLeavesErrorsAndEmptyAnswersAlone(t *testing.T) {
 				t.Errorf("%s: got %s, want it not wrapped", c.what, got.text)
 			}
 		}
+
 		if n := r.tokenCount(); n != before {
 			t.Errorf("%d tokens were made for answers that are not wrapped", n-before)
 		}
@@ -210,17 +252,32 @@ func TestWrappingEnds(t *testing.T) {
 		r := newRig(t)
 		bearer := r.wrapped("GET", "sys/mounts", "root", "")
 		tok := r.Token(bearer)
-		if tok == nil || !tok.Wrapping() || tok.NumUses != 1 || tok.Renewable || !tok.Orphan() {
-			t.Fatalf("got the token %+v, want an orphan for one use that is not renewable", tok)
+		switch {
+		case tok == nil:
+			t.Fatal("the wrapping token does not exist")
+		case !tok.Wrapping():
+			t.Fatalf("got the token %+v, want a wrapping token", tok)
+		case tok.NumUses != 1:
+			t.Fatalf("the token has %d uses, want 1", tok.NumUses)
+		case tok.Renewable:
+			t.Fatalf("got the token %+v, want it not renewable", tok)
+		case !tok.Orphan():
+			t.Fatalf("got the token %+v, want an orphan", tok)
 		}
+
 		r.Clock.Advance(time.Minute - time.Second)
 		want(t, "lookup before its end", r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+bearer+`"}`), 200)
+
 		r.Clock.Advance(2 * time.Second)
 		want(t, "lookup past its end", r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+bearer+`"}`), 400, badWrapping)
 		want(t, "unwrap past its end", r.unwrap(bearer), 400, badWrapping)
+
 		r.Settle()
-		if r.Token(bearer) != nil || r.Lease(tok.LeaseID) != nil {
-			t.Error("token or payload outlive their end")
+		if r.Token(bearer) != nil {
+			t.Error("the token outlives its end")
+		}
+		if r.Lease(tok.LeaseID) != nil {
+			t.Error("the payload outlives its end")
 		}
 	})
 }
@@ -233,6 +290,7 @@ func TestUnwrapByTheTokenItself(t *testing.T) {
 		plain := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer
 		none := r.policyToken("none", `path "x" { capabilities = ["read"] }`)
 		bodyOf := func(bearer string) string { return `{"token":"` + bearer + `"}` }
+
 		for what, c := range map[string]struct {
 			token, body func(w string) string
 			status      int
@@ -267,6 +325,7 @@ func TestUnwrapByTheTokenItself(t *testing.T) {
 				want(t, what+", a second time", r.unwrap(w), 400, badWrapping)
 				continue
 			}
+
 			if c.status == 400 {
 				if text := strings.Join(got.errors(), ""); text != badWrapping && !strings.Contains(text, `missing "token"`) {
 					t.Errorf("%s: got %q", what, text)
@@ -283,6 +342,7 @@ func TestWrappingLookup(t *testing.T) {
 		r := newRig(t)
 		w := r.wrapped("GET", "sys/mounts", "root", "")
 		other := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer
+
 		for what, got := range map[string]reply{
 			"without a token":     r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+w+`"}`),
 			"with PUT":            r.call("PUT", "sys/wrapping/lookup", "", `{"token":"`+w+`"}`),
@@ -292,13 +352,23 @@ func TestWrappingLookup(t *testing.T) {
 		} {
 			want(t, what, got, 200)
 			d := got.data()
-			if d["creation_path"] != "sys/mounts" || fmt.Sprint(d["creation_ttl"]) != "60" || d["creation_time"] != "2030-01-02T03:04:05Z" {
-				t.Errorf("%s: got %v", what, d)
+			if d["creation_path"] != "sys/mounts" {
+				t.Errorf("%s: creation_path = %v, want sys/mounts", what, d["creation_path"])
 			}
-			if strings.Contains(got.text, w) || strings.Contains(got.text, `"data":{"auth`) {
-				t.Errorf("%s: got %s, which tells more than when and where", what, got.text)
+			if fmt.Sprint(d["creation_ttl"]) != "60" {
+				t.Errorf("%s: creation_ttl = %v, want 60", what, d["creation_ttl"])
+			}
+			if d["creation_time"] != "2030-01-02T03:04:05Z" {
+				t.Errorf("%s: creation_time = %v, want 2030-01-02T03:04:05Z", what, d["creation_time"])
+			}
+			if strings.Contains(got.text, w) {
+				t.Errorf("%s: got %s, which tells the token", what, got.text)
+			}
+			if strings.Contains(got.text, `"data":{"auth`) {
+				t.Errorf("%s: got %s, which tells what is wrapped", what, got.text)
 			}
 		}
+
 		for what, got := range map[string]reply{
 			"unknown":         r.call("POST", "sys/wrapping/lookup", "", `{"token":"lhs.unknown"}`),
 			"another kind":    r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+other+`"}`),
@@ -307,6 +377,7 @@ func TestWrappingLookup(t *testing.T) {
 		} {
 			want(t, what, got, 400, badWrapping)
 		}
+
 		want(t, "nothing given", r.call("POST", "sys/wrapping/lookup", "", ""),
 			400, `missing "token" value in input: give the wrapping token`)
 		want(t, "after all that", r.unwrap(w), 200)
@@ -319,15 +390,25 @@ func TestRewrap(t *testing.T) {
 		r := newRig(t)
 		w := r.wrapped("GET", "sys/mounts", "root", "")
 		r.Clock.Advance(30 * time.Second)
+
 		got := r.root("POST", "sys/wrapping/rewrap", `{"token":"`+w+`"}`)
 		want(t, "rewrap", got, 200)
 		info := got.object("wrap_info")
 		next, _ := info["token"].(string)
-		if next == "" || next == w || info["creation_path"] != "sys/mounts" || fmt.Sprint(info["ttl"]) != "60" {
-			t.Fatalf("got %s, want a new token with the old path and the full time", got.text)
+		switch {
+		case next == "":
+			t.Fatalf("rewrap: got %s, want a token", got.text)
+		case next == w:
+			t.Fatal("rewrap: got the old token, want a new one")
+		case info["creation_path"] != "sys/mounts":
+			t.Fatalf("rewrap: creation_path = %v, want the old one, sys/mounts", info["creation_path"])
+		case fmt.Sprint(info["ttl"]) != "60":
+			t.Fatalf("rewrap: ttl = %v, want the full 60", info["ttl"])
 		}
+
 		want(t, "the old one", r.unwrap(w), 400, badWrapping)
 		want(t, "rewrapping the old one", r.root("POST", "sys/wrapping/rewrap", `{"token":"`+w+`"}`), 400, badWrapping)
+
 		r.Clock.Advance(45 * time.Second) // after the expiry of the old one
 		opened := r.unwrap(next)
 		want(t, "the new one", opened, 200)
@@ -335,6 +416,7 @@ func TestRewrap(t *testing.T) {
 			t.Errorf("got %s, want the mounts", opened.text)
 		}
 		want(t, "the new one again", r.unwrap(next), 400, badWrapping)
+
 		ended := r.wrapped("GET", "sys/mounts", "root", "")
 		r.Clock.Advance(2 * time.Minute)
 		want(t, "rewrapping what has ended", r.root("POST", "sys/wrapping/rewrap", `{"token":"`+ended+`"}`), 400, badWrapping)
@@ -350,19 +432,25 @@ func TestWrap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		want(t, "without the header", r.root("POST", "sys/wrapping/wrap", `{"a":1}`), 400)
+
 		plain := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer
 		body := `{"password":"s3cret","n":1.50,"list":[1,"2"],"data":{"a":null},"lease_id":"mine"}`
 		w := r.wrapped("POST", "sys/wrapping/wrap", plain, body)
 		opened := r.unwrap(w)
 		want(t, "unwrap", opened, 200)
 		got, _ := json.Marshal(opened.data())
-		if !sameJSON(t, string(got), body) || opened.str("lease_id") != "" {
+		if !sameJSON(t, string(got), body) {
 			t.Errorf("got %s, want %s under data", opened.text, body)
 		}
+		if opened.str("lease_id") != "" {
+			t.Errorf("got %s, want no lease_id outside the data", opened.text)
+		}
+
 		empty := r.unwrap(r.wrapped("POST", "sys/wrapping/wrap", plain, ""))
 		want(t, "nothing wrapped", empty, 200)
 		want(t, "more than one command holds",
 			r.root("POST", "sys/wrapping/wrap", `{"a":"`+strings.Repeat("x", tokens.MaxWrapped)+`"}`, wrapFor("60")), 413)
+
 		none := r.policyToken("none", `path "x" { capabilities = ["read"] }`)
 		want(t, "without a policy", r.call("POST", "sys/wrapping/wrap", none, `{"a":1}`, wrapFor("60")), 403)
 	})
@@ -399,10 +487,15 @@ func TestWrappingThatFailsTakesBack(t *testing.T) {
 					}
 					return lessortest.Commit
 				})
+
 				got := r.root(c.method, c.path, c.body, wrapFor("60"))
-				if got.status < 500 || strings.Contains(got.text, "lhs.") {
-					t.Errorf("%s: got %d %s, want a failure that shows nothing", c.what, got.status, got.text)
+				if got.status < 500 {
+					t.Errorf("%s: got %d %s, want a failure", c.what, got.status, got.text)
 				}
+				if strings.Contains(got.text, "lhs.") {
+					t.Errorf("%s: got %s, want no token in it", c.what, got.text)
+				}
+
 				r.Proposer.Fault(nil)
 				root := r.Root().LeaseID
 				r.State.Read(func(v *fsm.View) {
@@ -413,6 +506,7 @@ func TestWrappingThatFailsTakesBack(t *testing.T) {
 						return true
 					})
 				})
+
 				r.Settle()
 				if n := r.tokenCount(); n != 1 {
 					t.Errorf("%s: %d tokens are left, want root's alone", c.what, n)
@@ -429,8 +523,14 @@ func TestAWrappedAnswerNamesItsJob(t *testing.T) {
 		r := newRig(t)
 		got := r.root("POST", "sys/leases/tidy", "", wrapFor("60"))
 		want(t, "tidy", got, 200)
-		if got.header.Get(client.JobHeader) == "" || got.object("wrap_info")["token"] == "" || got.body["warnings"] != nil {
-			t.Errorf("got the job %q and %s, want a job and wrap_info", got.header.Get(client.JobHeader), got.text)
+		if got.header.Get(client.JobHeader) == "" {
+			t.Errorf("got the headers %v, want a job", got.header)
+		}
+		if got.object("wrap_info")["token"] == "" {
+			t.Errorf("got %s, want a wrapping token", got.text)
+		}
+		if got.body["warnings"] != nil {
+			t.Errorf("got %s, want no warnings", got.text)
 		}
 	})
 }

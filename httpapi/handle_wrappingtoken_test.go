@@ -26,13 +26,20 @@ func TestWrappingTokensOpenAndDoNothingElse(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		r.Enable("db/", "fake", lease.MountConfig{})
 		w := r.wrapped("GET", "sys/mounts", "root", "")
+
 		try := func(method, path string) {
 			t.Helper()
 			got := r.call(method, path, w, "", contentType("application/merge-patch+json"))
-			if !isDenied(got) || len(got.errors()) != 2 || !strings.Contains(got.errors()[1], "sys/wrapping/unwrap") {
-				t.Errorf("%s %s: got %d %s, want it denied, and told what the token is for", method, path, got.status, got.text)
+			switch {
+			case !isDenied(got):
+				t.Errorf("%s %s: got %d %s, want it denied", method, path, got.status, got.text)
+			case len(got.errors()) != 2:
+				t.Errorf("%s %s: got %s, want two errors", method, path, got.text)
+			case !strings.Contains(got.errors()[1], "sys/wrapping/unwrap"):
+				t.Errorf("%s %s: got %s, want to be told what the token is for", method, path, got.text)
 			}
 		}
+
 		for _, row := range httpapi.Rows() {
 			if !row.Open && !row.Opens {
 				try(row.Method, sample(row))
@@ -44,6 +51,7 @@ func TestWrappingTokensOpenAndDoNothingElse(t *testing.T) {
 		} {
 			try(c[0], c[1])
 		}
+
 		if tok := r.Token(w); tok == nil || tok.NumUses != 1 {
 			t.Fatalf("got the token %+v, want its use not spent", tok)
 		}
@@ -61,6 +69,7 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 			w := r.wrapped("POST", "sys/wrapping/wrap", "root", `{"password":"canary"}`)
 			return w, r.Token(w)
 		}
+
 		w, tok := fresh()
 		body := `{"token":"` + w + `","accessor":"` + tok.Accessor + `","lease_id":"` + tok.LeaseID + `"}`
 		for _, path := range []string{"auth/token/lookup", "auth/token/lookup-accessor", "sys/leases/lookup"} {
@@ -70,10 +79,21 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 				t.Errorf("%s: got %s, which shows what is wrapped", path, got.text)
 			}
 		}
-		if d := r.root("POST", "auth/token/lookup-accessor", body).data(); d["id"] != "" || fmt.Sprint(d["num_uses"]) != "1" ||
-			d["path"] != lease.WrappingPath || fmt.Sprint(d["policies"]) != "[response-wrapping]" {
-			t.Errorf("lookup-accessor: got %v", d)
+
+		d := r.root("POST", "auth/token/lookup-accessor", body).data()
+		if d["id"] != "" {
+			t.Errorf("lookup-accessor: id = %v, want it empty", d["id"])
 		}
+		if fmt.Sprint(d["num_uses"]) != "1" {
+			t.Errorf("lookup-accessor: num_uses = %v, want 1", d["num_uses"])
+		}
+		if d["path"] != lease.WrappingPath {
+			t.Errorf("lookup-accessor: path = %v, want %s", d["path"], lease.WrappingPath)
+		}
+		if fmt.Sprint(d["policies"]) != "[response-wrapping]" {
+			t.Errorf("lookup-accessor: policies = %v, want response-wrapping", d["policies"])
+		}
+
 		for path, text := range map[string]string{
 			"auth/token/renew": "lease is not renewable", "auth/token/renew-accessor": "lease is not renewable",
 			"sys/leases/renew": "lease is not renewable",
@@ -81,6 +101,7 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 			want(t, path, r.root("POST", path, body), 400, text)
 		}
 		want(t, "after all that", r.unwrap(w), 200)
+
 		for what, end := range map[string]func(w string, tok *lease.Token) reply{
 			"revoke-accessor": func(_ string, tok *lease.Token) reply {
 				return r.root("POST", "auth/token/revoke-accessor", `{"accessor":"`+tok.Accessor+`"}`)
@@ -100,9 +121,11 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 			if got := end(w, tok); got.status/100 != 2 {
 				t.Errorf("%s: got %d %s", what, got.status, got.text)
 			}
+
 			want(t, what+", then unwrap", r.unwrap(w), 400, badWrapping)
 			want(t, what+", then lookup", r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+w+`"}`), 400, badWrapping)
 			want(t, what+", then unwrap by itself", r.call("POST", "sys/wrapping/unwrap", w, ""), 400, badWrapping)
+
 			r.Settle()
 			if r.Lease(tok.LeaseID) != nil {
 				t.Errorf("%s: the payload is still there", what)
@@ -116,6 +139,7 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 func TestWrappingTokensAreNotMade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
+
 		for _, c := range []struct{ method, path, body string }{
 			{"POST", "auth/token/create", `{"policies":["response-wrapping"]}`},
 			{"POST", "auth/token/create", `{"policies":["default"," Response-Wrapping "]}`},
@@ -127,6 +151,7 @@ func TestWrappingTokensAreNotMade(t *testing.T) {
 		} {
 			want(t, c.method+" "+c.path+" "+c.body, r.root(c.method, c.path, c.body), 400)
 		}
+
 		forged := r.root("POST", "auth/token/create",
 			`{"policies":["root"],"path":"sys/wrapping/wrap","creation_path":"sys/wrapping/wrap","num_uses":1,
 		"meta":{"creation_path":"sys/mounts"},"display_name":"wrapping","type":"service"}`)
@@ -135,6 +160,7 @@ func TestWrappingTokensAreNotMade(t *testing.T) {
 		if tok := r.Token(bearer); tok == nil || tok.Wrapping() {
 			t.Errorf("got the token %+v, want an ordinary one", tok)
 		}
+
 		for _, path := range []string{"lookup", "unwrap", "rewrap"} {
 			want(t, path+" of the forgery", r.root("POST", "sys/wrapping/"+path, `{"token":"`+bearer+`"}`), 400, badWrapping)
 		}
@@ -150,6 +176,7 @@ func TestWrappingTTLsOfPolicies(t *testing.T) {
 		r.Enable("db/", "fake", lease.MountConfig{})
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		want(t, "config", r.root("POST", "db/config", `{"value":"x"}`), 204)
+
 		rule := func(bounds string) string {
 			return r.policyToken("wrap", `path "db/*" { capabilities = ["read"]
 			`+bounds+`
@@ -161,6 +188,7 @@ func TestWrappingTTLsOfPolicies(t *testing.T) {
 			`+bounds+`
 		}`)
 		}
+
 		both := "min_wrapping_ttl = \"30s\"\nmax_wrapping_ttl = \"2m\""
 		for _, c := range []struct {
 			bounds, ttl string
@@ -176,15 +204,17 @@ func TestWrappingTTLsOfPolicies(t *testing.T) {
 				{"LIST", "sys/policies/acl"}, {"GET", "sys/policies/acl?list=1"},
 			} {
 				got := r.call(q[0], q[1], token, "", wrapFor(c.ttl))
-				if isDenied(got) == c.allowed || (c.allowed && got.status != 200) {
-					t.Errorf("%s %s with %q for %q: got %d %s, want allowed: %t",
-						q[0], q[1], c.bounds, c.ttl, got.status, got.text, c.allowed)
+				if isDenied(got) == c.allowed {
+					t.Errorf("%s %s with %q for %q: got %d %s, want allowed: %t", q[0], q[1], c.bounds, c.ttl, got.status, got.text, c.allowed)
+				} else if c.allowed && got.status != 200 {
+					t.Errorf("%s %s with %q for %q: got %d %s, want 200", q[0], q[1], c.bounds, c.ttl, got.status, got.text)
 				}
 				if wrapped := got.body["wrap_info"] != nil; wrapped != (c.allowed && c.ttl != "") {
 					t.Errorf("%s %s with %q for %q: wrapped is %t", q[0], q[1], c.bounds, c.ttl, wrapped)
 				}
 			}
 		}
+
 		r.State.Read(func(v *fsm.View) {
 			if n := v.Counts().Of(lease.Active); n == 0 {
 				t.Error("no lease was made: the test tries nothing")
@@ -200,6 +230,7 @@ func TestUnwrapRacesOverHTTP(t *testing.T) {
 		r := newRig(t)
 		for range 5 {
 			w := r.wrapped("POST", "sys/wrapping/wrap", "root", `{"password":"canary"}`)
+
 			var won atomic.Int32
 			var wg sync.WaitGroup
 			for i := range 24 {
@@ -218,6 +249,7 @@ func TestUnwrapRacesOverHTTP(t *testing.T) {
 				})
 			}
 			wg.Wait()
+
 			if won.Load() != 1 {
 				t.Errorf("%d callers opened it, want one", won.Load())
 			}
@@ -234,12 +266,14 @@ func TestWrappingThatFailsSparesWhatWasGivenOutBefore(t *testing.T) {
 		r.Enable("db/", "fake", lease.MountConfig{})
 		token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour})
 		key := header("Idempotency-Key", "k1")
+
 		ids := []string{r.issue("locks/a", "root", "")}
 		for _, path := range []string{"locks/b", "db/creds/ci"} {
 			first := r.root("POST", path, "", key)
 			want(t, path, first, 200)
 			ids = append(ids, first.str("lease_id"))
 		}
+
 		r.Proposer.FailOn(&command.CreateToken{}, lessortest.Refuse)
 		for _, c := range []struct{ what, token, path, body string }{
 			{"an issue repeated by its key", "root", "locks/b", ""},
@@ -252,11 +286,14 @@ func TestWrappingThatFailsSparesWhatWasGivenOutBefore(t *testing.T) {
 				t.Errorf("%s: got %d %s, want a failure", c.what, got.status, got.text)
 			}
 		}
+
 		r.Proposer.Fault(nil)
 		r.Settle()
 		for _, id := range append(ids, token.Lease.ID) {
-			if l := r.Lease(id); l == nil || l.Status != lease.Active {
-				t.Errorf("%s was taken back: %+v", id, l)
+			if l := r.Lease(id); l == nil {
+				t.Errorf("%s was taken back: it is gone", id)
+			} else if l.Status != lease.Active {
+				t.Errorf("%s was taken back: its status is %v, want active", id, l.Status)
 			}
 		}
 	})
@@ -269,6 +306,7 @@ func TestWrappingStaysInItsNamespace(t *testing.T) {
 		r.namespace("team1", "team/")
 		r.namespace("inner", "team/inner/")
 		r.namespace("other", "other/")
+
 		for _, home := range []string{"", "team/", "team/inner/", "other/"} {
 			for _, elsewhere := range []string{"", "team/", "team/inner/", "other/"} {
 				w := r.wrapped("GET", "sys/mounts", "root", "", inNamespace(home))
@@ -276,6 +314,7 @@ func TestWrappingStaysInItsNamespace(t *testing.T) {
 				if home == elsewhere {
 					status, text = 200, nil
 				}
+
 				what := fmt.Sprintf("wrapped in %q and opened in %q", home, elsewhere)
 				body := `{"token":"` + w + `"}`
 				want(t, what+", looked up", r.call("POST", "sys/wrapping/lookup", "", body, inNamespace(elsewhere)), status, text...)
@@ -290,8 +329,10 @@ func TestWrappingStaysInItsNamespace(t *testing.T) {
 				}
 			}
 		}
+
 		bad := r.call("POST", "sys/wrapping/lookup", "", `{"token":"`+r.wrapped("GET", "sys/mounts", "root", "")+`"}`, inNamespace("nope"))
 		want(t, "looked up in a namespace that is not there", bad, 400, badWrapping)
+
 		// A token of the parent namespace wraps in the namespace of its request.
 		w := r.wrapped("GET", "auth/token/lookup-self", "root", "", inNamespace("team"))
 		want(t, "lookup-self of a parent's token", r.unwrap(w, inNamespace("team")), 200)
@@ -307,11 +348,14 @@ func TestWrappingThroughAFollower(t *testing.T) {
 			got := p.via(c[0], c[1], "root", "", wrapFor("60"))
 			want(t, c[1]+" wrapped", got, 200)
 			w, _ := got.object("wrap_info")["token"].(string)
+
 			want(t, "looked up", p.via("POST", "sys/wrapping/lookup", "", `{"token":"`+w+`"}`), 200)
 			want(t, "used for something else", p.via("GET", "sys/mounts", w, ""), 403)
+
 			moved := p.via("POST", "sys/wrapping/rewrap", "root", `{"token":"`+w+`"}`)
 			want(t, "rewrapped", moved, 200)
 			w, _ = moved.object("wrap_info")["token"].(string)
+
 			var won atomic.Int32
 			var wg sync.WaitGroup
 			for i := range 12 {
@@ -326,6 +370,7 @@ func TestWrappingThroughAFollower(t *testing.T) {
 				})
 			}
 			wg.Wait()
+
 			if won.Load() != 1 {
 				t.Errorf("%s: %d callers opened it, want one", c[1], won.Load())
 			}

@@ -48,6 +48,7 @@ func tenancy(t *testing.T) (*rig, map[string]*tenant) {
 	t.Helper()
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
 	r.Fake.Inject(fake.Fault{Action: fake.Destroy})
+
 	tenants := make(map[string]*tenant)
 	for _, path := range []string{"", "a/", "b/", "a/c/"} {
 		if path != "" {
@@ -63,6 +64,7 @@ func tenancy(t *testing.T) (*rig, map[string]*tenant) {
 		}
 		tenants[path] = r.tenant(path)
 	}
+
 	tenants["a/"].child = "c"
 	return r, tenants
 }
@@ -73,6 +75,7 @@ func (r *rig) tenant(path string) *tenant {
 	name := strings.ReplaceAll("in-"+path, "/", "-") + "x"
 	n := &tenant{path: path, policy: name, mount: name, auth: name, role: name}
 	r.State.Read(func(v *fsm.View) { n.id = v.NamespaceByPath(path).ID })
+
 	in := inNamespace(path)
 	must := func(method, path, body string) reply {
 		r.t.Helper()
@@ -82,6 +85,7 @@ func (r *rig) tenant(path string) *tenant {
 		}
 		return got
 	}
+
 	must("POST", "sys/mounts/locks", `{"type":"lease"}`)
 	must("POST", "sys/mounts/db", `{"type":"fake"}`)
 	must("POST", "sys/mounts/"+n.mount, `{"type":"lease"}`)
@@ -89,15 +93,18 @@ func (r *rig) tenant(path string) *tenant {
 	must("PUT", "sys/policies/acl/admin", policyBody(adminPolicy))
 	must("PUT", "sys/policies/acl/"+n.policy, policyBody(adminPolicy))
 	must("PUT", "sys/policies/password/"+n.policy, policyBody(`length = 20 rule "charset" { charset = "abc" }`))
+
 	token := func(policy string) *tokens.Created {
 		return r.NewToken(r.Root(), tokens.Request{Namespace: n.id, Policies: []string{policy}, NoDefaultPolicy: true, TTL: time.Hour})
 	}
 	n.admin, n.owner = token("admin").Bearer, token("root").Bearer
 	made := token("admin")
 	n.bearer, n.accessor, n.login = made.Bearer, made.Token.Accessor, made.Lease.ID
+
 	n.lease = must("POST", n.mount+"/a", `{"data":{"note":"of `+path+`"}}`).str("lease_id")
 	n.target = must("GET", "db/creds/ci", "").str("lease_id")
 	n.wrapping = r.wrapped("GET", "sys/mounts", "root", "", in)
+
 	// This job does not end, because its target is unreachable.
 	must("GET", "db/creds/revoked", "")
 	n.job = must("PUT", "sys/leases/revoke-prefix/db/creds/revoked", "").header.Get("X-Leasehold-Job")
@@ -139,6 +146,7 @@ func (r *rig) inventoryOf(ns string) string {
 		}
 		fmt.Fprintf(&buf, "%T %s\n", v, text)
 	}
+
 	r.State.Read(func(v *fsm.View) {
 		note(v.Namespace(ns))
 		for _, m := range v.Mounts(ns) {

@@ -50,12 +50,19 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 					}
 					_ = any(canary).(int)
 				})
+
 				a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
 				want(t, "the answer", a, 500, multi("internal error"))
+
 				said := log.String()
-				if !strings.Contains(said, "panic in a request") ||
-					!strings.Contains(said, c.reported) || !strings.Contains(said, "fake/script.go") {
-					t.Errorf("want a panic with its place and %q in the log: %s", c.reported, said)
+				if !strings.Contains(said, "panic in a request") {
+					t.Errorf("the log tells of no panic in a request: %s", said)
+				}
+				if !strings.Contains(said, c.reported) {
+					t.Errorf("the log lacks %q: %s", c.reported, said)
+				}
+				if !strings.Contains(said, "fake/script.go") {
+					t.Errorf("the log lacks the place of the panic, fake/script.go: %s", said)
 				}
 				if strings.Contains(said+a.text, "CANARY") {
 					t.Errorf("the secret is there: %s%s", said, a.text)
@@ -72,6 +79,7 @@ func TestT12_LogsTellNoTokenOfAPath(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		log := r.logEverything()
+
 		for _, path := range []string{
 			"auth/token/lookup/CANARY", "auth/token/renew/CANARY", "auth/token/revoke/CANARY", "nowhere/CANARY", "sys/CANARY",
 		} {
@@ -83,6 +91,7 @@ func TestT12_LogsTellNoTokenOfAPath(t *testing.T) {
 			}
 		}
 		r.issue("locks/build/1", lessortest.RootToken, `{"ttl":"1h"}`)
+
 		said := log.String()
 		if strings.Contains(said, "CANARY") {
 			t.Errorf("the path is there: %s", said[strings.Index(said, "CANARY")-200:][:300])

@@ -53,6 +53,7 @@ func cells(auth, login string, inRoot bool) []cell {
 		"sys/leases/revoke": `{"lease_id":"locks/a/x"}`, "sys/revoke": `{"lease_id":"locks/a/x"}`,
 		"auth/token/create": `{"type":"batch"}`, "auth/token/create-orphan": `{"type":"batch"}`,
 	}
+
 	var all []cell
 	for _, row := range httpapi.Rows() {
 		if row.RootOnly && !inRoot {
@@ -72,6 +73,7 @@ func cells(auth, login string, inRoot bool) []cell {
 		}
 		all = append(all, c)
 	}
+
 	write := policy.Create | policy.Update
 	for _, c := range []cell{
 		{method: "POST", path: "locks/m", capability: write},
@@ -109,6 +111,7 @@ func cells(auth, login string, inRoot bool) []cell {
 		c.ofMount = true
 		all = append(all, c)
 	}
+
 	return all
 }
 
@@ -231,17 +234,20 @@ func (m *matrix) validTokens() []*bearer {
 			return grant(allVerbs+`, "sudo"`)(path+"/more") + grant(`"deny"`)(path+"*")
 		}},
 	}
+
 	limited := &bearer{name: "limited use", rule: grant(allVerbs + `, "sudo"`), may: only(verbs, true)}
 	limited.make = func() string { return m.token(limited, 1) }
 	bound := &bearer{name: "bound to its network", rule: limited.rule, may: limited.may}
 	bound.make = func() string { return m.boundToken("192.0.0.0/16", bound.policy) }
 	list = append(list, limited, bound)
+
 	for i, b := range list {
 		b.policy = fmt.Sprint("p", i)
 		if b.make == nil {
 			b.make = func() string { return m.token(b, 0) }
 		}
 	}
+
 	return append(list,
 		&bearer{name: "default", make: func() string {
 			return m.NewToken(m.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer

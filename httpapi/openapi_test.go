@@ -39,6 +39,7 @@ func TestOpenAPIDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	text = append(text, '\n')
+
 	if *update {
 		if err := os.WriteFile(specFile, text, 0o644); err != nil {
 			t.Fatal(err)
@@ -47,6 +48,7 @@ func TestOpenAPIDocument(t *testing.T) {
 	if saved, err := os.ReadFile(specFile); err != nil || !bytes.Equal(saved, text) {
 		t.Errorf("%s is out of date (%v): run go test ./httpapi -run TestOpenAPIDocument -update", specFile, err)
 	}
+
 	doc, err := spec()
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +56,7 @@ func TestOpenAPIDocument(t *testing.T) {
 	if err := doc.Validate(context.Background()); err != nil {
 		t.Error(err)
 	}
+
 	left := map[string]bool{}
 	for path, item := range doc.Paths.Map() {
 		for method := range item.Operations() {
@@ -62,6 +65,7 @@ func TestOpenAPIDocument(t *testing.T) {
 			}
 		}
 	}
+
 	for _, row := range httpapi.Rows() {
 		path := httpapi.SpecPath(strings.ReplaceAll(row.Path, "*", "x"))
 		methods := []string{row.Method}
@@ -80,6 +84,7 @@ func TestOpenAPIDocument(t *testing.T) {
 			left[method+" "+path] = false
 		}
 	}
+
 	for _, op := range slices.Sorted(maps.Keys(left)) {
 		if left[op] {
 			t.Errorf("%s is in the document and in no table", op)
@@ -95,8 +100,14 @@ func TestOpenAPIIsServed(t *testing.T) {
 		a := r.call("GET", "sys/internal/specs/openapi", token, "")
 		b := r.call("GET", "sys/internal/specs/openapi?generic_mount_paths=true", token, "")
 		want(t, "the document", a, 200)
-		if a.text != b.text || a.str("openapi") != "3.0.3" || a.header.Get("Content-Type") != "application/json" {
-			t.Errorf("got %q, %q", a.str("openapi"), a.header.Get("Content-Type"))
+		if a.text != b.text {
+			t.Error("the document differs with generic_mount_paths, want the same")
+		}
+		if a.str("openapi") != "3.0.3" {
+			t.Errorf("openapi = %q, want 3.0.3", a.str("openapi"))
+		}
+		if a.header.Get("Content-Type") != "application/json" {
+			t.Errorf("content type = %q, want application/json", a.header.Get("Content-Type"))
 		}
 		want(t, "nobody", r.call("GET", "sys/internal/specs/openapi", "", ""), 403)
 	})
@@ -109,18 +120,21 @@ func checkResponse(t testing.TB, req *http.Request, a reply) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	method := req.Method
 	path := strings.TrimPrefix(strings.Trim(req.URL.Path, "/"), "v1/")
 	at := httpapi.SpecPath(path)
 	for rest := path; at == "" && rest != ""; at = httpapi.SpecPath(rest) { // remove leading namespaces
 		_, rest, _ = strings.Cut(rest, "/")
 	}
+
 	if method == http.MethodHead {
 		return
 	}
 	if method == "LIST" {
 		method = http.MethodGet
 	}
+
 	schema := doc.Components.Schemas["AnyAnswer"] // for paths of a mount
 	wrapped, _ := a.body["wrap_info"].(map[string]any)
 	help, _ := strconv.ParseBool(req.URL.Query().Get("help"))
@@ -140,6 +154,7 @@ func checkResponse(t testing.TB, req *http.Request, a reply) {
 				return
 			}
 		}
+
 		content := res.Value.Content.Get(a.header.Get("Content-Type"))
 		switch {
 		case a.text == "" && len(res.Value.Content) > 0, a.text != "" && content == nil:
@@ -151,9 +166,11 @@ func checkResponse(t testing.TB, req *http.Request, a reply) {
 	case a.status >= 400:
 		schema = doc.Components.Schemas["ErrorBody"]
 	}
+
 	if a.text == "" || a.body == nil {
 		return
 	}
+
 	var value any
 	if err := json.Unmarshal([]byte(a.text), &value); err != nil {
 		t.Fatal(err)

@@ -80,18 +80,36 @@ func TestPoliciesAreCompiledOnceForAllTokensThatCarryThem(t *testing.T) {
 	r.write("", "b", reads("b"))
 	one, two := r.token("a", "b"), r.token("b", "a")
 	first := r.acl(one.Token)
-	if r.acl(one.Token) != first || r.acl(two.Token) != first {
-		t.Error("equal policies were compiled more than once")
+	if r.acl(one.Token) != first {
+		t.Error("the policies were compiled again for the same token")
+	}
+	if r.acl(two.Token) != first {
+		t.Error("equal policies were compiled again for another token")
 	}
 
 	a := r.compiled("", "a")
-	if r.acl(r.token("a").Token) == first || a == nil || r.compiled("", "a") != a {
+	switch {
+	case r.acl(r.token("a").Token) == first:
+		t.Error("a token with only a has the rules of a and b")
+	case a == nil:
+		t.Error("the policy a was not kept in its compiled form")
+	case r.compiled("", "a") != a:
 		t.Error("a policy was compiled again for a token that has it beside others")
 	}
 
 	r.write("", "b", reads("c"))
-	if now := r.acl(two.Token); now == first || r.may(one.Token, "b") || !r.may(one.Token, "c") || r.acl(one.Token) != now {
-		t.Error("a changed policy is not what counts, or was compiled twice")
+	now := r.acl(two.Token)
+	if now == first {
+		t.Error("the rules are the same after a policy has changed")
+	}
+	if r.may(one.Token, "b") {
+		t.Error("the changed policy still allows b")
+	}
+	if !r.may(one.Token, "c") {
+		t.Error("the changed policy does not allow c")
+	}
+	if r.acl(one.Token) != now {
+		t.Error("the changed policy was compiled twice")
 	}
 	if r.compiled("", "a") != a {
 		t.Error("a policy was compiled again because another one has changed")
@@ -103,15 +121,23 @@ func TestDeletedPoliciesGrantNothingAndBrokenOnesTakeAll(t *testing.T) {
 	r.write("", "a", reads("a"))
 	r.write("", "b", reads("b"))
 	token := r.token("a", "b").Token
-	if !r.may(token, "a") || !r.may(token, "b") {
-		t.Fatal("got denied, want both")
+	if !r.may(token, "a") {
+		t.Fatal("a is denied, want it allowed")
 	}
+	if !r.may(token, "b") {
+		t.Fatal("b is denied, want it allowed")
+	}
+
 	if err := r.Policies.Delete(t.Context(), "", "a"); err != nil {
 		t.Fatal(err)
 	}
-	if r.may(token, "a") || !r.may(token, "b") {
-		t.Error("a deleted policy still counts, or the other does not")
+	if r.may(token, "a") {
+		t.Error("the deleted policy a still counts")
 	}
+	if !r.may(token, "b") {
+		t.Error("the policy b does not count after a was deleted")
+	}
+
 	r.write("", "a", `path "x" { of_a_newer_version = true }`)
 	if r.may(token, "b") {
 		t.Error("a policy that cannot be read is passed over: it might deny what the other grants")
@@ -119,13 +145,18 @@ func TestDeletedPoliciesGrantNothingAndBrokenOnesTakeAll(t *testing.T) {
 	if err := r.acls.checkPolicies(); fmt.Sprint(err) != "a" {
 		t.Errorf("unreadable policies: got %v, want a", err)
 	}
+
 	r.write("", "a", reads("a"))
 	if err := r.acls.checkPolicies(); err != nil {
 		t.Errorf("unreadable policies after the fix: %v", err)
 	}
-	if !r.may(token, "a") || !r.may(token, "b") {
-		t.Error("the mended policy does not count")
+	if !r.may(token, "a") {
+		t.Error("the mended policy a does not count")
 	}
+	if !r.may(token, "b") {
+		t.Error("the policy b does not count after a was mended")
+	}
+
 	if r.acl(&lease.Token{}) != nil {
 		t.Error("no policies: got something")
 	}
@@ -141,18 +172,34 @@ func TestPoliciesOfNamespacesAreKeptApart(t *testing.T) {
 	r.State.Read(func(v *fsm.View) { id = v.NamespaceByPath("team").ID })
 	r.write("", "a", reads("root"))
 	r.write(id, "a", reads("team"))
+
 	names := []string{"a"} // one shared list, as in the state
 	root, team := &lease.Token{Policies: names}, &lease.Token{Namespace: id, Policies: names}
-	if !r.may(root, "root") || r.may(root, "team") || !r.may(team, "team") || r.may(team, "root") {
-		t.Error("a namespace's policy counts in another one")
+	if !r.may(root, "root") {
+		t.Error("the root namespace's policy does not count there")
 	}
+	if r.may(root, "team") {
+		t.Error("the team's policy counts in the root namespace")
+	}
+	if !r.may(team, "team") {
+		t.Error("the team's policy does not count there")
+	}
+	if r.may(team, "root") {
+		t.Error("the root namespace's policy counts in the team")
+	}
+
 	r.write(id, "a", `path "x" { of_a_newer_version = true }`)
-	if r.may(team, "team") || fmt.Sprint(r.acls.checkPolicies()) != "a in the namespace team/" {
+	if r.may(team, "team") {
+		t.Error("the team's policy still allows after it became unreadable")
+	}
+	if fmt.Sprint(r.acls.checkPolicies()) != "a in the namespace team/" {
 		t.Errorf("unreadable policies: got %v, want the one of team/", r.acls.checkPolicies())
 	}
+
 	if !r.may(&lease.Token{Policies: []string{"default"}}, "auth/token/lookup-self") {
 		t.Error("the built-in default policy does not count where none was written")
 	}
+
 	wrapping := r.acl(&lease.Token{Policies: []string{policy.WrappingName}})
 	if !wrapping.Check(policy.Request{Path: "sys/wrapping/unwrap", Capability: policy.Update}).Allowed {
 		t.Error("the built-in policy of wrapping tokens does not count")
@@ -167,10 +214,12 @@ func TestARestoredStateIsNotMistakenForTheOldOne(t *testing.T) {
 	if err := r.State.Snapshot().Write(&snapshot); err != nil {
 		t.Fatal(err)
 	}
+
 	r.write("", "a", reads("old"))
 	if token := r.Token(made.Bearer); !r.may(token, "old") {
 		t.Fatal("got denied, want allowed")
 	}
+
 	var before, after uint64
 	r.State.Read(func(v *fsm.View) { before = v.PolicyVersion("") })
 	if err := r.State.Restore(&snapshot); err != nil {
@@ -181,8 +230,13 @@ func TestARestoredStateIsNotMistakenForTheOldOne(t *testing.T) {
 	if before != after {
 		t.Fatalf("the policies' versions differ, %d and %d: the test shows nothing", before, after)
 	}
-	if token := r.Token(made.Bearer); r.may(token, "old") || !r.may(token, "new") {
-		t.Error("a policy of before the restore counts")
+
+	token := r.Token(made.Bearer)
+	if r.may(token, "old") {
+		t.Error("the policy of before the restore counts")
+	}
+	if !r.may(token, "new") {
+		t.Error("the policy of after the restore does not count")
 	}
 }
 
@@ -192,9 +246,11 @@ func TestNoPolicyIsServedThatIsOlderThanTheQuestion(t *testing.T) {
 	r := newACLRig(t)
 	r.write("", "a", reads("x"))
 	token := r.token("a").Token
+
 	var allowed atomic.Bool // result of the last completed write, valid while odd is even
 	var turn atomic.Int64
 	allowed.Store(true)
+
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for range 4 {
@@ -215,6 +271,7 @@ func TestNoPolicyIsServedThatIsOlderThanTheQuestion(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range 300 {
 		turn.Add(1)
 		r.write("", "a", reads(map[bool]string{true: "x", false: "y"}[i%2 == 1]))
@@ -222,6 +279,7 @@ func TestNoPolicyIsServedThatIsOlderThanTheQuestion(t *testing.T) {
 		turn.Add(1)
 		r.write("", fmt.Sprint("other-", i%7), reads("z"))
 	}
+
 	close(stop)
 	wg.Wait()
 }
@@ -267,6 +325,7 @@ func (r *aclRig) thousandPolicies(carried ...int) []*lease.Token {
 		}
 		r.write("", names[i], b.String())
 	}
+
 	var tokens []*lease.Token
 	for _, n := range carried {
 		tokens = append(tokens, r.token(append(names[:n:n], "default")...).Token)
@@ -279,6 +338,7 @@ func (r *aclRig) thousandPolicies(carried ...int) []*lease.Token {
 func BenchmarkAuthorize(b *testing.B) {
 	r := newACLRig(b)
 	carried := []int{1, 10, 1000}
+
 	for i, token := range r.thousandPolicies(carried...) {
 		for name, path := range map[string]string{
 			"exact": "db-0/creds/role-25", "prefix": "kv-0/app-60/x/y", "plus": "kv-0/x/service-90/y",
@@ -287,6 +347,7 @@ func BenchmarkAuthorize(b *testing.B) {
 				row, ctx := &route{path: "<mount>"}, b.Context()
 				r.acl(token)   // the first request after a change compiles: see BenchmarkCompile
 				c := new(call) // every request has one, regardless of its policies
+
 				b.ReportAllocs()
 				for b.Loop() {
 					*c = call{ctx: ctx, request: request{op: opRead}, resource: resource{route: row, path: path}}

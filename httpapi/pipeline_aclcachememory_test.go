@@ -63,8 +63,12 @@ func (r *aclRig) checkMemory() {
 		}
 	}
 
-	if m := r.acls.memory; size != m.used || size > m.limit {
-		r.t.Fatalf("the cache has %d bytes and counts %d, want the same and at most %d", size, m.used, m.limit)
+	m := r.acls.memory
+	if size != m.used {
+		r.t.Fatalf("the cache has %d bytes and counts %d, want the same", size, m.used)
+	}
+	if size > m.limit {
+		r.t.Fatalf("the cache has %d bytes, want at most %d", size, m.limit)
 	}
 }
 
@@ -92,8 +96,14 @@ func TestPoliciesThatDoNotFitTheCacheStillDecide(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
-			if !r.may(token, fmt.Sprintf("kv/data/%d/5", 6*i)) || r.may(token, "kv/data/3/3") || r.may(token, "kv/data/20/5") {
-				t.Error("the decisions are not those of all policies together")
+			if !r.may(token, fmt.Sprintf("kv/data/%d/5", 6*i)) {
+				t.Errorf("kv/data/%d/5 is denied, although a policy allows it", 6*i)
+			}
+			if r.may(token, "kv/data/3/3") {
+				t.Error("kv/data/3/3 is allowed, although a policy denies it")
+			}
+			if r.may(token, "kv/data/20/5") {
+				t.Error("kv/data/20/5 is allowed, although no policy names it")
 			}
 		})
 	}
@@ -142,8 +152,15 @@ func TestTheTenantThatHoldsMostMakesRoom(t *testing.T) {
 		r.checkMemory()
 	}
 
-	if acl == nil || first == nil || r.compiled(quiet, "large-0") != first || r.compiled(quiet, "large-1") != second {
-		t.Error("the policies of the tenant that holds less were evicted")
+	switch {
+	case acl == nil:
+		t.Error("the quiet tenant's token has no rules")
+	case first == nil:
+		t.Error("large-0 of the quiet tenant was not kept in its compiled form")
+	case r.compiled(quiet, "large-0") != first:
+		t.Error("large-0 of the tenant that holds less was evicted")
+	case r.compiled(quiet, "large-1") != second:
+		t.Error("large-1 of the tenant that holds less was evicted")
 	}
 }
 
@@ -167,8 +184,12 @@ func TestAHeldACLKeepsNoPolicyInMemory(t *testing.T) {
 	if compiled.Value() != nil {
 		t.Error("the replaced policy is still in memory")
 	}
-	if d := held.Check(request); d.Allowed || !d.Unavailable {
+	d := held.Check(request)
+	if d.Allowed {
 		t.Errorf("without the policy: got %+v, want a refusal", d)
+	}
+	if !d.Unavailable {
+		t.Errorf("without the policy: got %+v, want it marked as unavailable", d)
 	}
 }
 
@@ -190,8 +211,11 @@ func TestSweepsFreeWhatWasDeleted(t *testing.T) {
 	r.acls.sweep()
 	r.acls.sweep()
 	r.checkMemory()
-	if got, want := r.acls.memory.used, entrySize+stays.Size(); got != want || r.compiled("", "large-0") != stays {
+	if got, want := r.acls.memory.used, entrySize+stays.Size(); got != want {
 		t.Errorf("the cache has %d bytes, want the %d of the one policy that is still stored", got, want)
+	}
+	if r.compiled("", "large-0") != stays {
+		t.Error("the policy that is still stored was evicted")
 	}
 }
 
@@ -235,8 +259,11 @@ func TestCompilationsTakeTurns(t *testing.T) {
 		}
 
 		running.Release()
-		if err := <-results; err != nil || r.acls.compiling.Used() != 0 {
-			t.Errorf("after its turn: got %v with %d bytes still taken, want neither", err, r.acls.compiling.Used())
+		if err := <-results; err != nil {
+			t.Errorf("after its turn: %v", err)
+		}
+		if r.acls.compiling.Used() != 0 {
+			t.Errorf("after its turn: %d bytes are still taken, want none", r.acls.compiling.Used())
 		}
 	})
 }
@@ -254,8 +281,11 @@ func TestARequestThatHasEndedCompilesNoMoreAndIsNotDenied(t *testing.T) {
 	c := &call{ctx: ctx, request: request{op: opRead}, resource: resource{route: &route{path: "<mount>"}, path: "kv/data/0/0"}}
 	c.caller.token = token
 
-	if err := r.authorize(c); !errors.Is(err, errCompileWait) || r.compiled("", "large-0") != nil {
-		t.Errorf("got %v, want %v and no compilation", err, errCompileWait)
+	if err := r.authorize(c); !errors.Is(err, errCompileWait) {
+		t.Errorf("got %v, want %v", err, errCompileWait)
+	}
+	if r.compiled("", "large-0") != nil {
+		t.Error("the policy was compiled for a request that has ended")
 	}
 }
 
@@ -271,8 +301,13 @@ func TestListingAllRulesCountsAsACompilation(t *testing.T) {
 		var count int
 		var taken int64
 		err := r.acls.withRules(t.Context(), acl, "", func(rules []policy.Merged) { count, taken = len(rules), r.acls.compiling.Used() })
-		if err != nil || count != 400 || taken < acl.Size() {
-			t.Errorf("got %d rules and %v with %d bytes taken, want 400 with a share of the limit", count, err, taken)
+		switch {
+		case err != nil:
+			t.Errorf("the rules of two policies: %v", err)
+		case count != 400:
+			t.Errorf("got %d rules, want 400", count)
+		case taken < acl.Size():
+			t.Errorf("got %d bytes taken of the limit, want at least %d", taken, acl.Size())
 		}
 
 		if err := r.acls.withRules(t.Context(), r.acl(r.large("", 10)), "", nil); !errors.Is(err, errTooManyRules) {

@@ -40,8 +40,12 @@ func TestTheCacheDoesNotGrowWithLogins(t *testing.T) {
 	r.acl(login("first"))
 	before := r.acls.memory.used
 	for i := range 1000 {
-		if token := login(fmt.Sprint(i)); !r.may(token, fmt.Sprintf("kv-5/%d/x", i)) || r.may(token, "kv-5/first/x") {
-			t.Fatalf("login %d does not have the rights of its own value", i)
+		token := login(fmt.Sprint(i))
+		if !r.may(token, fmt.Sprintf("kv-5/%d/x", i)) {
+			t.Fatalf("login %d is denied the path of its own value", i)
+		}
+		if r.may(token, "kv-5/first/x") {
+			t.Fatalf("login %d is allowed the path of the first login", i)
 		}
 	}
 	if got := r.acls.memory.used; got != before {

@@ -75,6 +75,7 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 		r.namespace("ns1", "team/")
 		file := r.auditFile()
 		id := r.issue("locks/a", token, `{"ttl":"1h","data":{"password":"CANARY-data"},"labels":{"team":"core"}}`)
+
 		for _, c := range []struct {
 			method, path, token, body string
 			status                    int
@@ -100,22 +101,44 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 			got := r.call(c.method, c.path, c.token, c.body)
 			what := c.method + " " + c.path
 			want(t, what, got, c.status)
+
 			lines, _ := auditLines(t, file)
-			if lines = lines[len(before):]; len(lines) != 2 || lines[0].Type != "request" || lines[1].Type != "response" {
+			lines = lines[len(before):]
+			switch {
+			case len(lines) != 2:
 				t.Fatalf("%s: recorded %+v, want a request and a response", what, lines)
+			case lines[0].Type != "request":
+				t.Fatalf("%s: the first record is a %q, want a request", what, lines[0].Type)
+			case lines[1].Type != "response":
+				t.Fatalf("%s: the second record is a %q, want a response", what, lines[1].Type)
 			}
+
 			path, _, _ := strings.Cut(strings.TrimPrefix(c.path, "team/"), "?")
 			for _, l := range lines {
-				if l.Request.ID == "" || l.Request.ID != lines[0].Request.ID ||
-					strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") ||
-					l.Request.Remote_Address != "192.0.2.1" || l.Leasehold.Node != "n1" || l.Leasehold.Via != "n1" {
-					t.Errorf("%s: %+v", what, l)
+				if l.Request.ID == "" {
+					t.Errorf("%s: the %s has no request ID", what, l.Type)
+				}
+				if l.Request.ID != lines[0].Request.ID {
+					t.Errorf("%s: the %s has the request ID %q, want %q", what, l.Type, l.Request.ID, lines[0].Request.ID)
+				}
+				if strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") {
+					t.Errorf("%s: the %s has the path %q, want %q", what, l.Type, l.Request.Path, path)
+				}
+				if l.Request.Remote_Address != "192.0.2.1" {
+					t.Errorf("%s: the %s has the address %q, want 192.0.2.1", what, l.Type, l.Request.Remote_Address)
+				}
+				if l.Leasehold.Node != "n1" {
+					t.Errorf("%s: the %s has the node %q, want n1", what, l.Type, l.Leasehold.Node)
+				}
+				if l.Leasehold.Via != "n1" {
+					t.Errorf("%s: the %s came via %q, want n1", what, l.Type, l.Leasehold.Via)
 				}
 				hash, _ := r.audits["n1"].Hash("file/", c.token)
 				if c.token != "" && l.Request.Client_Token != hash {
 					t.Errorf("%s: client_token %q, want that of %q", what, l.Request.Client_Token, c.token)
 				}
 			}
+
 			if id := got.str("request_id"); id != "" && id != lines[0].Request.ID {
 				t.Errorf("%s: the answer has the request ID %s, the record %s", what, id, lines[0].Request.ID)
 			}
@@ -126,6 +149,7 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 				t.Errorf("%s: recorded error %q", what, lines[1].Error)
 			}
 		}
+
 		before, _ := auditLines(t, file)
 		for _, open := range []string{"sys/health", "sys/leader", "sys/seal-status", "sys/init"} {
 			r.call("GET", open, "", "")
@@ -135,14 +159,19 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 		if len(lines) != len(before) {
 			t.Errorf("recorded %+v", lines[len(before):])
 		}
+
 		for _, secret := range []string{"CANARY", "987654321", token} {
 			if bytes.Contains(text, []byte(secret)) {
 				t.Errorf("%q is in the log", secret)
 			}
 		}
+
 		hash, err := r.audits["n1"].Hash("file/", "CANARY-data")
-		if err != nil || bytes.Count(text, []byte(hash)) < 3 { // request, response, audit-hash
-			t.Errorf("the hash of what was leased is there %d times: %v", bytes.Count(text, []byte(hash)), err)
+		if err != nil {
+			t.Fatalf("hash what was leased: %v", err)
+		}
+		if bytes.Count(text, []byte(hash)) < 3 { // request, response, audit-hash
+			t.Errorf("the hash of what was leased is there %d times, want 3 or more", bytes.Count(text, []byte(hash)))
 		}
 	})
 }
@@ -158,8 +187,12 @@ func TestRefusalsForHasteAreAudited(t *testing.T) {
 			}
 		}
 		lines, _ := auditLines(t, file)
-		if last := lines[len(lines)-1]; last.Leasehold.Status != 429 || !strings.Contains(last.Error, "too many") {
-			t.Errorf("recorded %+v", last)
+		last := lines[len(lines)-1]
+		if last.Leasehold.Status != 429 {
+			t.Errorf("recorded status %d, want 429", last.Leasehold.Status)
+		}
+		if !strings.Contains(last.Error, "too many") {
+			t.Errorf("recorded the error %q, want one about too many requests", last.Error)
 		}
 	})
 }
@@ -172,8 +205,15 @@ func TestAnswersWithoutALeaderAreAudited(t *testing.T) {
 		r.node.change(func(n *node) { n.leader, n.ready, n.alone = "", false, true })
 		want(t, "write", r.root("POST", "sys/mounts/x", `{"type":"lease"}`), 503)
 		lines, _ := auditLines(t, file)
-		if last := lines[len(lines)-1]; last.Type != "response" || last.Leasehold.Status != 503 || last.Request.Path != "sys/mounts/x" {
-			t.Errorf("recorded %+v", last)
+		last := lines[len(lines)-1]
+		if last.Type != "response" {
+			t.Errorf("the last record is a %q, want a response", last.Type)
+		}
+		if last.Leasehold.Status != 503 {
+			t.Errorf("recorded status %d, want 503", last.Leasehold.Status)
+		}
+		if last.Request.Path != "sys/mounts/x" {
+			t.Errorf("recorded the path %q, want sys/mounts/x", last.Request.Path)
 		}
 	})
 }
@@ -185,9 +225,11 @@ func TestForwardedCallsAreAuditedOnce(t *testing.T) {
 		p := newPair(t)
 		file := p.auditFile() // both nodes write to it, since they are in one process
 		want(t, "a read that opens it", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
+
 		forged := header("X-Leasehold-Entry-Node", "forged")
 		a := p.via("POST", "locks/a", lessortest.RootToken, `{"ttl":"1h"}`, forged)
 		want(t, "issue", a, 200)
+
 		lines, _ := auditLines(t, file)
 		found := 0
 		for _, l := range lines {
@@ -195,27 +237,45 @@ func TestForwardedCallsAreAuditedOnce(t *testing.T) {
 				continue
 			}
 			found++
-			if l.Leasehold.Node != "n1" || l.Leasehold.Via != "n2" || l.Request.Remote_Address != "192.0.2.1" {
-				t.Errorf("recorded %+v", l)
+			if l.Leasehold.Node != "n1" {
+				t.Errorf("issue: the %s has the node %q, want n1", l.Type, l.Leasehold.Node)
+			}
+			if l.Leasehold.Via != "n2" {
+				t.Errorf("issue: the %s came via %q, want n2", l.Type, l.Leasehold.Via)
+			}
+			if l.Request.Remote_Address != "192.0.2.1" {
+				t.Errorf("issue: the %s has the address %q, want 192.0.2.1", l.Type, l.Request.Remote_Address)
 			}
 		}
-		if found != 2 || lines[len(lines)-1].Response.Secret.Lease_ID != a.str("lease_id") {
-			t.Errorf("recorded %d times: %+v", found, lines)
+		if found != 2 {
+			t.Errorf("issue: recorded %d times, want twice: %+v", found, lines)
+		} else if lines[len(lines)-1].Response.Secret.Lease_ID != a.str("lease_id") {
+			t.Errorf("issue: the last record is %+v, want the lease %s in it", lines[len(lines)-1], a.str("lease_id"))
 		}
+
 		want(t, "read", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
 		lines, _ = auditLines(t, file)
 		for _, l := range lines[len(lines)-2:] {
-			if l.Leasehold.Node != "n2" || l.Leasehold.Via != "n2" {
-				t.Errorf("a read at the follower: recorded %+v", l)
+			if l.Leasehold.Node != "n2" {
+				t.Errorf("a read at the follower: the %s has the node %q, want n2", l.Type, l.Leasehold.Node)
+			}
+			if l.Leasehold.Via != "n2" {
+				t.Errorf("a read at the follower: the %s came via %q, want n2", l.Type, l.Leasehold.Via)
 			}
 		}
+
 		// A node that is no longer the leader does not record its refusal of a forwarded request: no client gets it.
 		p.node.change(func(n *node) { n.ready, n.leader = false, "" })
 		before := len(lines)
 		want(t, "no leader", p.via("POST", "locks/b", lessortest.RootToken, `{"ttl":"1h"}`), 503)
 		lines, _ = auditLines(t, file)
-		if lines = lines[before:]; len(lines) != 2 || lines[0].Leasehold.Node != "n2" || lines[1].Leasehold.Status != 503 {
-			t.Errorf("without a leader: recorded %+v", lines)
+		switch lines = lines[before:]; {
+		case len(lines) != 2:
+			t.Errorf("without a leader: recorded %+v, want two records", lines)
+		case lines[0].Leasehold.Node != "n2":
+			t.Errorf("without a leader: the request has the node %q, want n2", lines[0].Leasehold.Node)
+		case lines[1].Leasehold.Status != 503:
+			t.Errorf("without a leader: recorded status %d, want 503", lines[1].Leasehold.Status)
 		}
 	})
 }
@@ -228,8 +288,11 @@ func TestS26_NothingLeavesUnrecorded(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		r.Enable("db/", "fake", lease.MountConfig{})
 		const enable = `{"type":"socket","options":{"address":"collector:9000"}}`
-		if a := r.root("PUT", "sys/audit/s", enable); a.status != 400 || !strings.Contains(a.errors()[0], "sanity check failed") {
-			t.Fatalf("a device that nobody listens at: %d %s", a.status, a.text)
+		switch a := r.root("PUT", "sys/audit/s", enable); {
+		case a.status != 400:
+			t.Fatalf("a device that nobody listens at: got %d %s, want 400", a.status, a.text)
+		case !strings.Contains(a.errors()[0], "sanity check failed"):
+			t.Fatalf("a device that nobody listens at: got %s, want a failed sanity check", a.text)
 		}
 		r.collector.start()
 		want(t, "enable", r.root("PUT", "sys/audit/s", enable), 204)
@@ -240,13 +303,17 @@ func TestS26_NothingLeavesUnrecorded(t *testing.T) {
 		r.Fake.Observe(func(call fake.Call) { once.Do(r.collector.stop) })
 		a := r.root("GET", "db/creds/app", "")
 		want(t, "the answer", a, 500, "1 error occurred:\n\t* internal error\n\n")
-		if strings.Contains(a.text, "password") || strings.Contains(a.text, "lease_id") {
-			t.Errorf("it says %s", a.text)
+		if strings.Contains(a.text, "password") {
+			t.Errorf("the answer has a password: %s", a.text)
+		}
+		if strings.Contains(a.text, "lease_id") {
+			t.Errorf("the answer has a lease_id: %s", a.text)
 		}
 		r.Settle()
 		if living := r.Fake.Living(); len(living) != 1 {
 			t.Errorf("%d credentials live, want the first alone: %v", len(living), living)
 		}
+
 		// The device is down.
 		r.Fake.Observe(func(call fake.Call) { t.Errorf("a target is called: %+v", call) })
 		for _, c := range [][2]string{{"GET", "db/creds/app"}, {"POST", "locks/a"}, {"GET", "sys/mounts"}, {"GET", "sys/nothing"}} {
@@ -255,9 +322,13 @@ func TestS26_NothingLeavesUnrecorded(t *testing.T) {
 		want(t, "no token", r.call("GET", "sys/mounts", "", ""), 500)
 		want(t, "health", r.call("GET", "sys/health", "", ""), 200)
 		s := r.audits["n1"].Stats()
-		if s.RequestFailures < 5 || s.ResponseFailures != 1 {
-			t.Errorf("%+v", s)
+		if s.RequestFailures < 5 {
+			t.Errorf("request failures = %d, want 5 or more", s.RequestFailures)
 		}
+		if s.ResponseFailures != 1 {
+			t.Errorf("response failures = %d, want 1", s.ResponseFailures)
+		}
+
 		// The device works again.
 		r.collector.start()
 		time.Sleep(time.Second) // longer than its pause after a failure
@@ -271,10 +342,14 @@ func TestAuditPaths(t *testing.T) {
 		r := newRig(t)
 		file := filepath.Join(t.TempDir(), "a.log")
 		options := `"options":{"file_path":"` + file + `","mode":"0640"}`
-		if a := r.root("GET", "sys/audit", ""); a.status != 200 || len(a.data()) != 0 {
-			t.Errorf("none: %s", a.text)
+
+		if a := r.root("GET", "sys/audit", ""); a.status != 200 {
+			t.Errorf("none: got %d %s, want 200", a.status, a.text)
+		} else if len(a.data()) != 0 {
+			t.Errorf("none: got %s, want no devices", a.text)
 		}
 		want(t, "LIST of none", r.root("LIST", "sys/audit", ""), 404)
+
 		for _, c := range []struct{ path, body, want string }{
 			{"file", `{"type":"nope"}`, `unknown backend type: "nope"`}, {"file", `{}`, `unknown backend type: ""`},
 			{"file", `{"type":"file"}`, `"file_path" is required`},
@@ -282,29 +357,40 @@ func TestAuditPaths(t *testing.T) {
 			{"fi le", `{"type":"file",` + options + `}`, "invalid audit path"},
 		} {
 			a := r.root("PUT", "sys/audit/"+strings.ReplaceAll(c.path, " ", "%20"), c.body)
-			if a.status != 400 || !strings.Contains(fmt.Sprint(a.errors()), c.want) {
-				t.Errorf("%s: got %d %s, want %q", c.body, a.status, a.text, c.want)
+			if a.status != 400 {
+				t.Errorf("%s: got %d %s, want 400", c.body, a.status, a.text)
+			} else if !strings.Contains(fmt.Sprint(a.errors()), c.want) {
+				t.Errorf("%s: got %s, want %q", c.body, a.text, c.want)
 			}
 		}
+
 		want(t, "enable", r.root("PUT", "sys/audit/file", `{"type":"file","description":"all of it","local":true,`+options+`}`), 204)
 		want(t, "again", r.root("POST", "sys/audit/file", `{"type":"file",`+options+`}`), 400, "path already in use")
 		want(t, "below", r.root("POST", "sys/audit/file/x", `{"type":"file",`+options+`}`), 400, "path already in use")
+
 		a := r.root("GET", "sys/audit", "")
 		got, _ := json.Marshal(a.data()["file/"])
 		shown := `{"description":"all of it","local":true,"options":{"file_path":"` +
 			file + `","mode":"0640"},"path":"file/","type":"file"}`
-		if string(got) != shown || a.body["file/"] == nil {
-			t.Errorf("got %s, want %s, at the top too", a.text, shown)
+		if string(got) != shown {
+			t.Errorf("got the device %s, want %s", got, shown)
+		}
+		if a.body["file/"] == nil {
+			t.Errorf("got %s, want the device at the top too", a.text)
 		}
 		if a := r.root("LIST", "sys/audit", ""); fmt.Sprint(a.data()["keys"]) != "[file/]" {
 			t.Errorf("LIST: %s", a.text)
 		}
+
 		hash := r.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
-		if h, _ := hash.data()["hash"].(string); len(h) != len("hmac-sha256:")+64 || hash.str("hash") != h {
-			t.Errorf("hash: %s", hash.text)
+		if h, _ := hash.data()["hash"].(string); len(h) != len("hmac-sha256:")+64 {
+			t.Errorf("hash: got %s, want hmac-sha256: and 64 digits", hash.text)
+		} else if hash.str("hash") != h {
+			t.Errorf("hash: got %s, want the same hash at the top too", hash.text)
 		}
 		want(t, "hash of nothing", r.root("PUT", "sys/audit-hash/file", ""), 400, `the "input" parameter is empty`)
 		want(t, "hash nowhere", r.root("PUT", "sys/audit-hash/none", `{"input":"x"}`), 400, `unknown audit backend: "none"`)
+
 		want(t, "disable", r.root("DELETE", "sys/audit/file", ""), 204)
 		want(t, "disable again", r.root("DELETE", "sys/audit/file", ""), 204)
 		before, _ := auditLines(t, file)
@@ -322,8 +408,10 @@ func TestTheHashIsThatOfAllNodes(t *testing.T) {
 		p.auditFile()
 		one := p.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
 		two := p.via("PUT", "sys/audit-hash/file", lessortest.RootToken, `{"input":"x"}`)
-		if one.str("hash") == "" || one.str("hash") != two.str("hash") {
-			t.Errorf("%s, %s", one.text, two.text)
+		if one.str("hash") == "" {
+			t.Errorf("at the leader: got %s, want a hash", one.text)
+		} else if one.str("hash") != two.str("hash") {
+			t.Errorf("at the follower: got %s, want the hash of the leader's %s", two.text, one.text)
 		}
 	})
 }

@@ -67,17 +67,21 @@ func testLostAnswers(t *testing.T, fault auditFault) {
 			synctest.Test(t, func(t *testing.T) { lostResponse(t, fault, c.before, c.call, 0) })
 		})
 	}
+
 	t.Run("with a key", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			key := func(r *rig, _ string) reply {
 				return r.root("POST", "locks/a", `{"ttl":"1h"}`, wrapFor("1m"), header("Idempotency-Key", "k"))
 			}
 			r := lostResponse(t, fault, nil, key, 1)
+
 			again := key(r, "")
 			want(t, "the same again", again, 200)
 			bearer, _ := again.object("wrap_info")["token"].(string)
-			if id := r.unwrap(bearer).str("lease_id"); id == "" || !strings.Contains(fmt.Sprint(r.leases(true)), id) {
-				t.Errorf("asked again with its key: the lease %q, of %v", id, r.leases(true))
+			if id := r.unwrap(bearer).str("lease_id"); id == "" {
+				t.Error("asked again with its key: got no lease")
+			} else if !strings.Contains(fmt.Sprint(r.leases(true)), id) {
+				t.Errorf("asked again with its key: got the lease %q, want one of the living %v", id, r.leases(true))
 			}
 		})
 	})
@@ -146,13 +150,18 @@ func lostResponse(t *testing.T, fault auditFault, before func(*rig) string, call
 	want(t, "config", r.root("POST", "db/config", `{"value":"canary"}`), 204)
 	r.issue("locks/old", lessortest.RootToken, `{"ttl":"1h"}`)
 	begin, end := fault(r)
+
 	base, given := r.leases(false), ""
 	if before != nil {
 		given = before(r)
-		if given == "" || len(r.leases(true)) <= len(base) {
-			t.Fatalf("wrapped as %q, leases %v: this test shows nothing", given, r.leases(true))
+		if given == "" {
+			t.Fatal("nothing was wrapped: this test shows nothing")
+		}
+		if len(r.leases(true)) <= len(base) {
+			t.Fatalf("got the leases %v, want more than %v: this test shows nothing", r.leases(true), base)
 		}
 	}
+
 	failures := r.audits["n1"].Stats().ResponseFailures
 	var once sync.Once
 	r.Proposer.Fault(func(fsm.Command) lessortest.Outcome { once.Do(begin); return lessortest.Commit })
@@ -166,10 +175,12 @@ func lostResponse(t *testing.T, fault auditFault, before func(*rig) string, call
 	if n := r.audits["n1"].Stats().ResponseFailures - failures; n != 1 {
 		t.Errorf("%d answers were not recorded, want that of the call: this test shows nothing", n)
 	}
+
 	r.Proposer.Fault(nil)
 	if alive := r.leases(true); len(alive) != len(base)+stay {
 		t.Errorf("alive: %v, want %v and %d more", alive, base, stay)
 	}
+
 	r.Settle()
 	if left := r.leases(false); len(left) != len(base)+stay {
 		t.Errorf("left: %v, want %v and %d more", left, base, stay)
@@ -177,6 +188,7 @@ func lostResponse(t *testing.T, fault auditFault, before func(*rig) string, call
 	if living := r.Fake.Living(); len(living) > 0 {
 		t.Errorf("credentials live on: %v", living)
 	}
+
 	end()
 	time.Sleep(time.Second) // longer than the device's pause after a failure
 	want(t, "when the device is back", r.root("GET", "sys/mounts", ""), 200)

@@ -47,6 +47,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var text []byte
 	for _, name := range append(pages, "../docs/reference/api.md") {
 		page, err := os.ReadFile(name)
@@ -55,6 +56,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 		}
 		text = append(text, page...)
 	}
+
 	for _, row := range httpapi.Rows() {
 		shown := row.Path
 		for pattern, name := range map[string]string{
@@ -75,6 +77,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 				shown = name
 			}
 		}
+
 		if rest, ok := strings.CutSuffix(shown, "/*"); ok {
 			name := ":lease_id"
 			if strings.Contains(rest, "prefix") || strings.Contains(rest, "force") || strings.HasSuffix(rest, "lookup") {
@@ -82,6 +85,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 			}
 			shown = rest + "/" + name
 		}
+
 		if !strings.Contains(string(text), "`"+shown+"`") {
 			t.Errorf("neither docs/reference/api.md nor a page in docs/reference/api names `%s`", shown)
 		}
@@ -95,6 +99,7 @@ func TestT5_UnknownPathsAndVerbsAreToldOnlyToThoseWhoMayKnow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		none := r.policyToken("none", `path "x" { capabilities = ["read"] }`)
+
 		for _, c := range []struct {
 			method, path string
 			status       int
@@ -117,6 +122,7 @@ func TestT5_UnknownPathsAndVerbsAreToldOnlyToThoseWhoMayKnow(t *testing.T) {
 			name := c.method + " " + c.path
 			want(t, name+" without a token", r.call(c.method, c.path, "", ""), 403)
 			want(t, name+" without a policy", r.call(c.method, c.path, none, ""), 403)
+
 			got := r.root(c.method, c.path, "")
 			if c.text == "" {
 				want(t, name, got, c.status)
@@ -178,6 +184,7 @@ func TestT4_TheLeaseThatIsActedOnIsAuthorized(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		mine, other := r.issue("locks/mine", "root", ""), r.issue("locks/other", "root", "")
+
 		for _, verb := range []string{"renew", "revoke"} {
 			for _, base := range []string{"sys/leases/" + verb, "sys/" + verb} {
 				token := r.policyToken(verb, fmt.Sprintf("path %q { capabilities = [\"update\"] }", "sys/leases/"+verb+"/"+mine))
@@ -198,6 +205,7 @@ func TestT4_TheLeaseThatIsActedOnIsAuthorized(t *testing.T) {
 						t.Errorf("%s %s: got %d %s, want it denied", base, what, got.status, got.text)
 					}
 				}
+
 				if got := r.call("PUT", base+"/"+mine, token, ""); isDenied(got) {
 					t.Errorf("%s of the lease in the rule: got %s, want it allowed", base, got.text)
 				}
@@ -206,8 +214,14 @@ func TestT4_TheLeaseThatIsActedOnIsAuthorized(t *testing.T) {
 				}
 			}
 		}
-		if l := r.Lease(other); l == nil || l.Ending != nil || l.LastRenewal != 0 {
-			t.Errorf("the other lease was touched: %+v", l)
+
+		switch l := r.Lease(other); {
+		case l == nil:
+			t.Error("the other lease is gone")
+		case l.Ending != nil:
+			t.Errorf("the other lease was revoked: %+v", l)
+		case l.LastRenewal != 0:
+			t.Errorf("the other lease was renewed: %+v", l)
 		}
 	})
 }
@@ -218,6 +232,7 @@ func TestT4_OldAliasesAreNoWayRoundADeny(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		id := r.issue("locks/a", "root", "")
 		r.Lead()
+
 		grant := `path "sys/*" { capabilities = ["update", "sudo"] }` + "\n"
 		for _, c := range []struct{ deny, path, body string }{
 			{"sys/leases/revoke/*", "sys/revoke/" + id, ""},
@@ -249,6 +264,7 @@ func TestT29_OwnLeasesOnly(t *testing.T) {
 		mine := r.NewToken(r.Root(), tokens.Request{Policies: []string{"issue", "default"}, TTL: time.Hour})
 		child := r.NewToken(mine.Token, tokens.Request{Policies: []string{"issue", "default"}, TTL: time.Hour})
 		stranger := r.NewToken(r.Root(), tokens.Request{Policies: []string{"issue", "default"}, TTL: time.Hour})
+
 		ids := map[string]string{
 			"own": r.issue("locks/a", mine.Bearer, ""), "the child's": r.issue("locks/a", child.Bearer, ""),
 			"a stranger's": r.issue("locks/a", stranger.Bearer, ""),
@@ -256,6 +272,7 @@ func TestT29_OwnLeasesOnly(t *testing.T) {
 			"its own token's": mine.Lease.ID, "the stranger's token's": stranger.Lease.ID,
 		}
 		allowed := []string{"own", "the child's", "its own token's"}
+
 		for path, text := range map[string]string{
 			"sys/leases/lookup": "invalid lease", "sys/leases/renew": "lease not found", "sys/renew": "lease not found",
 		} {
@@ -275,9 +292,11 @@ func TestT29_OwnLeasesOnly(t *testing.T) {
 				t.Errorf("%s: got %d different refusals, want one: %v", path, len(texts), texts)
 			}
 		}
+
 		// The child cannot use leases of its parent.
 		want(t, "lookup by the child",
 			r.call("PUT", "sys/leases/lookup", child.Bearer, `{"lease_id":"`+ids["own"]+`"}`), 400, "invalid lease")
+
 		// A rule with lease_scope grants nothing on a path that does not act on a single lease.
 		scoped := r.policyToken("scoped", `path "sys/leases/tidy" {
 		capabilities = ["update"]
@@ -294,6 +313,7 @@ func TestT29_WritesDoNotTellWhatIsThere(t *testing.T) {
 		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{kv.New()}})
 		r.Enable("secret/", "kv", lease.MountConfig{})
 		want(t, "a value", r.root("POST", "secret/x1", `{"a":1}`), 204)
+
 		for caps, differ := range map[string]bool{
 			"": false, `"read", "list", "delete", "sudo"`: false, `"deny"`: false,
 			`"create"`: true, `"update"`: true, `"create", "update"`: false,
@@ -308,13 +328,17 @@ func TestT29_WritesDoNotTellWhatIsThere(t *testing.T) {
 				t.Errorf("with [%s]: got %s and %s, want them to differ: %t", caps, there.text, none.text, differ)
 			}
 		}
+
 		// A rule that forbids the parameters does so in both cases.
 		token := r.policyToken("p", `path "secret/*" {
 		capabilities = ["create"]
 		denied_parameters = { "a" = [] }
 	}`)
 		there, none := r.call("POST", "secret/x1", token, `{"a":2}`), r.call("POST", "secret/x2", token, `{"a":2}`)
-		if !isDenied(there) || there.seen("x1") != none.seen("x2") {
+		if !isDenied(there) {
+			t.Errorf("with a denied parameter: got %d %s, want it denied", there.status, there.text)
+		}
+		if there.seen("x1") != none.seen("x2") {
 			t.Errorf("with a denied parameter: got %s and %s, want the same denial", there.text, none.text)
 		}
 	})
@@ -396,19 +420,28 @@ func TestNamespaces(t *testing.T) {
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		id := r.issue("locks/a", "root", "")
 		in := header("X-Vault-Namespace", "team")
+
 		want(t, "unknown namespace", r.root("GET", "sys/mounts", "", header("X-Vault-Namespace", "nope")), 404, "namespace not found")
 		want(t, "unknown namespace without a token", r.call("GET", "sys/mounts", "", "", header("X-Vault-Namespace", "nope")), 403)
+
 		got := r.root("GET", "sys/mounts", "", in)
 		want(t, "its mounts", got, 200)
-		if h := got.header.Get("X-Vault-Namespace"); h != "team/" || got.data()["locks/"] != nil {
-			t.Errorf("got namespace %q and mounts %v, want team/ without the root's mounts", h, got.data())
+		if h := got.header.Get("X-Vault-Namespace"); h != "team/" {
+			t.Errorf("got namespace %q, want team/", h)
 		}
+		if got.data()["locks/"] != nil {
+			t.Errorf("got the mounts %v, want none of the root's", got.data())
+		}
+
 		for path, wantStatus := range map[string]int{"lookup": 400, "renew": 400, "revoke": 202} {
 			want(t, path+" of a lease in another namespace", r.root("PUT", "sys/leases/"+path, `{"lease_id":"`+id+`"}`, in), wantStatus)
 		}
-		if l := r.Lease(id); l == nil || l.Ending != nil {
+		if l := r.Lease(id); l == nil {
+			t.Error("the lease of the root namespace is gone after a revocation from a child namespace")
+		} else if l.Ending != nil {
 			t.Error("the lease of the root namespace was revoked from a child namespace")
 		}
+
 		inner := r.NewToken(r.Root(), tokens.Request{Namespace: "abc12", Policies: []string{"default"}, TTL: time.Hour}).Bearer
 		want(t, "a child's token in the root", r.call("GET", "sys/internal/ui/resultant-acl", inner, ""), 403)
 		want(t, "a child's token in the root about itself", r.call("GET", "auth/token/lookup-self", inner, ""), 200)

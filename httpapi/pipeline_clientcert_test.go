@@ -73,6 +73,7 @@ func TestCertificatesOfProxies(t *testing.T) {
 		values := map[string]string{
 			"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":",
 		}
+
 		for _, encoding := range httpapi.CertificateEncodings() {
 			server := newServer(r.node, func(cfg *httpapi.Config) {
 				cfg.ProxyCertificate = httpapi.ProxyCertificate{
@@ -85,6 +86,7 @@ func TestCertificatesOfProxies(t *testing.T) {
 					r.RemoteAddr, r.Header["Client-Cert"] = from, values
 				})
 			}
+
 			want(t, encoding, login("10.1.2.3:4", values[encoding]), 200)
 			want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400,
 				"no client certificate found", "the request came without TLS: log in over https")

@@ -104,8 +104,10 @@ func TestAMountThatIsNamedLikeANamespaceIsNotMisdirected(t *testing.T) {
 
 		for _, prefix := range []string{"shop", "shop/db", "shop/db/creds"} {
 			got := r.root("PUT", "blog/sys/leases/revoke-prefix/"+prefix, "")
-			if meant := got.header.Get(client.OtherNamespaceHeader); got.status != 202 || meant != "" {
-				t.Errorf("%s: got %d and the namespace %q, want 202 and none", prefix, got.status, meant)
+			if meant := got.header.Get(client.OtherNamespaceHeader); got.status != 202 {
+				t.Errorf("%s: got %d %s, want 202", prefix, got.status, got.text)
+			} else if meant != "" {
+				t.Errorf("%s: got the namespace %q, want none", prefix, meant)
 			}
 		}
 	})
@@ -225,8 +227,10 @@ func TestT29_AChildIsNamedOnlyToACallerWhoMaySeeIt(t *testing.T) {
 		want(t, "policy", r.root("PUT", "shop/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\", \"sudo\"] }"}`), 204)
 		tenant := r.root("POST", "shop/auth/token/create", `{"policies":["all"],"ttl":"1h"}`).object("auth")["client_token"].(string)
 		for _, path := range []string{"revoke-prefix/blog/db", "revoke/" + leases["blog"]} {
-			if got := r.call("PUT", "shop/sys/leases/"+path, tenant, ""); got.status != 202 || strings.Contains(fmt.Sprint(got.header), "blog") {
-				t.Errorf("%s by a tenant: got %d %v", path, got.status, got.header)
+			if got := r.call("PUT", "shop/sys/leases/"+path, tenant, ""); got.status != 202 {
+				t.Errorf("%s by a tenant: got %d %s, want 202", path, got.status, got.text)
+			} else if strings.Contains(fmt.Sprint(got.header), "blog") {
+				t.Errorf("%s by a tenant: got %v, want nothing of blog", path, got.header)
 			}
 		}
 	})
@@ -248,8 +252,10 @@ func TestAnEmptyResultSaysThatNamespacesBelowWereNotSearched(t *testing.T) {
 		} {
 			for from, below := range map[string]string{"": "such as blog, shop, shop/eu", "shop": "such as shop/eu", "blog": ""} {
 				got := notCovered(r.root(q[0], q[1], q[2], inNamespace(from)))
-				if !strings.HasSuffix(strings.TrimSuffix(got, ": "+client.AddAllNamespaces), below) || (below == "") != (got == "") {
+				if !strings.HasSuffix(strings.TrimSuffix(got, ": "+client.AddAllNamespaces), below) {
 					t.Errorf("%q in %q: got %q, want the end %q", q, from, got, below)
+				} else if (below == "") != (got == "") {
+					t.Errorf("%q in %q: got %q, want no note", q, from, got)
 				}
 			}
 		}

@@ -43,8 +43,10 @@ func TestReadsOfLargeValuesWaitForTheirOwnTenantsTurns(t *testing.T) {
 		free[0]()
 		free[1]()
 		for i, done := range waiting {
-			if a := <-done; a.status != 200 || !strings.Contains(a.text, "xxxx") {
-				t.Errorf("read %d after its wait: got %d %.200s", i, a.status, a.text)
+			if a := <-done; a.status != 200 {
+				t.Errorf("read %d after its wait: got %d %.200s, want 200", i, a.status, a.text)
+			} else if !strings.Contains(a.text, "xxxx") {
+				t.Errorf("read %d after its wait: got %.200s, want the value", i, a.text)
 			}
 		}
 	})
@@ -89,7 +91,9 @@ func TestAnEncodedResponseKeepsOnlyItsText(t *testing.T) {
 	}
 
 	kept, text := httpapi.EncodeData(t, objects)
-	if raw, isText := kept.(json.RawMessage); !isText || !bytes.Equal(raw, text) {
+	if raw, isText := kept.(json.RawMessage); !isText {
 		t.Errorf("the response keeps a %T beside its text", kept)
+	} else if !bytes.Equal(raw, text) {
+		t.Errorf("the response keeps %.80s, want its text %.80s", raw, text)
 	}
 }

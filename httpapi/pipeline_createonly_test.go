@@ -21,6 +21,7 @@ func TestCreateAloneChangesNothing(t *testing.T) {
 	r.Enable("mq/", "rabbitmq", lease.MountConfig{})
 	creator := r.policyToken("creator", `path "mq/*" { capabilities = ["create"] }`)
 	updater := r.policyToken("updater", `path "mq/*" { capabilities = ["update"] }`)
+
 	for path, body := range map[string]string{"mq/roles/a": `{"tags":"management"}`, "mq/config/lease": `{"ttl":60}`} {
 		var denied atomic.Int32
 		var calls sync.WaitGroup
@@ -32,11 +33,14 @@ func TestCreateAloneChangesNothing(t *testing.T) {
 			})
 		}
 		calls.Wait()
+
 		if denied.Load() != 7 {
 			t.Errorf("%s: %d of 8 creations were denied, want all but one", path, denied.Load())
 		}
+
 		want(t, "update changes", r.call("POST", path, updater, body), 204)
 	}
+
 	want(t, "update creates", r.call("POST", "mq/roles/b", updater, `{"tags":"management"}`), 204)
 }
 
@@ -48,6 +52,7 @@ func TestWhatCreateAloneAndUpdateAloneMayDo(t *testing.T) {
 		{"hooks/config", `{"allowed_hosts":"ci.test"}`},
 		{"hooks/roles/a", hook},
 	}
+
 	for _, tc := range [][2]string{{"create", "leader"}, {"create", "follower"}, {"update", "leader"}, {"update", "follower"}} {
 		capability, entry := tc[0], tc[1]
 		synctest.Test(t, func(t *testing.T) {
@@ -59,23 +64,29 @@ func TestWhatCreateAloneAndUpdateAloneMayDo(t *testing.T) {
 			for path, kind := range map[string]string{"aws/": "aws", "hooks/": "webhook", "mq/": "rabbitmq", "mutex/": "lock"} {
 				p.Enable(path, kind, lease.MountConfig{})
 			}
+
 			token, call := p.policyToken("only", `path "*" { capabilities = ["`+capability+`"] }`), p.call
 			if entry == "follower" {
 				call = p.via
 			}
 			write := func(path, body string, allowed bool) {
 				t.Helper()
-				if got := call("POST", path, token, body); (allowed && got.status >= 300) || (!allowed && got.status != 403) {
-					t.Errorf("%s with %s at the %s: got %d %s, want it allowed: %v", path, capability, entry, got.status, got.text, allowed)
+				if got := call("POST", path, token, body); allowed && got.status >= 300 {
+					t.Errorf("%s with %s at the %s: got %d %s, want success", path, capability, entry, got.status, got.text)
+				} else if !allowed && got.status != 403 {
+					t.Errorf("%s with %s at the %s: got %d %s, want 403", path, capability, entry, got.status, got.text)
 				}
 			}
+
 			for _, s := range settings {
 				write(s[0], s[1], true)
 				write(s[0], s[1], capability == "update")
 			}
+
 			for _, path := range []string{"db/creds/r", "locks/a", "mutex/a"} {
 				write(path, "", true)
 			}
+
 			want(t, "a lock that is held", call("POST", "mutex/a", token, ""), 409)
 			want(t, "an action that only lacks a connection", call("POST", "mq/config/rotate-root", token, ""), 400)
 		})

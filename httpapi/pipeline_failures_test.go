@@ -35,17 +35,20 @@ func TestT2_FailuresAreBoundedByAddress(t *testing.T) {
 		r := guarded(t)
 		weak := r.policyToken("weak", `path "x" { capabilities = ["read"] }`)
 		fail := func(addr string) reply { return r.call("GET", "sys/mounts", "lhs.guess", "", from(addr)) }
+
 		for i := range httpapi.FailureBurst {
 			port := 1024 + i%60_000
 			if got := fail(fmt.Sprintf("192.0.2.7:%d", port)); got.status != 403 {
 				t.Fatalf("failure %d: got %d %s, want 403", i, got.status, got.text)
 			}
 		}
+
 		got := fail("192.0.2.7:1")
 		want(t, "one failure too many", got, 429, tooMany)
 		if h := got.header.Get("Retry-After"); h != "1" {
 			t.Errorf("got Retry-After %q, want 1", h)
 		}
+
 		for what, got := range map[string]reply{
 			"without a token":            r.call("GET", "sys/mounts", "", "", from("192.0.2.7:2")),
 			"the same address, mapped":   fail("[::ffff:192.0.2.7]:2"),
@@ -57,6 +60,7 @@ func TestT2_FailuresAreBoundedByAddress(t *testing.T) {
 		} {
 			want(t, what, got, 429, tooMany)
 		}
+
 		for what, c := range map[string]struct {
 			got    reply
 			status int
@@ -70,6 +74,7 @@ func TestT2_FailuresAreBoundedByAddress(t *testing.T) {
 		} {
 			want(t, what, c.got, c.status)
 		}
+
 		r.Clock.Advance(time.Second)
 		for i := range httpapi.FailureRate {
 			if got := fail("192.0.2.7:4"); got.status != 403 {
@@ -160,12 +165,14 @@ func TestT29_LoginsFailAlike(t *testing.T) {
 		if err := json.Unmarshal([]byte(good), &proof); err != nil {
 			t.Fatal(err)
 		}
+
 		base := "auth/" + n.auth + "/role/ci"
 		want(t, "a secret to be destroyed", r.root("POST", base+"/custom-secret-id", `{"secret_id":"once-was-good"}`), 200)
 		want(t, "destroy it", r.root("POST", base+"/secret-id/destroy", `{"secret_id":"once-was-good"}`), 204)
 		want(t, "a secret for one use", r.root("POST", base+"/custom-secret-id", `{"secret_id":"spent-by-now","num_uses":1}`), 200)
 		body := func(role, secret string) string { return fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, role, secret) }
 		want(t, "spend it", r.call("PUT", "auth/"+n.auth+"/login", "", body(proof.RoleID, "spent-by-now")), 200)
+
 		seen := map[string]string{}
 		for what, text := range map[string]string{
 			"no such role":   body("unknown", proof.SecretID),
@@ -180,6 +187,7 @@ func TestT29_LoginsFailAlike(t *testing.T) {
 			got.header.Del("X-Leasehold-Request-Id") // random
 			seen[fmt.Sprint(got.status, got.text, got.header)] = what
 		}
+
 		if len(seen) != 1 {
 			t.Errorf("got %d different answers, want one: %v", len(seen), seen)
 		}
@@ -199,13 +207,21 @@ func TestT29_UnknownUsersFailAlike(t *testing.T) {
 			got.header.Del("X-Leasehold-Request-Id") // random
 			return got
 		}
+
 		want(t, "the right password", login("bob", "right"), 200)
 		want(t, "the name in another case", login("BOB", "right"), 200)
+
 		locked := false
 		for i, password := range []string{"wrong", "", "wrong", "wrong", "Right", "wrong", "right"} {
 			known, unknown := login("bob", password), login("eve", password)
-			if known.status/100 != 4 || known.seen("bob") != unknown.seen("eve") || fmt.Sprint(known.header) != fmt.Sprint(unknown.header) {
+			if known.status/100 != 4 {
+				t.Errorf("attempt %d: got %d %s for a user, want a refusal", i, known.status, known.text)
+			}
+			if known.seen("bob") != unknown.seen("eve") {
 				t.Errorf("attempt %d: got %d %s for a user and %d %s for none", i, known.status, known.text, unknown.status, unknown.text)
+			}
+			if fmt.Sprint(known.header) != fmt.Sprint(unknown.header) {
+				t.Errorf("attempt %d: got the headers %v for a user and %v for none", i, known.header, unknown.header)
 			}
 			locked = known.status == http.StatusForbidden
 		}

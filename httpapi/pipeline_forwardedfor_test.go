@@ -36,9 +36,11 @@ func TestTheClientIsTheLastAddressThatIsNoTrustedProxy(t *testing.T) {
 			address, _ = data["requester"].(map[string]any)["address"].(string)
 			return address
 		}
+
 		if got := requester(proxy, []string{"192.0.2.1"}); got != "10.0.0.9" {
 			t.Errorf("without the setting: got %s, want the proxy", got)
 		}
+
 		f.trustProxies()
 		for _, test := range []struct {
 			connection string

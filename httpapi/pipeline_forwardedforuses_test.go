@@ -20,8 +20,11 @@ func TestTheAuditLogNamesTheClientBehindAProxy(t *testing.T) {
 		want(t, "a lease", f.ask("POST", "plain/a", "root", "", viaProxy, forwardedFor("198.51.100.7")), 200)
 		_, after := auditLines(t, file)
 		got := string(after[len(before):])
-		if strings.Count(got, `"remote_address":"198.51.100.7"`) != 2 || strings.Contains(got, "remote_port") {
-			t.Errorf("want a request and a response with the client's address and no port, got:\n%s", got)
+		if strings.Count(got, `"remote_address":"198.51.100.7"`) != 2 {
+			t.Errorf("want a request and a response with the client's address, got:\n%s", got)
+		}
+		if strings.Contains(got, "remote_port") {
+			t.Errorf("want no remote_port, got:\n%s", got)
 		}
 	})
 }
@@ -49,8 +52,11 @@ func TestABatchKeepsTheClientBehindAProxyThroughAFailover(t *testing.T) {
 		token := f.tokenIn(f.must("POST", "auth/token/create/bound", `{"ttl":"1h"}`))
 		f.loseResponse.Store(true)
 		got := f.ask("POST", "sys/leases/batch", token, batchBody(item("issue", "path", "plain/a")), viaProxy, forwardedFor("198.51.100.7"))
-		if !strings.Contains(got.text, `"status":200`) || !f.struck.Load() {
-			t.Errorf("got %d %s after a failover (%t), want a lease", got.status, got.text, f.struck.Load())
+		if !strings.Contains(got.text, `"status":200`) {
+			t.Errorf("got %d %s, want a lease", got.status, got.text)
+		}
+		if !f.struck.Load() {
+			t.Error("there was no failover: this test shows nothing")
 		}
 		f.wantCount("plain/", 1)
 	})

@@ -24,8 +24,10 @@ func TestT29_HintsNameOnlyWhatTheCallerReaches(t *testing.T) {
 		hint := func(path, token string) string { return r.call("POST", path, token, "").header.Get(client.HintHeader) }
 
 		for _, path := range []string{"our/a", "apps/role/a"} {
-			if got := hint(path, token); !strings.HasPrefix(got, "no secrets engine is enabled there") || strings.Contains(got, "theirs") {
-				t.Errorf("%s: got the hint %q", path, got)
+			if got := hint(path, token); !strings.HasPrefix(got, "no secrets engine is enabled there") {
+				t.Errorf("%s: got the hint %q, want that no secrets engine is enabled there", path, got)
+			} else if strings.Contains(got, "theirs") {
+				t.Errorf("%s: got the hint %q, want nothing of the mount theirs", path, got)
 			}
 		}
 		for _, caller := range []string{token, "unknown"} {
@@ -86,8 +88,10 @@ func TestARevocationByPathIsToldOfTheOtherForm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		got := r.call("PUT", "sys/leases/revoke/jobs/a/1", r.defaultHolder("", issueOnly), "")
-		if hint := got.header.Get(client.HintHeader); got.status != 403 || !strings.Contains(hint, "lease_id in the body") {
-			t.Errorf("got %d with the hint %q", got.status, hint)
+		if hint := got.header.Get(client.HintHeader); got.status != 403 {
+			t.Errorf("got %d %s, want 403", got.status, got.text)
+		} else if !strings.Contains(hint, "lease_id in the body") {
+			t.Errorf("got the hint %q, want the form with lease_id in the body", hint)
 		}
 	})
 }

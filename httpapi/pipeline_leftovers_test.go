@@ -144,8 +144,11 @@ func TestNoCheckIsCleanWhileALeftoverWorks(t *testing.T) {
 					// A revocation fails if it knows that the lease is hers, and otherwise says that it may be.
 					where := `"leasehold lease search -namespace=` + map[string]string{"": "root", "shop/": "shop"}[held.namespace]
 					again := p.revokeAndWait(ofCarol)
-					if (again.status == 400) != known || !strings.Contains(notCovered(again)+again.header.Get(client.HintHeader), where) {
-						t.Errorf("the repeated revocation: got %d %v, want %s", again.status, again.header, where)
+					if (again.status == 400) != known {
+						t.Errorf("the repeated revocation: got %d %s, want 400: %v", again.status, again.text, known)
+					}
+					if !strings.Contains(notCovered(again)+again.header.Get(client.HintHeader), where) {
+						t.Errorf("the repeated revocation: got %v, want %s", again.header, where)
 					}
 
 					heal()
@@ -176,8 +179,10 @@ func TestTheStuckLeasesOfOthersAreNoLeftovers(t *testing.T) {
 		want(t, "the service's end", p.call("PUT", "auth/token/revoke-self", p.tokens["service"], ""), 204)
 		p.Settle()
 
-		if got := p.revokeAndWait(ofCarol); got.status != 204 || strings.Contains(notCovered(got), "destroyed") {
-			t.Errorf("carol's revocation: got %d %v", got.status, got.header)
+		if got := p.revokeAndWait(ofCarol); got.status != 204 {
+			t.Errorf("carol's revocation: got %d %s, want 204", got.status, got.text)
+		} else if strings.Contains(notCovered(got), "destroyed") {
+			t.Errorf("carol's revocation: got %v, want no note of undestroyed credentials", got.header)
 		}
 		for _, criteria := range []string{ofCarol, `{"prefix":"db"}`, `{"mount":"db"}`} {
 			if got := p.check(lessortest.RootToken, criteria); got != clean {
@@ -268,8 +273,12 @@ func TestATokenThatIsGoneIsNoAllClear(t *testing.T) {
 			"sys/leases/revoke":          fmt.Sprintf(`{"lease_id":%q,"sync":true}`, id),
 		} {
 			got := p.root("PUT", path, body)
-			if note := notCovered(got); !strings.Contains(note, "-namespace=root -status") || !strings.Contains(note, "-namespace=shop -status") {
-				t.Errorf("%s: got %d %v, want the places of both leases", path, got.status, got.header)
+			note := notCovered(got)
+			if !strings.Contains(note, "-namespace=root -status") {
+				t.Errorf("%s: got %d %v, want the place of the lease in the root namespace", path, got.status, got.header)
+			}
+			if !strings.Contains(note, "-namespace=shop -status") {
+				t.Errorf("%s: got %d %v, want the place of the lease in shop", path, got.status, got.header)
 			}
 		}
 	})
@@ -300,8 +309,10 @@ func TestAMountInANamespaceBelowIsNamedWithIt(t *testing.T) {
 		}
 
 		for range 2 {
-			if got := p.revokeAndWait(ofCarol); got.status != 409 || !strings.Contains(got.header.Get(client.HintHeader), "-namespace=shop") {
-				t.Errorf("got %d %s with the hint %q, want 409 and the namespace", got.status, got.text, got.header.Get(client.HintHeader))
+			if got := p.revokeAndWait(ofCarol); got.status != 409 {
+				t.Errorf("got %d %s, want 409", got.status, got.text)
+			} else if !strings.Contains(got.header.Get(client.HintHeader), "-namespace=shop") {
+				t.Errorf("got the hint %q, want the namespace shop", got.header.Get(client.HintHeader))
 			}
 		}
 	})

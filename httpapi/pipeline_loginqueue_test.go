@@ -44,16 +44,19 @@ func TestLoginsTakeTurns(t *testing.T) {
 			want(t, "enable "+method, r.root("POST", "sys/auth/"+method, `{"type":"`+method+`"}`), 204)
 			want(t, "a user", r.root("POST", "auth/"+method+"/users/ann", `{"password":"correct horse","token_ttl":"1h"}`), 204)
 		}
+
 		var wg sync.WaitGroup
 		responses := make(chan reply, logins)
 		for range logins {
 			wg.Go(func() { responses <- r.call("POST", "auth/slow/login/ann", "", `{"password":"correct horse"}`) })
 		}
 		synctest.Wait()
+
 		want(t, "a login elsewhere", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 200)
 		if n := slow.inside.Load(); n != atOnce {
 			t.Errorf("%d logins are worked on at once, want %d", n, atOnce)
 		}
+
 		close(slow.release)
 		wg.Wait()
 		for range logins {

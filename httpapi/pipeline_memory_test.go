@@ -89,8 +89,13 @@ func TestLowMemoryRefusesOnlyGrowth(t *testing.T) {
 			{"DELETE", "kv/metadata/a", "", none, 204},
 		} {
 			a := r.root(c.method, c.path, c.body, c.edit)
-			if a.status != c.want || (c.want == 503 && (a.errors()[0] != lowOnMemory || a.header.Get("Retry-After") == "")) {
+			switch {
+			case a.status != c.want:
 				t.Errorf("%s %s %s: got %d %s, want %d", c.method, c.path, c.body, a.status, a.text, c.want)
+			case c.want == 503 && a.errors()[0] != lowOnMemory:
+				t.Errorf("%s %s %s: got %s, want the error %q", c.method, c.path, c.body, a.text, lowOnMemory)
+			case c.want == 503 && a.header.Get("Retry-After") == "":
+				t.Errorf("%s %s %s: got 503 without Retry-After", c.method, c.path, c.body)
 			}
 		}
 
@@ -122,6 +127,7 @@ func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
 			}
 			return a.data()
 		}
+
 		large := fmt.Sprintf(`{"data":{"k":%q}}`, strings.Repeat("x", 1000))
 		must("POST", "sys/mounts/plain", `{"type":"kv"}`)
 		must("POST", "sys/mounts/upgraded", `{"type":"kv"}`)
@@ -134,6 +140,7 @@ func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
 		first, second := must("POST", "auth/approle/role/ci/secret-id", ""), must("POST", "auth/approle/role/ci/secret-id", "")
 		must("POST", "auth/approle/role/ci/secret-id", "")
 		must("GET", "db/creds/ci", "")
+
 		memory.full.Store(true)
 		memory.exhausted.Store(true)
 
@@ -163,9 +170,11 @@ func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
 		} {
 			must(step[0], step[1], step[2])
 		}
+
 		stop := r.Lead()
 		must("DELETE", "sys/mounts/plain", "")
 		stop()
+
 		for _, step := range [][2]string{
 			{"kv/data/c", large},
 			{"kv/data/a", `{"data":{}}`},
@@ -185,6 +194,7 @@ func TestLowMemoryAdmitsTheLoginsOfOperators(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, memory := newMemoryRig(t)
 		const update, sudo = `["update"]`, `["update","sudo"]`
+
 		for i, c := range []struct {
 			path, capabilities string
 			admitted           bool
@@ -206,12 +216,16 @@ func TestLowMemoryAdmitsTheLoginsOfOperators(t *testing.T) {
 			r.root("POST", "auth/approle/role/"+name, fmt.Sprintf(`{"role_id":%q,"token_policies":%[1]q,"secret_id_num_uses":1}`, name))
 			login := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`,
 				name, r.root("POST", "auth/approle/role/"+name+"/secret-id", "").data()["secret_id"])
+
 			memory.full.Store(true)
 			a := r.call("POST", "auth/approle/login", "", login)
 			memory.full.Store(false)
-			if (a.status == http.StatusOK) != c.admitted || (!c.admitted && a.status != http.StatusServiceUnavailable) {
+			if (a.status == http.StatusOK) != c.admitted {
 				t.Errorf("%s on %s: got %d %s, want admitted %t", c.capabilities, c.path, a.status, a.text, c.admitted)
+			} else if !c.admitted && a.status != http.StatusServiceUnavailable {
+				t.Errorf("%s on %s: got %d %s, want 503", c.capabilities, c.path, a.status, a.text)
 			}
+
 			if again := r.call("POST", "auth/approle/login", "", login); (again.status == http.StatusOK) == c.admitted {
 				t.Errorf("%s on %s, again: got %d %s, want one login in all", c.capabilities, c.path, again.status, again.text)
 			}

@@ -196,8 +196,11 @@ func TestUnfinishedBodiesAreBoundedAndLeaveRoomForOthers(t *testing.T) {
 					}
 				}
 
-				if held := httpapi.BodyBudget(node); refused != 12 || held > memoryLimit/3 {
-					t.Errorf("%d of 20 bodies were refused and %d bytes are held, want 12 and a third of the memory", refused, held)
+				if refused != 12 {
+					t.Errorf("%d of 20 bodies were refused, want 12", refused)
+				}
+				if held := httpapi.BodyBudget(node); held > memoryLimit/3 {
+					t.Errorf("%d bytes are held, want a third of the memory at most", held)
 				}
 				if got := itemStatuses(t, w.atOnce(node, "POST", "quiet/sys/leases/batch", w.quiet, renewals(1000, id))); got != "map[200:1000]" {
 					t.Errorf("a large batch of the quiet team: got the statuses %s, want all to succeed", got)
@@ -234,9 +237,11 @@ func TestNoLimitRevealsWhetherANamespaceExists(t *testing.T) {
 			for _, path := range []string{"db/creds/r", "sys/internal/ui/mounts"} {
 				exists := ask(t, node.Handler(), "GET", path, token, "", header("X-Vault-Namespace", "quiet"))
 				missing := ask(t, node.Handler(), "GET", path, token, "", header("X-Vault-Namespace", "nobody"))
-				if exists.status != missing.status || fmt.Sprint(exists.errors(), exists.data()) != fmt.Sprint(missing.errors(), missing.data()) {
-					t.Errorf("%s at %s: got %d %s for a namespace, and %d %s for none", who, path, exists.status, exists.text,
-						missing.status, missing.text)
+				if exists.status != missing.status {
+					t.Errorf("%s at %s: got status %d for a namespace, and %d for none", who, path, exists.status, missing.status)
+				}
+				if fmt.Sprint(exists.errors(), exists.data()) != fmt.Sprint(missing.errors(), missing.data()) {
+					t.Errorf("%s at %s: got %s for a namespace, and %s for none", who, path, exists.text, missing.text)
 				}
 			}
 		}

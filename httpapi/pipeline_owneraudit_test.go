@@ -56,8 +56,11 @@ func TestATeamsBatchesDoNotTimeOutAtASlowCollector(t *testing.T) {
 		for _, done := range replies {
 			renewed += strings.Count((<-done).text, `{"status":200,`)
 		}
-		if renewed != batches*items || single.status != 200 {
-			t.Errorf("%d of %d items were renewed, and a single renewal got %d", renewed, batches*items, single.status)
+		if renewed != batches*items {
+			t.Errorf("%d items were renewed, want all %d", renewed, batches*items)
+		}
+		if single.status != 200 {
+			t.Errorf("a single renewal: got %d %s, want 200", single.status, single.text)
 		}
 
 		// The collector must be done with its last read when the test ends.

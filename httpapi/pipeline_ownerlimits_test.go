@@ -80,8 +80,11 @@ func TestARateLimitRefusesStrangersAlikeWhetherOrNotTheNamespaceExists(t *testin
 
 				exists := ask(t, node.Handler(), "POST", c.path, "", "", header("X-Vault-Namespace", "quiet"))
 				missing := ask(t, node.Handler(), "POST", c.path, "", "", header("X-Vault-Namespace", "nobody"))
-				if exists.status != missing.status || fmt.Sprint(exists.errors()) != fmt.Sprint(missing.errors()) {
-					t.Errorf("got %d %s for a namespace, and %d %s for none", exists.status, exists.text, missing.status, missing.text)
+				if exists.status != missing.status {
+					t.Errorf("got status %d for a namespace, and %d for none", exists.status, missing.status)
+				}
+				if fmt.Sprint(exists.errors()) != fmt.Sprint(missing.errors()) {
+					t.Errorf("got %s for a namespace, and %s for none", exists.text, missing.text)
 				}
 			})
 		})
@@ -211,8 +214,14 @@ func TestLargeResultsOfTargetsCannotFillANode(t *testing.T) {
 
 		// Twice the budget holds about 20 results. Items that end at the same time may each take the last place.
 		delivered, refused := strings.Count(got.text, `{"status":200,`), strings.Count(got.text, `{"status":429,`)
-		if delivered < 20 || refused == 0 || delivered+refused != 64 {
-			t.Errorf("%d results were delivered and %d refused, want at least 20, and the rest of 64 refused", delivered, refused)
+		if delivered < 20 {
+			t.Errorf("%d results were delivered, want at least 20", delivered)
+		}
+		if refused == 0 {
+			t.Error("no item was refused, want those beyond the budget")
+		}
+		if delivered+refused != 64 {
+			t.Errorf("%d results were delivered and %d refused, want 64 together", delivered, refused)
 		}
 		if living := len(target.Living()); living != delivered {
 			t.Errorf("%d credentials exist, want the %d that were delivered", living, delivered)

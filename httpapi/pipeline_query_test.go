@@ -79,8 +79,10 @@ func TestSyncInTheQueryIsIgnoredIfTheRuleRefusesIt(t *testing.T) {
 
 		want(t, "in the body", r.call("POST", "sys/leases/revoke-prefix/db", token, `{"sync":true}`), 403)
 		got := r.call("POST", "sys/leases/revoke-prefix/db?sync=true", token, "")
-		if got.status != 202 || !strings.Contains(got.header.Get(client.WarningHeader), "ignored: sync") {
-			t.Errorf("in the query: got %d %v, want 202 and a warning", got.status, got.header)
+		if got.status != 202 {
+			t.Errorf("in the query: got %d %s, want 202", got.status, got.text)
+		} else if !strings.Contains(got.header.Get(client.WarningHeader), "ignored: sync") {
+			t.Errorf("in the query: got %v, want a warning that sync is ignored", got.header)
 		}
 	})
 }
@@ -114,7 +116,9 @@ func TestIgnoredParametersOfAQueryAreNamedInTheHeader(t *testing.T) {
 			want(t, c.path, got, c.status)
 
 			warning := got.header.Get(client.WarningHeader)
-			if (c.ignored == "") != (warning == "") || (c.ignored != "" && !strings.Contains(warning, "ignored: "+c.ignored)) {
+			if (c.ignored == "") != (warning == "") {
+				t.Errorf("%s: got the warning %q, want one: %v", c.path, warning, c.ignored != "")
+			} else if c.ignored != "" && !strings.Contains(warning, "ignored: "+c.ignored) {
 				t.Errorf("%s: got the warning %q, want one for %q", c.path, warning, c.ignored)
 			}
 			if strings.ContainsAny(warning, "\r\n") {

@@ -11,6 +11,7 @@ import (
 func TestRulesOfRoutesCompareWhatIsMeant(t *testing.T) {
 	type params = map[string]any
 	text := `path "*" { capabilities = ["sudo"] }`
+
 	for _, test := range []struct {
 		method, path, rule string
 		params             params
@@ -51,6 +52,7 @@ func TestRulesOfRoutesCompareWhatIsMeant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ep, _ := newRouter(routes).find(test.path)
 		c := &call{request: request{params: test.params}, resource: resource{route: ep.rows[methodVerbs[test.method]], captured: "aws"}}
 		d := policy.NewACL(p).Check(policy.Request{Path: "p", Capability: policy.Update, Params: test.params, Reading: (*reading)(c)})

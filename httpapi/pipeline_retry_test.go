@@ -24,6 +24,7 @@ func TestHandoverGoesUnnoticed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(t)
 				issue := func() reply { return send(p, "POST", "locks/a", lessortest.RootToken, `{"ttl":"1h"}`) }
+
 				refused, committed := 0, 0
 				p.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
 					if _, ok := cmd.(*command.Issue); !ok {
@@ -36,10 +37,12 @@ func TestHandoverGoesUnnoticed(t *testing.T) {
 					committed++
 					return lessortest.Commit
 				})
+
 				want(t, "issue", issue(), 200)
 				if got, want := fmt.Sprint(refused, committed), "3 1"; got != want {
 					t.Errorf("refused and committed: got %s, want %s", got, want)
 				}
+
 				p.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.Refuse })
 				never := issue()
 				want(t, "nobody takes over", never, 503)
@@ -65,6 +68,7 @@ func TestHandoverBetweenTwoSteps(t *testing.T) {
 			}
 			return lessortest.Commit
 		})
+
 		got := p.root("POST", "db/creds/app", `{"ttl":"1h"}`)
 		if got.status < 500 {
 			t.Errorf("got %d %s, want a failure", got.status, got.text)
@@ -82,6 +86,7 @@ func TestHandoverInTheMiddleOfALogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
 		want(t, "enable", r.root("POST", "sys/auth/machines", `{"type":"approle"}`), 204)
+
 		for role, c := range map[string]struct {
 			uses, first, second int
 		}{
@@ -92,6 +97,7 @@ func TestHandoverInTheMiddleOfALogin(t *testing.T) {
 			want(t, "role", r.root("POST", path, fmt.Sprintf(`{"secret_id_num_uses":%d}`, c.uses)), 204)
 			proof := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`,
 				r.root("GET", path+"/role-id", "").data()["role_id"], r.root("POST", path+"/secret-id", "").data()["secret_id"])
+
 			refused := false
 			r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
 				if _, ok := cmd.(*command.CreateToken); ok && !refused {
@@ -100,6 +106,7 @@ func TestHandoverInTheMiddleOfALogin(t *testing.T) {
 				}
 				return lessortest.Commit
 			})
+
 			first := r.call("PUT", "auth/machines/login", "", proof)
 			want(t, role+", when the leader changes", first, c.first)
 			want(t, role+", after that", r.call("PUT", "auth/machines/login", "", proof), c.second)

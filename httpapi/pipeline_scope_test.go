@@ -147,8 +147,15 @@ func TestAReadOfAllNamespacesIsTheUnionOfTheSingleOnes(t *testing.T) {
 
 			all, ok := w.pages(read+withChildren, token, func() {})
 			got := all.entries("")
-			if !ok || !all.ChildNamespaces || all.NamespacesLeftOut != leftOut || all.Total != total {
-				rt.Fatalf("got %+v, want a total of %d, and that namespaces are left out: %v", all, total, leftOut)
+			switch {
+			case !ok:
+				rt.Fatalf("the read of all namespaces has failed: got %+v", all)
+			case !all.ChildNamespaces:
+				rt.Fatalf("got %+v, want it marked as covering child namespaces", all)
+			case all.NamespacesLeftOut != leftOut:
+				rt.Fatalf("got %+v, want that namespaces are left out: %v", all, leftOut)
+			case all.Total != total:
+				rt.Fatalf("got %+v, want a total of %d", all, total)
 			}
 
 			// The default order of a search is that of the namespaces.

@@ -62,8 +62,14 @@ func TestRotationsOfAllNamespacesAreThoseThatTheCallerMayListEachOnce(t *testing
 
 			for _, limit := range []int{1, 2, 3, 100} {
 				got, last := r.rotationsOfAll(t, c.ns, c.token, fmt.Sprint("limit=", limit))
-				if !slices.Equal(got, wanted) || last.Total != len(wanted) || last.NamespacesLeftOut != c.leftOut {
-					t.Errorf("%s, %d at a time: got %q and %+v, want %q", c.name, limit, got, last, wanted)
+				if !slices.Equal(got, wanted) {
+					t.Errorf("%s, %d at a time: got %q, want %q", c.name, limit, got, wanted)
+				}
+				if last.Total != len(wanted) {
+					t.Errorf("%s, %d at a time: total = %d, want %d", c.name, limit, last.Total, len(wanted))
+				}
+				if last.NamespacesLeftOut != c.leftOut {
+					t.Errorf("%s, %d at a time: namespaces are left out: %v, want %v", c.name, limit, last.NamespacesLeftOut, c.leftOut)
 				}
 			}
 		}
@@ -73,8 +79,13 @@ func TestRotationsOfAllNamespacesAreThoseThatTheCallerMayListEachOnce(t *testing
 		}
 
 		notes := r.call("GET", "sys/rotations?limit=1"+withChildren, above, "").header.Values(client.NotCoveredHeader)
-		if len(notes) != 1 || !strings.HasPrefix(notes[0], client.SomeLeftOut) || strings.Contains(notes[0], "a-b") {
-			t.Errorf("got the notes %q, want one about the left-out namespaces, without a-b", notes)
+		switch {
+		case len(notes) != 1:
+			t.Errorf("got the notes %q, want one", notes)
+		case !strings.HasPrefix(notes[0], client.SomeLeftOut):
+			t.Errorf("got the note %q, want one about the left-out namespaces", notes[0])
+		case strings.Contains(notes[0], "a-b"):
+			t.Errorf("got the note %q, want it without a-b", notes[0])
 		}
 
 		want(t, "a team's token above its namespace", r.call("GET", "sys/rotations?limit=1"+withChildren, below, ""), 403)
@@ -118,8 +129,11 @@ func TestOffersOfAllNamespacesAreThoseThatTheCallerMayLease(t *testing.T) {
 			got = append(got, offer.Namespace+" "+offer.Path)
 		}
 
-		if !slices.Equal(got, c.offers) || body.Data.Scope != (client.Scope{ChildNamespaces: true, NamespacesLeftOut: c.leftOut}) {
-			t.Errorf("%s: got %q and %+v, want %q, and that namespaces are left out: %v", c.name, got, body.Data.Scope, c.offers, c.leftOut)
+		if !slices.Equal(got, c.offers) {
+			t.Errorf("%s: got the offers %q, want %q", c.name, got, c.offers)
+		}
+		if body.Data.Scope != (client.Scope{ChildNamespaces: true, NamespacesLeftOut: c.leftOut}) {
+			t.Errorf("%s: got the scope %+v, want child namespaces, and that some are left out: %v", c.name, body.Data.Scope, c.leftOut)
 		}
 		if all := fmt.Sprint(a.header, a.text); strings.Contains(all, "hidden") {
 			t.Errorf("%s: a namespace that it may not see is named: %s", c.name, all)

@@ -37,8 +37,11 @@ func TestAllNamespacesAreTheSameByEveryWayIn(t *testing.T) {
 		p := newPairOf(t, w.rig)
 		read += withChildren
 		plain := fmt.Sprint(w.root("GET", "a/"+read, "").data())
-		if !strings.Contains(plain, "a/x/") || strings.Contains(plain, "a-b/") {
-			t.Fatalf("got %s, want a/x/ and not the sibling a-b/", plain)
+		if !strings.Contains(plain, "a/x/") {
+			t.Fatalf("got %s, want a/x/ in it", plain)
+		}
+		if strings.Contains(plain, "a-b/") {
+			t.Fatalf("got %s, want it without the sibling a-b/", plain)
 		}
 
 		wrapped := w.root("GET", "a/"+read, "", header("X-Vault-Wrap-TTL", "1m")).body["wrap_info"].(map[string]any)["token"].(string)
@@ -54,8 +57,10 @@ func TestAllNamespacesAreTheSameByEveryWayIn(t *testing.T) {
 				groups := fmt.Sprint(got.data()["groups"])
 				same = strings.Contains(groups, "a/x/") && !strings.Contains(groups, "a-b")
 			}
-			if got.status != 200 || !same {
-				t.Errorf("%s: got %d %s, want %s", way, got.status, got.text, plain)
+			if got.status != 200 {
+				t.Errorf("%s: got %d %s, want 200", way, got.status, got.text)
+			} else if !same {
+				t.Errorf("%s: got %s, want %s", way, got.text, plain)
 			}
 		}
 	})
@@ -82,8 +87,10 @@ func TestARuleOnParametersLeavesItsNamespaceOut(t *testing.T) {
 
 		alone := w.call("GET", "b/"+read, token, "")
 		all := w.call("GET", read+withChildren, token, "")
-		if covered := strings.Contains(all.text, `"b/"`); all.status != 200 || covered != (alone.status == 200) {
-			t.Errorf("the call in b/ gets %d, and that for all namespaces %d %s", alone.status, all.status, all.text)
+		if covered := strings.Contains(all.text, `"b/"`); all.status != 200 {
+			t.Errorf("the call for all namespaces: got %d %s, want 200", all.status, all.text)
+		} else if covered != (alone.status == 200) {
+			t.Errorf("the call in b/ gets %d, and that for all namespaces covers b/: %v: %s", alone.status, covered, all.text)
 		}
 	})
 }
@@ -99,8 +106,14 @@ func TestAReadOfAllNamespacesCountsAndIsRecordedOnce(t *testing.T) {
 			want(t, "the read", w.call("GET", read+withChildren, token, ""), 200)
 		}
 		records, err := os.ReadFile(log)
-		if n := strings.Count(string(records), `"type":"request"`); err != nil || n != 2 || !strings.Contains(string(records), "include_child") {
-			t.Errorf("got %d records of requests, want two with the parameter: %v\n%s", n, err, records)
+		if err != nil {
+			t.Fatalf("read the audit log: %v", err)
+		}
+		if n := strings.Count(string(records), `"type":"request"`); n != 2 {
+			t.Errorf("got %d records of requests, want two:\n%s", n, records)
+		}
+		if !strings.Contains(string(records), "include_child") {
+			t.Errorf("the records lack the parameter include_child_namespaces:\n%s", records)
 		}
 
 		want(t, "the team's one request", w.root("GET", "a/sys/mounts", ""), 200)

@@ -15,6 +15,7 @@ import (
 func TestAWrongPrefixGetsAHint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withUI, withoutUI := uiServer(t, true), uiServer(t, false)
+
 		for _, c := range []struct {
 			server       http.Handler
 			method, path string
@@ -31,8 +32,10 @@ func TestAWrongPrefixGetsAHint(t *testing.T) {
 		} {
 			for _, token := range []string{lessortest.RootToken, "unknown", ""} {
 				got := fetch(c.server, c.method, c.path, "X-Vault-Token", token)
-				if hint := got.Header().Get(client.HintHeader); got.Code != c.status || !strings.HasPrefix(hint, c.hint) {
-					t.Errorf("%s with %q: got %d and the hint %q, want %d and %q", c.path, token, got.Code, hint, c.status, c.hint)
+				if hint := got.Header().Get(client.HintHeader); got.Code != c.status {
+					t.Errorf("%s with %q: got status %d, want %d", c.path, token, got.Code, c.status)
+				} else if !strings.HasPrefix(hint, c.hint) {
+					t.Errorf("%s with %q: got the hint %q, want %q", c.path, token, hint, c.hint)
 				}
 			}
 		}
@@ -57,8 +60,11 @@ func TestADoubledPrefixGetsOneHintWithAnyToken(t *testing.T) {
 		hints[p.root("GET", "team/v1/sys/mounts", "").header.Get(client.HintHeader)] = true
 
 		for hint := range hints {
-			if len(hints) != 1 || !strings.HasPrefix(hint, "leave v1/ out") {
-				t.Errorf("got the hint %q, one of %d", hint, len(hints))
+			if len(hints) != 1 {
+				t.Errorf("got the hint %q, one of %d, want the same one for all", hint, len(hints))
+			}
+			if !strings.HasPrefix(hint, "leave v1/ out") {
+				t.Errorf("got the hint %q, want the advice to leave v1/ out", hint)
 			}
 		}
 	})
@@ -113,8 +119,10 @@ func TestT2_AMisplacedTokenGetsAHintWhateverItsValidity(t *testing.T) {
 				for _, got := range []reply{p.call("PUT", path, "", "", setHeaders), p.via("PUT", path, "", "", setHeaders)} {
 					want(t, path, got, 403, "permission denied", "invalid token")
 					hint := strings.Join(got.header.Values(client.HintHeader), "\n")
-					if !strings.Contains(hint, c.hint) || (hint == "") != (c.hint == "") {
+					if !strings.Contains(hint, c.hint) {
 						t.Errorf("%s with %v: got the hint %q, want %q", c.path, c.headers, hint, c.hint)
+					} else if (hint == "") != (c.hint == "") {
+						t.Errorf("%s with %v: got the hint %q, want none", c.path, c.headers, hint)
 					}
 					responses[got.text+hint] = true
 				}
@@ -163,8 +171,11 @@ func TestAHintIsInTheBodyToo(t *testing.T) {
 			want(t, c.path, got, c.status)
 
 			hint := got.str("hint")
-			if !strings.Contains(hint, c.hint) || hint != got.header.Get(client.HintHeader) {
-				t.Errorf("%s %s: got %s with the header %q, want %q", c.method, c.path, got.text, got.header.Get(client.HintHeader), c.hint)
+			if !strings.Contains(hint, c.hint) {
+				t.Errorf("%s %s: got %s, want the hint %q", c.method, c.path, got.text, c.hint)
+			}
+			if hint != got.header.Get(client.HintHeader) {
+				t.Errorf("%s %s: got the header %q, want the body's hint %q", c.method, c.path, got.header.Get(client.HintHeader), hint)
 			}
 		}
 
@@ -182,8 +193,11 @@ func TestA404OfTheAPIHasItsHintOnlyInTheHeader(t *testing.T) {
 		got := newRig(t).root("GET", "absent/creds/app", "")
 
 		want(t, "a path without a mount", got, 404)
-		if got.header.Get(client.HintHeader) == "" || len(got.body) != 1 {
-			t.Errorf("got %s with the hint %q", got.text, got.header.Get(client.HintHeader))
+		if got.header.Get(client.HintHeader) == "" {
+			t.Errorf("got the headers %v, want a hint", got.header)
+		}
+		if len(got.body) != 1 {
+			t.Errorf("got the body %s, want only the errors", got.text)
 		}
 	})
 }

@@ -20,6 +20,7 @@ func (p *pair) rush(ask func() reply) (hanging int, release func()) {
 	refused := make(chan reply, calls)
 	var wg sync.WaitGroup
 	release = func() { heal(); wg.Wait() }
+
 	for range calls {
 		wg.Go(func() { refused <- ask() })
 	}
@@ -28,6 +29,7 @@ func (p *pair) rush(ask func() reply) (hanging int, release func()) {
 		defer release()
 		p.t.Fatalf("of %d calls %d hang and %d were refused: the rest is nowhere", calls, hanging, len(refused))
 	}
+
 	for range calls - hanging {
 		got := <-refused
 		want(p.t, "one too many", got, 503, "too many requests wait for this target: nothing was done, try again later")
@@ -47,10 +49,12 @@ func TestL7_AHangingTargetHoldsUpNobodyElse(t *testing.T) {
 		p.sync()
 		lock := p.via("POST", "locks/x", "root", `{"ttl":"1h"}`).str("lease_id")
 		login := p.via("GET", "db/creds/r", "root", "").str("lease_id")
+
 		hanging, release := p.rush(func() reply { return p.via("GET", "db/creds/r", "root", "") })
 		if hanging < 500 {
 			t.Errorf("%d calls wait for the target, want room for an ordinary rush: 500 at least", hanging)
 		}
+
 		begin := time.Now()
 		for _, c := range []struct {
 			what, method, path, body string
@@ -65,12 +69,17 @@ func TestL7_AHangingTargetHoldsUpNobodyElse(t *testing.T) {
 		} {
 			want(t, c.what, p.via(c.method, c.path, "root", c.body), c.status)
 		}
+
 		other := make(chan reply, 1)
 		go func() { other <- p.via("GET", "other/creds/r", "root", "") }()
 		synctest.Wait()
-		if took, reached := time.Since(begin), p.Fake.Running("other/"); took != 0 || reached != 1 {
-			t.Errorf("the other requests waited for %v, and %d reached the other target; want no wait, and 1", took, reached)
+		if took := time.Since(begin); took != 0 {
+			t.Errorf("the other requests waited for %v, want no wait", took)
 		}
+		if reached := p.Fake.Running("other/"); reached != 1 {
+			t.Errorf("%d requests reached the other target, want 1", reached)
+		}
+
 		release()
 		want(t, "an issue at another target", <-other, 200)
 	})

@@ -40,8 +40,10 @@ func TestANodeThatCannotAcceptConnectionsSaysSo(t *testing.T) {
 		defer s.Close(context.Background())
 
 		time.Sleep(5 * time.Minute)
-		if got := fmt.Sprint(problems.List()); !strings.Contains(got, "no_connections") || !strings.Contains(got, "too many open files") {
-			t.Errorf("got the problems %s, want no_connections with its cause", got)
+		if got := fmt.Sprint(problems.List()); !strings.Contains(got, "no_connections") {
+			t.Errorf("got the problems %s, want no_connections", got)
+		} else if !strings.Contains(got, "too many open files") {
+			t.Errorf("got the problems %s, want the cause, too many open files", got)
 		}
 	})
 }

@@ -200,8 +200,14 @@ func TestAGenericMountIsReadBackAsItWasEnabled(t *testing.T) {
 
 		one := r.root("GET", "sys/mounts/"+name, "").data()
 		listed := r.root("GET", "sys/mounts", "").data()[name+"/"].(params)
-		if one["type"] != tt.kind || listed["type"] != tt.kind || fmt.Sprint(one["options"]) != tt.options {
-			t.Errorf("%s: got %v, and the type %v in the list", name, one, listed["type"])
+		if one["type"] != tt.kind {
+			t.Errorf("%s: type = %v, want %s", name, one["type"], tt.kind)
+		}
+		if listed["type"] != tt.kind {
+			t.Errorf("%s: type in the list = %v, want %s", name, listed["type"], tt.kind)
+		}
+		if fmt.Sprint(one["options"]) != tt.options {
+			t.Errorf("%s: options = %v, want %s", name, one["options"], tt.options)
 		}
 	}
 
@@ -214,8 +220,10 @@ func TestAGenericMountIsReadBackAsItWasEnabled(t *testing.T) {
 func TestT30_BelowTheirLevelAliasesAndPathsAreReadAsBefore(t *testing.T) {
 	r := newRigWith(t, lessortest.Options{FeatureLevel: feature.ShownAliases - 1, Backends: []backend.Backend{kv.New()}})
 	enabled := r.root("POST", "sys/mounts/old", `{"type":"generic"}`)
-	if warning := enabled.header.Get("X-Leasehold-Warning"); enabled.status != 204 || !strings.Contains(warning, "reads back as kv") {
-		t.Errorf("got %d with the warning %q", enabled.status, warning)
+	if warning := enabled.header.Get("X-Leasehold-Warning"); enabled.status != 204 {
+		t.Errorf("got %d %s, want 204", enabled.status, enabled.text)
+	} else if !strings.Contains(warning, "reads back as kv") {
+		t.Errorf("got the warning %q, want that it reads back as kv", warning)
 	}
 	says(t, "the mount", r.root("GET", "sys/mounts/old", ""), 200, `"type":"kv"`, `"version":"1"`)
 

@@ -56,7 +56,7 @@ func TestWalkerFindsWhatTablesLack(t *testing.T) {
 	w.call("renewLease", nil)
 	wrong := field.NewTable(textField("increment", ""), textField("lease_id", ""))
 	if found := w.against(wrong); len(found) != 1 || !strings.Contains(found[0], "as Duration") {
-		t.Errorf("another kind: got %q", found)
+		t.Errorf("another kind: got %q, want one finding that it is read as Duration", found)
 	}
 }
 
@@ -69,9 +69,13 @@ type source struct {
 func parseSource(t *testing.T) *source {
 	t.Helper()
 	names, err := filepath.Glob("*.go")
-	if err != nil || len(names) == 0 {
-		t.Fatal(names, err)
+	if err != nil {
+		t.Fatalf("list the source files: %v", err)
 	}
+	if len(names) == 0 {
+		t.Fatal("found no source files")
+	}
+
 	s := &source{functions: map[string]*ast.FuncDecl{}, values: map[string]ast.Expr{}}
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
@@ -81,6 +85,7 @@ func parseSource(t *testing.T) *source {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, d := range file.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
@@ -99,6 +104,7 @@ func parseSource(t *testing.T) *source {
 			}
 		}
 	}
+
 	return s
 }
 
@@ -182,6 +188,7 @@ func (w *walker) call(name string, args []known) {
 		return
 	}
 	w.seen[key] = true
+
 	vars := map[string]known{}
 	for _, p := range d.Type.Params.List {
 		for _, name := range p.Names {
@@ -190,6 +197,7 @@ func (w *walker) call(name string, args []known) {
 			}
 		}
 	}
+
 	called := map[ast.Node]bool{} // the remaining functions are passed as values
 	ast.Inspect(d.Body, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -259,6 +267,7 @@ func (w *walker) texts(x ast.Expr, vars map[string]known) (keys, elements []stri
 			}
 		}
 	}
+
 	return keys, elements
 }
 
@@ -304,6 +313,7 @@ func (w *walker) known(x ast.Expr, vars map[string]known) known {
 			}
 		}
 	}
+
 	return known{}
 }
 
@@ -317,6 +327,7 @@ func (w *walker) expression(n *ast.CallExpr, vars map[string]known) {
 	case *ast.SelectorExpr:
 		name, on = f.Sel.Name, w.known(f.X, vars)
 	}
+
 	args := make([]known, len(n.Args))
 	for i, arg := range n.Args {
 		args[i] = w.known(arg, vars)
@@ -324,6 +335,7 @@ func (w *walker) expression(n *ast.CallExpr, vars map[string]known) {
 	if name == "ReadType" { // it gets the reader and the name
 		on, args = args[0], args[1:]
 	}
+
 	_, reads := kinds[name]
 	switch {
 	case on.reader && (name == "Page" || name == "Limit"):

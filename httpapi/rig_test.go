@@ -355,14 +355,17 @@ func ask(t testing.TB, h http.Handler, method, path, token, body string, edit ..
 	for _, e := range edit {
 		e(req)
 	}
+
 	rec := httptest.NewRecorder()
 	h.ServeHTTP(rec, req)
 	a := reply{status: rec.Code, header: rec.Result().Header, text: rec.Body.String()}
+
 	large := largeResponse{rec.Code, rec.Header().Get("Content-Type"), a.text}
 	if body, same := checked.Load(large); same {
 		a.body = body.(map[string]any)
 		return a
 	}
+
 	if rec.Body.Len() > 0 && strings.HasPrefix(rec.Header().Get("Content-Type"), "application/json") {
 		dec := json.NewDecoder(bytes.NewReader(rec.Body.Bytes()))
 		dec.UseNumber()
@@ -370,6 +373,7 @@ func ask(t testing.TB, h http.Handler, method, path, token, body string, edit ..
 			t.Fatalf("%s %s: the body is no JSON: %v\n%s", method, path, err, a.text)
 		}
 	}
+
 	checkResponse(t, req, a)
 	if len(a.text) > 1<<17 && !t.Failed() {
 		checked.Store(large, a.body)
@@ -403,8 +407,11 @@ func (r *rig) policyToken(name, text string) string {
 func (r *rig) issue(path, token, body string) string {
 	r.t.Helper()
 	a := r.call("POST", path, token, body)
-	if a.status != http.StatusOK || a.str("lease_id") == "" {
-		r.t.Fatalf("issue at %s: got %d %s", path, a.status, a.text)
+	if a.status != http.StatusOK {
+		r.t.Fatalf("issue at %s: got %d %s, want 200", path, a.status, a.text)
+	}
+	if a.str("lease_id") == "" {
+		r.t.Fatalf("issue at %s: got %s, want a lease_id", path, a.text)
 	}
 	return a.str("lease_id")
 }

@@ -95,10 +95,12 @@ type probe struct {
 func (w *seamWorld) findProbes() (probes []probe) {
 	home := w.tenants[seamHome]
 	way := wayIn{ns: seamHome, header: seamHome}
+
 	for _, r := range w.routes() {
 		if r.RootOnly {
 			continue
 		}
+
 		places := placesOf(r)
 		for _, place := range slices.Sorted(maps.Keys(places)) {
 			for _, kind := range slices.Sorted(maps.Keys(home.values)) {
@@ -106,6 +108,7 @@ func (w *seamWorld) findProbes() (probes []probe) {
 				if strings.HasSuffix(kind, "job") && !strings.Contains(r.Pattern, "jobs/") && !strings.Contains(r.Pattern, "status/") {
 					continue
 				}
+
 				p := probe{places[place], place, kind}
 				name := home.values[kind]
 				if w.ask(p, way, home.admin, name) != w.ask(p, way, home.admin, neverIssued(name)) {

@@ -78,13 +78,16 @@ func (x *seamTrial) staysInside() (got, want string) {
 	if x.way.ns == "" {
 		return inside, inside
 	}
+
 	if calls := x.lastCalls(); x.untouched == nil || calls != x.untouchedCalls {
 		x.untouched, x.untouchedCalls = x.shown(), calls
 	}
+
 	a := x.send(x.home.admin)
 	if shown := x.foreignValueIn(a.text, x.home); shown != "" {
 		return fmt.Sprintf("%s in %s", shown, a.text), inside
 	}
+
 	switch {
 	case x.route.RootOnly && !x.route.Open && a.status != http.StatusNotFound:
 		return fmt.Sprint("the status ", a.status), "404"
@@ -251,11 +254,13 @@ func (x *seamTrial) audited() (got, want string) {
 	if err := os.Truncate(x.auditPath, 0); err != nil {
 		x.t.Fatal(err)
 	}
+
 	a := x.send(x.home.admin)
 	id := a.header.Get("X-Leasehold-Request-Id")
 	if x.way.item {
 		id += ".0"
 	}
+
 	lines, text := auditLines(x.t, x.auditPath)
 	for _, l := range lines {
 		if l.Request.ID == id {
@@ -263,6 +268,7 @@ func (x *seamTrial) audited() (got, want string) {
 				l.Type, l.Request.Namespace.Path, l.Request.Path, slices.Sorted(maps.Keys(l.Request.Data)))
 		}
 	}
+
 	for _, secret := range []string{x.home.admin, x.home.values["$token"], x.home.values["$wrapping"]} {
 		if strings.Contains(string(text), secret) {
 			got += "a token; "
@@ -271,9 +277,11 @@ func (x *seamTrial) audited() (got, want string) {
 	if len(text) > 8<<10+8*len(a.text) {
 		got += fmt.Sprint(len(text), " bytes")
 	}
+
 	if x.route.Local && x.route.Open && x.route.Method == "GET" { // probes of load balancers
 		return got + "nothing else", "nothing else"
 	}
+
 	names := slices.Sorted(maps.Keys(x.params))
 	if x.route.Streamed || x.route.Pattern == "sys/leases/batch" { // their bodies are no parameters
 		names = nil

@@ -98,6 +98,7 @@ func TestT5_EveryRouteByEveryWayInObeysEveryRule(t *testing.T) {
 			w.reads = append(w.reads, r)
 		}
 	}
+
 	stride := testsize.Pick(len(waysIn), 1) // with -short, the ways other than the plain one take turns
 	for n, r := range routes {
 		rules := slices.DeleteFunc(slices.Clone(seamRules), func(rule seamRule) bool { return excepts(rule.name, r, used) })
@@ -112,6 +113,7 @@ func TestT5_EveryRouteByEveryWayInObeysEveryRule(t *testing.T) {
 					if i > 0 && (n+k+i)%stride != 0 {
 						continue
 					}
+
 					trials++
 					got, want := rule.try(w.trial(r, way))
 					if i == 0 {
@@ -127,10 +129,14 @@ func TestT5_EveryRouteByEveryWayInObeysEveryRule(t *testing.T) {
 			}
 		})
 	}
+
 	t.Logf("%d routes, %d trials", len(routes), trials)
 	for i, e := range seamExceptions {
-		if !used[i] || e.reason == "" {
-			t.Errorf("the exception %v has no route or no reason", e)
+		if !used[i] {
+			t.Errorf("the exception %v has no route", e)
+		}
+		if e.reason == "" {
+			t.Errorf("the exception %v has no reason", e)
 		}
 	}
 }
@@ -196,6 +202,7 @@ func (x *seamTrial) send(token string, edit ...func(*http.Request)) reply {
 		}
 		method, path = "POST", "sys/leases/batch"
 	}
+
 	if method == "POST" || method == "PATCH" {
 		text, _ := json.Marshal(params)
 		body = x.fill(string(text))
@@ -212,6 +219,7 @@ func (x *seamTrial) send(token string, edit ...func(*http.Request)) reply {
 	if x.way.item {
 		body = `{"items":[` + body + `]}`
 	}
+
 	node := x.nodes.leader
 	if x.way.follower {
 		node = x.nodes.follower

@@ -187,6 +187,7 @@ func (w *seamWorld) populate(ns string) *seamTenant {
 	} {
 		w.must(ns, "POST", "sys/"+path, `{"type":"`+kind+`"}`)
 	}
+
 	w.must(ns, "POST", "sys/namespaces/team", "")
 	w.must(ns, "POST", "secret/there", `{"a":1}`)
 	w.must(ns, "POST", "auth/token/roles/app", `{"orphan":true}`)
@@ -195,6 +196,7 @@ func (w *seamWorld) populate(ns string) *seamTenant {
 		w.must(ns, "PUT", "sys/policies/acl/"+name, policyBody(`path "*" { `+allRights+` }`))
 	}
 	w.must(ns, "PUT", "sys/policies/password/app", policyBody(`length = 4 rule "charset" { charset = "a" }`)) // it gives one password
+
 	other := w.holder(n, "app", 0)
 	n.admin = w.holder(n, "admin", 0).Bearer
 	n.leases = map[string]string{
@@ -202,6 +204,7 @@ func (w *seamWorld) populate(ns string) *seamTenant {
 		"$spare":  w.must(ns, "POST", "locks/b", `{"ttl":"1h"}`).str("lease_id"),
 		"$target": w.must(ns, "GET", "db/creds/app", "").str("lease_id"), "$login": other.Lease.ID,
 	}
+
 	w.must(ns, "GET", "db/creds/gone", "")
 	n.values = map[string]string{
 		"$token": other.Bearer, "$accessor": other.Token.Accessor,
@@ -331,6 +334,7 @@ func (w *seamWorld) routes() (all []*seamRoute) {
 			all = append(all, w.sample(row, rows))
 		}
 	}
+
 	for _, r := range all {
 		for _, params := range seamVariants[r.Method+" "+r.Pattern] {
 			variant := *r
@@ -338,6 +342,7 @@ func (w *seamWorld) routes() (all []*seamRoute) {
 			all = append(all, &variant)
 		}
 	}
+
 	for class, row := range httpapi.MountRows() {
 		before := len(all)
 		for _, r := range seamMountRoutes {
@@ -351,6 +356,7 @@ func (w *seamWorld) routes() (all []*seamRoute) {
 			w.t.Errorf("seamMountRoutes has no request for the class %v", class)
 		}
 	}
+
 	served := 0
 	for _, r := range all {
 		if got := w.tryPlain(r); got.status/100 == 2 {
@@ -389,23 +395,27 @@ func (w *seamWorld) sample(row httpapi.Row, rows []httpapi.Row) *seamRoute {
 			r.item = operation
 		}
 	}
+
 	given, found := seamSamples[row.Method+" "+row.Pattern]
 	for key, sample := range seamSamples {
 		if !found && (key == row.Pattern || (strings.HasSuffix(key, "/") && strings.HasPrefix(row.Pattern, key))) {
 			given = sample
 		}
 	}
+
 	before, rest, named := strings.Cut(row.Pattern, "{")
 	name, after, _ := strings.Cut(rest, "}")
 	if named {
 		r.path = before + cmp.Or(given.name, seamNames[name], "x") + after
 	}
+
 	for _, f := range row.Fields {
 		if value := seamValues[f.Name]; value != nil && given.params == nil && !f.InPath && f.Name != name {
 			r.params[f.Name] = value
 		}
 	}
 	maps.Copy(r.params, given.params)
+
 	for _, f := range row.Fields {
 		if guess := seamGuesses[f.Kind]; guess != nil && row.Leader && !row.Open && w.tryPlain(r).status == http.StatusBadRequest {
 			r.params[f.Name] = guess

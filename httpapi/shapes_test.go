@@ -19,6 +19,7 @@ func TestEverySettingOfAMountIsShown(t *testing.T) {
 	for i, s := range lease.MountNumbers {
 		*s.Of(&config), want[s.Name] = i+50, float64(i+50)
 	}
+
 	text, err := json.Marshal(describeConfig(&lease.Mount{}, config))
 	if err != nil {
 		t.Fatal(err)
@@ -27,6 +28,7 @@ func TestEverySettingOfAMountIsShown(t *testing.T) {
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, n := range want {
 		if got[name] != n {
 			t.Errorf("%s: got %v, want %v", name, got[name], n)

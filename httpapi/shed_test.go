@@ -70,13 +70,21 @@ func TestAConnectionThatWasAcceptedBeforeTheStopIsServed(t *testing.T) {
 		}
 		defer conn.Close()
 		time.Sleep(100 * time.Millisecond)
+
 		closed := make(chan error, 1)
 		go func() { closed <- f.servers[f.entry].Close(t.Context()) }()
 		time.Sleep(2 * time.Second)
+
 		fmt.Fprint(conn, "POST /v1/plain/a HTTP/1.1\r\nHost: a\r\nX-Vault-Token: root\r\n\r\n")
-		if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != 200 || !resp.Close {
-			t.Errorf("got %v, %v, want 200 and the end of the connection", resp, err)
+		switch resp, err := http.ReadResponse(bufio.NewReader(conn), nil); {
+		case err != nil:
+			t.Errorf("read the response: %v", err)
+		case resp.StatusCode != 200:
+			t.Errorf("got status %d, want 200", resp.StatusCode)
+		case !resp.Close:
+			t.Errorf("got the headers %v, want the end of the connection", resp.Header)
 		}
+
 		if err := <-closed; err != nil {
 			t.Error(err)
 		}

@@ -19,6 +19,7 @@ import (
 func TestT5_EveryPathByEveryTokenInEverySpelling(t *testing.T) {
 	m, all := newMatrix(t, "")
 	m.bearers = append(m.invalidTokens(), m.validTokens()...)
+
 	asked := 0
 	for i, c := range all {
 		t.Run(c.name(), func(t *testing.T) {
@@ -28,6 +29,7 @@ func TestT5_EveryPathByEveryTokenInEverySpelling(t *testing.T) {
 				client := from(fmt.Sprintf("192.0.%d.%d:1", i/250, 1+i%250)) // so that failures are not counted for one address
 				return m.call(method, path, m.alive(b), c.body, client, contentType("application/merge-patch+json"))
 			}
+
 			for _, b := range m.bearers {
 				plain := send(b, c.method, c.path)
 				if c.refused(b, plain) == b.may(&c) {
@@ -35,6 +37,7 @@ func TestT5_EveryPathByEveryTokenInEverySpelling(t *testing.T) {
 					continue
 				}
 				m.checkRefusal(&c, b, plain)
+
 				for _, s := range spellings(&c) {
 					got := send(b, s.method, s.path)
 					asked++
@@ -56,6 +59,7 @@ func (c *cell) refused(b *bearer, got reply) bool {
 func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 	m.t.Helper()
 	list := got.errors()
+
 	switch {
 	case got.status != http.StatusForbidden || !isDenied(got):
 	case b.invalid:
@@ -65,7 +69,12 @@ func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 		}
 	default:
 		want(m.t, b.name, got, 403, multi("permission denied"))
-		if len(list) != 2 || list[1] == "invalid token" || (b.rule != nil && !strings.Contains(list[1], c.path)) {
+		switch {
+		case len(list) != 2:
+			m.t.Errorf("token %q: got %q, want two texts", b.name, list)
+		case list[1] == "invalid token":
+			m.t.Errorf("token %q: got %q, although the token is valid", b.name, list)
+		case b.rule != nil && !strings.Contains(list[1], c.path):
 			m.t.Errorf("token %q: got %q, want a second text that names the path", b.name, list)
 		}
 	}
@@ -76,6 +85,7 @@ func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 func TestT5_EveryPathInANamespace(t *testing.T) {
 	m, all := newMatrix(t, "unit/inner/")
 	m.bearers = m.residents()
+
 	asked := 0
 	for i, c := range all {
 		t.Run(c.name(), func(t *testing.T) {
@@ -85,22 +95,26 @@ func TestT5_EveryPathInANamespace(t *testing.T) {
 				client := from(fmt.Sprintf("192.0.%d.%d:1", i/250, 1+i%250))
 				return m.call(c.method, path, m.alive(b), c.body, client, contentType("application/merge-patch+json"), inNamespace(by))
 			}
+
 			for _, b := range m.bearers {
 				plain := send(b, "unit/inner", c.path)
 				if c.refused(b, plain) == b.may(&c) {
 					t.Errorf("token %q: got %d %s, want allowed: %t", b.name, plain.status, plain.text, b.may(&c))
 				}
+
 				for _, form := range [][2]string{
 					{"/unit/inner/", c.path}, {"unit", "inner/" + c.path}, {"", "unit/inner/" + c.path},
 					{"", "unit%2Finner%2F" + strings.ReplaceAll(c.path, "/", "%2f")},
 				} {
 					got := send(b, form[0], form[1])
 					asked++
-					if got.status != plain.status || (isDenied(got) && got.text != plain.text) {
-						t.Errorf("token %q, %s in %q: got %d %s, want %d %s",
-							b.name, form[1], form[0], got.status, got.text, plain.status, plain.text)
+					if got.status != plain.status {
+						t.Errorf("token %q, %s in %q: got %d %s, want %d", b.name, form[1], form[0], got.status, got.text, plain.status)
+					} else if isDenied(got) && got.text != plain.text {
+						t.Errorf("token %q, %s in %q: got %s, want the denial %s", b.name, form[1], form[0], got.text, plain.text)
 					}
 				}
+
 				for _, form := range [][2]string{
 					{"UNIT/INNER", c.path}, {"unit/INNER", c.path}, {"unit", "INNER/" + c.path},
 					{"", "Unit/Inner/" + c.path}, {"inner", c.path}, {"", "inner/" + c.path},
@@ -124,12 +138,14 @@ func (m *matrix) residents() []*bearer {
 	homes := []struct{ name, id, below string }{
 		{"its own", "above1", ""}, {"its parent's", "above0", "inner/"}, {"the root's", "", "unit/inner/"},
 	}
+
 	var list []*bearer
 	add := func(b *bearer) {
 		b.policy = fmt.Sprint("p", len(list))
 		b.make = func() string { return m.token(b, 0) }
 		list = append(list, b)
 	}
+
 	for _, h := range homes {
 		at := func(rule func(string) string, below string) func(string) string {
 			return func(path string) string { return rule(below + path) }
@@ -139,18 +155,21 @@ func (m *matrix) residents() []*bearer {
 		add(&bearer{name: h.name + " with all but this", home: h.id, may: deniedByName, rule: func(path string) string {
 			return grant(allVerbs+`, "sudo"`)("*") + grant(`"deny"`)(h.below+path)
 		}})
+
 		for _, other := range homes {
 			if other.id != h.id {
 				add(&bearer{name: h.name + " with rules as of " + other.name, home: h.id,
 					rule: at(grant(allVerbs+`, "sudo"`), other.below), may: only(0, false)})
 			}
 		}
+
 		root := &bearer{name: h.name + " root", home: h.id, may: func(*cell) bool { return true }}
 		root.make = func() string {
 			return m.NewToken(m.Root(), tokens.Request{Namespace: h.id, Policies: []string{"root"}, TTL: time.Hour}).Bearer
 		}
 		list = append(list, root)
 	}
+
 	beside := &bearer{name: "a stranger's", may: func(c *cell) bool { return c.open }, make: func() string {
 		return m.NewToken(m.Root(), tokens.Request{Namespace: "beside", Policies: []string{"root"}, TTL: time.Hour}).Bearer
 	}}
@@ -196,12 +215,14 @@ func spellings(c *cell) []spelling {
 		{what: "a part more", path: c.path + "/x", stranger: true},
 		{what: "a blank", path: c.path + "%20", stranger: true},
 	}
+
 	if c.alias != "" {
 		list = append(list, spelling{what: "the old name", path: c.alias, same: true, aliased: true})
 	}
 	if c.also != "" {
 		list = append(list, spelling{what: "another case", path: c.also, same: true})
 	}
+
 	for i := range list {
 		list[i].method = c.method
 	}
@@ -249,8 +270,10 @@ func (m *matrix) checkSpelling(c *cell, b *bearer, s spelling, plain, got reply)
 	case !s.stranger && got.status/100 == 2:
 		m.t.Errorf("%s: got %d %s, want it refused or redirected", what, got.status, got.text)
 	case !s.stranger && got.status == http.StatusTemporaryRedirect:
-		if to := got.header.Get("Location"); strings.Contains(to, "//") || !strings.HasPrefix(to, "/v1/") {
-			m.t.Errorf("%s: redirected to %q", what, to)
+		if to := got.header.Get("Location"); strings.Contains(to, "//") {
+			m.t.Errorf("%s: redirected to %q, want no double slash", what, to)
+		} else if !strings.HasPrefix(to, "/v1/") {
+			m.t.Errorf("%s: redirected to %q, want a path below /v1/", what, to)
 		}
 	}
 }

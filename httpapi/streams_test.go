@@ -74,6 +74,7 @@ func TestAForwardedStream(t *testing.T) {
 		at := p.serve(p.second.Handler())
 		p.policyToken("watcher", fmt.Sprintf(watchesAll, ""))
 		token := p.NewToken(p.Root(), tokens.Request{Policies: []string{"watcher"}, TTL: time.Hour, NumUses: 2}).Bearer
+
 		limited := follow(t, at, token, "?prefix=locks", "")
 		asked := follow(t, at, lessortest.RootToken, "?prefix=locks", "", header("X-Vault-Forward", "active-node"))
 		for range 2 {
@@ -81,10 +82,12 @@ func TestAForwardedStream(t *testing.T) {
 			limited.wants("issued " + id)
 			asked.wants("issued " + id)
 		}
+
 		if got := follow(t, at, token, "", "").resp.StatusCode; got != 400 {
 			t.Errorf("with the last use of the token: got %d, want 400", got)
 		}
 		limited.ends("its token is used up")
+
 		if err := p.second.Close(context.Background()); err != nil {
 			t.Fatal(err)
 		}
@@ -102,19 +105,23 @@ func TestOneTokenCannotTakeAllStreams(t *testing.T) {
 		if err := httpapi.HoldStreams(r.server, "", r.Token(greedy).Hash, httpapi.MaxStreams-httpapi.ReservedStreams-1); err != nil {
 			t.Fatal(err)
 		}
+
 		opens := func(who, token string, status int) {
 			t.Helper()
 			if got := follow(t, at, token, "", "").resp.StatusCode; got != status {
 				t.Errorf("%s: got %d, want %d", who, got, status)
 			}
 		}
+
 		opens("the last one before the reserve", greedy, 200)
 		opens("one more", greedy, 429)
 		opens("its child", child, 429)
+
 		for range httpapi.FewStreams {
 			opens("another token", other, 200)
 		}
 		opens("another token, beyond its share", other, 429)
+
 		for i := range httpapi.ReservedStreams - httpapi.FewStreams {
 			if err := httpapi.HoldStreams(r.server, "", fmt.Sprint(i), 1); err != nil {
 				t.Fatal(err)

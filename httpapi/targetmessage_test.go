@@ -25,26 +25,35 @@ func TestT24_TheTargetsWordsAreForTheLog(t *testing.T) {
 			cfg.ForwardHold = 300 * time.Millisecond
 		})
 		r.Enable("db", "fake", lease.MountConfig{})
+
 		words := "out of\x1b[31m rooms\n" + strings.Repeat("ü", 400)
 		for code, status := range map[lease.Code]int{lease.Upstream: 502, lease.Invalid: 400} {
 			log.Reset()
 			r.Fake.Inject(fake.Fault{
 				Action: fake.Create, Times: 1, Err: &lease.Error{Code: code, Message: "the service answered", Err: errors.New(words)},
 			})
+
 			got := ask(t, server.Handler(), "GET", "db/creds/a", "root", "")
 			want(t, code.String(), got, status, "the service answered")
 			if strings.Contains(got.text, "rooms") {
 				t.Errorf("%s: the caller gets the target's words: %s", code, got.text)
 			}
+
 			line := log.String()
-			if !strings.Contains(line, "the service answered: out of [31m rooms ü") || !strings.Contains(line, `"path":"db/creds/a"`) ||
-				!strings.Contains(line, `"request_id":"`) {
-				t.Errorf("%s: the log says %q", code, line)
+			if !strings.Contains(line, "the service answered: out of [31m rooms ü") {
+				t.Errorf("%s: the log says %q, want the target's words without control characters", code, line)
+			}
+			if !strings.Contains(line, `"path":"db/creds/a"`) {
+				t.Errorf("%s: the log says %q, want the path", code, line)
+			}
+			if !strings.Contains(line, `"request_id":"`) {
+				t.Errorf("%s: the log says %q, want a request_id", code, line)
 			}
 			if n := strings.Count(line, "ü"); n > 128 {
 				t.Errorf("%s: %d characters of what the target said are in the log", code, n)
 			}
 		}
+
 		log.Reset()
 		want(t, "a refusal of ours", ask(t, server.Handler(), "GET", "nowhere/creds/a", "root", ""), 404)
 		if log.Len() > 0 {

@@ -54,14 +54,19 @@ func (r *rig) tokenIn(got reply) string {
 // wantWrites checks a write, and what the three paths for capabilities say about it.
 func (r *rig) wantWrites(what, token, path string, allowed bool, in ...func(*http.Request)) {
 	r.t.Helper()
-	if got := r.call("PUT", path, token, `{"v":"1"}`, in...); (allowed && got.status != 204) || (!allowed && !isDenied(got)) {
-		r.t.Errorf("%s: writing %s: got %d %s, want allowed %v", what, path, got.status, got.text, allowed)
+	if got := r.call("PUT", path, token, `{"v":"1"}`, in...); allowed && got.status != 204 {
+		r.t.Errorf("%s: writing %s: got %d %s, want 204", what, path, got.status, got.text)
+	} else if !allowed && !isDenied(got) {
+		r.t.Errorf("%s: writing %s: got %d %s, want it denied", what, path, got.status, got.text)
 	}
+
 	asked := `{"path":"` + path + `"`
 	for _, got := range []reply{r.call("POST", "sys/capabilities-self", token, asked+"}", in...),
 		r.root("POST", "sys/capabilities", asked+`,"token":"`+token+`"}`, in...),
 		r.root("POST", "sys/capabilities-accessor", asked+`,"accessor":"`+r.Token(token).Accessor+`"}`, in...)} {
-		if got.status != 200 || strings.Contains(got.text, "update") != allowed {
+		if got.status != 200 {
+			r.t.Errorf("%s: capabilities on %s: got %d %s, want 200", what, path, got.status, got.text)
+		} else if strings.Contains(got.text, "update") != allowed {
 			r.t.Errorf("%s: capabilities on %s: got %s, want allowed %v", what, path, got.text, allowed)
 		}
 	}
@@ -73,8 +78,10 @@ func TestValuesAreFixedAtLoginAndPassedToChildren(t *testing.T) {
 		want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
 		want(t, "token role", r.root("POST", "auth/token/roles/child", `{}`), 204)
 		want(t, "token role for orphans", r.root("POST", "auth/token/roles/orphan", `{"orphan":true}`), 204)
+
 		red, blue := r.loginOfTeam("red"), r.loginOfTeam("blue")
 		r.wantWrites("the later login", blue, "kv/blue/x", true)
+
 		create := func(parent, path string) string {
 			return r.tokenIn(r.call("POST", "auth/token/"+path, parent, `{"meta":{"team":"blue"},"display_name":"blue"}`))
 		}
@@ -89,6 +96,7 @@ func TestValuesAreFixedAtLoginAndPassedToChildren(t *testing.T) {
 			r.wantWrites(what, tt.token, "kv/red/x", tt.inherits)
 			r.wantWrites(what, tt.token, "kv/blue/x", false)
 		}
+
 		if got := r.call("GET", "sys/internal/ui/resultant-acl", red, ""); !strings.Contains(got.text, `"kv/red/"`) {
 			t.Errorf("got the rules %s, want them with the value", got.text)
 		}
@@ -101,6 +109,7 @@ func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTeamRig(t, 0)
 		slash, plus := r.loginOfTeam("a/b"), r.loginOfTeam("+")
+
 		for _, allow := range []string{"", "slashes", "wildcards", ""} {
 			field := ""
 			if allow != "" {
@@ -109,13 +118,18 @@ func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 			want(t, "policy", r.writeTeamPolicy(teamText, field), 204)
 			r.wantWrites("a slash with "+allow, slash, "kv/a/b/x", allow == "slashes")
 			r.wantWrites("a + with "+allow, plus, "kv/any/x", allow == "wildcards")
+
 			for _, path := range []string{"sys/policies/acl/team", "sys/policy/team"} {
 				got := r.root("GET", path, "")
-				if !strings.Contains(got.text, field) || (allow == "" && strings.Contains(got.text, "allow_")) {
+				if !strings.Contains(got.text, field) {
 					t.Errorf("%s: got %s, want %q", path, got.text, field)
+				}
+				if allow == "" && strings.Contains(got.text, "allow_") {
+					t.Errorf("%s: got %s, want no allow_ field", path, got.text)
 				}
 			}
 		}
+
 		got := r.call("GET", "kv/a/b/x", slash, "")
 		if !strings.Contains(got.text, "the policy does not allow the / in the token's value for "+team) {
 			t.Errorf("got %s, want the reason", got.text)
@@ -173,13 +187,17 @@ func TestTemplatesWaitForTheFeatureLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTeamRig(t, 8)
 		want(t, "braces in a comment", r.writeTeamPolicy("# "+team+"\npath \"a\" {}", ""), 204)
+
 		for _, got := range []reply{
 			r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`),
 		} {
-			if got.status != 503 || !strings.Contains(got.text, "feature level 9") {
-				t.Errorf("got %d %s, want it refused for the level", got.status, got.text)
+			if got.status != 503 {
+				t.Errorf("got %d %s, want 503", got.status, got.text)
+			} else if !strings.Contains(got.text, "feature level 9") {
+				t.Errorf("got %s, want it refused for feature level 9", got.text)
 			}
 		}
+
 		old := r.loginOfTeam("red")
 		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: 9}); err != nil {
 			t.Fatal(err)

@@ -19,12 +19,14 @@ import (
 func TestT5_TenantsReachNothingOfTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
+
 		rows := 0
 		for _, row := range httpapi.Rows() {
 			if !row.RootOnly {
 				continue
 			}
 			rows++
+
 			served := row.Open && row.Method != "POST" // the status of this node, which is public
 			for _, n := range []*tenant{tenants["a/"], tenants["a/c/"]} {
 				for who, token := range map[string]string{"administrator": n.admin, "root": n.owner, "the root token": "root"} {
@@ -43,18 +45,23 @@ func TestT5_TenantsReachNothingOfTheCluster(t *testing.T) {
 					want(t, what+", in the root namespace",
 						r.call(row.Method, row.Path, token, `{"server_id":"n2"}`), 403, multi("permission denied"))
 				}
+
 				want(t, row.Path+" by nobody, by path", r.call(row.Method, n.path+row.Path, "", ""), 403, "permission denied")
 				if !served {
 					want(t, row.Path+" by nobody", r.call(row.Method, row.Path, "", "", inNamespace(n.path)), 403, "permission denied")
 				}
 			}
 		}
+
 		if rows < 10 {
 			t.Errorf("only %d rows are about the cluster", rows)
 		}
 		r.node.change(func(n *node) {
-			if n.stepped != 0 || len(n.removed) != 0 {
-				t.Errorf("the leader stepped down %d times, %v were removed", n.stepped, n.removed)
+			if n.stepped != 0 {
+				t.Errorf("the leader stepped down %d times, want never", n.stepped)
+			}
+			if len(n.removed) != 0 {
+				t.Errorf("%v were removed, want none", n.removed)
 			}
 		})
 	})
@@ -65,6 +72,7 @@ func TestT29_NamespacesOutOfReachLookLikeNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
 		a, c := tenants["a/"], tenants["a/c/"]
+
 		for _, path := range []string{"sys/mounts", "sys/policies/acl/admin", "auth/token/lookup-self", "locks/a", "sys/nothing"} {
 			never := r.call("GET", path, c.admin, "", inNamespace("never"))
 			want(t, path, never, 403, multi("permission denied"))
@@ -73,18 +81,29 @@ func TestT29_NamespacesOutOfReachLookLikeNone(t *testing.T) {
 					continue // a token may ask for itself from a namespace above its own
 				}
 				got := r.call("GET", path, c.admin, "", inNamespace(beside))
-				if got.text != never.text || got.status != never.status || got.header.Get("X-Vault-Namespace") != "" {
-					t.Errorf("%s in %q: got %d %q, want %s", path, beside, got.status, got.header.Get("X-Vault-Namespace"), never.text)
+				if got.text != never.text {
+					t.Errorf("%s in %q: got %s, want %s", path, beside, got.text, never.text)
 				}
+				if got.status != never.status {
+					t.Errorf("%s in %q: got status %d, want %d", path, beside, got.status, never.status)
+				}
+				if got.header.Get("X-Vault-Namespace") != "" {
+					t.Errorf("%s in %q: got the namespace %q, want none", path, beside, got.header.Get("X-Vault-Namespace"))
+				}
+
 				if beside == "" {
 					continue
 				}
 				byPath := r.call("GET", strings.Trim(beside, "/")+"/"+path, c.admin, "")
-				if byPath.text != never.text || byPath.status != never.status {
-					t.Errorf("%s in %q by path: got %d %s, want %s", path, beside, byPath.status, byPath.text, never.text)
+				if byPath.text != never.text {
+					t.Errorf("%s in %q by path: got %s, want %s", path, beside, byPath.text, never.text)
+				}
+				if byPath.status != never.status {
+					t.Errorf("%s in %q by path: got status %d, want %d", path, beside, byPath.status, never.status)
 				}
 			}
 		}
+
 		// Without a token nothing is revealed, even on paths that require none.
 		for _, path := range []string{"sys/mounts", "auth/" + a.auth + "/login", "auth/never/login", "sys/wrapping/lookup"} {
 			body := `{"role_id":"x","secret_id":"y","token":"lhs.unknown"}`
@@ -93,6 +112,7 @@ func TestT29_NamespacesOutOfReachLookLikeNone(t *testing.T) {
 				t.Errorf("%s by nobody: got %s and %s, want the same", path, there.seen("b"), never.seen("never"))
 			}
 		}
+
 		// Below the tenant's own namespace an error may say what does not exist, since everything there belongs to the tenant.
 		want(t, "below its own", r.call("GET", "sys/mounts", a.admin, "", inNamespace("a/never")), 404, "namespace not found")
 		want(t, "the root token", r.root("GET", "sys/mounts", "", inNamespace("never")), 404, "namespace not found")
@@ -124,6 +144,7 @@ func TestNamespacesListOnlyTheirChildren(t *testing.T) {
 func TestIncludeChildNamespaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
+
 		for path, n := range tenants {
 			in := inNamespace(path)
 			want(t, "tune", r.root("POST", "sys/mounts/db/tune", `{"revoke_attempts":1}`, in), 204)
@@ -132,6 +153,7 @@ func TestIncludeChildNamespaces(t *testing.T) {
 		r.Settle()
 		r.Clock.Advance(time.Minute)
 		r.Settle()
+
 		own := func(path string) []string { // the target, and the leases that the tenant's job revokes
 			var ids []string
 			r.State.Read(func(v *fsm.View) {
@@ -144,6 +166,7 @@ func TestIncludeChildNamespaces(t *testing.T) {
 			})
 			return ids
 		}
+
 		for path, below := range map[string][]string{"": {"", "a/", "b/", "a/c/"}, "a/": {"a/", "a/c/"}, "b/": {"b/"}, "a/c/": {"a/c/"}} {
 			if len(own(path)) != 2 {
 				t.Fatalf("%q has the irrevocable leases %v, want two", path, own(path))
@@ -153,6 +176,7 @@ func TestIncludeChildNamespaces(t *testing.T) {
 				all = append(all, own(p)...)
 			}
 			slices.Sort(all)
+
 			for query, ids := range map[string][]string{
 				"": own(path), "&include_child_namespaces=false": own(path), "&include_child_namespaces=true": all,
 			} {
@@ -160,6 +184,7 @@ func TestIncludeChildNamespaces(t *testing.T) {
 				if n := fmt.Sprint(count.data()["lease_count"]); n != fmt.Sprint(len(ids)) {
 					t.Errorf("count in %q with %q: got %s, want %d", path, query, n, len(ids))
 				}
+
 				listed := r.call("GET", path+"sys/leases?type=irrevocable"+query, tenants[path].admin, "")
 				var got []string
 				leases, _ := listed.data()["leases"].([]any)
@@ -187,6 +212,7 @@ func TestTokensOfOtherNamespaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, tenants := tenancy(t)
 		a, in := tenants["a/"], inNamespace("a")
+
 		for _, c := range []struct {
 			what, rules string
 			status      int
@@ -210,10 +236,12 @@ func TestTokensOfOtherNamespaces(t *testing.T) {
 				want(t, c.what+" with "+body, r.call("POST", "auth/token/create", token, body, in), c.status)
 			}
 		}
+
 		want(t, "a root token made by an administrator", r.call("POST", "auth/token/create", a.admin, `{"policies":["root"]}`, in), 400,
 			"root tokens may not be created without parent token being root")
 		want(t, "a token with an ID of its own", r.call("POST", "auth/token/create", a.owner, `{"id":"mine"}`, in), 400,
 			"token IDs can only be manually specified in the root namespace")
+
 		// Tokens that a tenant's root token creates belong to the tenant's namespace.
 		made := r.call("POST", "auth/token/create-orphan", a.owner, `{"policies":["root"],"ttl":"1h"}`, in)
 		want(t, "a tenant's root", made, 200)
@@ -224,6 +252,7 @@ func TestTokensOfOtherNamespaces(t *testing.T) {
 			want(t, "its root in "+elsewhere, r.call("GET", "sys/mounts", bearer, "", inNamespace(elsewhere)),
 				403, multi("permission denied"))
 		}
+
 		// Revoking a parent token also revokes the tokens that it created in namespaces below.
 		parent := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour})
 		made = r.call("POST", "auth/token/create", parent.Bearer, `{"policies":["admin"]}`, in)

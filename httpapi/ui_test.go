@@ -32,6 +32,7 @@ func fetch(h http.Handler, method, path string, header ...string) *httptest.Resp
 func TestUIPaths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		with, without := uiServer(t, true), uiServer(t, false)
+
 		for _, c := range []struct {
 			h            http.Handler
 			method, path string

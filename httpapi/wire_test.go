@@ -34,6 +34,7 @@ func TestLeniency(t *testing.T) {
 		field := func(name, why string) string {
 			return fmt.Sprintf("Field validation failed: error converting input for field %q: %s", name, why)
 		}
+
 		for _, c := range []struct {
 			what, contentType, body string
 			status                  int
@@ -100,6 +101,7 @@ func TestSampleCallsOfTheLeasesPage(t *testing.T) {
 func TestMethods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
+
 		for _, c := range []struct {
 			method, path, contentType string
 			status                    int
@@ -125,6 +127,7 @@ func TestMethods(t *testing.T) {
 			}
 			want(t, c.method+" "+c.path, got, c.status, c.text)
 		}
+
 		head := r.call("HEAD", "sys/health", "", "")
 		want(t, "HEAD sys/health", head, 200)
 		if head.text != "" {
@@ -139,6 +142,7 @@ func TestT15_PathsAreDecodedOnceAndNeverCleaned(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		id := r.issue("locks/a", "root", "")
+
 		for _, c := range []struct {
 			path, location string
 			status         int
@@ -161,10 +165,12 @@ func TestT15_PathsAreDecodedOnceAndNeverCleaned(t *testing.T) {
 				t.Errorf("%s: got location %q, want %q", c.path, l, c.location)
 			}
 		}
+
 		for _, path := range []string{"/", "/v2/sys/mounts", "/v1", "/ui"} {
 			got := ask(t, r.server.Handler(), "GET", "x", "root", "", func(req *http.Request) { req.URL.Path = path })
 			want(t, path, got, 404)
 		}
+
 		want(t, "an escaped slash is a slash", r.root("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%2F"), ""), 200)
 		want(t, "an escape is not decoded twice",
 			r.root("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%252F"), ""), 400, "lease not found")
@@ -181,6 +187,7 @@ func TestT21_BodyLimits(t *testing.T) {
 		}
 		strs := func(n int) string { return `{"x":["` + strings.Repeat(`a","`, n-2) + `a"]}` }
 		sized := func(n int) string { return `{"x":"` + strings.Repeat("a", n-8) + `"}` }
+
 		for _, c := range []struct {
 			what, body string
 			status     int
@@ -196,11 +203,13 @@ func TestT21_BodyLimits(t *testing.T) {
 			if fits != strings.HasPrefix(c.what, "as ") && !strings.HasPrefix(c.what, "many") {
 				t.Errorf("%s: got %q", c.what, text)
 			}
+
 			streamed := r.root("PUT", "sys/leases/lookup", c.body, func(req *http.Request) { req.ContentLength = -1 })
 			if streamed.status != got.status {
 				t.Errorf("%s, without a length: got %d, want %d", c.what, streamed.status, got.status)
 			}
 		}
+
 		want(t, "too many query parameters", r.root("GET", "sys/mounts?"+strings.Repeat("a&", 1001), ""), 413)
 		want(t, "a body shorter than it says",
 			r.root("PUT", "sys/leases/lookup", "{}", func(req *http.Request) { req.ContentLength = 10 }), 400)
@@ -210,6 +219,7 @@ func TestT21_BodyLimits(t *testing.T) {
 func TestHeadersOfEveryAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
+
 		for _, path := range []string{"sys/mounts", "sys/nothing", "sys/health", "nope/x"} {
 			got := r.root("GET", path, "")
 			for name, value := range map[string]string{
@@ -221,8 +231,11 @@ func TestHeadersOfEveryAnswer(t *testing.T) {
 					t.Errorf("%s: got %s %q, want %q", path, name, h, value)
 				}
 			}
+
 			id := got.header.Get("X-Leasehold-Request-Id")
-			if reported := got.str("request_id"); id == "" || (reported != "" && reported != id) {
+			if reported := got.str("request_id"); id == "" {
+				t.Errorf("%s: got no request ID in the header", path)
+			} else if reported != "" && reported != id {
 				t.Errorf("%s: got the request ID %q in the header, %q in the body", path, id, reported)
 			}
 		}
@@ -236,7 +249,9 @@ func TestIdempotencyKey(t *testing.T) {
 		key := header("Idempotency-Key", "k1")
 		first := r.root("POST", "locks/a", `{"ttl":"1h"}`, key)
 		again := r.root("POST", "locks/a", `{"ttl":"1h"}`, key)
-		if first.str("lease_id") == "" || first.str("lease_id") != again.str("lease_id") {
+		if first.str("lease_id") == "" {
+			t.Errorf("got %d %s, want a lease", first.status, first.text)
+		} else if first.str("lease_id") != again.str("lease_id") {
 			t.Errorf("got leases %q and %q, want the same", first.str("lease_id"), again.str("lease_id"))
 		}
 		want(t, "another body", r.root("POST", "locks/a", `{"ttl":"2h"}`, key), 409)
@@ -254,6 +269,7 @@ func TestHealthStatuses(t *testing.T) {
 				t.Errorf("%s: got %d, want %d", what, got, status)
 			}
 		}
+
 		check("leader", "", 200)
 		check("leader with its own code", "?activecode=299", 299)
 		check("the stock client's question",
@@ -262,14 +278,18 @@ func TestHealthStatuses(t *testing.T) {
 		check("no number", "?standbycode=x", 400)
 		check("a bad flag", "?standbyok=x", 400)
 		check("no status", "?activecode=99999", 400)
+
 		r.node.change(func(n *node) { n.ready = false })
 		check("elected and not ready", "", 503)
+
 		r.node.change(func(n *node) { n.leader = "n2" })
 		check("follower", "", 429)
 		check("follower, which is fine", "?standbyok=true", 200)
 		check("follower with its own code", "?standbycode=298", 298)
+
 		r.node.change(func(n *node) { n.leader = "" })
 		check("no leader", "?standbyok=true", 503)
+
 		fresh := newRigWith(t, lessortest.Options{Uninitialized: true})
 		for what, c := range map[string]struct {
 			method, path string
@@ -283,6 +303,7 @@ func TestHealthStatuses(t *testing.T) {
 			}
 			want(t, what, fresh.call(c.method, c.path, "x", ""), c.status)
 		}
+
 		made := fresh.call("PUT", "sys/init", "", "")
 		want(t, "initialize", made, 200)
 		want(t, "health after that", fresh.call("GET", "sys/health", "", ""), 200)
@@ -296,6 +317,7 @@ func TestSnapshotArchive(t *testing.T) {
 		r := newRig(t)
 		got := r.root("GET", "sys/storage/raft/snapshot", "")
 		want(t, "snapshot", got, 200)
+
 		unzipped, err := gzip.NewReader(strings.NewReader(got.text))
 		if err != nil {
 			t.Fatal(err)
@@ -313,16 +335,21 @@ func TestSnapshotArchive(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for _, name := range []string{"meta.json", "state.bin"} {
 			sum := sha256.Sum256(files[name])
 			if line := hex.EncodeToString(sum[:]) + "  " + name; !strings.Contains(string(files["SHA256SUMS"]), line) {
 				t.Errorf("SHA256SUMS lacks %q:\n%s", line, files["SHA256SUMS"])
 			}
 		}
+
 		// Vault's clients regard an archive without this file as truncated.
-		if len(files["SHA256SUMS.sealed"]) == 0 || bytes.Equal(files["SHA256SUMS.sealed"], files["SHA256SUMS"]) {
-			t.Errorf("SHA256SUMS.sealed is %q, want the checksums, sealed", files["SHA256SUMS.sealed"])
+		if len(files["SHA256SUMS.sealed"]) == 0 {
+			t.Error("SHA256SUMS.sealed is missing or empty")
+		} else if bytes.Equal(files["SHA256SUMS.sealed"], files["SHA256SUMS"]) {
+			t.Errorf("SHA256SUMS.sealed is %q, want the checksums sealed, not plain", files["SHA256SUMS.sealed"])
 		}
+
 		if err := fsm.New().Restore(bytes.NewReader(files["state.bin"])); err != nil {
 			t.Errorf("state.bin: %v", err)
 		}
@@ -334,8 +361,11 @@ func TestStateHash(t *testing.T) {
 		r := newRig(t)
 		index, hash := r.State.Hash()
 		got := r.root("GET", "sys/internal/state-hash", "")
-		if fmt.Sprint(got.body["applied_index"]) != fmt.Sprint(index) || got.str("hash") != hash {
-			t.Errorf("got %s, want index %d and hash %s", got.text, index, hash)
+		if fmt.Sprint(got.body["applied_index"]) != fmt.Sprint(index) {
+			t.Errorf("applied_index = %v, want %d", got.body["applied_index"], index)
+		}
+		if got.str("hash") != hash {
+			t.Errorf("hash = %q, want %s", got.str("hash"), hash)
 		}
 	})
 }
@@ -345,13 +375,19 @@ func TestTidy(t *testing.T) {
 		r := newRig(t)
 		got := r.root("POST", "sys/leases/tidy", "")
 		want(t, "tidy", got, 202)
-		if w := fmt.Sprint(got.body["warnings"]); !strings.Contains(w, "Tidy operation successfully started.") || got.body["data"] != nil {
-			t.Errorf("got %s, want the warning and no data", got.text)
+		if w := fmt.Sprint(got.body["warnings"]); !strings.Contains(w, "Tidy operation successfully started.") {
+			t.Errorf("got %s, want the warning that it has started", got.text)
+		}
+		if got.body["data"] != nil {
+			t.Errorf("got %s, want no data", got.text)
 		}
 		want(t, "with GET", r.root("GET", "sys/leases/tidy", ""), 405)
 		job := r.root("GET", "sys/leases/jobs/"+got.header.Get("X-Leasehold-Job"), "")
-		if job.data()["cause"] != "tidy" || job.data()["state"] != "sweeping" {
-			t.Errorf("got %s, want the job of tidy", job.text)
+		if job.data()["cause"] != "tidy" {
+			t.Errorf("got the job %s, want the cause tidy", job.text)
+		}
+		if job.data()["state"] != "sweeping" {
+			t.Errorf("got the job %s, want the state sweeping", job.text)
 		}
 	})
 }
@@ -363,8 +399,12 @@ func TestJobsArePaced(t *testing.T) {
 		job := "sys/leases/jobs/" + r.root("PUT", "sys/leases/revoke-prefix/lease", "").header.Get("X-Leasehold-Job")
 		r.root("POST", job, `{"paused":true}`)
 		got := r.root("POST", job, `{"rate":"50"}`)
-		if d := got.data(); d["paused"] != true || fmt.Sprint(d["rate"]) != "50" {
-			t.Errorf("got %s, want a paused job with a rate", got.text)
+		d := got.data()
+		if d["paused"] != true {
+			t.Errorf("got %s, want a paused job", got.text)
+		}
+		if fmt.Sprint(d["rate"]) != "50" {
+			t.Errorf("got %s, want a rate of 50", got.text)
 		}
 		for _, body := range []string{`{}`, `{"rate":-1}`, `{"paused":"perhaps"}`} {
 			want(t, body, r.root("POST", job, body), 400)
@@ -395,6 +435,7 @@ func TestT22_ConnectionsAreCapped(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		var first net.Conn
 		for range httpapi.MaxConns {
 			connect()
@@ -403,6 +444,7 @@ func TestT22_ConnectionsAreCapped(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		connect()
 		next := make(chan error, 1)
 		go func() {
@@ -413,11 +455,13 @@ func TestT22_ConnectionsAreCapped(t *testing.T) {
 		if len(next) > 0 {
 			t.Fatalf("one connection too many was accepted: %v", <-next)
 		}
+
 		first.Close()
 		first.Close() // closing it twice must free only one place
 		if err := <-next; err != nil {
 			t.Fatalf("after one was closed: %v", err)
 		}
+
 		l.Close()
 		if _, err := l.Accept(); err == nil {
 			t.Error("a closed listener accepts")
