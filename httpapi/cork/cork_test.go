@@ -59,6 +59,7 @@ func TestWrites(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &socket{room: len(large)}
 			c, ctx := accept(t, s)
+
 			for step := range strings.FieldsSeq(steps) {
 				switch step {
 				case "cork":
@@ -74,6 +75,7 @@ func TestWrites(t *testing.T) {
 					clear(p) // TLS reuses its buffer
 				}
 			}
+
 			if !slices.Equal(s.writes, want) {
 				t.Errorf("%.30s: got the writes %.30q, want %.30q", steps, s.writes, want)
 			}

@@ -44,6 +44,7 @@ func TestDecodeObject(t *testing.T) {
 		if _, err := jsoncodec.DecodeObject([]byte(in)); err != nil {
 			got = err.Error()
 		}
+
 		if got != want {
 			t.Errorf("%.60s: got %q, want %q", in, got, want)
 		}
@@ -59,18 +60,21 @@ func FuzzDecodeObject(f *testing.F) {
 	} {
 		f.Add([]byte(s))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := jsoncodec.DecodeObject(data)
 		dec := json.NewDecoder(bytes.NewReader(data))
 		dec.UseNumber()
 		var want map[string]any
 		stdErr := dec.Decode(&want)
+
 		if err == nil {
 			if len(bytes.TrimSpace(data)) > 0 && (stdErr != nil || !reflect.DeepEqual(got, want)) {
 				t.Fatalf("%q: got %v, want %v, %v", data, got, want, stdErr)
 			}
 			return
 		}
+
 		bounds := strings.Contains(err.Error(), "twice") || strings.Contains(err.Error(), "more than") ||
 			strings.Contains(err.Error(), "deeper") || strings.Contains(err.Error(), "UTF-8")
 		if !bounds && stdErr == nil {
@@ -121,6 +125,7 @@ func TestElements(t *testing.T) {
 		{`{"items":[1]} {}`, `error: more than one JSON value: send one object; there is extra data at byte 14`},
 		{`{"items":[1,]}`, `error: invalid character at byte 12`},
 	}
+
 	for _, tt := range tests {
 		list, unknown, err := jsoncodec.Elements([]byte(tt.body), "items", 4)
 		got := string(bytes.Join(list, []byte("|")))
@@ -130,6 +135,7 @@ func TestElements(t *testing.T) {
 		if err != nil {
 			got = "error: " + err.Error()
 		}
+
 		if got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.body, got, tt.want)
 		}

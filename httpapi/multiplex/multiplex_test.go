@@ -92,17 +92,24 @@ func echoing(w http.ResponseWriter, r *http.Request) {
 
 func TestManyRequestsShareAConnection(t *testing.T) {
 	w := startOnLoopback(t, echoing)
+
 	var wg sync.WaitGroup
 	for i := range 200 {
 		wg.Go(func() {
 			status, got, err := w.send(t.Context(), fmt.Sprintf("/a%%2Fb?q=%d", i), strings.Repeat("x", i*100))
 			want := fmt.Sprintf(`POST /a/b ["one" "two"] %d %s`, i, strings.Repeat("x", i*100))
-			if err != nil || status != http.StatusTeapot || got != want {
-				t.Errorf("request %d: got %d, %.80q, %v, want %.80q", i, status, got, err, want)
+			switch {
+			case err != nil:
+				t.Errorf("request %d: %v", i, err)
+			case status != http.StatusTeapot:
+				t.Errorf("request %d: status = %d, want %d", i, status, http.StatusTeapot)
+			case got != want:
+				t.Errorf("request %d: got %.80q, want %.80q", i, got, want)
 			}
 		})
 	}
 	wg.Wait()
+
 	if w.dials != 1 {
 		t.Errorf("%d connections were opened, want 1", w.dials)
 	}
@@ -121,11 +128,22 @@ func TestAResponseHasNothingOfTheOneBefore(t *testing.T) {
 	for _, size := range []int{10, maxKept + 1, 200 << 10, 10} { // also larger than the buffers of both readers
 		text := strings.Repeat("x", size)
 		status, got, err := w.send(t.Context(), "/", text)
-		if err != nil || status != http.StatusTeapot || got != `POST / ["one" "two"]  `+text {
-			t.Errorf("%d bytes: got %d, %d bytes, %v", size, status, len(got), err)
+		switch {
+		case err != nil:
+			t.Errorf("%d bytes: %v", size, err)
+		case status != http.StatusTeapot:
+			t.Errorf("%d bytes: status = %d, want %d", size, status, http.StatusTeapot)
+		case got != `POST / ["one" "two"]  `+text:
+			t.Errorf("%d bytes: got %d bytes, %.80q, want the request's echo", size, len(got), got)
 		}
-		if status, got, err := w.send(t.Context(), "/nothing", ""); err != nil || status != http.StatusOK || got != "" {
-			t.Errorf("after %d bytes: got %d, %.80q, %v, want 200 and no body", size, status, got, err)
+
+		switch status, got, err := w.send(t.Context(), "/nothing", ""); {
+		case err != nil:
+			t.Errorf("after %d bytes: %v", size, err)
+		case status != http.StatusOK:
+			t.Errorf("after %d bytes: status = %d, want 200", size, status)
+		case got != "":
+			t.Errorf("after %d bytes: got %.80q, want no body", size, got)
 		}
 	}
 }
@@ -142,22 +160,31 @@ func TestACallerThatLeavesCancelsItsRequest(t *testing.T) {
 			<-r.Context().Done()
 			close(ended)
 		})
+
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			<-begun
 			cancel()
 		}()
-		if _, _, err := w.send(ctx, "/wait", ""); !errors.Is(err, context.Canceled) || errors.Is(err, ErrNotSent) {
+		if _, _, err := w.send(ctx, "/wait", ""); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v, want that the context ended", err)
+		} else if errors.Is(err, ErrNotSent) {
+			t.Errorf("got %v, want no ErrNotSent for a request that was sent", err)
 		}
+
 		synctest.Wait()
 		select {
 		case <-ended:
 		default:
 			t.Fatal("the handler does not learn that its caller left")
 		}
-		if status, _, err := w.send(t.Context(), "/", ""); status != http.StatusOK || err != nil || w.dials != 1 {
-			t.Errorf("the next request: %d, %v over connection %d, want 200 over the first", status, err, w.dials)
+
+		status, _, err := w.send(t.Context(), "/", "")
+		if status != http.StatusOK || err != nil {
+			t.Errorf("the next request: got %d, %v, want 200", status, err)
+		}
+		if w.dials != 1 {
+			t.Errorf("the next request went over connection %d, want the first", w.dials)
 		}
 	})
 }
@@ -168,6 +195,7 @@ func TestWhatWasNotSentIsSaid(t *testing.T) {
 		release := make(chan struct{})
 		w := start(t, func(http.ResponseWriter, *http.Request) { <-release })
 		defer close(release)
+
 		sent := make(chan error, 1)
 		go func() {
 			_, _, err := w.send(t.Context(), "/", "")
@@ -178,9 +206,12 @@ func TestWhatWasNotSentIsSaid(t *testing.T) {
 		if err := <-sent; err == nil || errors.Is(err, ErrNotSent) {
 			t.Errorf("a request that was sent: got %v, want another error than ErrNotSent", err)
 		}
+
 		w.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no route") }
-		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "no route") {
-			t.Errorf("a host that cannot be reached: got %v, want ErrNotSent and the reason", err)
+		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) {
+			t.Errorf("a host that cannot be reached: got %v, want ErrNotSent", err)
+		} else if !strings.Contains(err.Error(), "no route") {
+			t.Errorf("a host that cannot be reached: got %v, want the reason, no route", err)
 		}
 	})
 }
@@ -196,6 +227,7 @@ func TestShutdownLosesNothing(t *testing.T) {
 		if _, _, err := w.send(t.Context(), "/", ""); err != nil { // opens the connection
 			t.Fatal(err)
 		}
+
 		var wg sync.WaitGroup
 		for i := range 20 {
 			wg.Go(func() {
@@ -212,6 +244,7 @@ func TestShutdownLosesNothing(t *testing.T) {
 				}
 			})
 		}
+
 		time.Sleep(50 * time.Millisecond)
 		if err := w.server.Shutdown(t.Context()); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -227,7 +260,9 @@ func TestFaultsOfHandlers(t *testing.T) {
 			t.Errorf("got %v, want errAborted", err)
 		}
 		w.serve(t, http.HandlerFunc(echoing)) // a server that knows nothing of this protocol
-		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "not upgraded") {
+		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) {
+			t.Errorf("got %v, want ErrNotSent", err)
+		} else if !strings.Contains(err.Error(), "not upgraded") {
 			t.Errorf("got %v, want that the connection was not upgraded", err)
 		}
 	})
@@ -241,19 +276,27 @@ func FuzzDecode(f *testing.F) {
 	w := &recorder{header: http.Header{"A": {"b", "c"}}}
 	fmt.Fprint(w, "text")
 	f.Add(w.encode(nil))
+
 	f.Fuzz(func(t *testing.T, content []byte) {
 		if resp, err := decodeResponse(string(content)); err == nil && resp.Body == nil {
 			t.Error("a response without a body")
 		}
+
 		got, err := decodeRequest(string(content))
 		if err != nil {
 			return
 		}
 		text, _ := io.ReadAll(got.Body)
 		again, err := decodeRequest(string(encodeRequest(nil, &got, text)))
-		if err != nil || again.Method != got.Method ||
-			again.URL.RequestURI() != got.URL.RequestURI() || len(again.Header) != len(got.Header) {
-			t.Errorf("decoded %+v, and encoded again %+v, %v", got, again, err)
+		switch {
+		case err != nil:
+			t.Errorf("decoded %+v, and encoded again: %v", got, err)
+		case again.Method != got.Method:
+			t.Errorf("encoded again, the method is %q, want %q", again.Method, got.Method)
+		case again.URL.RequestURI() != got.URL.RequestURI():
+			t.Errorf("encoded again, the URI is %q, want %q", again.URL.RequestURI(), got.URL.RequestURI())
+		case len(again.Header) != len(got.Header):
+			t.Errorf("encoded again, the header is %v, want %v", again.Header, got.Header)
 		}
 	})
 }
@@ -264,6 +307,7 @@ func BenchmarkCalls(b *testing.B) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, `{"lease_duration":3600}`)
 	})
+
 	for _, name := range []string{"multiplex", "HTTP/1.1", "HTTP/2"} {
 		b.Run(name, func(b *testing.B) {
 			w := startOnLoopback(b, handler)
@@ -281,6 +325,7 @@ func BenchmarkCalls(b *testing.B) {
 				standard.Protocols.SetUnencryptedHTTP2(name == "HTTP/2")
 				transport = standard
 			}
+
 			b.SetParallelism(32)
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {

@@ -18,6 +18,7 @@ func TestWhichRulesCount(t *testing.T) {
 			Kind: fsm.RateLimit, Name: name, Namespace: ns, MountID: mount, Path: path, Role: role, Rate: 1, Interval: time.Second,
 		}
 	}
+
 	all, team, extra := rule("all", "", "", "", ""), rule("team", "t", "", "", ""), rule("extra", "", "kv", "", "")
 	all.Inheritable, team.Inheritable, extra.Additive = true, true, true
 	x := ratelimit.NewIndex(fsm.QuotaConfig{ExemptPaths: []string{"sys/health"}, AbsoluteExemptPaths: []string{"t/free/*"}},
@@ -25,6 +26,7 @@ func TestWhichRulesCount(t *testing.T) {
 			rule("mount", "", "kv", "", ""), rule("exact", "", "kv", "app/x", ""),
 			rule("glob", "", "kv", "app/*", ""), rule("long", "", "kv", "app/x*", ""),
 			rule("role", "", "jwt", "", "ci"), rule("jwt", "", "jwt", "", ""), rule("sub", "s", "", "", "")})
+
 	for _, c := range []struct {
 		r    ratelimit.Request
 		want string
@@ -62,27 +64,35 @@ func TestAnHourLastsAnHour(t *testing.T) {
 	q := &fsm.Quota{Name: "q", Rate: 2.9, Interval: time.Hour}
 	blocking := &fsm.Quota{Name: "b", Rate: 1, Interval: time.Second, BlockInterval: time.Minute}
 	var c ratelimit.Counts
+
 	now, allowed := time.Unix(1000, 0), 0
 	for i := range 5 * 360 {
 		c.Take([]ratelimit.Count{{Rule: q, Group: fmt.Sprint(i)}}, now)
 		if a := c.Take([]ratelimit.Count{{Rule: q, Group: "busy"}}, now); a.Allowed {
 			allowed++
 		} else if a.Reset <= 0 || a.Reset > time.Hour {
-			t.Fatalf("refused for %s", a.Reset)
+			t.Fatalf("refused for %s, want more than 0 and an hour at most", a.Reset)
 		}
 		now = now.Add(10 * time.Second)
 	}
 	if allowed != 10 {
 		t.Errorf("%d requests in five hours, want 10", allowed)
 	}
+
 	take := func() ratelimit.Decision { return c.Take([]ratelimit.Count{{Rule: blocking}}, now) }
-	if !take().Allowed || take().Allowed {
-		t.Error("want one request in a second")
+	if !take().Allowed {
+		t.Error("the first request in a second is refused")
+	} else if take().Allowed {
+		t.Error("the second request in a second is allowed")
 	}
+
 	now = now.Add(59 * time.Second)
-	if a := take(); a.Allowed || !a.Blocked {
-		t.Errorf("after 59 s of 60: %+v, want it blocked", a)
+	if a := take(); a.Allowed {
+		t.Errorf("after 59 s of 60: got %+v, want it refused", a)
+	} else if !a.Blocked {
+		t.Errorf("after 59 s of 60: got %+v, want it blocked", a)
 	}
+
 	now = now.Add(time.Second)
 	if !take().Allowed {
 		t.Error("the block lasts too long")
@@ -94,6 +104,7 @@ func TestARateOfTheCluster(t *testing.T) {
 	q := &fsm.Quota{Name: "q", Rate: 100, Interval: time.Minute, Cluster: true}
 	nodes := [3]ratelimit.Counts{}
 	now, allowed := time.Unix(1000, 0), 0
+
 	for round := range 200 {
 		leader := round / 100
 		for i := range nodes {
@@ -109,6 +120,7 @@ func TestARateOfTheCluster(t *testing.T) {
 		}
 		now = now.Add(250 * time.Millisecond)
 	}
+
 	if allowed < 100 || allowed > 105 {
 		t.Errorf("three nodes allowed %d requests, want 100 and at most what came between two exchanges", allowed)
 	}

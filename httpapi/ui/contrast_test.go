@@ -22,6 +22,7 @@ func TestContrast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	themes := map[string]map[string]string{}
 	for _, m := range rule.FindAllStringSubmatch(string(css), -1) {
 		colours := map[string]string{}
@@ -32,13 +33,18 @@ func TestContrast(t *testing.T) {
 			themes[strings.TrimSpace(m[1])] = colours
 		}
 	}
+
 	light, dark, chosen := themes[":root"], themes[`:root:not([data-theme="light"])`], themes[`:root[data-theme="dark"]`]
-	if len(light) < 12 || len(dark) != len(light) {
-		t.Fatalf("%d colours of the light theme and %d of the dark one", len(light), len(dark))
+	if len(light) < 12 {
+		t.Fatalf("the light theme has %d colours, want 12 or more", len(light))
+	}
+	if len(dark) != len(light) {
+		t.Fatalf("the dark theme has %d colours, want the %d of the light one", len(dark), len(light))
 	}
 	if !maps.Equal(dark, chosen) {
 		t.Errorf("the dark theme of the system and the chosen one differ: %v and %v", dark, chosen)
 	}
+
 	type pair struct {
 		front string
 		backs []string
@@ -54,6 +60,7 @@ func TestContrast(t *testing.T) {
 		{"edge", []string{"ground", "surface"}, 3},
 		{"accent", []string{"accent-soft"}, 3},
 	}
+
 	for name, colours := range map[string]map[string]string{"light": light, "dark": dark} {
 		for _, p := range pairs {
 			for _, back := range p.backs {
@@ -64,6 +71,7 @@ func TestContrast(t *testing.T) {
 			}
 		}
 	}
+
 	if got := contrast(t, "#ffffff", "#000000"); math.Abs(got-21) > 0.01 {
 		t.Errorf("white on black has %.2f, want 21: the formula is wrong", got)
 	}

@@ -11,6 +11,7 @@ import (
 // nowhere else.
 func TestReturn(t *testing.T) {
 	h := ui.Handler(http.NotFoundHandler())
+
 	for path, want := range map[string]string{
 		"/ui/vault/auth/oidc/oidc/callback?state=a%2Bb&code=c":             "/ui/#/signed-in?code=c&state=a%2Bb",
 		"/ui/vault/auth/acme/sso/oidc/callback?error=no%23%0d%0aX:+y&code": "/ui/#/signed-in?code=&error=no%23%0D%0AX%3A+y",
@@ -18,11 +19,20 @@ func TestReturn(t *testing.T) {
 	} {
 		w := fetch(h, "GET", path)
 		got := w.Header().Get("Location")
-		if w.Code != http.StatusSeeOther || got != want || w.Header().Get("Cache-Control") != "no-store" ||
-			w.Header().Get("Referrer-Policy") != "no-referrer" {
-			t.Errorf("%s: %d to %q, want %q; %v", path, w.Code, got, want, w.Header())
+		if w.Code != http.StatusSeeOther {
+			t.Errorf("%s: status = %d, want 303", path, w.Code)
+		}
+		if got != want {
+			t.Errorf("%s: location = %q, want %q", path, got, want)
+		}
+		if w.Header().Get("Cache-Control") != "no-store" {
+			t.Errorf("%s: got the headers %v, want Cache-Control no-store", path, w.Header())
+		}
+		if w.Header().Get("Referrer-Policy") != "no-referrer" {
+			t.Errorf("%s: got the headers %v, want Referrer-Policy no-referrer", path, w.Header())
 		}
 	}
+
 	if w := fetch(h, "POST", "/ui/vault/auth/oidc/oidc/callback"); w.Code != http.StatusMethodNotAllowed {
 		t.Errorf("a POST gets %d", w.Code)
 	}

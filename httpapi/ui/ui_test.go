@@ -39,8 +39,11 @@ func eachFile(t *testing.T, each func(name, text string)) {
 		each(filepath.ToSlash(path), string(text))
 		return err
 	})
-	if err != nil || n < 10 {
-		t.Fatalf("%d files of the page, %v", n, err)
+	if err != nil {
+		t.Fatalf("read the files of the page: %v", err)
+	}
+	if n < 10 {
+		t.Fatalf("found %d files of the page, want 10 or more", n)
 	}
 }
 
@@ -51,9 +54,12 @@ func TestFiles(t *testing.T) {
 		if name == "index.html" || name == "js/main.js" { // bundled files differ: TestVersions and TestOneScript check them
 			text = w.Body.String()
 		}
-		if w.Code != 200 || w.Body.String() != text {
-			t.Errorf("%s: %d and %d bytes, want 200 and the %d of the file", name, w.Code, w.Body.Len(), len(text))
+		if w.Code != 200 {
+			t.Errorf("%s: status = %d, want 200", name, w.Code)
+		} else if w.Body.String() != text {
+			t.Errorf("%s: got %d bytes, want the %d of the file", name, w.Body.Len(), len(text))
 		}
+
 		for header, want := range map[string]string{
 			"Content-Security-Policy": "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
 			"X-Content-Type-Options":  "nosniff", "Referrer-Policy": "no-referrer", "Cache-Control": "no-cache",
@@ -62,14 +68,21 @@ func TestFiles(t *testing.T) {
 				t.Errorf("%s: %s is %q, want %q", name, header, got, want)
 			}
 		}
+
 		tag := w.Header().Get("Etag")
 		again := fetch(h, "GET", "/ui/"+name, "If-None-Match", `"other", `+tag)
-		if tag == "" || again.Code != 304 || again.Body.Len() != 0 {
-			t.Errorf("%s asked again with %s: %d and %d bytes, want 304 and none", name, tag, again.Code, again.Body.Len())
+		switch {
+		case tag == "":
+			t.Errorf("%s has no Etag", name)
+		case again.Code != 304:
+			t.Errorf("%s asked again with %s: status = %d, want 304", name, tag, again.Code)
+		case again.Body.Len() != 0:
+			t.Errorf("%s asked again with %s: got %d bytes, want none", name, tag, again.Body.Len())
 		}
 		if other := fetch(h, "GET", "/ui/"+name, "If-None-Match", `"other"`); other.Code != 200 {
 			t.Errorf("%s asked with another tag: %d, want 200", name, other.Code)
 		}
+
 		packed := fetch(h, "GET", "/ui/"+name, "Accept-Encoding", "br;q=1.0, gzip;q=0.8")
 		r, err := gzip.NewReader(packed.Body)
 		if err != nil {
@@ -79,15 +92,23 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s unpacked: %d bytes, %v, want %d", name, len(plain), err, len(text))
 		}
 	})
-	if w := fetch(h, "GET", "/ui/"); w.Code != 200 || !strings.Contains(w.Body.String(), "<!doctype html>") ||
-		w.Header().Get("Content-Type") != "text/html; charset=utf-8" {
-		t.Errorf("/ui/ answers %d %s", w.Code, w.Header().Get("Content-Type"))
+
+	switch w := fetch(h, "GET", "/ui/"); {
+	case w.Code != 200:
+		t.Errorf("/ui/: status = %d, want 200", w.Code)
+	case !strings.Contains(w.Body.String(), "<!doctype html>"):
+		t.Errorf("/ui/: got %.80q, want an HTML document", w.Body.String())
+	case w.Header().Get("Content-Type") != "text/html; charset=utf-8":
+		t.Errorf("/ui/: content type = %q, want HTML in UTF-8", w.Header().Get("Content-Type"))
 	}
+
 	if w := fetch(h, "GET", "/ui/", "Accept-Encoding", "gzip;q=0"); w.Header().Get("Content-Encoding") != "" {
 		t.Error("/ui/ is packed for a client that refuses it")
 	}
-	if w := fetch(h, "HEAD", "/ui/"); w.Code != 200 || w.Body.Len() != 0 {
-		t.Errorf("HEAD /ui/: %d and %d bytes, want 200 and none", w.Code, w.Body.Len())
+	if w := fetch(h, "HEAD", "/ui/"); w.Code != 200 {
+		t.Errorf("HEAD /ui/: status = %d, want 200", w.Code)
+	} else if w.Body.Len() != 0 {
+		t.Errorf("HEAD /ui/: got %d bytes, want none", w.Body.Len())
 	}
 }
 
@@ -99,21 +120,35 @@ func TestVersions(t *testing.T) {
 	if got := index.Header().Get("Cache-Control"); got != "no-cache" {
 		t.Errorf("the index has Cache-Control %q, want no-cache", got)
 	}
+
 	found := regexp.MustCompile(`(?:href|src)="([0-9a-f]{16})/([^"]+)"`).FindAllStringSubmatch(index.Body.String(), -1)
 	if len(found) < 4 {
 		t.Fatalf("the index names %d files of a version:\n%s", len(found), index.Body)
 	}
 	version := found[0][1]
+
 	for _, m := range found {
 		w := fetch(h, "GET", "/ui/"+m[1]+"/"+m[2])
-		if got := w.Header().Get("Cache-Control"); w.Code != 200 || m[1] != version || got != "public, max-age=31536000, immutable" {
-			t.Errorf("%s: %d, version %s, Cache-Control %q", m[2], w.Code, m[1], got)
+		switch got := w.Header().Get("Cache-Control"); {
+		case w.Code != 200:
+			t.Errorf("%s: status = %d, want 200", m[2], w.Code)
+		case m[1] != version:
+			t.Errorf("%s: version = %s, want %s", m[2], m[1], version)
+		case got != "public, max-age=31536000, immutable":
+			t.Errorf("%s: Cache-Control = %q, want it public and immutable for a year", m[2], got)
 		}
+
 		other := fetch(h, "GET", "/ui/0123456789abcdef/"+m[2])
-		if got := other.Header().Get("Cache-Control"); other.Code != 200 || got != "no-store" || other.Body.String() != w.Body.String() {
-			t.Errorf("%s of another version: %d, Cache-Control %q, %d bytes", m[2], other.Code, got, other.Body.Len())
+		switch got := other.Header().Get("Cache-Control"); {
+		case other.Code != 200:
+			t.Errorf("%s of another version: status = %d, want 200", m[2], other.Code)
+		case got != "no-store":
+			t.Errorf("%s of another version: Cache-Control = %q, want no-store", m[2], got)
+		case other.Body.String() != w.Body.String():
+			t.Errorf("%s of another version: got %d bytes, want the same %d", m[2], other.Body.Len(), w.Body.Len())
 		}
 	}
+
 	for _, path := range []string{
 		version + "/index.html", version + "/", version, version + "/none.js", version + "/" + version + "/style.css",
 	} {
