@@ -21,6 +21,7 @@ func TestRoute(t *testing.T) {
 			query, change, issue = backend.Query, backend.Change, backend.Issue
 			none, verb           = backend.Class(100), backend.Class(101) // unknown path; known path without this operation
 		)
+
 		for path, want := range map[string][4]backend.Class{ // read, list, write, delete
 			"config/root":        {query, verb, change, verb},
 			"config/lease":       {query, verb, change, verb},
@@ -50,6 +51,7 @@ func TestRoute(t *testing.T) {
 func TestConfigRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
+
 		m.write("config/root",
 			map[string]any{"username_template": "{{.DisplayName}}", "max_retries": "5", "sts_endpoint": "http://[::1]:4566"})
 		want := map[string]any{
@@ -59,10 +61,19 @@ func TestConfigRoot(t *testing.T) {
 		if got := m.read("config/root"); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
+
 		resp, err := m.handle(backend.Write, "config/root", map[string]any{"iam_endpoint": "http://iam.example.com", "what": 1})
-		if err != nil || resp == nil || len(resp.Warnings) != 2 || !strings.Contains(resp.Warnings[0], "plain http") {
-			t.Errorf("plain http: %v, %v; want warnings of it and of the unknown field", resp, err)
+		switch {
+		case err != nil:
+			t.Errorf("plain http: %v", err)
+		case resp == nil:
+			t.Error("plain http: got no response, want warnings")
+		case len(resp.Warnings) != 2:
+			t.Errorf("plain http: warnings = %q, want one of it and one of the unknown field", resp.Warnings)
+		case !strings.Contains(resp.Warnings[0], "plain http"):
+			t.Errorf("plain http: first warning = %q, want it to name plain http", resp.Warnings[0])
 		}
+
 		for _, test := range []struct {
 			params map[string]any
 			want   string
@@ -81,10 +92,14 @@ func TestConfigRoot(t *testing.T) {
 			{map[string]any{"username_template": "{{range .X}}{{end}}"}, "username_template: "},
 		} {
 			_, err := m.handle(backend.Write, "config/root", test.params)
-			if code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
+			if code(err) != lease.Invalid {
+				t.Errorf("%v: code of %v = %v, want Invalid", test.params, err, code(err))
+			}
+			if !strings.Contains(message(err), test.want) {
 				t.Errorf("%v: got %v, want %q", test.params, err, test.want)
 			}
 		}
+
 		if got := m.read("config/root")["access_key"]; got != m.server.Key.ID {
 			t.Errorf("what was refused has changed the key to %v", got)
 		}
@@ -97,14 +112,21 @@ func TestAnotherKeyWhileUsersAreLeased(t *testing.T) {
 		for key, want := range map[string]int{m.server.Key.ID: 0, "AKIAOTHER": 1} {
 			req := m.request(backend.Write, "config/root", map[string]any{"access_key": key, "secret_key": m.server.Key.Secret})
 			req.Live = func(role string) int { return map[string]int{"": 7}[role] }
+
 			resp, err := m.engine.Handle(t.Context(), req)
 			got := 0
 			if resp != nil {
 				got = len(resp.Warnings)
 			}
-			if err != nil || got != want || (want == 1 && !strings.Contains(resp.Warnings[0], "7 leases")) {
-				t.Errorf("key %s: %v, %v; want %d warnings", key, resp, err, want)
+			switch {
+			case err != nil:
+				t.Errorf("key %s: %v", key, err)
+			case got != want:
+				t.Errorf("key %s: got %v, want %d warnings", key, resp, want)
+			case want == 1 && !strings.Contains(resp.Warnings[0], "7 leases"):
+				t.Errorf("key %s: warning = %q, want it to count 7 leases", key, resp.Warnings[0])
 			}
+
 			m.point(m.server)
 		}
 	})
@@ -114,6 +136,7 @@ func TestNothingIsConfigured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		m.store = emptyStore()
+
 		for _, path := range []string{"config/root", "config/lease", "roles/none"} {
 			if resp, err := m.handle(backend.Read, path, nil); resp != nil || err != nil {
 				t.Errorf("read %s: %v, %v; want nothing", path, resp, err)
@@ -122,6 +145,7 @@ func TestNothingIsConfigured(t *testing.T) {
 		if resp, err := m.handle(backend.List, "roles", nil); resp != nil || err != nil {
 			t.Errorf("list roles: %v, %v; want nothing", resp, err)
 		}
+
 		m.write("roles/r", fullRole)
 		_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/r", nil))
 		if !strings.Contains(message(err), "config/root is missing") {
@@ -130,6 +154,7 @@ func TestNothingIsConfigured(t *testing.T) {
 		if _, err := m.rotate(); !strings.Contains(message(err), "config/root is missing") {
 			t.Errorf("rotating nothing: %v", err)
 		}
+
 		if items := m.inventory(); items != nil {
 			t.Errorf("inventory: %v", items)
 		}
@@ -140,26 +165,42 @@ func TestNothingIsConfigured(t *testing.T) {
 func TestConfigLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
+
 		for want, params := range map[string]map[string]any{
 			"'lease' is a required parameter":               {"lease_max": "1h"},
 			"'lease_max' is a required parameter":           {"lease": "1h"},
 			`Invalid lease: time: invalid duration "x"`:     {"lease": "x", "lease_max": "1h"},
 			`Invalid lease_max: time: invalid duration "y"`: {"lease": "1h", "lease_max": "y"},
 		} {
-			if _, err := m.handle(backend.Write, "config/lease", params); code(err) != lease.Invalid || message(err) != want {
+			_, err := m.handle(backend.Write, "config/lease", params)
+			if code(err) != lease.Invalid {
+				t.Errorf("%v: code of %v = %v, want Invalid", params, err, code(err))
+			}
+			if message(err) != want {
 				t.Errorf("%v: got %v, want %q", params, err, want)
 			}
 		}
 		if _, err := m.handle(backend.Write, "config/lease", map[string]any{"lease": "2h", "lease_max": "1h"}); code(err) != lease.Invalid {
 			t.Errorf("longer than its maximum: %v", err)
 		}
+
 		m.write("config/lease", map[string]any{"lease": "30m", "lease_max": json.Number("43200")})
 		if got, want := m.read("config/lease"), (map[string]any{"lease": "30m0s", "lease_max": "12h0m0s"}); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
+
 		plan := m.prepare("creds/full", map[string]any{"ttl": "5m"}).plan
-		if plan.TTL != 5*time.Minute || plan.DefaultTTL != 30*time.Minute || plan.MaxTTL != 12*time.Hour || !plan.Renewable {
-			t.Errorf("the plan's times are %v, %v, %v, renewable %v", plan.TTL, plan.DefaultTTL, plan.MaxTTL, plan.Renewable)
+		if plan.TTL != 5*time.Minute {
+			t.Errorf("the plan's TTL = %v, want 5m", plan.TTL)
+		}
+		if plan.DefaultTTL != 30*time.Minute {
+			t.Errorf("the plan's default TTL = %v, want 30m", plan.DefaultTTL)
+		}
+		if plan.MaxTTL != 12*time.Hour {
+			t.Errorf("the plan's maximum TTL = %v, want 12h", plan.MaxTTL)
+		}
+		if !plan.Renewable {
+			t.Error("the plan is not renewable")
 		}
 	})
 }
@@ -167,6 +208,7 @@ func TestConfigLease(t *testing.T) {
 func TestRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
+
 		want := map[string]any{
 			"credential_type": "iam_user", "policy_arns": []string{readOnly, billing}, "role_arns": []string{}, "policy_document": document,
 			"iam_groups": []string{"staff"}, "iam_tags": map[string]string{"team": "ops"}, "default_sts_ttl": int64(0),
@@ -176,23 +218,34 @@ func TestRoles(t *testing.T) {
 		if got := m.read("roles/full"); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v\nwant %v", got, want)
 		}
+
 		// Fields that are not sent stay unchanged, fields that are sent empty are cleared, and policy documents are stored without
 		// white space.
 		m.write("roles/full", map[string]any{"policy_document": "{\n \"Statement\": [ ] }", "iam_groups": "", "user_path": ""})
 		got := m.read("roles/full")
-		if got["policy_document"] != `{"Statement":[]}` || len(got["iam_groups"].([]string)) != 0 || got["user_path"] != "" ||
-			!slices.Equal(got["policy_arns"].([]string), []string{readOnly, billing}) {
-			t.Errorf("after a change: %v", got)
+		if got["policy_document"] != `{"Statement":[]}` {
+			t.Errorf("policy_document after a change = %q, want it without white space", got["policy_document"])
 		}
+		if len(got["iam_groups"].([]string)) != 0 {
+			t.Errorf("iam_groups after a change = %v, want none", got["iam_groups"])
+		}
+		if got["user_path"] != "" {
+			t.Errorf("user_path after a change = %q, want none", got["user_path"])
+		}
+		if !slices.Equal(got["policy_arns"].([]string), []string{readOnly, billing}) {
+			t.Errorf("policy_arns after a change = %v, want %s and %s as before", got["policy_arns"], readOnly, billing)
+		}
+
 		resp, err := m.handle(backend.List, "roles", nil)
 		if err != nil || !reflect.DeepEqual(resp.Data["keys"], []string{"deploy", "full"}) {
-			t.Errorf("list: %v, %v", resp, err)
+			t.Errorf("list: got %v, %v; want the keys deploy and full", resp, err)
 		}
+
 		if _, err := m.handle(backend.Delete, "roles/full", nil); err != nil {
 			t.Error(err)
 		}
 		if resp, err := m.handle(backend.Read, "roles/full", nil); resp != nil || err != nil {
-			t.Errorf("after its deletion: %v, %v", resp, err)
+			t.Errorf("after its deletion: got %v, %v; want nothing", resp, err)
 		}
 	})
 }
@@ -204,6 +257,7 @@ func TestRolesAreChecked(t *testing.T) {
 		for i := range many {
 			many[i] = readOnly
 		}
+
 		for _, test := range []struct {
 			params string
 			want   string
@@ -256,10 +310,14 @@ func TestRolesAreChecked(t *testing.T) {
 				}
 			}
 			_, err := m.handle(backend.Write, "roles/r", params)
-			if code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
+			if code(err) != lease.Invalid {
+				t.Errorf("%s: code of %v = %v, want Invalid", test.params, err, code(err))
+			}
+			if !strings.Contains(message(err), test.want) {
 				t.Errorf("%s: got %v, want %q", test.params, err, test.want)
 			}
 		}
+
 		for name, params := range map[string]map[string]any{
 			"too many ARNs": {"credential_type": "iam_user", "policy_arns": many},
 			"a long policy": {"credential_type": "iam_user", "policy_document": `{"a":"` + strings.Repeat("x", 30<<10) + `"}`},
@@ -269,13 +327,15 @@ func TestRolesAreChecked(t *testing.T) {
 				t.Errorf("%s: got %v, want it refused", name, err)
 			}
 		}
+
 		for _, name := range []string{strings.Repeat("x", 129), "a b", ".."} {
 			if _, err := m.handle(backend.Write, "roles/"+name, fullRole); code(err) != lease.Invalid {
 				t.Errorf("a role named %.20q: got %v, want it refused", name, err)
 			}
 		}
+
 		if resp, err := m.handle(backend.Read, "roles/r", nil); resp != nil || err != nil {
-			t.Errorf("what was refused is there: %v, %v", resp, err)
+			t.Errorf("the role that was refused: got %v, %v; want nothing", resp, err)
 		}
 	})
 }
@@ -284,13 +344,20 @@ func TestRolesAreChecked(t *testing.T) {
 func TestDeprecatedRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
+
 		write := func(name string, params map[string]any) {
 			t.Helper()
 			resp, err := m.handle(backend.Write, "roles/"+name, params)
-			if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "deprecated") {
-				t.Fatalf("%s: %v, %v; want a warning", name, resp, err)
+			switch {
+			case err != nil:
+				t.Fatalf("%s: %v", name, err)
+			case resp == nil:
+				t.Fatalf("%s: got no response, want a warning", name)
+			case len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "deprecated"):
+				t.Fatalf("%s: warnings = %q, want one that says deprecated", name, resp.Warnings)
 			}
 		}
+
 		kind := func(path string) string {
 			t.Helper()
 			var leaseData struct{ Type string }
@@ -299,13 +366,23 @@ func TestDeprecatedRoles(t *testing.T) {
 			}
 			return leaseData.Type
 		}
+
 		write("policy", map[string]any{"policy": document})
-		if got := m.read("roles/policy"); got["credential_type"] != "iam_user,federation_token" || got["policy_document"] != document {
-			t.Errorf("policy: %v", got)
+		got := m.read("roles/policy")
+		if got["credential_type"] != "iam_user,federation_token" {
+			t.Errorf("policy: credential_type = %v, want iam_user,federation_token", got["credential_type"])
 		}
-		if user, token := kind("creds/policy"), kind("sts/policy"); user != "iam_user" || token != "federation_token" {
-			t.Errorf("policy: creds makes %s, sts %s", user, token)
+		if got["policy_document"] != document {
+			t.Errorf("policy: policy_document = %v, want %s", got["policy_document"], document)
 		}
+		user, token := kind("creds/policy"), kind("sts/policy")
+		if user != "iam_user" {
+			t.Errorf("policy: creds makes %s, want iam_user", user)
+		}
+		if token != "federation_token" {
+			t.Errorf("policy: sts makes %s, want federation_token", token)
+		}
+
 		write("arn", map[string]any{"arn": readOnly})
 		if kind("creds/arn") != "iam_user" {
 			t.Error("arn: creds makes no user")
@@ -313,10 +390,16 @@ func TestDeprecatedRoles(t *testing.T) {
 		if _, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "sts/arn", nil)); code(err) != lease.Invalid {
 			t.Errorf("arn: sts answers %v, want it refused", err)
 		}
+
 		write("role", map[string]any{"arn": roleARN})
-		if creds, sts := kind("creds/role"), kind("sts/role"); creds != "assumed_role" || sts != creds {
-			t.Errorf("the arn of a role: creds makes %s, sts %s", creds, sts)
+		creds, sts := kind("creds/role"), kind("sts/role")
+		if creds != "assumed_role" {
+			t.Errorf("the arn of a role: creds makes %s, want assumed_role", creds)
 		}
+		if sts != creds {
+			t.Errorf("the arn of a role: sts makes %s, want %s like creds", sts, creds)
+		}
+
 		write("both", map[string]any{"credential_type": "federation_token", "policy": document})
 		if got := m.read("roles/both"); got["credential_type"] != "federation_token" {
 			t.Errorf("policy with a type: %v", got)
@@ -329,6 +412,7 @@ func TestCredsAreChecked(t *testing.T) {
 		m := newMount(t)
 		m.write("roles/two", map[string]any{"credential_type": "assumed_role", "role_arns": []any{roleARN, roleARN + "2"}})
 		m.write("roles/mfa", map[string]any{"credential_type": "session_token", "mfa_serial_number": "arn:aws:iam::123456789012:mfa/x"})
+
 		for _, test := range []struct {
 			path   string
 			params map[string]any
@@ -346,24 +430,34 @@ func TestCredsAreChecked(t *testing.T) {
 			{"creds/deploy", map[string]any{"ttl": "10m"}, "ttl: 10m0s is shorter"},
 		} {
 			_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, test.path, test.params))
-			if code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
+			if code(err) != lease.Invalid {
+				t.Errorf("%s with %v: code of %v = %v, want Invalid", test.path, test.params, err, code(err))
+			}
+			if !strings.Contains(message(err), test.want) {
 				t.Errorf("%s with %v: got %v, want %q", test.path, test.params, err, test.want)
 			}
 		}
+
 		// A TTL that is too short because of the mount's limits is only detected by Create.
 		l := m.prepare("creds/deploy", nil)
 		_, err := m.engine.Create(t.Context(),
 			&backend.Intent{ExternalName: l.name, TTL: time.Minute, Internal: l.internal, Request: l.req})
-		if code(err) != lease.Invalid || !strings.Contains(message(err), "the minimum of STS is") {
-			t.Errorf("a TTL that was cut: %v", err)
+		if code(err) != lease.Invalid {
+			t.Errorf("a TTL that was cut: code of %v = %v, want Invalid", err, code(err))
 		}
+		if !strings.Contains(message(err), "the minimum of STS is") {
+			t.Errorf("a TTL that was cut: got %v, want the minimum of STS", err)
+		}
+
 		if len(m.server.Calls()) != 0 {
 			t.Errorf("AWS was called: %v", m.server.Calls())
 		}
+
 		var e *lease.Error
-		if err := m.engine.Destroy(t.Context(), &backend.Destruction{Internal: []byte("{"), Store: m.store}); !backend.IsPermanent(err) ||
-			errors.As(err, &e) {
+		if err := m.engine.Destroy(t.Context(), &backend.Destruction{Internal: []byte("{"), Store: m.store}); !backend.IsPermanent(err) {
 			t.Errorf("what the lease kept cannot be read: %v, want a permanent error", err)
+		} else if errors.As(err, &e) {
+			t.Errorf("what the lease kept cannot be read: got the lease.Error %v, want another type", err)
 		}
 	})
 }

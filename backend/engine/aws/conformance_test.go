@@ -22,6 +22,7 @@ func TestConformance(t *testing.T) {
 	backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness {
 		m := newMount(t)
 		m.clock.step.Store(int64(10 * time.Minute))
+
 		return &backendtest.Harness{
 			Backend: m.engine,
 			Request: func() *backend.Request { return m.request(backend.Read, "creds/full", nil) },
@@ -62,8 +63,11 @@ func TestRenewTouchesNothing(t *testing.T) {
 		m.server.Forget()
 		ttl, err := m.engine.Renew(t.Context(),
 			&backend.Renewal{ExternalName: l.name, TTL: time.Hour, Internal: l.internal, Store: m.store})
-		if ttl != 0 || err != nil || len(m.server.Calls()) != 0 {
-			t.Errorf("renew: %v, %v, calls %v; want none", ttl, err, m.server.Calls())
+		if ttl != 0 || err != nil {
+			t.Errorf("renew: got %v, %v; want no TTL and no error", ttl, err)
+		}
+		if len(m.server.Calls()) != 0 {
+			t.Errorf("renew: calls = %v, want none", m.server.Calls())
 		}
 	})
 }
@@ -95,12 +99,14 @@ func TestS12_NoOrphanWhateverStepOfCreateFails(t *testing.T) {
 			t.Fatalf("steps of making a user: %v, want %v", steps, want)
 		}
 	})
+
 	for name, kind := range stepFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				m := newMount(t)
 				m.clock.step.Store(int64(10 * time.Minute))
+
 				for step := range want {
 					for _, times := range []int{1, 0} { // only this step fails, or all steps from this one on
 						if again := m.failCreate(kind, step, times); again != nil {
@@ -123,11 +129,16 @@ func (m *mount) failCreate(kind awstest.Kind, step, times int) *testLease {
 		data, err := m.create(ctx, m.engine, l)
 		cancel()
 		m.server.Heal()
-		if err == nil || data != nil {
+
+		if err == nil {
 			m.Fatalf("step %d: create: got no error though it failed there", step)
+		}
+		if data != nil {
+			m.Fatalf("step %d: create failed with the data %v, want none", step, data)
 		}
 		loans = append(loans, l)
 	}
+
 	// The leader has crashed. The next one knows only the data of the intent and the objects at the target.
 	next := m.node()
 	var listed []string
@@ -141,9 +152,11 @@ func (m *mount) failCreate(kind awstest.Kind, step, times int) *testLease {
 			}
 		}
 	}
+
 	if made := m.lives(loans[1].name); slices.Contains(listed, loans[1].name) != made {
 		m.Fatalf("step %d: the inventory lists %v, at AWS are %v", step, listed, m.names())
 	}
+
 	if err := m.destroy(m.Context(), next, loans[0]); err != nil {
 		m.Fatalf("step %d: destroy: %v", step, err)
 	}
@@ -156,13 +169,28 @@ func (m *mount) mend(l *testLease) {
 	if err != nil {
 		m.Fatalf("create again: %v", err)
 	}
+
 	u := m.user(l.name)
-	if len(u.Keys) != 1 || u.Keys[0].ID != data["access_key"] || len(u.Attached) != 2 || len(u.Groups) != 1 || len(u.Inline) != 1 {
-		m.Fatalf("made again: %+v with the key %v", u, data["access_key"])
+	if len(u.Keys) != 1 || u.Keys[0].ID != data["access_key"] {
+		m.Fatalf("made again: keys = %v, want only %v", u.Keys, data["access_key"])
 	}
+	if len(u.Attached) != 2 {
+		m.Fatalf("made again: attached policies = %v, want two", u.Attached)
+	}
+	if len(u.Groups) != 1 {
+		m.Fatalf("made again: groups = %v, want one", u.Groups)
+	}
+	if len(u.Inline) != 1 {
+		m.Fatalf("made again: inline policies = %v, want one", u.Inline)
+	}
+
 	m.end(l)
-	if left := m.inventory(); len(left) != 0 || len(m.names()) != 0 {
-		m.Fatalf("left are %v, the inventory lists %v", m.names(), left)
+	left := m.inventory()
+	if len(left) != 0 {
+		m.Fatalf("the inventory lists %v, want nothing", left)
+	}
+	if len(m.names()) != 0 {
+		m.Fatalf("users left = %v, want none", m.names())
 	}
 }
 
@@ -182,14 +210,17 @@ func TestS13_DestroyGoesOnWhereItStopped(t *testing.T) {
 			t.Fatalf("steps of ending a user: %v, want %v", steps, want)
 		}
 	})
+
 	for name, kind := range stepFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				m := newMount(t)
 				m.clock.step.Store(int64(10 * time.Minute))
+
 				for step := range want {
 					l, _ := m.issue("creds/full", nil)
+
 					m.server.Plant(awstest.Fault{Kind: kind, Skip: step, Times: 1})
 					ctx, cancel := untilHang(m)
 					err := m.destroy(ctx, m.engine, l)
@@ -198,6 +229,7 @@ func TestS13_DestroyGoesOnWhereItStopped(t *testing.T) {
 					if err == nil || backend.IsPermanent(err) {
 						t.Fatalf("step %d: got %v, want an error that is tried again", step, err)
 					}
+
 					m.end(l)
 					m.end(l) // a repeated destruction succeeds
 				}
@@ -214,6 +246,7 @@ func TestS13_RacingDestroys(t *testing.T) {
 		m.server.AddUser("someone-else")
 		stays, _ := m.issue("creds/full", nil)
 		other := m.node()
+
 		for range 10 {
 			l, data := m.issue("creds/full", nil)
 			first, second := *l, *l
@@ -221,15 +254,18 @@ func TestS13_RacingDestroys(t *testing.T) {
 			var wg sync.WaitGroup
 			wg.Go(func() { errs[0] = m.destroy(t.Context(), m.engine, &first) })
 			wg.Go(func() { errs[1] = m.destroy(t.Context(), other, &second) })
+
 			wg.Wait()
 			if errs[0] != nil && errs[1] != nil {
 				t.Fatalf("both failed: %v", errors.Join(errs[:]...))
 			}
+
 			m.end(l)
 			if callerARN := m.callerARN(data); callerARN != "" {
 				t.Fatalf("the key of %s still works after the user's end", callerARN)
 			}
 		}
+
 		if got := m.names(); !slices.Equal(got, []string{"someone-else", stays.name}) {
 			t.Errorf("left are %v, want the two that nobody ended", got)
 		}
@@ -244,11 +280,13 @@ func TestS12_LateCallsOfACreationThatWasGivenUp(t *testing.T) {
 				m := newMount(t)
 				m.clock.step.Store(int64(10 * time.Minute))
 				l := m.prepare("creds/full", nil)
+
 				m.server.Plant(awstest.Fault{Kind: awstest.FailBefore, Action: late})
 				if _, err := m.create(t.Context(), m.engine, l); err == nil {
 					t.Fatal("create: got no error")
 				}
 				m.server.Heal()
+
 				// The late call arrives after the user was emptied and before it is deleted.
 				once := sync.Once{}
 				m.server.Hook(func(action string) {
@@ -261,6 +299,7 @@ func TestS12_LateCallsOfACreationThatWasGivenUp(t *testing.T) {
 						})
 					}
 				})
+
 				l.internal = l.plan.Internal
 				m.end(l)
 			})
@@ -276,11 +315,16 @@ func TestWhatSomebodyAddedGoesToo(t *testing.T) {
 		m.server.PageSize(1)
 		l, _ := m.issue("creds/full", nil)
 		m.server.Clutter(l.name)
+
 		m.server.Plant(awstest.Fault{Kind: awstest.Deny, Action: "ListMFADevices"})
 		err := m.destroy(t.Context(), m.engine, l)
-		if backend.IsPermanent(err) || !strings.Contains(fmt.Sprint(err), "AccessDenied to iam:ListMFADevices") {
+		if backend.IsPermanent(err) {
+			t.Errorf("got the permanent error %v, want one that is tried again", err)
+		}
+		if !strings.Contains(fmt.Sprint(err), "AccessDenied to iam:ListMFADevices") {
 			t.Errorf("got %v, want what is not allowed", err)
 		}
+
 		m.server.Heal()
 		m.end(l)
 	})

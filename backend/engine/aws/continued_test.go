@@ -19,13 +19,16 @@ func TestS25_AKeyIsReplacedThoughListsLag(t *testing.T) {
 				m.server.Lag(awstest.Lags{Reads: time.Second})
 				l, _ := m.issue("creds/full", nil)
 				time.Sleep(200 * time.Millisecond)
+
 				l.living = true
 				data, err := m.create(t.Context(), m.node(), l)
 				if err != nil {
 					t.Fatalf("got %v, though the user exists with the keys %v", err, m.user(l.name).Keys)
 				}
-				if keys := m.user(l.name).Keys; len(keys) != 1 || m.callerARN(data) == "" {
+				if keys := m.user(l.name).Keys; len(keys) != 1 {
 					t.Errorf("the user has the keys %v, want the new one alone", keys)
+				} else if m.callerARN(data) == "" {
+					t.Errorf("the new key does not work; the user has the keys %v", keys)
 				}
 			})
 		})

@@ -28,8 +28,12 @@ func TestT33_AFailureShowsNoValueOfTheNodes(t *testing.T) {
 	})
 
 	for want, err := range map[string]error{"proxy": &smithyhttp.RequestSendError{Err: ofProxy}, "profile": ofProfile} {
-		if got := newFailure("a call", err, nil).Error(); strings.Contains(got, "private") || !strings.Contains(got, want) {
+		got := newFailure("a call", err, nil).Error()
+		if strings.Contains(got, "private") {
 			t.Errorf("got %q, want the %s without its name", got, want)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to mention the %s", got, want)
 		}
 	}
 }

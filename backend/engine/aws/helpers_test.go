@@ -120,8 +120,11 @@ func (m *mount) write(path string, params map[string]any) {
 func (m *mount) read(path string) map[string]any {
 	m.Helper()
 	resp, err := m.handle(backend.Read, path, nil)
-	if err != nil || resp == nil {
-		m.Fatalf("read %s: %v, %v", path, resp, err)
+	if err != nil {
+		m.Fatalf("read %s: %v", path, err)
+	}
+	if resp == nil {
+		m.Fatalf("read %s: got no response", path)
 	}
 	return resp.Data
 }
@@ -157,10 +160,12 @@ func (m *mount) create(ctx context.Context, on *aws.Backend, l *testLease) (map[
 	if ttl == 0 {
 		ttl = time.Hour
 	}
+
 	internal := l.plan.Internal
 	if l.living {
 		internal = l.internal
 	}
+
 	made, err := on.Create(ctx, &backend.Intent{
 		LeaseID: "cloud/aws/" + l.plan.Path + "/x", ExternalName: l.name, Role: l.plan.Role, Generation: 1, Fence: 1,
 		TTL: ttl, ExpireTime: time.Now().Add(ttl), Internal: internal, Request: l.req, Living: l.living,
@@ -168,6 +173,7 @@ func (m *mount) create(ctx context.Context, on *aws.Backend, l *testLease) (map[
 	if err != nil {
 		return nil, err
 	}
+
 	if made.Internal != nil {
 		l.internal = made.Internal
 	}

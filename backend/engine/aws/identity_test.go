@@ -182,7 +182,10 @@ func TestT33_OnlyALeaseOfAnApprovedRoleGetsANewSecretFromTheNodes(t *testing.T) 
 	err := m.Spec.Target.Destroy(t.Context(), &backend.Destruction{
 		ExternalName: "user", Mount: m.Mount, Store: m.Store, Internal: leaseFrom(2029),
 	})
-	if err != nil || m.nodesCalls.Load() == 0 {
-		t.Errorf("the destruction has returned %v after %d calls", err, m.nodesCalls.Load())
+	if err != nil {
+		t.Errorf("the destruction has returned %v", err)
+	}
+	if m.nodesCalls.Load() == 0 {
+		t.Error("the destruction has made no call with the node's credentials")
 	}
 }

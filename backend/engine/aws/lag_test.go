@@ -35,19 +35,32 @@ func TestAUserIsMadeThoughIAMDoesNotKnowItYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		m.server.Lag(awstest.Lags{Users: 150 * time.Millisecond})
+
 		l, _ := m.issue("creds/full", nil)
-		if u := m.user(l.name); len(u.Keys) != 1 || len(u.Attached) != 2 {
-			t.Errorf("made: %+v", u)
+		u := m.user(l.name)
+		if len(u.Keys) != 1 {
+			t.Errorf("made: keys = %v, want one", u.Keys)
 		}
+		if len(u.Attached) != 2 {
+			t.Errorf("made: attached policies = %v, want two", u.Attached)
+		}
+
 		// A policy that does not exist is not waited for.
 		m.write("roles/full", map[string]any{"policy_arns": "arn:aws:iam::aws:policy/Missing"})
 		m.server.Lag(awstest.Lags{})
 		m.engine.Hurry(time.Hour) // so that a single pause outlasts the call
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		_, err := m.create(ctx, m.engine, m.prepare("creds/full", nil))
-		if code(err) != lease.Invalid || !strings.Contains(message(err), "NoSuchEntity to iam:AttachUserPolicy") || ctx.Err() != nil {
-			t.Errorf("a missing policy: %v, want that error without a pause", err)
+		if code(err) != lease.Invalid {
+			t.Errorf("a missing policy: code of %v = %v, want Invalid", err, code(err))
+		}
+		if !strings.Contains(message(err), "NoSuchEntity to iam:AttachUserPolicy") {
+			t.Errorf("a missing policy: got %v, want NoSuchEntity to iam:AttachUserPolicy", err)
+		}
+		if ctx.Err() != nil {
+			t.Errorf("a missing policy: the context has ended with %v, want the error without a pause", ctx.Err())
 		}
 	})
 }
@@ -61,6 +74,7 @@ func TestS12_NoSuchUserIsNotBelievedEarly(t *testing.T) {
 		l, _ := m.issue("creds/full", nil)
 		m.server.Lag(awstest.Lags{Users: time.Hour})
 		recent := m.prepare("creds/full", nil) // its user was never created
+
 		var waited time.Duration
 		attempts := 0
 		for ; waited < 10*time.Minute; attempts++ {
@@ -69,20 +83,33 @@ func TestS12_NoSuchUserIsNotBelievedEarly(t *testing.T) {
 				break
 			}
 			pause := backend.RequestedPause(err)
-			if pause <= 0 || backend.IsPermanent(err) || !strings.Contains(err.Error(), "has no user") {
+			switch {
+			case pause <= 0:
 				t.Fatalf("attempt %d: got %v with a pause of %v, want to be asked again later", attempts, err, pause)
+			case backend.IsPermanent(err):
+				t.Fatalf("attempt %d: got the permanent error %v, want one that is tried again", attempts, err)
+			case !strings.Contains(err.Error(), "has no user"):
+				t.Fatalf("attempt %d: got %v, want that there is no such user", attempts, err)
 			}
 			waited += pause
 			m.clock.pass(pause)
 		}
-		if waited < 4*time.Minute+50*time.Second || waited > 6*time.Minute || attempts > 6 {
-			t.Errorf("no such user: believed after %v and %d attempts, want after five minutes and six at most", waited, attempts)
+
+		if waited < 4*time.Minute+50*time.Second || waited > 6*time.Minute {
+			t.Errorf("no such user: believed after %v, want after five minutes", waited)
 		}
+		if attempts > 6 {
+			t.Errorf("no such user: believed after %d attempts, want six at most", attempts)
+		}
+
 		// A user that was created is destroyed as soon as IAM finds it.
 		m.clock.ahead.Store(0)
-		if err := m.destroy(t.Context(), m.engine, l); err == nil || !m.lives(l.name) {
-			t.Fatalf("a user who is not known yet: %v", err)
+		if err := m.destroy(t.Context(), m.engine, l); err == nil {
+			t.Fatal("a user who is not known yet: got no error")
+		} else if !m.lives(l.name) {
+			t.Fatalf("a user who is not known yet is gone after %v, want it to stay", err)
 		}
+
 		m.server.Lag(awstest.Lags{})
 		m.end(l)
 	})
@@ -111,11 +138,13 @@ func TestS11_NoSuchUserIsNotBelievedEarlyByAWrongClock(t *testing.T) {
 				m := newMount(t)
 				m.clock.ahead.Store(int64(c.atIssue))
 				l := m.prepare("creds/full", nil)
+
 				time.Sleep(c.repeatAfter)
 				l.req.Now = lease.At(time.Now())
 				if _, err := m.create(t.Context(), m.engine, l); err != nil {
 					t.Fatal(err)
 				}
+
 				m.server.Lag(awstest.Lags{Users: time.Hour})
 				m.clock.ahead.Store(int64(c.atRevocation))
 				destroyAfter := func(d time.Duration) error {
@@ -123,6 +152,7 @@ func TestS11_NoSuchUserIsNotBelievedEarlyByAWrongClock(t *testing.T) {
 						ExternalName: l.name, Attempt: 1, Internal: l.internal, Store: m.store, Now: l.req.Now.Add(d),
 					})
 				}
+
 				if err := destroyAfter(4 * time.Minute); backend.RequestedPause(err) == 0 {
 					t.Errorf("after four minutes: got %v, want to be asked again later", err)
 				}
@@ -140,13 +170,21 @@ func TestAnotherAccountProvesNothing(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
 		m.clock.pass(time.Hour)
+
 		other := awstest.NewAccount(m.dialer.Listen(t), "210987654321")
 		defer other.Close()
 		m.point(other)
+
 		err := m.destroy(t.Context(), m.engine, l)
-		if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "created in account 123456789012") {
+		switch {
+		case err == nil:
+			t.Error("destroy in another account: got no error")
+		case backend.IsPermanent(err):
+			t.Errorf("got the permanent error %v, want one that is tried again", err)
+		case !strings.Contains(err.Error(), "created in account 123456789012"):
 			t.Errorf("got %v, want the account that it was made in", err)
 		}
+
 		m.point(m.server)
 		m.end(l)
 	})
@@ -176,31 +214,45 @@ func TestThrottling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
+
 		for _, test := range []struct {
 			after int
 			want  time.Duration
 		}{{0, 0}, {7, 7 * time.Second}, {100_000, time.Hour}} {
 			m.server.Plant(awstest.Fault{Kind: awstest.Throttle, After: test.after})
 			err := m.destroy(t.Context(), m.engine, l)
-			if backend.RequestedPause(err) != test.want || backend.IsPermanent(err) || !backend.IsThrottled(err) {
+			if backend.RequestedPause(err) != test.want {
 				t.Errorf("asked to wait %d s: got %v with a pause of %v, want %v", test.after, err, backend.RequestedPause(err), test.want)
+			}
+			if backend.IsPermanent(err) {
+				t.Errorf("asked to wait %d s: got the permanent error %v, want one that is tried again", test.after, err)
+			}
+			if !backend.IsThrottled(err) {
+				t.Errorf("asked to wait %d s: got %v, want throttling", test.after, err)
 			}
 			m.server.Heal()
 		}
+
 		// The SDK retries exactly max_retries times.
 		m.write("config/root", map[string]any{"max_retries": 1})
 		m.server.Forget()
 		m.server.Plant(awstest.Fault{Kind: awstest.Throttle, Times: 1})
 		m.end(l)
 		m.server.Heal()
-		if calls := m.server.Calls(); calls[1] != "DeleteAccessKey" || calls[2] == "DeleteAccessKey" {
-			t.Errorf("calls %v, want the first one twice", calls)
+		if calls := m.server.Calls(); calls[1] != "DeleteAccessKey" {
+			t.Errorf("calls %v, want DeleteAccessKey repeated", calls)
+		} else if calls[2] == "DeleteAccessKey" {
+			t.Errorf("calls %v, want DeleteAccessKey repeated only once", calls)
 		}
+
 		m.server.Forget()
 		m.server.Plant(awstest.Fault{Kind: awstest.Throttle})
 		_, err := m.create(t.Context(), m.engine, m.prepare("creds/full", nil))
-		if code(err) != lease.Upstream || len(m.server.Calls()) != 2 {
-			t.Errorf("throttled for good: %v after %d calls, want an error after 2", err, len(m.server.Calls()))
+		if code(err) != lease.Upstream {
+			t.Errorf("throttled for good: code of %v = %v, want Upstream", err, code(err))
+		}
+		if len(m.server.Calls()) != 2 {
+			t.Errorf("throttled for good: %d calls, want 2", len(m.server.Calls()))
 		}
 	})
 }
@@ -210,11 +262,18 @@ func TestARefusedDestructionIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
+
 		m.server.Plant(awstest.Fault{Kind: awstest.Deny, Action: "DeleteUser"})
 		err := m.destroy(t.Context(), m.engine, l)
-		if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "AccessDenied to iam:DeleteUser") {
+		switch {
+		case err == nil:
+			t.Error("a refused destruction: got no error")
+		case backend.IsPermanent(err):
 			t.Errorf("got %v, want an error that is tried again", err)
+		case !strings.Contains(err.Error(), "AccessDenied to iam:DeleteUser"):
+			t.Errorf("got %v, want AccessDenied to iam:DeleteUser", err)
 		}
+
 		m.server.Heal()
 		m.end(l)
 	})
@@ -227,6 +286,7 @@ func TestASecondKeyIsNotMadeBecauseAResponseWasLost(t *testing.T) {
 		m := newMount(t)
 		m.write("config/root", map[string]any{"max_retries": 3})
 		l := m.prepare("creds/full", nil)
+
 		m.server.Plant(awstest.Fault{Kind: awstest.Drop, Action: "CreateAccessKey", Times: 1})
 		if _, err := m.create(t.Context(), m.engine, l); err == nil {
 			t.Fatal("create: got no error though the key's secret is lost")
@@ -235,13 +295,18 @@ func TestASecondKeyIsNotMadeBecauseAResponseWasLost(t *testing.T) {
 		if len(lost) != 1 {
 			t.Fatalf("%d keys were made, want one", len(lost))
 		}
+
 		data, err := m.create(t.Context(), m.engine, l)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if keys := m.user(l.name).Keys; len(keys) != 1 || keys[0] == lost[0] || m.callerARN(data) == "" {
+		switch keys := m.user(l.name).Keys; {
+		case len(keys) != 1 || keys[0] == lost[0]:
 			t.Errorf("keys after another try: %v, want a new one alone", keys)
+		case m.callerARN(data) == "":
+			t.Errorf("the key of another try does not work; the keys are %v", keys)
 		}
+
 		// Other calls are repeated, even if they were carried out.
 		m.server.Plant(awstest.Fault{Kind: awstest.Drop, Action: "CreateUser", Times: 1})
 		m.issue("creds/full", nil)
@@ -258,19 +323,31 @@ func TestT24_MaliciousResponses(t *testing.T) {
 				m := newMount(t)
 				l, _ := m.issue("creds/full", nil)
 				m.server.Plant(awstest.Fault{Kind: kind})
+
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				defer cancel()
+
 				begin := time.Now()
 				_, err := m.create(ctx, m.engine, m.prepare("creds/deploy", nil))
-				if code(err) != lease.Upstream || len(err.Error()) > 512 {
-					t.Errorf("create: got %v, want a short error", err)
+				if code(err) != lease.Upstream {
+					t.Errorf("create: code of %v = %v, want Upstream", err, code(err))
+				} else if len(err.Error()) > 512 {
+					t.Errorf("create: got %v, want an error of 512 bytes at most", err)
 				}
-				if err = m.destroy(ctx, m.engine, l); err == nil || backend.IsPermanent(err) || len(err.Error()) > 256 {
-					t.Errorf("destroy: got %v, want a short error that is tried again", err)
+
+				switch err = m.destroy(ctx, m.engine, l); {
+				case err == nil:
+					t.Error("destroy: got no error")
+				case backend.IsPermanent(err):
+					t.Errorf("destroy: got %v, want an error that is tried again", err)
+				case len(err.Error()) > 256:
+					t.Errorf("destroy: got %v, want an error of 256 bytes at most", err)
 				}
+
 				if time.Since(begin) > 5*time.Second {
 					t.Errorf("it took %v", time.Since(begin))
 				}
+
 				m.server.Heal()
 				m.end(l)
 			})
@@ -285,8 +362,13 @@ func TestNoConnection(t *testing.T) {
 		l, _ := m.issue("creds/full", nil)
 		m.server.Close()
 		err := m.destroy(t.Context(), m.engine, l)
-		if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "no connection to AWS for iam:DeleteAccessKey") {
-			t.Errorf("destroy: %v", err)
+		switch {
+		case err == nil:
+			t.Error("destroy: got no error")
+		case backend.IsPermanent(err):
+			t.Errorf("destroy: got %v, want an error that is tried again", err)
+		case !strings.Contains(err.Error(), "no connection to AWS for iam:DeleteAccessKey"):
+			t.Errorf("destroy: got %v, want no connection for iam:DeleteAccessKey", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Nanosecond)
 		defer cancel()

@@ -14,6 +14,7 @@ func TestADeniedRoleDoesNotMarkAWSDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		m.write("roles/typo", map[string]any{"credential_type": "assumed_role", "role_arns": roleARN + "x"})
+
 		calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 		for range 5 {
 			l := m.prepare("creds/typo", nil)
@@ -23,9 +24,14 @@ func TestADeniedRoleDoesNotMarkAWSDown(t *testing.T) {
 			})
 		}
 		m.issue("creds/deploy", nil) // not recorded: it only shows that AWS and the mount's key work
+
 		last, _ := calls.Last("m")
-		if down, _ := calls.Down(&lease.Mount{ID: "m"}); down != nil || last.Result != backend.CallRefused {
-			t.Errorf("got the result %q and target_down %+v, want refused and not down", last.Result, down)
+		down, _ := calls.Down(&lease.Mount{ID: "m"})
+		if down != nil {
+			t.Errorf("target_down = %+v, want none", down)
+		}
+		if last.Result != backend.CallRefused {
+			t.Errorf("the last call's result = %q, want refused", last.Result)
 		}
 	})
 }

@@ -87,17 +87,28 @@ func FuzzNames(f *testing.F) {
 	f.Add("lh-{{.Mark}}-ffffffff-{{.Random}}", "\x00\x01", "\x01", false)
 	f.Add(`{{replace "lh" .Random .Mark}}`, "ü", "-", true)
 	f.Add(`{{printf "%v%s" .Mark (random 99)}}`, "lh", "ffffffff", false)
+
 	f.Fuzz(func(t *testing.T, template, display, role string, token bool) {
 		if err := aws.CheckNameTemplate(template); err != nil && len(err.Error()) > 4<<10 {
 			t.Errorf("%q: an error of %d bytes", template, len(err.Error()))
 		}
+
 		name := aws.Name(template, display, role, token, mark, random, rand.Reader)
 		longest := 64
 		if token {
 			longest = 32
 		}
-		if len(name) > longest || !iamName.MatchString(name) || !aws.Bears(name, mark) || !strings.Contains(name, random[:20]) {
-			t.Errorf("%q of %q and %q makes %q", template, display, role, name)
+		if len(name) > longest {
+			t.Errorf("%q of %q and %q makes %q, want %d bytes at most", template, display, role, name, longest)
+		}
+		if !iamName.MatchString(name) {
+			t.Errorf("%q of %q and %q makes %q, which is no name for IAM", template, display, role, name)
+		}
+		if !aws.Bears(name, mark) {
+			t.Errorf("%q of %q and %q makes %q, which lacks the cluster's mark", template, display, role, name)
+		}
+		if !strings.Contains(name, random[:20]) {
+			t.Errorf("%q of %q and %q makes %q, which lacks the random part", template, display, role, name)
 		}
 		if aws.Bears(name, "lh-ffffffff") {
 			t.Errorf("%q of %q and %q makes %q, which bears another cluster's mark", template, display, role, name)
@@ -113,28 +124,35 @@ func FuzzPolicyDocuments(f *testing.F) {
 	f.Add(`{"Statement": null}`)
 	f.Add("{\"Statement\": [1, \"\\u2028<>\"]}\n")
 	f.Add(`{"statement": [], "Statement": [[]]}`)
+
 	f.Fuzz(func(t *testing.T, text string) {
 		leaseData, err := aws.ReadPolicy(text)
 		if err != nil || text == "" {
 			return
 		}
+
 		var sent, read any
-		if json.Unmarshal([]byte(text), &sent) != nil || json.Unmarshal([]byte(leaseData), &read) != nil {
-			t.Fatalf("%q is kept as %q", text, leaseData)
+		if json.Unmarshal([]byte(text), &sent) != nil {
+			t.Fatalf("%q is no JSON, but is kept as %q", text, leaseData)
+		}
+		if json.Unmarshal([]byte(leaseData), &read) != nil {
+			t.Fatalf("%q is kept as %q, which is no JSON", text, leaseData)
 		}
 		a, _ := json.Marshal(sent) // both were decoded from JSON
 		b, _ := json.Marshal(read)
 		if !bytes.Equal(a, b) {
 			t.Fatalf("%q is kept as %q", text, leaseData)
 		}
+
 		merged, err := aws.Merge([]string{leaseData, document})
 		if err != nil {
 			return
 		}
 		var all struct{ Statement []json.RawMessage }
 		if err := json.Unmarshal([]byte(merged), &all); err != nil || len(all.Statement) == 0 {
-			t.Fatalf("%q and another make %q", leaseData, merged)
+			t.Fatalf("%q and another make %q (%v), want a policy with statements", leaseData, merged, err)
 		}
+
 		var own struct{ Statement json.RawMessage }
 		var list []json.RawMessage
 		if json.Unmarshal([]byte(leaseData), &own) == nil && json.Unmarshal(own.Statement, &list) == nil &&

@@ -24,8 +24,11 @@ func TestACallToAHangingAWSEnds(t *testing.T) {
 			m.server.Plant(awstest.Fault{Kind: awstest.HangBefore})
 			begin := time.Now()
 			err := m.destroy(t.Context(), m.engine, l)
-			if took := time.Since(begin); err == nil || backend.IsPermanent(err) || took != want {
-				t.Errorf("with %d retries: got %v after %v, want a temporary error after %v", retries, err, took, want)
+			switch took := time.Since(begin); {
+			case err == nil || backend.IsPermanent(err):
+				t.Errorf("with %d retries: got %v, want a temporary error", retries, err)
+			case took != want:
+				t.Errorf("with %d retries: the call took %v, want %v", retries, took, want)
 			}
 		})
 	}
@@ -38,6 +41,7 @@ func TestTheNodesCredentialsAreFetchedThroughItsDialer(t *testing.T) {
 	if err := os.WriteFile(file, []byte("a web identity"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for source, env := range map[string]map[string]string{
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT":  {"AWS_EC2_METADATA_DISABLED": "false"},
 		"AWS_CONTAINER_CREDENTIALS_FULL_URI": {},
@@ -49,11 +53,13 @@ func TestTheNodesCredentialsAreFetchedThroughItsDialer(t *testing.T) {
 				m := newMount(t)
 				srv := m.dialer.NewServer(t, credentialSource(m.server.Key))
 				srv.Start()
+
 				clearEnvironment(t)
 				t.Setenv(source, srv.URL)
 				for name, value := range env {
 					t.Setenv(name, value)
 				}
+
 				m.write("config/root", map[string]any{"access_key": "", "secret_key": ""})
 				m.usable()
 			})

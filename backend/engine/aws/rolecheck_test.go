@@ -26,8 +26,11 @@ func TestAdviceOnARoleThatAWSRefuses(t *testing.T) {
 				if err != nil || (resp == nil) != (c.want == "") {
 					t.Fatalf("write: got %+v, %v, want the advice %q", resp, err, c.want)
 				}
-				if resp != nil && (len(resp.Warnings) != 0 || len(resp.Advice) != 1 || !strings.Contains(resp.Advice[0], c.want)) {
-					t.Errorf("write: got %+v, want only the advice %q", resp, c.want)
+				if resp != nil && len(resp.Warnings) != 0 {
+					t.Errorf("write: warnings = %q, want none", resp.Warnings)
+				}
+				if resp != nil && (len(resp.Advice) != 1 || !strings.Contains(resp.Advice[0], c.want)) {
+					t.Errorf("write: advice = %q, want only %q", resp.Advice, c.want)
 				}
 
 				if _, err := m.create(t.Context(), m.engine, m.prepare("creds/r", nil)); (err == nil) != (c.want == "") {

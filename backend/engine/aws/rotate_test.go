@@ -53,8 +53,15 @@ func TestRotateRoot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if keys := m.rootKeys(); id == before || !slices.Equal(keys, []string{id}) || m.read("config/root")["access_key"] != id {
-			t.Errorf("rotated to %s; at AWS are %v, the config shows %v", id, keys, m.read("config/root")["access_key"])
+		keys := m.rootKeys()
+		if id == before {
+			t.Errorf("rotated to %s, want a new key", id)
+		}
+		if !slices.Equal(keys, []string{id}) {
+			t.Errorf("keys at AWS = %v, want only %s", keys, id)
+		}
+		if m.read("config/root")["access_key"] != id {
+			t.Errorf("the config shows the key %v, want %s", m.read("config/root")["access_key"], id)
 		}
 		m.usable()
 
@@ -86,8 +93,14 @@ func TestRotateRootWithTwoKeys(t *testing.T) {
 		m.server.AddOperatorKey()
 		before := m.rootKeys()
 		_, err := m.rotate()
-		if code(err) != lease.Invalid || !strings.Contains(message(err), "two access keys already") || !slices.Equal(m.rootKeys(), before) {
-			t.Errorf("got %v with the keys %v, want both to stay", err, m.rootKeys())
+		if code(err) != lease.Invalid {
+			t.Errorf("code of %v = %v, want Invalid", err, code(err))
+		}
+		if !strings.Contains(message(err), "two access keys already") {
+			t.Errorf("got %v, want that there are two access keys already", err)
+		}
+		if !slices.Equal(m.rootKeys(), before) {
+			t.Errorf("keys = %v, want %v to stay", m.rootKeys(), before)
 		}
 		if _, err := m.rotate(); code(err) != lease.Invalid {
 			t.Errorf("again: got %v, want the same", err)
@@ -139,6 +152,7 @@ func TestS12_ARotationThatStopsAnywhere(t *testing.T) {
 		_, first := m.rotate()
 		heal()
 		m.usable()
+
 		m.clock.pass(2 * time.Minute)
 		id, err := m.rotate()
 		if err != nil {
@@ -150,6 +164,7 @@ func TestS12_ARotationThatStopsAnywhere(t *testing.T) {
 		m.usable()
 		return first != nil
 	}
+
 	for name, kind := range map[string]awstest.Kind{
 		"error before": awstest.FailBefore, "answer lost": awstest.Drop, "not allowed": awstest.Deny,
 	} {
@@ -169,6 +184,7 @@ func TestS12_ARotationThatStopsAnywhere(t *testing.T) {
 			})
 		})
 	}
+
 	for _, after := range []bool{false, true} {
 		t.Run(fmt.Sprintf("entry, made: %v", after), func(t *testing.T) {
 			t.Parallel()
@@ -199,15 +215,19 @@ func TestARotationDeletesNoStrangersKey(t *testing.T) {
 			t.Fatal("got no error")
 		}
 		m.server.Heal()
+
 		// Shortly after its begin, an unfinished rotation may still be in progress.
 		if _, err := m.rotate(); code(err) != lease.Conflict {
 			t.Errorf("at once: got %v, want to be told to wait", err)
 		}
+
 		m.clock.pass(time.Hour)
 		m.server.Skew(time.Hour)
 		m.server.AddOperatorKey()
-		if _, err := m.rotate(); code(err) != lease.Invalid || len(m.rootKeys()) != 2 {
-			t.Errorf("got %v with the keys %v, want two keys to be refused and to stay", err, m.rootKeys())
+		if _, err := m.rotate(); code(err) != lease.Invalid {
+			t.Errorf("with two keys: code of %v = %v, want Invalid", err, code(err))
+		} else if len(m.rootKeys()) != 2 {
+			t.Errorf("keys = %v, want both to stay", m.rootKeys())
 		}
 	})
 }
@@ -217,14 +237,23 @@ func TestARotationThatAnOperatorEnds(t *testing.T) {
 		m := newMount(t)
 		m.server.Plant(awstest.Fault{Kind: awstest.FailBefore, Action: "DeleteAccessKey"})
 		_, err := m.rotate()
-		if code(err) != lease.Upstream || !strings.Contains(message(err), m.server.Key.ID+", could not be deleted") {
+		if code(err) != lease.Upstream {
+			t.Fatalf("code of %v = %v, want Upstream", err, code(err))
+		}
+		if !strings.Contains(message(err), m.server.Key.ID+", could not be deleted") {
 			t.Fatalf("got %v, want the key that was not deleted", err)
 		}
+
 		m.server.Heal()
 		resp, err := m.handle(backend.Write, "config/root",
 			map[string]any{"access_key": m.server.Key.ID, "secret_key": m.server.Key.Secret})
-		if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "still exists at AWS") {
-			t.Errorf("writing a key meanwhile: %v, %v; want a warning", resp, err)
+		switch {
+		case err != nil:
+			t.Errorf("writing a key meanwhile: %v", err)
+		case resp == nil:
+			t.Error("writing a key meanwhile: got no response, want a warning")
+		case len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "still exists at AWS"):
+			t.Errorf("writing a key meanwhile: warnings = %q, want one that a key still exists at AWS", resp.Warnings)
 		}
 		m.usable()
 	})
@@ -237,6 +266,7 @@ func TestRotatingFailsNoRevocation(t *testing.T) {
 		m := newMount(t)
 		m.server.Lag(awstest.Lags{Keys: 150 * time.Millisecond})
 		m.clock.pass(time.Hour) // so that the operator's key does not count as new
+
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var ended atomic.Int32
@@ -255,15 +285,20 @@ func TestRotatingFailsNoRevocation(t *testing.T) {
 				}
 			})
 		}
+
 		for rotations := 0; (rotations < 4 || ended.Load() < 10) && !t.Failed(); rotations++ {
 			if _, err := m.rotate(); err != nil {
 				t.Errorf("rotate: %v", err)
 			}
 		}
+
 		stop()
 		wg.Wait()
-		if len(m.names()) != 0 || len(m.rootKeys()) != 1 {
-			t.Errorf("left are %v and the keys %v; want no user and one key", m.names(), m.rootKeys())
+		if len(m.names()) != 0 {
+			t.Errorf("users left = %v, want none", m.names())
+		}
+		if len(m.rootKeys()) != 1 {
+			t.Errorf("keys left = %v, want one", m.rootKeys())
 		}
 	})
 }
@@ -272,21 +307,26 @@ func TestRotatingFailsNoRevocation(t *testing.T) {
 func TestTwoRotationsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
+
 		var errs [2]error
 		var wg sync.WaitGroup
 		for i := range errs {
 			wg.Go(func() { _, errs[i] = m.rotate() })
 		}
 		wg.Wait()
+
 		for _, err := range errs {
 			if err != nil && code(err) != lease.Conflict {
 				t.Errorf("got %v, want success or a conflict", err)
 			}
 		}
 		m.usable()
+
 		m.clock.pass(2 * time.Minute)
-		if _, err := m.rotate(); err != nil || len(m.rootKeys()) != 1 {
-			t.Errorf("afterwards: %v with the keys %v", err, m.rootKeys())
+		if _, err := m.rotate(); err != nil {
+			t.Errorf("the rotation afterwards: %v", err)
+		} else if len(m.rootKeys()) != 1 {
+			t.Errorf("keys afterwards = %v, want one", m.rootKeys())
 		}
 	})
 }
@@ -298,21 +338,29 @@ func TestARotationThatStoppedWithACandidate(t *testing.T) {
 		m.server.Lag(lags)
 		store := &cutStore{Store: m.store.(*backendtest.Store), left: 2} // begin and candidate succeed, the new key does not
 		m.store = store
-		if _, err := m.rotate(); !errors.Is(err, errCut) || len(m.rootKeys()) != 2 {
-			t.Fatalf("got %v with the keys %v, want a candidate beside the key", err, m.rootKeys())
+		if _, err := m.rotate(); !errors.Is(err, errCut) {
+			t.Fatalf("rotate: got %v, want %v", err, errCut)
+		} else if len(m.rootKeys()) != 2 {
+			t.Fatalf("keys = %v, want a candidate beside the key", m.rootKeys())
 		}
+
 		store.cut(-1, false)
 		return m
 	}
+
 	t.Run("not listed yet", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := stopped(t, awstest.Lags{Reads: time.Hour})
 			candidate := m.rootKeys()[1]
-			if id, err := m.rotate(); err != nil || id != candidate || !slices.Equal(m.rootKeys(), []string{candidate}) {
-				t.Errorf("got %s, %v with the keys %v; want the candidate %s", id, err, m.rootKeys(), candidate)
+			switch id, err := m.rotate(); {
+			case err != nil || id != candidate:
+				t.Errorf("got %s, %v; want the candidate %s", id, err, candidate)
+			case !slices.Equal(m.rootKeys(), []string{candidate}):
+				t.Errorf("keys = %v, want only the candidate %s", m.rootKeys(), candidate)
 			}
 		})
 	})
+
 	t.Run("deleted", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := stopped(t, awstest.Lags{})
@@ -320,8 +368,11 @@ func TestARotationThatStoppedWithACandidate(t *testing.T) {
 			m.server.DropOperatorKey(gone)
 			m.clock.pass(2 * time.Minute)
 			id, err := m.rotate()
-			if err != nil || id == gone || !slices.Equal(m.rootKeys(), []string{id}) {
-				t.Errorf("got %s, %v with the keys %v; want a third", id, err, m.rootKeys())
+			switch {
+			case err != nil || id == gone:
+				t.Errorf("got %s, %v; want a third key", id, err)
+			case !slices.Equal(m.rootKeys(), []string{id}):
+				t.Errorf("keys = %v, want only %s", m.rootKeys(), id)
 			}
 			m.usable()
 		})
@@ -338,16 +389,20 @@ func TestRotationOutdatesSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resp, err := m.node().Handle(t.Context(), req)
 		if err != nil || len(resp.Advice) != 1 {
 			t.Fatalf("got %+v, %v; want a warning", resp, err)
 		}
+
 		if paths, err := m.node().Connections(req.Store); err != nil || !slices.Equal(paths, []string{"config/root"}) {
-			t.Errorf("got the connections %q, %v", paths, err)
+			t.Errorf("got the connections %q, %v; want config/root", paths, err)
 		}
+
 		if err := m.node().TryConnection(t.Context(), req.Store, "config/root"); err != nil {
 			t.Errorf("the new key: %v", err)
 		}
+
 		if err := req.Store.Put(t.Context(), "config/root", saved); err != nil {
 			t.Fatal(err)
 		}

@@ -23,33 +23,55 @@ func TestAssumedRole(t *testing.T) {
 			"external_id": "partner", "session_tags": map[string]any{"team": "ops"}, "policy_arns": readOnly, "policy_document": document,
 			"iam_groups": "staff", "default_sts_ttl": "90m", "max_sts_ttl": "2h",
 		})
+
 		l, data := m.issue("sts/deploy", nil)
-		if p := l.plan; p.Renewable || p.DefaultTTL != 90*time.Minute || p.MaxTTL != 2*time.Hour || p.Path != "sts/deploy" {
-			t.Errorf("plan %+v", p)
+		p := l.plan
+		if p.Renewable {
+			t.Error("the plan is renewable")
 		}
+		if p.DefaultTTL != 90*time.Minute {
+			t.Errorf("the plan's default TTL = %v, want 90m", p.DefaultTTL)
+		}
+		if p.MaxTTL != 2*time.Hour {
+			t.Errorf("the plan's maximum TTL = %v, want 2h", p.MaxTTL)
+		}
+		if p.Path != "sts/deploy" {
+			t.Errorf("the plan's path = %q, want sts/deploy", p.Path)
+		}
+
 		s := m.server.Sessions()
 		if len(s) != 1 {
 			t.Fatalf("sessions: %+v", s)
 		}
+
 		want := map[string]any{
 			"access_key": s[0].Key.ID, "secret_key": s[0].Key.Secret, "security_token": s[0].Token, "session_token": s[0].Token,
 			"arn": "arn:aws:sts::123456789012:assumed-role/deploy/" + l.name,
 		}
-		if !reflect.DeepEqual(data, want) || m.callerARN(data) != want["arn"] {
-			t.Errorf("got %v, who is %q; want %v", data, m.callerARN(data), want)
+		if !reflect.DeepEqual(data, want) {
+			t.Errorf("got %v, want %v", data, want)
 		}
+		if m.callerARN(data) != want["arn"] {
+			t.Errorf("the credentials are those of %q, want %v", m.callerARN(data), want["arn"])
+		}
+
 		end := time.Until(s[0].Ends)
-		if end < 89*time.Minute || end > 90*time.Minute || !reflect.DeepEqual(s[0].Tags, map[string]string{"team": "ops"}) {
-			t.Errorf("session %+v", s[0])
+		if end < 89*time.Minute || end > 90*time.Minute {
+			t.Errorf("the session ends in %v, want 90 minutes", end)
 		}
+		if !reflect.DeepEqual(s[0].Tags, map[string]string{"team": "ops"}) {
+			t.Errorf("the session's tags = %v, want team=ops", s[0].Tags)
+		}
+
 		// The policies of the group are included, since STS credentials cannot be members of a group.
 		var merged struct{ Statement []map[string]any }
 		if err := json.Unmarshal([]byte(s[0].Policy), &merged); err != nil || len(merged.Statement) != 2 {
-			t.Errorf("policy %s", s[0].Policy)
+			t.Errorf("the session's policy = %s (%v), want two statements", s[0].Policy, err)
 		}
 		if !slices.Equal(s[0].PolicyARNs, []string{billing, readOnly}) {
 			t.Errorf("policies %v", s[0].PolicyARNs)
 		}
+
 		m.endSTS(l, data)
 	})
 }
@@ -57,10 +79,13 @@ func TestAssumedRole(t *testing.T) {
 // endSTS revokes a lease of STS credentials, which does nothing at AWS.
 func (m *mount) endSTS(l *testLease, data map[string]any) {
 	m.Helper()
-	if strings.Contains(string(l.internal), data["secret_key"].(string)) ||
-		strings.Contains(string(l.internal), data["security_token"].(string)) {
-		m.Errorf("the lease keeps a secret: %s", l.internal)
+	if strings.Contains(string(l.internal), data["secret_key"].(string)) {
+		m.Errorf("the lease keeps the secret key: %s", l.internal)
 	}
+	if strings.Contains(string(l.internal), data["security_token"].(string)) {
+		m.Errorf("the lease keeps the security token: %s", l.internal)
+	}
+
 	callerARN := m.callerARN(data)
 	m.server.Forget()
 	for range 2 {
@@ -68,8 +93,13 @@ func (m *mount) endSTS(l *testLease, data map[string]any) {
 			m.Errorf("destroy: %v", err)
 		}
 	}
-	if calls := m.server.Calls(); len(calls) != 0 || m.callerARN(data) != callerARN {
-		m.Errorf("revoking made the calls %v; the credentials are those of %q, want %q", calls, m.callerARN(data), callerARN)
+
+	calls := m.server.Calls()
+	if len(calls) != 0 {
+		m.Errorf("revoking made the calls %v, want none", calls)
+	}
+	if m.callerARN(data) != callerARN {
+		m.Errorf("after revoking, the credentials are those of %q, want %q", m.callerARN(data), callerARN)
 	}
 }
 
@@ -85,11 +115,15 @@ func TestAssumedRoleByName(t *testing.T) {
 		if end := time.Until(m.server.Sessions()[0].Ends); end > 20*time.Minute || end < 19*time.Minute {
 			t.Errorf("the session ends in %v, want 20 minutes", end)
 		}
+
 		// AWS's own limits are reported with its message.
 		_, err := m.create(t.Context(), m.engine, m.prepare("creds/deploy", map[string]any{"role_arn": roleARN, "ttl": "5h"}))
-		if code(err) != lease.Invalid || !strings.HasPrefix(message(err),
+		if code(err) != lease.Invalid {
+			t.Errorf("longer than the role allows: code of %v = %v, want Invalid", err, code(err))
+		}
+		if !strings.HasPrefix(message(err),
 			"AWS responded with ValidationError to sts:AssumeRole: the ttl is longer than the role's maximum session") {
-			t.Errorf("longer than the role allows: %v", err)
+			t.Errorf("longer than the role allows: got %v, want the ValidationError about the maximum session", err)
 		}
 	})
 }
@@ -107,12 +141,19 @@ func TestRoleChaining(t *testing.T) {
 		} {
 			t.Setenv(name, value.(string))
 		}
+
 		m.write("config/root", map[string]any{"access_key": "", "secret_key": ""})
 		m.issue("sts/deploy", map[string]any{"ttl": "1h"})
+
 		_, err := m.create(t.Context(), m.engine, m.prepare("sts/deploy", map[string]any{"ttl": "2h"}))
-		if code(err) != lease.Invalid || !strings.Contains(message(err), "a role's own") ||
-			!strings.Contains(message(err), "ask for a ttl of 1h") {
-			t.Errorf("two hours: %v", err)
+		if code(err) != lease.Invalid {
+			t.Errorf("two hours: code of %v = %v, want Invalid", err, code(err))
+		}
+		if !strings.Contains(message(err), "a role's own") {
+			t.Errorf("two hours: got %v, want that the credentials are a role's own", err)
+		}
+		if !strings.Contains(message(err), "ask for a ttl of 1h") {
+			t.Errorf("two hours: got %v, want the advice to ask for a ttl of 1h", err)
 		}
 	})
 }
@@ -121,15 +162,29 @@ func TestFederationToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		m.write("roles/fed", map[string]any{"credential_type": "federation_token", "policy_document": document})
+
 		l, data := m.issue("creds/fed", nil)
 		s := m.server.Sessions()[0]
-		if len(l.name) > 32 || s.ARN != "arn:aws:sts::123456789012:federated-user/"+l.name || s.Policy != document || data["arn"] != nil {
-			t.Errorf("name %q, session %+v, answer %v", l.name, s, data)
+		if len(l.name) > 32 {
+			t.Errorf("name = %q, want 32 bytes at most", l.name)
 		}
-		if l.plan.DefaultTTL != time.Hour || l.plan.Renewable {
-			t.Errorf("plan %+v", l.plan)
+		if s.ARN != "arn:aws:sts::123456789012:federated-user/"+l.name {
+			t.Errorf("the session's ARN = %q, want that of the federated user %s", s.ARN, l.name)
+		}
+		if s.Policy != document {
+			t.Errorf("the session's policy = %s, want %s", s.Policy, document)
+		}
+		if data["arn"] != nil {
+			t.Errorf("arn in the response = %v, want none", data["arn"])
+		}
+		if l.plan.DefaultTTL != time.Hour {
+			t.Errorf("the plan's default TTL = %v, want 1h", l.plan.DefaultTTL)
+		}
+		if l.plan.Renewable {
+			t.Error("the plan is renewable")
 		}
 		m.endSTS(l, data)
+
 		m.write("roles/fed", map[string]any{"iam_groups": "none"})
 		if _, err := m.create(t.Context(), m.engine, m.prepare("creds/fed", nil)); code(err) != lease.Invalid {
 			t.Errorf("a group that is missing: %v", err)
@@ -142,8 +197,11 @@ func TestSessionToken(t *testing.T) {
 		m := newMount(t)
 		m.write("roles/s", map[string]any{"credential_type": "session_token", "max_sts_ttl": "30m"})
 		l, data := m.issue("creds/s", nil)
-		if l.plan.DefaultTTL != 30*time.Minute || m.server.Sessions()[0].ARN != "arn:aws:iam::123456789012:user/leasehold" {
-			t.Errorf("plan %+v, sessions %+v", l.plan, m.server.Sessions())
+		if l.plan.DefaultTTL != 30*time.Minute {
+			t.Errorf("the plan's default TTL = %v, want 30m", l.plan.DefaultTTL)
+		}
+		if m.server.Sessions()[0].ARN != "arn:aws:iam::123456789012:user/leasehold" {
+			t.Errorf("sessions = %+v, want one of the user leasehold", m.server.Sessions())
 		}
 		m.endSTS(l, data)
 
@@ -167,14 +225,17 @@ func TestSTSFaults(t *testing.T) {
 				m := newMount(t)
 				l := m.prepare("sts/deploy", nil)
 				m.server.Plant(awstest.Fault{Kind: kind})
+
 				ctx, cancel := untilHang(m)
 				defer cancel()
 				if _, err := m.create(ctx, m.engine, l); code(err) != lease.Upstream {
 					t.Errorf("create: %v", err)
 				}
+
 				if err := m.destroy(t.Context(), m.engine, l); err != nil {
 					t.Errorf("destroy: %v", err)
 				}
+
 				items := m.inventory
 				if kind == awstest.FailBefore {
 					m.server.Heal()
@@ -207,8 +268,13 @@ func TestGroupsWithoutPolicyGiveNoSession(t *testing.T) {
 		m.server.AddGroup("empty", nil)
 		m.write("roles/bare", map[string]any{"credential_type": "assumed_role", "role_arns": roleARN, "iam_groups": "empty"})
 		_, err := m.create(t.Context(), m.engine, m.prepare("sts/bare", nil))
-		if code(err) != lease.Invalid || !strings.Contains(err.Error(), "iam_groups") || len(m.server.Sessions()) != 0 {
-			t.Errorf("got %v and the sessions %+v, want a refusal", err, m.server.Sessions())
+		switch {
+		case code(err) != lease.Invalid:
+			t.Errorf("code of %v = %v, want Invalid", err, code(err))
+		case !strings.Contains(err.Error(), "iam_groups"):
+			t.Errorf("got %v, want a refusal that names iam_groups", err)
+		case len(m.server.Sessions()) != 0:
+			t.Errorf("sessions = %+v, want none", m.server.Sessions())
 		}
 	})
 }

@@ -41,8 +41,11 @@ func TestAThrottledFirstCallOfADeletionIsRepeatedMaxRetriesTimes(t *testing.T) {
 
 			err := m.destroy(t.Context(), m.engine, l)
 			calls := m.server.Calls()
-			if !backend.IsThrottled(err) || !slices.Equal(calls, slices.Repeat([]string{"DeleteAccessKey"}, want)) {
-				t.Errorf("max_retries %d: got %v after the calls %v, want throttling after %d for the key", maxRetries, err, calls, want)
+			if !backend.IsThrottled(err) {
+				t.Errorf("max_retries %d: got %v, want throttling", maxRetries, err)
+			}
+			if !slices.Equal(calls, slices.Repeat([]string{"DeleteAccessKey"}, want)) {
+				t.Errorf("max_retries %d: calls = %v, want DeleteAccessKey %d times", maxRetries, calls, want)
 			}
 		})
 	}

@@ -85,8 +85,10 @@ func (m *mount) refusedUser() *testLease {
 	m.server.Forbid(admin)
 
 	l := m.prepare("creds/refused", nil)
-	if _, err := m.create(m.Context(), m.engine, l); err == nil || !m.lives(l.name) {
-		m.Fatalf("create: got %v and the users %q, want an error and a user", err, m.names())
+	if _, err := m.create(m.Context(), m.engine, l); err == nil {
+		m.Fatal("create: got no error")
+	} else if !m.lives(l.name) {
+		m.Fatalf("create: got %v and the users %q, want the user %s", err, m.names(), l.name)
 	}
 	return l
 }
@@ -148,8 +150,12 @@ func TestAPolicyThatCannotBeDetachedFailsTheDeletion(t *testing.T) {
 			l, data := m.issue("creds/full", nil)
 			m.server.Forbid(readOnly)
 
-			if err := m.destroy(t.Context(), m.engine, l); !strings.Contains(fmt.Sprint(err), want) || backend.IsPermanent(err) {
-				t.Errorf("with %+v: got %v, want %q and another attempt", lags, err, want)
+			err := m.destroy(t.Context(), m.engine, l)
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("with %+v: got %v, want %q", lags, err, want)
+			}
+			if backend.IsPermanent(err) {
+				t.Errorf("with %+v: got the permanent error %v, want another attempt", lags, err)
 			}
 			if m.callerARN(data) != "" {
 				t.Errorf("with %+v: the key still works", lags)

@@ -71,11 +71,13 @@ func (c *cli) load() {
 	if err != nil {
 		c.Fatal(err)
 	}
+
 	first, _, _ := strings.Cut(string(script[:min(len(script), 200)]), "\n")
 	python, isScript := strings.CutPrefix(first, "#!")
 	if !isScript || !strings.Contains(python, "/python") {
 		return
 	}
+
 	cmd := exec.Command(strings.TrimSpace(python), "-c", forker)
 	cmd.Env, cmd.Stderr = c.env(), os.Stderr
 	in, err := cmd.StdinPipe()
@@ -86,6 +88,7 @@ func (c *cli) load() {
 	if err != nil {
 		c.Fatal(err)
 	}
+
 	if err := cmd.Start(); err != nil {
 		c.Fatal(err)
 	}
@@ -95,6 +98,7 @@ func (c *cli) load() {
 			c.Errorf("the process that runs the aws commands: %v", err)
 		}
 	})
+
 	c.calls, c.ends = json.NewEncoder(in), json.NewDecoder(out)
 }
 
@@ -112,6 +116,7 @@ func (c *cli) run(key awstest.Key, token string, args ...string) (string, error)
 	if token != "" {
 		with["AWS_SESSION_TOKEN"] = token
 	}
+
 	if c.calls == nil {
 		cmd := exec.Command(c.path, args...)
 		cmd.Env = c.env()
@@ -121,6 +126,7 @@ func (c *cli) run(key awstest.Key, token string, args ...string) (string, error)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
+
 	if err := c.calls.Encode(map[string]any{"args": args, "key": with}); err != nil {
 		c.Fatal(err)
 	}
@@ -147,10 +153,12 @@ func (c *cli) get(path string, args ...string) any {
 	if path == "" {
 		return nil
 	}
+
 	var value any
 	if err := json.Unmarshal([]byte(out), &value); err != nil {
 		c.Fatalf("aws %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
+
 	for _, key := range strings.Split(path, ".") {
 		switch v := value.(type) {
 		case map[string]any:
@@ -218,10 +226,12 @@ func TestPoliciesAndGroupsByTheCommand(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		c.server.AddUser(name)
 	}
+
 	out, err := c.run(c.server.Key, "", "iam", "list-users")
 	if n := strings.Count(out, `"UserName"`); err != nil || n != 3 {
 		t.Errorf("list-users: %d users, want 3 in two pages: %v\n%s", n, err, out)
 	}
+
 	c.get("", "iam", "add-user-to-group", "--user-name", "a", "--group-name", "g")
 	c.want("g", "Groups.GroupName", "iam", "list-groups-for-user", "--user-name", "a")
 	c.want("Allow", "PolicyDocument.Statement.Effect", "iam", "get-group-policy", "--group-name", "g", "--policy-name", "p")
@@ -234,19 +244,29 @@ func TestSTSByTheCommand(t *testing.T) {
 	c := open(t)
 	const role = "arn:aws:iam::123456789012:role/deploy"
 	c.server.AddRole(awstest.Role{ARN: role, ExternalID: "xx"})
+
 	whoami := []string{"sts", "get-caller-identity"}
 	c.want("arn:aws:iam::123456789012:user/leasehold", "Arn", whoami...)
+
 	c.want("arn:aws:sts::123456789012:assumed-role/deploy/me", "AssumedRoleUser.Arn",
 		"sts", "assume-role", "--role-arn", role, "--role-session-name", "me", "--external-id", "xx", "--policy-arns", "arn="+readOnly)
 	c.refuse("AccessDenied", c.server.Key, "", "sts", "assume-role", "--role-arn", role, "--role-session-name", "me")
+
 	s := c.server.Sessions()
-	if len(s) != 1 || len(s[0].PolicyARNs) != 1 || time.Until(s[0].Ends) > time.Hour || time.Until(s[0].Ends) < 50*time.Minute {
-		t.Fatalf("sessions: %+v, want one of an hour with one policy", s)
+	switch {
+	case len(s) != 1:
+		t.Fatalf("sessions: %+v, want one", s)
+	case len(s[0].PolicyARNs) != 1:
+		t.Fatalf("the session's policies = %v, want one", s[0].PolicyARNs)
+	case time.Until(s[0].Ends) > time.Hour || time.Until(s[0].Ends) < 50*time.Minute:
+		t.Fatalf("the session ends at %v, want in an hour", s[0].Ends)
 	}
+
 	if out, err := c.run(s[0].Key, s[0].Token, whoami...); err != nil || !strings.Contains(out, s[0].ARN) {
-		t.Errorf("with the session's credentials: %v\n%s", err, out)
+		t.Errorf("with the session's credentials: got %v, want the ARN %s\n%s", err, s[0].ARN, out)
 	}
 	c.refuse("AccessDenied", s[0].Key, s[0].Token, "iam", "list-users")
+
 	c.refuse("InvalidClientTokenId", awstest.Key{ID: "AKIANOBODY0000000000", Secret: "x"}, "", whoami...)
 	c.refuse("SignatureDoesNotMatch", awstest.Key{ID: c.server.Key.ID, Secret: "not the secret"}, "", whoami...)
 	c.refuse("ValidationError", c.server.Key, "", "sts", "get-federation-token", "--name", "fed", "--duration-seconds", "200000")
