@@ -19,22 +19,30 @@ func FuzzPath(f *testing.F) {
 		"+/a", "a%2fb", strings.Repeat("x/", 256), "~/!/0"} {
 		f.Add(path)
 	}
+
 	f.Fuzz(func(t *testing.T, path string) {
 		m := newMount()
 		value := map[string]any{"path": "x"}
 		if _, err := m.handle(backend.Write, path, value); err != nil {
 			var e *lease.Error
-			if !errors.As(err, &e) || e.Code != lease.Invalid || field.CheckText(e.Message) != nil {
-				t.Fatalf("%q: got error %q, want one line with code invalid", path, err)
+			switch {
+			case !errors.As(err, &e) || e.Code != lease.Invalid:
+				t.Fatalf("%q: got error %q, want one with code invalid", path, err)
+			case field.CheckText(e.Message) != nil:
+				t.Fatalf("%q: got the message %q, want one line of plain text", path, e.Message)
 			}
 			if _, err := m.handle(backend.Read, path, nil); err == nil && path != "" {
 				t.Fatalf("%q: cannot be written and can be read", path)
 			}
 			return
 		}
-		if got := m.read(t, path); got == nil || !reflect.DeepEqual(got.Data, value) || !m.exists(t, path) {
+
+		if got := m.read(t, path); got == nil || !reflect.DeepEqual(got.Data, value) {
 			t.Fatalf("%q: got %v, want %v", path, got, value)
+		} else if !m.exists(t, path) {
+			t.Fatalf("%q: does not exist after the write", path)
 		}
+
 		folder := ""
 		segments := strings.Split(path, "/")
 		for i, segment := range segments {
@@ -46,15 +54,20 @@ func FuzzPath(f *testing.F) {
 				}
 			}
 			resp, err := m.handle(backend.List, folder, nil)
-			if err != nil || resp == nil || !slices.Equal(resp.Data["keys"].([]string), []string{key}) {
-				t.Fatalf("%q: the list of %q is %v, %v; want %q", path, folder, resp, err, key)
+			if err != nil || resp == nil {
+				t.Fatalf("%q: the list of %q is %v, %v; want a response", path, folder, resp, err)
+			} else if !slices.Equal(resp.Data["keys"].([]string), []string{key}) {
+				t.Fatalf("%q: the list of %q is %v, want %q", path, folder, resp.Data["keys"], key)
 			}
 			folder = strings.Join(segments[:i+1], "/")
 		}
+
 		if _, err := m.handle(backend.Delete, path, nil); err != nil {
 			t.Fatal(err)
 		}
-		if keys, _ := m.store.List(""); m.read(t, path) != nil || keys != nil {
+		if keys, _ := m.store.List(""); m.read(t, path) != nil {
+			t.Fatalf("%q: can be read after the delete", path)
+		} else if keys != nil {
 			t.Fatalf("%q: %q is left after the delete", path, keys)
 		}
 	})
@@ -67,25 +80,33 @@ func FuzzValue(f *testing.F) {
 	}
 	f.Add([]byte(`{"ttl":1e400,"lease":{}}`))
 	f.Add([]byte(`{"a":` + strings.Repeat("[", 31) + strings.Repeat("]", 31) + `}`))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		value, err := field.ParseObject(text)
 		if err != nil {
 			return
 		}
+
 		m := newMount()
 		_, err = m.handle(backend.Write, "a", value)
 		var e *lease.Error
 		switch {
 		case len(value) == 0 || (errors.As(err, &e) && e.Code == lease.TooLarge):
-			if err == nil || m.read(t, "a") != nil {
-				t.Fatalf("%q: got %v and a value, want an error alone", text, err)
+			if err == nil {
+				t.Fatalf("%q: got no error, want a refusal", text)
+			}
+			if m.read(t, "a") != nil {
+				t.Fatalf("%q: stored though it was refused with %v", text, err)
 			}
 			return
 		case err != nil:
 			t.Fatalf("%q: refused: %v", text, err)
 		}
-		if got := m.read(t, "a"); got == nil || !reflect.DeepEqual(got.Data, value) || got.Duration < 0 {
+
+		if got := m.read(t, "a"); got == nil || !reflect.DeepEqual(got.Data, value) {
 			t.Fatalf("%q: got %+v, want %v", text, got, value)
+		} else if got.Duration < 0 {
+			t.Fatalf("%q: duration = %v, want none below zero", text, got.Duration)
 		}
 	})
 }
@@ -96,6 +117,7 @@ func FuzzForm(f *testing.F) {
 		{"\ufffd", "\xed\xa0\x80"}, {"\x00", "\u2028"}} {
 		f.Add(pair[0], pair[1])
 	}
+
 	f.Fuzz(func(t *testing.T, name, text string) {
 		m, value := newMount(), map[string]any{name: text, "list": []any{text, name}}
 		_, err := m.handle(backend.Write, "a", value)
@@ -105,6 +127,7 @@ func FuzzForm(f *testing.F) {
 			}
 			return
 		}
+
 		var e *lease.Error
 		if utf8.ValidString(name) && utf8.ValidString(text) && (!errors.As(err, &e) || e.Code != lease.TooLarge) {
 			t.Fatalf("%q: refused: %v", value, err)

@@ -66,8 +66,11 @@ func (m *mount) exists(t testing.TB, path string) bool {
 func wantCode(t testing.TB, what string, err error, code lease.Code, text string) {
 	t.Helper()
 	var e *lease.Error
-	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, text) {
-		t.Errorf("%s: got error %v, want one with code %q and the text %q", what, err, code, text)
+	switch {
+	case !errors.As(err, &e) || e.Code != code:
+		t.Errorf("%s: got error %v, want one with code %q", what, err, code)
+	case !strings.Contains(e.Message, text):
+		t.Errorf("%s: got the message %q, want the text %q", what, e.Message, text)
 	}
 }
 
@@ -95,8 +98,11 @@ func TestRoutesTakeEveryPath(t *testing.T) {
 // Values have no lease, so no target has to destroy anything.
 func TestA10_ValuesHaveNoLeases(t *testing.T) {
 	b := kv.New().Spec()
-	if b.Target != nil || b.IssuesLeases() {
+	if b.Target != nil {
 		t.Error("the engine is a target: values would have leases")
+	}
+	if b.IssuesLeases() {
+		t.Error("the engine says that it issues leases")
 	}
 	if b.Exists == nil {
 		t.Error("the engine does not tell creating from updating")
@@ -105,28 +111,48 @@ func TestA10_ValuesHaveNoLeases(t *testing.T) {
 
 func TestLifeOfAValue(t *testing.T) {
 	m := newMount()
-	if got := m.read(t, "ci"); got != nil || m.exists(t, "ci") {
+	if got := m.read(t, "ci"); got != nil {
 		t.Errorf("before it is written: got %v, want nothing", got)
+	} else if m.exists(t, "ci") {
+		t.Error("the value exists before it is written")
 	}
+
 	m.write(t, "ci", map[string]any{"a": "1", "b": "2"})
 	m.write(t, "ci/deploy", map[string]any{"user": "robot"})
-	if !m.exists(t, "ci") || !m.exists(t, "ci/deploy") || m.exists(t, "ci/dep") || m.exists(t, "") || m.exists(t, "a//b") {
-		t.Error("exactly what was written exists")
+	if !m.exists(t, "ci") {
+		t.Error("ci does not exist, though it was written")
 	}
+	if !m.exists(t, "ci/deploy") {
+		t.Error("ci/deploy does not exist, though it was written")
+	}
+	if m.exists(t, "ci/dep") {
+		t.Error("ci/dep exists, though it was not written")
+	}
+	if m.exists(t, "") {
+		t.Error("the empty path exists, though it was not written")
+	}
+	if m.exists(t, "a//b") {
+		t.Error("a//b exists, though it was not written")
+	}
+
 	m.write(t, "ci", map[string]any{"a": "3"})
 	if got, want := m.read(t, "ci").Data, (map[string]any{"a": "3"}); !reflect.DeepEqual(got, want) {
 		t.Errorf("a value is replaced as a whole: got %v, want %v", got, want)
 	}
+
 	for range 2 {
 		if resp, err := m.handle(backend.Delete, "ci", nil); resp != nil || err != nil {
 			t.Errorf("delete: got %v, %v; want nothing", resp, err)
 		}
-		if got := m.read(t, "ci"); got != nil || m.exists(t, "ci") {
+		if got := m.read(t, "ci"); got != nil {
 			t.Errorf("after it is deleted: got %v, want nothing", got)
+		} else if m.exists(t, "ci") {
+			t.Error("the value exists after it is deleted")
 		}
 	}
+
 	if got := m.read(t, "ci/deploy"); got == nil || got.Data["user"] != "robot" {
-		t.Errorf("what is below a deleted path stays: got %v", got)
+		t.Errorf("what is below a deleted path stays: got %v, want the user robot", got)
 	}
 }
 
@@ -145,6 +171,7 @@ func TestTheMountItselfHasNoValue(t *testing.T) {
 
 func TestReadShowsHowSoonToReadAgain(t *testing.T) {
 	const std = lease.DefaultTTL
+
 	for _, test := range []struct {
 		name  string
 		conf  lease.MountConfig
@@ -171,8 +198,13 @@ func TestReadShowsHowSoonToReadAgain(t *testing.T) {
 		m := newMount()
 		m.conf = test.conf
 		m.write(t, "a", test.value)
-		if got := m.read(t, "a"); got.Duration != test.want || !reflect.DeepEqual(got.Data, test.value) {
-			t.Errorf("%s: got %v for %v, want %v", test.name, got.Duration, got.Data, test.want)
+
+		got := m.read(t, "a")
+		if got.Duration != test.want {
+			t.Errorf("%s: duration = %v, want %v", test.name, got.Duration, test.want)
+		}
+		if !reflect.DeepEqual(got.Data, test.value) {
+			t.Errorf("%s: data = %v, want %v", test.name, got.Data, test.value)
 		}
 	}
 }
@@ -184,6 +216,7 @@ func TestRefusals(t *testing.T) {
 		deep, lists = map[string]any{"a": deep}, []any{lists}
 	}
 	long := strings.Repeat("x", kv.MaxPath)
+
 	for _, test := range []struct {
 		name, path string
 		value      map[string]any
@@ -219,18 +252,22 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: something was stored: %q", test.name, keys)
 		}
 	}
+
 	// Other operations on an invalid path also return Invalid instead of NotFound, so that the caller notices the fault.
 	for _, op := range []backend.Operation{backend.Read, backend.List, backend.Delete} {
 		_, err := newMount().handle(op, "a//b", nil)
 		wantCode(t, fmt.Sprintf("operation %d", op), err, lease.Invalid, "has an empty segment")
 	}
+
 	m := newMount()
 	m.write(t, long, some)
 	m.write(t, "a", map[string]any{"a": strings.Repeat("x", kv.MaxValue-8)})
+
 	m.write(t, "b", deep.(map[string]any))
 	if got := m.read(t, "b"); !reflect.DeepEqual(got.Data, deep) {
 		t.Errorf("a value as deep as there may be: got %v", got.Data)
 	}
+
 	m.write(t, "c", map[string]any{"a": lists.([]any)[0]})
 	if got := m.read(t, "c"); !reflect.DeepEqual(got.Data["a"], lists.([]any)[0]) {
 		t.Errorf("lists as deep as there may be: got %v", got.Data)
@@ -259,6 +296,7 @@ func TestMountOptions(t *testing.T) {
 			t.Errorf("%v: got %v, want no error", good, err)
 		}
 	}
+
 	for _, test := range []struct {
 		options map[string]string
 		text    string

@@ -23,6 +23,7 @@ func TestList(t *testing.T) {
 	for _, path := range []string{"ci", "ci/b", "ci/a", "ci/a/x", "ci/a/y", "cine", "z/1/2"} {
 		m.write(t, path, map[string]any{"path": path})
 	}
+
 	for _, test := range []struct {
 		path   string
 		params map[string]any
@@ -44,15 +45,25 @@ func TestList(t *testing.T) {
 		{"", map[string]any{"after": "z/"}, nil},
 	} {
 		resp, err := m.handle(backend.List, test.path, test.params)
-		if err != nil || (test.want == nil && resp != nil) || (test.want != nil && (resp == nil || !reflect.DeepEqual(resp.Data, test.want))) {
-			t.Errorf("%q %v: got %+v, %v; want %v", test.path, test.params, resp, err, test.want)
+		switch {
+		case err != nil:
+			t.Errorf("%q %v: %v", test.path, test.params, err)
+		case test.want == nil && resp != nil:
+			t.Errorf("%q %v: got %+v, want nothing", test.path, test.params, resp)
+		case test.want != nil && (resp == nil || !reflect.DeepEqual(resp.Data, test.want)):
+			t.Errorf("%q %v: got %+v, want %v", test.path, test.params, resp, test.want)
 		}
-		if resp != nil && (resp.Warnings != nil || resp.Duration != 0) {
-			t.Errorf("%q %v: got warnings %q and duration %v, want none", test.path, test.params, resp.Warnings, resp.Duration)
+		if resp != nil && resp.Warnings != nil {
+			t.Errorf("%q %v: warnings = %q, want none", test.path, test.params, resp.Warnings)
+		}
+		if resp != nil && resp.Duration != 0 {
+			t.Errorf("%q %v: duration = %v, want none", test.path, test.params, resp.Duration)
 		}
 	}
+
 	_, err := m.handle(backend.List, "", map[string]any{"limit": "x"})
 	wantCode(t, "limit x", err, lease.Invalid, `for field "limit"`)
+
 	resp, err := m.handle(backend.List, "", map[string]any{"zebra": "1"})
 	if err != nil || !slices.Equal(resp.Warnings, []string{"Endpoint ignored these unrecognized parameters: [zebra]"}) {
 		t.Errorf("an unknown parameter: got %v, %v; want a warning", resp, err)
@@ -63,33 +74,59 @@ func TestAListWithoutLimitIsCutAndSaysSo(t *testing.T) {
 	s := &numbers{n: field.MaxPage + 1}
 	m := newMount()
 	m.store = s
+
 	resp, err := m.handle(backend.List, "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	keys := resp.Data["keys"].([]string)
-	if len(keys) != field.MaxPage || resp.Data["next"] != keys[field.MaxPage-1] || len(resp.Warnings) != 1 ||
-		!strings.Contains(resp.Warnings[0], "only the first 100000 keys are listed") {
-		t.Errorf("got %d keys, next %v, warnings %q", len(keys), resp.Data["next"], resp.Warnings)
+	if len(keys) != field.MaxPage {
+		t.Fatalf("got %d keys, want %d", len(keys), field.MaxPage)
 	}
+	if resp.Data["next"] != keys[field.MaxPage-1] {
+		t.Errorf("next = %v, want the last key, %q", resp.Data["next"], keys[field.MaxPage-1])
+	}
+	if len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "only the first 100000 keys are listed") {
+		t.Errorf("warnings = %q, want one that only the first 100000 keys are listed", resp.Warnings)
+	}
+
 	for i, key := range keys {
 		if key != s.key(i) {
 			t.Fatalf("key %d: got %q, want %q", i, key, s.key(i))
 		}
 	}
+
 	// Each read of the state blocks its writers, so a longer page must not cause a longer read.
 	if s.longest > 1000 {
 		t.Errorf("one look took %d keys, want at most 1000", s.longest)
 	}
+
 	*s = numbers{n: field.MaxPage}
 	resp, err = m.handle(backend.List, "", nil)
-	if err != nil || len(resp.Data["keys"].([]string)) != field.MaxPage || resp.Data["next"] != nil || resp.Warnings != nil {
-		t.Errorf("a list that just fits: got next %v, warnings %q, %v", resp.Data["next"], resp.Warnings, err)
+	if err != nil {
+		t.Fatalf("a list that just fits: %v", err)
 	}
+	if len(resp.Data["keys"].([]string)) != field.MaxPage {
+		t.Errorf("a list that just fits: got %d keys, want %d", len(resp.Data["keys"].([]string)), field.MaxPage)
+	}
+	if resp.Data["next"] != nil {
+		t.Errorf("a list that just fits: next = %v, want none", resp.Data["next"])
+	}
+	if resp.Warnings != nil {
+		t.Errorf("a list that just fits: warnings = %q, want none", resp.Warnings)
+	}
+
 	*s = numbers{n: 1 << 30}
 	_, err = m.handle(backend.List, "", map[string]any{"limit": "10", "after": s.key(1 << 20)})
-	if err != nil || s.looks != 1 || s.longest != 11 {
-		t.Errorf("a page of 10 out of many: got %d looks, the longest at %d keys, %v; want 1 at 11", s.looks, s.longest, err)
+	if err != nil {
+		t.Errorf("a page of 10 out of many: %v", err)
+	}
+	if s.looks != 1 {
+		t.Errorf("a page of 10 out of many: %d looks, want 1", s.looks)
+	}
+	if s.longest != 11 {
+		t.Errorf("a page of 10 out of many: the longest look took %d keys, want 11", s.longest)
 	}
 }
 
@@ -119,6 +156,7 @@ func (s *numbers) Level(_, after string, limit int) (keys []string, more bool, e
 func TestPagesAgainstANaiveReference(t *testing.T) {
 	w, mounts := lessortest.New(t), 0
 	segment := rapid.SampledFrom([]string{"a", "a!", "a.b", "a0", "b", "é", "~", " "})
+
 	rapid.Check(t, func(rt *rapid.T) {
 		mounts++
 		m := newMount()
@@ -127,9 +165,11 @@ func TestPagesAgainstANaiveReference(t *testing.T) {
 		} else {
 			m.store = backendtest.NewStore()
 		}
+
 		path := rapid.Custom(func(t *rapid.T) string {
 			return strings.Join(rapid.SliceOfN(segment, 1, 4).Draw(t, "segments"), "/")
 		})
+
 		existing := map[string]bool{}
 		for range rapid.IntRange(0, 20).Draw(rt, "changes") {
 			p := path.Draw(rt, "path")
@@ -142,6 +182,7 @@ func TestPagesAgainstANaiveReference(t *testing.T) {
 			}
 			existing[p] = op == backend.Write
 		}
+
 		for range 4 {
 			folder := rapid.OneOf(path, rapid.Just("")).Draw(rt, "folder")
 			want := naiveLevel(existing, folder)
@@ -171,6 +212,7 @@ func naiveLevel(existing map[string]bool, folder string) []string {
 			level[rest] = true
 		}
 	}
+
 	var keys []string
 	for key := range level {
 		keys = append(keys, key)
@@ -186,14 +228,17 @@ func checkPage(t *rapid.T, m *mount, folder, after string, limit int, all []stri
 	if limit > 0 && limit < len(want) {
 		want, next = want[:limit], want[limit-1]
 	}
+
 	resp, err := m.handle(backend.List, folder, map[string]any{"after": after, "limit": json.Number(fmt.Sprint(limit))})
 	switch {
 	case err != nil:
 		t.Fatalf("list %q: %v", folder, err)
 	case len(want) == 0 && resp != nil:
 		t.Fatalf("list %q behind %q: got %v, want nothing", folder, after, resp)
-	case len(want) > 0 && (resp == nil || !reflect.DeepEqual(resp.Data["keys"], want) || resp.Data["next"] != next):
-		t.Fatalf("list %q behind %q, %d keys: got %+v, want %q, next %v", folder, after, limit, resp, want, next)
+	case len(want) > 0 && (resp == nil || !reflect.DeepEqual(resp.Data["keys"], want)):
+		t.Fatalf("list %q behind %q, %d keys: got %+v, want %q", folder, after, limit, resp, want)
+	case len(want) > 0 && resp.Data["next"] != next:
+		t.Fatalf("list %q behind %q, %d keys: next = %v, want %v", folder, after, limit, resp.Data["next"], next)
 	}
 }
 
@@ -233,6 +278,7 @@ func TestAPageCostsWhatItShows(t *testing.T) {
 				}
 			}
 		}
+
 		return testing.AllocsPerRun(10, func() {
 			if resp, err := m.handle(backend.List, "", nil); err != nil || len(resp.Data["keys"].([]string)) != 3 {
 				t.Fatalf("got %v, %v; want three folders", resp, err)
@@ -243,6 +289,7 @@ func TestAPageCostsWhatItShows(t *testing.T) {
 			}
 		})
 	}
+
 	if small, large := cost("small", 20), cost("large", 2000); large > small+2 {
 		t.Errorf("the same pages allocate %.0f times among 20 values a folder, %.0f among 2000", small, large)
 	}

@@ -54,15 +54,18 @@ func TestValuesAreReadAsTheyWereWritten(t *testing.T) {
 		if _, err := handle(w, m, backend.Write, path, want); err != nil {
 			t.Fatalf("write %s: %v", text, err)
 		}
+
 		got, err := handle(w, m, backend.Read, path, nil)
 		if err != nil || !reflect.DeepEqual(got.Data, want) {
 			t.Errorf("got  %v, %v\nwant %v", got, err, want)
 		}
 	}
+
 	got, err := handle(w, m, backend.Read, "values/1", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// Numbers keep their spelling: 1.0 does not become 1, and numbers that no float can represent are not rounded.
 	numbers := []any{}
 	for _, n := range []string{
@@ -84,6 +87,7 @@ func TestT10_ValuesAreSealedBeforeTheyAreProposed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	var sealed [][]byte
 	for _, cmd := range w.Proposer.Commands() {
 		framed, err := fsm.EncodeCommand(cmd)
@@ -99,9 +103,11 @@ func TestT10_ValuesAreSealedBeforeTheyAreProposed(t *testing.T) {
 			sealed = append(sealed, put.Value)
 		}
 	}
+
 	if len(sealed) != 2 || bytes.Equal(sealed[0], sealed[1]) {
 		t.Errorf("got %d sealed values %x, want two that differ", len(sealed), sealed)
 	}
+
 	w.State.Read(func(v *fsm.View) {
 		if blob, ok := v.Entry(m.ID, "ci"); !ok || bytes.Contains(blob, []byte("hunter2")) {
 			t.Errorf("the state holds %q, %v; want a sealed value", blob, ok)
@@ -119,17 +125,25 @@ func TestTheLargestValueFitsIntoTheLog(t *testing.T) {
 	if _, err := handle(w, m, backend.Write, path, large); err != nil {
 		t.Fatal(err)
 	}
+
 	commands := w.Proposer.Commands()
 	framed, err := fsm.EncodeCommand(commands[len(commands)-1])
-	if err != nil || len(framed) > maxCommand || len(framed) < kv.MaxValue {
-		t.Errorf("got a command of %d bytes, %v; want at most %d", len(framed), err, maxCommand)
+	if err != nil {
+		t.Errorf("encode the command: %v", err)
+	} else if len(framed) > maxCommand || len(framed) < kv.MaxValue {
+		t.Errorf("got a command of %d bytes, want %d to %d", len(framed), kv.MaxValue, maxCommand)
 	}
-	if got, err := handle(w, m, backend.Read, path, nil); err != nil || !reflect.DeepEqual(got.Data, large) {
-		t.Errorf("the value is not what was written: %v", err)
+
+	if got, err := handle(w, m, backend.Read, path, nil); err != nil {
+		t.Errorf("read: %v", err)
+	} else if !reflect.DeepEqual(got.Data, large) {
+		t.Error("the value is not what was written")
 	}
+
 	large["a"] = large["a"].(string) + "x"
 	_, err = handle(w, m, backend.Write, path, large)
 	wantCode(t, "one byte more", err, lease.TooLarge, "261121 bytes as JSON, at most 261120")
+
 	// The limit applies to the encoded length.
 	_, err = handle(w, m, backend.Write, path, map[string]any{"a": strings.Repeat("\x00", kv.MaxValue/3)})
 	wantCode(t, "many escapes", err, lease.TooLarge, "bytes as JSON")
@@ -164,9 +178,11 @@ func TestManyAtOnce(t *testing.T) {
 		stamp := fmt.Sprintf("%d-%d", writer, round)
 		return map[string]any{"first": stamp, "filler": strings.Repeat("x", 10*writer), "last": stamp}
 	}
+
 	if _, err := handle(w, m, backend.Write, "shared", value(0, 0)); err != nil {
 		t.Fatal(err)
 	}
+
 	work := func(id int) error {
 		own := fmt.Sprint("own/", id)
 		for round := range rounds {
@@ -175,17 +191,22 @@ func TestManyAtOnce(t *testing.T) {
 					return err
 				}
 				got, err := handle(w, m, backend.Read, path, nil)
-				if err != nil || got == nil || got.Data["first"] != got.Data["last"] {
-					return fmt.Errorf("%s: got %v, %v; want a whole value", path, got, err)
+				if err != nil || got == nil {
+					return fmt.Errorf("%s: got %v, %v; want a value", path, got, err)
+				}
+				if got.Data["first"] != got.Data["last"] {
+					return fmt.Errorf("%s: got %v, want a whole value", path, got.Data)
 				}
 				if path == own && !reflect.DeepEqual(got.Data, value(id, round)) {
 					return fmt.Errorf("%s: got %v, want what was just written", path, got.Data)
 				}
 			}
+
 			got, err := handle(w, m, backend.List, "", nil)
 			if err != nil || !reflect.DeepEqual(got.Data["keys"], []string{"own/", "shared"}) {
-				return fmt.Errorf("list: got %v, %v", got, err)
+				return fmt.Errorf("list: got %v, %v; want own/ and shared", got, err)
 			}
+
 			if round%10 != 9 || round == rounds-1 {
 				continue
 			}
@@ -195,6 +216,7 @@ func TestManyAtOnce(t *testing.T) {
 			if got, err := handle(w, m, backend.Read, own, nil); got != nil || err != nil {
 				return fmt.Errorf("%s: got %v, %v after it was deleted", own, got, err)
 			}
+
 			// The other goroutines' lists expect the folder.
 			if _, err := handle(w, m, backend.Write, own, value(id, round)); err != nil {
 				return err
@@ -202,9 +224,11 @@ func TestManyAtOnce(t *testing.T) {
 		}
 		return nil
 	}
+
 	if _, err := handle(w, m, backend.Write, "own/stays", value(0, 0)); err != nil {
 		t.Fatal(err)
 	}
+
 	errs := make([]error, writers)
 	var wg sync.WaitGroup
 	for i := range writers {
@@ -214,6 +238,7 @@ func TestManyAtOnce(t *testing.T) {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range writers {
 		got, err := handle(w, m, backend.Read, fmt.Sprint("own/", i), nil)
 		if err != nil || !reflect.DeepEqual(got.Data, value(i, rounds-1)) {

@@ -54,18 +54,24 @@ func (s *secrets) wants(what string, resp *backend.Response, err error, want str
 		}
 		return
 	}
+
 	if resp == nil {
 		s.t.Errorf("%s: got nothing, want %s", what, want)
 		return
 	}
+
 	text, err := json.Marshal(resp.Data)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	var got, expected any
-	if json.Unmarshal(text, &got) != nil || json.Unmarshal([]byte(want), &expected) != nil {
-		s.t.Fatalf("%s: %s or %s is no JSON", what, text, want)
+	if json.Unmarshal(text, &got) != nil {
+		s.t.Fatalf("%s: the response %s is no JSON", what, text)
 	}
+	if json.Unmarshal([]byte(want), &expected) != nil {
+		s.t.Fatalf("%s: the expected %s is no JSON", what, want)
+	}
+
 	if !alike(got, expected) {
 		s.t.Errorf("%s:\ngot  %s\nwant %s", what, text, want)
 	}
@@ -100,8 +106,13 @@ func (s *secrets) must(op backend.Operation, path, body, want string) {
 func (s *secrets) gone(path, body string) {
 	s.t.Helper()
 	resp, err := s.ask(backend.Read, path, body)
-	if err != nil || resp == nil || !resp.Gone || resp.Data["data"] != nil {
+	switch {
+	case err != nil || resp == nil:
 		s.t.Errorf("%s %s: got %+v, %v; want metadata alone", path, body, resp, err)
+	case !resp.Gone:
+		s.t.Errorf("%s %s: got %+v, want it marked as gone", path, body, resp)
+	case resp.Data["data"] != nil:
+		s.t.Errorf("%s %s: data = %v, want none", path, body, resp.Data["data"])
 	}
 }
 
@@ -141,14 +152,21 @@ func TestVersionsOfASecret(t *testing.T) {
 	s.must(backend.Delete, "data/a/b", "", "")
 	s.gone("data/a/b", "")
 	s.must(backend.Read, "data/a/b", `{"version":2}`, valueIs(`{"n":2,"deep":{"x":1,"y":2}}`, 2))
-	if resp, err := s.ask(backend.Patch, "data/a/b", `{"data":{"n":1}}`); err != nil || !resp.Gone || resp.Data["version"] != 3 {
-		t.Errorf("patch of what is deleted: got %+v, %v; want what is known of version 3", resp, err)
+	switch resp, err := s.ask(backend.Patch, "data/a/b", `{"data":{"n":1}}`); {
+	case err != nil:
+		t.Errorf("patch of what is deleted: %v", err)
+	case !resp.Gone:
+		t.Errorf("patch of what is deleted: got %+v, want it marked as gone", resp)
+	case resp.Data["version"] != 3:
+		t.Errorf("patch of what is deleted: version = %v, want 3", resp.Data["version"])
 	}
+
 	s.must(backend.Write, "delete/a/b", `{"versions":[1,"2"]}`, "")
 	s.gone("data/a/b", `{"version":1}`)
 	s.gone("data/a/b", `{"version":2}`)
 	s.must(backend.Write, "undelete/a/b", `{"versions":"1,3"}`, "")
 	s.must(backend.Read, "data/a/b", "", valueIs(`{"deep":{"y":2,"z":{"v":3}}}`, 3))
+
 	s.must(backend.Write, "destroy/a/b", `{"versions":1}`, "")
 	s.gone("data/a/b", `{"version":1}`)
 	s.must(backend.Write, "undelete/a/b", `{"versions":[1]}`, "")
@@ -156,16 +174,19 @@ func TestVersionsOfASecret(t *testing.T) {
 	if keys := s.stored(); len(keys) != 3 {
 		t.Errorf("a destroyed value is still stored: %q", keys)
 	}
+
 	s.must(backend.Read, "metadata/a/b", "", `{"versions":{"1":{"created_time":"*","deletion_time":"","destroyed":true},
 		"2":{"created_time":"*","deletion_time":"*","destroyed":false},"3":{"created_time":"*","deletion_time":"","destroyed":false}},
 		"current_version":3,"oldest_version":0,"created_time":"*","updated_time":"*","max_versions":0,"cas_required":false,
 		"delete_version_after":"0s","custom_metadata":null}`)
+
 	s.must(backend.Delete, "metadata/a/b", "", "")
 	s.must(backend.Read, "metadata/a/b", "", "")
 	s.must(backend.Read, "data/a/b", "", "")
 	if keys := s.stored(); len(keys) != 0 {
 		t.Errorf("of a deleted secret %q is still stored", keys)
 	}
+
 	s.must(backend.Write, "data/a/b", `{"data":{}}`, madeIs(1))
 }
 
@@ -176,6 +197,7 @@ func TestCheckAndSet(t *testing.T) {
 		_, err := s.ask(op, path, body)
 		wantCode(t, path+" "+body, err, lease.Invalid, text)
 	}
+
 	refused(backend.Write, "data/a", `{"data":{},"options":{"cas":1}}`, "check-and-set parameter did not match the current version")
 	s.must(backend.Write, "data/a", `{"data":{"n":1},"options":{"cas":0}}`, madeIs(1))
 	refused(backend.Write, "data/a", `{"data":{},"options":{"cas":0}}`, "did not match")
@@ -183,17 +205,23 @@ func TestCheckAndSet(t *testing.T) {
 	refused(backend.Patch, "data/a", `{"data":{},"options":{"cas":1}}`, "did not match")
 	refused(backend.Write, "data/a", `{"data":{},"options":{"cas":"one"}}`, "cas")
 	refused(backend.Write, "data/a", `{"data":{},"options":"one"}`, "options")
+
 	s.must(backend.Write, "metadata/a", `{"cas_required":true}`, "")
 	refused(backend.Write, "data/a", `{"data":{}}`, "check-and-set parameter required for this call")
 	refused(backend.Patch, "data/a", `{"data":{}}`, "required for this call")
 	s.must(backend.Patch, "data/a", `{"data":{"m":3},"options":{"cas":2}}`, madeIs(3))
+
 	s.must(backend.Write, "metadata/a", `{"cas_required":false}`, "")
 	s.must(backend.Write, "config", `{"cas_required":true}`, "")
 	refused(backend.Write, "data/a", `{"data":{}}`, "required for this call")
+
 	resp, err := s.ask(backend.Write, "metadata/a", `{"cas_required":false}`)
-	if err != nil || resp == nil || !strings.Contains(fmt.Sprint(resp.Warnings), "cas_required") {
-		t.Errorf("got %+v, %v; want a warning that the mount requires it", resp, err)
+	if err != nil || resp == nil {
+		t.Errorf("got %+v, %v; want a response with a warning", resp, err)
+	} else if !strings.Contains(fmt.Sprint(resp.Warnings), "cas_required") {
+		t.Errorf("warnings = %q, want one that the mount has cas_required", resp.Warnings)
 	}
+
 	s.must(backend.Read, "data/a", "", valueIs(`{"n":2,"m":3}`, 3))
 }
 
@@ -202,41 +230,61 @@ func TestOldVersionsAreDropped(t *testing.T) {
 	write := func(path string, times int) {
 		t.Helper()
 		for range times {
-			if resp, err := s.ask(backend.Write, "data/"+path, `{"data":{"a":"b"}}`); err != nil || len(resp.Warnings) > 0 {
-				t.Fatalf("got %+v, %v", resp, err)
+			if resp, err := s.ask(backend.Write, "data/"+path, `{"data":{"a":"b"}}`); err != nil {
+				t.Fatalf("write %s: %v", path, err)
+			} else if len(resp.Warnings) > 0 {
+				t.Fatalf("write %s: warnings = %q, want none", path, resp.Warnings)
 			}
 		}
 	}
+
 	check := func(path string, oldest, current int) {
 		t.Helper()
 		resp, err := s.ask(backend.Read, "metadata/"+path, "")
-		if err != nil || resp.Data["oldest_version"] != oldest || resp.Data["current_version"] != current {
-			t.Errorf("%s: got %v, %v; want versions %d to %d", path, resp, err, oldest, current)
+		if err != nil {
+			t.Fatalf("metadata of %s: %v", path, err)
 		}
+		if resp.Data["oldest_version"] != oldest {
+			t.Errorf("%s: oldest_version = %v, want %d", path, resp.Data["oldest_version"], oldest)
+		}
+		if resp.Data["current_version"] != current {
+			t.Errorf("%s: current_version = %v, want %d", path, resp.Data["current_version"], current)
+		}
+
 		kept := 0
 		for _, key := range s.stored() {
 			if strings.HasPrefix(key, "/data/"+path+"//") {
 				kept++
 			}
 		}
-		if versions := resp.Data["versions"].(map[string]any); len(versions) != kept || kept != current-max(oldest, 1)+1 {
-			t.Errorf("%s: %d values are stored for %d versions, want %d to %d", path, kept, len(versions), oldest, current)
+		versions := resp.Data["versions"].(map[string]any)
+		if len(versions) != kept {
+			t.Errorf("%s: %d values are stored for %d versions, want one each", path, kept, len(versions))
+		}
+		if kept != current-max(oldest, 1)+1 {
+			t.Errorf("%s: %d values are stored, want those of the versions %d to %d", path, kept, oldest, current)
 		}
 	}
+
 	write("a", 9)
 	check("a", 0, 9)
+
 	write("a", 4)
 	check("a", 4, 13)
 	s.must(backend.Read, "data/a", `{"version":3}`, "")
+
 	s.must(backend.Write, "config", `{"max_versions":5}`, "")
 	write("a", 1)
 	check("a", 10, 14)
+
 	s.must(backend.Write, "metadata/a", `{"max_versions":"2"}`, "") // a secret's own number has priority, even if it is lower
 	write("a", 1)
 	check("a", 14, 15)
+
 	s.must(backend.Write, "metadata/a", `{"max_versions":1000}`, "")
 	write("a", 3)
 	check("a", 14, 18)
+
 	for _, bad := range []string{`{"max_versions":1001}`, `{"max_versions":-1}`, `{"max_versions":"many"}`} {
 		for _, path := range []string{"metadata/a", "config"} {
 			_, err := s.ask(backend.Write, path, bad)
@@ -250,22 +298,27 @@ func TestVersionsAreDeletedByTime(t *testing.T) {
 	s := newSecrets(t)
 	live := func(n int) {
 		t.Helper()
-		if resp, err := s.ask(backend.Read, "data/a", fmt.Sprintf(`{"version":%d}`, n)); err != nil || resp == nil || resp.Gone {
+		if resp, err := s.ask(backend.Read, "data/a", fmt.Sprintf(`{"version":%d}`, n)); err != nil || resp == nil {
 			t.Errorf("version %d: got %+v, %v; want its value", n, resp, err)
+		} else if resp.Gone {
+			t.Errorf("version %d is gone, want its value: %+v", n, resp)
 		}
 	}
+
 	write := func() {
 		t.Helper()
 		if _, err := s.ask(backend.Write, "data/a", `{"data":{"a":"b"}}`); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	s.must(backend.Write, "metadata/a", `{"delete_version_after":"1h"}`, "")
 	write()
 	s.Clock.Advance(time.Hour - 1)
 	live(1)
 	s.Clock.Advance(1)
 	s.gone("data/a", "")
+
 	s.must(backend.Write, "config", `{"delete_version_after":"10m"}`, "")
 	write()
 	s.must(backend.Write, "undelete/a", `{"versions":[1]}`, "")
@@ -275,13 +328,16 @@ func TestVersionsAreDeletedByTime(t *testing.T) {
 	s.Clock.Advance(1)
 	s.gone("data/a", `{"version":1}`)
 	s.gone("data/a", "")
+
 	s.must(backend.Write, "config", `{"delete_version_after":"-1s"}`, "")
 	s.must(backend.Read, "config", "", `{"max_versions":0,"cas_required":false,"delete_version_after":"-1s"}`)
 	write()
 	s.Clock.Advance(100 * time.Hour)
 	live(3)
+
 	s.must(backend.Write, "config", `{"delete_version_after":0,"max_versions":3}`, "")
 	s.must(backend.Read, "config", "", `{"max_versions":3,"cas_required":false,"delete_version_after":"0s"}`)
+
 	_, err := s.ask(backend.Write, "config", `{"delete_version_after":"soon"}`)
 	wantCode(t, "no duration", err, lease.Invalid, "delete_version_after")
 	s.must(backend.Read, "config", "", `{"max_versions":3,"cas_required":false,"delete_version_after":"0s"}`)
@@ -293,25 +349,31 @@ func TestCustomMetadata(t *testing.T) {
 		t.Helper()
 		resp, err := s.ask(backend.Read, "metadata/a", "")
 		if err != nil || resp == nil {
-			t.Fatalf("got %v, %v", resp, err)
+			t.Fatalf("got %v, %v; want the metadata", resp, err)
 		}
 		if text, _ := json.Marshal(resp.Data["custom_metadata"]); string(text) != want {
 			t.Errorf("got %s, want %s", text, want)
 		}
 	}
+
 	_, err := s.ask(backend.Patch, "metadata/a", `{"custom_metadata":{"a":"b"}}`)
 	wantCode(t, "patch of nothing", err, lease.NotFound, "")
+
 	s.must(backend.Write, "metadata/a", `{}`, "")
 	s.must(backend.Read, "metadata/a", "", "")
+
 	s.must(backend.Write, "metadata/a", `{"custom_metadata":{"owner":"ops","n":1}}`, "")
 	custom(`{"n":"1","owner":"ops"}`)
 	s.must(backend.Read, "data/a", "", "")
+
 	s.must(backend.Patch, "metadata/a", `{"custom_metadata":{"n":null,"team":"x"},"max_versions":3}`, "")
 	custom(`{"owner":"ops","team":"x"}`)
+
 	if resp, err := s.ask(backend.Write, "data/a", `{"data":{}}`); err != nil ||
 		fmt.Sprint(resp.Data["custom_metadata"]) != "map[owner:ops team:x]" {
 		t.Errorf("got %v, %v; want the custom metadata with each answer", resp, err)
 	}
+
 	many := make([]string, 65)
 	for i := range many {
 		many[i] = fmt.Sprintf(`"k%d":"v"`, i)
@@ -324,6 +386,7 @@ func TestCustomMetadata(t *testing.T) {
 		}
 	}
 	custom(`{"owner":"ops","team":"x"}`)
+
 	s.must(backend.Patch, "metadata/a", `{"custom_metadata":null}`, "")
 	custom(`null`)
 }

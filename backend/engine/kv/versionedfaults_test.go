@@ -57,6 +57,7 @@ func TestAChangeIsSeenAsAWholeOrNotAtAll(t *testing.T) {
 		{"destroy", "destroy/a", `{"versions":[1,2]}`, backend.Write},
 		{"delete all", "metadata/a", "", backend.Delete},
 	}
+
 	for _, change := range changes {
 		for _, outcome := range []lessortest.Outcome{lessortest.Refuse, lessortest.LoseBefore, lessortest.LoseAfter} {
 			for n := range 6 {
@@ -67,20 +68,24 @@ func TestAChangeIsSeenAsAWholeOrNotAtAll(t *testing.T) {
 					s.must(backend.Write, "data/a", fmt.Sprintf(`{"data":{"n":%d}}`, i), madeIs(i))
 				}
 				before := s.whole(what)
+
 				s.Proposer.CrashAt(n, outcome)
 				_, err := s.ask(change.op, change.path, change.body)
 				s.Proposer.Elect()
 				after := s.whole(what)
+
 				var e *lease.Error
 				if errors.As(err, &e) && e.Code == lease.Unavailable && !reflect.DeepEqual(after, before) {
 					t.Errorf("%s: the error says that nothing happened, and got %v for %v", what, after, before)
 				}
+
 				if err != nil { // as the error of the request announces
 					_, err := s.ask(change.op, change.path, change.body)
 					if err != nil && (change.op != backend.Patch || !errors.As(err, &e) || e.Code != lease.NotFound) {
 						t.Errorf("%s: again: %v", what, err)
 					}
 				}
+
 				if change.name == "delete all" || change.name == "destroy" {
 					for _, key := range s.stored() {
 						if strings.HasPrefix(key, "/data/") {
@@ -88,6 +93,7 @@ func TestAChangeIsSeenAsAWholeOrNotAtAll(t *testing.T) {
 						}
 					}
 				}
+
 				if _, err := s.ask(backend.Write, "data/a", `{"data":{"n":"last"}}`); err != nil {
 					t.Fatalf("%s: the next write: %v", what, err)
 				}
@@ -99,7 +105,7 @@ func TestAChangeIsSeenAsAWholeOrNotAtAll(t *testing.T) {
 				}
 				// Values of deleted versions stay until the versions are dropped.
 				if keys := s.stored(); len(keys) > 2+2 || len(keys) < 2+kept {
-					t.Errorf("%s: after the next write %q is stored for %d values", what, keys, kept)
+					t.Errorf("%s: after the next write %q is stored for %d values, want %d to 4 keys", what, keys, kept, 2+kept)
 				}
 			}
 		}
@@ -120,11 +126,14 @@ func TestOneWriterWins(t *testing.T) {
 				switch {
 				case err == nil && resp.Data["version"] == round+1:
 					won.Add(1)
-				case !errors.As(err, &e) || e.Code != lease.Invalid || !strings.Contains(e.Message, "did not match"):
+				case !errors.As(err, &e) || e.Code != lease.Invalid:
 					t.Errorf("got %v, %v; want version %d or a refusal", resp, err, round+1)
+				case !strings.Contains(e.Message, "did not match"):
+					t.Errorf("round %d: refused with %q, want that the version did not match", round, e.Message)
 				}
 			})
 		}
+
 		wg.Wait()
 		if won.Load() != 1 {
 			t.Fatalf("round %d: %d writers won, want 1", round, won.Load())
@@ -137,20 +146,27 @@ func TestReadersSeeWholeVersions(t *testing.T) {
 	s := newSecrets(t)
 	s.must(backend.Write, "config", `{"max_versions":1}`, "")
 	s.must(backend.Write, "data/a", `{"data":{"n":1}}`, madeIs(1))
+
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
 			for {
 				resp, err := s.ask(backend.Read, "data/a", "")
-				if err != nil || resp == nil || resp.Gone {
+				if err != nil || resp == nil {
 					t.Errorf("got %v, %v; want the latest version", resp, err)
 					return
 				}
+				if resp.Gone {
+					t.Errorf("the latest version is gone: %v", resp)
+					return
+				}
+
 				got, want := fmt.Sprint(resp.Data["data"]), fmt.Sprintf("map[n:%v]", resp.Data["metadata"].(map[string]any)["version"])
 				if got != want {
 					t.Errorf("got %s, want %s", got, want)
 				}
+
 				select {
 				case <-done:
 					return
@@ -159,11 +175,13 @@ func TestReadersSeeWholeVersions(t *testing.T) {
 			}
 		})
 	}
+
 	for i := 2; i <= 300; i++ {
 		if _, err := s.ask(backend.Write, "data/a", fmt.Sprintf(`{"data":{"n":%d}}`, i)); err != nil {
 			t.Error(err)
 		}
 	}
+
 	close(done)
 	wg.Wait()
 }
@@ -178,37 +196,54 @@ func TestRaisingAMount(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	tune := func(options map[string]string) error {
 		return w.Mounts.Tune(t.Context(), "", "secret", mounts.TuneRequest{Options: options})
 	}
+
 	w.Clock.Advance(time.Hour)
 	upgraded := w.Clock.Now().String()
 	if err := tune(map[string]string{"version": "2"}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, options := range []map[string]string{{"version": "1"}, {"version": ""}} {
 		wantCode(t, fmt.Sprint(options), tune(options), lease.Invalid, "cannot downgrade mount from version 2")
 	}
+
 	if err := tune(map[string]string{"other": "x"}); err != nil {
 		t.Fatal(err)
 	}
+
 	w.Clock.Advance(time.Hour)
 	w.State.Read(func(v *fsm.View) { m = v.MountOf("", "secret/") })
 	s := &secrets{World: w, t: t, mount: m}
+
 	s.must(backend.List, "metadata", "", `{"keys":["a","a/","data/","`+path+`"]}`)
 	s.must(backend.Read, "data/a/b", "", valueIs(`{"n":"2"}`, 1))
 	s.must(backend.Read, "data/data/c", "", valueIs(`{"n":"3"}`, 1))
+
 	got, err := s.ask(backend.Read, "metadata/a", "")
-	if err != nil || got.Data["created_time"] != upgraded || got.Data["current_version"] != 1 {
-		t.Errorf("got %+v, %v; want one version, made at %s", got, err, upgraded)
+	if err != nil {
+		t.Fatalf("metadata of a: %v", err)
 	}
+	if got.Data["created_time"] != upgraded {
+		t.Errorf("created_time = %v, want the time of the upgrade, %s", got.Data["created_time"], upgraded)
+	}
+	if got.Data["current_version"] != 1 {
+		t.Errorf("current_version = %v, want 1", got.Data["current_version"])
+	}
+
 	s.must(backend.Write, "data/a", `{"data":{"n":"new"},"options":{"cas":1}}`, madeIs(2))
 	s.must(backend.Read, "data/a", `{"version":1}`, valueIs(`{"n":"1"}`, 1))
+
 	s.must(backend.Delete, "data/"+path, "", "")
 	s.must(backend.Write, "undelete/"+path, `{"versions":1}`, "")
 	s.must(backend.Read, "data/"+path, "", valueIs(`{"a":"`+large+`"}`, 1))
+
 	s.must(backend.Write, "destroy/a/b", `{"versions":1}`, "")
 	s.gone("data/a/b", "")
+
 	s.must(backend.Delete, "metadata/data/c", "", "")
 	s.must(backend.List, "metadata/data", "", "")
 }
@@ -235,13 +270,25 @@ func TestPathsOfVersionTwo(t *testing.T) {
 		"a/b": "'kv get'", "": "'kv get'", "config/x": "'kv get'", "metadata": "Non-listing operations", "data": "Non-listing operations",
 	} {
 		resp, err := s.ask(backend.Read, path, "")
-		if err != nil || resp == nil || !resp.Gone || !strings.Contains(fmt.Sprint(resp.Warnings), want) {
-			t.Errorf("%q: got %+v, %v; want a warning with %q", path, resp, err, want)
+		switch {
+		case err != nil || resp == nil:
+			t.Errorf("%q: got %+v, %v; want a response with a warning", path, resp, err)
+		case !resp.Gone:
+			t.Errorf("%q: got %+v, want it marked as gone", path, resp)
+		case !strings.Contains(fmt.Sprint(resp.Warnings), want):
+			t.Errorf("%q: warnings = %q, want one with %q", path, resp.Warnings, want)
 		}
 	}
-	if resp, err := s.ask(backend.Write, "a", `{"a":"b"}`); err != nil || !resp.Gone || len(s.stored()) > 0 {
-		t.Errorf("a write as to version 1: got %+v, %v, %q; want a warning and nothing else", resp, err, s.stored())
+
+	switch resp, err := s.ask(backend.Write, "a", `{"a":"b"}`); {
+	case err != nil:
+		t.Errorf("a write as to version 1: %v", err)
+	case !resp.Gone:
+		t.Errorf("a write as to version 1: got %+v, want it marked as gone", resp)
+	case len(s.stored()) > 0:
+		t.Errorf("a write as to version 1 has stored %q, want nothing", s.stored())
 	}
+
 	for path, ops := range map[string][]backend.Operation{"data/a": {backend.List}, "config": {backend.List, backend.Delete, backend.Patch},
 		"delete/a": {backend.Read, backend.Delete}, "subkeys/a": {backend.Write}} {
 		for _, op := range ops {
@@ -249,10 +296,12 @@ func TestPathsOfVersionTwo(t *testing.T) {
 			wantCode(t, path, err, lease.Unsupported, "unsupported operation")
 		}
 	}
+
 	for _, bad := range []string{"data/a//b", "data/a/../b", "metadata/.", "data/a\x00", "data/" + strings.Repeat("x", kv.MaxPath+1)} {
 		_, err := s.ask(backend.Write, bad, `{"data":{}}`)
 		wantCode(t, bad, err, lease.Invalid, "path")
 	}
+
 	for body, text := range map[string]string{
 		`{}`: "no data provided", `{"a":"b"}`: "no data provided", `{"data":"x"}`: "data", `{"data":[]}`: "data",
 	} {
@@ -261,6 +310,7 @@ func TestPathsOfVersionTwo(t *testing.T) {
 			wantCode(t, body, err, lease.Invalid, text)
 		}
 	}
+
 	for _, path := range []string{"delete/a", "undelete/a", "destroy/a"} {
 		_, err := s.ask(backend.Write, path, `{"versions":[]}`)
 		wantCode(t, path, err, lease.Invalid, "No version number provided")
@@ -280,12 +330,20 @@ func TestT10_VersionsAreSealed(t *testing.T) {
 	if _, err := s.ask(backend.Write, "data/"+path, `{"data":{"a":"`+large+`"}}`); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, cmd := range s.Proposer.Commands() {
 		framed, err := fsm.EncodeCommand(cmd)
-		if err != nil || bytes.Contains(framed, []byte("hunter2")) || len(framed) > 256<<10 {
-			t.Errorf("a %T of %d bytes holds what is secret, or is too large for the log: %v", cmd, len(framed), err)
+		if err != nil {
+			t.Errorf("encode a %T: %v", cmd, err)
+		}
+		if bytes.Contains(framed, []byte("hunter2")) {
+			t.Errorf("a %T holds what is secret", cmd)
+		}
+		if len(framed) > 256<<10 {
+			t.Errorf("a %T has %d bytes, want at most %d", cmd, len(framed), 256<<10)
 		}
 	}
+
 	_, err := s.ask(backend.Write, "data/"+path, `{"data":{"a":"`+large+`123456789"}}`)
 	wantCode(t, "too much", err, lease.TooLarge, "bytes as JSON")
 }
@@ -298,12 +356,14 @@ func (s *secrets) multiply(path string, n int) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	var metadata map[string]json.RawMessage
 	var versions []map[string]json.RawMessage
 	if err := errors.Join(json.Unmarshal(text[1:], &metadata), json.Unmarshal(metadata["versions"], &versions)); err != nil ||
 		len(versions) != 1 {
 		s.t.Fatalf("got %d versions, %v; want one", len(versions), err)
 	}
+
 	for i := 2; i <= n; i++ {
 		version := maps.Clone(versions[0])
 		version["n"] = json.RawMessage(strconv.Itoa(i))
@@ -312,6 +372,7 @@ func (s *secrets) multiply(path string, n int) {
 	if metadata["versions"], err = json.Marshal(versions); err != nil {
 		s.t.Fatal(err)
 	}
+
 	metadata["current"] = json.RawMessage(strconv.Itoa(n))
 	whole, err := json.Marshal(metadata)
 	if err == nil {
@@ -331,22 +392,30 @@ func TestTheMostMetadataFitsIntoTheLog(t *testing.T) {
 	}
 	s.must(backend.Write, "metadata/a",
 		`{"max_versions":1000,"delete_version_after":"1000h","custom_metadata":{`+strings.Join(custom, ",")+`}}`, "")
+
 	write := func() {
 		t.Helper()
 		if _, err := s.ask(backend.Write, "data/a", `{"data":{}}`); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	write()
 	s.multiply("a", kv.MaxVersions-1)
 	write()
-	if resp, err := s.ask(backend.Read, "metadata/a", ""); err != nil || len(resp.Data["versions"].(map[string]any)) != kv.MaxVersions {
-		t.Errorf("got %v; want %d versions", err, kv.MaxVersions)
+
+	if resp, err := s.ask(backend.Read, "metadata/a", ""); err != nil {
+		t.Errorf("read the metadata: %v", err)
+	} else if len(resp.Data["versions"].(map[string]any)) != kv.MaxVersions {
+		t.Errorf("got %d versions, want %d", len(resp.Data["versions"].(map[string]any)), kv.MaxVersions)
 	}
+
 	commands := s.Proposer.Commands()
 	framed, err := fsm.EncodeCommand(commands[len(commands)-1])
-	if err != nil || len(framed) > 256<<10 || len(framed) < 100<<10 {
-		t.Errorf("got a command of %d bytes, %v; want at most %d", len(framed), err, 256<<10)
+	if err != nil {
+		t.Errorf("encode the command: %v", err)
+	} else if len(framed) > 256<<10 || len(framed) < 100<<10 {
+		t.Errorf("got a command of %d bytes, want %d to %d", len(framed), 100<<10, 256<<10)
 	}
 }
 
@@ -359,8 +428,11 @@ func TestT30_VersionsNeedAllMembers(t *testing.T) {
 		w.Enable("one/", "kv", lease.MountConfig{})
 		_, enabled := w.Mounts.Enable(t.Context(), mounts.Request{Path: "two", Type: "kv", Options: two})
 		tuned := w.Mounts.Tune(t.Context(), "", "one", mounts.TuneRequest{Options: two})
-		if lease.CodeOf(enabled) != want || lease.CodeOf(tuned) != want {
-			t.Errorf("level %d: got %v and %v, want the code %v", level, enabled, tuned, want)
+		if lease.CodeOf(enabled) != want {
+			t.Errorf("level %d: enable: got %v, want the code %v", level, enabled, want)
+		}
+		if lease.CodeOf(tuned) != want {
+			t.Errorf("level %d: tune: got %v, want the code %v", level, tuned, want)
 		}
 	}
 }

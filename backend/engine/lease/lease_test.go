@@ -68,8 +68,14 @@ func TestPrepareOfNothingIsARenewableLeaseWithTheMountsLimits(t *testing.T) {
 
 func TestDataIsKeptOnlyOnRequest(t *testing.T) {
 	got, err := prepare("x", map[string]any{"data": map[string]any{"a": "b"}})
-	if err != nil || got.Keep != nil || got.ResponseData["a"] != "b" {
-		t.Errorf("got keep %q, answer %v, error %v; want the answer alone", got.Keep, got.ResponseData, err)
+	if err != nil {
+		t.Fatalf("prepare: %v", err)
+	}
+	if got.Keep != nil {
+		t.Errorf("kept %q, want nothing", got.Keep)
+	}
+	if got.ResponseData["a"] != "b" {
+		t.Errorf("response data = %v, want a=b", got.ResponseData)
 	}
 }
 
@@ -79,6 +85,7 @@ func TestPrepareRefusals(t *testing.T) {
 		many[fmt.Sprint("k", i)] = "v"
 	}
 	long := strings.Repeat("x", engine.MaxLabelValue+1)
+
 	tests := []struct {
 		name, path string
 		params     map[string]any
@@ -106,6 +113,7 @@ func TestPrepareRefusals(t *testing.T) {
 		{"a NUL", "a\x00b", nil, `path "a\x00b" contains '\x00'`},
 		{"a path with no room for the random part", strings.Repeat("p", 482), nil, "path: the lease ID would be 513 bytes long"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := prepare(test.path, test.params)
@@ -115,6 +123,7 @@ func TestPrepareRefusals(t *testing.T) {
 			}
 		})
 	}
+
 	if _, err := prepare(strings.Repeat("p", 481), nil); err != nil {
 		t.Errorf("a path that just fits: %v", err)
 	}
