@@ -30,6 +30,7 @@ func TestWrongInputIsRefused(t *testing.T) {
 	for i := range 65 {
 		many[strings.Repeat("v", i+1)] = params{}
 	}
+
 	for _, test := range []struct {
 		path string
 		p    params
@@ -65,6 +66,7 @@ func TestWrongInputIsRefused(t *testing.T) {
 		_, err := newMount(t).try(test.path, test.p)
 		wantError(t, err, lease.Invalid, test.want)
 	}
+
 	m := newMount(t)
 	_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/none", nil))
 	wantError(t, err, lease.Invalid, "unknown role: none")
@@ -116,14 +118,26 @@ func TestTTLsOfARoleAndOfConfigLease(t *testing.T) {
 		m.write("roles/a", test.role)
 		m.now++
 		m.write("config/lease", test.all)
+
 		got, err := m.engine.Limits(m.store, "a")
 		must(t, err)
-		if plan := m.plan("a"); *got != test.want || plan.DefaultTTL != got.DefaultTTL || plan.MaxTTL != got.MaxTTL {
-			t.Errorf("%v within %v: got %+v and the plan %+v, want %+v", test.role, test.all, got, plan, test.want)
+		plan := m.plan("a")
+		if *got != test.want {
+			t.Errorf("%v within %v: limits = %+v, want %+v", test.role, test.all, *got, test.want)
 		}
+		if plan.DefaultTTL != got.DefaultTTL {
+			t.Errorf("%v within %v: the plan's default TTL = %v, want %v", test.role, test.all, plan.DefaultTTL, got.DefaultTTL)
+		}
+		if plan.MaxTTL != got.MaxTTL {
+			t.Errorf("%v within %v: the plan's maximum TTL = %v, want %v", test.role, test.all, plan.MaxTTL, got.MaxTTL)
+		}
+
 		ttls, _ := m.engine.WrittenRole(t.Context(), m.request(backend.Write, "roles/a", nil))
-		if ttls.Any != (test.all != nil) || ttls.Max != test.want.MaxTTL {
-			t.Errorf("%v within %v has the TTLs %+v", test.role, test.all, ttls)
+		if ttls.Any != (test.all != nil) {
+			t.Errorf("%v within %v: Any of the TTLs = %v, want %v", test.role, test.all, ttls.Any, test.all != nil)
+		}
+		if ttls.Max != test.want.MaxTTL {
+			t.Errorf("%v within %v: Max of the TTLs = %v, want %v", test.role, test.all, ttls.Max, test.want.MaxTTL)
 		}
 	}
 }
@@ -142,10 +156,12 @@ func TestNames(t *testing.T) {
 		m := newMount(t)
 		m.write("config/connection", offline(params{"username_template": test.template}))
 		m.write("roles/a", params{"tags": "management"})
+
 		req := m.request(backend.Read, "creds/a", nil)
 		req.Token.DisplayName = test.display
 		plan, err := m.engine.Prepare(t.Context(), req)
 		must(t, err)
+
 		if got := plan.ExternalName("lh-0123abcd", "RANDOM"); !regexp.MustCompile("^" + test.want + "$").MatchString(got) {
 			t.Errorf("%q for %q: got %s, want %s", test.template, test.display, got, test.want)
 		}

@@ -41,6 +41,7 @@ func TestConformance(t *testing.T) {
 		m := connected(t)
 		var hangs atomic.Int64
 		faults := faultsCounting(&hangs)
+
 		return &backendtest.Harness{
 			Backend: m.engine,
 			Request: func() *backend.Request { return m.request(backend.Read, "creds/app", nil) },

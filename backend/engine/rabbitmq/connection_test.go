@@ -23,6 +23,7 @@ func TestAWrongConnectionIsExplained(t *testing.T) {
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}))
 	closed.Start()
 	closed.Plant(rabbittest.Drop)
+
 	for _, test := range []struct {
 		p    params
 		want string
@@ -39,6 +40,7 @@ func TestAWrongConnectionIsExplained(t *testing.T) {
 	} {
 		p := params{"connection_uri": srv.URL, "username": rabbittest.User, "password": rabbittest.Password}
 		maps.Copy(p, test.p)
+
 		_, err := newMount(t).try("config/connection", p)
 		if test.want != "" {
 			wantError(t, err, lease.Invalid, test.want)

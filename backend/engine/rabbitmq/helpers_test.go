@@ -32,8 +32,11 @@ func unique(prefix string) string { return prefix + strings.ToLower(rand.Text()[
 // wantError checks the code of an error, and the message that a caller sees.
 func wantError(t *testing.T, err error, code lease.Code, text string) {
 	t.Helper()
-	if e, ok := errors.AsType[*lease.Error](err); !ok || e.Code != code || !strings.Contains(e.Message, text) {
+	switch e, ok := errors.AsType[*lease.Error](err); {
+	case !ok || e.Code != code:
 		t.Errorf("got %v, want an error of code %v with %q", err, code, text)
+	case !strings.Contains(e.Message, text):
+		t.Errorf("got the message %q, want one with %q", e.Message, text)
 	}
 }
 

@@ -20,6 +20,7 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 		}
 	}))
 	defer broker.Close()
+
 	m := newMount(t)
 	want := func(what, path string, p params, want ...bool) {
 		t.Helper()
@@ -31,10 +32,12 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 			t.Errorf("%s: got the checks %v and the error %v, want %v", what, passed, err, want)
 		}
 	}
+
 	settings := params{"connection_uri": broker.URL, "username": "admin", "password": firstPassword}
 	want("a verified write", "config/connection", settings, true)
 	want("a check", "config/check", nil, true)
 	want("a write of wrong settings", "config/connection", params{"connection_uri": broker.URL + "/wrong"})
+
 	broker.Close()
 	want("a check of a stopped broker", "config/check", nil, false)
 	want("a write of the stored settings", "config/connection", settings, false)

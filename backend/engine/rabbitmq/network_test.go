@@ -32,6 +32,7 @@ func TestAHangingBrokerEndsTheCheckOfAConnection(t *testing.T) {
 				if test.cut {
 					network.Cut("node", "broker")
 				}
+
 				begin := time.Now()
 				_, err = m.try("config/connection",
 					params{"connection_uri": test.scheme + "://broker.test:15672", "username": "u", "password": "p"})

@@ -43,8 +43,15 @@ func TestRotateRoot(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
 	l := m.issue("app")
-	if advice := m.write("config/rotate-root", nil); advice != "" || m.snapshots != 1 || m.hasFirstPassword() {
-		t.Errorf("got the advice %q and %d snapshots; the old password works: %v", advice, m.snapshots, m.hasFirstPassword())
+	advice := m.write("config/rotate-root", nil)
+	if advice != "" {
+		t.Errorf("got the advice %q, want none", advice)
+	}
+	if m.snapshots != 1 {
+		t.Errorf("%d snapshots, want 1", m.snapshots)
+	}
+	if m.hasFirstPassword() {
+		t.Error("the old password still works")
 	}
 	must(t, l.destroy())
 	var got struct{ Tags []string }
@@ -66,6 +73,7 @@ func TestScheduledRotateRoot(t *testing.T) {
 func TestCallsContinueDuringRotations(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
+
 	var wg sync.WaitGroup
 	var done atomic.Bool
 	for range 3 {
@@ -79,6 +87,7 @@ func TestCallsContinueDuringRotations(t *testing.T) {
 			}
 		})
 	}
+
 	var rotations sync.WaitGroup
 	for range 6 {
 		req := m.request(backend.Write, "config/rotate-root", nil)
@@ -89,6 +98,7 @@ func TestCallsContinueDuringRotations(t *testing.T) {
 			}
 		})
 	}
+
 	rotations.Wait()
 	done.Store(true)
 	wg.Wait()
@@ -112,6 +122,7 @@ func TestNoPasswordIsLostWhereverARotationStops(t *testing.T) {
 	t.Parallel()
 	failing, put := rabbittest.Status(http.StatusBadGateway), method(http.MethodPut)
 	whoami := func(r *http.Request) bool { return r.URL.Path == "/api/whoami" }
+
 	for name, test := range map[string]struct {
 		fault   rabbittest.Fault
 		writes  int
@@ -126,6 +137,7 @@ func TestNoPasswordIsLostWhereverARotationStops(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := connected(t)
+
 			m.proxy.Plant(test.fault)
 			for range 6 { // more than there is room for candidates
 				req := m.request(backend.Write, "config/rotate-root", nil)
@@ -135,9 +147,15 @@ func TestNoPasswordIsLostWhereverARotationStops(t *testing.T) {
 				}
 			}
 			m.proxy.Heal()
-			if changed := !m.hasFirstPassword(); changed != test.changed || (changed && m.snapshots == 0) {
-				t.Errorf("the password was changed: %v, want %v; %d snapshots", changed, test.changed, m.snapshots)
+
+			changed := !m.hasFirstPassword()
+			if changed != test.changed {
+				t.Errorf("the password was changed: %v, want %v", changed, test.changed)
 			}
+			if changed && m.snapshots == 0 {
+				t.Error("the password was changed without a snapshot")
+			}
+
 			m.works()
 			m.confirm()
 		})
@@ -197,6 +215,7 @@ func TestMountsThatShareTheAccountGetTheNewPassword(t *testing.T) {
 		o.write("roles/app", params{"tags": "management"})
 		return o
 	}
+
 	elsewhere, down := rabbittest.NewProxy(t, m.srv), rabbittest.NewProxy(t, m.srv)
 	elsewhere.Start()
 	down.Start()
@@ -204,12 +223,19 @@ func TestMountsThatShareTheAccountGetTheNewPassword(t *testing.T) {
 		w.Write([]byte(`{"value":"another"}`))
 	})
 	down.Plant(rabbittest.Status(http.StatusBadGateway))
+
 	sharers := []*mount{other(m.proxy.URL, firstPassword), other(m.srv.URL, firstPassword)}
 	strangers := []*mount{other(m.proxy.URL, "a guess"), other(elsewhere.URL, firstPassword), other(down.URL, firstPassword)}
 	m.all = append(append([]*mount{m, newMount(t)}, sharers...), strangers...)
-	if advice := m.write("config/rotate-root", nil); !strings.HasPrefix(advice, strangers[2].mount.Path) || strings.Contains(advice, "\n") {
+
+	advice := m.write("config/rotate-root", nil)
+	if !strings.HasPrefix(advice, strangers[2].mount.Path) {
 		t.Errorf("got the advice %q, want one about the mount whose broker is down", advice)
 	}
+	if strings.Contains(advice, "\n") {
+		t.Errorf("got the advice %q, want a single line", advice)
+	}
+
 	elsewhere.Heal()
 	down.Heal()
 	for _, o := range sharers {

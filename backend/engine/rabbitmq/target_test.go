@@ -33,6 +33,7 @@ func (l *login) connect(vhost string) *amqp.Connection {
 func TestAUserHasExactlyTheRightsOfItsRole(t *testing.T) {
 	t.Parallel()
 	conn := connected(t).issue("app").connect("/")
+
 	declare := func(ch *amqp.Channel, queue string) error {
 		_, err := ch.QueueDeclare(unique(queue), false, true, true, false, nil)
 		return err
@@ -45,6 +46,7 @@ func TestAUserHasExactlyTheRightsOfItsRole(t *testing.T) {
 		}
 		return nil
 	}
+
 	for _, test := range []struct {
 		do      func(*amqp.Channel, string) error
 		name    string
@@ -53,8 +55,11 @@ func TestAUserHasExactlyTheRightsOfItsRole(t *testing.T) {
 		ch, err := conn.Channel()
 		must(t, err)
 		err = test.do(ch, test.name)
-		if e, ok := errors.AsType[*amqp.Error](err); (test.allowed && err != nil) || (!test.allowed && (!ok || e.Code != amqp.AccessRefused)) {
-			t.Errorf("%s: got %v, want it allowed: %v", test.name, err, test.allowed)
+		switch e, ok := errors.AsType[*amqp.Error](err); {
+		case test.allowed && err != nil:
+			t.Errorf("%s: got %v, want it allowed", test.name, err)
+		case !test.allowed && (!ok || e.Code != amqp.AccessRefused):
+			t.Errorf("%s: got %v, want access refused", test.name, err)
 		}
 	}
 }
@@ -63,6 +68,7 @@ func TestConnectionsAreClosedAtTheEnd(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
 	stays := m.issue("app").connect("/")
+
 	for _, goneAlready := range []bool{false, true} {
 		l := m.issue("app")
 		closed := l.connect("/").NotifyClose(make(chan *amqp.Error, 1))
@@ -71,10 +77,12 @@ func TestConnectionsAreClosedAtTheEnd(t *testing.T) {
 			m.srv.Must(t, http.MethodGet, "connections/username/"+l.intent.ExternalName, nil, &list)
 			return len(list) > 0
 		})
+
 		if goneAlready {
 			m.proxy.Plant(rabbittest.When(func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/users/") },
 				rabbittest.Status(http.StatusNotFound)))
 		}
+
 		eventually(t, "the user is destroyed", func() bool { return l.destroy() == nil })
 		select {
 		case e := <-closed:
@@ -86,6 +94,7 @@ func TestConnectionsAreClosedAtTheEnd(t *testing.T) {
 		}
 		l.wantLogin(goneAlready)
 	}
+
 	if _, err := stays.Channel(); err != nil {
 		t.Errorf("the connection of another lease: %v", err)
 	}
@@ -134,6 +143,7 @@ func TestAWrongRoleIsExplained(t *testing.T) {
 	if got := m.write("config/check", nil); got != "" {
 		t.Errorf("the check says %q", got)
 	}
+
 	for want, vhosts := range map[string]string{
 		`for "nowhere": the broker has no such virtual host`: `{"nowhere": {"read": ".*"}}`,
 		"rejects a regular expression":                       `{"/": {"read": "(?<=a+)b"}}`,
@@ -147,6 +157,7 @@ func TestAWrongRoleIsExplained(t *testing.T) {
 		}
 		must(t, l.destroy())
 	}
+
 	m.write("roles/wrong", params{"vhosts": `{"nowhere": {}}`})
 	if got := m.write("config/check", nil); !strings.Contains(got, `role "wrong" needs the virtual host "nowhere"`) {
 		t.Errorf("the check says %q", got)
@@ -156,6 +167,7 @@ func TestAWrongRoleIsExplained(t *testing.T) {
 func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
+
 	for name, change := range map[string]*strings.Replacer{
 		"decodes":       strings.NewReplacer("%2F", "/"),
 		"nginx":         strings.NewReplacer("/%2F/", "/", "/%2F", "/"), // it also merges slashes
@@ -168,6 +180,7 @@ func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
 		if got := m.write("config/check", nil); !strings.Contains(got, "decodes or refuses %2F") {
 			t.Errorf("%s: the check says %q", name, got)
 		}
+
 		l := m.intend("app")
 		err := l.create()
 		if name == "nginx" {
@@ -175,10 +188,12 @@ func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
 		}
 		must(t, l.destroy())
 	}
+
 	m.write("roles/app", params{"tags": "management", "vhosts": "", "vhost_topics": ""})
 	if got := m.write("config/check", nil); got != "" {
 		t.Errorf("no role needs a slash, and the check says %q", got)
 	}
+
 	_, err := m.engine.Handle(t.Context(), m.request(backend.Delete, "roles/app", nil))
 	must(t, err)
 	if got := m.write("config/check", nil); !strings.Contains(got, "decodes or refuses %2F") {
@@ -210,24 +225,34 @@ func TestAnAccountWithoutRights(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
 	l := m.issue("app")
+
 	for _, tags := range []string{"management", ""} {
 		m.srv.PutUser(t, m.account, firstPassword, tags)
 		const want = "lacks the tag administrator"
+
 		err := l.destroy()
 		wantError(t, err, lease.Upstream, want)
 		if !backend.IsPermanent(err) {
 			t.Errorf("%v is not permanent", err)
 		}
+
 		err = m.intend("app").create()
 		wantError(t, err, lease.Upstream, want)
 		if !backend.IsNothingCreated(err) {
 			t.Errorf("%v is not marked as having created nothing", err)
 		}
+
 		_, err = m.try("config/connection", params{"password": firstPassword})
 		wantError(t, err, lease.Invalid, want)
 		wantError(t, m.engine.Accounts.TryConnection(t.Context(), m.store, "config/connection"), lease.Upstream, want)
-		if resp, err := m.try("config/check", nil); err != nil || resp.Data["ready"] != false || !strings.Contains(resp.Warnings[0], want) {
-			t.Errorf("the check: got %+v, %v", resp, err)
+
+		switch resp, err := m.try("config/check", nil); {
+		case err != nil:
+			t.Errorf("with the tags %q, the check: %v", tags, err)
+		case resp.Data["ready"] != false:
+			t.Errorf("with the tags %q, the check: ready = %v, want false", tags, resp.Data["ready"])
+		case !strings.Contains(resp.Warnings[0], want):
+			t.Errorf("with the tags %q, the check: warnings = %q, want %q first", tags, resp.Warnings, want)
 		}
 	}
 }
@@ -237,6 +262,7 @@ func TestUsersAreListedWhileLeasesEnd(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
 	living, ending := m.issue("app"), m.intend("app")
+
 	var listings atomic.Int64
 	deleted := make(chan struct{})
 	m.proxy.Plant(func(w http.ResponseWriter, r *http.Request, forward func(http.ResponseWriter)) {
@@ -261,17 +287,20 @@ func TestUsersAreListedWhileLeasesEnd(t *testing.T) {
 			forward(w)
 		}
 	})
+
 	var wg sync.WaitGroup
 	var done atomic.Bool
 	wg.Go(func() {
 		for !done.Load() && ending.destroy() == nil {
 		}
 	})
+
 	var got []string
 	err := m.engine.Inventory(t.Context(), &backend.InventoryRequest{Mount: m.mount, Store: m.store, Mark: m.mark},
 		func(item backend.Item) error { got = append(got, item.ExternalName); return nil })
 	done.Store(true)
 	wg.Wait()
+
 	if err != nil || !slices.Equal(got, []string{living.intent.ExternalName}) {
 		t.Errorf("got %q, %v, want the one user", got, err)
 	}
@@ -287,12 +316,29 @@ func TestT24_WhatTheBrokerSaysStaysInTheLog(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 		fmt.Fprintf(w, "canary\n%s %s %s", firstPassword, header, strings.Repeat("x", 5000))
 	})
+
 	e, _ := errors.AsType[*lease.Error](m.intend("app").create())
 	m.proxy.Wait()
-	if log := e.Error(); strings.Contains(e.Message, "canary") || !strings.Contains(log, "canary") || len(log) > 400 ||
-		strings.Contains(log, firstPassword) || strings.Contains(log, header) || strings.Contains(log, "\n") {
-		t.Errorf("the caller gets %q, the log %q", e.Message, log)
+	log := e.Error()
+	if strings.Contains(e.Message, "canary") {
+		t.Errorf("the caller gets %q, want none of the broker's words", e.Message)
 	}
+	if !strings.Contains(log, "canary") {
+		t.Errorf("the log gets %q, want the broker's words", log)
+	}
+	if len(log) > 400 {
+		t.Errorf("the log gets %d bytes, want at most 400: %q", len(log), log)
+	}
+	if strings.Contains(log, firstPassword) {
+		t.Errorf("the log gets the password: %q", log)
+	}
+	if strings.Contains(log, header) {
+		t.Errorf("the log gets the Authorization header: %q", log)
+	}
+	if strings.Contains(log, "\n") {
+		t.Errorf("the log gets %q, want a single line", log)
+	}
+
 	m.proxy.Plant(func(w http.ResponseWriter, _ *http.Request, _ func(http.ResponseWriter)) {
 		w.Write(make([]byte, 1<<20))
 	})
