@@ -29,6 +29,7 @@ func TestRoutes(t *testing.T) {
 		{"", nil}, {"creds", nil}, {"creds/", nil}, {"creds/a/b", nil}, {"roles/a/b", nil}, {"config/x", nil}, {"x/y", nil},
 		{"roles/", nil},
 	}
+
 	for _, test := range tests {
 		for _, op := range []backend.Operation{r, l, w, d} {
 			class, err := webhook.New(webhook.Options{Dialer: dialtest.New(t)}).Route(op, test.path)
@@ -57,19 +58,24 @@ func TestConfigIsMergedAndNeverShowsTheKey(t *testing.T) {
 			t.Errorf("got  %v, %v\nwant %v", resp, err, want)
 		}
 	}
+
 	empty := map[string]any{"allowed_hosts": []string{}, "ca_cert": "", "client_cert": "", "tls_server_name": "",
 		"timeout": int64(30), "max_answer": 65536}
 	show(empty)
+
 	m.write("config", map[string]any{"allowed_hosts": "a.test, b.test:8443", "timeout": "1m", "ca_cert": cert})
 	m.write("config", map[string]any{"max_answer": "2048", "tls_server_name": "hooks.internal"})
 	resp, err := m.handle(backend.Write, "config", map[string]any{"time_out": "60s", "nonsense": 1})
-	if err != nil || resp == nil || len(resp.Warnings) != 2 {
+	if err != nil || resp == nil {
 		t.Errorf("what the config does not have: got %+v, %v; want warnings", resp, err)
+	} else if len(resp.Warnings) != 2 {
+		t.Errorf("what the config does not have: warnings = %q, want two", resp.Warnings)
 	}
 	show(map[string]any{
 		"allowed_hosts": []string{"a.test", "b.test:8443"}, "ca_cert": cert, "client_cert": "",
 		"tls_server_name": "hooks.internal", "timeout": int64(60), "max_answer": 2048,
 	})
+
 	m.write("config", map[string]any{"allowed_hosts": []any{}, "timeout": nil, "ca_cert": "", "max_answer": nil, "tls_server_name": ""})
 	show(empty)
 }
@@ -77,15 +83,18 @@ func TestConfigIsMergedAndNeverShowsTheKey(t *testing.T) {
 func TestRoleIsMergedAndNeverShowsTheSecret(t *testing.T) {
 	m := newMount(t, webhook.Options{})
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
+
 	if resp, err := m.handle(backend.Read, "roles/ci", nil); resp != nil || err != nil {
 		t.Errorf("a role that is not there: got %v, %v; want nothing", resp, err)
 	}
 	if resp, err := m.handle(backend.List, "roles", nil); resp != nil || err != nil {
 		t.Errorf("a list of no roles: got %v, %v; want nothing", resp, err)
 	}
+
 	m.write("roles/ci", map[string]any{"revoke_url": "https://a.test/r", "secret": signingKey, "default_ttl": "1h", "max_ttl": "1d"})
 	m.write("roles/ci", map[string]any{"renewable": "false", "params": `{"a":1}`})
 	m.write("roles/aa", map[string]any{"revoke_url": "https://a.test/r", "secret": signingKey})
+
 	resp, err := m.handle(backend.Read, "roles/ci", nil)
 	want := map[string]any{
 		"issue_url": "", "renew_url": "", "revoke_url": "https://a.test/r", "inventory_url": "", "default_ttl": int64(3600), "max_holders": 0,
@@ -94,10 +103,18 @@ func TestRoleIsMergedAndNeverShowsTheSecret(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got  %v, %v\nwant %v", resp, err, want)
 	}
+
 	resp, err = m.handle(backend.List, "roles", map[string]any{"list": "true"})
-	if err != nil || !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"aa", "ci"}}) || resp.Warnings != nil {
-		t.Errorf("list: got %v, %v", resp, err)
+	if err != nil {
+		t.Fatalf("list: %v", err)
 	}
+	if !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"aa", "ci"}}) {
+		t.Errorf("list: got %v, want the keys aa and ci", resp.Data)
+	}
+	if resp.Warnings != nil {
+		t.Errorf("list: warnings = %q, want none", resp.Warnings)
+	}
+
 	for range 2 {
 		if _, err := m.handle(backend.Delete, "roles/ci", nil); err != nil {
 			t.Errorf("delete: %v", err)
@@ -111,6 +128,7 @@ func TestRoleIsMergedAndNeverShowsTheSecret(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	m := newMount(t, webhook.Options{})
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
+
 	good := func(change map[string]any) map[string]any {
 		params := map[string]any{"revoke_url": "https://a.test/r", "secret": signingKey}
 		for k, v := range change {
@@ -119,6 +137,7 @@ func TestRefusals(t *testing.T) {
 		return params
 	}
 	long := strings.Repeat("x", 70_000)
+
 	tests := []struct {
 		path   string
 		params map[string]any
@@ -159,14 +178,20 @@ func TestRefusals(t *testing.T) {
 		{"roles/..", good(nil), `name: relative paths not supported: ".."`},
 		{"roles/" + strings.Repeat("x", 129), good(nil), "name: 129 bytes long"},
 	}
+
 	for _, test := range tests {
 		_, err := m.handle(backend.Write, test.path, test.params)
 		var e *lease.Error
-		if !errors.As(err, &e) || e.Code != lease.Invalid || !strings.HasPrefix(e.Message, test.want) ||
-			strings.Contains(e.Message, "canary") {
+		switch {
+		case !errors.As(err, &e) || e.Code != lease.Invalid:
+			t.Errorf("%s %.60v: got %v, want an error of the code Invalid", test.path, test.params, err)
+		case !strings.HasPrefix(e.Message, test.want):
 			t.Errorf("%s %.60v: got %v, want %q", test.path, test.params, err, test.want)
+		case strings.Contains(e.Message, "canary"):
+			t.Errorf("%s %.60v: the message %q shows a secret", test.path, test.params, e.Message)
 		}
 	}
+
 	if keys, _ := m.store.List("role/"); keys != nil {
 		t.Errorf("a refused write left %q", keys)
 	}
@@ -179,11 +204,36 @@ func TestPrepare(t *testing.T) {
 		"revoke_url": "https://a.test/r", "secret": signingKey, "default_ttl": "1h", "max_ttl": "1d",
 		"params": map[string]any{"scope": "read"},
 	})
+
 	plan := m.prepare("ci", map[string]any{"ttl": "10m", "params": map[string]any{"who": "me"}, "name": "other", "zoo": 1})
-	if plan.Path != "creds/ci" || plan.Role != "ci" || plan.TTL.String() != "10m0s" || plan.DefaultTTL.String() != "1h0m0s" ||
-		plan.MaxTTL.String() != "24h0m0s" || !plan.Renewable || !plan.Target || plan.ResponseData != nil || plan.Keep != nil {
-		t.Errorf("got %+v", plan)
+	if plan.Path != "creds/ci" {
+		t.Errorf("path = %q, want creds/ci", plan.Path)
 	}
+	if plan.Role != "ci" {
+		t.Errorf("role = %q, want ci", plan.Role)
+	}
+	if plan.TTL.String() != "10m0s" {
+		t.Errorf("TTL = %v, want 10m", plan.TTL)
+	}
+	if plan.DefaultTTL.String() != "1h0m0s" {
+		t.Errorf("default TTL = %v, want 1h", plan.DefaultTTL)
+	}
+	if plan.MaxTTL.String() != "24h0m0s" {
+		t.Errorf("maximum TTL = %v, want 24h", plan.MaxTTL)
+	}
+	if !plan.Renewable {
+		t.Error("the plan is not renewable")
+	}
+	if !plan.Target {
+		t.Error("the plan has no target")
+	}
+	if plan.ResponseData != nil {
+		t.Errorf("response data = %v, want none", plan.ResponseData)
+	}
+	if plan.Keep != nil {
+		t.Errorf("kept %q, want nothing", plan.Keep)
+	}
+
 	wantWarnings := []string{
 		"Endpoint ignored these unrecognized parameters: [zoo]",
 		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [name]",
@@ -191,23 +241,26 @@ func TestPrepare(t *testing.T) {
 	if !reflect.DeepEqual(plan.Warnings, wantWarnings) {
 		t.Errorf("warnings: got %q, want %q", plan.Warnings, wantWarnings)
 	}
+
 	refusals := map[string]map[string]any{
 		`params: "scope" is set by the role: leave it out`: {"params": map[string]any{"scope": "write"}},
 		`params: "ſcope" is set by the role: leave it out`: {"params": map[string]any{"ſcope": "write"}}, // Go decodes it as "scope"
 		`params: 16`: {"params": map[string]any{"a": strings.Repeat("x", webhook.MaxParams)}},
 		`Field validation failed: error converting input for field "ttl"`: {"ttl": "x"},
 	}
+
 	for want, params := range refusals {
 		_, err := m.engine.Prepare(t.Context(), m.request(backend.Write, "creds/ci", params))
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%.40v: got %v, want %q", params, err, want)
 		}
 	}
+
 	// After the removal of a host from the list, issues fail before anything is committed.
 	m.write("config", map[string]any{"allowed_hosts": "b.test"})
 	_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/ci", nil))
 	if err == nil || !strings.HasPrefix(err.Error(), "revoke_url: host a.test:443 is not in") {
-		t.Errorf("a host that is listed no more: got %v", err)
+		t.Errorf("a host that is listed no more: got %v, want that the host of revoke_url is not allowed", err)
 	}
 }
 
@@ -231,8 +284,10 @@ func TestAHostListedNoMoreIsNotCalled(t *testing.T) {
 	plan := m.prepare("ci", nil)
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
 	err := m.engine.Destroy(t.Context(), m.destruction(plan.Internal))
-	if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "revoke_url: host 127.0.0.1:") {
-		t.Errorf("got %v, want a permanent error that names the field and the host", err)
+	if !backend.IsPermanent(err) {
+		t.Errorf("got %v, want a permanent error", err)
+	} else if !strings.Contains(err.Error(), "revoke_url: host 127.0.0.1:") {
+		t.Errorf("got %v, want an error that names the field and the host", err)
 	}
 	var e *lease.Error
 	if _, err := m.engine.Create(t.Context(), m.intent(plan)); !errors.As(err, &e) || e.Code != lease.Upstream {
@@ -257,8 +312,11 @@ func TestT16_RedirectsAreNotFollowed(t *testing.T) {
 		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 	})
 	err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
-	if err == nil || !strings.Contains(err.Error(), "307") || calls.Load() != 1 {
-		t.Errorf("got %v after %d calls, want 307 after one", err, calls.Load())
+	if err == nil || !strings.Contains(err.Error(), "307") {
+		t.Errorf("got %v, want an error with 307", err)
+	}
+	if calls.Load() != 1 {
+		t.Errorf("%d calls, want one", calls.Load())
 	}
 }
 
@@ -273,21 +331,25 @@ func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 	url := strings.Replace(srv.URL, "127.0.0.1", "example.com", 1) // a name in the test certificate
 	m.write("roles/ci", roleAt(url))
 	internal := m.prepare("ci", nil).Internal
+
 	if err := m.engine.Destroy(t.Context(), m.destruction(internal)); err != nil {
 		t.Fatalf("with its first answer: %v", err)
 	}
+
 	for _, bad := range []string{"169.254.169.254", "0.0.0.0", "168.63.129.16"} {
 		m.dialer.SetHost("example.com", bad)
 		m.engine.Close() // open connections lead to the address that was checked
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if !backend.IsPermanent(err) ||
-			!strings.Contains(err.Error(), "calls to it are blocked unless the address itself is in allowed_hosts") {
+		if !backend.IsPermanent(err) {
 			t.Errorf("%v: got %v, want a permanent refusal", bad, err)
+		} else if !strings.Contains(err.Error(), "calls to it are blocked unless the address itself is in allowed_hosts") {
+			t.Errorf("%v: got %v, want that calls to the address are blocked", bad, err)
 		}
+
 		var e *lease.Error
 		_, err = m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 		if !errors.As(err, &e) || e.Message != "the mount's config does not allow calls to the service" {
-			t.Errorf("%v: create: got %v", bad, err)
+			t.Errorf("%v: create: got %v, want that the config does not allow calls", bad, err)
 		}
 	}
 }

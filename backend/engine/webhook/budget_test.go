@@ -73,8 +73,13 @@ func TestT24_LargeResponsesTakeTurns(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				running.Go(func() {
 					err := create(ctx, "loud/")
-					if err == nil || backend.IsNothingCreated(err) || !strings.Contains(err.Error(), "busy with other large responses") {
-						t.Errorf("a call that ends while it waits: got %v", err)
+					switch {
+					case err == nil:
+						t.Error("a call that ends while it waits: got no error")
+					case backend.IsNothingCreated(err):
+						t.Errorf("a call that ends while it waits: %v is marked as having created nothing", err)
+					case !strings.Contains(err.Error(), "busy with other large responses"):
+						t.Errorf("a call that ends while it waits: got %v, want that the engine is busy with other large responses", err)
 					}
 				})
 				synctest.Wait()

@@ -21,6 +21,7 @@ func TestConformance(t *testing.T) {
 				dialer := dialtest.InMemory()
 				s := newService(t, dialer, start)
 				m := forServiceVia(t, dialer, s.srv)
+
 				return &backendtest.Harness{
 					Backend: m.engine,
 					Request: func() *backend.Request { return m.request(backend.Read, "creds/ci", nil) },

@@ -48,39 +48,56 @@ func TestChangedAndDeletedRoles(t *testing.T) {
 	defer srv.Close()
 	m := forService(t, srv)
 	internal := m.prepare("ci", nil).Internal
+
 	step := func(want ...string) {
 		t.Helper()
 		called = nil
-		if err := m.engine.Destroy(t.Context(), m.destruction(internal)); err != nil || !reflect.DeepEqual(called, want) {
-			t.Errorf("called %q, %v; want %q", called, err, want)
+		if err := m.engine.Destroy(t.Context(), m.destruction(internal)); err != nil {
+			t.Errorf("destroy: %v, after the calls %q", err, called)
+		} else if !reflect.DeepEqual(called, want) {
+			t.Errorf("called %q, want %q", called, want)
 		}
 	}
+
 	remove := func() {
 		t.Helper()
 		if _, err := m.handle(backend.Delete, "roles/ci", nil); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	step("/revoke " + signingKey)
+
 	m.write("roles/ci", map[string]any{"revoke_url": srv.URL + "/moved", "secret": rotatedKey})
 	step("/moved " + rotatedKey)
+
 	for range 2 {
 		remove()
 		step("/moved " + rotatedKey)
 	}
 	if resp, err := m.handle(backend.Read, "roles/ci", nil); resp != nil || err != nil {
-		t.Errorf("a deleted role shows %v, %v", resp, err)
+		t.Errorf("a deleted role shows %v, %v; want nothing", resp, err)
 	}
+
 	// The role may be created again, so its leases stay renewable.
 	_, err := m.engine.Renew(t.Context(), m.renewal(internal))
-	if err == nil || errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), `role "ci" was deleted`) || len(called) != 1 {
-		t.Errorf("renew: got %v and %d calls, want an error and none", err, len(called)-1)
+	switch {
+	case err == nil:
+		t.Error("renew: got no error")
+	case errors.Is(err, backend.ErrRefused):
+		t.Errorf("renew: got the refusal %v, want the lease to stay renewable", err)
+	case !strings.Contains(err.Error(), `role "ci" was deleted`):
+		t.Errorf("renew: got %v, want that the role was deleted", err)
+	case len(called) != 1:
+		t.Errorf("renew: %d calls, want none", len(called)-1)
 	}
+
 	// The settings of the new role apply, and are recorded when it is deleted.
 	m.write("roles/ci", map[string]any{"revoke_url": srv.URL + "/again", "secret": signingKey})
 	step("/again " + signingKey)
 	remove()
 	step("/again " + signingKey)
+
 	// After the record of the deleted role has expired, the lease's own data is used.
 	if err := m.store.Delete(t.Context(), "deleted/ci"); err != nil {
 		t.Fatal(err)
@@ -121,16 +138,22 @@ func TestAChangedRevokeURLIsWarnedOfWhileLeasesLive(t *testing.T) {
 		}
 		return resp
 	}
+
 	if resp := write("/a"); resp != nil {
 		t.Errorf("without leases: got %+v", resp)
 	}
+
 	live = 3
 	if resp := write("/a"); resp != nil {
 		t.Errorf("the same URL: got %+v", resp)
 	}
-	if resp := write("/b"); resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], ": 3.") {
-		t.Errorf("another URL: got %+v, want a warning with the number", resp)
+
+	if resp := write("/b"); resp == nil {
+		t.Error("another URL: got no response, want a warning")
+	} else if len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], ": 3.") {
+		t.Errorf("another URL: warnings = %q, want one with the number 3", resp.Warnings)
 	}
+
 	if _, err := m.handle(backend.Delete, "roles/ci", nil); err != nil {
 		t.Fatal(err)
 	}
@@ -154,8 +177,10 @@ func TestARepeatAfterAChangeOfTheRole(t *testing.T) {
 		in := m.intent(m.prepare("ci", nil))
 		m.write("roles/ci", change)
 		in.Living = true
-		if _, err := m.engine.Create(t.Context(), in); err != nil || called != want {
-			t.Errorf("after the change %v: called %q, %v; want %q", change, called, err, want)
+		if _, err := m.engine.Create(t.Context(), in); err != nil {
+			t.Errorf("after the change %v: %v", change, err)
+		} else if called != want {
+			t.Errorf("after the change %v: called %q, want %q", change, called, want)
 		}
 	}
 }

@@ -57,6 +57,7 @@ func TestT16_AddressesOfAHostListedByName(t *testing.T) {
 		"224.0.0.1":              "multicast",
 		"ff02::1":                "multicast",
 	}
+
 	for addr, want := range tests {
 		err := g.check("hooks.test", "443", netip.MustParseAddr(addr))
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
@@ -141,12 +142,14 @@ func TestT16_PermitTable(t *testing.T) {
 		{"https://hooks.test/%zz", "not a URL"},
 		{"https://hooks.test/" + strings.Repeat("x", MaxURL), "bytes long"},
 	}
+
 	for _, test := range tests {
 		_, err := c.permit(test.url, false)
 		if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%.60q: got %v, want %q", test.url, err, test.want)
 		}
 	}
+
 	for url, ok := range map[string]bool{
 		"http://127.0.0.1:8080/": true, "http://localhost/": true, "http://[::1]/": true, "http://[::ffff:127.0.0.1]/": true,
 		"http://localhost.evil.test/": false, "https://hooks.test/": false, "http://10.0.0.1/": false,
@@ -200,13 +203,16 @@ func TestClientsAreKeptPerConfigAndBounded(t *testing.T) {
 		}
 		return client
 	}
+
 	first := get("first", false)
 	if get("first", false) != first {
 		t.Error("the same config: another client")
 	}
+
 	if get("first", true) == first {
 		t.Error("-dev shares a client with a stricter server")
 	}
+
 	for i := range maxClients * 2 {
 		get(fmt.Sprint("host", i), false)
 		if get("first", false) != first {
@@ -216,6 +222,7 @@ func TestClientsAreKeptPerConfigAndBounded(t *testing.T) {
 	if len(c.recent) != maxClients {
 		t.Errorf("%d clients are kept, want %d", len(c.recent), maxClients)
 	}
+
 	c.close()
 	if len(c.recent) != 0 {
 		t.Error("clients are left after close")
@@ -228,6 +235,7 @@ func TestT17_TheVectorOnThePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	find := func(pattern string) []string {
 		t.Helper()
 		m := regexp.MustCompile(pattern).FindStringSubmatch(string(page))
@@ -236,6 +244,7 @@ func TestT17_TheVectorOnThePage(t *testing.T) {
 		}
 		return m
 	}
+
 	secret := find(`The secret:\n\n    (.+)\n`)[1]
 	body := find(`without a line end:\n\n    (.+)\n`)[1]
 	header := find(`X-Leasehold-Signature: (t=(\d+),v1=[0-9a-f]{64})\n`)
@@ -243,9 +252,11 @@ func TestT17_TheVectorOnThePage(t *testing.T) {
 	if _, err := fmt.Sscan(header[2], &unix); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := sign(secret, unix, []byte(body)), header[1]; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+
 	// The body has exactly the form that the engine sends.
 	var c call
 	if err := json.Unmarshal([]byte(body), &c); err != nil {
@@ -254,6 +265,7 @@ func TestT17_TheVectorOnThePage(t *testing.T) {
 	if again, err := field.FormatJSON(&c); err != nil || string(again) != body {
 		t.Errorf("the body on the page is not as the engine writes it:\ngot  %s, %v\nwant %s", again, err, body)
 	}
+
 	if find(`printf '%s\.' (\d+)`)[1] != header[2] {
 		t.Error("the shell sample has another time than the header")
 	}
@@ -281,10 +293,12 @@ func FuzzResponse(f *testing.F) {
 	} {
 		f.Add([]byte(s), int64(time.Hour))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte, asked int64) {
 		ttl := time.Duration(max(asked, 1))
 		k := &leaseData{Role: role{RevokeURL: "https://hooks.test/", Secret: "0123456789abcdef"}}
 		a := &response{body: body}
+
 		made, err := a.created(k, ttl)
 		if err != nil {
 			if made != nil {
@@ -292,16 +306,26 @@ func FuzzResponse(f *testing.F) {
 			}
 			return
 		}
+
 		if made.TTL < 0 || (made.TTL >= ttl && made.TTL != 0) {
-			t.Errorf("%q: ttl %v of %v asked", body, made.TTL, ttl)
+			t.Errorf("%q: ttl %v of %v asked, want none or a shorter one", body, made.TTL, ttl)
 		}
+
 		// The data of the lease must still lead to the service.
 		if made.Internal != nil {
 			again, err := decodeLeaseData(made.Internal)
-			if err != nil || again.Role.RevokeURL != k.Role.RevokeURL || again.Role.Secret != k.Role.Secret || !json.Valid(again.Internal) {
-				t.Errorf("%q: kept as %q, read as %+v, %v", body, made.Internal, again, err)
+			switch {
+			case err != nil:
+				t.Errorf("%q: kept as %q, which cannot be read: %v", body, made.Internal, err)
+			case again.Role.RevokeURL != k.Role.RevokeURL:
+				t.Errorf("%q: revoke URL read back = %q, want %q", body, again.Role.RevokeURL, k.Role.RevokeURL)
+			case again.Role.Secret != k.Role.Secret:
+				t.Errorf("%q: secret read back = %q, want %q", body, again.Role.Secret, k.Role.Secret)
+			case !json.Valid(again.Internal):
+				t.Errorf("%q: internal read back = %q, want JSON", body, again.Internal)
 			}
 		}
+
 		if _, err := a.renewed(ttl); err != nil {
 			t.Errorf("%q: an answer to issue, but not to renew: %v", body, err)
 		}
@@ -325,7 +349,7 @@ func FuzzPermit(f *testing.F) {
 			t.Fatalf("%q: permitted, but cannot be called: %v", raw, err)
 		}
 		if host, err := outgoing.Host(req.URL.Hostname()); err != nil || (host != "hooks.test" && host != "::1") {
-			t.Errorf("%q: permitted, and would call %q", raw, req.URL.Hostname())
+			t.Errorf("%q: permitted, and would call %q (%v); want hooks.test or ::1", raw, req.URL.Hostname(), err)
 		}
 	})
 }

@@ -20,16 +20,20 @@ func TestMaxHolders(t *testing.T) {
 	tooLow := errors.New("the feature level is too low")
 	early := m.request(backend.Write, "roles/ci", map[string]any{"max_holders": "2"})
 	early.AwaitLevel = func(context.Context, uint32) error { return tooLow }
-	if _, err := m.engine.Handle(t.Context(), early); !errors.Is(err, tooLow) || m.prepare("ci", wait).Exclusive != nil {
-		t.Errorf("beside older members: got %v, want nothing stored", err)
+	if _, err := m.engine.Handle(t.Context(), early); !errors.Is(err, tooLow) {
+		t.Errorf("beside older members: got %v, want %v", err, tooLow)
+	} else if m.prepare("ci", wait).Exclusive != nil {
+		t.Error("beside older members: the limit was stored")
 	}
 	if _, err := m.handle(backend.Write, "roles/ci", map[string]any{"max_holders": "-1"}); err == nil {
 		t.Error("a negative limit was accepted")
 	}
 
 	resp, err := m.handle(backend.Write, "roles/ci", map[string]any{"max_holders": "2"})
-	if err != nil || resp == nil || !strings.Contains(strings.Join(resp.Warnings, ""), "inventory_url") {
+	if err != nil || resp == nil {
 		t.Errorf("without an inventory: got %v and %v, want a warning", resp, err)
+	} else if !strings.Contains(strings.Join(resp.Warnings, ""), "inventory_url") {
+		t.Errorf("without an inventory: warnings = %q, want one about inventory_url", resp.Warnings)
 	}
 	m.write("roles/ci", map[string]any{"inventory_url": "https://a.test/i"})
 	if got := m.prepare("ci", wait).Exclusive; got == nil || *got != (backend.Exclusive{Limit: 2, Wait: 3 * time.Second}) {

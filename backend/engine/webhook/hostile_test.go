@@ -30,6 +30,7 @@ func TestT24_HostileResponses(t *testing.T) {
 			}
 		}
 	}
+
 	handlers := map[string]http.HandlerFunc{
 		"streams for ever": forever,
 		"fails and streams for ever": func(w http.ResponseWriter, r *http.Request) {
@@ -62,11 +63,13 @@ func TestT24_HostileResponses(t *testing.T) {
 		"closes at once":   raw(func(net.Conn) {}),
 		"closes in a line": raw(func(conn net.Conn) { _, _ = io.WriteString(conn, "HTTP/1.1 200 O") }),
 	}
+
 	for name, handler := range handlers {
 		t.Run(name, func(t *testing.T) {
 			m := responding(t, handler)
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
+
 			if made, err := m.engine.Create(ctx, m.intent(m.prepare("ci", nil))); err == nil || len(err.Error()) > 512 {
 				t.Errorf("got %v, %v; want a short error", made, err)
 			}
@@ -75,12 +78,14 @@ func TestT24_HostileResponses(t *testing.T) {
 			}
 		})
 	}
+
 	for _, name := range []string{"sends endless headers", "sends hints for ever", "speaks no HTTP", "closes at once", "closes in a line"} {
 		m := responding(t, handlers[name])
 		if err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal)); err == nil || backend.IsPermanent(err) {
 			t.Errorf("revoke, %s: got %v, want an error that is tried again", name, err)
 		}
 	}
+
 	// For a revoke, only the status matters.
 	for _, name := range []string{"streams for ever", "promises a gigabyte", "stops early"} {
 		m := responding(t, handlers[name])
@@ -107,9 +112,14 @@ func TestTheConfigsTimeoutHolds(t *testing.T) {
 		m := respondingVia(t, dialtest.InMemory(), func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		m.write("config", map[string]any{"timeout": "1s"})
 		err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") ||
-			backend.IsPermanent(err) {
-			t.Errorf("got %v, want a time-out that is tried again", err)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("got %v, want a time-out", err)
+		}
+		if !strings.Contains(err.Error(), "did not respond in time") {
+			t.Errorf("got %v, want that the service did not respond in time", err)
+		}
+		if backend.IsPermanent(err) {
+			t.Errorf("got the permanent error %v, want one that is tried again", err)
 		}
 	})
 }
@@ -131,11 +141,15 @@ func TestT24_AResponseThatTrickles(t *testing.T) {
 			}
 		})
 		m.write("config", map[string]any{"timeout": "1s"})
+
 		begin := time.Now()
 		var e *lease.Error
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
-		if !errors.As(err, &e) || e.Code != lease.Upstream || !strings.Contains(err.Error(), "broke off") {
+
+		if !errors.As(err, &e) || e.Code != lease.Upstream {
 			t.Errorf("got %v, want an upstream error", err)
+		} else if !strings.Contains(err.Error(), "broke off") {
+			t.Errorf("got %v, want that the response broke off", err)
 		}
 		if took := time.Since(begin); took != time.Second {
 			t.Errorf("took %v under a timeout of 1s", took)
@@ -152,8 +166,10 @@ func TestT16_ResponsesAreCutAt64KiB(t *testing.T) {
 		})
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 		tooLong := size > 64<<10
-		if tooLong != (err != nil) || (tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes")) {
-			t.Errorf("an answer of %d bytes: got %v", size, err)
+		if tooLong != (err != nil) {
+			t.Errorf("an answer of %d bytes: got %v, want an error: %v", size, err, tooLong)
+		} else if tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes") {
+			t.Errorf("an answer of %d bytes: got %v, want that it is longer than max_answer", size, err)
 		}
 	}
 }

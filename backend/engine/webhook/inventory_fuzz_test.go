@@ -19,6 +19,7 @@ func FuzzInventory(f *testing.F) {
 		f.Add([]byte(s), "")
 		f.Add([]byte(s), "lh-c1-a")
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte, after string) {
 		a := &response{body: body}
 		p, err := a.page(inventoryQuery{Mark: "lh-c1", After: after})
@@ -28,11 +29,18 @@ func FuzzInventory(f *testing.F) {
 			}
 			return
 		}
-		if p.last < after || (p.more && p.last == after) {
-			t.Errorf("%q: goes on behind %q after %q", body, p.last, after)
+
+		if p.last < after {
+			t.Errorf("%q: the page ends at %q, before its start %q", body, p.last, after)
+		}
+		if p.more && p.last == after {
+			t.Errorf("%q: the page has more, but does not get beyond %q", body, after)
 		}
 		for _, item := range p.items {
-			if !strings.HasPrefix(item.ExternalName, "lh-c1-") || item.ExternalName <= after || item.ExternalName > p.last {
+			if !strings.HasPrefix(item.ExternalName, "lh-c1-") {
+				t.Errorf("%q: reports %q, which lacks the mark", body, item.ExternalName)
+			}
+			if item.ExternalName <= after || item.ExternalName > p.last {
 				t.Errorf("%q: reports %q on a page from %q to %q", body, item.ExternalName, after, p.last)
 			}
 			after = item.ExternalName

@@ -25,10 +25,12 @@ func TestT16_TheAddressThatIsCheckedIsTheOneThatIsCalled(t *testing.T) {
 		}
 		return []string{"0.0.0.0"}
 	})
+
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))
 	m.write("config", map[string]any{"allowed_hosts": "example.com", "ca_cert": cert})
 	m.write("roles/ci", roleAt(strings.Replace(srv.URL, "127.0.0.1", "example.com", 1)))
 	internal := m.prepare("ci", nil).Internal
+
 	for i, refused := range []bool{false, true, false, true} {
 		m.engine.Close() // so that each call resolves the name again
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))

@@ -62,6 +62,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // the client is gone
 	}
+
 	var call struct {
 		Action string    `json:"action"`
 		Name   string    `json:"external_name"`
@@ -76,10 +77,12 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad call", http.StatusBadRequest)
 		return
 	}
+
 	if !signed(r.Header.Get("X-Leasehold-Signature"), body) {
 		http.Error(w, "bad signature", http.StatusForbidden)
 		return
 	}
+
 	s.mu.Lock()
 	fault, healed := s.fault, s.healed
 	if s.failAt--; s.failAt == 0 {
@@ -90,6 +93,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.inventory(w, r, fault, healed, call.Mark, call.After, min(call.Limit, servicePage))
 		return
 	}
+
 	if call.Fence < s.fences[call.Name] || r.Header.Get("X-Leasehold-Fencing") != strconv.FormatUint(call.Fence, 10) {
 		s.mu.Unlock()
 		http.Error(w, "stale", http.StatusConflict)
@@ -106,6 +110,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		hang(r, healed)
 		return
 	}
+
 	status := s.work(call.Action, call.Name, call.Expire, fault == backendtest.FailHalf)
 	switch fault {
 	case backendtest.Twice:
@@ -126,6 +131,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case backendtest.LoseResponse:
 		panic(http.ErrAbortHandler)
 	}
+
 	w.WriteHeader(status)
 	if call.Action == "issue" {
 		fmt.Fprintf(w, `{"data":{"login":%q},"internal":{"handle":%q}}`, call.Name, handle)
@@ -135,6 +141,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *service) work(action, name string, expire time.Time, half bool) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	th := s.objects[name]
 	switch action {
 	case "issue":
@@ -174,9 +181,11 @@ func (s *service) inventory(
 		hang(r, healed)
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked++
+
 	var names []string
 	for name := range s.objects {
 		if strings.HasPrefix(name, mark+"-") && name > after {
@@ -184,6 +193,7 @@ func (s *service) inventory(
 		}
 	}
 	slices.Sort(names)
+
 	more := len(names) > limit
 	items := []map[string]any{}
 	for _, name := range names[:min(limit, len(names))] {

@@ -64,12 +64,14 @@ func TestMutualTLS(t *testing.T) {
 	srv := ours.mutual("hooks.internal", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		caller.Store(r.TLS.PeerCertificates[0].Subject.CommonName + " for " + r.TLS.ServerName)
 	}))
+
 	m := newMount(t, webhook.Options{})
 	m.write("config", map[string]any{"allowed_hosts": "127.0.0.1", "ca_cert": ours.PEM()})
 	m.write("roles/ci", roleAt(srv.URL))
 	internal := m.prepare("ci", nil).Internal
 	goodCert, goodKey := ours.pair("leasehold")
 	foreignCert, foreignKey := theirs.pair("leasehold")
+
 	for _, step := range []struct {
 		config map[string]any
 		want   string // expected in the error; "": no error
@@ -86,13 +88,17 @@ func TestMutualTLS(t *testing.T) {
 	} {
 		m.write("config", step.config)
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if (err == nil) != (step.want == "") || (err != nil && !strings.Contains(err.Error(), step.want)) || backend.IsPermanent(err) {
-			t.Errorf("%.60v: got %v, want %q, to be tried again", step.config, err, step.want)
+		if (err == nil) != (step.want == "") || (err != nil && !strings.Contains(err.Error(), step.want)) {
+			t.Errorf("%.60v: got %v, want %q", step.config, err, step.want)
+		}
+		if backend.IsPermanent(err) {
+			t.Errorf("%.60v: got the permanent error %v, want one that is tried again", step.config, err)
 		}
 		if text := fmt.Sprint(err); strings.Contains(text, "PRIVATE") {
 			t.Errorf("an error shows a key: %s", text)
 		}
 	}
+
 	if got := caller.Load(); got != "leasehold for hooks.internal" {
 		t.Errorf("the service was called by %v", got)
 	}
@@ -103,10 +109,18 @@ func TestT12_TheClientKeyIsNeverShown(t *testing.T) {
 	a := newAuthority(t)
 	cert, key := a.pair("leasehold")
 	m.write("config", map[string]any{"client_cert": cert, "client_key": key})
+
 	resp, err := m.handle(backend.Read, "config", nil)
-	if err != nil || resp.Data["client_cert"] != cert || strings.Contains(fmt.Sprint(resp.Data), key) {
-		t.Errorf("got %v, %v; want the certificate and not the key", resp, err)
+	if err != nil {
+		t.Fatalf("read the config: %v", err)
 	}
+	if resp.Data["client_cert"] != cert {
+		t.Errorf("client_cert = %v, want %s", resp.Data["client_cert"], cert)
+	}
+	if strings.Contains(fmt.Sprint(resp.Data), key) {
+		t.Errorf("the config shows the key: %v", resp.Data)
+	}
+
 	// With only the certificate or only the key, the mount could not call any service.
 	other, otherKey := a.pair("leasehold")
 	for _, change := range []map[string]any{
@@ -116,7 +130,8 @@ func TestT12_TheClientKeyIsNeverShown(t *testing.T) {
 			t.Errorf("%.40v: got %v, want a refusal without the key", change, err)
 		}
 	}
+
 	if resp, err := m.handle(backend.Read, "config", nil); err != nil || resp.Data["client_cert"] != cert {
-		t.Errorf("after refused changes: %v, %v", resp, err)
+		t.Errorf("after refused changes: got %v, %v; want the first certificate", resp, err)
 	}
 }

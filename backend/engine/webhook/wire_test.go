@@ -31,6 +31,7 @@ func TestWhatIsSent(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
+
 	now := time.Unix(1_800_000_000, 0)
 	m := newMount(t, webhook.Options{Now: func() time.Time { return now }})
 	m.write("config", map[string]any{"allowed_hosts": "127.0.0.1"})
@@ -43,17 +44,26 @@ func TestWhatIsSent(t *testing.T) {
 	in := m.intent(plan)
 	in.TTL = 3599*time.Second + 1
 	made, err := m.engine.Create(t.Context(), in)
-	if err != nil || made.TTL != 10*time.Minute || made.Data["login"] != "l" {
-		t.Fatalf("create: %+v, %v", made, err)
+	if err != nil {
+		t.Fatalf("create: %v", err)
 	}
+	if made.TTL != 10*time.Minute {
+		t.Fatalf("create: TTL = %v, want 10m", made.TTL)
+	}
+	if made.Data["login"] != "l" {
+		t.Fatalf("create: data = %v, want the login l", made.Data)
+	}
+
 	if _, err := m.engine.Renew(t.Context(), m.renewal(made.Internal)); err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 {
 		if err := m.engine.Destroy(t.Context(), m.destruction(made.Internal)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	const (
 		head   = `"lease_id":"hooks/creds/ci/x","external_name":"lh-c1-x","role":"ci","params":{"n":12345678901234567890,"scope":"read","who":"<me>"},`
 		keep   = `,"internal":{"id":"<17>","n":1.50}}`
@@ -68,12 +78,15 @@ func TestWhatIsSent(t *testing.T) {
 	if !reflect.DeepEqual(bodies, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(bodies, "\n"), strings.Join(want, "\n"))
 	}
+
 	for i, key := range []string{"issue-lh-c1-x-1", "renew-lh-c1-x-2", "revoke-lh-c1-x-2", "revoke-lh-c1-x-2"} {
 		h := headers[i]
 		_, body, _ := strings.Cut(bodies[i], " {")
-		if !signed(h.Get("X-Leasehold-Signature"), []byte("{"+body)) ||
-			!strings.HasPrefix(h.Get("X-Leasehold-Signature"), "t=1800000000,v1=") {
-			t.Errorf("call %d: signature %q is wrong", i, h.Get("X-Leasehold-Signature"))
+		if !signed(h.Get("X-Leasehold-Signature"), []byte("{"+body)) {
+			t.Errorf("call %d: signature %q does not fit the body", i, h.Get("X-Leasehold-Signature"))
+		}
+		if !strings.HasPrefix(h.Get("X-Leasehold-Signature"), "t=1800000000,v1=") {
+			t.Errorf("call %d: signature %q, want it to begin with t=1800000000,v1=", i, h.Get("X-Leasehold-Signature"))
 		}
 		fence := strconv.Itoa([]int{800, 811, 812, 812}[i])
 		for name, want := range map[string]string{
@@ -108,6 +121,7 @@ func TestStatusTable(t *testing.T) {
 		retried   = "retried"
 		permanent = "permanent"
 	)
+
 	tests := []struct {
 		statuses             []int
 		issue, renew, revoke string
@@ -118,6 +132,7 @@ func TestStatusTable(t *testing.T) {
 		{[]int{408, 425, 429, 500, 502, 503, 504, 599}, upstream, upstream, retried},
 		{[]int{201, 202, 206, 301, 302, 307, 308, 401, 405, 409, 418}, upstream, upstream, retried},
 	}
+
 	for _, test := range tests {
 		for _, status := range test.statuses {
 			m := responding(t, func(w http.ResponseWriter, r *http.Request) {
@@ -131,10 +146,13 @@ func TestStatusTable(t *testing.T) {
 				}
 			})
 			internal := m.prepare("ci", nil).Internal
+
 			_, err := m.engine.Create(t.Context(), m.intent(&backend.Plan{Role: "ci", Internal: internal}))
 			check(t, "issue", status, test.issue, err)
+
 			_, err = m.engine.Renew(t.Context(), m.renewal(internal))
 			check(t, "renew", status, test.renew, err)
+
 			err = m.engine.Destroy(t.Context(), m.destruction(internal))
 			check(t, "revoke", status, test.revoke, err)
 			if got, want := backend.IsStale(err), status == http.StatusConflict; got != want {
@@ -146,6 +164,7 @@ func TestStatusTable(t *testing.T) {
 
 func check(t *testing.T, action string, status int, want string, err error) {
 	t.Helper()
+
 	got := "ok"
 	var e *lease.Error
 	switch {
@@ -161,6 +180,7 @@ func check(t *testing.T, action string, status int, want string, err error) {
 	case e == nil:
 		got = "retried"
 	}
+
 	if got != want {
 		t.Errorf("%s answered %d: got %s (%v), want %s", action, status, got, err, want)
 	}
@@ -183,6 +203,7 @@ func TestRetryAfter(t *testing.T) {
 		{now.Add(-time.Minute).Format(http.TimeFormat), 0},
 		{"86400", lease.IrrevocableRetry},
 	}
+
 	for _, test := range tests {
 		for _, status := range []int{http.StatusServiceUnavailable, http.StatusTooManyRequests} {
 			m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -190,8 +211,11 @@ func TestRetryAfter(t *testing.T) {
 				w.WriteHeader(status)
 			})
 			m.engine = webhook.New(webhook.Options{Dialer: dialtest.New(t), Now: func() time.Time { return now }})
+
 			err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
-			if got := backend.RequestedPause(err); err == nil || got != test.want {
+			if got := backend.RequestedPause(err); err == nil {
+				t.Errorf("%d with %q: got no error", status, test.header)
+			} else if got != test.want {
 				t.Errorf("%d with %q: got a pause of %v (%v), want %v", status, test.header, got, err, test.want)
 			}
 		}
@@ -226,24 +250,37 @@ func TestResponsesToIssue(t *testing.T) {
 		{"too much to keep", `{"internal":{"a":"` + long[:webhook.MaxInternal-7] + `"}}`, nil, "has an internal of 65537 bytes"},
 		{"too much in all", `{"data":{"a":"` + long + long + `"}}`, nil, "longer than max_answer, 131072 bytes"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			m := responding(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, test.body) })
 			m.write("config", map[string]any{"max_answer": 131072})
+
 			got, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 			if test.err != "" {
 				var e *lease.Error
-				if got != nil || !errors.As(err, &e) || e.Code != lease.Upstream || !strings.Contains(err.Error(), test.err) {
-					t.Errorf("got %+v, %v; want an upstream error with %q", got, err, test.err)
+				switch {
+				case got != nil:
+					t.Errorf("got %+v, %v; want no result", got, err)
+				case !errors.As(err, &e) || e.Code != lease.Upstream:
+					t.Errorf("got %v, want an upstream error", err)
+				case !strings.Contains(err.Error(), test.err):
+					t.Errorf("got %v, want an error with %q", err, test.err)
 				}
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
-			if (got.Internal == nil) != (test.want.Internal == nil) || got.TTL != test.want.TTL ||
-				!reflect.DeepEqual(got.Data, test.want.Data) {
-				t.Errorf("got %+v, want %+v", got, test.want)
+			if (got.Internal == nil) != (test.want.Internal == nil) {
+				t.Errorf("internal = %q, want one: %v", got.Internal, test.want.Internal != nil)
+			}
+			if got.TTL != test.want.TTL {
+				t.Errorf("TTL = %v, want %v", got.TTL, test.want.TTL)
+			}
+			if !reflect.DeepEqual(got.Data, test.want.Data) {
+				t.Errorf("data = %v, want %v", got.Data, test.want.Data)
 			}
 		})
 	}
@@ -256,7 +293,10 @@ func TestResponsesToRenew(t *testing.T) {
 	} {
 		m := responding(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
 		got, err := m.engine.Renew(t.Context(), m.renewal(m.prepare("ci", nil).Internal))
-		if (want < 0 && (err == nil || errors.Is(err, backend.ErrRefused))) || (want >= 0 && (err != nil || got != want)) {
+		if want < 0 && (err == nil || errors.Is(err, backend.ErrRefused)) {
+			t.Errorf("%s: got %v, %v; want an error that is no refusal", body, got, err)
+		}
+		if want >= 0 && (err != nil || got != want) {
 			t.Errorf("%s: got %v, %v; want %v", body, got, err, want)
 		}
 	}
@@ -272,19 +312,37 @@ func TestT12_ErrorsAreScrubbedAndCut(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 		fmt.Fprintf(w, "no\r\n%s\x1b[31m %s %s", signingKey, handle, strings.Repeat("é", 9000))
 	})
+
 	made, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = m.engine.Destroy(t.Context(), m.destruction(made.Internal))
 	text := fmt.Sprint(err)
-	if len(text) > backend.MaxErrorText || strings.ContainsAny(text, "\r\n\x1b") || strings.Contains(text, signingKey) ||
-		strings.Contains(text, handle) || !strings.Contains(text, "500 Internal Server Error: no [redacted] [31m [redacted] éé") {
-		t.Errorf("got %q (%d bytes)", text, len(text))
+	if len(text) > backend.MaxErrorText {
+		t.Errorf("the error has %d bytes, want at most %d: %q", len(text), backend.MaxErrorText, text)
 	}
+	if strings.ContainsAny(text, "\r\n\x1b") {
+		t.Errorf("the error has control characters: %q", text)
+	}
+	if strings.Contains(text, signingKey) {
+		t.Errorf("the error holds the signing key: %q", text)
+	}
+	if strings.Contains(text, handle) {
+		t.Errorf("the error holds the handle: %q", text)
+	}
+	if !strings.Contains(text, "500 Internal Server Error: no [redacted] [31m [redacted] éé") {
+		t.Errorf("got %q, want the status and the service's words, redacted", text)
+	}
+
 	_, err = m.engine.Renew(t.Context(), m.renewal(made.Internal))
-	if text := fmt.Sprint(err); strings.Contains(text, signingKey) || strings.Contains(text, handle) {
-		t.Errorf("renew: the error holds a secret: %q", text)
+	text = fmt.Sprint(err)
+	if strings.Contains(text, signingKey) {
+		t.Errorf("renew: the error holds the signing key: %q", text)
+	}
+	if strings.Contains(text, handle) {
+		t.Errorf("renew: the error holds the handle: %q", text)
 	}
 }
 
@@ -296,8 +354,13 @@ func TestT12_ErrorsDoNotQuoteTheURL(t *testing.T) {
 	internal := m.prepare("ci", nil).Internal
 	srv.Close()
 	err := m.engine.Destroy(t.Context(), m.destruction(internal))
-	if err == nil || strings.Contains(err.Error(), "canary") || backend.IsPermanent(err) {
-		t.Errorf("got %v, want an error without the query, to be tried again", err)
+	switch {
+	case err == nil:
+		t.Error("destroy at a closed service: got no error")
+	case strings.Contains(err.Error(), "canary"):
+		t.Errorf("got %v, want an error without the query", err)
+	case backend.IsPermanent(err):
+		t.Errorf("got the permanent error %v, want one that is tried again", err)
 	}
 }
 
@@ -307,14 +370,20 @@ func TestRoleWithoutIssueURLCreatesNothing(t *testing.T) {
 	defer srv.Close()
 	m := forService(t, srv)
 	m.write("roles/ci", map[string]any{"issue_url": "", "renew_url": nil})
+
 	plan := m.prepare("ci", nil)
 	made, err := m.engine.Create(t.Context(), m.intent(plan))
-	if err != nil || !reflect.DeepEqual(made, &backend.Created{}) || !plan.Target {
-		t.Errorf("create: got %+v, %v, target %v; want nothing made, with a target", made, err, plan.Target)
+	if err != nil || !reflect.DeepEqual(made, &backend.Created{}) {
+		t.Errorf("create: got %+v, %v; want nothing made", made, err)
 	}
+	if !plan.Target {
+		t.Error("the plan has no target")
+	}
+
 	if ttl, err := m.engine.Renew(t.Context(), m.renewal(plan.Internal)); ttl != 0 || err != nil {
 		t.Errorf("renew: got %v, %v; want nothing", ttl, err)
 	}
+
 	if err := m.engine.Destroy(t.Context(), m.destruction(plan.Internal)); err != nil {
 		t.Error(err)
 	}
@@ -350,6 +419,7 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 			w.WriteHeader(test.status)
 			io.WriteString(w, test.body)
 		})
+
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 		var e *lease.Error
 		if !errors.As(err, &e) || e.Message != test.want {
@@ -370,6 +440,7 @@ func TestWhyACallGotNoResponse(t *testing.T) {
 		stranger := newMountVia(t, dialer, webhook.Options{})
 		stranger.write("config", map[string]any{"allowed_hosts": "127.0.0.1"})
 		stranger.write("roles/ci", roleAt(untrusted.URL))
+
 		for _, test := range []struct {
 			m            *mount
 			caller, logs string
@@ -384,8 +455,10 @@ func TestWhyACallGotNoResponse(t *testing.T) {
 		} {
 			_, err := test.m.engine.Create(t.Context(), test.m.intent(test.m.prepare("ci", nil)))
 			var e *lease.Error
-			if !errors.As(err, &e) || e.Message != test.caller || !strings.Contains(fmt.Sprint(e.Err), test.logs) {
-				t.Errorf("got %v, want %q and %q", err, test.caller, test.logs)
+			if !errors.As(err, &e) || e.Message != test.caller {
+				t.Errorf("got %v, want the message %q", err, test.caller)
+			} else if !strings.Contains(fmt.Sprint(e.Err), test.logs) {
+				t.Errorf("%s: the cause is %v, want %q", test.caller, e.Err, test.logs)
 			}
 		}
 	})
