@@ -45,10 +45,12 @@ func TestTheLeaderRotatesOnSchedule(t *testing.T) {
 	for _, each := range []*mount{m, sharer} {
 		wantText(t, each.write("config/main", params{"rotation_period": "1h"}), "no snapshots are scheduled")
 	}
+
 	m.Clock.Advance(time.Hour)
 	done := make(chan error)
 	go func() { done <- m.Periodic.Run(t.Context()) }()
 	t.Cleanup(func() { <-done })
+
 	rotations := func() (n int) {
 		for _, cmd := range m.Proposer.Commands() {
 			if note, ok := cmd.(*command.NoteRotation); ok && !note.Failed {
@@ -62,6 +64,7 @@ func TestTheLeaderRotatesOnSchedule(t *testing.T) {
 			t.Fatalf("nothing was rotated: %v", m.Periodic.Failing())
 		}
 	}
+
 	(&login{t: t, name: dbtest.RedisUser, password: dbtest.RedisPassword}).wantAt(false, nodes...)
 	m.issue().wantAt(true, nodes...)
 	sharer.issue().wantAt(true, nodes...)
@@ -147,9 +150,14 @@ func TestTheCheckNamesWhatANodeLacks(t *testing.T) {
 	t.Parallel()
 	nodes := []*dbtest.Redis{dbtest.StartRedis(t).CloseDefault(), dbtest.StartRedis(t).CloseDefault()}
 	m := newMount(t, listed(nodes...))
-	if got := m.write("check/main", nil); got != "" || len(nodes[0].Users("")) != 2 {
-		t.Errorf("the check says %q, and leaves the users %q", got, nodes[0].Users(""))
+	got := m.write("check/main", nil)
+	if got != "" {
+		t.Errorf("the check says %q, want nothing", got)
 	}
+	if len(nodes[0].Users("")) != 2 {
+		t.Errorf("the check leaves the users %q, want the two from before", nodes[0].Users(""))
+	}
+
 	l := m.issue()
 	nodes[1].Do("ACL", "SETUSER", dbtest.RedisUser, "-acl|setuser", "-acl|deluser")
 	wantText(t, m.write("check/main", nil), nodes[1].Addr+": the account lacks the rule +acl|setuser", "+acl|deluser")

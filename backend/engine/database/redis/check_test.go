@@ -68,6 +68,7 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 	const open = "its user default needs no password"
 	srv := dbtest.StartRedis(t, "user operator on >a +@all ~*")
 	m := newMount(t, listed(srv))
+
 	cases := map[string]string{
 		"on nopass ~* +@all":      open,
 		"on nopass ~app:* +@read": open,
@@ -83,6 +84,7 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 	for kind := range strings.FieldsSeq("hash list set sortedset stream") {
 		cases["on nopass ~* +@"+kind+" -@read"] = open
 	}
+
 	for rules, want := range cases {
 		cmd := []any{"ACL", "SETUSER", "default", "reset"}
 		for rule := range strings.FieldsSeq(rules) {
@@ -92,6 +94,7 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 		must(t, err)
 		m.wantCheck(want)
 	}
+
 	if keys, err := srv.Try("operator", "a", "DBSIZE"); keys != "0" {
 		t.Errorf("the check has left %s keys (%v)", keys, err)
 	}

@@ -21,6 +21,7 @@ func TestConformance(t *testing.T) {
 		backendtest.HangBefore:   {Hang: true},
 		backendtest.HangAfter:    {At: change, After: true, Hang: true},
 	}
+
 	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
 		proxy := dbtest.StartProxy(t, srv.Addr)
 		m := newMount(t, params{"plugin_name": "valkey-database-plugin", "nodes": proxy.Addr, "persistence": "aclfile"})

@@ -64,6 +64,7 @@ func TestADeposedLeadersLateWriteChangesNoPassword(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					n := newFencedNode(t)
+
 					release := n.env.Gate.Inject(target.Fault{WritesOnly: true, Skip: write, Times: 1, Hang: true})
 					leadership, depose := context.WithCancel(t.Context())
 					done := make(chan struct{})
@@ -72,10 +73,12 @@ func TestADeposedLeadersLateWriteChangesNoPassword(t *testing.T) {
 						_ = n.set(t.Context(), "old", "stale", c.oldRetains, leadership.Err)
 					}()
 					time.Sleep(time.Second)
+
 					depose()
 					if err := n.set(t.Context(), "new", "shown", c.newRetains, stillLeads); err != nil {
 						t.Error(err)
 					}
+
 					release()
 					<-done
 					for password, want := range map[string]bool{"shown": true, "stale": false, "first": c.newRetains} {
@@ -96,6 +99,7 @@ func TestALateWriteCannotUseTheMarkersOfALaterChange(t *testing.T) {
 		ctx, depose := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, depose)
 		_ = n.set(ctx, "old", "stale", false, stillLeads)
+
 		releaseWhenMarked := func() error {
 			if slices.Contains(n.hashes(), strings.Repeat("0", 64)) {
 				release()
@@ -104,8 +108,13 @@ func TestALateWriteCannotUseTheMarkersOfALaterChange(t *testing.T) {
 			return nil
 		}
 		err := errors.Join(n.set(t.Context(), "new", "second", false, stillLeads), n.set(t.Context(), "new", "third", true, releaseWhenMarked))
-		if got := n.hashes(); err != nil || len(got) != 2 || !n.model.LogIn("redis-1", "app", "second") {
-			t.Errorf("got %v and the hashes %.6s, want those of the second and the third password", err, got)
+		switch got := n.hashes(); {
+		case err != nil:
+			t.Errorf("set the passwords: %v", err)
+		case len(got) != 2:
+			t.Errorf("got the hashes %.6s, want those of the second and the third password", got)
+		case !n.model.LogIn("redis-1", "app", "second"):
+			t.Errorf("the second password does not log in; the hashes are %.6s", got)
 		}
 	})
 }
@@ -116,8 +125,13 @@ func TestAChangeWhoseResponseIsLostSucceedsAndLeavesNoMarker(t *testing.T) {
 		n := newFencedNode(t)
 		n.env.Gate.Inject(target.Fault{WritesOnly: true, Skip: 1, Times: 1, Outcome: target.Lost})
 		err := n.set(t.Context(), "leader", "second", true, stillLeads)
-		if got := n.hashes(); err != nil || len(got) != 2 || !n.model.LogIn("redis-1", "app", "second") {
-			t.Errorf("got %v and the hashes %.6s, want those of the first and the second password", err, got)
+		switch got := n.hashes(); {
+		case err != nil:
+			t.Errorf("set the password: %v", err)
+		case len(got) != 2:
+			t.Errorf("got the hashes %.6s, want those of the first and the second password", got)
+		case !n.model.LogIn("redis-1", "app", "second"):
+			t.Errorf("the second password does not log in; the hashes are %.6s", got)
 		}
 	})
 }

@@ -28,6 +28,7 @@ func TestWrongConnectionsAreNamed(t *testing.T) {
 	srv, stopped := dbtest.StartRedis(t), dbtest.StartRedis(t)
 	stopped.Kill()
 	m := emptyMount(t, 0)
+
 	for want, config := range map[string]params{
 		"host cannot be empty":         {},
 		"username cannot be empty":     {"nodes": srv.Addr, "username": ""},
@@ -45,6 +46,7 @@ func TestWrongConnectionsAreNamed(t *testing.T) {
 		_, err := m.try("config/main", connection(config))
 		wantText(t, err, want)
 	}
+
 	_, err := emptyMount(t, 7).try("config/main", connection(listed(srv)))
 	wantText(t, err, "feature level 8")
 }

@@ -99,6 +99,7 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 			goal.Present[name] = &dialect.User{Name: name, Hash: redis.Hash("a"), Replaced: kind == "replaced"}
 		}
 	}
+
 	lead := func(wants ...int) {
 		d := redis.Open(redis.Config{Dialer: dialtest.New(t), Addrs: []string{srv.Addr}, MaxOpen: 1, MaxIdle: 1})
 		defer d.Close()
@@ -114,14 +115,19 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 				written[u.Name] = true
 				return true
 			}))
-			if got != want || (again > 0 && got+again > 1024) {
-				t.Errorf("round %d wrote %d users and %d again, want %d and at most 1,024 in all", round+1, got, again, want)
+			if got != want {
+				t.Errorf("round %d wrote %d users, want %d", round+1, got, want)
+			}
+			if again > 0 && got+again > 1024 {
+				t.Errorf("round %d wrote %d users and %d again, want at most 1,024 in all", round+1, got, again)
 			}
 		}
 	}
+
 	add("kept")
 	add("replaced")
 	lead(2*each, 0)
+
 	add("missing")
 	lead(2*each+1024, each-1024, 0)
 }

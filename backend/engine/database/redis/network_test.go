@@ -33,6 +33,7 @@ func TestT24_RepliesAreLimitedAndNeverQuoted(t *testing.T) {
 					_, _ = io.Copy(io.Discard, c)
 				}
 			}()
+
 			_, err := emptyMountVia(t, dialer, 0).try("config/main", connection(params{"nodes": listener.Addr().String()}))
 			wantText(t, err, want)
 			if err != nil && strings.Contains(err.Error(), "words of") {

@@ -17,17 +17,21 @@ func TestAUserLivesOnEveryNodeAsLongAsItsLease(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2)
 	m := newMount(t, listed(nodes...))
+
 	l := m.issue()
 	l.wantAt(true, nodes...)
+
 	session := nodes[1].Client(l.name, l.password)
 	defer session.Close()
 	must(t, session.Set(t.Context(), "app:a", "1", 0).Err())
 	wantText(t, session.Set(t.Context(), "other", "1", 0).Err(), "NOPERM")
+
 	kept, err := m.Barrier.OpenInternal(m.Lease(l.id))
 	must(t, err)
 	if strings.Contains(string(kept), l.password) {
 		t.Error("the lease keeps the password")
 	}
+
 	if failure := m.revoke(l); failure != "" {
 		t.Error(failure)
 	}

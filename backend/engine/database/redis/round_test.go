@@ -39,8 +39,12 @@ func TestS15_ARoundRepairsARestartedNode(t *testing.T) {
 
 	nodes[1].Do("CONFIG", "RESETSTAT")
 	m.round()
-	if stats := nodes[1].Do("INFO", "commandstats"); strings.Contains(stats, "setuser") || strings.Contains(stats, "deluser") {
-		t.Errorf("a round without differences has changed something:\n%s", stats)
+	stats := nodes[1].Do("INFO", "commandstats")
+	if strings.Contains(stats, "setuser") {
+		t.Errorf("a round without differences has written a user:\n%s", stats)
+	}
+	if strings.Contains(stats, "deluser") {
+		t.Errorf("a round without differences has deleted a user:\n%s", stats)
 	}
 }
 
@@ -68,6 +72,7 @@ func TestRoundsRaceWithIssuesAndRevocations(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedis(t)
 	m := newMount(t, listed(srv))
+
 	done := make(chan struct{})
 	var rounds sync.WaitGroup
 	rounds.Go(func() {
@@ -84,6 +89,7 @@ func TestRoundsRaceWithIssuesAndRevocations(t *testing.T) {
 	})
 	defer rounds.Wait()
 	defer close(done)
+
 	for range 50 {
 		l := m.issue()
 		l.wantAt(true, srv)
@@ -164,21 +170,25 @@ func TestAfterARestoreOrRecoveryOlderLeasesAreRepairedOnRequest(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedis(t)
 	m := newMount(t, listed(srv))
+
 	propose := func(cmd fsm.Command) {
 		_, err := m.Proposer.Propose(t.Context(), cmd)
 		must(t, err)
 	}
 	restore := func() { m.RestoreElsewhere(t, false); propose(&command.ReleaseHold{}) }
 	recovery := func() { propose(&command.Identify{ClusterId: "c", RecoveryId: "r"}) }
+
 	for _, loseHistory := range []func(){restore, recovery, restore} {
 		older := m.issue()
 		loseHistory()
 		m.round() // nothing is missing yet
 		newer := m.issue()
+
 		srv.Restart()
 		wantText(t, m.tryRound(t.Context(), always), "from before a restore", "redis/repair/main")
 		older.wantAt(false, srv)
 		newer.wantAt(true, srv)
+
 		m.write("repair/main", nil)
 		m.round()
 		older.wantAt(true, srv)
@@ -200,16 +210,20 @@ func BenchmarkRound(b *testing.B) {
 		m.round()
 		b.ReportMetric(time.Since(begun).Seconds()*1000, unit)
 	}
+
 	m.write("reset/main", nil)
 	timed("ms/first-of-a-leader")
+
 	for range b.N / 1000 { // until it has written each user once
 		m.round()
 	}
 	timed("ms/round")
+
 	nodes[0].Restart()
 	timed("ms/after-restart")
 	if got := len(nodes[0].Users("lh-")); got != b.N {
 		b.Errorf("the node has %d users, want %d", got, b.N)
 	}
+
 	b.ReportMetric(0, "ns/op")
 }

@@ -40,8 +40,11 @@ func TestRules(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, want) || (want == "" && got != "") || strings.Contains(got, "secret") {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%.40s: got %q, want %q", text, got, want)
+		}
+		if strings.Contains(got, "secret") {
+			t.Errorf("%.40s: got %q, which shows the secret", text, got)
 		}
 	}
 }
