@@ -18,21 +18,26 @@ func TestServers(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
 			srv.Exec(t, "CREATE TABLE items (id int)", "INSERT INTO items VALUES (1)")
+
 			if _, err := srv.Login(t.Context(), srv.User, "wrong"); err == nil {
 				t.Error("a wrong password was let in")
 			}
+
 			session, err := srv.Login(t.Context(), srv.User, srv.Password)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer session.Close()
+
 			pause(t, srv, session)
+
 			if err := srv.Stop(); err != nil {
 				t.Fatal(err)
 			}
 			if err := session.PingContext(t.Context()); err == nil {
 				t.Error("a session outlived its server")
 			}
+
 			if err := srv.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -56,12 +61,14 @@ func pause(t *testing.T, srv *dbtest.Server, session *dbtest.Session) {
 	if err := srv.Pause(); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if s, err := srv.Login(ctx, srv.User, srv.Password); err == nil {
 		s.Close()
 		t.Error("a paused server let somebody in")
 	}
+
 	responded := make(chan error, 1)
 	go func() { responded <- session.PingContext(t.Context()) }()
 	select {
@@ -69,6 +76,7 @@ func pause(t *testing.T, srv *dbtest.Server, session *dbtest.Session) {
 		t.Errorf("a paused server responded to a session with %v", err)
 	case <-time.After(200 * time.Millisecond):
 	}
+
 	if err := srv.Resume(); err != nil {
 		t.Fatal(err)
 	}

@@ -16,9 +16,12 @@ import (
 func TestAnAccountThatDefinedSomethingNamesThePrivilege(t *testing.T) {
 	err := definerError(&gomysql.MySQLError{Number: 4006, Message: "User 'x'@'%' is referenced as a definer account in a view."})
 	shown := backend.Scrub("end the login: "+err.Error(), nil) // as the engine shortens it
+	if !errors.As(err, new(*dialect.OperatorError)) {
+		t.Errorf("got %q, want an error for the operator", shown)
+	}
 	for _, want := range []string{"can no longer log in", "DEFINER", "ALLOW_NONEXISTENT_DEFINER", "SET_USER_ID"} {
-		if !errors.As(err, new(*dialect.OperatorError)) || !strings.Contains(shown, want) {
-			t.Errorf("got %q, want an error for the operator with %q in it", shown, want)
+		if !strings.Contains(shown, want) {
+			t.Errorf("got %q, want %q in it", shown, want)
 		}
 	}
 }

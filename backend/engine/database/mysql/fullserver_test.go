@@ -58,13 +58,18 @@ func TestACallAtAFullServerWaitsForAConnectionOfThePool(t *testing.T) {
 					defer busy.Close()
 					defer time.AfterFunc(c.busyFor, func() { busy.Close() }).Stop()
 				}
+
 				begun := time.Now()
 				conn, err := sqldb.Take(t.Context(), db, Dialect{})
 				if err == nil {
 					defer conn.Close()
 				}
-				if took := time.Since(begun); (err == nil) != c.gets || took > c.waitsOnly {
-					t.Errorf("got the error %v after %v", err, took)
+				took := time.Since(begun)
+				if (err == nil) != c.gets {
+					t.Errorf("got the error %v, want a connection: %v", err, c.gets)
+				}
+				if took > c.waitsOnly {
+					t.Errorf("took %v, want at most %v", took, c.waitsOnly)
 				}
 			})
 		})

@@ -101,6 +101,7 @@ func unkillableStatements(f fixture) {
 	defer holder.Rollback()
 	_, err = holder.Exec("UPDATE held SET n = 2")
 	f.must(err)
+
 	server := f.open(f.rewriting(`^KILL.*`, "DO 1"), f.srv.URL(f.srv.Addr))
 	l := f.login("stuck", "UPDATE test.held SET n = 3; "+createUser)
 	ctx, cancel := context.WithCancel(f.Context())
@@ -110,10 +111,12 @@ func unkillableStatements(f fixture) {
 		f.must(limit.Err())
 		time.Sleep(10 * time.Millisecond)
 	}
+
 	cancel()
 	if err := server.Ping(f.call()); !strings.Contains(dialect.Cause(mysql.Dialect{}, err), "still run") {
 		f.Errorf("got %v, want no further session", err)
 	}
+
 	f.must(holder.Rollback())
 	f.must(server.Ping(f.call()))
 }
@@ -212,9 +215,13 @@ func lockErrors(f fixture) {
 		signal := fmt.Sprintf("SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = %d, MESSAGE_TEXT = '%s'", c.number, c.text)
 		server := f.open(f.rewriting(`.*(GET|RELEASE)_LOCK.*`, signal), f.srv.URL(f.srv.Addr))
 		l := f.login(fmt.Sprint("refused", i), createUser)
+
 		_, err := server.Create(f.call(), l)
-		if (c.unsupported && err != nil) || (!c.unsupported && !errors.As(err, new(*dialect.Unsent))) {
-			f.Errorf("error %d (%s): got %v, want a creation without the lock: %v", c.number, c.text, err, c.unsupported)
+		if c.unsupported && err != nil {
+			f.Errorf("error %d (%s): got %v, want a creation without the lock", c.number, c.text, err)
+		}
+		if !c.unsupported && !errors.As(err, new(*dialect.Unsent)) {
+			f.Errorf("error %d (%s): got %v, want an error that nothing was sent", c.number, c.text, err)
 		}
 		f.wantUser(l.Name, c.unsupported)
 	}

@@ -19,11 +19,13 @@ func FuzzParse(f *testing.F) {
 		f.Add(text, "v-token-lh-0a1b2c3d-x9", false)
 		f.Add(text, `a'"`+"`;\\$$", true)
 	}
+
 	f.Fuzz(func(t *testing.T, text, value string, mysql bool) {
 		syntax := statement.PostgreSQL
 		if mysql {
 			syntax = statement.MySQL
 		}
+
 		list, err := statement.Parse(syntax, text)
 		if err != nil {
 			return
@@ -31,11 +33,16 @@ func FuzzParse(f *testing.F) {
 		if strings.Contains(value, "{") {
 			return // it could look like a placeholder below
 		}
+
 		for _, s := range list {
 			again, err := statement.Parse(syntax, s.String())
-			if err != nil || len(again) != 1 || again[0].String() != s.String() {
-				t.Fatalf("%q: parsed again %q becomes %v, %v", text, s, again, err)
+			if err != nil || len(again) != 1 {
+				t.Fatalf("%q: parsed again %q becomes %v, %v; want one statement", text, s, again, err)
 			}
+			if again[0].String() != s.String() {
+				t.Fatalf("%q: parsed again %q becomes %q, want it unchanged", text, s, again[0])
+			}
+
 			values := map[string]string{}
 			for _, name := range s.Placeholders() {
 				values[name] = value

@@ -44,12 +44,14 @@ func TestSplitting(t *testing.T) {
 		{"placeholders stay", pg, `a "{{name}}"; b '{{ password }}'`, []string{`a "{{name}}"`, `b '{{password}}'`}},
 		{"other braces are text", pg, `a '{{1,2},{3;4}}'; b`, []string{`a '{{1,2},{3;4}}'`, "b"}},
 	}
+
 	for _, test := range tests {
 		list, err := statement.Parse(test.syntax, test.text)
 		if err != nil {
 			t.Errorf("%s: %v", test.what, err)
 			continue
 		}
+
 		var got []string
 		for _, s := range list {
 			got = append(got, strings.TrimSpace(s.String()))
@@ -93,14 +95,22 @@ func TestWhatAStatementDoes(t *testing.T) {
 		{`"commit"`, "", false, false},
 		{"{{name}} x", "", false, false},
 	}
+
 	for _, test := range tests {
 		list, err := statement.Parse(pg, test.text)
 		if err != nil || len(list) != 1 {
-			t.Fatalf("%q: %d statements, %v", test.text, len(list), err)
+			t.Fatalf("%q: %d statements, %v; want one", test.text, len(list), err)
 		}
+
 		s := list[0]
-		if s.Verb() != test.verb || s.Transactional() != test.transactional || s.Lasting() != test.lasting {
-			t.Errorf("%q: got %q, %v, %v; want %+v", test.text, s.Verb(), s.Transactional(), s.Lasting(), test)
+		if s.Verb() != test.verb {
+			t.Errorf("%q: verb = %q, want %q", test.text, s.Verb(), test.verb)
+		}
+		if s.Transactional() != test.transactional {
+			t.Errorf("%q: transactional = %v, want %v", test.text, s.Transactional(), test.transactional)
+		}
+		if s.Lasting() != test.lasting {
+			t.Errorf("%q: lasting = %v, want %v", test.text, s.Lasting(), test.lasting)
 		}
 	}
 }
@@ -113,8 +123,11 @@ func TestPlaceholders(t *testing.T) {
 	if got, want := list[0].Placeholders(), []string{"expiration", "name", "password"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if !list[0].Uses("name") || list[0].Uses("expiration") {
-		t.Error("a placeholder in a comment counts as used, or one outside does not")
+	if !list[0].Uses("name") {
+		t.Error("name, which is outside a comment, does not count as used")
+	}
+	if list[0].Uses("expiration") {
+		t.Error("expiration, which is in a comment, counts as used")
 	}
 }
 
@@ -136,6 +149,7 @@ func TestT18_ValuesStayInTheirQuotes(t *testing.T) {
 		{my, `x "{{password}}"`, `x "p'""\\` + "`;$$" + `"`},
 		{my, `x {{name}}@'%'`, `x 'a"''\\` + "`;$$--/*x" + `'@'%'`},
 	}
+
 	for _, test := range tests {
 		list, err := statement.Parse(test.syntax, test.text)
 		if err != nil {
@@ -145,6 +159,7 @@ func TestT18_ValuesStayInTheirQuotes(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want %s", test.text, got, err, test.want)
 		}
 	}
+
 	for _, text := range []string{"do $$ {{name}} $$", "x -- {{name}}", "x /* {{name}} */"} {
 		list, err := statement.Parse(pg, text)
 		if err != nil {
@@ -157,6 +172,7 @@ func TestT18_ValuesStayInTheirQuotes(t *testing.T) {
 			t.Errorf("%s: a name as ours are: %v", text, err)
 		}
 	}
+
 	list, _ := statement.Parse(pg, "x {{other}}")
 	if got, err := list[0].Render(evil); err == nil {
 		t.Errorf("an unknown placeholder: got %s, want an error", got)
