@@ -73,6 +73,7 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 		"allowed_roles": []any{"a", "b"}, "max_open_connections": json.Number("7"), "max_connection_lifetime": "5s",
 		"root_rotation_statements": []any{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`},
 	})
+
 	resp, err := m.do(backend.Read, "config/main", nil)
 	must(t, err)
 	want := map[string]any{
@@ -90,22 +91,29 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	if !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got  %v\nwant %v", resp.Data, want)
 	}
+
 	resp, err = m.do(backend.List, "config", nil)
 	if err != nil || !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"main"}}) {
-		t.Errorf("list: got %v, %v", resp, err)
+		t.Errorf("list: got %v, %v; want the key main", resp, err)
 	}
+
 	// Fields that are not sent stay unchanged.
 	m.write("config/main", map[string]any{"allowed_roles": "c"})
 	resp, err = m.do(backend.Read, "config/main", nil)
 	must(t, err)
-	if got := resp.Data["allowed_roles"]; !reflect.DeepEqual(got, []string{"c"}) || resp.Data["plugin_name"] != want["plugin_name"] {
-		t.Errorf("after a change of one field: %v", resp.Data)
+	got := resp.Data["allowed_roles"]
+	if !reflect.DeepEqual(got, []string{"c"}) {
+		t.Errorf("after a change of one field: allowed_roles = %v, want c", got)
 	}
+	if resp.Data["plugin_name"] != want["plugin_name"] {
+		t.Errorf("after a change of one field: plugin_name = %v, want %v", resp.Data["plugin_name"], want["plugin_name"])
+	}
+
 	if _, err = m.do(backend.Delete, "config/main", nil); err != nil {
 		t.Fatal(err)
 	}
 	if resp, err = m.do(backend.List, "config", nil); resp != nil || err != nil {
-		t.Errorf("list after the deletion: got %v, %v", resp, err)
+		t.Errorf("list after the deletion: got %v, %v; want nothing", resp, err)
 	}
 }
 
@@ -128,12 +136,14 @@ func TestAccountInTheURL(t *testing.T) {
 			"{{username}}:{{password}}@tcp(h:3306)/db?tls=true", ""},
 		{"mariadb", "x-canary", "bob", "", "", "write it as {{username}}"},
 	}
+
 	for _, test := range tests {
 		m := newMount(t, test.kind)
 		_, err := m.do(backend.Write, "config/main", map[string]any{
 			"plugin_name": plugins[test.kind], "connection_url": test.url, "username": test.username, "password": test.password,
 			"verify_connection": "false",
 		})
+
 		if test.err != "" {
 			wantError(t, err, lease.Invalid, "connection_url: ", test.err)
 			if err != nil && strings.Contains(err.Error(), "canary") {
@@ -142,11 +152,15 @@ func TestAccountInTheURL(t *testing.T) {
 			continue
 		}
 		must(t, err)
+
 		resp, err := m.do(backend.Read, "config/main", nil)
 		must(t, err)
 		details := resp.Data["connection_details"].(map[string]any)
-		if details["connection_url"] != test.shown || details["username"] != test.username {
-			t.Errorf("%s: got %v, want %s and the username %q", test.url, details, test.shown, test.username)
+		if details["connection_url"] != test.shown {
+			t.Errorf("%s: connection_url = %v, want %s", test.url, details["connection_url"], test.shown)
+		}
+		if details["username"] != test.username {
+			t.Errorf("%s: username = %q, want %q", test.url, details["username"], test.username)
 		}
 		if text, _ := json.Marshal(resp.Data); strings.Contains(string(text), "canary") {
 			t.Errorf("%s: the password is shown: %s", test.url, text)
@@ -159,6 +173,7 @@ func TestRolesAreChecked(t *testing.T) {
 	base := func() map[string]any {
 		return map[string]any{"db_name": "main", "creation_statements": creation["postgres"]}
 	}
+
 	for _, test := range []struct {
 		field string
 		value any
@@ -186,12 +201,14 @@ func TestRolesAreChecked(t *testing.T) {
 		_, err := m.do(backend.Write, "roles/r", params)
 		wantError(t, err, lease.Invalid, test.err)
 	}
+
 	// A role may be written before its connection. Its statements are then accepted if they are valid in one of the dialects.
 	params := base()
 	params["creation_statements"] = `["CREATE USER '{{name}}'@'%' IDENTIFIED BY 'it\\'s{{password}}'", ` +
 		`"GRANT SELECT, INSERT ON a.* TO '{{name}}'@'%'"]`
 	params["default_ttl"], params["max_ttl"] = "1h", json.Number("86400")
 	m.write("roles/r", params)
+
 	resp, err := m.do(backend.Read, "roles/r", nil)
 	must(t, err)
 	want := map[string]any{
@@ -204,6 +221,7 @@ func TestRolesAreChecked(t *testing.T) {
 	if !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got  %v\nwant %v", resp.Data, want)
 	}
+
 	m.connect(m.srv.Addr, nil)
 	_, err = m.prepare("r")
 	wantError(t, err, lease.Invalid, "creation_statements")
@@ -219,8 +237,11 @@ func TestIdleConnectionsAsWritten(t *testing.T) {
 		resp, err := m.do(backend.Read, "config/main", nil)
 		must(t, err)
 		details, _ := resp.Data["connection_details"].(map[string]any)
-		if details["max_idle_connections"] != want || details["max_connection_idle_time"] != "30s" {
-			t.Errorf("%v: got %v, want %v and 30s", sent, details, want)
+		if details["max_idle_connections"] != want {
+			t.Errorf("%v: max_idle_connections = %v, want %v", sent, details["max_idle_connections"], want)
+		}
+		if details["max_connection_idle_time"] != "30s" {
+			t.Errorf("%v: max_connection_idle_time = %v, want 30s", sent, details["max_connection_idle_time"])
 		}
 	}
 }

@@ -284,8 +284,12 @@ func TestTheCheckWarnsOfUsersWhoseRightsAreNotThoseOfOneGroup(t *testing.T) {
 		m.role("app", fields{"creation_statements": createLogin + c.grants})
 		advice := m.checkAs(true)
 		warned := strings.Contains(advice, "role app: users may create objects") && strings.Contains(advice, actsAsGroup)
-		if ends := endsAfterAView(); ends != c.ends || warned == c.ends {
-			t.Errorf("%s: the login has ended: %v, want %v; got the advice %q", c.grants, ends, c.ends, advice)
+		ends := endsAfterAView()
+		if ends != c.ends {
+			t.Errorf("%s: the login has ended: %v, want %v", c.grants, ends, c.ends)
+		}
+		if warned == c.ends {
+			t.Errorf("%s: got the advice %q, want a warning in it: %v", c.grants, advice, !c.ends)
 		}
 
 		// The remedy needs a group that has all the rights.

@@ -129,8 +129,14 @@ func TestCertificatesAreParsedOnce(t *testing.T) {
 	settings := dialect.TLS{CA: bundleOf(t, 180_000)}
 	first, _ := settings.Config("a")
 	second, _ := settings.Config("b")
-	if first.RootCAs != second.RootCAs || first.ServerName != "a" || second.ServerName != "b" {
-		t.Errorf("got %p for %s and %p for %s, want one pool", first.RootCAs, first.ServerName, second.RootCAs, second.ServerName)
+	if first.RootCAs != second.RootCAs {
+		t.Errorf("got the pools %p and %p, want one", first.RootCAs, second.RootCAs)
+	}
+	if first.ServerName != "a" {
+		t.Errorf("first server name = %q, want a", first.ServerName)
+	}
+	if second.ServerName != "b" {
+		t.Errorf("second server name = %q, want b", second.ServerName)
 	}
 }
 
@@ -158,7 +164,7 @@ func TestOffersReadAConnectionOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, usable, err := describe(name); usable != want || err != nil {
-			t.Errorf("%s: got %t, %v", name, usable, err)
+			t.Errorf("%s: usable = %t, %v; want %t", name, usable, err, want)
 		}
 	}
 	if store.reads != 1 {

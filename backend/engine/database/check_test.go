@@ -34,6 +34,7 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 		attributes = slices.Delete(attributes, 1, 2)
 	}
 	forDefiners := dbtest.ByFlavour([]string{"SHOW VIEW, TRIGGER, EVENT", "mysql.proc"}, []string{"TRIGGER, EVENT, SHOW_ROUTINE"})
+
 	for _, c := range []struct {
 		name, kind   string
 		setUp, after []string
@@ -65,16 +66,26 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 			} else {
 				m.srv.Exec(t, "GRANT pg_monitor TO checked WITH ADMIN OPTION")
 			}
+
 			resp, err := m.do(backend.Write, "config/main",
 				map[string]any{"plugin_name": plugins[c.kind], "connection_url": m.srv.URL(m.srv.Addr),
 					"username": "checked", "password": "p", "allowed_roles": "*"})
 			must(t, err)
-			if resp == nil || resp.Data != nil || resp.Warnings != nil || len(resp.Advice) != len(c.want) {
-				t.Fatalf("got %+v, want only advice, about %q", resp, c.want)
+			switch {
+			case resp == nil:
+				t.Fatalf("got no response, want advice about %q", c.want)
+			case resp.Data != nil:
+				t.Fatalf("data = %v, want only advice", resp.Data)
+			case resp.Warnings != nil:
+				t.Fatalf("warnings = %q, want only advice", resp.Warnings)
+			case len(resp.Advice) != len(c.want):
+				t.Fatalf("advice = %q, want one each about %q", resp.Advice, c.want)
 			}
+
 			if got, want := m.problems(), strings.Join(resp.Advice, "\n"); got != want {
 				t.Errorf("the check says %q, want what the write said: %q", got, want)
 			}
+
 			for i, text := range resp.Advice {
 				_, mend, _ := strings.Cut(text, ": run ")
 				if !strings.Contains(mend, c.want[i]) {
@@ -85,6 +96,7 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 			if got := m.problems(); got != "" {
 				t.Errorf("after the statements the check says %q", got)
 			}
+
 			m.role("app", nil)
 			l := m.issue("app")
 			s := l.session()

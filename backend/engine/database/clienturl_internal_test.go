@@ -15,15 +15,28 @@ func withClientURL(plugin, address string) *connection {
 func TestALoginSaysWhereItWorks(t *testing.T) {
 	const name, password = "v-oidc-a@b", "p@ss/w:rd?#% "
 	data := withClientURL("mysql", "mysql://[::1]/my%20app?tls=true").describeLogin(name, password)
-	if data["client_host"] != "::1" || data["client_port"] != 3306 || data["client_database"] != "my app" {
-		t.Errorf("got %v", data)
+	if data["client_host"] != "::1" {
+		t.Errorf("client_host = %v, want ::1", data["client_host"])
 	}
+	if data["client_port"] != 3306 {
+		t.Errorf("client_port = %v, want 3306", data["client_port"])
+	}
+	if data["client_database"] != "my app" {
+		t.Errorf("client_database = %q, want \"my app\"", data["client_database"])
+	}
+
 	u, err := url.Parse(data["client_url"].(string))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := u.User.Password(); got != password || u.User.Username() != name || u.RawQuery != "tls=true" {
-		t.Errorf("got the URL %s", u)
+	if got, _ := u.User.Password(); got != password {
+		t.Errorf("password in %s = %q, want %q", u, got, password)
+	}
+	if u.User.Username() != name {
+		t.Errorf("name in %s = %q, want %q", u, u.User.Username(), name)
+	}
+	if u.RawQuery != "tls=true" {
+		t.Errorf("query of %s = %q, want tls=true", u, u.RawQuery)
 	}
 
 	if data := withClientURL("mysql", "").describeLogin(name, password); len(data) != 2 {
@@ -46,8 +59,10 @@ func TestInvalidClientURLs(t *testing.T) {
 		"postgresql://db:70000/app": "between 1 and 65535",
 	} {
 		_, err := withClientURL("postgresql", address).clientAddress()
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: got %v, want %q and no password", address, err, want)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", address, err, want)
+		} else if strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: the error shows the password: %v", address, err)
 		}
 	}
 }

@@ -158,6 +158,7 @@ func TestAViewDoesNotEscapeARestrictivePolicy(t *testing.T) {
 		ownPolicy = `IN ROLE shop_owner; CREATE POLICY "{{name}}" ON shop.items AS RESTRICTIVE TO "{{name}}" USING (id = 7)`
 		forced    = "ALTER TABLE shop.items OWNER TO shop_owner, FORCE ROW LEVEL SECURITY"
 	)
+
 	for name, c := range map[string]struct {
 		grants, before string
 		role           fields
@@ -172,10 +173,12 @@ func TestAViewDoesNotEscapeARestrictivePolicy(t *testing.T) {
 			s.srv.Exec(t, "CREATE ROLE eu_only ADMIN master", "INSERT INTO shop.items VALUES (8), (9); "+c.before,
 				"ALTER TABLE shop.items ENABLE ROW LEVEL SECURITY", "CREATE POLICY everybody ON shop.items USING (true)",
 				"CREATE POLICY eu ON shop.items AS RESTRICTIVE TO eu_only USING (id = 7)")
+
 			l := s.issueFor(t, c.grants, c.role)
 			l.run("CREATE VIEW shop.v AS TABLE shop.items", "GRANT SELECT ON shop.v TO web")
 			var before, after int
 			must(t, s.web.QueryRow("SELECT count(*) FROM shop.v").Scan(&before))
+
 			err := l.destroy(t.Context())
 			must(t, s.web.QueryRow("SELECT count(*) FROM shop.v").Scan(&after))
 			if after != before {

@@ -53,11 +53,13 @@ func TestConformance(t *testing.T) {
 			m := newMount(t, kind)
 			proxy := dbtest.StartProxy(t, srv.Addr)
 			m.connect(proxy.Addr, nil)
+
 			role := map[string]any{}
 			if kind == "mariadb" { // without statements, a renewal only checks that the login exists
 				role["renew_statements"] = "ALTER USER '{{name}}'@'%' WITH MAX_USER_CONNECTIONS 20"
 			}
 			m.role("app", role)
+
 			h := &backendtest.Harness{
 				Backend: m.engine,
 				Request: func() *backend.Request { return m.request(backend.Read, "creds/app", nil) },

@@ -25,8 +25,10 @@ func TestDefaultsOfTheServerDoNotMatter(t *testing.T) {
 			m.srv.Exec(t, "SET GLOBAL TRANSACTION READ ONLY")
 			defer m.srv.Exec(t, "SET GLOBAL TRANSACTION READ WRITE")
 		}
+
 		m.connect(m.srv.Addr, account)
 		m.write("rotate-root/main", nil)
+
 		drop := map[string]string{"postgres": `REVOKE pg_monitor FROM "{{name}}"; DROP ROLE "{{name}}"`,
 			"mariadb": "DROP USER '{{name}}'@'%'"}[kind]
 		for _, custom := range []string{"", drop} {
@@ -35,6 +37,7 @@ func TestDefaultsOfTheServerDoNotMatter(t *testing.T) {
 			must(t, l.create(t.Context()))
 			must(t, l.renew(t.Context()))
 			s := l.session()
+
 			must(t, l.destroy(t.Context()))
 			l.wantLiving(false)
 			if s.PingContext(t.Context()) == nil {
@@ -51,8 +54,13 @@ func TestStandbyIsAskedAgain(t *testing.T) {
 	m.role("app", nil)
 	l := m.issue("app")
 	must(t, m.srv.Restart(true))
-	if err := l.destroy(t.Context()); err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "is a read-only standby") {
-		t.Errorf("got %v, want an error that is tried again and names the standby", err)
+	switch err := l.destroy(t.Context()); {
+	case err == nil:
+		t.Error("destroy at a standby: got no error")
+	case backend.IsPermanent(err):
+		t.Errorf("got %v, want an error that is tried again", err)
+	case !strings.Contains(err.Error(), "is a read-only standby"):
+		t.Errorf("got %v, want an error that names the standby", err)
 	}
 	wantError(t, l.renew(t.Context()), lease.Upstream, "is a read-only standby")
 	must(t, m.srv.Restart(false))
@@ -68,6 +76,7 @@ func TestRightsThatWereNotGranted(t *testing.T) {
 		"GRANT SELECT ON granted TO passes_on WITH GRANT OPTION", "GRANT SELECT ON ungranted TO passes_on")
 	m.connect(m.srv.Addr, map[string]any{"username": "passes_on", "password": "p"})
 	const login = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; `
+
 	for _, test := range []struct{ statements, want string }{
 		{`GRANT SELECT ON granted TO "{{name}}"`, ""},
 		{`GRANT SELECT ON granted TO "{{name}}"; GRANT SELECT ON granted, ungranted TO "{{name}}"`, "statement 3 "},
@@ -76,14 +85,19 @@ func TestRightsThatWereNotGranted(t *testing.T) {
 		m.role("app", map[string]any{"creation_statements": login + test.statements})
 		l := m.issue("app")
 		got := strings.Join(l.warnings, "\n")
-		if (test.want == "") != (got == "") || !strings.Contains(got, test.want) || strings.Contains(got, "ungranted") {
+		if (test.want == "") != (got == "") || !strings.Contains(got, test.want) {
 			t.Errorf("%s: got the warnings %q, want %q", test.statements, got, test.want)
 		}
+		if strings.Contains(got, "ungranted") {
+			t.Errorf("%s: the warnings %q name the table ungranted", test.statements, got)
+		}
+
 		must(t, l.create(t.Context())) // an existing login only gets a new password
 		if len(l.warnings) != 0 {
 			t.Errorf("a repeat warns: %q", l.warnings)
 		}
 		must(t, l.destroy(t.Context()))
 	}
+
 	m.srv.Exec(t, "DROP TABLE granted, ungranted", "DROP ROLE passes_on")
 }

@@ -59,11 +59,13 @@ func TestALoginThatDefinedSomethingStays(t *testing.T) {
 func TestADefinitionThatWasUnderWayIsFound(t *testing.T) {
 	m := newDefinersMount(t)
 	l, other := m.issue("app"), m.issue("app")
+
 	report, err := m.srv.DB(t).Begin()
 	must(t, err)
 	defer report.Rollback()
 	_, err = report.Exec("SELECT * FROM defs.items")
 	must(t, err)
+
 	s, created := l.session(), make(chan error, 1)
 	go func() {
 		_, err := s.ExecContext(t.Context(), "CREATE TRIGGER defs.late BEFORE INSERT ON defs.items FOR EACH ROW SET NEW.n = 1")
@@ -72,10 +74,12 @@ func TestADefinitionThatWasUnderWayIsFound(t *testing.T) {
 	eventually(t, "a statement that waits", func() bool {
 		return len(m.srv.Column(t, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock%'")) > 0
 	})
+
 	must(t, other.destroy(t.Context()))
 	must(t, report.Commit())
 	must(t, <-created)
 	l.wantKept("trigger defs.late")
+
 	m.srv.Exec(t, "DROP TRIGGER defs.late")
 	must(t, l.destroy(t.Context()))
 }
@@ -113,8 +117,10 @@ func TestSessionsThatCannotBeSeenAreNotReportedAsEnded(t *testing.T) {
 	s := l.session()
 	wantUnconfirmed := func() {
 		t.Helper()
-		if err := l.destroy(t.Context()); !backend.IsPermanent(err) || !strings.Contains(err.Error(), "PROCESS") {
-			t.Errorf("got %v, want a permanent error that names PROCESS", err)
+		if err := l.destroy(t.Context()); !backend.IsPermanent(err) {
+			t.Errorf("got %v, want a permanent error", err)
+		} else if !strings.Contains(err.Error(), "PROCESS") {
+			t.Errorf("got %v, want an error that names PROCESS", err)
 		}
 	}
 	wantUnconfirmed()

@@ -77,6 +77,7 @@ func TestARevocationUsesTheCurrentStatementsUnlessTheRoleHasMoved(t *testing.T) 
 func TestADialectOfAnotherPackageServesStaticRoles(t *testing.T) {
 	m, db := newMemoryMount(t)
 	m.write("config/main", memoryConnection)
+
 	shownAfter := func(path string, params map[string]any) string {
 		t.Helper()
 		m.write(path, params)
@@ -90,8 +91,10 @@ func TestADialectOfAnotherPackageServesStaticRoles(t *testing.T) {
 			t.Errorf("the account has the passwords %q, want %q", got, want)
 		}
 	}
+
 	first := shownAfter("static-roles/app", map[string]any{"db_name": "main", "username": "app", "rotation_period": "1h"})
 	wantPasswords(first)
+
 	m.write("static-roles/app", map[string]any{"overlap": "10m"})
 	wantPasswords(shownAfter("rotate-role/app", nil), first)
 	wantPasswords(shownAfter("rotate-role/app", map[string]any{"skip_overlap": true}))

@@ -35,10 +35,12 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 			m.srv.Exec(t, "CREATE TABLE app.nothing (id int)")
 			m.srv.Database = "app"
 		}
+
 		m.connect(m.srv.Addr, map[string]any{"username": "leasehold", "password": "change-me-by-rotate-root"})
 		if got := m.problems(); got != "" {
 			t.Errorf("the check says %q", got)
 		}
+
 		m.write("rotate-root/main", nil)
 		for _, custom := range []string{"", map[string]string{
 			"postgres": `DROP ROLE "{{name}}"`,
@@ -48,12 +50,14 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 			l := m.issue("app")
 			must(t, l.create(t.Context()))
 			must(t, l.renew(t.Context()))
+
 			s := l.session()
 			if custom == "" {
 				if _, err := s.ExecContext(t.Context(), own); err != nil {
 					t.Fatalf("%s: %v", own, err)
 				}
 			}
+
 			must(t, l.destroy(t.Context()))
 			l.wantRefused()
 			l.wantLiving(false)

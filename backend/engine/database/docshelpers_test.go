@@ -24,7 +24,10 @@ func documentedIn(t testing.TB, file, heading string, syntax statement.Syntax) [
 	must(t, err)
 	_, after, ok := strings.Cut(string(page), "\n"+heading+"\n")
 	block := regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(after)
-	if !ok || block == nil {
+	if !ok {
+		t.Fatalf("%s has no heading %q", file, heading)
+	}
+	if block == nil {
 		t.Fatalf("%s has no SQL below %q", file, heading)
 	}
 	list, err := statement.Parse(syntax, block[1])

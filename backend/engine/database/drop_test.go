@@ -25,11 +25,13 @@ func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
 	for _, object := range []string{"SCHEMA owned", "owned.given", "DATABASE postgres"} {
 		m.srv.Exec(t, "GRANT ALL ON "+object+" TO "+usualAccount+" WITH GRANT OPTION")
 	}
+
 	m.role("app", map[string]any{"creation_statements": []any{
 		`CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE owners; GRANT ALL ON SCHEMA owned TO "{{name}}"`,
 		`GRANT SELECT ON owned.given TO "{{name}}"; GRANT CONNECT, CREATE ON DATABASE postgres TO "{{name}}"`,
 		`ALTER DEFAULT PRIVILEGES IN SCHEMA owned GRANT SELECT ON TABLES TO "{{name}}"`,
 	}})
+
 	l := m.issue("app")
 	s := l.session()
 	for _, statement := range []string{"CREATE TABLE owned.mine (id int)", "INSERT INTO owned.mine VALUES (7)",
@@ -38,6 +40,7 @@ func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
 			t.Fatalf("%s: %v", statement, err)
 		}
 	}
+
 	must(t, l.destroy(t.Context()))
 	l.wantLiving(false)
 	if got := m.srv.Column(t, "SELECT id FROM owned.mine"); !slices.Equal(got, []string{"7"}) {
@@ -46,6 +49,7 @@ func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
 	if got := m.srv.Column(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'mine'"); !slices.Equal(got, []string{"owners"}) {
 		t.Errorf("the table belongs to %q, want the login's group", got)
 	}
+
 	m.srv.Exec(t, "DROP SCHEMA owned CASCADE", "DROP SCHEMA private", "DROP OWNED BY owners", "DROP ROLE owners")
 }
 
@@ -129,17 +133,21 @@ func TestRollback(t *testing.T) {
 				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'",
 			}[kind],
 		})
+
 		l, err := m.prepare("app")
 		must(t, err)
 		err = l.create(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "make the login: the database returned an error (") ||
-			!strings.Contains(err.Error(), "statement 2") {
-			t.Errorf("got %v, want an error with the server's code that names the second statement", err)
+		if err == nil || !strings.Contains(err.Error(), "make the login: the database returned an error (") {
+			t.Errorf("got %v, want an error with the server's code", err)
+		} else if !strings.Contains(err.Error(), "statement 2") {
+			t.Errorf("got %v, want an error that names the second statement", err)
 		}
+
 		l.wantLiving(false)
 		if got := m.srv.Column(t, "SELECT name FROM rolled_back"); !slices.Equal(got, []string{l.name}) {
 			t.Errorf("the rollback statements left %q, want the login's name once", got)
 		}
+
 		must(t, l.destroy(t.Context()))
 	})
 }
@@ -176,6 +184,7 @@ func TestNoSessionSlipsPastTheDrop(t *testing.T) {
 		m.role("app", nil)
 		for range 25 {
 			l := m.issue("app")
+
 			opened := make([][]*dbtest.Session, 12)
 			var wg sync.WaitGroup
 			for i := range opened {
@@ -192,9 +201,11 @@ func TestNoSessionSlipsPastTheDrop(t *testing.T) {
 					}
 				})
 			}
+
 			time.Sleep(20 * time.Millisecond)
 			must(t, l.destroy(t.Context()))
 			wg.Wait()
+
 			for _, s := range slices.Concat(opened...) {
 				if err := s.PingContext(t.Context()); err == nil {
 					t.Errorf("a session of %s is alive", l.name)

@@ -94,12 +94,17 @@ func (f *failingOver) reconcile(fix bool, want ...string) *reconcile.Report {
 	f.t.Helper()
 	report, err := f.Reconciler.Reconcile(f.t.Context(), "", f.mount.Path, fix)
 	must(f.t, err)
+
 	var got []string
 	for _, d := range report.Differences {
 		got = append(got, string(d.Kind)+map[bool]string{true: " fixed"}[d.Fixed])
 	}
-	if slices.Sort(got); !slices.Equal(got, want) || len(report.Warnings) > 0 {
-		f.t.Errorf("got %+v and the warnings %q, want %q", report.Differences, report.Warnings, want)
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		f.t.Errorf("got the differences %+v, want %q", report.Differences, want)
+	}
+	if len(report.Warnings) > 0 {
+		f.t.Errorf("got the warnings %q, want none", report.Warnings)
 	}
 	return report
 }

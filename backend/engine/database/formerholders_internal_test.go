@@ -94,8 +94,10 @@ func TestTwoWritersLoseNoFormerHolder(t *testing.T) {
 	// The connection does not exist, so the next holder gets the last warning about the oldest.
 	meanwhile("c")
 	got, err := New(Options{}).pools.recheckHolders(t.Context(), &backend.Request{Mount: &lease.Mount{}, Store: s}, "app")
-	if err != nil || len(got) != 1 || !strings.Contains(got[0], "holder a ") {
-		t.Errorf("got %q and %v, want one warning about a", got, err)
+	if err != nil {
+		t.Errorf("recheck the holders: %v", err)
+	} else if len(got) != 1 || !strings.Contains(got[0], "holder a ") {
+		t.Errorf("got %q, want one warning about a", got)
 	}
 	s.wantHolders(t, "b c")
 }

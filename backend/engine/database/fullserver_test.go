@@ -61,14 +61,17 @@ func TestConcurrentDropsShareTheConnectionAtAFullPrimary(t *testing.T) {
 				}
 				r.connectWith(settings)
 				r.role("app", nil)
+
 				var due []*login
 				for range 8 {
 					due = append(due, r.issue("app"))
 				}
+
 				greedy := r.issue("app")
 				greedy.sessionAt(t, r.replica)
 				fillServer(t, r.srv, greedy.name, greedy.password)
 				fillServer(t, r.srv, "leasehold", "change-me-by-rotate-root") // MySQL reserves one more for administrators
+
 				var wg sync.WaitGroup
 				for _, l := range due {
 					wg.Go(func() {

@@ -205,8 +205,10 @@ func TestAHandOverThatCannotSucceedTakesNoLock(t *testing.T) {
 			must(t, err)
 			_, err = report.Exec("TABLE shop.orders")
 			must(t, err)
-			if err := l.destroy(t.Context()); !backend.IsPermanent(err) || !strings.Contains(err.Error(), c.why) {
-				t.Errorf("%s, with %v: got %v, want a permanent error with %q", c.name, role, err, c.why)
+			if err := l.destroy(t.Context()); !backend.IsPermanent(err) {
+				t.Errorf("%s, with %v: got %v, want a permanent error", c.name, role, err)
+			} else if !strings.Contains(err.Error(), c.why) {
+				t.Errorf("%s, with %v: got %v, want an error with %q", c.name, role, err, c.why)
 			}
 			must(t, report.Rollback())
 			s.srv.Exec(t, `DROP OWNED BY "`+l.name+`"`)

@@ -16,8 +16,14 @@ import (
 func wantKeptUsers(t *testing.T, report *reconcile.Report, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	if !slices.Equal(report.Kept, want) || report.KeptCount != len(want) || report.Orphaned != report.Destroyed {
-		t.Errorf("got %+v, want the kept users %q, and no orphan left", report, want)
+	if !slices.Equal(report.Kept, want) {
+		t.Errorf("kept users = %q, want %q", report.Kept, want)
+	}
+	if report.KeptCount != len(want) {
+		t.Errorf("count of kept users = %d, want %d", report.KeptCount, len(want))
+	}
+	if report.Orphaned != report.Destroyed {
+		t.Errorf("%d of %d orphans were destroyed, want all: %+v", report.Destroyed, report.Orphaned, report)
 	}
 }
 
@@ -58,8 +64,11 @@ func TestAFixDeletesNoDataThatAFailoverHasBroughtBack(t *testing.T) {
 		}
 		f.srv.Exec(t, data)
 		f.wantWorks(owner.shown, false)
-		if session() || len(living(t, kind, f.srv, plain.username)) > 0 {
-			t.Error("the owner's session or the other user is left")
+		if session() {
+			t.Error("the owner's session is left")
+		}
+		if len(living(t, kind, f.srv, plain.username)) > 0 {
+			t.Error("the other user is left")
 		}
 
 		f.wantProblem()
@@ -282,8 +291,10 @@ func TestAReplicaThatCannotBeAskedGivesNoAllClear(t *testing.T) {
 
 	proxy.Plant(dbtest.Fault{At: []string{"pg_stat_activity"}})
 	report, err := f.Reconciler.Reconcile(t.Context(), "", f.mount.Path, true)
-	if err == nil || !strings.Contains(err.Error(), "replica "+proxy.Addr) || report.KeptCount > 0 {
+	if err == nil || !strings.Contains(err.Error(), "replica "+proxy.Addr) {
 		t.Errorf("got %+v and %v, want an error that names the replica", report, err)
+	} else if report.KeptCount > 0 {
+		t.Errorf("count of kept users = %d, want 0: %+v", report.KeptCount, report)
 	}
 
 	proxy.Heal()

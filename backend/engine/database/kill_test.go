@@ -20,16 +20,21 @@ func TestSessionsAreEndedByAProcedure(t *testing.T) {
 	m.role("app", nil)
 	l := m.issue("app")
 	s := l.session()
+
 	err := l.destroy(t.Context())
-	if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "grant it CONNECTION ADMIN") {
-		t.Errorf("got %v, want a permanent error that names the privilege", err)
+	if !backend.IsPermanent(err) {
+		t.Errorf("got %v, want a permanent error", err)
+	} else if !strings.Contains(err.Error(), "grant it CONNECTION ADMIN") {
+		t.Errorf("got %v, want an error that names the privilege", err)
 	}
 	l.wantLiving(false)
+
 	m.srv.Exec(t, "CREATE PROCEDURE mysql.rds_kill(IN thread BIGINT) SQL SECURITY DEFINER KILL thread",
 		"GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO managed")
 	must(t, l.destroy(t.Context()))
 	if s.PingContext(t.Context()) == nil {
 		t.Error("a session goes on")
 	}
+
 	m.srv.Exec(t, "DROP PROCEDURE mysql.rds_kill", "DROP USER managed")
 }

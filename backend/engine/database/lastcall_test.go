@@ -26,10 +26,15 @@ func TestAWrongStatementIsNoFailureOfTheTarget(t *testing.T) {
 		m.role("app", map[string]any{"creation_statements": "CREATE NONSENSE '{{name}}' '{{password}}'"})
 		l, err := m.prepare("app")
 		must(t, err)
+
 		calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 		err = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
-		if last, _ := calls.Last("m"); last.Result != backend.CallRefused || last.Connection != "config/main" {
-			t.Errorf("got the last call %+v after the error %v, want one that config/main refused", last, err)
+		last, _ := calls.Last("m")
+		if last.Result != backend.CallRefused {
+			t.Errorf("the last call's result after the error %v = %q, want refused", err, last.Result)
+		}
+		if last.Connection != "config/main" {
+			t.Errorf("the last call's connection after the error %v = %q, want config/main", err, last.Connection)
 		}
 	})
 }
@@ -37,6 +42,7 @@ func TestAWrongStatementIsNoFailureOfTheTarget(t *testing.T) {
 func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 	m := newMount(t, "postgres")
 	broken := map[string]any{"connection_url": "postgresql://{{username}}:{{password}}@" + m.srv.Addr + "/missing?sslmode=disable"}
+
 	want := func(what, path string, params map[string]any, want ...bool) {
 		t.Helper()
 		var passed []bool
@@ -49,10 +55,12 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 			t.Errorf("%s: got the checks %v and the error %v, want %v", what, passed, err, want)
 		}
 	}
+
 	m.connect(m.srv.Addr, nil)
 	want("a check", "check/main", nil, true)
 	want("a verified write", "config/main", map[string]any{"max_open_connections": "3"}, true)
 	want("a write of wrong settings", "config/main", broken)
+
 	broken["verify_connection"] = false
 	want("a write without verification", "config/main", broken)
 	want("a check of wrong settings", "check/main", nil, false)
@@ -69,6 +77,7 @@ func TestAWrongStatementDoesNotMarkAHealthyTargetDown(t *testing.T) {
 			m := newMount(t, c.kind)
 			m.connect(m.srv.Addr, nil)
 			m.role("app", map[string]any{"creation_statements": c.statements})
+
 			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 			for range 5 {
 				l, err := m.prepare("app")
@@ -76,9 +85,14 @@ func TestAWrongStatementDoesNotMarkAHealthyTargetDown(t *testing.T) {
 				_ = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
 				must(t, l.destroy(t.Context()))
 			}
+
 			last, _ := calls.Last("m")
-			if down, _ := calls.Down(&lease.Mount{ID: "m"}); down != nil || last.Result != backend.CallRefused {
-				t.Errorf("got the result %q and target_down %+v, want refused and not down", last.Result, down)
+			down, _ := calls.Down(&lease.Mount{ID: "m"})
+			if down != nil {
+				t.Errorf("target_down = %+v, want none", down)
+			}
+			if last.Result != backend.CallRefused {
+				t.Errorf("the last call's result = %q, want refused", last.Result)
 			}
 		})
 	}
@@ -100,12 +114,14 @@ func TestAServerThatAdmitsNoConnectionIsDown(t *testing.T) {
 			m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" PASSWORD '{{password}}'`})
 			m.srv.Exec(t, "DROP DATABASE "+own+" WITH (FORCE)")
 		}
+
 		calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 		for range 6 {
 			l, err := m.prepare("app")
 			must(t, err)
 			_ = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
 		}
+
 		if down, _ := calls.Down(&lease.Mount{ID: "m"}); down == nil {
 			last, _ := calls.Last("m")
 			t.Errorf("no login is possible, but the target is not down: %+v", last)
@@ -119,6 +135,7 @@ func TestTheEndOfAnOverlapIsACallToTheTarget(t *testing.T) {
 	s.after(10 * time.Minute)
 	s.write("rotate-role/app", nil)
 	s.Clock.Advance(11 * time.Minute)
+
 	s.proxy.Plant(dbtest.Fault{At: []string{"ALTER"}})
 	for range 5 {
 		if err := s.runStatic(); err == nil {
@@ -129,6 +146,7 @@ func TestTheEndOfAnOverlapIsACallToTheTarget(t *testing.T) {
 		last, _ := s.Calls.Last(s.mount.ID)
 		t.Errorf("after five failures the target is not down: %+v", last)
 	}
+
 	s.proxy.Heal()
 	must(t, s.runStatic())
 	if down, _ := s.Calls.Down(s.mount); down != nil {
@@ -155,8 +173,10 @@ func TestARevocationThatCannotConnectKeepsTheTargetDown(t *testing.T) {
 	m.connect(m.srv.Addr, map[string]any{"connection_url": url, "username": own, "password": "own-secret"})
 	m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`})
 	held := m.issue("app")
+
 	m.srv.Exec(t, "REVOKE CONNECT ON DATABASE "+own+" FROM PUBLIC",
 		"SELECT pg_terminate_backend(pid, 2000) FROM pg_stat_activity WHERE usename = '"+own+"'")
+
 	calls, mount := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true }), &lease.Mount{ID: "m"}
 	for range 5 {
 		l, err := m.prepare("app")
@@ -166,6 +186,7 @@ func TestARevocationThatCannotConnectKeepsTheTargetDown(t *testing.T) {
 	if down, _ := calls.Down(mount); down == nil {
 		t.Fatal("the target is not down after five issuances")
 	}
+
 	_ = calls.Observe(t.Context(), "m", backend.CallRevoke, held.destroy)
 	if down, _ := calls.Down(mount); down == nil {
 		last, _ := calls.Last("m")
@@ -197,6 +218,7 @@ func startingUp(t *testing.T) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { listener.Close() })
+
 	go func() {
 		for {
 			c, err := listener.Accept()
@@ -212,6 +234,7 @@ func startingUp(t *testing.T) string {
 			c.Close()
 		}
 	}()
+
 	return listener.Addr().String()
 }
 

@@ -21,8 +21,11 @@ func TestLoginsWorkWhileLeased(t *testing.T) {
 		m.connect(m.srv.Addr, nil)
 		m.role("app", nil)
 		l, other := m.issue("app"), m.issue("app")
-		if l.name == other.name || l.password == other.password {
-			t.Fatalf("two logins are alike: %s and %s", l.name, other.name)
+		if l.name == other.name {
+			t.Fatalf("two logins have the name %s", l.name)
+		}
+		if l.password == other.password {
+			t.Fatalf("the logins %s and %s have the same password", l.name, other.name)
 		}
 		sessions := []*dbtest.Session{l.session(), l.session()}
 		bystander := other.session()
@@ -165,6 +168,7 @@ func TestDeadConnectionsFailNoCall(t *testing.T) {
 				})
 			}
 			wg.Wait()
+
 			proxy.Cut()
 			for _, l := range logins {
 				must(t, l.destroy(t.Context()))
@@ -226,6 +230,7 @@ func TestManyAtOnce(t *testing.T) {
 		first, _, _ := strings.Cut(creation[kind], ";")
 		m.role("app", map[string]any{"creation_statements": []any{first, grant[kind]}})
 		proxy.WaitIdle() // the connection that tested the configuration is not one of the three
+
 		var wg sync.WaitGroup
 		logins := make([]*login, 24)
 		for i := range logins {
@@ -242,6 +247,7 @@ func TestManyAtOnce(t *testing.T) {
 		if got := proxy.Peak(); got != 2 {
 			t.Errorf("%d connections at once, want all that are allowed but one", got)
 		}
+
 		for i, l := range logins {
 			l.wantLiving(true)
 			wg.Go(func() {
@@ -254,6 +260,7 @@ func TestManyAtOnce(t *testing.T) {
 		if got := proxy.Peak(); got != 3 {
 			t.Errorf("%d connections at once, want the 3 that are allowed", got)
 		}
+
 		for _, l := range logins {
 			l.wantLiving(false)
 		}

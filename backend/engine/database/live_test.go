@@ -22,21 +22,26 @@ func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	live := map[string]int{"": 5, "app": 3, "report": 0} // two are from a deleted role
 	req := func(params map[string]any) *backend.Request {
 		return &backend.Request{Mount: &lease.Mount{ID: "m", Path: "db/"}, Operation: backend.Delete, Path: "config/main", Store: store,
 			Params: params, Live: func(role string) int { return live[role] }}
 	}
+
 	for name, want := range map[string]string{"main": "5 leases", "spare": "2 leases"} {
 		var refusal *lease.Error
 		_, err := checkDelete(req(nil), name)
-		if !errors.As(err, &refusal) || refusal.Code != lease.Conflict || !strings.Contains(refusal.Message, want) {
+		if !errors.As(err, &refusal) || refusal.Code != lease.Conflict {
+			t.Errorf("%s: got %v, want a conflict", name, err)
+		} else if !strings.Contains(refusal.Message, want) {
 			t.Errorf("%s: got %v, want a refusal that names %s", name, err, want)
 		}
 		if _, err := checkDelete(req(map[string]any{"force": "true"}), name); err != nil {
 			t.Errorf("%s with force: got %v", name, err)
 		}
 	}
+
 	live = map[string]int{"": 3, "app": 3}
 	if _, err := checkDelete(req(nil), "spare"); err != nil {
 		t.Errorf("a connection that no lease needs: got %v", err)
@@ -89,35 +94,47 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 			write := func(url string, more ...string) (*backend.Response, error) {
 				return served(t, store, live, backend.Write, "config/main", connectTo(plugin, url, more...))
 			}
+
 			if _, err := write(urls[2]); err != nil {
 				t.Fatal(err)
 			}
 			if resp, err := write(urls[0]); err != nil || resp != nil {
-				t.Fatalf("without leases: got %v, %v", resp, err)
+				t.Fatalf("without leases: got %v, %v; want nothing", resp, err)
 			}
+
 			live[""] = 3
 			if resp, err := write(urls[1]); err != nil || resp != nil {
-				t.Fatalf("to the same server: got %v, %v", resp, err)
+				t.Fatalf("to the same server: got %v, %v; want nothing", resp, err)
 			}
+
 			_, err := write(urls[2])
 			wantRefusal(t, err, `"main"`, "3 leases", "force=true")
 			if c, _, err := newRegistry(nil).loadConnection(store, "main"); err != nil || c.URL != urls[1] {
-				t.Errorf("the refused URL is kept: %v, %v", c, err)
+				t.Errorf("after the refusal: got %v, %v; want the URL %s", c, err, urls[1])
 			}
+
 			_, err = served(t, store, live, backend.Delete, "config/main", nil)
 			wantRefusal(t, err, "3 leases")
+
 			resp, err := served(t, store, live, backend.Delete, "config/main", map[string]any{"force": "true"})
-			if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases") {
+			if err != nil || resp == nil {
 				t.Fatalf("deleted by force: got %+v, %v; want to be told what is left", resp, err)
 			}
+			if len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases") {
+				t.Fatalf("deleted by force: warnings = %q, want one about 3 leases", resp.Warnings)
+			}
+
 			_, err = write(urls[2])
 			wantRefusal(t, err, "3 leases")
 			if resp, err := write(urls[0]); err != nil || resp != nil {
-				t.Fatalf("written again as it was: got %v, %v", resp, err)
+				t.Fatalf("written again as it was: got %v, %v; want nothing", resp, err)
 			}
+
 			resp, err = write(urls[2], "force")
-			if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases, which did not end") {
+			if err != nil || resp == nil {
 				t.Errorf("moved by force: got %+v, %v; want to be told what that means", resp, err)
+			} else if len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "3 leases, which did not end") {
+				t.Errorf("moved by force: warnings = %q, want one about 3 leases that did not end", resp.Warnings)
 			}
 		})
 	}
@@ -127,6 +144,7 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 // connection.
 func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 	store, live := backendtest.NewStore(), map[string]int{}
+
 	do := func(op backend.Operation, path string, params map[string]any) error {
 		_, err := served(t, store, live, op, path, params)
 		return err
@@ -137,25 +155,30 @@ func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, name := range []string{"a", "b", "c"} {
 		must(do(backend.Write, "config/"+name,
 			connectTo("postgresql-database-plugin", "postgresql://{{username}}:{{password}}@"+name+".example.com/app")))
 	}
+
 	on := func(name string) map[string]any {
 		return map[string]any{"db_name": name, "creation_statements": `CREATE ROLE "{{name}}" LOGIN`}
 	}
 	must(do(backend.Write, "roles/app", on("c")))
 	must(do(backend.Write, "roles/app", on("a"))) // it had no leases, so nothing is recorded
+
 	live[""], live["app"] = 2, 2
 	must(do(backend.Write, "roles/app", on("b")))
 	wantRefusal(t, do(backend.Delete, "config/a", nil), "2 leases")
 	wantRefusal(t, do(backend.Delete, "config/b", nil), "2 leases")
 	must(do(backend.Delete, "config/c", nil))
+
 	must(do(backend.Write, "config/c", connectTo("postgresql-database-plugin", "postgresql://{{username}}:{{password}}@c.example.com/app")))
 	must(do(backend.Delete, "roles/app", nil))
 	must(do(backend.Write, "roles/app", on("c")))
 	wantRefusal(t, do(backend.Delete, "config/a", nil), "2 leases")
 	wantRefusal(t, do(backend.Delete, "config/b", nil), "2 leases")
+
 	live[""], live["app"] = 0, 0
 	must(do(backend.Write, "roles/app", on("c"))) // the leases are gone, and the record with them
 	live[""], live["app"] = 1, 1

@@ -117,11 +117,13 @@ func TestLockOutDoesNotDisturbDrops(t *testing.T) {
 		m, deposed := newMount(t, kind), newMount(t, kind)
 		m.connect(m.srv.Addr, nil)
 		m.role("app", nil)
+
 		logins := m.issueMany(24)
 		must(t, deposed.wantLockOut(t, 1, logins[0])) // connects
 		for part := range slices.Chunk(logins, 8) {
 			part[1].session()
 		}
+
 		var wg sync.WaitGroup
 		for part := range slices.Chunk(logins, 8) {
 			wg.Go(func() {

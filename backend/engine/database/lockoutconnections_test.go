@@ -59,6 +59,7 @@ func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
 				return len(names), nil
 			},
 		}}
+
 		m := mountBefore(t, "memory", nil)
 		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
 		var logins []*login
@@ -69,11 +70,19 @@ func TestLockOutIsNotHeldUpByAnotherConnection(t *testing.T) {
 			m.role(name, map[string]any{"db_name": name, "creation_statements": "read"})
 			logins = append(logins, m.issue(name))
 		}
+
 		for i, wantTimeout := range []bool{true, false, true} { // the connection that hung is left out for a while
 			begun := time.Now()
 			n, err := m.lockOut(logins...)
-			if want := []string{logins[3].name}; n != 1 || !slices.Equal(got, want) || !reached.Equal(begun) {
-				t.Errorf("batch %d: got %d, %v after %s, want %v at once", i, n, got, reached.Sub(begun), want)
+			want := []string{logins[3].name}
+			if n != 1 {
+				t.Errorf("batch %d: %d logins were locked out, want 1", i, n)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("batch %d: locked out %v, want %v", i, got, want)
+			}
+			if !reached.Equal(begun) {
+				t.Errorf("batch %d: the connection that works was reached after %s, want at once", i, reached.Sub(begun))
 			}
 			if errors.Is(err, context.DeadlineExceeded) != wantTimeout {
 				t.Errorf("batch %d: got %v, want a timeout: %v", i, err, wantTimeout)
@@ -96,6 +105,7 @@ func TestLockOutGoesOnOnceADropHasSucceeded(t *testing.T) {
 				return len(names), nil
 			},
 		}}
+
 		m := mountBefore(t, "memory", nil)
 		m.engine = database.New(database.Options{Dialer: dialtest.New(t), Dialects: map[string]dialect.Dialect{"memory": d}})
 		m.write("config/main", map[string]any{
@@ -103,9 +113,11 @@ func TestLockOutGoesOnOnceADropHasSucceeded(t *testing.T) {
 		})
 		m.role("app", map[string]any{"creation_statements": "read"})
 		first, second := m.issue("app"), m.issue("app")
+
 		if _, err := m.lockOut(first); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("got %v, want a timeout", err)
 		}
+
 		time.Sleep(time.Until(back))
 		must(t, first.destroy(t.Context()))
 		if n, err := m.lockOut(second); n != 1 || err != nil {

@@ -43,10 +43,12 @@ func TestMembershipsOutliveTheLoginThatGrantedThem(t *testing.T) {
 				}
 				m.role("app", fields{"revocation_statements": revocation, "creation_statements": `CREATE ROLE "{{name}}" LOGIN CREATEROLE ` +
 					`PASSWORD '{{password}}'; GRANT own_writer TO "{{name}}" WITH ADMIN OPTION`})
+
 				l := m.issue("app")
 				l.run("CREATE ROLE migrated", "CREATE ROLE permanent", "GRANT "+group+" TO permanent WITH ADMIN OPTION",
 					"CREATE TABLE own.t ()")
 				defer m.srv.Exec(t, "DROP ROLE permanent, migrated")
+
 				wantMember := func() {
 					t.Helper()
 					query := fmt.Sprintf("SELECT pg_has_role('permanent', '%s', 'USAGE') AND "+
@@ -55,11 +57,13 @@ func TestMembershipsOutliveTheLoginThatGrantedThem(t *testing.T) {
 						t.Error("the permanent account has lost its membership")
 					}
 				}
+
 				if group == "migrated" && hasGrantOptions(t, m.srv) {
 					l.wantKept("has granted a membership")
 					wantMember()
 					m.srv.Exec(t, grantIn(t, lease.CutError(l.destroy(t.Context()).Error())))
 				}
+
 				must(t, l.destroy(t.Context()))
 				l.wantLiving(false)
 				wantMember()
@@ -87,18 +91,21 @@ func TestTheCheckFindsUsersThatANewAccountCannotManage(t *testing.T) {
 	must(t, err)
 	s.create(nil)
 	s.srv.Exec(t, "REVOKE "+s.a+" FROM "+usualAccount)
+
 	warnings := s.write("config/main", s.connection(nil))
 	for _, user := range []string{issued.Lease.ExternalName(), s.a} {
 		if got, want := strings.Contains(warnings, user), hasGrantOptions(t, s.srv); got != want {
 			t.Errorf("got the warnings %q, want %s in them: %t", warnings, user, want)
 		}
 	}
+
 	for _, problem := range s.checkProblems() {
 		s.srv.Exec(t, grantIn(t, problem))
 	}
 	if got := s.checkProblems(); len(got) > 0 {
 		t.Errorf("after the grants the check says %q", got)
 	}
+
 	s.write("rotate-role/app", nil)
 }
 
@@ -131,8 +138,10 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 			defer s.srv.Exec(t, "DROP TABLE inherited", "DROP ROLE heir")
 			s.write("roles/app", fields{"db_name": "main",
 				"creation_statements": creation[s.kind] + `GRANT SELECT ON inherited TO "{{name}}"`})
+
 			l := s.lease("app")
 			alive := s.open(l.shown)
+
 			for line := range strings.Lines(s.write("config/main", fields{"username": "heir", "password": "of-the-heir"})) {
 				_, remedy, _ := strings.Cut(line, " run ")
 				s.srv.Exec(t, remedy)
@@ -140,9 +149,13 @@ func TestAfterTheRemediesOfTheCheckASuccessorEndsEveryLogin(t *testing.T) {
 			if got := s.checkProblems(); len(got) > 0 {
 				t.Errorf("after the remedies the check says %q", got)
 			}
+
 			s.revokeLease(l)
-			if alive() || len(living(t, s.kind, s.srv, l.username)) > 0 {
-				t.Error("the login or its session is left")
+			if alive() {
+				t.Error("the login's session is left")
+			}
+			if len(living(t, s.kind, s.srv, l.username)) > 0 {
+				t.Error("the login is left")
 			}
 		})
 	}

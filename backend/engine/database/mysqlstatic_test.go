@@ -119,6 +119,7 @@ func TestHalfAppliedStatementsEndTheSessionsOfTheFormerAccount(t *testing.T) {
 			role["rotation_statements"] = setUpTo("%")
 			session := s.open(former)
 			s.create(role)
+
 			s.Clock.Advance(10 * time.Minute)
 			if err := s.work(); (err != nil) != otherHost {
 				t.Errorf("the end of the overlap: got %v, want an error: %v", err, otherHost)

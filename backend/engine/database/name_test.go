@@ -37,18 +37,21 @@ func TestNames(t *testing.T) {
 		{"postgres", "token", "app", strings.Repeat("x", 100), strings.Repeat("x", 26) + "-" + mark + "-" + randomPart},
 		{"mariadb", "token", "app", "svc-{{.RoleName}}-{{.DisplayName}}", "svc-app-t-" + mark + "-" + randomPart[:10]},
 	}
+
 	for _, test := range tests {
 		m := newMount(t, test.kind)
 		params := map[string]any{
 			"plugin_name": plugins[test.kind], "connection_url": m.srv.URL("h:1"), "allowed_roles": "*",
 			"verify_connection": "false", "username_template": test.template,
 		}
+
 		_, err := m.do(backend.Write, "config/main", params)
 		if test.want == "" {
 			wantError(t, err, lease.Invalid, "username_template: ")
 			continue
 		}
 		must(t, err)
+
 		m.role(test.role, nil)
 		if got := m.nameOf(test.display, test.role); got != test.want {
 			t.Errorf("%s, %q, %q, %q: got %s, want %s", test.kind, test.display, test.role, test.template, got, test.want)
@@ -78,6 +81,7 @@ func TestT18_HostileNamesReachNoSQL(t *testing.T) {
 		m := newMount(t, kind)
 		m.connect(m.srv.Addr, map[string]any{"username_template": "{{.DisplayName}}{{.RoleName}}"})
 		m.role("app@x", nil)
+
 		for _, display := range []string{
 			`"; DROP TABLE x; --`, "'; SELECT 1; #", "`$$\\", "{{password}}", "é\u202e\x00\n", strings.Repeat("'", 99),
 		} {
@@ -88,10 +92,11 @@ func TestT18_HostileNamesReachNoSQL(t *testing.T) {
 			must(t, l.destroy(t.Context()))
 			l.wantLiving(false)
 		}
+
 		resp, err := m.do(backend.Read, "config/main", nil)
 		must(t, err)
 		if text, err := json.Marshal(resp.Data); err != nil || !strings.Contains(string(text), "DisplayName") {
-			t.Errorf("the template is not shown: %s", text)
+			t.Errorf("got %s, %v; want the template shown", text, err)
 		}
 	})
 }

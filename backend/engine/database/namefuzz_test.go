@@ -25,12 +25,14 @@ func FuzzNames(f *testing.F) {
 	f.Add("{{.DisplayName}}-{{.RoleName}}", "it's; -- $$", true)
 	f.Add("{{.Mark}}{{.Random}}{{random 100}}", "x", false)
 	f.Add("{{.DisplayName | sha256 | replace \"a\" \"--\"}}", "", false)
+
 	safe := regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 	f.Fuzz(func(t *testing.T, template, display string, mysql bool) {
 		kind, max, random := "postgres", 63, randomPart
 		if mysql {
 			kind, max, random = "mariadb", 32, randomPart[:10]
 		}
+
 		m := &mount{t: t, kind: kind}
 		m.reset(t)
 		defer m.engine.Close()
@@ -41,11 +43,23 @@ func FuzzNames(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		m.role("role", nil)
 		name := m.nameOf(display, "role")
-		if len(name) > max || !safe.MatchString(name) || strings.Contains(name, "--") ||
-			!strings.Contains(name, mark) || !strings.Contains(name, random) {
-			t.Errorf("%q for %q makes %q", template, display, name)
+		if len(name) > max {
+			t.Errorf("%q for %q makes %q, want %d bytes at most", template, display, name, max)
+		}
+		if !safe.MatchString(name) {
+			t.Errorf("%q for %q makes %q, which has unsafe characters", template, display, name)
+		}
+		if strings.Contains(name, "--") {
+			t.Errorf("%q for %q makes %q, which has two dashes in a row", template, display, name)
+		}
+		if !strings.Contains(name, mark) {
+			t.Errorf("%q for %q makes %q, which lacks the mark", template, display, name)
+		}
+		if !strings.Contains(name, random) {
+			t.Errorf("%q for %q makes %q, which lacks the random part", template, display, name)
 		}
 	})
 }

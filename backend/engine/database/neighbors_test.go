@@ -98,6 +98,7 @@ func TestImpatientCallersDoNotHarmTheServer(t *testing.T) {
 	m := mountBefore(t, "mariadb", dbtest.StartMariaDB(t))
 	m.connect(m.srv.Addr, nil)
 	m.role("app", nil)
+
 	const bound = 3*database.DefaultMaxOpen + 1 // abandoned ones, those that were admitted meanwhile, those that wait, and the killer
 	for round := range 80 {
 		endBackup := func() {}
@@ -109,6 +110,7 @@ func TestImpatientCallersDoNotHarmTheServer(t *testing.T) {
 		giveUp()
 		time.Sleep(time.Duration(rng.IntN(10_000)) * time.Microsecond)
 		endBackup()
+
 		ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
 		s, err := m.srv.Login(ctx, m.srv.User, m.srv.Password)
 		cancel()
@@ -116,10 +118,12 @@ func TestImpatientCallersDoNotHarmTheServer(t *testing.T) {
 			t.Fatalf("round %d: root cannot log in: %v", round, err)
 		}
 		s.Close()
+
 		if n := m.running("CREATE USER") + m.running("GRANT"); n > bound {
 			t.Fatalf("round %d: %d statements run, want at most %d", round, n, bound)
 		}
 	}
+
 	must(t, m.issue("app").destroyPatiently(t))
 }
 
@@ -132,22 +136,29 @@ func renewAndEndDuring(t *testing.T, lock []string) {
 		l := m.issue("app")
 		sessions[l] = l.session()
 	}
+
 	endBackup := m.holdAsRoot(lock...)
 	giveUp := m.startIssuances("app", 100)
 	eventually(t, "issuances that wait", func() bool { return m.running("CREATE USER") > 0 })
+
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // too short for a wait of each login
 	var listing sync.WaitGroup
 	defer listing.Wait()
 	defer cancel()
 	inventory := &backend.InventoryRequest{Mount: m.request(backend.Read, "", nil).Mount, Store: m.store, Mark: mark}
 	listing.Go(func() { _ = m.engine.Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
+
 	for l, s := range sessions {
 		must(t, l.renew(ctx))
-		if err := l.destroy(ctx); !backend.IsWaiting(err) || !backend.IsUrgent(err) {
-			t.Fatalf("got %v, want a drop that waits, and is retried soon", err)
+		switch err := l.destroy(ctx); {
+		case !backend.IsWaiting(err):
+			t.Fatalf("got %v, want a drop that waits", err)
+		case !backend.IsUrgent(err):
+			t.Fatalf("got %v, want a drop that is retried soon", err)
 		}
 		awaitEnded(t, s)
 	}
+
 	giveUp()
 	eventually(t, "no issuance that waits", func() bool { return m.running("CREATE USER") == 0 })
 	endBackup()
@@ -203,9 +214,11 @@ func TestSettingsOfAMySQLSessionDoNotMatter(t *testing.T) {
 	m.connect(m.srv.Addr, fields{
 		"connection_url": m.srv.URL(m.srv.Addr) +
 			"?autocommit=0&lock_wait_timeout=7&sql_select_limit=0&max_join_size=1&sql_mode='" + modes + "'"})
+
 	if got := m.problems(); got != "" {
 		t.Errorf("the check says %q", got)
 	}
+
 	m.role("app", fields{"renew_statements": `INSERT INTO test."noted" VALUES ('waits ' || @@lock_wait_timeout)`})
 	l := m.issue("app")
 	s := l.session()
@@ -213,6 +226,7 @@ func TestSettingsOfAMySQLSessionDoNotMatter(t *testing.T) {
 	if got := m.srv.Column(t, "SELECT what FROM noted"); !slices.Equal(got, []string{"waits 7"}) {
 		t.Errorf("the role's statement has left %q, want it committed, and read in the session's mode", got)
 	}
+
 	listed := false
 	inventory := &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark}
 	must(t, m.engine.Inventory(t.Context(), inventory, func(item backend.Item) error {
@@ -222,6 +236,7 @@ func TestSettingsOfAMySQLSessionDoNotMatter(t *testing.T) {
 	if !listed {
 		t.Error("the inventory lacks the login")
 	}
+
 	l.wantCleanDrop(t)
 	wantEnded(t, s, true)
 	l.wantLiving(false)

@@ -33,11 +33,13 @@ func TestACallToASilentServerEnds(t *testing.T) {
 					silent, err := network.Host("db").Listen("db.test:5000")
 					must(t, err)
 					defer silent.Close()
+
 					m := &mount{t: t, store: backendtest.NewStore(),
 						engine: database.New(database.Options{Dialer: dialtest.Simulated(network, "node")})}
 					defer m.engine.Close()
 					ctx, cancel := context.WithTimeout(t.Context(), deadline)
 					defer cancel()
+
 					begin := time.Now()
 					_, err = m.engine.Handle(ctx, m.request(backend.Write, "config/main",
 						map[string]any{"plugin_name": test.plugin, "connection_url": test.url, "username": "u", "password": "p"}))

@@ -75,10 +75,12 @@ func TestASessionInALoginTriggerIsEnded(t *testing.T) {
 	m.connect(m.srv.Addr, nil)
 	m.role("app", nil)
 	l := m.issue("app")
+
 	if m.serverIsAtLeast("PostgreSQL", 17) {
 		m.srv.Exec(t, "CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN IF session_user = '"+l.name+
 			"' THEN PERFORM pg_sleep(600); END IF; END $$", "CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()")
 	}
+
 	client.Go(func() {
 		if s, err := m.srv.Login(t.Context(), l.name, l.password); err == nil {
 			_, _ = s.ExecContext(t.Context(), "SELECT pg_sleep(600)")
@@ -89,6 +91,7 @@ func TestASessionInALoginTriggerIsEnded(t *testing.T) {
 		return len(m.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'")) > 0
 	}
 	eventually(t, "a session that waits", waits)
+
 	l.wantCleanDrop(t)
 	if waits() {
 		t.Error("the session is left")

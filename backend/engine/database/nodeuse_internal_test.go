@@ -177,7 +177,7 @@ func TestT33_FilesAreCheckedAtANodeThatLacksItsService(t *testing.T) {
 
 			_, err := m.Handle(backend.Write, "config/main", connectionTo(granted+form.separator+"passfile="+pki.Path("large")))
 			if err == nil || !strings.Contains(err.Error(), "must name a regular file of at most 4 MiB") {
-				t.Errorf("with a large file: got %v", err)
+				t.Errorf("with a large file: got %v, want a refusal that names the limit of 4 MiB", err)
 			}
 		})
 	}
@@ -204,7 +204,7 @@ func TestAnEndlessFileInAURLIsRefused(t *testing.T) {
 	for _, option := range []string{"sslrootcert=" + pki.Path("large"), "passfile=/dev/zero"} {
 		_, err := m.Handle(backend.Write, "config/main", connectionTo(tenantURL+"?"+option))
 		if err == nil || !strings.Contains(err.Error(), "must name a regular file of at most 4 MiB") {
-			t.Errorf("%s: got %v", option, err)
+			t.Errorf("%s: got %v, want a refusal that names the limit of 4 MiB", option, err)
 		}
 	}
 }
@@ -214,7 +214,7 @@ func TestAPasswordAmongTheOptionsIsRefused(t *testing.T) {
 	for _, url := range []string{tenantURL + "?password=password", "host=db.example.com user={{username}} password=pass"} {
 		_, err := m.Spec.Handle(t.Context(), m.Request(backend.Write, "config/main", connectionTo(url)))
 		if err == nil || !strings.Contains(err.Error(), "contains a password") {
-			t.Errorf("%s: got %v", url, err)
+			t.Errorf("%s: got %v, want that it contains a password", url, err)
 		}
 	}
 }
@@ -230,7 +230,7 @@ func TestT33_AGrantMustConfirmWhatATenantHasChosen(t *testing.T) {
 		req := m.Request(backend.Write, "config/main", grant)
 		req.Token = &lease.Token{}
 		if _, err := m.Spec.Handle(t.Context(), req); err == nil || !strings.Contains(err.Error(), "send "+missing[0]+" again") {
-			t.Errorf("without %s: got %v", missing[0], err)
+			t.Errorf("without %s: got %v, want to be asked to send it again", missing[0], err)
 		}
 		grant[missing[0]] = missing[1]
 	}
@@ -288,8 +288,12 @@ func TestT33_TheNodesPortNeedsNoGrantAndIsNotShown(t *testing.T) {
 		req.Live = func(string) int { return 1 }
 
 		_, err := m.Spec.Handle(t.Context(), req)
-		if got := fmt.Sprint(err); !strings.Contains(got, "1 lease") || strings.Contains(got, "6543") != (namespace == "") {
-			t.Errorf("in the namespace %q: got %s, want a refusal that shows the port only to the root namespace", namespace, got)
+		got := fmt.Sprint(err)
+		if !strings.Contains(got, "1 lease") {
+			t.Errorf("in the namespace %q: got %s, want a refusal that names 1 lease", namespace, got)
+		}
+		if strings.Contains(got, "6543") != (namespace == "") {
+			t.Errorf("in the namespace %q: got %s, want the port shown only to the root namespace", namespace, got)
 		}
 	}
 }
@@ -310,8 +314,12 @@ func TestT33_AGrantedConnectionShowsNoValueOfTheNodes(t *testing.T) {
 		{backend.Write, "config/main", map[string]any{"allowed_roles": "*"}, "error verifying connection"},
 		{backend.Write, "check/main", nil, "error verifying connection"},
 	} {
-		if got := tenantSees(m, step.op, step.path, step.params); strings.Contains(got, "private") || !strings.Contains(got, step.want) {
-			t.Errorf("%s: got %s, want %q without a value of the nodes", step.path, got, step.want)
+		got := tenantSees(m, step.op, step.path, step.params)
+		if strings.Contains(got, "private") {
+			t.Errorf("%s: got %s, want no value of the nodes", step.path, got)
+		}
+		if !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %s, want %q", step.path, got, step.want)
 		}
 	}
 
@@ -329,8 +337,12 @@ func TestT33_AGrantedConnectionShowsNoValueOfTheNodes(t *testing.T) {
 		}
 
 		resp, err := m.Spec.Handle(t.Context(), req)
-		if got := fmt.Sprintf("%+v %v", resp, err); strings.Contains(got, "private") || !strings.Contains(got, "1 lease") {
-			t.Errorf("operation %d: got %s, want the lease without a value of the nodes", op, got)
+		got := fmt.Sprintf("%+v %v", resp, err)
+		if strings.Contains(got, "private") {
+			t.Errorf("operation %d: got %s, want no value of the nodes", op, got)
+		}
+		if !strings.Contains(got, "1 lease") {
+			t.Errorf("operation %d: got %s, want it to name 1 lease", op, got)
 		}
 	}
 }

@@ -67,6 +67,7 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		writer   = "IN ROLE own_writer"
 		reassign = `REASSIGN OWNED BY "{{name}}" TO %s; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`
 	)
+
 	m := newOwnersMount(t)
 	for _, c := range []struct{ name, login, named, statements, creates, owner, why string }{
 		{name: "to the only group", login: writer, creates: view, owner: "own_writer"},
@@ -117,6 +118,7 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 				"revocation_statements": c.statements})
 			l := m.issue("app")
 			l.run(c.creates)
+
 			const ownerOfThing = "SELECT pg_get_userbyid(relowner) FROM pg_class WHERE relname = 'thing' " +
 				"UNION SELECT pg_get_userbyid(proowner) FROM pg_proc WHERE proname = 'thing'"
 			if c.why != "" {
@@ -125,9 +127,11 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 				m.srv.Exec(t, `REASSIGN OWNED BY "`+l.name+`" TO own_other`)
 				c.owner = "own_other"
 			}
+
 			must(t, l.destroy(t.Context()))
 			l.wantLiving(false)
 			wantValue(t, m.srv.DB(t), ownerOfThing, c.owner)
+
 			m.srv.Exec(t, "DO $$ BEGIN DROP VIEW IF EXISTS own.thing; EXCEPTION WHEN wrong_object_type THEN DROP TABLE own.thing; END $$",
 				"DROP FUNCTION IF EXISTS own.thing(), own.f(int) CASCADE", "DROP DOMAIN IF EXISTS own.d")
 		})
@@ -171,6 +175,7 @@ func TestDropReachesOtherDatabases(t *testing.T) {
 	other := m.database(name)
 	exec(t, other, "GRANT CREATE ON SCHEMA public TO own_writer, own_other; CREATE TABLE given (id int); "+
 		"ALTER TABLE given OWNER TO own_payroll")
+
 	issue := func(statements, table string) *login {
 		m.role("app", map[string]any{"creation_statements": createLogin + "IN ROLE own_writer", "revocation_statements": statements})
 		l := m.issue("app")
@@ -180,6 +185,7 @@ func TestDropReachesOtherDatabases(t *testing.T) {
 		}
 		return l
 	}
+
 	for i, c := range []struct{ statements, owner string }{
 		{"", ""},
 		{"", "own_writer"},
@@ -191,6 +197,7 @@ func TestDropReachesOtherDatabases(t *testing.T) {
 			table = fmt.Sprint("t", i)
 		}
 		l := issue(c.statements, table)
+
 		must(t, l.destroy(t.Context()))
 		l.wantLiving(false)
 		wantValue(t, other, "SELECT coalesce(max(tableowner), '') FROM pg_tables WHERE tablename = '"+table+"'", c.owner)

@@ -95,6 +95,7 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 			`CREATE USER {{name}}; SET PASSWORD FOR {{name}} = ` + dbtest.ByFlavour("PASSWORD({{password}})", "{{password}}") +
 				`; GRANT SELECT ON test.* TO {{name}}`},
 	}
+
 	eachServerVariant(t, func(m *mount, fields map[string]any, passwords []string) {
 		m.connect(m.srv.Addr, fields)
 		var l *login
@@ -105,6 +106,7 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 				m.wantPassword(l.name, want)
 			}
 		}
+
 		l.intent.Living = true // a repeated request sets the password with the engine's own statement
 		for _, want := range passwords {
 			must(m.t, l.create(m.t.Context()))
@@ -231,8 +233,10 @@ func TestAPolicyThatIsDeletedStopsOnlyNewPasswords(t *testing.T) {
 	m.connect(m.srv.Addr, map[string]any{"password_policy": "general"})
 	resp, err := m.do(backend.Write, "roles/app",
 		withPolicy("own", map[string]any{"db_name": "main", "creation_statements": creation[m.kind]}))
-	if err != nil || resp == nil || !strings.Contains(fmt.Sprint(resp.Advice), `"own" does not exist`) {
+	if err != nil || resp == nil {
 		t.Errorf("a role before its policy: got %v, %v, want advice", resp, err)
+	} else if !strings.Contains(fmt.Sprint(resp.Advice), `"own" does not exist`) {
+		t.Errorf("a role before its policy: advice = %q, want that the policy does not exist", resp.Advice)
 	}
 	m.policy("own", "of-the-role")
 	m.role("app", map[string]any{"default_ttl": "1h"})
@@ -271,8 +275,11 @@ func TestErrorsDoNotQuoteAPolicysPassword(t *testing.T) {
 		l, err := m.prepare("app")
 		must(t, err)
 		got := fmt.Sprint(l.create(t.Context()))
-		if !strings.Contains(got, "WRONGLY") || strings.Contains(got, "Zq") || strings.Contains(got, "Xw") {
-			t.Errorf("got %s, want the server's message without the password", got)
+		if !strings.Contains(got, "WRONGLY") {
+			t.Errorf("got %s, want the server's message", got)
+		}
+		if strings.Contains(got, "Zq") || strings.Contains(got, "Xw") {
+			t.Errorf("got %s, want no part of the password", got)
 		}
 	}
 }

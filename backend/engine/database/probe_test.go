@@ -20,6 +20,7 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 		sleep := map[string]string{"postgres": "SELECT pg_sleep(0.1)", "mariadb": "DO SLEEP(0.1)"}[kind]
 		m.role("app", map[string]any{"renew_statements": sleep})
 		logins := []*login{m.issue("app"), m.issue("app"), m.issue("app")}
+
 		for proxy.Peak() < len(logins) && !t.Failed() {
 			var wg sync.WaitGroup
 			for _, l := range logins {
@@ -31,6 +32,7 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 			}
 			wg.Wait()
 		}
+
 		proxy.Silence()
 		time.Sleep(300 * time.Millisecond) // the connections become idle
 		for _, l := range logins {
@@ -39,6 +41,7 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 			must(t, l.renew(ctx))
 			must(t, l.destroy(ctx))
 		}
+
 		ping := map[string]string{"postgres": "-- ping", "mariadb": "\x01\x00\x00\x00\x0e"}[kind]
 		if got := strings.Count(proxy.Discarded(), ping); got != 1 {
 			t.Errorf("%d silent connections were probed, want 1", got)
@@ -52,8 +55,10 @@ func TestStatementWithUnknownOutcomeIsNotSentAgain(t *testing.T) {
 		m.role("app", map[string]any{"renew_statements": "SELECT 'only once'"})
 		l := m.issue("app")
 		proxy.Plant(dbtest.Fault{At: []string{"only once"}, After: true})
-		if err := l.renew(t.Context()); err == nil || proxy.Hits() != 1 {
-			t.Errorf("got %v after %d statements, want an error after one", err, proxy.Hits())
+		if err := l.renew(t.Context()); err == nil {
+			t.Errorf("renew: got no error after %d statements", proxy.Hits())
+		} else if proxy.Hits() != 1 {
+			t.Errorf("renew: got %v after %d statements, want one statement", err, proxy.Hits())
 		}
 		proxy.Heal()
 		must(t, l.destroy(t.Context()))

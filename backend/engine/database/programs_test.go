@@ -52,6 +52,7 @@ func TestPostgresSessionsUnderAnotherRoleAreEnded(t *testing.T) {
 		"CREATE FUNCTION disguised() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'SELECT pg_sleep(600)'",
 		"ALTER FUNCTION disguised OWNER TO disguise")
 	defer m.srv.Exec(t, "DROP FUNCTION disguised", "DROP ROLE disguise")
+
 	l, other := m.issue("app"), m.issue("app")
 	statements := []string{"SELECT disguised()", "SET ROLE disguise; SELECT pg_sleep(600)",
 		"SET SESSION AUTHORIZATION disguise; SELECT pg_sleep(600)"}
@@ -62,13 +63,16 @@ func TestPostgresSessionsUnderAnotherRoleAreEnded(t *testing.T) {
 		return len(m.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
 	}
 	eventually(t, "sessions that sleep", func() bool { return sleeping() == len(statements) })
+
 	s := other.session()
 	_, err := s.ExecContext(t.Context(), `SET SESSION AUTHORIZATION "`+l.name+`"`)
 	must(t, err)
+
 	l.wantCleanDrop(t)
 	if n := sleeping(); n != 0 {
 		t.Errorf("%d sessions go on", n)
 	}
 	wantEnded(t, s, false)
+
 	other.wantCleanDrop(t)
 }

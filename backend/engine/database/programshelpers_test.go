@@ -75,11 +75,13 @@ func (p *programs) call(t *testing.T, user, password, statement string) *call {
 		p.gate = gate
 		t.Cleanup(func() { gate.ExecContext(context.Background(), "DO RELEASE_LOCK('gate')") }) // after a failure
 	}
+
 	s, err := p.srv.Login(t.Context(), user, password)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
 	var id int
 	must(t, s.QueryRowContext(t.Context(), "SELECT CONNECTION_ID()").Scan(&id))
+
 	c := &call{s, strconv.Itoa(id), statement, make(chan error, 1)}
 	go func() {
 		_, err := s.ExecContext(t.Context(), statement)

@@ -137,8 +137,11 @@ func checkEnded(t *testing.T, l *login, c promiseCase, err error) {
 
 // checkStaying checks the drop of a login that has stayed.
 func checkStaying(t *testing.T, l *login, c promiseCase, err error) {
-	if c.mustEnd || !backend.IsPermanent(err) {
-		t.Errorf("got %v", err)
+	if c.mustEnd {
+		t.Errorf("got %v, want the lease to end", err)
+	}
+	if !backend.IsPermanent(err) {
+		t.Errorf("got %v, want a permanent error", err)
 	}
 	if c.revocation.opaque {
 		return

@@ -23,9 +23,11 @@ func TestARepeatChangesThePasswordAlone(t *testing.T) {
 			"rollback_statements": map[string]string{
 				"postgres": `DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`, "mariadb": "DROP USER '{{name}}'@'%'"}[kind],
 		})
+
 		l := m.issue("app")
 		l.session()
 		first := l.password
+
 		m.srv.Exec(t, "DROP TABLE moved") // a migration while the lease is active
 		stored := l.internal
 		l.intent.Living = true
@@ -37,6 +39,7 @@ func TestARepeatChangesThePasswordAlone(t *testing.T) {
 		if l.password == first {
 			t.Error("the repeat returns the first password, which nobody kept")
 		}
+
 		must(t, l.destroy(t.Context()))
 	})
 }
@@ -84,6 +87,7 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 		if kind == "postgres" {
 			m.srv.Exec(t, "ALTER ROLE modest NOSUPERUSER CREATEROLE", "GRANT ALL ON rolled_back TO modest")
 		}
+
 		m.role("app", map[string]any{
 			"creation_statements": map[string]string{
 				"postgres": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
@@ -93,12 +97,14 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 				"postgres": "INSERT INTO rolled_back VALUES ('{{name}}')",
 				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'"}[kind],
 		})
+
 		l := m.issue("app")
 		if kind == "postgres" {
 			m.srv.Exec(t, `ALTER ROLE "`+l.name+`" SUPERUSER`) // which the account may not change
 		} else {
 			m.srv.Exec(t, "DROP TABLE refused")
 		}
+
 		if err := l.create(t.Context()); err == nil {
 			t.Fatal("the second try was not refused: this test proves nothing")
 		}
@@ -106,6 +112,7 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 		if got := m.srv.Column(t, "SELECT name FROM rolled_back"); len(got) != 0 {
 			t.Errorf("the rollback statements ran for %q, which was there before", got)
 		}
+
 		m.connect(m.srv.Addr, m.superuser())
 		must(t, l.destroy(t.Context()))
 	})

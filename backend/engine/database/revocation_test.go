@@ -56,6 +56,7 @@ func TestRevocationsOfTutorials(t *testing.T) {
 	m.connect(m.srv.Addr, m.superuser()) // as the tutorials do
 	m.srv.Exec(t, "CREATE ROLE tutorial_group", "CREATE ROLE tutorial_guest", "GRANT CREATE ON SCHEMA public TO tutorial_group",
 		"CREATE TABLE tutorial (id serial)")
+
 	for _, creation := range made {
 		t.Run(creation.name, func(t *testing.T) {
 			m.t = t
@@ -68,9 +69,14 @@ func TestRevocationsOfTutorials(t *testing.T) {
 				if _, err := s.ExecContext(t.Context(), creation.holder); err != nil {
 					t.Fatal(err)
 				}
+
 				err := l.destroy(t.Context())
-				if (end.fault == "" && err != nil) ||
-					(end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault))) {
+				switch {
+				case end.fault == "" && err != nil:
+					t.Errorf("%s\ngot %v, want no error", end.statements, err)
+				case end.fault != "" && !backend.IsPermanent(err):
+					t.Errorf("%s\ngot %v, want a permanent error", end.statements, err)
+				case end.fault != "" && !strings.Contains(err.Error(), end.fault):
 					t.Errorf("%s\ngot %v, want %q", end.statements, err, end.fault)
 				}
 				l.wantRefused()
@@ -78,6 +84,7 @@ func TestRevocationsOfTutorials(t *testing.T) {
 				if s.PingContext(t.Context()) == nil {
 					t.Errorf("%s\na session goes on", end.statements)
 				}
+
 				must(t, l.destroy(t.Context()))
 				m.role("app", map[string]any{"revocation_statements": ""})
 				must(t, l.destroy(t.Context()))
@@ -85,6 +92,7 @@ func TestRevocationsOfTutorials(t *testing.T) {
 			}
 		})
 	}
+
 	m.srv.Exec(t, "DROP OWNED BY tutorial_group, tutorial_guest", "DROP ROLE tutorial_group, tutorial_guest", "DROP TABLE tutorial")
 }
 
@@ -94,6 +102,7 @@ func TestRevocationThatForgetsWhatTheLoginHolds(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.srv.Exec(t, "CREATE SCHEMA forgotten", "CREATE TABLE forgotten.given (id int)", "CREATE ROLE forgotten_guest")
 	m.connect(m.srv.Addr, m.superuser()) // as the tutorials do
+
 	for what, holder := range map[string]string{
 		"owns table forgotten.mine":                          "CREATE TABLE forgotten.mine (id int)",
 		"has granted others rights to table forgotten.given": "GRANT SELECT ON forgotten.given TO forgotten_guest",
@@ -103,24 +112,33 @@ func TestRevocationThatForgetsWhatTheLoginHolds(t *testing.T) {
 				`GRANT SELECT ON forgotten.given TO "{{name}}" WITH GRANT OPTION`,
 			"revocation_statements": `DROP ROLE IF EXISTS "{{name}}"`,
 		})
+
 		l := m.issue("app")
 		s := l.session()
 		if _, err := s.ExecContext(t.Context(), holder); err != nil {
 			t.Fatal(err)
 		}
+
 		err := l.destroy(t.Context())
-		if !backend.IsPermanent(err) || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), "REASSIGN OWNED") {
-			t.Errorf("got %v, want a permanent error that says it %s, and what to do", err, what)
+		switch {
+		case !backend.IsPermanent(err):
+			t.Errorf("the login %s: got %v, want a permanent error", what, err)
+		case !strings.Contains(err.Error(), what):
+			t.Errorf("got %v, want an error that says it %s", err, what)
+		case !strings.Contains(err.Error(), "REASSIGN OWNED"):
+			t.Errorf("the login %s: got %v, want the advice REASSIGN OWNED", what, err)
 		}
 		l.wantRefused()
 		if s.PingContext(t.Context()) == nil {
 			t.Error("a session goes on")
 		}
+
 		m.role("app", map[string]any{"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO root; DROP OWNED BY "{{name}}"; ` +
 			`DROP ROLE "{{name}}"`})
 		must(t, l.destroy(t.Context()))
 		l.wantLiving(false)
 	}
+
 	m.srv.Exec(t, "DROP SCHEMA forgotten CASCADE", "DROP ROLE forgotten_guest")
 }
 
@@ -130,16 +148,19 @@ func TestRevocationOfAMemberOfTheAccount(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.srv.Exec(t, `CREATE ROLE "the Owner" LOGIN CREATEROLE PASSWORD 'of-the-owner'`)
 	m.connect(m.srv.Addr, map[string]any{"username": "the Owner", "password": "of-the-owner"})
+
 	for _, end := range []string{"", `DROP ROLE "{{name}}"`} {
 		m.role("app", map[string]any{"revocation_statements": end,
 			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE "the Owner";
 			ALTER ROLE "{{name}}" SET ROLE "the Owner"`})
+
 		l, err := m.prepare("app")
 		must(t, err)
 		if hasGrantOptions(t, m.srv) { // the account is a member of each login from its creation, so there is no such login
 			wantError(t, l.create(t.Context()), lease.Upstream, "42501")
 			continue
 		}
+
 		must(t, l.create(t.Context()))
 		s := l.session()
 		must(t, l.destroy(t.Context()))
@@ -148,6 +169,7 @@ func TestRevocationOfAMemberOfTheAccount(t *testing.T) {
 			t.Error("a session goes on")
 		}
 	}
+
 	m.srv.Exec(t, `DROP ROLE "the Owner"`)
 }
 
@@ -176,8 +198,10 @@ func TestALoginThatATriggerEnablesAtTheCommitIsDisabledAndReported(t *testing.T)
 					"FOR EACH ROW EXECUTE FUNCTION journal.enable()")
 
 			err := l.destroy(t.Context())
-			if !backend.IsPermanent(err) || !strings.Contains(lease.CutError(err.Error()), "look for a deferred trigger") {
-				t.Errorf("got %v, want a permanent error that names the cause", err)
+			if !backend.IsPermanent(err) {
+				t.Errorf("got %v, want a permanent error", err)
+			} else if !strings.Contains(lease.CutError(err.Error()), "look for a deferred trigger") {
+				t.Errorf("got %v, want an error that names the cause", err)
 			}
 			l.name += c.suffix
 			l.wantRefused()
@@ -189,6 +213,7 @@ func TestALoginThatATriggerEnablesAtTheCommitIsDisabledAndReported(t *testing.T)
 func TestRevocationsOfUsers(t *testing.T) {
 	m := newMount(t, "mariadb")
 	m.connect(m.srv.Addr, nil)
+
 	for _, end := range []struct{ statements, fault string }{
 		{"", ""},
 		{"DROP USER '{{name}}'@'%'", ""},
@@ -204,8 +229,14 @@ func TestRevocationsOfUsers(t *testing.T) {
 		m.role("app", map[string]any{"revocation_statements": end.statements})
 		l := m.issue("app")
 		s := l.session()
+
 		err := l.destroy(t.Context())
-		if (end.fault == "" && err != nil) || (end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault))) {
+		switch {
+		case end.fault == "" && err != nil:
+			t.Errorf("%s\ngot %v, want no error", end.statements, err)
+		case end.fault != "" && !backend.IsPermanent(err):
+			t.Errorf("%s\ngot %v, want a permanent error", end.statements, err)
+		case end.fault != "" && !strings.Contains(err.Error(), end.fault):
 			t.Errorf("%s\ngot %v, want %q", end.statements, err, end.fault)
 		}
 		l.wantLiving(false)
@@ -224,8 +255,10 @@ func TestRevocationThatCannotBeRead(t *testing.T) {
 		m.role("app", nil)
 		l := m.issue("app")
 		must(t, m.store.Put(t.Context(), "roles/app", []byte(`{"connection": "main", "revocation": ["DROP ROLE '{{name}}"]}`)))
-		if err := l.destroy(t.Context()); !backend.IsPermanent(err) || !strings.Contains(err.Error(), "revocation_statements failed") {
-			t.Errorf("got %v, want a permanent error that names the statements", err)
+		if err := l.destroy(t.Context()); !backend.IsPermanent(err) {
+			t.Errorf("got %v, want a permanent error", err)
+		} else if !strings.Contains(err.Error(), "revocation_statements failed") {
+			t.Errorf("got %v, want an error that names the statements", err)
 		}
 		l.wantLiving(false)
 	})

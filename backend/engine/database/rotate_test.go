@@ -37,8 +37,11 @@ func (m *mount) stored() (c struct {
 }) {
 	m.t.Helper()
 	data, ok, err := m.store.Get("config/main")
-	if err != nil || !ok {
-		m.t.Fatalf("no connection is stored: %v", err)
+	if err != nil {
+		m.t.Fatalf("read the stored connection: %v", err)
+	}
+	if !ok {
+		m.t.Fatal("no connection is stored")
 	}
 	must(m.t, json.Unmarshal(data, &c))
 	return c
@@ -49,6 +52,7 @@ func TestRotateRoot(t *testing.T) {
 		"postgres": `ALTER ROLE "{{username}}" PASSWORD '{{password}}'`,
 		"mariadb":  `ALTER USER '{{username}}'@'%' IDENTIFIED BY '{{password}}'`,
 	}
+
 	bothKinds(t, func(t *testing.T, kind string) {
 		for name, statements := range map[string]any{"by_default": "", "by_statements": custom[kind]} {
 			m := newMount(t, kind)
@@ -57,22 +61,29 @@ func TestRotateRoot(t *testing.T) {
 			m.connect(m.srv.Addr, fields)
 			m.role("app", nil)
 			before := m.issue("app")
+
 			m.write("rotate-root/main", nil)
 			if s, err := m.srv.Login(t.Context(), "rotated_"+name, "first-password"); err == nil {
 				s.Close()
 				t.Errorf("%s: the old password still lets in", name)
 			}
+
 			second := m.stored().Password
 			s, err := m.srv.Login(t.Context(), "rotated_"+name, second)
 			if err != nil {
 				t.Fatalf("%s: the stored password does not let in: %v", name, err)
 			}
 			s.Close()
+
 			must(t, before.destroy(t.Context()))
 			after := m.issue("app")
 			m.write("rotate-root/main", nil)
 			must(t, after.destroy(t.Context()))
-			if c := m.stored(); c.Password == second || !slices.Equal(c.Candidates, []string{second, "first-password"}) {
+			c := m.stored()
+			if c.Password == second {
+				t.Errorf("%s: the second rotation has not changed the stored password", name)
+			}
+			if !slices.Equal(c.Candidates, []string{second, "first-password"}) {
 				t.Errorf("%s: after two rotations the store keeps %d candidates, want the two old passwords", name, len(c.Candidates))
 			}
 		}
@@ -112,6 +123,7 @@ func TestRotationThatStopsHalfWay(t *testing.T) {
 		m.connect(m.srv.Addr, m.manager("stopped", "first-password"))
 		m.role("app", nil)
 		whole := m.store
+
 		for _, stop := range []struct {
 			what    string
 			changes int
@@ -131,15 +143,18 @@ func TestRotationThatStopsHalfWay(t *testing.T) {
 			if stop.fields != nil {
 				m.connect(m.srv.Addr, addTo(stop.fields, "password", m.inForce()))
 			}
+
 			m.store = &failingStore{whole, stop.changes}
 			if _, err := m.do(backend.Write, "rotate-root/main", nil); err == nil {
 				t.Fatalf("%s: the rotation went through", stop.what)
 			}
 			m.store = whole
+
 			l := m.issue("app")
 			must(t, l.destroy(t.Context()))
 			l.wantLiving(false)
 		}
+
 		m.connect(m.srv.Addr, addTo(map[string]any{"root_rotation_statements": ""}, "password", m.inForce()))
 		m.write("rotate-root/main", nil)
 		if got := m.stored().Password; got != m.inForce() {
@@ -174,6 +189,7 @@ func TestRotationWhileRevocationsRun(t *testing.T) {
 		m := newMount(t, kind)
 		m.connect(m.srv.Addr, m.manager("busy", "first-password"))
 		m.role("app", nil)
+
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
 		var done [4]atomic.Int32
@@ -197,12 +213,14 @@ func TestRotationWhileRevocationsRun(t *testing.T) {
 				}
 			})
 		}
+
 		for n := 0; n < 5 || (!allDid(done[:], 3) && !t.Failed()); n++ {
 			if _, err := m.do(backend.Write, "rotate-root/main", nil); err != nil {
 				t.Error(err)
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
+
 		close(stop)
 		wg.Wait()
 	})
@@ -242,6 +260,7 @@ func TestCallThatARotationOvertakes(t *testing.T) {
 		other := mountBefore(t, kind, m.srv) // another engine, with its own pools
 		other.store = m.store
 		rotate := func() { other.write("rotate-root/main", nil) }
+
 		l, err := m.prepare("app")
 		must(t, err)
 		overtaken := &hookedStore{Store: m.store, then: rotate}
@@ -250,6 +269,7 @@ func TestCallThatARotationOvertakes(t *testing.T) {
 		if overtaken.then != nil {
 			t.Error("nothing overtook the call")
 		}
+
 		m.write("reset/main", nil)
 		m.store = &hookedStore{Store: m.store, then: rotate}
 		must(t, l.destroy(t.Context()))
@@ -262,10 +282,14 @@ func TestRotationNeedsAnAccount(t *testing.T) {
 	m.connect(m.srv.Addr, map[string]any{"username": "u", "password": "", "verify_connection": "false"})
 	_, err := m.do(backend.Write, "rotate-root/main", nil)
 	wantError(t, err, lease.Invalid, "no username and password")
+
 	m.connect(m.srv.Addr, map[string]any{"username": "u", "password": "wrong-canary", "verify_connection": "false"})
 	_, err = m.do(backend.Write, "rotate-root/main", nil)
 	wantError(t, err, lease.Upstream, "refuses the connection's account (SQLSTATE 28P01)")
-	if strings.Contains(err.Error(), "canary") || len(m.stored().Candidates) != 0 {
-		t.Errorf("the error %v shows the password, or a candidate was stored", err)
+	if strings.Contains(err.Error(), "canary") {
+		t.Errorf("the error %v shows the password", err)
+	}
+	if len(m.stored().Candidates) != 0 {
+		t.Errorf("%d candidates were stored, want none", len(m.stored().Candidates))
 	}
 }

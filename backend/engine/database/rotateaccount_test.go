@@ -70,6 +70,7 @@ func TestRotationChangesTheAccountThatLoggedIn(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.srv.Exec(t, `DROP ROLE IF EXISTS taker, taken_role`,
 		`CREATE ROLE taken_role LOGIN CREATEROLE PASSWORD 'of-the-role'`, `CREATE ROLE taker LOGIN IN ROLE taken_role`)
+
 	for _, test := range []struct{ option, setting, statements string }{
 		{option: "&role=taken_role", setting: "RESET ALL"},
 		{option: "&options=-c%20role%3Dtaken_role", setting: "RESET ALL", statements: `ALTER ROLE CURRENT_USER PASSWORD '{{password}}'`},
@@ -83,9 +84,13 @@ func TestRotationChangesTheAccountThatLoggedIn(t *testing.T) {
 		}
 		m.connect("", map[string]any{"connection_url": m.srv.URL(m.srv.Addr) + test.option, "username": name,
 			"password": "first-password", "root_rotation_statements": test.statements})
+
 		m.write("rotate-root/main", nil)
-		if !logsIn(t, m.srv, "taken_role", "of-the-role") || !logsIn(t, m.srv, "taker", m.stored().Password) {
-			t.Errorf("%+v: the wrong account was changed", test)
+		if !logsIn(t, m.srv, "taken_role", "of-the-role") {
+			t.Errorf("%+v: the password of taken_role was changed", test)
+		}
+		if !logsIn(t, m.srv, "taker", m.stored().Password) {
+			t.Errorf("%+v: the stored password is not that of taker", test)
 		}
 	}
 }
@@ -143,7 +148,9 @@ func TestConnectionsOfOneAccountShareItsRotation(t *testing.T) {
 
 		// If one of them cannot be given the password, the server keeps the old one.
 		m.store, alias.store = whole, &failingStore{alias.store, 0}
-		if m.rotateAmong(alias) == nil || !logsIn(t, srv, "shared", m.stored().Password) {
+		if m.rotateAmong(alias) == nil {
+			t.Error("the rotation went through without the other connection")
+		} else if !logsIn(t, srv, "shared", m.stored().Password) {
 			t.Error("the password was changed without the other connection")
 		}
 	})
@@ -156,6 +163,7 @@ func TestRotationBehindPgBouncer(t *testing.T) {
 	}
 	const password = `it's a first password`
 	srv.Exec(t, `DROP ROLE IF EXISTS bounced`, `CREATE ROLE bounced LOGIN CREATEROLE`, `GRANT pg_monitor TO bounced WITH ADMIN OPTION`)
+
 	for _, test := range []struct {
 		name     string
 		verifier bool // the auth_file has a copy of the server's verifier
@@ -177,26 +185,40 @@ func TestRotationBehindPgBouncer(t *testing.T) {
 			}
 			bouncer := dbtest.StartPgBouncer(t, srv, users, test.settings...)
 			m := at(t, "postgres", srv, bouncer.Addr, "bounced", password)
+
 			if test.direct {
 				wantError(t, at(t, "postgres", srv, srv.Addr, "bounced", password).rotateAmong(m), lease.Upstream, test.want)
 			} else {
 				wantError(t, m.rotateAmong(), lease.Upstream, test.want)
 			}
-			if c := m.stored(); c.Password != password || len(c.Candidates) > 0 || !logsIn(t, srv, "bounced", password) {
-				t.Errorf("the rotation has left traces: %d candidates", len(c.Candidates))
+			c := m.stored()
+			if c.Password != password {
+				t.Error("the rotation has changed the stored password")
 			}
+			if len(c.Candidates) > 0 {
+				t.Errorf("the rotation has left %d candidates, want none", len(c.Candidates))
+			}
+			if !logsIn(t, srv, "bounced", password) {
+				t.Error("the old password no longer logs in")
+			}
+
 			must(t, bouncer.Restart(false)) // it has to log in at the server again
 			m.lifeOfALogin()
 		})
 	}
+
 	t.Run("it asks the server", func(t *testing.T) {
 		srv.Exec(t, `ALTER ROLE bounced PASSWORD 'first-password'`)
 		bouncer := dbtest.StartPgBouncer(t, srv, nil, "auth_user = root", "default_pool_size = 1")
 		m := at(t, "postgres", srv, bouncer.Addr, "bounced", "first-password")
+
 		m.store = &failingStore{m.store, 3} // a candidate, its confirmation, and a second candidate
 		must(t, m.rotateAmong())
-		if m.rotateAmong() == nil || logsIn(t, srv, "bounced", m.stored().Password) {
-			t.Fatal("the second rotation did not stop after its change")
+		if m.rotateAmong() == nil {
+			t.Fatal("the second rotation went through")
+		}
+		if logsIn(t, srv, "bounced", m.stored().Password) {
+			t.Fatal("the second rotation stopped before its change")
 		}
 		m.lifeOfALogin()
 	})
@@ -258,8 +280,12 @@ func TestRotatedPasswordIsKeptUntilAnotherHasWorked(t *testing.T) {
 
 		// It is not sent to another server, and is back when the address is.
 		m.connect("127.0.0.1:1", map[string]any{"username": "provisioned", "password": "first-password", "verify_connection": false})
-		if c := m.stored(); c.Password == rotated || slices.Contains(c.Candidates, rotated) {
-			t.Error("the rotated password is tried at another server")
+		c := m.stored()
+		if c.Password == rotated {
+			t.Error("the rotated password is the password for another server")
+		}
+		if slices.Contains(c.Candidates, rotated) {
+			t.Error("the rotated password is a candidate for another server")
 		}
 		m.write("config/main", map[string]any{"connection_url": url})
 		m.lifeOfALogin()
@@ -285,8 +311,10 @@ func TestCreationThatReachesNoServer(t *testing.T) {
 			l, err := m.prepare("app")
 			must(t, err)
 			proxy.Plant(test.fault)
-			if err := l.create(t.Context()); err == nil || backend.IsNothingCreated(err) != test.want {
-				t.Errorf("%+v: got %v, want an error with nothing created: %v", test.fault, err, test.want)
+			if err := l.create(t.Context()); err == nil {
+				t.Errorf("%+v: got no error", test.fault)
+			} else if backend.IsNothingCreated(err) != test.want {
+				t.Errorf("%+v: got %v, want it marked as having created nothing: %v", test.fault, err, test.want)
 			}
 			proxy.Heal()
 			must(t, l.destroy(t.Context()))

@@ -12,6 +12,7 @@ import (
 func TestRoutes(t *testing.T) {
 	engine := database.New(database.Options{Dialer: dialtest.New(t)})
 	defer engine.Close()
+
 	const query, change, issue, none = backend.Query, backend.Change, backend.Issue, backend.Class(0)
 	tests := []struct {
 		path                      string
@@ -32,6 +33,7 @@ func TestRoutes(t *testing.T) {
 		{"static-creds/a", query, none, none, none, lease.Unsupported},
 		{"rotate-role/a", none, none, change, none, lease.Unsupported},
 	}
+
 	for _, test := range tests {
 		for op, want := range map[backend.Operation]backend.Class{
 			backend.Read: test.read, backend.List: test.list, backend.Write: test.write, backend.Delete: test.delete,

@@ -30,8 +30,11 @@ func TestANewClusterEndsNoLeftoverSessionOfTheOldOne(t *testing.T) {
 
 			fresh.revokeLease(fresh.lease("app"))
 			eventually(t, "the end of the new cluster's own leftover", func() bool { return !ownLeftover() })
-			if leftover, living := oldLeftover(), oldSession(); !leftover || !living {
-				t.Fatalf("the old cluster's leftover is open: %v, the session of its lease: %v; want both", leftover, living)
+			switch leftover, living := oldLeftover(), oldSession(); {
+			case !leftover:
+				t.Fatalf("the old cluster's leftover was ended; the session of its lease is open: %v", living)
+			case !living:
+				t.Fatal("the session of the old cluster's lease was ended")
 			}
 
 			old.revokeLease(oldLease)

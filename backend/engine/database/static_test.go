@@ -44,19 +44,29 @@ func TestTheFormerAccountWorksUntilTheOverlapEnds(t *testing.T) {
 	everyKind(t, func(t *testing.T, s *statics) {
 		old := shown{username: s.a, password: firstPassword}
 		current := s.create(s.pair())
+
 		for range 2 {
 			oldSession, session := s.open(old), s.open(current)
 			wantError(t, s.try("rotate-role/app", nil), lease.Conflict, "skip_overlap")
+
 			s.after(10*time.Minute - time.Second)
 			s.wantWorks(old, true)
-			if !oldSession() || current.username == old.username {
-				t.Errorf("during the overlap of %s and %s, the former's session is open: %v", old.username, current.username, oldSession())
+			if !oldSession() {
+				t.Errorf("during the overlap of %s and %s, the former's session was ended", old.username, current.username)
 			}
+			if current.username == old.username {
+				t.Errorf("during the overlap, the current account is the former one, %s", old.username)
+			}
+
 			s.wantSame(s.after(time.Second), current)
 			s.wantWorks(old, false)
-			if oldSession() || !session() {
-				t.Errorf("after the overlap, the former session is open: %v, the current one: %v", oldSession(), session())
+			if oldSession() {
+				t.Errorf("after the overlap, the session of the former account %s is open", old.username)
 			}
+			if !session() {
+				t.Errorf("after the overlap, the session of the current account %s was ended", current.username)
+			}
+
 			old, current = current, s.after(50*time.Minute)
 		}
 	})
@@ -67,12 +77,16 @@ func TestARotationWithoutOverlapEndsAllOldPasswords(t *testing.T) {
 		original := shown{username: s.a, password: firstPassword}
 		leaked := s.create(s.pair())
 		originalSession, leakedSession := s.open(original), s.open(leaked)
+
 		s.write("rotate-role/app", fields{"skip_overlap": true})
 		s.wantWorks(s.creds(), true)
 		s.wantWorks(original, false)
 		s.wantWorks(leaked, false)
-		if originalSession() || leakedSession() {
-			t.Errorf("sessions are open: %v and %v", originalSession(), leakedSession())
+		if originalSession() {
+			t.Error("the session of the original password is open")
+		}
+		if leakedSession() {
+			t.Error("the session of the leaked password is open")
 		}
 	})
 }
@@ -148,8 +162,11 @@ func TestAPoolerWithItsOwnPasswordsLocksNobodyOut(t *testing.T) {
 func TestAnAccountIsTakenOverPausedAndResumed(t *testing.T) {
 	everyKind(t, func(t *testing.T, s *statics) {
 		taken := s.create(fields{"skip_import_rotation": true, "password": firstPassword, "paused": true})
-		if got := s.after(48 * time.Hour); got.password != firstPassword || got.ttl == 0 {
-			t.Errorf("a paused role has another password, or the ttl %v", got.ttl)
+		switch got := s.after(48 * time.Hour); {
+		case got.password != firstPassword:
+			t.Error("a paused role has another password")
+		case got.ttl == 0:
+			t.Error("a paused role has the ttl 0, want more")
 		}
 		wantPart(t, s.write("static-roles/app", fields{"password": "mistyped"}), "could not be verified")
 		s.setByHand(s.a, "rotated-elsewhere")
@@ -171,8 +188,11 @@ func TestARoleThatRotatesOnlyOnRequestIsReadAgainWithinItsOverlap(t *testing.T) 
 	first := s.create(role)
 	later := s.after(1000 * time.Hour)
 	s.wantSame(later, first)
-	if later.ttl != 2*time.Minute || later.data["rotation_period"] != int64(120) {
-		t.Errorf("got the ttl %v and the period %v, want half of the overlap", later.ttl, later.data["rotation_period"])
+	if later.ttl != 2*time.Minute {
+		t.Errorf("ttl = %v, want 2m, half of the overlap", later.ttl)
+	}
+	if later.data["rotation_period"] != int64(120) {
+		t.Errorf("rotation_period = %v, want 120, half of the overlap", later.data["rotation_period"])
 	}
 	s.write("rotate-role/app", nil)
 	s.wantReplaced(s.after(2*time.Minute), first)

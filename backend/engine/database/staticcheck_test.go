@@ -51,8 +51,12 @@ func TestAnotherServerNeverGetsThePasswordOfTheFormerOne(t *testing.T) {
 	s.nodes[0].Do("ACL", "SETUSER", s.a, "on", "+ping")
 	s.write("config/other", s.connection(nil))
 	s.write("static-roles/app", fields{"db_name": "other"})
-	if got := s.creds(); got.ttl != 0 || got.warnings == "" {
-		t.Errorf("a password that was not tried there has the ttl %v and the warning %q", got.ttl, got.warnings)
+	got := s.creds()
+	if got.ttl != 0 {
+		t.Errorf("a password that was not tried there has the ttl %v, want 0", got.ttl)
+	}
+	if got.warnings == "" {
+		t.Error("a password that was not tried there has no warning")
 	}
 	must(t, s.checkNodes())
 	s.wantReplaced(s.after(0), old)

@@ -105,9 +105,11 @@ func TestNoPasswordIsLostWhereverTheLeaderDies(t *testing.T) {
 		if s.kind == "postgres" { // its logins are costly
 			outcomes = outcomes[:1]
 		}
+
 		for _, overlap := range []fields{nil, s.pair()} {
 			s.create(overlap)
 			s.after(10 * time.Minute)
+
 			for entry := range 4 {
 				for _, outcome := range outcomes {
 					old := s.creds()
@@ -118,14 +120,17 @@ func TestNoPasswordIsLostWhereverTheLeaderDies(t *testing.T) {
 						s.wantWorks(s.creds(), true)
 						s.wantWorks(old, true)
 					}
+
 					s.Clock.Advance(10 * time.Minute)
 					s.work()
+
 					s.Proposer.Elect()
 					s.after(0)
 					s.after(10 * time.Minute)
 					s.wantWorks(old, false)
 				}
 			}
+
 			s.do(backend.Delete, "static-roles/app", nil)
 		}
 	})
@@ -142,8 +147,12 @@ func TestAPasswordWhoseAnswerIsLostIsShownOnceTheServerIsBack(t *testing.T) {
 		s.proxy.Plant(dbtest.Fault{At: []string{"ALTER "}, After: true})
 		wantError(t, s.try("rotate-role/app", nil), lease.Upstream)
 		s.write("static-roles/app", fields{"paused": true})
-		if got := s.creds(); got.ttl != 0 || got.warnings == "" {
-			t.Errorf("a password that may be outdated has the ttl %v and the warning %q", got.ttl, got.warnings)
+		got := s.creds()
+		if got.ttl != 0 {
+			t.Errorf("a password that may be outdated has the ttl %v, want 0", got.ttl)
+		}
+		if got.warnings == "" {
+			t.Error("a password that may be outdated has no warning")
 		}
 		s.proxy.Heal()
 		s.wantReplaced(s.after(24*time.Hour), first)
@@ -252,20 +261,27 @@ func TestAfterARestoreThePasswordIsTriedAndReplacedIfItFails(t *testing.T) {
 			if outdated {
 				s.setByHand(s.a, "from-the-lost-history")
 			}
+
 			s.RestoreElsewhere(t, false)
 			wantPart(t, s.creds().warnings, "before a restore")
 			if ttl := s.creds().ttl; ttl > 5*time.Second {
 				t.Errorf("a client would keep a password that the release may replace for %s", ttl)
 			}
+
 			wantError(t, s.try("rotate-role/app", nil), lease.Conflict, "hold")
 			wantError(t, s.try("static-roles/second", s.role(fields{"username": s.b})), lease.Conflict, "hold")
+
 			must(t, s.Lessor.ReleaseHold(t.Context(), ""))
 			if s.kind == "redis" {
 				must(t, s.checkNodes())
 				s.wantWorks(stored, !outdated)
 			}
-			if got := s.after(0); (got.password != stored.password) != outdated || got.warnings != "" {
-				t.Errorf("outdated: %v, replaced: %v, warnings: %q", outdated, got.password != stored.password, got.warnings)
+			got := s.after(0)
+			if (got.password != stored.password) != outdated {
+				t.Errorf("outdated: %v: the password was replaced: %v, want %v", outdated, got.password != stored.password, outdated)
+			}
+			if got.warnings != "" {
+				t.Errorf("outdated: %v: warnings = %q, want none", outdated, got.warnings)
 			}
 		}
 	})
@@ -297,19 +313,25 @@ func TestARedisNodeThatRestartsOrIsNewGetsThePasswords(t *testing.T) {
 	s.after(10 * time.Minute)
 	former := s.creds()
 	current := s.after(time.Hour)
+
 	fromFile := func(n *dbtest.Redis) {
 		for _, name := range []string{s.a, s.b} {
 			n.Do("ACL", "SETUSER", name, "on", ">"+firstPassword, "+ping")
 		}
 	}
+
 	s.nodes[1].Restart()
-	if err := s.checkNodes(); err == nil || len(s.nodes[1].Users(s.a)) > 0 {
-		t.Errorf("a node lacks the user: got %v and the users %q, want an error and no user without rules", err, s.nodes[1].Users(s.a))
+	if err := s.checkNodes(); err == nil {
+		t.Error("a node lacks the user: got no error")
+	} else if len(s.nodes[1].Users(s.a)) > 0 {
+		t.Errorf("a node lacks the user: it now has the users %q, want no user without rules", s.nodes[1].Users(s.a))
 	}
+
 	fromFile(s.nodes[1])
 	s.nodes = append(s.nodes, dbtest.StartRedis(t))
 	fromFile(s.nodes[2])
 	s.write("config/main", fields{"nodes": dbtest.Addrs(s.nodes...), "force": true})
+
 	must(t, s.checkNodes())
 	s.wantWorks(current, true)
 	s.wantWorks(former, true)

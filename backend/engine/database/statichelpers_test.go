@@ -47,6 +47,7 @@ func newStatics(t *testing.T, kind string) *statics {
 	s := &statics{t: t, kind: kind, engine: newEngine(t)}
 	s.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{s.engine}})
 	s.mount = s.Enable("db", "database", lease.MountConfig{})
+
 	switch kind {
 	case "redis":
 		s.nodes = []*dbtest.Redis{dbtest.StartRedis(t), dbtest.StartRedis(t)}
@@ -61,6 +62,7 @@ func newStatics(t *testing.T, kind string) *statics {
 		s.srv = server(t, kind)
 		s.proxy = dbtest.StartProxy(t, s.srv.Addr)
 	}
+
 	if s.srv != nil {
 		createUsualAccount(t, s.kind, s.srv)
 	}
@@ -68,6 +70,7 @@ func newStatics(t *testing.T, kind string) *statics {
 		s.srv.Exec(t, "GRANT pg_signal_backend TO "+usualAccount)
 		t.Cleanup(func() { s.srv.Exec(t, "REVOKE pg_signal_backend FROM "+usualAccount) })
 	}
+
 	s.a, s.b = s.newAccount(), s.newAccount()
 	s.write("config/main", s.connection(nil))
 	return s
@@ -271,7 +274,10 @@ func (s *statics) open(c shown) (alive func() bool) {
 
 func (s *statics) wantSame(got, want shown) {
 	s.t.Helper()
-	if got.username != want.username || got.password != want.password {
+	if got.username != want.username {
+		s.t.Errorf("username = %s, want %s as before", got.username, want.username)
+	}
+	if got.password != want.password {
 		s.t.Errorf("the password of %s has been replaced", want.username)
 	}
 }

@@ -15,6 +15,7 @@ import (
 func (s *statics) wantRefusal(after time.Duration, want bool) {
 	s.t.Helper()
 	const text = "the server refuses this password"
+
 	s.Clock.Advance(after)
 	must(s.t, s.work())
 	_ = s.checkNodes() // it fails while a node is down
@@ -23,8 +24,13 @@ func (s *statics) wantRefusal(after time.Duration, want bool) {
 	if strings.Contains(s.differences(), `refused the password of static role "app"`) && err == nil {
 		err = errors.New(`"app": ` + text)
 	}
-	if warnings := s.creds().warnings; (err != nil) != want || strings.Contains(warnings, text) != want {
-		s.t.Fatalf("got the problem %v and the warnings %q, want a refusal in both: %v", err, warnings, want)
+
+	warnings := s.creds().warnings
+	if (err != nil) != want {
+		s.t.Fatalf("got the problem %v, want a refusal: %v", err, want)
+	}
+	if strings.Contains(warnings, text) != want {
+		s.t.Fatalf("got the warnings %q, want a refusal in them: %v", warnings, want)
 	}
 	if want {
 		wantPart(s.t, fmt.Sprint(err), `"app": `+text)
@@ -46,11 +52,13 @@ func TestARefusedPasswordOfAPausedRoleIsReportedAndNotRepaired(t *testing.T) {
 			func() { s.write("static-roles/app", fields{"password": byHand.password}) },
 		} {
 			s.wantRefusal(time.Minute, false)
+
 			s.setByHand(s.a, byHand.password)
 			s.wantRefusal(time.Minute, true)
 			s.wantRefusal(time.Second, true)
 			s.wantWorks(byHand, true)
 			s.wantWorks(s.creds(), false)
+
 			remedy()
 			s.wantRefusal(0, false)
 		}

@@ -186,9 +186,16 @@ func TestThePlanOfAStaticRole(t *testing.T) {
 			tc.seen.now, tc.seen.requestedAt = planNow, planNow
 			tc.seen.server = cmp.Or(tc.seen.server, &strategy{})
 			got, asked := lastStep(tc.role.build(), p, tc.seen)
+
 			fails := tc.want == stop || tc.want == dropPending || tc.want == confirmPending
-			if got.do != tc.want || got.username != tc.username || (got.err != nil) != fails {
-				t.Errorf("phase %d, %s: got %+v, want action %d for %q, and an error: %v", p, tc.name, got, tc.want, tc.username, fails)
+			if got.do != tc.want {
+				t.Errorf("phase %d, %s: got %+v, want action %d", p, tc.name, got, tc.want)
+			}
+			if got.username != tc.username {
+				t.Errorf("phase %d, %s: username = %q, want %q", p, tc.name, got.username, tc.username)
+			}
+			if (got.err != nil) != fails {
+				t.Errorf("phase %d, %s: error = %v, want one: %v", p, tc.name, got.err, fails)
 			}
 			if want := got.do == addPassword && asked.current.ok; (got.keep == "p") != want {
 				t.Errorf("phase %d, %s: it keeps %q, want the current password: %v", p, tc.name, got.keep, want)
@@ -211,8 +218,11 @@ func TestAPendingPasswordIsKeptIfItCanBe(t *testing.T) {
 		"it is from a snapshot": {role: roleWith{aRestore, aPending}, fits: true, wantNew: true},
 	} {
 		next, isNew := tc.role.build().planPending(observation{server: adding, skipOverlap: tc.leak}, "a", tc.fits)
-		if isNew != tc.wantNew || next.SkipOverlap != tc.leak {
-			t.Errorf("%s: got %+v, which is new: %v, want %+v", name, next, isNew, tc)
+		if isNew != tc.wantNew {
+			t.Errorf("%s: %+v is new: %v, want %v", name, next, isNew, tc.wantNew)
+		}
+		if next.SkipOverlap != tc.leak {
+			t.Errorf("%s: SkipOverlap = %v, want %v", name, next.SkipOverlap, tc.leak)
 		}
 	}
 }
@@ -222,6 +232,7 @@ func lastStep(r *staticRole, p phase, server observation) (step, observation) {
 	o := server
 	o.current, o.pending, o.former, o.reset = result{}, result{}, result{}, result{}
 	o.askedIfChanged, o.serverChanged = false, false
+
 	for {
 		next, before := r.plan(p, o), o
 		switch next.do {

@@ -86,10 +86,12 @@ func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
 			s := newStatics(t, tc.kind)
 			s.create(fields{"overlap": "10m"})
 			leaked, byHand := s.after(time.Minute), shown{username: s.a, password: "set-after-the-leak"}
+
 			s.write("static-roles/app", fields{"paused": tc.paused})
 			s.setByHand(s.a, byHand.password)
 			s.Clock.Advance(10 * time.Minute)
 			must(t, s.work())
+
 			s.wantWorks(leaked, false)
 			s.wantWorks(shown{username: s.a, password: firstPassword}, false)
 			s.wantWorks(byHand, true)
@@ -156,9 +158,11 @@ func TestRetryingARotationThatCannotBeProvedKeepsThePasswordOfTheClients(t *test
 					s.create(fields{"overlap": "10m"})
 					held = s.after(10 * time.Minute)
 				}
+
 				s.srv.Exec(t, alter+"WITH MAX_USER_CONNECTIONS 9") // so that the session counts
 				s.open(held)
 				s.srv.Exec(t, alter+obstacle.set)
+
 				if when == "first" {
 					_ = s.try("static-roles/app", s.role(fields{"overlap": "10m"}))
 				}
@@ -168,6 +172,7 @@ func TestRetryingARotationThatCannotBeProvedKeepsThePasswordOfTheClients(t *test
 						t.Fatal("the rotation reports no error")
 					}
 				}
+
 				s.srv.Exec(t, alter+obstacle.lift)
 				s.wantWorks(held, true)
 				s.wantWorks(s.after(0), true)

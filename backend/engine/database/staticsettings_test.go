@@ -72,6 +72,7 @@ func TestPausedDecidesInARoleThatIsReadAndWrittenBack(t *testing.T) {
 	const long = "disable_automated_rotation"
 	s := newStatics(t, "mariadb")
 	s.create(nil)
+
 	for i, step := range []struct {
 		name          string
 		value, warned bool
@@ -88,9 +89,12 @@ func TestPausedDecidesInARoleThatIsReadAndWrittenBack(t *testing.T) {
 		for n, want := range step.writes {
 			warnings := s.write("static-roles/app", role)
 			got, warned := s.read("static-roles/app")[long], strings.Contains(warnings, "send only one of them")
-			if got != want || warned != step.warned {
-				t.Errorf("step %d, write %d with %s=%v: got paused=%v and the warnings %q, want %v and a warning: %v",
-					i+1, n+1, step.name, step.value, got, warnings, want, step.warned)
+			if got != want {
+				t.Errorf("step %d, write %d with %s=%v: got paused=%v, want %v", i+1, n+1, step.name, step.value, got, want)
+			}
+			if warned != step.warned {
+				t.Errorf("step %d, write %d with %s=%v: got the warnings %q, want a warning: %v",
+					i+1, n+1, step.name, step.value, warnings, step.warned)
 			}
 		}
 	}

@@ -46,11 +46,13 @@ func TestHangingServerLeaksNothing(t *testing.T) {
 			m.connect(proxy.Addr, nil)
 			m.role("app", nil)
 			l := m.issue("app")
+
 			for _, at := range [][]string{nil, faultSteps[kind].half} { // at the first step, and in the middle of the work
 				proxy.Plant(dbtest.Fault{At: at, Hang: true})
 				if abandon(t, proxy, l.destroy) == nil {
 					t.Error("a destruction at a hanging server has succeeded")
 				}
+
 				// This call may not get as far as the proxy's fault: it waits for the lock that the abandoned one holds.
 				ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
 				if l.create(ctx) == nil {
@@ -59,7 +61,9 @@ func TestHangingServerLeaksNothing(t *testing.T) {
 				cancel()
 				proxy.Heal()
 			}
+
 			must(t, l.destroy(t.Context()))
+
 			m.engine.Close()
 			if err := l.create(t.Context()); err == nil {
 				t.Error("a closed engine still makes logins")
@@ -80,12 +84,14 @@ func TestServerStopsAndComesBack(t *testing.T) {
 			m.connect(m.srv.Addr, nil)
 			m.role("app", nil)
 			l, other := m.issue("app"), m.issue("app")
+
 			must(t, m.srv.Stop())
 			err := l.destroy(t.Context())
 			if err == nil || backend.IsPermanent(err) {
 				t.Errorf("destroy while the server is away: got %v, want an error that is tried again", err)
 			}
 			wantError(t, other.renew(t.Context()), lease.Upstream, "no connection to the database")
+
 			must(t, m.srv.Start())
 			for range 2 { // no call may fail because of connections from before the restart
 				must(t, l.destroy(t.Context()))
@@ -103,6 +109,7 @@ func TestServerStopsAndComesBack(t *testing.T) {
 func TestPoolsAreClosed(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.role("app", nil)
+
 	ours := 0
 	open := func() int {
 		got := m.srv.Column(t, "SELECT pid FROM pg_stat_activity WHERE application_name = 'pool-of-"+fmt.Sprint(ours)+"'")
@@ -117,6 +124,7 @@ func TestPoolsAreClosed(t *testing.T) {
 		t.Helper()
 		eventually(t, fmt.Sprintf("%d connections after %s", want, what), func() bool { return open() == want })
 	}
+
 	for _, test := range []struct {
 		what  string
 		idle  time.Duration
@@ -134,6 +142,7 @@ func TestPoolsAreClosed(t *testing.T) {
 		if test.idle == time.Hour { // the server may still list the connection that tested the settings
 			wait(1, "a call before "+test.what)
 		}
+
 		test.close()
 		wait(0, test.what)
 		m.engine.Close()
@@ -146,17 +155,20 @@ func TestCallsOutliveAChange(t *testing.T) {
 	url := m.srv.URL(m.srv.Addr) + "&application_name=outlived"
 	m.connect("", map[string]any{"connection_url": url})
 	m.role("app", map[string]any{"creation_statements": creation["postgres"] + "; SELECT pg_advisory_xact_lock(7)"})
+
 	blocker, err := m.srv.DB(t).Begin()
 	must(t, err)
 	defer blocker.Rollback()
 	_, err = blocker.Exec("SELECT pg_advisory_xact_lock(7)")
 	must(t, err)
+
 	l, err := m.prepare("app")
 	must(t, err)
 	done := make(chan error, 1)
 	go func() { done <- l.create(t.Context()) }()
 	const ours = "SELECT pid FROM pg_stat_activity WHERE application_name = 'outlived'"
 	eventually(t, "the call waits", func() bool { return len(m.srv.Column(t, ours+" AND wait_event = 'advisory'")) > 0 })
+
 	m.write("reset/main", nil)
 	must(t, blocker.Rollback())
 	must(t, <-done)
@@ -175,8 +187,13 @@ func TestConnectionIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := l.destroy(t.Context())
-	if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "write config/main again") {
-		t.Errorf("got %v, want an error that is tried again and says what to do", err)
+	switch {
+	case err == nil:
+		t.Error("destroy without the connection: got no error")
+	case backend.IsPermanent(err):
+		t.Errorf("got %v, want an error that is tried again", err)
+	case !strings.Contains(err.Error(), "write config/main again"):
+		t.Errorf("got %v, want an error that says what to do", err)
 	}
 	m.write("config/main",
 		map[string]any{"plugin_name": "mysql-database-plugin", "connection_url": "u:p@tcp(h)/", "verify_connection": "false"})
@@ -205,14 +222,18 @@ func TestT12_ErrorsShowNoSecrets(t *testing.T) {
 		first, _, _ := strings.Cut(creation[kind], ";")
 		// The password is in the part of the statement that the server quotes.
 		m.role("app", map[string]any{"creation_statements": first + `; {{password}} "` + strings.Repeat("long ", 100) + `"`})
+
 		var messages []string
 		for range 3 {
 			l, err := m.prepare("app")
 			must(t, err)
 			err = l.create(t.Context())
 			var e *lease.Error
-			if !errors.As(err, &e) || e.Err == nil || len(e.Err.Error()) > backend.MaxErrorText {
-				t.Fatalf("got %v, want an error of %d bytes at most", err, backend.MaxErrorText)
+			if !errors.As(err, &e) || e.Err == nil {
+				t.Fatalf("got %v, want a lease.Error with a cause", err)
+			}
+			if len(e.Err.Error()) > backend.MaxErrorText {
+				t.Fatalf("got %v, want a cause of %d bytes at most", err, backend.MaxErrorText)
 			}
 			if strings.Contains(e.Message, "long") {
 				t.Errorf("the caller is shown the server's words: %s", e.Message)
@@ -220,6 +241,7 @@ func TestT12_ErrorsShowNoSecrets(t *testing.T) {
 			messages = append(messages, e.Err.Error())
 			must(t, l.destroy(t.Context()))
 		}
+
 		// MariaDB quotes 80 characters of a statement from the error on, and so only a part of the password.
 		if kind == "mariadb" {
 			m.role("app", map[string]any{"creation_statements": first + "; wrong_" + strings.Repeat("x", 52) + ` '{{password}}'`})
@@ -230,8 +252,12 @@ func TestT12_ErrorsShowNoSecrets(t *testing.T) {
 			}
 			must(t, l.destroy(t.Context()))
 		}
-		if messages[0] != messages[1] || !strings.Contains(messages[0], "[redacted]") {
-			t.Errorf("got %q, which differ by what must be a password, or show that none was repeated", messages)
+
+		if messages[0] != messages[1] {
+			t.Errorf("got %q, which differ by what must be a password", messages)
+		}
+		if !strings.Contains(messages[0], "[redacted]") {
+			t.Errorf("got %q, want a redacted password in them", messages)
 		}
 	})
 }
@@ -241,20 +267,27 @@ func TestScramKeepsPasswordsOutOfTheLog(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, map[string]any{"password_authentication": "scram-sha-256"})
 	m.role("app", nil)
+
 	l := m.issue("app")
 	l.session()
 	must(t, l.create(t.Context()))
 	l.session()
+
 	log := m.srv.Log()
-	if !strings.Contains(log, l.name) || strings.Contains(log, l.password) {
-		t.Errorf("the log shows the login: %v, its password: %v", strings.Contains(log, l.name), strings.Contains(log, l.password))
+	if !strings.Contains(log, l.name) {
+		t.Errorf("the log does not show the login %s", l.name)
+	}
+	if strings.Contains(log, l.password) {
+		t.Error("the log shows the login's password")
 	}
 	must(t, l.destroy(t.Context()))
+
 	m.connect(m.srv.Addr, m.manager("scrammed", "first-password"))
 	m.write("rotate-root/main", nil)
 	if strings.Contains(m.srv.Log(), m.stored().Password) {
 		t.Error("the log shows the rotated password of the account")
 	}
+
 	m.write("config/main", map[string]any{"password_authentication": "password"})
 	l = m.issue("app")
 	if !strings.Contains(m.srv.Log(), l.password) {
@@ -318,8 +351,11 @@ func TestT24_LargeMessages(t *testing.T) {
 		}
 
 		e, ok := errors.AsType[*lease.Error](err)
-		if !ok || e.Code != lease.Upstream || e.Message != "make the login: no connection to the database" {
+		if !ok || e.Code != lease.Upstream {
 			t.Fatalf("%s: got %v, want an upstream error", name, err)
+		}
+		if e.Message != "make the login: no connection to the database" {
+			t.Fatalf("%s: got the message %q, want that there is no connection to the database", name, e.Message)
 		}
 
 		// The driver keeps the cause only within a result, so a warning gets no hint.
@@ -338,6 +374,7 @@ func TestInventory(t *testing.T) {
 		"postgres": `DO $$ BEGIN FOR i IN 1..1100 LOOP EXECUTE 'CREATE ROLE "inv-` + ours + `-' || i || '" LOGIN'; END LOOP; END $$`,
 		"mariadb":  "CREATE USER " + users("inv-"+ours, 1100),
 	}
+
 	bothKinds(t, func(t *testing.T, kind string) {
 		m := newMount(t, kind)
 		m.connect(m.srv.Addr, nil)
@@ -346,6 +383,7 @@ func TestInventory(t *testing.T) {
 		m.srv.Exec(t, many[kind])
 		m.write("config/again", map[string]any{"plugin_name": plugins[kind], "connection_url": m.srv.URL(m.srv.Addr),
 			"username": m.srv.User, "password": m.srv.Password})
+
 		req := m.request(backend.Read, "creds/app", nil)
 		ask := &backend.InventoryRequest{Mount: req.Mount, Store: m.store, Mark: ours}
 		var items []backend.Item
@@ -353,23 +391,36 @@ func TestInventory(t *testing.T) {
 			items = append(items, i)
 			return nil
 		}))
+
 		names := map[string]bool{}
 		for _, item := range items {
 			names[item.ExternalName] = true
 		}
-		if len(items) != 1100 || len(names) != 1100 || names[other.name] || !names["inv-"+ours+"-1"] {
-			t.Errorf("got %d items of %d names, want 1100 of either, each once and none of another mark", len(items), len(names))
+		if len(items) != 1100 {
+			t.Errorf("got %d items, want 1100", len(items))
 		}
+		if len(names) != 1100 {
+			t.Errorf("got %d different names, want 1100", len(names))
+		}
+		if names[other.name] {
+			t.Errorf("the inventory lists %s, which has another mark", other.name)
+		}
+		if !names["inv-"+ours+"-1"] {
+			t.Errorf("the inventory lacks inv-%s-1", ours)
+		}
+
 		stop := errors.New("enough")
 		if err := m.engine.Inventory(t.Context(), ask, func(backend.Item) error { return stop }); err != stop {
 			t.Errorf("got %v, want the error that ended it", err)
 		}
+
 		orphan := *other
 		orphan.name, orphan.internal, orphan.role = items[0].ExternalName, items[0].Internal, items[0].Role
 		must(t, orphan.destroy(t.Context()))
 		if slices.Contains(living(t, kind, m.srv, ours), orphan.name) {
 			t.Error("an item could not be destroyed with what the inventory says of it")
 		}
+
 		must(t, other.destroy(t.Context()))
 	})
 }
@@ -390,6 +441,7 @@ func TestTLS(t *testing.T) {
 		"mariadb": "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'tls_user'",
 	}
 	other := dbtest.OtherCA(t)
+
 	bothKinds(t, func(t *testing.T, kind string) {
 		m := newMount(t, kind)
 		url := strings.Replace(m.srv.URL(m.srv.Addr), "sslmode=disable", "sslmode=require", 1)
@@ -398,6 +450,7 @@ func TestTLS(t *testing.T) {
 			account = m.manager("tls_user", "p")
 			m.srv.Exec(t, "ALTER USER tls_user REQUIRE SSL")
 		}
+
 		try := func(fields map[string]any) error {
 			params := map[string]any{"plugin_name": plugins[kind], "connection_url": url, "allowed_roles": "*",
 				"username": m.srv.User, "password": m.srv.Password}
@@ -409,6 +462,7 @@ func TestTLS(t *testing.T) {
 			_, err := m.do(backend.Write, "config/main", params)
 			return err
 		}
+
 		must(t, try(map[string]any{"tls_ca": m.srv.CA}))
 		m.role("app", nil)
 		l := m.issue("app")
@@ -416,6 +470,7 @@ func TestTLS(t *testing.T) {
 			t.Error("the connection is not encrypted")
 		}
 		must(t, l.destroy(t.Context()))
+
 		must(t, try(map[string]any{"tls_ca": m.srv.CA, "tls_server_name": "database.test"}))
 		wantError(t, try(map[string]any{"tls_ca": m.srv.CA, "tls_server_name": "else.test"}), lease.Invalid, "error verifying connection")
 		wantError(t, try(map[string]any{"tls_ca": other, "tls_server_name": ""}), lease.Invalid, "error verifying connection")

@@ -28,6 +28,7 @@ func (l *login) wantWarnedDrop(t *testing.T, minor bool, texts ...string) {
 func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 	srv := dbtest.StartMariaDBWith(t, "--performance-schema=OFF")
 	newPrograms(t, srv)
+
 	tests := map[string]func(*testing.T, *programs){
 		"plain queries are attributed at once":         plainQueriesAreAttributed,
 		"a session that comes out is ended":            sessionThatComesOutIsEnded,
@@ -51,6 +52,7 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 		tests["callers of a replaced program are watched"] = callersOfAReplacedProgramAreWatched
 		tests["a later revocation ends what has come out"] = laterRevocationEndsLeftovers
 	}
+
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
@@ -113,6 +115,7 @@ func longCallIsWatchedOnce(t *testing.T, p *programs) {
 	}
 	other := p.call(t, "visitor", "p", "CALL plain()")
 	logins[0].wantWarnedDrop(t, false, "session "+other.id, "KILL "+other.id)
+
 	sweeps := func() (n int) { // each begins with this statement
 		must(t, p.srv.DB(t).QueryRow("SHOW GLOBAL STATUS LIKE 'Com_show_engine_mutex'").Scan(new(string), &n))
 		return n
@@ -124,6 +127,7 @@ func longCallIsWatchedOnce(t *testing.T, p *programs) {
 	if n := sweeps() - before; n < drops || n > 4*drops {
 		t.Errorf("%d drops made %d sweeps, want at most 4 each", drops, n)
 	}
+
 	p.openGate(t)
 	other.wantEnded(t, false)
 }
@@ -262,14 +266,17 @@ func oldestHolderIsNotForgotten(t *testing.T, p *programs) {
 	for range 10 { // more than are remembered; the engine does not count the slots
 		holders = append(holders, p.issue("app"))
 	}
+
 	first, unlisted := holders[0], holders[8]
 	calls := []*call{p.call(t, first.name, first.password, "CALL plain()"), p.call(t, unlisted.name, unlisted.password, "CALL plain()")}
 	for _, l := range holders {
 		l.wantWarnedDrop(t, false)
 	}
+
 	if got := p.issue("app").warnings; len(got) != 1 || !strings.Contains(got[0], first.name) {
 		t.Errorf("got the warnings %q, want one about %s", got, first.name)
 	}
+
 	p.openGate(t)
 	for _, c := range calls {
 		c.wait()
@@ -469,8 +476,12 @@ func keptDefinersSessionIsNamed(t *testing.T, p *programs) {
 func (l *login) wantKeptWithADoubt(t *testing.T, text string) {
 	t.Helper()
 	err := l.destroy(t.Context())
-	if !backend.IsWaiting(err) || backend.IsPermanent(err) {
+	if !backend.IsWaiting(err) {
 		t.Errorf("got %v, want an error that is retried soon and does not count against the target", err)
+		return
+	}
+	if backend.IsPermanent(err) {
+		t.Errorf("got the permanent error %v, want one that is retried", err)
 		return
 	}
 	for _, part := range []string{"may be its own (performance_schema would tell)", text, "or drop it"} {

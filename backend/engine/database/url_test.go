@@ -55,6 +55,7 @@ func TestUsernameWithASuffix(t *testing.T) {
 			forms = append(forms, [3]string{"keeper@a", user("{{username}}%40a"), user("keeper%40a")},
 				[3]string{"keeper@b", words + "{{username}}@b binary_parameters=yes", words + "keeper@b"})
 		}
+
 		for _, form := range forms {
 			m.manager(quote+form[0]+quote, "first-password")
 			m.connect(m.srv.Addr, map[string]any{"connection_url": form[1], "username": "keeper", "password": "first-password"})
@@ -128,9 +129,11 @@ func TestPlainUsernames(t *testing.T) {
 			m.role("app", nil)
 			l := m.issue("app")
 			l.session().Close()
+
 			if !regexp.MustCompile(`^[a-z0-9_]+_lh_0a1b2c3d_[a-z0-9]{10,}$`).MatchString(l.name) {
 				t.Errorf("template %q: got the name %s", template, l.name)
 			}
+
 			m.write("config/main", map[string]any{"plain_usernames": false})
 			listed := false
 			must(t, m.engine.Inventory(t.Context(), &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark},
@@ -141,6 +144,7 @@ func TestPlainUsernames(t *testing.T) {
 			if !listed {
 				t.Errorf("the inventory lacks %s", l.name)
 			}
+
 			must(t, l.destroy(t.Context()))
 			l.wantLiving(false)
 		}

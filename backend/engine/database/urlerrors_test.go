@@ -39,6 +39,7 @@ func TestRefusedConnectionNamesItsCause(t *testing.T) {
 		params := map[string]any{"plugin_name": plugins[test.kind], "username": "u", "verify_connection": false,
 			"connection_url": map[string]string{"postgres": pg, "mariadb": my}[test.kind]}
 		maps.Copy(params, map[string]any{test.field: test.value})
+
 		_, err := mountBefore(t, test.kind, nil).do(backend.Write, "config/main", params)
 		wantError(t, err, lease.Invalid, test.want)
 		if err != nil && regexp.MustCompile("canary|leasehold_").MatchString(err.Error()) {

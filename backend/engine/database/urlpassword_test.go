@@ -25,8 +25,10 @@ func TestAPasswordInAURLIsNeverSplit(t *testing.T) {
 			switch {
 			case err != nil && strings.Contains(err.Error(), "canary"):
 				t.Errorf("%s with %s: the error shows the password: %v", form, password, err)
-			case err == nil && (c.Password != password || strings.Contains(c.URL, "canary")):
-				t.Errorf("%s with %s: got the URL %s and the password %s", form, password, c.URL, c.Password)
+			case err == nil && c.Password != password:
+				t.Errorf("%s with %s: got the password %s, want it unchanged", form, password, c.Password)
+			case err == nil && strings.Contains(c.URL, "canary"):
+				t.Errorf("%s with %s: got the URL %s, want it without the password", form, password, c.URL)
 			}
 		}
 	}

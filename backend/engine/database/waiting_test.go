@@ -19,8 +19,13 @@ func (l *login) wantWaiting(text string) {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
-	if err := l.destroy(ctx); !backend.IsWaiting(err) || backend.IsPermanent(err) || !strings.Contains(err.Error(), text) {
+	switch err := l.destroy(ctx); {
+	case !backend.IsWaiting(err):
 		l.t.Errorf("got %v, want an error that waits, with %q in it", err, text)
+	case backend.IsPermanent(err):
+		l.t.Errorf("got the permanent error %v, want one that is retried", err)
+	case !strings.Contains(err.Error(), text):
+		l.t.Errorf("got %v, want %q in it", err, text)
 	}
 }
 
@@ -68,6 +73,7 @@ func TestDropWaitsOnlyBrieflyForAllTablesTogether(t *testing.T) {
 	m := newOwnersMount(t)
 	m.role("app", map[string]any{"reassign_owned_to": "own_writer"})
 	l := m.issue("app")
+
 	db := m.srv.DB(t)
 	reports := map[string]*sql.Tx{}
 	for i := range 10 {
@@ -80,6 +86,7 @@ func TestDropWaitsOnlyBrieflyForAllTablesTogether(t *testing.T) {
 		must(t, err)
 		reports[table] = report
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var ender sync.WaitGroup
 	ender.Go(func() { // each report ends before the wait for its table does
@@ -91,9 +98,11 @@ func TestDropWaitsOnlyBrieflyForAllTablesTogether(t *testing.T) {
 			}
 		}
 	})
+
 	l.wantWaiting("waiting for a lock")
 	stop()
 	ender.Wait()
+
 	for _, report := range reports {
 		report.Rollback()
 	}
