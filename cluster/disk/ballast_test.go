@@ -29,27 +29,60 @@ func TestL11_BallastIsGivenUpOnce(t *testing.T) {
 		}
 		return info.Size()
 	}
-	if err := b.reserve(); err != nil || size() != 3<<20 || b.isFull() {
-		t.Fatalf("kept %d bytes, error %v, short %v, want 3 MiB", size(), err, b.isFull())
+
+	switch err := b.reserve(); {
+	case err != nil:
+		t.Fatalf("reserve: %v", err)
+	case size() != 3<<20:
+		t.Fatalf("kept %d bytes, want 3 MiB", size())
+	case b.isFull():
+		t.Fatal("the disk counts as full after the space was reserved")
 	}
+
 	if b = newBallast(dir, 3<<20, quiet); !b.kept.Load() {
 		t.Error("after a restart the file is not known")
 	}
-	if b.release(errors.New("input/output error")) || b.isFull() || size() == 0 {
+
+	if b.release(errors.New("input/output error")) {
 		t.Error("the space is given up for a disk that fails")
 	}
-	full := fmt.Errorf("write raft.db: %w", &os.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
-	if !b.release(full) || !b.isFull() || size() != 0 {
-		t.Errorf("a disk that is full: short %v, %d bytes kept, want none", b.isFull(), size())
+	if b.isFull() {
+		t.Error("a disk that fails counts as full")
 	}
+	if size() == 0 {
+		t.Error("a disk that fails: kept 0 bytes, want the ballast to stay")
+	}
+
+	full := fmt.Errorf("write raft.db: %w", &os.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC})
+	if !b.release(full) {
+		t.Error("the space is not given up for a disk that is full")
+	}
+	if !b.isFull() {
+		t.Error("a disk that is full does not count as full")
+	}
+	if size() != 0 {
+		t.Errorf("a disk that is full: kept %d bytes, want none", size())
+	}
+
 	if b.release(full) {
 		t.Error("the same space was given up twice")
 	}
-	if err := b.reserve(); err != nil || b.isFull() || size() != 3<<20 {
-		t.Errorf("with space again: kept %d bytes, error %v, short %v", size(), err, b.isFull())
+
+	if err := b.reserve(); err != nil {
+		t.Errorf("reserve with space again: %v", err)
 	}
-	if b := newBallast(dir, 1<<60, quiet); b.reserve() == nil || size() != 3<<20 {
-		t.Errorf("more was kept back than there is: %d bytes", size())
+	if b.isFull() {
+		t.Error("with space again, the disk still counts as full")
+	}
+	if size() != 3<<20 {
+		t.Errorf("with space again: kept %d bytes, want 3 MiB", size())
+	}
+
+	if b := newBallast(dir, 1<<60, quiet); b.reserve() == nil {
+		t.Error("reserving more than there is succeeded, want an error")
+	}
+	if size() != 3<<20 {
+		t.Errorf("after reserving more than there is: kept %d bytes, want 3 MiB", size())
 	}
 }
 
@@ -63,8 +96,12 @@ func TestL11_TheJournalLeavesTheReserveAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		if err := s.ballast.reserve(); err != nil || !s.ballast.release(syscall.ENOSPC) {
-			t.Fatalf("the ballast was not created and released: %v", err)
+
+		if err := s.ballast.reserve(); err != nil {
+			t.Fatalf("the ballast was not created: %v", err)
+		}
+		if !s.ballast.release(syscall.ENOSPC) {
+			t.Fatal("the ballast was not released")
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())

@@ -20,12 +20,14 @@ func BenchmarkAppend(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer stores.Close()
+
 			data := make([]byte, 30*70)
 			store := func(index uint64) {
 				if err := stores.Log.StoreLogs([]*raft.Log{{Index: index, Term: 1, Data: data}}); err != nil {
 					b.Fatal(err)
 				}
 			}
+
 			store(1)
 			if journal {
 				if err := stores.journaled.renew(); err != nil {
@@ -33,6 +35,7 @@ func BenchmarkAppend(b *testing.B) {
 				}
 				go stores.KeepJournal(b.Context(), slog.New(slog.DiscardHandler), func() bool { return true })
 			}
+
 			index := uint64(1)
 			for b.Loop() {
 				index++

@@ -99,9 +99,15 @@ func TestS22_EveryBitOfTheIdentity(t *testing.T) {
 	path := filepath.Join(store.dir, identityFileName)
 	want := NewIdentity("n1")
 	must(t, store.Save(want))
-	if got, found, err := store.Load(); err != nil || !found || got != want {
-		t.Fatalf("got %+v, %v, want %+v", got, err, want)
+	switch got, found, err := store.Load(); {
+	case err != nil:
+		t.Fatalf("load the identity: %v", err)
+	case !found:
+		t.Fatal("the saved identity was not found")
+	case got != want:
+		t.Fatalf("identity = %+v, want %+v", got, want)
 	}
+
 	whole, err := os.ReadFile(path)
 	must(t, err)
 	for bit := range 8 * len(whole) {
@@ -131,9 +137,19 @@ func TestChecksumsSurviveARollBack(t *testing.T) {
 	owner, err2 := old.Get(ownerKey)
 	text, err3 := os.ReadFile(filepath.Join(dir, identityFileName))
 	must(t, err1, err2, err3, old.GetLog(2, &entry), json.Unmarshal(text, &oldID))
-	if term != 5 || string(owner) != "n1" || oldID != id || !bytes.HasPrefix(entry.Extensions, testEntry(2, 5).Extensions) {
-		t.Errorf("the earlier release reads term %d, owner %q, %+v and %+v", term, owner, oldID, entry)
+	if term != 5 {
+		t.Errorf("the earlier release reads term %d, want 5", term)
 	}
+	if string(owner) != "n1" {
+		t.Errorf("the earlier release reads owner %q, want n1", owner)
+	}
+	if oldID != id {
+		t.Errorf("the earlier release reads identity %+v, want %+v", oldID, id)
+	}
+	if !bytes.HasPrefix(entry.Extensions, testEntry(2, 5).Extensions) {
+		t.Errorf("the earlier release reads extensions %q, want the prefix %q", entry.Extensions, testEntry(2, 5).Extensions)
+	}
+
 	fill(t, old, old, 6, 4)
 	want, err := content(old, old)
 	id.Status = StatusMember

@@ -18,14 +18,21 @@ func TestAReadingIsReadBackWholeOrNotAtAll(t *testing.T) {
 	if text, err := store.Load(); err != nil || decodeReading(text) != nil {
 		t.Errorf("without a file: got %q, %v, want nothing", text, err)
 	}
+
 	for _, want := range []ClockReading{{after(0), after(time.Hour)}, {1, -5}, {after(time.Minute), 0}} {
 		if err := store.Save(want.encode(), want.Wall == 0); err != nil {
 			t.Fatal(err)
 		}
 		text, err := store.Load()
-		if got := decodeReading(text); err != nil || got == nil || *got != want {
-			t.Errorf("got %v, %v, want %v", got, err, want)
+		switch got := decodeReading(text); {
+		case err != nil:
+			t.Errorf("load %v: %v", want, err)
+		case got == nil:
+			t.Errorf("%q holds no reading, want %v", text, want)
+		case *got != want:
+			t.Errorf("reading = %v, want %v", *got, want)
 		}
+
 		for i := range text {
 			damaged := append([]byte(nil), text...)
 			damaged[i] ^= 1
@@ -33,6 +40,7 @@ func TestAReadingIsReadBackWholeOrNotAtAll(t *testing.T) {
 				t.Errorf("byte %d flipped: got %v, want nothing", i, *got)
 			}
 		}
+
 		if got := decodeReading(text[:len(text)/2]); got != nil {
 			t.Errorf("cut: got %v, want nothing", *got)
 		}
@@ -70,14 +78,19 @@ func TestReadingsAreSyncedWhenAClockWasSet(t *testing.T) {
 		{30 * time.Second, time.Hour + 10*time.Second, false, true},
 		{91 * time.Second, time.Hour + 71*time.Second, false, true}, // a minute later
 	}
+
 	for i, step := range steps {
 		store.err = nil
 		if step.fails {
 			store.err = os.ErrPermission
 		}
+
 		err := notes.save(ClockReading{after(step.log), after(step.wall)})
-		if got := store.synced[len(store.synced)-1]; got != step.want || (err != nil) != step.fails {
-			t.Errorf("step %d: synced %v, %v, want %v", i, got, err, step.want)
+		if got := store.synced[len(store.synced)-1]; got != step.want {
+			t.Errorf("step %d: synced = %v, want %v", i, got, step.want)
+		}
+		if (err != nil) != step.fails {
+			t.Errorf("step %d: error = %v, want one: %v", i, err, step.fails)
 		}
 	}
 }

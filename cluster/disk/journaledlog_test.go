@@ -93,6 +93,7 @@ func (w *journalWorld) check(t *rapid.T) {
 	if got, err := w.log.LastIndex(); err != nil || got != w.last {
 		t.Fatalf("last index = %d, %v, want %d", got, err, w.last)
 	}
+
 	for i := range w.last + 3 {
 		var got raft.Log
 		err := w.log.GetLog(i, &got)
@@ -103,9 +104,22 @@ func (w *journalWorld) check(t *rapid.T) {
 			}
 			continue
 		}
-		if err != nil || got.Index != i || got.Term != want.Term || got.Type != want.Type || !bytes.Equal(got.Data, want.Data) ||
-			!bytes.Equal(got.Extensions, want.Extensions) || !got.AppendedAt.Equal(want.AppendedAt) {
-			t.Fatalf("entry %d = %+v, %v, want %+v", i, got, err, want)
+
+		switch {
+		case err != nil:
+			t.Fatalf("entry %d: %v, want %+v", i, err, want)
+		case got.Index != i:
+			t.Fatalf("entry %d has index %d", i, got.Index)
+		case got.Term != want.Term:
+			t.Fatalf("term of entry %d = %d, want %d", i, got.Term, want.Term)
+		case got.Type != want.Type:
+			t.Fatalf("type of entry %d = %v, want %v", i, got.Type, want.Type)
+		case !bytes.Equal(got.Data, want.Data):
+			t.Fatalf("data of entry %d = %q, want %q", i, got.Data, want.Data)
+		case !bytes.Equal(got.Extensions, want.Extensions):
+			t.Fatalf("extensions of entry %d = %q, want %q", i, got.Extensions, want.Extensions)
+		case !got.AppendedAt.Equal(want.AppendedAt):
+			t.Fatalf("entry %d was appended at %v, want %v", i, got.AppendedAt, want.AppendedAt)
 		}
 	}
 }
@@ -142,6 +156,7 @@ func TestAJournaledLogLosesNothing(t *testing.T) {
 		defer os.RemoveAll(dir)
 		w := newJournalWorld(t, dir)
 		defer w.db.Close()
+
 		append := func(t *rapid.T) { w.store(t, w.entries(t, w.last+1, rapid.IntRange(1, 4).Draw(t, "n"))) }
 		t.Repeat(map[string]func(*rapid.T){
 			"append": append, "append more": append, "append again": append,
@@ -199,15 +214,18 @@ func TestADamagedJournalIsRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			entry := func(i uint64) *raft.Log { return &raft.Log{Index: i, Term: 1, Data: bytes.Repeat([]byte("x"), 100)} }
 			if err := errors.Join(log.StoreLog(entry(1)), log.renew(), log.StoreLog(entry(2)), log.StoreLog(entry(3))); err != nil {
 				t.Fatal(err)
 			}
+
 			file, err := os.OpenFile(log.path, os.O_RDWR, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer file.Close()
+
 			b := make([]byte, 1)
 			if _, err := file.ReadAt(b, at); err != nil {
 				t.Fatal(err)
@@ -216,6 +234,7 @@ func TestADamagedJournalIsRefused(t *testing.T) {
 			if _, err := file.WriteAt(b, at); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, err := openJournaledLog(db, dir); err == nil || !bytes.Contains([]byte(err.Error()), []byte(log.path+" is damaged")) {
 				t.Errorf("open = %v, want that the journal is damaged", err)
 			}

@@ -41,12 +41,14 @@ func TestS22_ALostJournal(t *testing.T) {
 		wantLost(t, dir, journal, (*Stores).ForgetLostFile)
 		wantLost(t, dir, "", nil)
 	})
+
 	t.Run("is not one that the node has removed", func(t *testing.T) {
 		dir, _ := crashed(t)
 		wantLost(t, dir, "", nil)
 		wantLost(t, dir, "", func(s *Stores) error { return s.journaled.renew() })
 		wantLost(t, dir, "", nil)
 	})
+
 	t.Run("is not one that an earlier release has removed", func(t *testing.T) {
 		dir, journal := crashed(t)
 		old, err := raftboltdb.NewBoltStore(filepath.Join(dir, logName))

@@ -39,6 +39,7 @@ func TestNotesSurviveAPowerCut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
 	stores := &Stores{Progress: newNotesFile(dir)}
+
 	var before Progress
 	var old []byte
 	for i := range uint64(40) {
@@ -46,14 +47,20 @@ func TestNotesSurviveAPowerCut(t *testing.T) {
 		if err := stores.SaveProgress(next, false); err != nil {
 			t.Fatal(err)
 		}
+
 		written, err := os.ReadFile(filepath.Join(dir, "notes"))
-		if err != nil || (i > 0 && len(written) != len(old)) {
-			t.Fatalf("the file has %d bytes after %d (%v)", len(written), len(old), err)
+		if err != nil {
+			t.Fatalf("read the file after save %d: %v", i+1, err)
 		}
+		if i > 0 && len(written) != len(old) {
+			t.Fatalf("after save %d the file has %d bytes, want %d as before", i+1, len(written), len(old))
+		}
+
 		for range 10 {
 			if i == 0 {
 				break // the file is created at once
 			}
+
 			const sector = 512
 			left := bytes.Clone(old)
 			for at := 0; at < len(left); at += sector {
@@ -61,10 +68,12 @@ func TestNotesSurviveAPowerCut(t *testing.T) {
 					copy(left[at:at+sector], written[at:])
 				}
 			}
+
 			if got := progressIn(t, left); !reflect.DeepEqual(got, before) && !reflect.DeepEqual(got, next) {
 				t.Fatalf("save %d was cut: got the progress of %d", i+1, got.Committed)
 			}
 		}
+
 		before, old = next, written
 	}
 }
@@ -94,23 +103,28 @@ func TestNotesOfEarlierReleases(t *testing.T) {
 		}
 		return stores
 	}
+
 	expect("without a file", Progress{})
+
 	earlierSave(t, path, known(1, 2))
 	earlierSave(t, path, known(2, 1))
 	at := uint64(2)
 	for saves := range 5 { // the earlier release finds either record to be the newer one
 		stores := expect("after the earlier release", known(at, 1))
+
 		for range saves {
 			at++
 			if err := stores.SaveProgress(known(at, 1), false); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		at++
 		if err := stores.SaveProgress(known(at, 3), true); err != nil { // a node that stops
 			t.Fatal(err)
 		}
 		expect("after this release", known(at, 3))
+
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -120,6 +134,7 @@ func TestNotesOfEarlierReleases(t *testing.T) {
 		if err := json.NewDecoder(bytes.NewReader(text)).Decode(&read); err != nil || !reflect.DeepEqual(read, known(at, 3)) {
 			t.Errorf("the earlier release reads the progress of %d, %v, want that of %d", read.Committed, err, at)
 		}
+
 		at++
 		earlierSave(t, path, known(at, 1))
 	}

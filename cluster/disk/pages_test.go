@@ -21,6 +21,7 @@ func editLog(t *testing.T, path string, change func(logs *bbolt.Bucket) error) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	err = db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range []string{"conf", "logs"} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
@@ -66,6 +67,7 @@ func TestS22_ADamagedEntry(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var entries []*raft.Log
 			for _, i := range []uint64{1, 2, 3, 99, 100, 101} {
 				entries = append(entries, &raft.Log{Index: i, Term: 1, Data: []byte("text")})
@@ -73,16 +75,19 @@ func TestS22_ADamagedEntry(t *testing.T) {
 			if err := errors.Join(s.Log.StoreLogs(entries), s.Close()); err != nil {
 				t.Fatal(err)
 			}
+
 			if s, err = Open(dir, slog.New(slog.DiscardHandler)); err != nil {
 				t.Fatalf("a log without damage: %v", err)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
+
 			path := filepath.Join(dir, "raft.db")
 			editLog(t, path, func(logs *bbolt.Bucket) error {
 				return logs.Put(binary.BigEndian.AppendUint64(nil, index), []byte{0xc1})
 			})
+
 			s, err = Open(dir, slog.New(slog.DiscardHandler))
 			if err == nil {
 				s.Close()

@@ -48,13 +48,18 @@ func TestRaftAppendsNothingThatLooksLikeAPlaceholder(t *testing.T) {
 		r, err := raft.NewRaft(rc, &raft.MockFSM{}, s.Log, s.Stable, s.Snapshots, transport)
 		must(t, err)
 		defer func() { must(t, r.Shutdown().Error()) }()
+
 		must(t, r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: rc.LocalID, Address: addr}}}).Error())
 		<-r.LeaderCh()
 		synctest.Wait()
+
 		var first raft.Log
 		must(t, s.Log.GetLog(r.LastIndex(), &first))
-		if first.Type != raft.LogNoop || isPlaceholder(&first) {
-			t.Errorf("the leader's first entry is %+v, want an empty one that is no placeholder", first)
+		if first.Type != raft.LogNoop {
+			t.Errorf("type of the leader's first entry = %v, want %v", first.Type, raft.LogNoop)
+		}
+		if isPlaceholder(&first) {
+			t.Errorf("the leader's first entry is %+v, want one that is no placeholder", first)
 		}
 	})
 }
@@ -71,13 +76,20 @@ func TestRaftNamesSnapshotFilesAsExpected(t *testing.T) {
 			}
 		}
 	}
+
 	sink, err := files.store.Create(raft.SnapshotVersionMax, 30, 5, raft.Configuration{}, 1, nil)
 	must(t, err)
 	wantFilesIn(sink.ID() + unfinishedSuffix)
 	must(t, sink.Close())
 	wantFilesIn(sink.ID())
-	if meta, err := files.readMeta(sink.ID()); err != nil || meta.Index != 30 || meta.Term != 5 {
-		t.Errorf("snapshot %s: got %+v (%v), want index 30 and term 5", sink.ID(), meta, err)
+
+	switch meta, err := files.readMeta(sink.ID()); {
+	case err != nil:
+		t.Errorf("read the metadata of snapshot %s: %v", sink.ID(), err)
+	case meta.Index != 30:
+		t.Errorf("index of snapshot %s = %d, want 30", sink.ID(), meta.Index)
+	case meta.Term != 5:
+		t.Errorf("term of snapshot %s = %d, want 5", sink.ID(), meta.Term)
 	}
 }
 

@@ -54,12 +54,21 @@ func TestL9_RaftKnowsTheEndOfItsLog(t *testing.T) {
 			var stopped error
 			l := &raftLog{LogStore: &tt.disk, snapshots: raft.NewInmemSnapshotStore(), stop: func(err error) { stopped = err }}
 			l.running.Store(true)
+
 			err := l.DeleteRange(4, 5)
 			if err == nil {
 				err = l.StoreLogs(testEntries(4, 4, 2))
 			}
-			if last, _ := l.LastIndex(); last != tt.last || (err == nil) != (last == 4) || errors.Is(stopped, syscall.EIO) != tt.stopped {
-				t.Errorf("got last index %d, error %v and stop %v, want %d and stopped: %v", last, err, stopped, tt.last, tt.stopped)
+
+			last, _ := l.LastIndex()
+			if last != tt.last {
+				t.Errorf("last index = %d, want %d", last, tt.last)
+			}
+			if (err == nil) != (last == 4) {
+				t.Errorf("error = %v with last index %d, want none exactly if that is 4", err, last)
+			}
+			if errors.Is(stopped, syscall.EIO) != tt.stopped {
+				t.Errorf("reason to stop = %v, want a stop with EIO: %v", stopped, tt.stopped)
 			}
 		})
 	}

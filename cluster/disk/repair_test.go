@@ -80,8 +80,11 @@ func (f *follower) mustAppend(prev, prevTerm, commit uint64, entries ...*raft.Lo
 		Entries: entries, LeaderCommitIndex: commit}
 	f.PrepareAppend(req)
 	var resp raft.AppendEntriesResponse
-	if err := f.from.AppendEntries("follower", "follower", req, &resp); err != nil || !resp.Success {
-		f.t.Fatalf("the entries after %d were refused (%v)", prev, err)
+	if err := f.from.AppendEntries("follower", "follower", req, &resp); err != nil {
+		f.t.Fatalf("append the entries after %d: %v", prev, err)
+	}
+	if !resp.Success {
+		f.t.Fatalf("the entries after %d were refused", prev)
 	}
 }
 
@@ -129,6 +132,7 @@ func TestS1_NoEntryFromBeforeAReceivedSnapshotStays(t *testing.T) {
 			if !crash && strings.HasSuffix(name, "gap") {
 				continue // such a log does not start without the snapshot
 			}
+
 			t.Run(fmt.Sprint(name, ", crash ", crash), func(t *testing.T) {
 				dir := t.TempDir()
 				s := mustOpen(t, dir)
@@ -136,6 +140,7 @@ func TestS1_NoEntryFromBeforeAReceivedSnapshotStays(t *testing.T) {
 					storeSnapshot(t, s, 4, 2, "snapshot")
 				}
 				must(t, s.Log.StoreLogs(tt.log), s.Close())
+
 				f := mustStartFollower(t, dir)
 				if !crash {
 					must(t, f.install(4, 2, "snapshot"))
@@ -143,6 +148,7 @@ func TestS1_NoEntryFromBeforeAReceivedSnapshotStays(t *testing.T) {
 				if got := f.entries(); got != tt.want {
 					t.Errorf("got the log %q, want %q", got, tt.want)
 				}
+
 				f.mustAppend(4, 2, 6) // the leader has committed more than it sends
 				f.mustAppend(4, 2, 0, command(5, 3), command(6, 3))
 				f.mustAppend(4, 2, 5, command(5, leaderTerm)) // another conflict right after the snapshot
@@ -180,7 +186,7 @@ func TestASnapshotThatCannotBeLoadedLeavesTheLog(t *testing.T) {
 		t.Errorf("got the log %q, want %q", got, want)
 	}
 	if list, err := f.Snapshots.List(); err != nil || len(list) > 0 {
-		t.Errorf("the node would offer %v (%v)", list, err)
+		t.Errorf("the node would offer %v (%v), want no snapshot", list, err)
 	}
 }
 
@@ -216,8 +222,12 @@ func TestARecoveryAppliesNoEntriesOfAnEarlierTerm(t *testing.T) {
 	must(t, s.Log.StoreLogs(testEntries(1, 6, 1)))
 	rc, state := raft.DefaultConfig(), textState{make(chan string, 100)}
 	rc.LocalID, rc.Logger = "n1", hclog.NewNullLogger()
+
 	err = s.Recover(rc, state, nil, raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}})
-	if err == nil || !strings.Contains(err.Error(), "unsupported") || len(state.texts) != 1 { // this state takes no snapshots
-		t.Errorf("got %v, and %d entries were applied", err, len(state.texts)-1)
+	if err == nil || !strings.Contains(err.Error(), "unsupported") { // this state takes no snapshots
+		t.Errorf("recover: got %v, want an error with \"unsupported\"", err)
+	}
+	if len(state.texts) != 1 {
+		t.Errorf("%d entries were applied, want none", len(state.texts)-1)
 	}
 }

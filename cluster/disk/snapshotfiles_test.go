@@ -135,9 +135,14 @@ func TestS22_ADamagedSnapshotAtTheStart(t *testing.T) {
 			t.Run(name+", "+file, func(t *testing.T) {
 				dir, newest := withSnapshots(t, tt.first, tt.at...)
 				must(t, os.Truncate(filepath.Join(newest, file), 5))
+
 				f, err := startFollower(t, dir)
-				if _, missing := os.Stat(newest); (err == nil) != tt.starts || (missing != nil) != tt.starts {
-					t.Fatalf("start: %v; the snapshot: %v", err, missing)
+				_, missing := os.Stat(newest)
+				if (err == nil) != tt.starts {
+					t.Fatalf("start: got %v, want it to start: %v", err, tt.starts)
+				}
+				if (missing != nil) != tt.starts {
+					t.Fatalf("look for the damaged snapshot: got %v, want it gone: %v", missing, tt.starts)
 				}
 				if !tt.starts {
 					if !strings.Contains(err.Error(), newest+" is damaged ("+file) {
@@ -145,13 +150,19 @@ func TestS22_ADamagedSnapshotAtTheStart(t *testing.T) {
 					}
 					return
 				}
-				if f.SnapshotDamaged(5) || !f.SnapshotDamaged(6) {
-					t.Error("a new snapshot is not due from the index of the damaged one")
+
+				if f.SnapshotDamaged(5) {
+					t.Error("a new snapshot is due at index 5, before that of the damaged one")
 				}
+				if !f.SnapshotDamaged(6) {
+					t.Error("no new snapshot is due at index 6, that of the damaged one")
+				}
+
 				storeSnapshot(t, f.Stores, 7, 1, "new")
 				if f.SnapshotDamaged(7) {
 					t.Error("another snapshot is due")
 				}
+
 				aside := filepath.Join(dir, setAsideName, file)
 				_, before := os.Stat(aside)
 				must(t, before, f.SetCleared(1, ""))

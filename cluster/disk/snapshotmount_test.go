@@ -16,9 +16,13 @@ func TestASnapshotIsSetAsideFromAMountOfItsOwn(t *testing.T) {
 	harness.SmallDisk(t, filepath.Join(dir, snapshotsName), "1m")
 	s := mustOpen(t, dir)
 	defer s.Close()
+
 	must(t, s.files.setAside(storeSnapshot(t, s, 3, 1, "damaged"), errors.New("a test")))
 	kept, err := os.ReadFile(filepath.Join(dir, setAsideName, stateName))
-	if left, _ := os.ReadDir(filepath.Join(dir, snapshotsName)); string(kept) != "damaged" || len(left) > 0 {
-		t.Errorf("%q is set aside (%v), and %v is left", kept, err, left)
+	if string(kept) != "damaged" {
+		t.Errorf("%q is set aside (%v), want \"damaged\"", kept, err)
+	}
+	if left, _ := os.ReadDir(filepath.Join(dir, snapshotsName)); len(left) > 0 {
+		t.Errorf("%v is left among the snapshots, want nothing", left)
 	}
 }

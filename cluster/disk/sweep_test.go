@@ -25,10 +25,12 @@ func TestS22_DamagedPages(t *testing.T) {
 	if err := probeLog(path); err != nil {
 		t.Fatalf("a log without damage: %v", err)
 	}
+
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const sector = 512
 	page := os.Getpagesize()
 	pages := len(whole) / page
@@ -68,6 +70,7 @@ func TestS22_DamagedPages(t *testing.T) {
 				if err := os.WriteFile(file, b, 0o600); err != nil {
 					t.Fatal(err)
 				}
+
 				if err := probeLog(file); err != nil {
 					found++
 					if !strings.Contains(err.Error(), file+" is damaged") {
@@ -77,6 +80,7 @@ func TestS22_DamagedPages(t *testing.T) {
 				}
 				editLog(t, file, replaceEntries)
 			}
+
 			if found == 0 {
 				t.Error("no damage was found")
 			}
@@ -93,17 +97,20 @@ func TestS22_EveryByteOfTheDatabase(t *testing.T) {
 	fill(t, s.Log, s.Stable, 5, 10)
 	want, err := content(s.Log, s.Stable)
 	must(t, err, s.Close())
+
 	path := filepath.Join(dir, logName)
 	whole, err := os.ReadFile(path)
 	must(t, err)
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	must(t, err)
 	defer file.Close()
+
 	rng, refused := rand.New(rand.NewPCG(1, 2)), 0
 	for at, b := range whole {
 		if len(bytes.Trim(whole[max(at-8, 0):min(at+8, len(whole))], "\x00")) == 0 {
 			continue // most of each page is empty
 		}
+
 		_, err := file.WriteAt([]byte{b ^ 1<<rng.IntN(8)}, int64(at))
 		must(t, err)
 		if got, err := readChecked(path); err != nil {
@@ -114,9 +121,11 @@ func TestS22_EveryByteOfTheDatabase(t *testing.T) {
 		} else if got != want {
 			t.Errorf("byte %d: got\n%swant\n%s", at, got, want)
 		}
+
 		_, err = file.WriteAt([]byte{b}, int64(at))
 		must(t, err)
 	}
+
 	if refused < 1000 {
 		t.Errorf("only %d changes were refused", refused)
 	}
@@ -146,14 +155,23 @@ func TestS22_EveryBitOfMeta(t *testing.T) {
 	must(t, err)
 	s, err := openSnapshots(dir, quiet)
 	must(t, err)
+
 	for bit := range 8 * len(whole) {
 		changed := bytes.Clone(whole)
 		changed[bit/8] ^= 1 << (bit % 8)
 		must(t, os.WriteFile(path, changed, 0o600))
 		clear(s.damaged)
+
 		list, err := s.List()
-		if err != nil || len(list) != 2 || list[0].Index != 6 || s.verify(list[0].ID) == nil {
-			t.Fatalf("%s is accepted, or the list is %v, %v", changed, list, err)
+		switch {
+		case err != nil:
+			t.Fatalf("list with %s: %v", changed, err)
+		case len(list) != 2:
+			t.Fatalf("list with %s = %v, want two snapshots", changed, list)
+		case list[0].Index != 6:
+			t.Fatalf("index of the newest snapshot with %s = %d, want 6", changed, list[0].Index)
+		case s.verify(list[0].ID) == nil:
+			t.Fatalf("%s is accepted", changed)
 		}
 	}
 }

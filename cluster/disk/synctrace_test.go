@@ -31,9 +31,11 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 		appendAndReport(t, dir)
 		return
 	}
+
 	if out, err := exec.Command("strace", "-qq", "-f", "-e", "trace=fdatasync", "true").CombinedOutput(); err != nil {
 		t.Fatalf("this test needs a working strace (scripts/deps.sh installs it): %v %s", err, out)
 	}
+
 	dir := t.TempDir()
 	trace := filepath.Join(dir, "trace")
 	cmd := exec.Command("strace", "-qq", "-f", "-e", "trace=openat,pwrite64,fdatasync,fsync,write", "-e", "signal=none", "-o", trace,
@@ -42,10 +44,12 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("append under strace: %v\n%s", err, out)
 	}
+
 	text, err := os.ReadFile(trace)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	acknowledged, syncs := 0, 0
 	var journal *regexp.Regexp // a write to the journal, which the kernel syncs because of how the file was opened
 	lines := bufio.NewScanner(bytes.NewReader(text))
@@ -67,6 +71,7 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 			syncs = 0
 		}
 	}
+
 	if acknowledged != 2*appends+1 {
 		t.Errorf("saw %d writes answered, want %d:\n%s", acknowledged, 2*appends+1, text)
 	}
