@@ -53,13 +53,17 @@ func TestGossipAddresses(t *testing.T) {
 			t.Errorf("%s: %v", tt.bind, err)
 			continue
 		}
+
 		bind := net.JoinHostPort(mc.BindAddr, strconv.Itoa(mc.BindPort))
 		advertise := net.JoinHostPort(mc.AdvertiseAddr, strconv.Itoa(mc.AdvertisePort))
-		if bind != tt.wantBind || advertise != tt.wantAdvertise {
-			t.Errorf("%s with %q: got %s, told to others %s; want %s, %s",
-				tt.bind, tt.advertise, bind, advertise, tt.wantBind, tt.wantAdvertise)
+		if bind != tt.wantBind {
+			t.Errorf("%s with %q: binds to %s, want %s", tt.bind, tt.advertise, bind, tt.wantBind)
+		}
+		if advertise != tt.wantAdvertise {
+			t.Errorf("%s with %q: tells others %s, want %s", tt.bind, tt.advertise, advertise, tt.wantAdvertise)
 		}
 	}
+
 	cfg := Config{Dialer: dialtest.New(t), Bind: "127.0.0.1:8301", Advertise: "0.0.0.0:8301", Log: slog.New(slog.DiscardHandler)}
 	if err := cfg.setAddresses(memberlist.DefaultLANConfig()); err == nil {
 		t.Error("telling others 0.0.0.0: got no error")

@@ -28,15 +28,21 @@ func TestKnownNodesAreResolvedAndReachedThroughTheDialer(t *testing.T) {
 		return d
 	}
 	first, second := open("n1"), open("n2")
+
 	if err := second.join(t.Context(), []string{"unknown.test:1"}); !errors.As(err, new(*net.DNSError)) {
 		t.Errorf("an unknown name: got %v, want a DNS error", err)
 	}
+
 	if err := second.join(t.Context(), []string{"unknown.test:1", fmt.Sprint("seeds.test:", first.list.LocalNode().Port)}); err != nil {
 		t.Fatal(err)
 	}
-	if alive, dials := second.Alive(), dialer.dials.Load(); alive != 2 || dials < 2 {
-		t.Errorf("got %d nodes after %d connections, want 2 after one to each address", alive, dials)
+	if alive := second.Alive(); alive != 2 {
+		t.Errorf("got %d nodes, want 2", alive)
 	}
+	if dials := dialer.dials.Load(); dials < 2 {
+		t.Errorf("got %d connections, want one to each of the two addresses", dials)
+	}
+
 	dialer.SetHost("seeds.test")
 	if err := second.join(t.Context(), []string{fmt.Sprint("seeds.test:", first.list.LocalNode().Port)}); err != nil {
 		t.Errorf("a name that no longer resolves: %v", err)

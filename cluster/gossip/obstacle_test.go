@@ -41,8 +41,11 @@ func TestANodeSaysWhyItCannotJoinAnAddressThatResponds(t *testing.T) {
 		if err := d.join(t.Context(), []string{address(d), c.address}); err != nil {
 			t.Fatal(err)
 		}
-		if got := d.Obstacle(); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s: got %q, want %q", c.what, got, c.want)
+		switch got := d.Obstacle(); {
+		case !strings.HasPrefix(got, c.want):
+			t.Errorf("%s: obstacle = %q, want it to begin with %q", c.what, got, c.want)
+		case (got == "") != (c.want == ""):
+			t.Errorf("%s: obstacle = %q, want none", c.what, got)
 		}
 	}
 }

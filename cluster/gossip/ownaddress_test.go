@@ -35,8 +35,10 @@ func TestLoopbackIsAdvertisedOnlyOnPurpose(t *testing.T) {
 	} {
 		mc, err := Config{Bind: c.bind, Advertise: c.advertise, PeerAddr: c.peer, Known: []string{"n1.test:2", c.other},
 			Dialer: routed{Dialer: dialer}, Log: slog.New(slog.DiscardHandler)}.memberlist()
-		if err != nil || mc.AdvertiseAddr != c.want {
-			t.Errorf("got %q, %v for %+v", mc.AdvertiseAddr, err, c)
+		if err != nil {
+			t.Errorf("%+v: %v", c, err)
+		} else if mc.AdvertiseAddr != c.want {
+			t.Errorf("%+v: advertised address = %q, want %q", c, mc.AdvertiseAddr, c.want)
 		}
 	}
 }
@@ -61,7 +63,8 @@ func TestANodeWithoutAnAddressStartsOnlyIfItIsAlone(t *testing.T) {
 		{[]string{"n1.test:2"}, nil},
 		{nil, nil},
 	} {
-		_, err := Config{Bind: "0.0.0.0:2", Advertise: "n1.test:2", Known: c.known, Dialer: dialer, Log: slog.New(slog.DiscardHandler)}.memberlist()
+		_, err := Config{Bind: "0.0.0.0:2", Advertise: "n1.test:2", Known: c.known, Dialer: dialer,
+			Log: slog.New(slog.DiscardHandler)}.memberlist()
 		if !errors.Is(err, c.want) {
 			t.Errorf("with the known nodes %q: got %v, want %v", c.known, err, c.want)
 		}
