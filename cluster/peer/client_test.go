@@ -51,12 +51,14 @@ func TestACallIsMadeAgainOnlyIfNothingWasSent(t *testing.T) {
 						}
 					}
 				}()
+
 				if dials <= test.broken {
 					return closing{here, test.takes}, nil
 				}
 				return here, nil
 			}, time.Now)
 			defer c.Close()
+
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			resp, err := c.Call(ctx, Addr{ID: "b", Addr: "b:1"}, VerbClock, []byte("what time is it"))
@@ -64,8 +66,9 @@ func TestACallIsMadeAgainOnlyIfNothingWasSent(t *testing.T) {
 				t.Errorf("%d connections, want %d", dials, test.dials)
 			}
 			if test.answered && (err != nil || string(resp) != "what time is it") {
-				t.Errorf("got %q, %v", resp, err)
+				t.Errorf("got %q, %v, want the request's echo", resp, err)
 			}
+
 			var refused *lease.Error
 			if !test.answered && (!errors.As(err, &refused) || refused.Code != lease.Unavailable) {
 				t.Errorf("got %q, %v, want that there was no answer", resp, err)
@@ -98,16 +101,22 @@ func TestAShortCallLeavesItsConnectionToTheNext(t *testing.T) {
 			return here, nil
 		}, time.Now)
 		defer c.Close()
+
 		call := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			_, err := c.Call(ctx, Addr{ID: "b", Addr: "b:1"}, VerbStats, nil)
 			return err
 		}
+
 		_ = call()
-		if err := call(); err != nil || dials.Load() != 1 {
-			t.Errorf("the second call: %v, over %d connections, want an answer over the first", err, dials.Load())
+		if err := call(); err != nil {
+			t.Errorf("the second call: %v, want an answer", err)
 		}
+		if dials.Load() != 1 {
+			t.Errorf("%d connections after the second call, want only the first", dials.Load())
+		}
+
 		pause.Store(int64(time.Hour))
 		for range minSilence/limit + 2 {
 			if call() == nil {
@@ -137,12 +146,14 @@ func TestAHastyCallFailsAlone(t *testing.T) {
 			return here, nil
 		}, time.Now)
 		defer c.Close()
+
 		call := func(limit time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			_, err := c.Call(ctx, Addr{ID: "b", Addr: "b:1"}, VerbStats, nil)
 			return err
 		}
+
 		patient := make(chan error)
 		go func() { patient <- call(5 * time.Second) }()
 		time.Sleep(100 * time.Millisecond)
@@ -167,13 +178,18 @@ func TestAMessageThatIsTooLargeFailsAlone(t *testing.T) {
 		return here, nil
 	}, time.Now)
 	defer c.Close()
+
 	for _, size := range []int{MaxBody + 1, MaxBody/2 + 1} {
 		if _, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, size)); lease.CodeOf(err) != lease.TooLarge {
 			t.Errorf("a call of %d bytes: got %v, want %v", size, err, lease.TooLarge)
 		}
 	}
+
 	resp, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, MaxBody/2))
-	if err != nil || len(resp) != MaxBody || dials.Load() != 1 {
-		t.Errorf("got %d bytes, %v, on connection %d; want %d on the first", len(resp), err, dials.Load(), MaxBody)
+	if err != nil || len(resp) != MaxBody {
+		t.Errorf("got %d bytes, %v; want %d", len(resp), err, MaxBody)
+	}
+	if dials.Load() != 1 {
+		t.Errorf("%d connections, want only the first", dials.Load())
 	}
 }

@@ -102,6 +102,7 @@ func TestDiallingWithoutDNS(t *testing.T) {
 		n.reaches(n.n2)
 		n.record = ""
 	}
+
 	for name, run := range map[string]func(n *namedPeer){
 		"the last address is used": func(n *namedPeer) {
 			workOnce(n)
@@ -115,6 +116,7 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			n.reaches(nil)
 			n.listen("n3", n.hosts.Host("b"))
 			n.reaches(nil)
+
 			moved := n.listen("n2", n.hosts.Host("c"))
 			n.record, n.delay = moved.Addr(), time.Second
 			n.reaches(moved)
@@ -160,10 +162,14 @@ func TestDiallingWithoutDNS(t *testing.T) {
 			n.setGossipIP(hostOf(n.listen("n3", n.hosts.Host("c")).Addr()))
 			n.hosts.Cut("a", "c")
 			n.n2.Close()
+
 			ctx, cancel := context.WithTimeout(n.t.Context(), DialLimit)
 			defer cancel()
-			if _, err := n.n1.Dial(ctx, byName, ProtoCall); !errors.Is(err, syscall.ECONNREFUSED) || ctx.Err() != nil {
-				n.t.Errorf("got %v (%v), want a refusal before the deadline", err, ctx.Err())
+			if _, err := n.n1.Dial(ctx, byName, ProtoCall); !errors.Is(err, syscall.ECONNREFUSED) {
+				n.t.Errorf("dial: got %v, want a refusal", err)
+			}
+			if ctx.Err() != nil {
+				n.t.Errorf("the dial lasted until %v, want it to end before the deadline", ctx.Err())
 			}
 		},
 		"gossip finds a node that was never dialled, but does not vouch for its name": func(n *namedPeer) {

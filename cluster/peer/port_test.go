@@ -31,9 +31,11 @@ func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer p.Close()
+
 		const capacity = 2
 		p.limits[forwarded] = capacity
 		p.Serve(nil)
+
 		dial := func() net.Conn {
 			conn, err := p.DialAt(t.Context(), Addr{ID: "n1", Addr: p.Addr()}, ProtoHTTP)
 			if err != nil {
@@ -42,12 +44,14 @@ func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 			t.Cleanup(func() { conn.Close() })
 			return conn
 		}
+
 		for range capacity {
 			dial()
 			if _, err := p.HTTP().Accept(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		conn := dial()
 		conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 		if _, err := conn.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
