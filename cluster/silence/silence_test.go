@@ -71,6 +71,7 @@ func (n *node) freeze() time.Duration {
 
 func TestWhenALeaderCountsAsSilent(t *testing.T) {
 	const soon, never = 260 * ms, 0
+
 	for _, c := range []struct {
 		name   string
 		before func(n *node)
@@ -126,15 +127,20 @@ func TestAStarvedNodeRestsAndRecovers(t *testing.T) {
 	n := newNode()
 	n.hear(5 * time.Second)
 	usual := n.Next()
+
 	n.step(usual+60*ms, true)
 	if n.Next() <= usual {
 		t.Errorf("after a stall, the next sample is due in %v, want a rest", n.Next())
 	}
+
 	for end := n.now.At.Add(2 * time.Minute); n.now.At.Before(end); {
 		n.step(n.Next(), true)
 	}
-	if n.Next() != usual || n.Limit() != silence.MinLimit {
-		t.Errorf("two minutes later: a sample in %v and a limit of %v, want both as at first", n.Next(), n.Limit())
+	if n.Next() != usual {
+		t.Errorf("two minutes later: the next sample is due in %v, want %v as at first", n.Next(), usual)
+	}
+	if n.Limit() != silence.MinLimit {
+		t.Errorf("two minutes later: limit = %v, want %v as at first", n.Limit(), silence.MinLimit)
 	}
 }
 
@@ -150,11 +156,16 @@ func TestAnIdleFollowerTakesFewSamplesAndDecidesAsSoon(t *testing.T) {
 			}
 			n.step(wait, false)
 		}
+
 		for n.verdict != silence.Silent && n.now.At.Sub(n.now.Contact) < timeout {
 			n.step(n.Next(), false)
 		}
-		if after := n.now.At.Sub(n.now.Contact); samples > 15*60 || after > silence.MinLimit+silence.Interval {
-			t.Errorf("seed %d: %d samples a second, and silent after %v; want at most 15 and 270ms", seed, samples/60, after)
+
+		if samples > 15*60 {
+			t.Errorf("seed %d: %d samples a second, want at most 15", seed, samples/60)
+		}
+		if after := n.now.At.Sub(n.now.Contact); after > silence.MinLimit+silence.Interval {
+			t.Errorf("seed %d: silent after %v, want at most 270ms", seed, after)
 		}
 	}
 }
@@ -163,6 +174,7 @@ func TestAnIdleFollowerTakesFewSamplesAndDecidesAsSoon(t *testing.T) {
 // only what was learned protects it.
 func TestAWorkingLeaderIsNeverSilent(t *testing.T) {
 	upTo := func(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
+
 	for name, play := range map[string]func(*rand.Rand) (gap, late time.Duration){
 		"a delay of 200 ms": func(rng *rand.Rand) (gap, late time.Duration) { return 140*ms + upTo(rng, 160*ms), 0 },
 		"a loss of 30 %": func(rng *rand.Rand) (gap, late time.Duration) {

@@ -49,6 +49,7 @@ func TestAnInterruptedWriteCountsWhatWasSent(t *testing.T) {
 	direct, plain := pair(t)
 	text := make([]byte, 32<<20)
 	rand.NewChaCha8([32]byte{}).Read(text)
+
 	first := make([]byte, 1<<20)
 	read := make(chan error, 1)
 	go func() {
@@ -58,10 +59,15 @@ func TestAnInterruptedWriteCountsWhatWasSent(t *testing.T) {
 	if err := plain.SetReadBuffer(256 << 10); err != nil {
 		t.Fatal(err)
 	}
+
 	n, err := direct.Write(text)
-	if failed := <-read; failed != nil || !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("got %v and %v, want a time-out of the write", err, failed)
+	if failed := <-read; failed != nil {
+		t.Fatalf("read the beginning and set the deadline: %v (the write: %v)", failed, err)
 	}
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("write: got %v, want a time-out", err)
+	}
+
 	direct.Close()
 	if rest, err := io.ReadAll(plain); err != nil || !bytes.Equal(append(first, rest...), text[:n]) {
 		t.Errorf("got %d bytes and %v, want the first %d", len(first)+len(rest), err, n)
@@ -73,10 +79,19 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 	check := func(op string, call func([]byte) (int, error), want error) {
 		t.Helper()
 		n, err := call(make([]byte, 1))
-		if e, ok := err.(*net.OpError); n != 0 || !ok || e.Op != op || !errors.Is(err, want) {
-			t.Errorf("%s: got %d, %v, want %v", op, n, err, want)
+		if n != 0 {
+			t.Errorf("%s: got %d bytes, want 0", op, n)
+		}
+		switch e, ok := err.(*net.OpError); {
+		case !ok:
+			t.Errorf("%s: got %v of type %T, want a *net.OpError", op, err, err)
+		case e.Op != op:
+			t.Errorf("%s: the error names the operation %q, want %q", op, e.Op, op)
+		case !errors.Is(err, want):
+			t.Errorf("%s: got %v, want %v", op, err, want)
 		}
 	}
+
 	plain.SetLinger(0)
 	plain.Close()
 	check("read", direct.Read, syscall.ECONNRESET)

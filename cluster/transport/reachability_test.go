@@ -29,7 +29,9 @@ func TestL9_EntriesWaitForANodesReturn(t *testing.T) {
 				}
 			}
 		}
+
 		want(wait(), 0)
+
 		for range 3 { // the node goes away repeatedly
 			a.record("n1", true)
 			a.record("n2", true)
@@ -41,8 +43,10 @@ func TestL9_EntriesWaitForANodesReturn(t *testing.T) {
 			want(waited, 20*time.Second)
 			want(wait(), 0)
 		}
+
 		a.record("n2", true)
 		want(wait(), returnLimit)
+
 		waited := wait()
 		time.Sleep(time.Second)
 		a.end()
