@@ -32,6 +32,7 @@ func TestAnAddressIsRecordedWhenItWasReached(t *testing.T) {
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
 		right := addresses(t, leader)
+
 		slipped := others(c, leader.ID())
 		for _, id := range slipped {
 			slips[id] = c.NewAddr()
@@ -39,6 +40,7 @@ func TestAnAddressIsRecordedWhenItWasReached(t *testing.T) {
 			c.Restart(id)
 			mustGet(t, c.Node(id), "p", "text")
 		}
+
 		// Whichever node leads now, including one with a mistake itself, must keep all old addresses, since nothing answers at the
 		// new ones.
 		for range 3 {
@@ -50,6 +52,7 @@ func TestAnAddressIsRecordedWhenItWasReached(t *testing.T) {
 				t.Errorf("%s is recorded at %s, where nobody answers, want %s", id, addr, right[id])
 			}
 		}
+
 		for _, id := range slipped {
 			delete(slips, id)
 			c.Stop(id)

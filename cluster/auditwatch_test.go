@@ -50,6 +50,7 @@ func TestAuditHandOverToAnEarlierRelease(t *testing.T) {
 				cfg.Audit = auditFails(fails.Load)
 			}
 		}})
+
 		time.Sleep(5 * time.Second)
 		if leader := c.WaitLeader(); leader.ID() != "n1" {
 			if err := leader.StepDown(within(t, 5*time.Second)); err != nil {
@@ -57,16 +58,21 @@ func TestAuditHandOverToAnEarlierRelease(t *testing.T) {
 			}
 		}
 		newer := c.WaitLeaderOtherThan("n2")
+
 		problems["n2"].Report(health.AuditFails, "", errors.New("no space"))
 		fails.Store(true)
 		time.Sleep(10 * time.Second)
 		if !newer.IsLeader() {
 			t.Fatal("a member that reports audit_fails has taken over")
 		}
+
 		problems["n2"].Report(health.AuditFails, "", nil)
 		time.Sleep(10 * time.Second)
-		if newer.IsLeader() || newer.Health().Healthy {
-			t.Errorf("leads: %t, healthy: %t, want neither", newer.IsLeader(), newer.Health().Healthy)
+		if newer.IsLeader() {
+			t.Error("the node whose audit fails still leads, want it to have handed over")
+		}
+		if newer.Health().Healthy {
+			t.Error("the node whose audit fails is healthy, want it unhealthy")
 		}
 	})
 }

@@ -20,9 +20,12 @@ func TestTheFirstCheckDoesNotWaitForAFrozenMember(t *testing.T) {
 		view := &autopilotView{duty: &autopilotDuty{peers: &peers{raft: new(raft.Raft)}, stats: frozen}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		stats := view.FetchServerStats(ctx, map[raft.ServerID]*autopilot.Server{"n1": {ID: "n1", IsLeader: true}})
-		if ctx.Err() != nil || stats["n1"].LastContact != unreachable {
-			t.Errorf("the check ended with %v and %+v, want it to end by itself and find the member unreachable", ctx.Err(), stats["n1"])
+		if ctx.Err() != nil {
+			t.Errorf("the check ended with %v, want it to end by itself", ctx.Err())
+		} else if stats["n1"].LastContact != unreachable {
+			t.Errorf("the check found %+v, want the member unreachable", stats["n1"])
 		}
 	})
 }

@@ -26,14 +26,19 @@ func TestBootstrapServers(t *testing.T) {
 			[]gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 3, false), node("d", 0, false)}, "a b c"},
 		{"nobody", nil, ""},
 	}
+
 	for _, tt := range tests {
 		servers, ok, _ := bootstrapServers(tt.seen, 3)
 		var ids []string
 		for _, s := range servers {
 			ids = append(ids, s.ID)
 		}
-		if got := strings.Join(ids, " "); ok != (tt.want != "") || (ok && got != tt.want) {
-			t.Errorf("%s: got %q, %v, want %q", tt.name, got, ok, tt.want)
+
+		if ok != (tt.want != "") {
+			t.Errorf("%s: ok = %v with the servers %q, want %v", tt.name, ok, ids, tt.want != "")
+		}
+		if got := strings.Join(ids, " "); ok && got != tt.want {
+			t.Errorf("%s: servers = %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

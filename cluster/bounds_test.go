@@ -40,6 +40,7 @@ func outage(t *testing.T, phase time.Duration, fault leaderFault) (longest time.
 	const pause = 10 * time.Millisecond
 	c, old, disks := startFreezable(t, func(*cluster.Config) {})
 	time.Sleep(2*time.Second + phase) // the detector of a silent leader first learns how regular the heartbeats are
+
 	acknowledged := make(chan *cluster.Node)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -56,6 +57,7 @@ func outage(t *testing.T, phase time.Duration, fault leaderFault) (longest time.
 			}
 		}()
 	}
+
 	<-acknowledged
 	last := time.Now()
 	fault(t, c, old.ID(), disks[old.ID()])
@@ -67,6 +69,7 @@ func outage(t *testing.T, phase time.Duration, fault leaderFault) (longest time.
 			t.Fatal("no other leader acknowledges writes")
 		}
 	}
+
 	return longest
 }
 
@@ -80,8 +83,13 @@ func TestL1_ADeadLeaderIsReplacedInTime(t *testing.T) {
 			t.Parallel()
 			runs := testsize.Pick(20, 100)
 			found := outages(t, runs, fault)
-			if median, p99 := found[runs/2], found[runs-2]; median > time.Second || p99 > 2500*time.Millisecond {
-				t.Errorf("no writes for %v (median) and %v (p99), want at most 1 s and 2.5 s", median, p99)
+
+			median, p99 := found[runs/2], found[runs-2]
+			if median > time.Second {
+				t.Errorf("no writes for %v (median), want at most 1 s", median)
+			}
+			if p99 > 2500*time.Millisecond {
+				t.Errorf("no writes for %v (p99), want at most 2.5 s", p99)
 			}
 		})
 	}

@@ -36,6 +36,7 @@ func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		entry := sealedBy(1, string(secret))
 		do(&command.PutEntry{MountId: "m-token", Key: "config", Value: entry})
 		do(&command.UseSealKey{Seen: old, Keyring: []byte("under another key"), DataKey: 2})
@@ -45,6 +46,7 @@ func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 				{Kind: uint32(fsm.SealedEntry), Id: "m-token", Key: "config", Seen: []byte(seal.Mark(entry)), Value: anew},
 			},
 		})
+
 		c.Wait("all disks are cleared", func() bool {
 			members, err := c.WaitLeader().AskMembers(t.Context())
 			change := seen(c.WaitLeader(), (*fsm.View).Cluster).SealChange
@@ -55,22 +57,31 @@ func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 			}
 			return err == nil
 		})
+
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Stop(id)
 			for _, found := range onDisk(t, filepath.Join(c.Dir(), id), old, secret) {
 				t.Errorf("%s still has it: %s", id, found)
 			}
 		}
+
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Restart(id)
 		}
 		c.WaitLeader()
 		for _, id := range []string{"n1", "n2", "n3"} { // not even in free pages of its file
 			file, err := os.ReadFile(filepath.Join(c.Dir(), id, "raft.db"))
-			if err != nil || bytes.Contains(file, old) || bytes.Contains(file, secret) {
-				t.Errorf("%s still has it in the file of its log, after a restart (%v)", id, err)
+			if err != nil {
+				t.Errorf("read the log of %s after a restart: %v", id, err)
+			}
+			if bytes.Contains(file, old) {
+				t.Errorf("%s still has the old keyring in the file of its log, after a restart", id)
+			}
+			if bytes.Contains(file, secret) {
+				t.Errorf("%s still has the secret in the file of its log, after a restart", id)
 			}
 		}
+
 		c.Stop("n2")
 		c.Wipe("n2")
 		c.Restart("n2")
@@ -91,6 +102,7 @@ func onDisk(t *testing.T, dir string, texts ...[]byte) (found []string) {
 			}
 		}
 	}
+
 	err := filepath.WalkDir(filepath.Join(dir, "snapshots"), func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
@@ -102,16 +114,24 @@ func onDisk(t *testing.T, dir string, texts ...[]byte) (found []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	store, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
+
 	first, err1 := store.FirstIndex()
 	last, err2 := store.LastIndex()
-	if err1 != nil || err2 != nil || last == 0 {
-		t.Fatalf("the log of %s: %v, %v, last index %d", dir, err1, err2, last)
+	switch {
+	case err1 != nil:
+		t.Fatalf("first index of the log of %s: %v", dir, err1)
+	case err2 != nil:
+		t.Fatalf("last index of the log of %s: %v", dir, err2)
+	case last == 0:
+		t.Fatalf("last index of the log of %s = 0, want entries", dir)
 	}
+
 	for i := first; i <= last; i++ {
 		var entry raft.Log
 		if err := store.GetLog(i, &entry); err != nil {
@@ -119,5 +139,6 @@ func onDisk(t *testing.T, dir string, texts ...[]byte) (found []string) {
 		}
 		look(fmt.Sprintf("entry %d", i), entry.Data)
 	}
+
 	return found
 }

@@ -17,10 +17,17 @@ func refusedConfirm(t *testing.T, n *cluster.Node, from lease.Time, by time.Dura
 	t.Helper()
 	before := n.Now()
 	err := n.ConfirmClock(within(t, 5*time.Second), from, by)
+
 	var refusal *lease.Error
-	if !errors.As(err, &refusal) || !strings.Contains(refusal.Message, want) || refusal.Code == lease.Uncertain {
-		t.Errorf("by %v from %s: got %v, want %q", by, from, err, want)
+	switch {
+	case !errors.As(err, &refusal):
+		t.Errorf("by %v from %s: got %v, want a refusal with %q", by, from, err, want)
+	case !strings.Contains(refusal.Message, want):
+		t.Errorf("by %v from %s: message = %q, want %q in it", by, from, refusal.Message, want)
+	case refusal.Code == lease.Uncertain:
+		t.Errorf("by %v from %s: code = %v, want a certain refusal: %v", by, from, refusal.Code, err)
 	}
+
 	if went := n.Now().Sub(before); went > 30*time.Second {
 		t.Errorf("by %v from %s: refused, and log time advanced by %v", by, from, went)
 	}
@@ -53,6 +60,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		mustPut(t, c.WaitLeader(), "p", "kept")
 		c.WaitApplied()
 		before := logTime(c.WaitLeader())
+
 		for _, id := range three {
 			c.Stop(id)
 		}
@@ -63,6 +71,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		if went := logTime(leader).Sub(before); went > time.Minute {
 			t.Fatalf("log time advanced by %v, and a voter was away", went)
 		}
+
 		mustStepDown(t, leader) // the doubt does not depend on one leader
 		c.Wait("another leader", func() bool { l := c.Leader(); return l != nil && l != leader })
 		leader = c.WaitLeader()
@@ -86,12 +95,14 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		if went := logTime(leader).Sub(before); (went - 24*time.Hour).Abs() > time.Minute {
 			t.Fatalf("log time advanced by %v, want the 24h that were confirmed twice", went)
 		}
+
 		c.Wait("log time to follow the clocks again", func() bool { return mustClock(t, leader).Unconfirmed > 0 })
 		state = mustClock(t, leader)
 		if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, state.Unconfirmed); err != nil {
 			t.Fatal(err)
 		}
 		refusedConfirm(t, leader, leader.Now(), time.Hour, "nothing to confirm")
+
 		c.Restart("n3")
 		restartAll(c, func() {})
 		leader = c.WaitLeader()
@@ -99,6 +110,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		if went := logTime(leader).Sub(before); (went - outage).Abs() > time.Minute {
 			t.Errorf("after a restart of all, log time has gone on by %v, want %v", went, outage)
 		}
+
 		if !strings.Contains(said.String(), "leasehold operator clock confirm") {
 			t.Error("the log does not say how an operator confirms the time")
 		}

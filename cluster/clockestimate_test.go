@@ -41,6 +41,7 @@ func TestS2_TheLeastOfTheVotersClocksCounts(t *testing.T) {
 		{"one node, a month", 1, []time.Duration{30 * day}, 30 * day, 0},
 		{"one node, set back", 1, []time.Duration{-h}, 0, 9 * h},
 	}
+
 	for _, tt := range tests {
 		round := clockRound{voters: tt.voters, wallAhead: 9 * h}
 		for _, ahead := range tt.ahead {
@@ -48,10 +49,16 @@ func TestS2_TheLeastOfTheVotersClocksCounts(t *testing.T) {
 				round.estimates = append(round.estimates, clockEstimate{readAt: at(-s), ahead: ahead, wallAhead: ahead})
 			}
 		}
+
 		got := round.estimateDowntime(at(0), 2*s)
-		if got.passed != tt.passed || got.doubt != tt.doubt || (got.doubt > 0) != (got.reason != "") {
-			t.Errorf("%s: got %v passed and %v in doubt (%q), want %v and %v",
-				tt.name, got.passed, got.doubt, got.reason, tt.passed, tt.doubt)
+		if got.passed != tt.passed {
+			t.Errorf("%s: passed = %v, want %v", tt.name, got.passed, tt.passed)
+		}
+		if got.doubt != tt.doubt {
+			t.Errorf("%s: in doubt = %v (%q), want %v", tt.name, got.doubt, got.reason, tt.doubt)
+		}
+		if (got.doubt > 0) != (got.reason != "") {
+			t.Errorf("%s: reason = %q with %v in doubt, want a reason exactly if there is doubt", tt.name, got.reason, got.doubt)
 		}
 	}
 }
@@ -63,16 +70,24 @@ func TestS2_ReadingsOlderThanTheLogDoNotCount(t *testing.T) {
 	// The disk of one voter is new, so it has no reading, but its clock is the only right one.
 	leapt := clockEstimate{readAt: at(-time.Second), ahead: time.Hour, wallAhead: time.Hour}
 	round := clockRound{voters: 3, estimates: []clockEstimate{leapt, leapt}, withoutReading: []time.Duration{time.Second}}
-	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != time.Second || got.doubt != time.Hour-time.Second {
-		t.Errorf("with a third clock that shows no hour more: got %+v, want a second, and the rest in doubt", got)
+	switch got := round.estimateDowntime(at(0), 2*time.Second); {
+	case got.passed != time.Second:
+		t.Errorf("with a third clock that shows no hour more: passed = %v, want a second", got.passed)
+	case got.doubt != time.Hour-time.Second:
+		t.Errorf("with a third clock that shows no hour more: in doubt = %v, want the rest of the hour", got.doubt)
 	}
+
 	// That clock counts together with another one, if the third clock was set back.
 	right := clockEstimate{readAt: at(-time.Second), ahead: 9 * time.Second, wallAhead: 9 * time.Second}
 	setBack := clockEstimate{readAt: at(-time.Second), ahead: -time.Hour, wallAhead: -time.Hour}
 	round = clockRound{voters: 3, estimates: []clockEstimate{right, setBack}, withoutReading: []time.Duration{9 * time.Second}}
-	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != 9*time.Second || got.doubt != 0 {
-		t.Errorf("with a new disk and a clock that was set back: got %+v, want 9 seconds", got)
+	switch got := round.estimateDowntime(at(0), 2*time.Second); {
+	case got.passed != 9*time.Second:
+		t.Errorf("with a new disk and a clock that was set back: passed = %v, want 9 seconds", got.passed)
+	case got.doubt != 0:
+		t.Errorf("with a new disk and a clock that was set back: in doubt = %v (%q), want 0", got.doubt, got.reason)
 	}
+
 	// A member without a vote has its own reading. The error of a voter's clock, which was half an hour ahead, does not affect
 	// it.
 	fast := clockEstimate{readAt: at(-time.Second), ahead: time.Hour, wallAhead: 90 * time.Minute}
@@ -80,11 +95,13 @@ func TestS2_ReadingsOlderThanTheLogDoNotCount(t *testing.T) {
 	if got := round.estimateDowntime(at(0), 2*time.Second); got.passed != time.Second {
 		t.Errorf("with a member without a vote whose clock shows a second: got %+v", got)
 	}
+
 	old := clockEstimate{readAt: at(-maxReadingAge - 1), ahead: time.Hour}
 	round = clockRound{voters: 3, estimates: []clockEstimate{old, old, old}}
 	if got := round.estimateDowntime(at(0), time.Second); got.passed != 0 {
 		t.Errorf("by old readings: got %v, want 0", got.passed)
 	}
+
 	round.estimates[0].readAt = at(0) // the others were down for longer
 	if got := round.estimateDowntime(at(0), time.Second); got.passed != time.Hour {
 		t.Errorf("by a fresh reading and two old ones: got %v, want %v", got.passed, time.Hour)

@@ -118,6 +118,7 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 			forget: true,
 		},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -128,12 +129,14 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 				}
 				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
 				mustPut(t, c.WaitLeader(), "p", "kept")
+
 				if tt.running != nil {
 					tt.running(&w)
 					time.Sleep(1500 * time.Millisecond) // each node saves a reading once a second
 				}
 				c.WaitApplied()
 				before := logTime(c.WaitLeader())
+
 				restartAll(c, func() {
 					if tt.down != nil {
 						tt.down(&w)
@@ -144,6 +147,7 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 						}
 					}
 				})
+
 				mustPut(t, c.WaitLeader(), "p", "kept too")
 				if went := logTime(c.WaitLeader()).Sub(before); (went - tt.want).Abs() > time.Minute {
 					t.Errorf("log time advanced by %v over the restart, want %v", went, tt.want)
@@ -163,15 +167,18 @@ func TestS2_AColdStartWaitsForTheLastVoter(t *testing.T) {
 		mustPut(t, c.WaitLeader(), "p", "kept")
 		c.WaitApplied()
 		before := logTime(c.WaitLeader())
+
 		for _, id := range three {
 			c.Stop(id)
 		}
 		w.set(20*time.Hour, "n1", "n2")
 		c.Restart("n1")
 		c.Restart("n2")
+
 		c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
 		time.Sleep(2 * time.Second) // a leader that did not wait would be ready by then
 		c.Restart("n3")
+
 		mustPut(t, c.WaitLeader(), "p", "kept too")
 		if went := logTime(c.WaitLeader()).Sub(before); went > time.Minute {
 			t.Errorf("log time advanced by %v", went)
@@ -196,15 +203,18 @@ func TestS11_ColdStartWaitsForAClockThatDecides(t *testing.T) {
 		}})
 		mustPut(t, c.WaitLeader(), "p", "kept")
 		c.WaitApplied()
+
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Stop(id)
 		}
 		passed = outage
 		c.Restart("n1")
 		c.Restart("n2")
+
 		c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
 		time.Sleep(1500 * time.Millisecond) // a leader that did not wait would be ready by then
 		c.Restart("n3")
+
 		leader := c.WaitLeader()
 		mustPut(t, leader, "p", "kept too")
 		if off := lease.At(time.Now().Add(outage)).Sub(logTime(leader)); off.Abs() > time.Minute {
@@ -243,18 +253,21 @@ func TestS11_AnInterruptedColdStartLosesNoTime(t *testing.T) {
 				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
 				mustPut(t, c.WaitLeader(), "p", "kept")
 				c.WaitApplied()
+
 				for _, id := range three {
 					c.Stop(id)
 				}
 				w.set(outage, three...)
 				c.Restart("n1")
 				c.Restart("n2")
+
 				c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
 				leader := "n1"
 				if !c.Node(leader).IsLeader() {
 					leader = "n2"
 				}
 				interrupt(c, leader)
+
 				c.Heal()
 				c.Restart("n3")
 				mustPut(t, c.WaitLeader(), "p", "kept too")
@@ -277,6 +290,7 @@ func TestS11_AColdStartWhoseLeaderDiesAfterItsFirstEntryLosesNoTime(t *testing.T
 			after atomic.Uint64 // the first node that applies a later entry is killed; 0: none is
 		)
 		killed := make(chan string, 1)
+
 		c = clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
 			w.configure(cfg)
 			id := cfg.NodeID
@@ -287,20 +301,24 @@ func TestS11_AColdStartWhoseLeaderDiesAfterItsFirstEntryLosesNoTime(t *testing.T
 				}
 			}
 		}})
+
 		mustPut(t, c.WaitLeader(), "p", "kept")
 		state := c.WaitLeader().State()
 		c.WaitApplied()
+
 		for _, id := range three {
 			c.Network.Host(id).Kill()
 		}
 		for _, id := range three {
 			c.Stop(id)
 		}
+
 		after.Store(state.Applied())
 		w.set(outage, three...)
 		c.Restart("n1")
 		c.Restart("n2")
 		c.Stop(<-killed)
+
 		time.Sleep(2 * time.Minute)
 		c.Restart("n3")
 		mustPut(t, c.WaitLeader(), "p", "kept too")
@@ -323,16 +341,25 @@ func TestLogTimeFarOffIsTold(t *testing.T) {
 			cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
 		}})
 		leader := c.WaitLeader()
+
 		const far = "log time, which expires leases, is far from the voters' clocks"
 		if strings.Contains(said.String(), far) {
 			t.Fatal("a new cluster says that log time is far off")
 		}
+
 		w.set(3*time.Hour, "n1")
 		c.Wait("a warning", func() bool { return strings.Contains(said.String(), far) })
+
 		members, err := leader.AskMembers(within(t, 5*time.Second))
-		if err != nil || len(members) != 1 || (members[0].LogTimeOffset+3*time.Hour).Abs() > time.Minute {
-			t.Errorf("members: got %+v, %v, want log time 3h behind", members, err)
+		switch {
+		case err != nil:
+			t.Errorf("ask the members: %v", err)
+		case len(members) != 1:
+			t.Errorf("members = %+v, want one", members)
+		case (members[0].LogTimeOffset + 3*time.Hour).Abs() > time.Minute:
+			t.Errorf("offset of log time = %v, want 3h behind", members[0].LogTimeOffset)
 		}
+
 		w.set(0, "n1")
 		c.Wait("the end of it", func() bool { return strings.Contains(said.String(), "log time is near the voters' clocks again") })
 		if got := strings.Count(said.String(), far); got != 1 {
@@ -399,15 +426,18 @@ func TestS11_ANodeThatWasDownAsksForLogTime(t *testing.T) {
 		leader := c.WaitLeader()
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
+
 		off.Store(int64(30 * time.Minute))
 		for _, n := range c.Nodes() {
 			if n != leader {
 				n.ForgetLogTime() // either may lead next; the present leader knows log time
 			}
 		}
+
 		term := leader.Term()
 		mustStepDown(t, leader)
 		c.Wait("another leadership", func() bool { l := c.Leader(); return l != nil && l.Term() > term })
+
 		mustPut(t, c.WaitLeader(), "p", "more")
 		if ahead := logTime(c.WaitLeader()).Sub(lease.At(time.Now())); ahead.Abs() > time.Minute {
 			t.Errorf("log time moved by %v with the wall clocks", ahead)

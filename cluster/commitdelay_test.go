@@ -30,17 +30,22 @@ func TestCommitDelay(t *testing.T) {
 					synctest.Wait()
 				}
 			}
+
 			arrive(1 + c.answered)
 			log.commit(t)
 			if got := len(log.commit(t)); got != c.answered {
 				t.Fatalf("%s: the last entry has %d commands, want %d", name, got, c.answered)
 			}
+
 			synctest.Wait()
 			time.Sleep(c.pause)
 			begin := time.Now()
 			arrive(c.returning)
-			if got := len(log.commit(t)); got != c.returning || time.Since(begin) != c.delay {
-				t.Errorf("%s: got %d commands after %s, want %d after %s", name, got, time.Since(begin), c.returning, c.delay)
+			if got := len(log.commit(t)); got != c.returning {
+				t.Errorf("%s: the next entry has %d commands, want %d", name, got, c.returning)
+			}
+			if time.Since(begin) != c.delay {
+				t.Errorf("%s: the next entry came after %s, want %s", name, time.Since(begin), c.delay)
 			}
 		})
 	}
@@ -62,11 +67,15 @@ func TestACommandThatCanWaitSharesTheNextEntry(t *testing.T) {
 			p := runProposer(t, log)
 			begin := time.Now()
 			p.canWait = func(fsm.Command) bool { return c.canWait[time.Since(begin)/step] }
+
 			for i := range c.canWait {
 				time.AfterFunc(time.Duration(i)*step, func() { p.propose(t.Context(), policy(i, 1)) })
 			}
-			if got := len(log.commit(t)); got != len(c.canWait) || time.Since(begin) != c.delay {
-				t.Errorf("%s: got %d commands after %s, want %d after %s", name, got, time.Since(begin), len(c.canWait), c.delay)
+			if got := len(log.commit(t)); got != len(c.canWait) {
+				t.Errorf("%s: the entry has %d commands, want %d", name, got, len(c.canWait))
+			}
+			if time.Since(begin) != c.delay {
+				t.Errorf("%s: the entry came after %s, want %s", name, time.Since(begin), c.delay)
 			}
 		})
 	}

@@ -17,6 +17,7 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	batch := make([][]byte, 4096)
 	for i := range batch {
 		batch[i] = tick
@@ -26,6 +27,7 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	var c sinceSnapshot
 	c.begin(state)
 	index, commands := uint64(0), 0
@@ -37,14 +39,17 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	if c.due(state) {
 		t.Fatalf("a snapshot is due after %d commands, want %d", compactAfter-1, compactAfter)
 	}
+
 	apply(index+2, 1)
 	if !c.due(state) {
 		t.Fatalf("no snapshot is due after %d commands in %d entries", compactAfter, index+2)
 	}
+
 	c.begin(state)
 	if c.due(state) {
 		t.Fatal("a snapshot is due right after one was taken")
 	}
+
 	index += 2
 	for commands = 0; !c.due(state) && commands < 2*burstFactor*compactAfter; commands += 8 * 4096 {
 		for range 8 {
@@ -55,6 +60,7 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	if commands != burstFactor*compactAfter {
 		t.Errorf("during a burst a snapshot is due after %d commands, want %d", commands, burstFactor*compactAfter)
 	}
+
 	for _, tt := range []struct{ entries, wantChecks int }{
 		{compactAfter / restFactor / 4096, restIntervals + 1}, // the first check finds them
 		{compactAfter/restFactor/4096 - 1, 0},
@@ -64,6 +70,7 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 			index++
 			apply(index, 4096)
 		}
+
 		got := 0
 		for checks := 1; got == 0 && checks < 3*restIntervals; checks++ {
 			if c.due(state) {

@@ -62,10 +62,12 @@ func TestL1_BrokenConnectionsLoseNoElection(t *testing.T) {
 		c.WaitLeader() // the first election must be over
 		waitOrigins(c)
 		c.WaitApplied()
+
 		for i, id := range []string{"n1", "n2", "n1", "n2"} {
 			if c.Leader() == c.Node(id) {
 				continue
 			}
+
 			for _, n := range c.Nodes() {
 				c.Network.Reset(id, n.ID())
 			}
@@ -77,6 +79,7 @@ func TestL1_BrokenConnectionsLoseNoElection(t *testing.T) {
 			if took := time.Since(begun); took >= heartbeat/2 {
 				t.Errorf("election %d took %s, want no time-out in it", i+1, took)
 			}
+
 			mustPut(t, c.Node(id), "a", id)
 			waitOrigins(c)  // from then on the leader writes nothing by itself
 			c.WaitApplied() // a node that lacks entries is not elected

@@ -48,6 +48,7 @@ func TestS11_ANodeThatRanThroughAnOutageTakesTheOthersTime(t *testing.T) {
 				if behind := lease.At(begun).Sub(from); (behind > downtime/2) != lost {
 					t.Fatalf("log time is %v behind after the outage", behind)
 				}
+
 				c.Heal()
 				c.WaitApplied()
 				time.Sleep(5 * time.Second)
@@ -66,11 +67,16 @@ func TestS11_ANodeThatRanThroughAnOutageKnowsItsLength(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := outlastOutage(t, 90*time.Second, true)
 		c.Heal()
+
 		begun := time.Now()
 		c.Restart("n2")
 		behind := -c.WaitLeader().Now().Sub(lease.At(time.Now()))
-		if took := time.Since(begun); behind.Abs() > 3*time.Second || took > 5*time.Second {
-			t.Errorf("the cluster was back after %v, with log time %v behind", took, behind)
+		took := time.Since(begun)
+		if behind.Abs() > 3*time.Second {
+			t.Errorf("log time is %v behind, want at most 3s", behind)
+		}
+		if took > 5*time.Second {
+			t.Errorf("the cluster was back after %v, want at most 5s", took)
 		}
 	})
 }

@@ -103,12 +103,14 @@ func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 				if err := tt.damage(dir); err != nil {
 					t.Fatal(err)
 				}
+
 				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0",
 					Network: lonelyHost(), FeatureLevel: feature.Current, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 				if err == nil {
 					n.Close()
 					t.Fatal("the node started")
 				}
+
 				for _, want := range []string{filepath.Join(dir, tt.file), "is damaged", "move " + dir + " away, keep it"} {
 					if !strings.Contains(err.Error(), want) {
 						t.Errorf("got %q, want %q in it", err, want)
@@ -131,6 +133,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host), Dialer: dialtest.New(t),
 				FeatureLevel: feature.Current, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		}
+
 		alone, err := open(1)
 		if err != nil {
 			t.Fatal(err)
@@ -140,6 +143,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 		if err := alone.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		n, err := open(3)
 		if err == nil {
 			n.Close()
@@ -148,6 +152,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 		if want := "formed alone: use an empty directory"; !strings.Contains(err.Error(), want) {
 			t.Errorf("got %q, want %q in it", err, want)
 		}
+
 		if n, err = open(1); err != nil {
 			t.Fatal(err)
 		}

@@ -46,6 +46,7 @@ func TestS22_ChangedBytesInEveryFile(t *testing.T) {
 		}})
 		id := others(c, c.WaitLeader().ID())[0]
 		c.Wait("the journal", c.Node(id).Journals)
+
 		for round := range 3 {
 			for i := range 10 {
 				mustPut(t, c.WaitLeader(), fmt.Sprint("p", i), fmt.Sprint(round))
@@ -59,16 +60,19 @@ func TestS22_ChangedBytesInEveryFile(t *testing.T) {
 				body.Close()
 			}
 		}
+
 		dir, kept := filepath.Dir(stopAsInACrash(t, c, id)), filepath.Join(t.TempDir(), "image")
 		if err := os.Truncate(filepath.Join(dir, "ballast"), 0); err != nil { // nothing reads it
 			t.Fatal(err)
 		}
 		image(t, dir, kept)
+
 		rng, started, refused := rand.New(rand.NewPCG(26, 1)), 0, 0
 		err := fs.WalkDir(os.DirFS(kept), ".", func(name string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() || name == "ballast" {
 				return err
 			}
+
 			for _, count := range []int{1, 30} {
 				image(t, kept, dir)
 				changeBytes(t, filepath.Join(dir, name), rng, count)
@@ -81,6 +85,7 @@ func TestS22_ChangedBytesInEveryFile(t *testing.T) {
 					}
 					continue
 				}
+
 				started++
 				mustPut(t, c.WaitLeader(), "q", name)
 				checkHashes(t, c)
@@ -88,8 +93,14 @@ func TestS22_ChangedBytesInEveryFile(t *testing.T) {
 			}
 			return nil
 		})
-		if err != nil || started < 8 || refused < 3 {
-			t.Errorf("the node started %d times and refused %d times: %v", started, refused, err)
+		if err != nil {
+			t.Errorf("walk the files: %v", err)
+		}
+		if started < 8 {
+			t.Errorf("the node started %d times, want at least 8", started)
+		}
+		if refused < 3 {
+			t.Errorf("the node refused to start %d times, want at least 3", refused)
 		}
 	})
 }
@@ -101,13 +112,16 @@ func TestL9_ALeaderReplacesItsDamagedSnapshot(t *testing.T) {
 		c, dir := withSnapshots(t)
 		c.Restart("n1")
 		want := c.WaitLeader().AppliedIndex()
+
 		damaged := newestState(t, dir)
 		if err := os.Truncate(damaged, 10); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := c.Join().State().WaitApplied(within(t, clustertest.Patience), want); err != nil {
 			t.Fatalf("the new member does not catch up: %v", err)
 		}
+
 		c.Wait("the snapshot to be set aside", func() bool {
 			info, err := os.Stat(filepath.Join(dir, "snapshot.damaged", "state.bin"))
 			return err == nil && info.Size() == 10

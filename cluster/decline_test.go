@@ -19,6 +19,7 @@ func TestAStoppingNodeTakesOverOnlyIfNoOtherCan(t *testing.T) {
 			}
 			return old.ID(), c.WaitLeaderOtherThan(old.ID()).ID()
 		}
+
 		stopping := c.WaitLeader()
 		stopping.DeclineLeadership()
 		var follower, leader string
@@ -27,6 +28,7 @@ func TestAStoppingNodeTakesOverOnlyIfNoOtherCan(t *testing.T) {
 				t.Fatal("the stopping node has taken over")
 			}
 		}
+
 		c.Kill(follower)
 		if _, leader = stepDown(); leader != stopping.ID() {
 			t.Errorf("%s leads, want the only other node", leader)

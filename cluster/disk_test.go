@@ -92,9 +92,12 @@ func TestL8_HangingDiskEndsTheLeader(t *testing.T) {
 		go func() { done <- put(within(t, time.Second), old, "p", "stuck") }()
 
 		c.Wait("the watchdog", func() bool { return c.Fatal(old.ID()) != nil })
-		if got := c.Fatal(old.ID()); !errors.Is(got, disk.ErrStalled) || !strings.Contains(got.Error(), "disk") {
+		if got := c.Fatal(old.ID()); !errors.Is(got, disk.ErrStalled) {
 			t.Errorf("reason: got %q, want %q", got, disk.ErrStalled)
+		} else if !strings.Contains(got.Error(), "disk") {
+			t.Errorf("reason: got %q, want it to name the disk", got)
 		}
+
 		c.Isolate(old.ID()) // as if its process had ended
 		next := c.WaitLeaderOtherThan(old.ID())
 		mustPut(t, next, "q", "served")
@@ -118,18 +121,21 @@ func TestCloseDoesNotWaitForAHangingDisk(t *testing.T) {
 			}
 		}})
 		leader := c.WaitLeader()
+
 		hang := make(chan struct{})
 		t.Cleanup(func() { close(hang) })
 		disk.set(hang, nil)
 		done := make(chan error, 1)
 		go func() { done <- put(within(t, 10*time.Second), leader, "p", "stuck") }()
 		c.Wait("the append to hang", func() bool { return disk.appends() > 0 })
+
 		if err := leader.Close(); err == nil || !strings.Contains(err.Error(), "raft did not stop") {
 			t.Errorf("close: got %v, want that raft did not stop", err)
 		}
 		if got := code(<-done); got != lease.Uncertain {
 			t.Errorf("the write that hung: got %v, want %v", got, lease.Uncertain)
 		}
+
 		c.Forget("n1")
 	})
 }

@@ -27,20 +27,24 @@ func TestS1_ADiskThatWasSetBackDoesNotVote(t *testing.T) {
 		c.WaitApplied()
 		rest := others(c, leader.ID())
 		restored, behind := rest[0], rest[1]
+
 		dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
 		c.Stop(restored)
 		image(t, dir, kept)
 		c.Restart(restored)
 		c.Wait("the others to know of its second start", func() bool { return c.Node(behind).SeenStarts(restored) == 2 })
+
 		c.Stop(behind)
 		for i := range 20 {
 			mustPut(t, leader, fmt.Sprintf("p%d", i), "acknowledged")
 		}
+
 		c.Kill(leader.ID())
 		c.Kill(restored)
 		image(t, kept, dir)
 		c.Restart(behind)
 		c.Restart(restored)
+
 		for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 			if l := c.Leader(); l != nil {
 				t.Fatalf("%s leads by the vote of a disk that was set back", l.ID())
@@ -49,11 +53,13 @@ func TestS1_ADiskThatWasSetBackDoesNotVote(t *testing.T) {
 		if !log.has("behind what the other members saw it store") {
 			t.Error("the log does not say that the disk was set back")
 		}
+
 		c.Restart(leader.ID())
 		now := c.WaitLeader()
 		for i := range 20 {
 			mustGet(t, now, fmt.Sprintf("p%d", i), "acknowledged")
 		}
+
 		c.Wait("it to be let in", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return !v })
 		c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return v })
 		checkHashes(t, c)
@@ -73,6 +79,7 @@ func TestS1_TwoDisksThatWereSetBackWait(t *testing.T) {
 				return c.Node("n3").SeenStarts("n1") == 2 && c.Node("n3").SeenStarts("n2") == 2
 			})
 		})
+
 		c.Restart(good)
 		for _, id := range rest {
 			c.Restart(id)
@@ -82,6 +89,7 @@ func TestS1_TwoDisksThatWereSetBackWait(t *testing.T) {
 				t.Fatalf("%s leads with an old disk", l.ID())
 			}
 		}
+
 		stopAll(c)
 		startAlone(t, c, good)
 		mustGet(t, c.WaitLeader(), "lost", "text")
@@ -100,12 +108,15 @@ func TestS1_ADiskMayLoseWhatWasNeverCommitted(t *testing.T) {
 		old := c.WaitLeader()
 		mustPut(t, old, "p", "text")
 		c.WaitApplied()
+
 		id, term := old.ID(), old.Term()
 		c.Stop(id)
 		appendUncommitted(t, filepath.Join(c.Dir(), id), term, 50)
 		leader := c.WaitLeaderOtherThan(id)
+
 		c.Restart(id)
 		c.Wait("the others to know of its second start", func() bool { return leader.SeenStarts(id) == 2 })
+
 		c.Kill(id)
 		c.Restart(id)
 		c.Wait("the others to know of its third start", func() bool { return leader.SeenStarts(id) == 3 })
@@ -127,6 +138,7 @@ func TestARollBackIsNoDiskThatWasSetBack(t *testing.T) {
 		leader := c.WaitLeader()
 		id := others(c, leader.ID())[0]
 		c.Wait("the others to know its disk", func() bool { return leader.SeenStarts(id) == 1 })
+
 		c.Stop(id)
 		file := filepath.Join(c.Dir(), id, "identity.json")
 		text, err := os.ReadFile(file)
@@ -147,10 +159,14 @@ func TestARollBackIsNoDiskThatWasSetBack(t *testing.T) {
 		if err := os.WriteFile(file, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		c.Restart(id)
 		mustPut(t, c.WaitLeader(), "p", "text")
 		c.WaitApplied()
-		if v, _ := voter(t, c.WaitLeader(), id); !v || log.has("behind what the other members saw it store") {
+		if v, _ := voter(t, c.WaitLeader(), id); !v {
+			t.Errorf("%s is no voter, want it to keep its vote", id)
+		}
+		if log.has("behind what the other members saw it store") {
 			t.Error("its disk is taken for one that was set back")
 		}
 	})
@@ -170,25 +186,32 @@ func TestTheIndexOfAMembership(t *testing.T) {
 			}
 			return cfg.Index
 		}
+
 		first := index(leader)
 		if first != 1 {
 			t.Errorf("the first membership has index %d, want 1", first)
 		}
+
 		joined := c.Join()
 		c.Wait("the new node to vote", func() bool { v, _ := voter(t, c.WaitLeader(), joined.ID()); return v })
 		c.WaitApplied()
 		now := index(c.WaitLeader())
 		for _, n := range c.Nodes() {
-			if got := index(n); got != now || got <= first {
-				t.Errorf("%s: the membership has index %d, the leader's %d", n.ID(), got, now)
+			switch got := index(n); {
+			case got != now:
+				t.Errorf("%s: the membership has index %d, want the leader's, %d", n.ID(), got, now)
+			case got <= first:
+				t.Errorf("%s: the membership has index %d, want more than the first, %d", n.ID(), got, first)
 			}
 		}
+
 		if err := c.WaitLeader().ChangeAt(first, joined.ID(), joined.PeerAddr()); err == nil {
 			t.Error("a change was made that was decided on the first membership")
 		}
 		c.Wait("a change on the present membership to be made", func() bool {
 			return c.WaitLeader().ChangeAt(index(c.WaitLeader()), joined.ID(), joined.PeerAddr()) == nil
 		})
+
 		c.Stop("n1")
 		if _, body, err := c.WaitLeader().Snapshot(); err != nil {
 			t.Fatal(err)

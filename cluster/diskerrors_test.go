@@ -61,6 +61,7 @@ func TestL9_AFailedAppendAfterAConflict(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c, logs := startUnreliable(t)
 		c.WaitLeader()
+
 		// There is no conflict if the write waited behind an entry that a follower had received before the cut. Then try again.
 		for range 10 {
 			old := c.WaitLeader()
@@ -70,14 +71,19 @@ func TestL9_AFailedAppendAfterAConflict(t *testing.T) {
 			if put(within(t, 3*time.Second), old, "p", "never committed") == nil {
 				t.Fatal("a leader without a majority has committed")
 			}
+
 			mustPut(t, c.WaitLeaderOtherThan(old.ID()), "p", "text")
 			c.Heal()
 			c.WaitApplied()
 			if !log.deleted.Load() {
 				continue
 			}
-			if left, err := log.failures.Load(), c.Fatal(old.ID()); left > 0 || err != nil {
-				t.Errorf("%d failures are left, and the node has stopped with %v", left, err)
+
+			if left := log.failures.Load(); left > 0 {
+				t.Errorf("%d failures are left, want none", left)
+			}
+			if err := c.Fatal(old.ID()); err != nil {
+				t.Errorf("the node has stopped with %v, want it to run", err)
 			}
 			return
 		}
@@ -96,6 +102,7 @@ func TestS22_DamageWhileANodeRuns(t *testing.T) {
 		applies, receives := rest[0], rest[1]
 		mustPut(t, leader, "p", "first")
 		c.WaitApplied()
+
 		c.Stop(receives)
 		for range 64 { // as many as the leader may have read already for the stopped node
 			mustPut(t, leader, "q", "text")
@@ -105,6 +112,7 @@ func TestS22_DamageWhileANodeRuns(t *testing.T) {
 			mustPut(t, leader, "q", "text")
 		}
 		c.WaitApplied()
+
 		stopsWithout := func(damaged, other string) {
 			t.Helper()
 			logs[damaged].flips.Store(true)
@@ -117,13 +125,16 @@ func TestS22_DamageWhileANodeRuns(t *testing.T) {
 				t.Errorf("%s has applied the damaged entry", other)
 			}
 		}
+
 		restartAlone := func(id string) {
 			c.Stop(id)
 			c.Isolate(id)
 			c.Restart(id)
 		}
+
 		restartAlone(applies)
 		stopsWithout(applies, applies)
+
 		c.Stop(applies)
 		logs[applies].flips.Store(false)
 		restartAlone(receives)
@@ -148,6 +159,7 @@ func TestS22_ReceivedEntries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		without := raft.Log{Index: 1 << 30, Term: 1, Data: []byte("sound")}
 		sound := without
 		if err := stores.Log.StoreLog(&sound); err != nil {
@@ -155,6 +167,7 @@ func TestS22_ReceivedEntries(t *testing.T) {
 		}
 		changed := sound
 		changed.Data = []byte("round")
+
 		for _, level := range []uint32{feature.Checksums - 1, feature.Checksums} {
 			c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
 			n := c.WaitLeader()

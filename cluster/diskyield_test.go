@@ -91,8 +91,11 @@ func TestL8_ALeaderWhoseDiskHangsYieldsAndFollowsAgain(t *testing.T) {
 		next := c.WaitLeaderOtherThan(old.ID())
 		mustPut(t, next, "a", "after")
 		c.Wait("the former leader to name its successor", func() bool { return old.LeaderID() == next.ID() })
-		if old.Ready() || old.IsLeader() {
-			t.Errorf("the node that has yielded: ready %v, leader %v, want neither", old.Ready(), old.IsLeader())
+		if old.Ready() {
+			t.Error("the node that has yielded is still ready")
+		}
+		if old.IsLeader() {
+			t.Error("the node that has yielded still leads")
 		}
 		term := next.Term()
 
@@ -102,10 +105,16 @@ func TestL8_ALeaderWhoseDiskHangsYieldsAndFollowsAgain(t *testing.T) {
 		}
 		c.WaitApplied()
 		mustGet(t, old, "a", "after")
-		if err := c.Fatal(old.ID()); err != nil || !old.Health().Healthy || next.Term() != term {
-			t.Errorf("after the disk is back: error %v, %+v, term %d; want a healthy follower in term %d",
-				err, old.Health(), next.Term(), term)
+		if err := c.Fatal(old.ID()); err != nil {
+			t.Errorf("after the disk is back: the node has stopped with %v", err)
 		}
+		if !old.Health().Healthy {
+			t.Errorf("after the disk is back: health = %+v, want healthy", old.Health())
+		}
+		if next.Term() != term {
+			t.Errorf("after the disk is back: term = %d, want %d still", next.Term(), term)
+		}
+
 		if err := old.Stand(); err != nil {
 			t.Fatal(err)
 		}
@@ -144,14 +153,19 @@ func TestL8_NoElectionThatWouldNotHelp(t *testing.T) {
 						order = append(order, disks[n.ID()])
 					}
 				}
+
 				term, probes := leader.Term(), order[0].probes.Load()
 				thaw := freeze(t, frozen(order[0], order[1], order[2])...)
 				stuck := hangWrite(t, leader)
 				c.Wait("the leader's probe", func() bool { return order[0].probes.Load() > probes })
 				time.Sleep(30 * yieldStep)
+
 				thaw()
-				if err := <-stuck; err != nil || leader.Term() != term {
-					t.Errorf("the write: %v, in term %d; want it to succeed in term %d", err, leader.Term(), term)
+				if err := <-stuck; err != nil {
+					t.Errorf("the write: %v, want it to succeed", err)
+				}
+				if leader.Term() != term {
+					t.Errorf("term = %d, want %d still", leader.Term(), term)
 				}
 			})
 		})

@@ -46,6 +46,7 @@ func TestALeaderIsReplacedWithoutDNS(t *testing.T) {
 				}})
 				leader := c.WaitLeader()
 				time.Sleep(5 * time.Second)
+
 				down.Store(true)
 				begun := time.Now()
 				c.Kill(leader.ID())

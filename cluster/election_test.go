@@ -22,6 +22,7 @@ func TestWhoIsTheCandidate(t *testing.T) {
 	}
 	ask := func(context.Context, raft.Server) (opinion, bool) { return opinion{}, false }
 	const nobody = ""
+
 	for _, c := range []struct {
 		name     string
 		reason   reason
@@ -40,8 +41,12 @@ func TestWhoIsTheCandidate(t *testing.T) {
 		{"a new cluster waits for all", reason{ask: ask, unanimous: true}, 3, []opinion{yes("n1", 1), yes("n2", 1)}, nobody},
 		{"a new cluster has all", reason{ask: ask, unanimous: true}, 2, []opinion{yes("n2", 1), yes("n1", 1)}, "n1"},
 	} {
-		if got, ok := c.reason.choose(c.opinions, c.voters); got.ID != c.want || ok != (c.want != nobody) {
-			t.Errorf("%s: got %q, %v, want %q", c.name, got.ID, ok, c.want)
+		got, ok := c.reason.choose(c.opinions, c.voters)
+		if got.ID != c.want {
+			t.Errorf("%s: candidate = %q, want %q", c.name, got.ID, c.want)
+		}
+		if ok != (c.want != nobody) {
+			t.Errorf("%s: ok = %v, want %v", c.name, ok, c.want != nobody)
 		}
 	}
 }
@@ -58,8 +63,12 @@ func TestAPollEndsAtAVoterThatHasALeader(t *testing.T) {
 			}
 			return opinion{hasLeader: true}, true
 		})
-		if waited := errors.Is(ctx.Err(), context.DeadlineExceeded); waited || len(got) != 1 || got[0].voter.ID != "leads" {
-			t.Errorf("got %+v, waited for the limit: %v; want only the voter that leads, at once", got, waited)
+
+		if waited := errors.Is(ctx.Err(), context.DeadlineExceeded); waited {
+			t.Error("the poll waited for the limit, want it to end at once")
+		}
+		if len(got) != 1 || got[0].voter.ID != "leads" {
+			t.Errorf("opinions = %+v, want only that of the voter that leads", got)
 		}
 	})
 }

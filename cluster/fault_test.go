@@ -93,12 +93,14 @@ func TestS6_OldLeaderThatBelievesToLead(t *testing.T) {
 		{"cut off", func(c *clustertest.Cluster, other string) { c.Cut("n1", other); c.Cut(other, "n1") }},
 		{"not heard", func(c *clustertest.Cluster, other string) { c.Cut("n1", other) }},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			clustertest.Bubble(t, func(t *testing.T) {
 				c, old := startStubborn(t)
 				mustPut(t, old, "p", "old")
+
 				tt.cut(c, "n2")
 				tt.cut(c, "n3")
 				next := c.WaitLeaderOtherThan("n1")
@@ -106,9 +108,11 @@ func TestS6_OldLeaderThatBelievesToLead(t *testing.T) {
 				if tt.name == "cut off" && !old.IsLeader() {
 					t.Fatal("the old leader knows that it is none: the test shows nothing")
 				}
+
 				if text, err := get(within(t, 5*time.Second), old, "p"); err == nil && text != "new" {
 					t.Errorf("the old leader served %q after the new one acknowledged %q", text, "new")
 				}
+
 				c.Heal()
 				mustGet(t, old, "p", "new")
 			})
@@ -123,6 +127,7 @@ func TestS6_LateAnswersDoNotConfirmALeader(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c, old := startStubborn(t)
 		mustPut(t, old, "p", "old")
+
 		for _, id := range []string{"n2", "n3"} {
 			c.Cut(id, "n1")
 		}
@@ -134,8 +139,10 @@ func TestS6_LateAnswersDoNotConfirmALeader(t *testing.T) {
 		for _, id := range []string{"n2", "n3"} { // also cuts its heartbeats
 			time.AfterFunc(50*time.Millisecond, func() { c.Cut("n1", id) })
 		}
+
 		next := c.WaitLeaderOtherThan("n1")
 		mustPut(t, next, "p", "new")
+
 		c.Heal()
 		if text, err := get(within(t, 5*time.Second), old, "p"); err == nil && text != "new" {
 			t.Errorf("the old leader served %q, want %q or a refusal", text, "new")
@@ -198,6 +205,7 @@ func TestL9_SnapshotInstall(t *testing.T) {
 		leader := c.WaitLeader()
 		ids := others(c, leader.ID())
 		lagging, wiped := ids[0], ids[1]
+
 		c.Stop(lagging)
 		for i := range 100 {
 			mustPut(t, leader, fmt.Sprintf("p%d", i), "text")
@@ -207,7 +215,9 @@ func TestL9_SnapshotInstall(t *testing.T) {
 		} else {
 			body.Close()
 		}
+
 		mustGet(t, c.Restart(lagging), "p99", "text")
+
 		c.Stop(wiped)
 		c.Wipe(wiped)
 		mustGet(t, c.Restart(wiped), "p99", "text")
@@ -250,6 +260,7 @@ func TestS24_LeadershipFlaps(t *testing.T) {
 		}})
 		c.WaitLeader()
 		before := runtime.NumGoroutine()
+
 		for range transfers {
 			leader := c.WaitLeader()
 			term := leader.Term()
@@ -259,6 +270,7 @@ func TestS24_LeadershipFlaps(t *testing.T) {
 				return l != nil && l.Term() > term
 			})
 		}
+
 		mustPut(t, c.WaitLeader(), "p", "after the flaps")
 		c.Wait("one running duty", func() bool {
 			mu.Lock()
@@ -342,8 +354,13 @@ func TestRefusedCommand(t *testing.T) {
 		c := clustertest.Start(t, 1, clustertest.Options{})
 		leader := c.WaitLeader()
 		res, err := leader.Propose(within(t, 5*time.Second), &command.Renew{Id: "no/such/lease"})
-		if err == nil || res.Err == nil || err.Error() != res.Err.Error() {
-			t.Errorf("got result %+v, error %v, want the state's refusal in both", res.Err, err)
+		switch {
+		case err == nil:
+			t.Errorf("got no error and the result %+v, want the state's refusal", res.Err)
+		case res.Err == nil:
+			t.Errorf("the result has no error, want the state's refusal, %v", err)
+		case err.Error() != res.Err.Error():
+			t.Errorf("error = %v, want that of the result, %v", err, res.Err)
 		}
 	})
 }

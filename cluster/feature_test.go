@@ -25,6 +25,7 @@ func TestT30_FeatureLevelWaitsForEveryMember(t *testing.T) {
 			n.State().Read(func(v *fsm.View) { level = v.FeatureLevel() })
 			return level
 		}
+
 		c.Wait("level 2 on all nodes", func() bool {
 			for _, n := range c.Nodes() {
 				if got := level(n); got > 2 {
@@ -38,6 +39,7 @@ func TestT30_FeatureLevelWaitsForEveryMember(t *testing.T) {
 		if _, err := c.Leader().Propose(t.Context(), &command.Tick{}); err != nil {
 			t.Errorf("a command of the first level: %v", err)
 		}
+
 		speaks["n2"] = 3 // the last node is upgraded
 		c.Stop("n2")
 		c.Restart("n2")
@@ -71,10 +73,12 @@ func TestT30_ATooOldNodeStops(t *testing.T) {
 			}
 			return true
 		})
+
 		speaks["n3"] = 1 // an older binary is started by mistake
 		c.Stop("n3")
 		c.Restart("n3")
 		c.Wait("n3 stops", func() bool { return c.Fatal("n3") != nil })
+
 		got, want := c.Fatal("n3").Error(), "feature level 2 and this build understands up to 1: run a newer leasehold"
 		if !strings.Contains(got, want) {
 			t.Errorf("n3 stops with %q, want %q in it", got, want)
@@ -99,26 +103,35 @@ func TestAMemberHoldsTheFeatureLevel(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			}
 		}
+
 		want := func(when string, level uint32, holders ...string) {
 			t.Helper()
 			time.Sleep(30 * time.Second)
 			for _, n := range c.Nodes() {
-				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelHeldBy, holders) {
-					t.Fatalf("%s: %s has level %d, held by %v, want %d, held by %v",
-						when, n.ID(), h.FeatureLevel, h.LevelHeldBy, level, holders)
+				switch h := n.Health(); {
+				case h.FeatureLevel != level:
+					t.Fatalf("%s: %s has level %d, want %d", when, n.ID(), h.FeatureLevel, level)
+				case !slices.Equal(h.LevelHeldBy, holders):
+					t.Fatalf("%s: %s sees the level held by %v, want %v", when, n.ID(), h.LevelHeldBy, holders)
 				}
 			}
 		}
+
 		want("at first", old)
+
 		install(old+1, "n1", "n2", "n3")
 		want("after the upgrade", old, "n1")
+
 		c.Stop("n1")
 		want("while the holder is down", old, "n1")
+
 		level = old
 		c.Restart("n1")
 		want("after the holder was rolled back", old)
+
 		install(old+1, "n1")
 		want("after its second upgrade", old, "n1")
+
 		hold = false
 		install(old+1, "n1")
 		want("without the hold", old+1)
@@ -130,8 +143,13 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
 		leader := c.WaitLeader()
-		if h := leader.Health(); h.FeatureLevel != feature.Current || !slices.Contains(h.LevelHeldBy, leader.ID()) {
-			t.Errorf("got level %d, held by %v, want %d and that the hold is shown", h.FeatureLevel, h.LevelHeldBy, feature.Current)
+
+		h := leader.Health()
+		if h.FeatureLevel != feature.Current {
+			t.Errorf("level = %d, want %d", h.FeatureLevel, feature.Current)
+		}
+		if !slices.Contains(h.LevelHeldBy, leader.ID()) {
+			t.Errorf("the level is held by %v, want %s among them", h.LevelHeldBy, leader.ID())
 		}
 	})
 }
@@ -151,22 +169,29 @@ func TestTheFeatureLevelWaitsForAMemberThatIsDown(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			}
 		}
+
 		want := func(when string, nodes []*cluster.Node, level uint32, awaited ...string) {
 			t.Helper()
 			time.Sleep(10 * time.Second)
 			for _, n := range nodes {
-				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelWaitsFor, awaited) {
-					t.Fatalf("%s: %s has level %d, waiting for %v, want %d and %v",
-						when, n.ID(), h.FeatureLevel, h.LevelWaitsFor, level, awaited)
+				switch h := n.Health(); {
+				case h.FeatureLevel != level:
+					t.Fatalf("%s: %s has level %d, want %d", when, n.ID(), h.FeatureLevel, level)
+				case !slices.Equal(h.LevelWaitsFor, awaited):
+					t.Fatalf("%s: %s sees the level wait for %v, want %v", when, n.ID(), h.LevelWaitsFor, awaited)
 				}
 			}
 		}
+
 		want("at first", c.Nodes(), old)
+
 		upgrade("n1", "n2", "n3")
 		want("during the upgrade", []*cluster.Node{c.Node("n1")}, old, "n4", "n5")
+
 		c.Stop("n1")
 		upgrade("n4", "n5")
 		want("after the upgrade", c.Nodes(), old, "n1")
+
 		if err := c.WaitLeader().RemovePeer(t.Context(), "n1"); err != nil {
 			t.Fatal(err)
 		}

@@ -46,6 +46,7 @@ func TestARestartedFollowerDeposesNobody(t *testing.T) {
 		if leader.ID() == id {
 			id = "n2"
 		}
+
 		c.Stop(id)
 		c.Cut(leader.ID(), id)
 		follower := c.Restart(id)
@@ -54,9 +55,13 @@ func TestARestartedFollowerDeposesNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(hold)
+
 		mustPut(t, leader, "a", "after")
-		if leader.Term() != term || follower.Term() != term {
-			t.Errorf("terms %d and %d, want %d still", leader.Term(), follower.Term(), term)
+		if leader.Term() != term {
+			t.Errorf("the leader's term = %d, want %d still", leader.Term(), term)
+		}
+		if follower.Term() != term {
+			t.Errorf("the follower's term = %d, want %d still", follower.Term(), term)
 		}
 	})
 }

@@ -72,6 +72,7 @@ func (f *forger) send(to string, kind byte, pairs ...any) {
 			msg = binary.BigEndian.AppendUint32(append(msg, 0xce), v)
 		}
 	}
+
 	packet := append([]byte{244, byte(len(f.label))}, f.label...)
 	nonce := make([]byte, f.aead.NonceSize())
 	rand.Read(nonce)
@@ -160,6 +161,7 @@ func TestT8_ForgedGossip(t *testing.T) {
 			if time.Now().After(deadline) {
 				t.Fatalf("the nodes believed only %v: the forgery proves nothing", believed)
 			}
+
 			for i, to := range k.seeds {
 				for j, about := range []string{"a", "b", "c"} {
 					if i == j {
@@ -179,6 +181,7 @@ func TestT8_ForgedGossip(t *testing.T) {
 				f.send(to, forgedAlive, "Incarnation", incarnation, "Node", "y", "Addr", []byte{127, 0, 0, 1},
 					"Port", f.conn.Addr().Port(), "Meta", lie, "Vsn", []byte{1, 5, 2, 0, 0, 0})
 			}
+
 			time.Sleep(20 * time.Millisecond)
 			for _, n := range k.nodes {
 				if during := factsOf(t, n); !reflect.DeepEqual(during, before) {
@@ -193,6 +196,7 @@ func TestT8_ForgedGossip(t *testing.T) {
 					believed["a member is elsewhere"] = true
 				}
 			}
+
 			for lie, yes := range believed {
 				if !yes {
 					delete(believed, lie)
@@ -200,6 +204,7 @@ func TestT8_ForgedGossip(t *testing.T) {
 			}
 			mustPut(t, leader, fmt.Sprintf("p%d", round), "text")
 		}
+
 		time.Sleep(1500 * time.Millisecond) // more than one round of the reconciler
 		for _, n := range k.nodes {
 			mustGet(t, n, "p59", "text")

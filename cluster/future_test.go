@@ -20,6 +20,7 @@ func TestClosingDuringTheBarrierLeavesNoGoroutine(t *testing.T) {
 		}})
 		c.WaitLeader()
 		c.Stop("n1")
+
 		for range 12 {
 			thaw := freeze(t, &applying)
 			n := c.Restart("n1")
@@ -28,6 +29,7 @@ func TestClosingDuringTheBarrierLeavesNoGoroutine(t *testing.T) {
 			if n.Ready() {
 				t.Fatal("the node is ready, want that it waits at the barrier")
 			}
+
 			time.AfterFunc(100*time.Millisecond, thaw)
 			c.Stop("n1")
 		}

@@ -89,6 +89,7 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 						}
 						return nil
 					}
+
 					cfg.StallLimit = 2 * time.Second
 					if fault.inApplying {
 						cfg.Applied = func(uint64, []fsm.Result) { _ = strike() }
@@ -96,11 +97,13 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 						cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore { return hookedLog{log, strike} }
 					}
 				}})
+
 				awaitVerdict(t, c, "n1", true, 1)
 				id := "n1"
 				if c.WaitLeader().ID() == id {
 					id = "n2"
 				}
+
 				victim.Store(id)
 				c.Wait("a write", func() bool {
 					_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
@@ -114,6 +117,7 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 					t.Errorf("the leader shows %+v, want the problem %s", found, fault.kind)
 				}
 				wantHealthySuccessor(c, id)
+
 				victim.Store("")
 				if found := awaitVerdict(t, c, id, true, 1); hasProblem(found, fault.kind) {
 					t.Errorf("after the fault, the leader still shows %+v", found)
@@ -129,14 +133,20 @@ func TestAReplacedDiskVotesOnlyWhenItCounts(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{})
 		awaitVerdict(t, c, "n3", true, 1)
+
 		c.Stop("n3")
 		c.Wipe("n3")
 		c.WaitLeaderOtherThan("n3")
 		replaced := c.Restart("n3")
 		c.Wait("its vote", func() bool { return replaced.Health().Votes })
-		if found := replaced.Health(); !found.Healthy || len(found.Problems) > 0 {
-			t.Errorf("it votes, and reports %+v", found)
+		found := replaced.Health()
+		if !found.Healthy {
+			t.Errorf("it votes and reports %+v, want it healthy", found)
 		}
+		if len(found.Problems) > 0 {
+			t.Errorf("it votes and reports the problems %+v, want none", found.Problems)
+		}
+
 		other := "n1"
 		if c.WaitLeader().ID() == other {
 			other = "n2"

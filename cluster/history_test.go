@@ -99,6 +99,7 @@ func TestS1_TheLastGoodCopyIsNotDeleted(t *testing.T) {
 					}
 				}})
 				good, others := setBack(t, c, func() { tt.meanwhile(t, c) })
+
 				for _, id := range others {
 					c.Restart(id)
 				}
@@ -108,14 +109,17 @@ func TestS1_TheLastGoodCopyIsNotDeleted(t *testing.T) {
 				if tt.goes != nil {
 					tt.goes(t, c)
 				}
+
 				c.Restart(good)
 				c.Wait("the good copy to stop", func() bool { return c.Fatal(good) != nil })
 				if err := c.Fatal(good); !strings.Contains(err.Error(), "nothing was deleted here") {
 					t.Errorf("got %v, want it to say what happened", err)
 				}
 				mustPut(t, c.WaitLeader(), "after", "the end") // the others continue
+
 				c.Stop(good)
 				checkStopped(t, c, good)
+
 				for _, id := range others {
 					c.Stop(id)
 				}
@@ -163,6 +167,7 @@ func TestS1_AFrozenNodeKeepsWhatItApplied(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
 		mustPut(t, c.WaitLeader(), "before", "text")
 		c.WaitApplied()
+
 		images, rest := t.TempDir(), []string{"n1", "n2"}
 		swap := func(from, to func(id string) string) {
 			for _, id := range rest {
@@ -174,16 +179,19 @@ func TestS1_AFrozenNodeKeepsWhatItApplied(t *testing.T) {
 		}
 		data := func(id string) string { return filepath.Join(c.Dir(), id) }
 		kept := func(id string) string { return filepath.Join(images, id) }
+
 		swap(data, kept)
 		c.Restart("n1")
 		c.Restart("n2")
 		mustPut(t, c.WaitLeader(), "lost", "text")
 		c.WaitApplied()
+
 		c.Isolate("n3")
 		swap(kept, data)
 		c.Restart("n1")
 		c.Restart("n2")
 		mustPut(t, c.WaitLeaderOtherThan("n3"), "after", "text")
+
 		c.Rejoin("n3")
 		c.Wait("either side to stop", func() bool { // the others stop if n3's later term makes it lead before it notices
 			return c.Fatal("n3") != nil || (c.Fatal("n1") != nil && c.Fatal("n2") != nil)
@@ -253,9 +261,9 @@ func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
 	})
 }
 
-// TestS1_ALossThatNoRunningNodeCanKnow is the limit that docs/internals/reliability.md states. The only node that can say how far a disk was
-// has been down since before the image was made. So the two go on without an acknowledged write. The node that has the write keeps
-// it, and stops when it returns.
+// TestS1_ALossThatNoRunningNodeCanKnow is the limit that docs/internals/reliability.md states. The only node that can say how far a
+// disk was has been down since before the image was made. So the two go on without an acknowledged write. The node that has the write
+// keeps it, and stops when it returns.
 func TestS1_ALossThatNoRunningNodeCanKnow(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {

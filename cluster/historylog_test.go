@@ -35,13 +35,18 @@ func TestS1_TheLogKeepsCommittedEntries(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			var want error
 			if tt.refused {
 				want = errDiverged
 			}
-			if err := log.DeleteRange(tt.first, tt.last); !errors.Is(err, want) || !errors.Is(stopped, want) {
-				t.Errorf("got %v, and the node stops with %v; want %v for both", err, stopped, want)
+			if err := log.DeleteRange(tt.first, tt.last); !errors.Is(err, want) {
+				t.Errorf("delete: got %v, want %v", err, want)
 			}
+			if !errors.Is(stopped, want) {
+				t.Errorf("the node stops with %v, want %v", stopped, want)
+			}
+
 			for i := uint64(1); i <= end; i++ {
 				_, kept := h.entry(i)
 				if want := tt.refused || i < tt.first || i > tt.last; kept != want {

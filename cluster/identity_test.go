@@ -114,6 +114,7 @@ func TestALostLogIsAnEmptiedDisk(t *testing.T) {
 		leader := c.WaitLeader()
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
+
 		founded = true
 		id := others(c, leader.ID())[0]
 		c.Stop(id)
@@ -122,6 +123,7 @@ func TestALostLogIsAnEmptiedDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		c.Restart(id)
 		mustGet(t, c.Node(id), "p", "text")
 		c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), id); return v })
@@ -164,6 +166,7 @@ func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 			cfg.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return membershipHook{inner, &next} }
 		}})
 		waitOrigins(c)
+
 		var old *cluster.Node
 		c.Wait("a removal that only the leader stores", func() bool {
 			leader := c.WaitLeader()
@@ -172,6 +175,7 @@ func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 			old = leader
 			return next.Swap(nil) == nil
 		})
+
 		rest := others(c, old.ID())
 		emptied, third := rest[0], rest[1]
 		c.Stop(old.ID())
@@ -179,6 +183,7 @@ func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 			c.Network.Reset(old.ID(), id)
 		}
 		mustPut(t, c.WaitLeaderOtherThan(old.ID()), "p", "acknowledged")
+
 		c.Kill(emptied)
 		c.Wipe(emptied)
 		c.Heal()
@@ -186,14 +191,18 @@ func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 		old = c.Restart(old.ID())
 		n := c.Restart(emptied)
 		c.Wait("the old leader to trust its own disk", old.Votes)
+
 		var admitted bool
 		c.Wait("its answer", func() bool {
 			var err error
 			admitted, err = n.AskForAdmission(within(t, 5*time.Second), old)
 			return err == nil
 		})
-		if admitted || n.Votes() {
+		if admitted {
 			t.Errorf("%s was admitted by %s, which lacks an acknowledged write", emptied, old.ID())
+		}
+		if n.Votes() {
+			t.Errorf("%s votes after asking %s, which lacks an acknowledged write", emptied, old.ID())
 		}
 	})
 }

@@ -28,6 +28,7 @@ func TestT7_TheSealKeyProvesWithoutCertificates(t *testing.T) {
 		leader := c.WaitLeader()
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
+
 		id := others(c, leader.ID())[0]
 		c.Stop(id)
 		keys[id] = [][]byte{wrong}
@@ -37,6 +38,7 @@ func TestT7_TheSealKeyProvesWithoutCertificates(t *testing.T) {
 		if _, err := get(within(t, time.Second), n, "p"); err == nil {
 			t.Error("a node with another key reads")
 		}
+
 		c.Stop(id)
 		keys[id] = [][]byte{wrong, right}
 		mustGet(t, c.Restart(id), "p", "after")
@@ -57,6 +59,7 @@ func TestT30_EarlierReleasesDoNotIntroduceThemselves(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer conn.Close()
+
 				conn.SetDeadline(time.Now().Add(10 * time.Second))
 				fmt.Fprint(conn, "C")
 				outcome, resp, err := ask(conn, callTerm, "")
@@ -65,8 +68,10 @@ func TestT30_EarlierReleasesDoNotIntroduceThemselves(t *testing.T) {
 					t.Error(err)
 				case level == 3 && outcome != 0:
 					t.Errorf("got outcome %d and %q, want an answer", outcome, resp)
-				case level == 4 && (outcome != byte(lease.Denied) || !strings.Contains(resp, "run a newer leasehold on this node")):
-					t.Errorf("got outcome %d and %q, want a refusal that says what to do", outcome, resp)
+				case level == 4 && outcome != byte(lease.Denied):
+					t.Errorf("got outcome %d and %q, want a refusal", outcome, resp)
+				case level == 4 && !strings.Contains(resp, "run a newer leasehold on this node"):
+					t.Errorf("got the refusal %q, want it to say what to do", resp)
 				}
 			})
 		})

@@ -25,6 +25,7 @@ func TestT16_WhatANodeIsToldOf(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer n.Close()
+
 		for _, addr := range []string{"10.0.0.1:8201", "n1:8201", "localhost.example:1", "[::]:1", "127.0.0.1", ""} {
 			if err := n.AskToJoin(addr); code(err) != lease.Invalid {
 				t.Errorf("%q in plain text: got %v, want a refusal", addr, err)
@@ -33,6 +34,7 @@ func TestT16_WhatANodeIsToldOf(t *testing.T) {
 		if got := n.Asked(); len(got) != 0 {
 			t.Errorf("asks %v, want nobody", got)
 		}
+
 		for _, addr := range []string{"127.0.0.1:1", "[::1]:1", "localhost:1", "127.0.0.1:1"} {
 			if err := n.AskToJoin(addr); err != nil {
 				t.Errorf("%s: %v", addr, err)
@@ -41,6 +43,7 @@ func TestT16_WhatANodeIsToldOf(t *testing.T) {
 		if got := n.Asked(); !slices.Equal(got, []string{"[::1]:1", "localhost:1", "127.0.0.1:1"}) {
 			t.Errorf("asks %v", got)
 		}
+
 		for i := range 100 {
 			if err := n.AskToJoin(fmt.Sprintf("127.0.0.1:%d", i+2)); err != nil {
 				t.Fatal(err)
@@ -49,6 +52,7 @@ func TestT16_WhatANodeIsToldOf(t *testing.T) {
 		if got := n.Asked(); len(got) != 16 || got[15] != "127.0.0.1:101" {
 			t.Errorf("asks %v, want the 16 that were named last", got)
 		}
+
 		ahead.Store(int64(fsm.JoinTokenMaxTTL - time.Minute))
 		if err := n.AskToJoin("127.0.0.1:101"); err != nil { // named a second time
 			t.Fatal(err)

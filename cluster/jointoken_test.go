@@ -111,29 +111,43 @@ func TestT9_JoinNeedsAToken(t *testing.T) {
 				d.log.has("the cluster refuses to admit this node", "join-token n4")
 		})
 		d.refused(t, "no token", "n4", 500*time.Millisecond)
+
 		d.give("n4", "join.guessed")
 		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not admitted", "id=n4", "not the newest token") })
+
 		d.give("n4", d.make(t, "n5", 0))
 		d.refused(t, "another node's token", "n4", time.Second)
+
 		old := d.make(t, "n4", 0)
 		token := d.make(t, "n4", 0)
 		d.give("n4", old)
 		d.refused(t, "a token that was replaced", "n4", time.Second)
+
 		d.give("n4", token)
 		d.member(t, "n4")
 		mustPut(t, d.WaitLeader(), "p", "text")
 		mustGet(t, n4, "p", "text")
-		if d.log.has(token) || d.log.has(old) {
-			t.Error("a token is in the log")
+
+		if d.log.has(token) {
+			t.Error("the spent token is in the log")
+		}
+		if d.log.has(old) {
+			t.Error("the replaced token is in the log")
 		}
 		d.WaitLeader().State().Read(func(v *fsm.View) {
 			if made, ok := v.JoinToken("n4"); ok {
 				t.Errorf("the spent token is kept: %+v", made)
 			}
-			if made, ok := v.JoinToken("n5"); !ok || strings.Contains(made.Hash, token) || len(made.Hash) != 64 {
-				t.Errorf("n5's token at rest: %+v", made)
+			switch made, ok := v.JoinToken("n5"); {
+			case !ok:
+				t.Error("n5's token is not kept")
+			case strings.Contains(made.Hash, token):
+				t.Errorf("n5's token at rest contains a token in the clear: %+v", made)
+			case len(made.Hash) != 64:
+				t.Errorf("the hash of n5's token has %d characters, want 64: %+v", len(made.Hash), made)
 			}
 		})
+
 		if _, err := d.WaitLeader().CreateJoinToken(within(t, time.Second), "n4", 0); code(err) != lease.Conflict {
 			t.Errorf("a token for a member: got %v, want a conflict", err)
 		}
@@ -151,14 +165,17 @@ func TestT9_ASpentTokenLetsNobodyIn(t *testing.T) {
 		d.member(t, "n4")
 		mustPut(t, d.WaitLeader(), "p", "text")
 		mustGet(t, n4, "p", "text")
+
 		if err := d.WaitLeader().RemovePeer(within(t, 5*time.Second), "n4"); err != nil {
 			t.Fatal(err)
 		}
 		d.Wait("n4 to stop", func() bool { return d.Fatal("n4") != nil })
+
 		d.Stop("n4")
 		d.Wipe("n4")
 		d.Rejoined("n4")
 		d.refused(t, "a spent token", "n4", time.Second)
+
 		d.give("n4", d.make(t, "n4", 0))
 		d.member(t, "n4")
 	})
@@ -184,11 +201,13 @@ func TestT9_MembersNeedNoToken(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		d := newTokenCluster(t, true)
 		id := others(d.Cluster, d.WaitLeader().ID())[0]
+
 		d.Stop(id)
 		d.Move(id)
 		n := d.Restart(id)
 		mustPut(t, d.WaitLeader(), "p", "text")
 		mustGet(t, n, "p", "text")
+
 		d.Wait("its new address", func() bool {
 			cfg, err := d.WaitLeader().Members()
 			if err != nil {

@@ -42,11 +42,13 @@ func newGossipNodes(t *testing.T, count int) *gossipNodes {
 		id := cfg.NodeID
 		cfg.DataDir = filepath.Join(k.dir, id)
 		cfg.Log = slog.New(slog.NewTextHandler(&k.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.keys[id] != nil {
 			cfg.GossipKeys = k.keys[id]
 		}
+
 		cfg.SaveGossipKeys = func(keys [][]byte) error {
 			k.mu.Lock()
 			defer k.mu.Unlock()
@@ -57,6 +59,7 @@ func newGossipNodes(t *testing.T, count int) *gossipNodes {
 			return nil
 		}
 	}
+
 	return k
 }
 
@@ -147,12 +150,23 @@ func counted(ring gossip.Summary) string {
 func (k *gossipNodes) step(leader *cluster.Node, step gossip.Step, key, want string) {
 	k.t.Helper()
 	ring, err := leader.ChangeGossipKeyring(within(k.t, 10*time.Second), step, key)
-	if got := counted(ring); err != nil || got != want || len(ring.Warnings) > 0 {
-		k.t.Fatalf("%s: got %q, %q, %v, want %q", step, got, ring.Warnings, err, want)
+	switch got := counted(ring); {
+	case err != nil:
+		k.t.Fatalf("%s: %v", step, err)
+	case got != want:
+		k.t.Fatalf("%s: keys = %q, want %q (warnings: %q)", step, got, want, ring.Warnings)
+	case len(ring.Warnings) > 0:
+		k.t.Fatalf("%s: warnings = %q, want none", step, ring.Warnings)
 	}
+
 	listed, err := leader.GossipKeyring(within(k.t, 10*time.Second))
-	if got := counted(listed); err != nil || got != want || listed.Members != 3 {
-		k.t.Fatalf("list after %s: got %q of %d, %v, want %q of 3", step, got, listed.Members, err, want)
+	switch got := counted(listed); {
+	case err != nil:
+		k.t.Fatalf("list after %s: %v", step, err)
+	case got != want:
+		k.t.Fatalf("list after %s: keys = %q, want %q", step, got, want)
+	case listed.Members != 3:
+		k.t.Fatalf("list after %s: %d members, want 3", step, listed.Members)
 	}
 }
 
@@ -213,6 +227,7 @@ func (k *gossipNodes) nowhere(key []byte) {
 	if k.log.count(text) > 0 {
 		k.t.Error("a log line has the key")
 	}
+
 	files := 0
 	err := filepath.WalkDir(k.dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -220,13 +235,18 @@ func (k *gossipNodes) nowhere(key []byte) {
 		}
 		content, err := os.ReadFile(path)
 		files++
-		if bytes.Contains(content, key) || bytes.Contains(content, []byte(text)) {
+		if bytes.Contains(content, key) {
 			k.t.Errorf("%s has the key", path)
+		}
+		if bytes.Contains(content, []byte(text)) {
+			k.t.Errorf("%s has the key in base64", path)
 		}
 		return err
 	})
-	if err != nil || files == 0 {
-		k.t.Errorf("looked into %d files: %v", files, err)
+	if err != nil {
+		k.t.Errorf("look into the files of %s: %v", k.dir, err)
+	} else if files == 0 {
+		k.t.Errorf("%s has no files to look into", k.dir)
 	}
 }
 
@@ -240,6 +260,7 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		oldSum := sha256.Sum256(k.key)
 		old := hex.EncodeToString(oldSum[:4])
 		_, text, fresh := newGossipKey()
+
 		refused := func(n *cluster.Node, step gossip.Step, key string, want lease.Code, words ...string) {
 			t.Helper()
 			_, err := n.ChangeGossipKeyring(within(t, 10*time.Second), step, key)
@@ -255,6 +276,7 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 				t.Errorf("%s: the error has the key", step)
 			}
 		}
+
 		refused(leader, gossip.Install, "c2hvcnQ=", lease.Invalid, "key has 5 bytes and not 32", "operator gossip generate")
 		refused(leader, gossip.Install, "no base64", lease.Invalid, "key is not base64")
 		refused(leader, gossip.Use, text, lease.NotFound, "no member has this key")
@@ -265,9 +287,15 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		mate := k.others(leader)[0]
 		k.readOnly(mate.ID(), true)
 		ring, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text)
-		if err != nil || len(ring.Warnings) != 1 || !strings.HasPrefix(ring.Warnings[0], mate.ID()+" ") ||
-			!strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system") {
-			t.Errorf("install where %s cannot write: %q, %v, want one warning of it", mate.ID(), ring.Warnings, err)
+		switch {
+		case err != nil:
+			t.Errorf("install where %s cannot write: %v", mate.ID(), err)
+		case len(ring.Warnings) != 1:
+			t.Errorf("install where %s cannot write: warnings = %q, want one", mate.ID(), ring.Warnings)
+		case !strings.HasPrefix(ring.Warnings[0], mate.ID()+" "):
+			t.Errorf("install where %s cannot write: warning = %q, want it to begin with that node", mate.ID(), ring.Warnings[0])
+		case !strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system"):
+			t.Errorf("install where %s cannot write: warning = %q, want the cause in it", mate.ID(), ring.Warnings[0])
 		}
 		if got, want := counted(ring), old+" 3/3, "+fresh+" 3/0"; got != want {
 			t.Errorf("got %q, want %q: it is in memory all the same", got, want)
@@ -275,9 +303,10 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		if got := k.file(mate.ID()); got != nil {
 			t.Errorf("the file that cannot be written has %d keys", len(got))
 		}
+
 		k.readOnly(mate.ID(), false)
 		if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text); err != nil || len(ring.Warnings) > 0 {
-			t.Errorf("again, where it can: %q, %v", ring.Warnings, err)
+			t.Errorf("again, where it can: got %q, %v, want no warning", ring.Warnings, err)
 		}
 
 		mate.Close() // the two others continue
@@ -286,10 +315,21 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		refused(leader, gossip.Remove, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
 		_, another, _ := newGossipKey()
 		refused(leader, gossip.Install, another, lease.Uncertain, "did not succeed on every member", mate.ID()+": ", "repeat")
+
 		ring, err = leader.GossipKeyring(within(t, 10*time.Second))
-		if err != nil || ring.Members != 3 || len(ring.Warnings) != 1 || ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 2 {
-			t.Errorf("list with one away: %+v, %v", ring, err)
+		switch {
+		case err != nil:
+			t.Errorf("list with one away: %v", err)
+		case ring.Members != 3:
+			t.Errorf("list with one away: %d members, want 3", ring.Members)
+		case len(ring.Warnings) != 1:
+			t.Errorf("list with one away: warnings = %q, want one", ring.Warnings)
+		case ring.Keys[0].Fingerprint != old:
+			t.Errorf("list with one away: first key = %s, want %s", ring.Keys[0].Fingerprint, old)
+		case ring.Keys[0].Primary != 2:
+			t.Errorf("list with one away: the first key is primary on %d members, want 2", ring.Keys[0].Primary)
 		}
+
 		// It returns without the key that it has missed.
 		back := k.start(int(mate.ID()[0]-'a'), 3)
 		mustGet(t, back, "p", "text")
@@ -299,6 +339,7 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 			return err == nil && len(ring.Warnings) == 0
 		})
 		refused(leader, gossip.Use, another, lease.Conflict, "is not on "+back.ID()+": install it first")
+
 		for range gossip.MaxKeys - 3 {
 			_, more, _ := newGossipKey()
 			if _, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, more); err != nil {
@@ -307,11 +348,18 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		}
 		_, more, _ := newGossipKey()
 		refused(leader, gossip.Install, more, lease.Uncertain, "it has 8 keys, which is the maximum")
+
 		if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Remove, fresh); err != nil { // not the last key
 			t.Fatal(err)
 		}
-		if ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 3 || strings.Contains(counted(ring), fresh) {
-			t.Errorf("after a key of the middle was removed: %s, want %s first and no %s", counted(ring), old, fresh)
+		if ring.Keys[0].Fingerprint != old {
+			t.Errorf("after a key of the middle was removed: keys = %s, want %s first", counted(ring), old)
+		}
+		if ring.Keys[0].Primary != 3 {
+			t.Errorf("after a key of the middle was removed: the first key is primary on %d members, want 3", ring.Keys[0].Primary)
+		}
+		if strings.Contains(counted(ring), fresh) {
+			t.Errorf("after a key of the middle was removed: keys = %s, want no %s", counted(ring), fresh)
 		}
 		k.sees(k.nodes, "a b c")
 	})
@@ -330,16 +378,22 @@ func TestT8_KeyringIsTheLeaders(t *testing.T) {
 			s.Wait("it follows", func() bool { return s.Node(id).LeaderID() == leader.ID() })
 		}
 		mate := s.Node(ids[0])
+
 		if err := leader.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); err != nil {
 			t.Errorf("the leader: %v", err)
 		}
+
 		if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); code(err) != lease.Invalid {
 			t.Errorf("another in the leader's name: got %v, want %v", err, lease.Invalid)
 		}
+
 		err := mate.AskKeyring(within(t, 5*time.Second), ids[1], mate.ID(), key)
-		if code(err) != lease.Unavailable || !strings.Contains(err.Error(), "only the leader can change") {
+		if code(err) != lease.Unavailable {
 			t.Errorf("another in its own name: got %v, want %v", err, lease.Unavailable)
+		} else if !strings.Contains(err.Error(), "only the leader can change") {
+			t.Errorf("another in its own name: got %q, want it to say that only the leader can change the keys", err)
 		}
+
 		if _, err := leader.ChangeGossipKeyring(within(t, 5*time.Second), gossip.Remove, "0a1b2c3d"); code(err) != lease.Conflict {
 			t.Errorf("where nobody gossips: got %v, want %v", err, lease.Conflict)
 		}

@@ -65,6 +65,7 @@ func (m leaseModel) step(in leaseInput, out leaseOutput) (bool, leaseModel) {
 	case revoke:
 		next = leaseModel{}
 	}
+
 	switch {
 	case out.unknown:
 		return true, next
@@ -135,6 +136,7 @@ func call(ctx context.Context, n *cluster.Node, in leaseInput) (out leaseOutput,
 		})
 		return out, true
 	}
+
 	res, err := n.Propose(ctx, leaseCommand(in))
 	switch {
 	case code(err) == lease.Unavailable:
@@ -247,6 +249,7 @@ func injectFaults(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) i
 		case <-time.After(least + time.Duration(rng.Int64N(int64(most-least)))):
 		}
 	}
+
 	for ctx.Err() == nil {
 		count++
 		leader := c.Leader()
@@ -260,6 +263,7 @@ func injectFaults(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) i
 		default:
 			c.Network.Reset(ids[rng.IntN(3)], ids[rng.IntN(3)])
 		}
+
 		pause(200*time.Millisecond, 900*time.Millisecond)
 		c.Heal()
 		pause(300*time.Millisecond, time.Second)
@@ -275,6 +279,7 @@ func TestTheCheckerFindsPlantedFaults(t *testing.T) {
 	}
 	gen := func(g uint64) leaseOutput { return leaseOutput{generation: g} }
 	seen := func(g uint64) leaseOutput { return leaseOutput{live: true, generation: g} }
+
 	tests := []struct {
 		name string
 		ops  []porcupine.Operation
@@ -292,6 +297,7 @@ func TestTheCheckerFindsPlantedFaults(t *testing.T) {
 			[]porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, revoke, leaseOutput{}), op(4, 5, renew, gen(1))}, false},
 		{"two live leases of one ID", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, issue, gen(0))}, false},
 	}
+
 	for _, tt := range tests {
 		if got := porcupine.CheckOperations(leaseChecker, tt.ops); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)

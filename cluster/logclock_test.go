@@ -147,6 +147,7 @@ func TestSlewIsOnePartInAHundred(t *testing.T) {
 		{"the clocks do not agree", time.Hour, false, time.Second, time.Second},
 		{"an old measurement is not followed", time.Hour, true, maxSlewAge + time.Second, maxSlewAge + time.Second},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newManualClock()
@@ -154,6 +155,7 @@ func TestSlewIsOnePartInAHundred(t *testing.T) {
 			c.setFromLeader(at(0))
 			c.applied(at(0))
 			c.lead(0)
+
 			c.slewTowards(tt.ahead, tt.ok)
 			h.pass(tt.pass)
 			wantNow(t, c, at(tt.want))
@@ -216,10 +218,14 @@ func TestAgreement(t *testing.T) {
 		{"one of three answers", []time.Duration{5 * s}, 3, 5 * s, false},
 		{"nobody answers", nil, 3, 0, false},
 	}
+
 	for _, tt := range tests {
 		got, ok := agreement(tt.offsets, tt.voters, 2*s)
-		if got != tt.want || ok != tt.ok {
-			t.Errorf("%s: got %v, %v, want %v, %v", tt.name, got, ok, tt.want, tt.ok)
+		if got != tt.want {
+			t.Errorf("%s: offset = %v, want %v", tt.name, got, tt.want)
+		}
+		if ok != tt.ok {
+			t.Errorf("%s: agreed = %v, want %v", tt.name, ok, tt.ok)
 		}
 	}
 }

@@ -39,6 +39,7 @@ func TestS22_ANodeWithoutItsJournalIsSetBack(t *testing.T) {
 		leader := c.WaitLeader()
 		id := others(c, leader.ID())[0]
 		mustPut(t, leader, "p", "text")
+
 		journal := stopAsInACrash(t, c, id)
 		stores := filepath.Dir(journal)
 		for _, lost := range []string{journal, filepath.Join(stores, "notes")} { // the notes might show the loss, too
@@ -46,6 +47,7 @@ func TestS22_ANodeWithoutItsJournalIsSetBack(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		c.Isolate(id)
 		for range 2 {
 			c.Stop(id)
@@ -56,9 +58,11 @@ func TestS22_ANodeWithoutItsJournalIsSetBack(t *testing.T) {
 		if !log.has("a file that may have contained acknowledged writes is missing", journal) {
 			t.Error("the log does not name the file")
 		}
+
 		c.Heal()
 		c.Wait("it to vote again", c.Node(id).Votes)
 		mustGet(t, c.Node(id), "p", "text")
+
 		c.Stop(id)
 		c.Isolate(id)
 		if c.Restart(id).MustRejoin() {

@@ -19,15 +19,20 @@ func TestAFollowerThatIsCutOffFromTheLeaderAloneExpectsNoElection(t *testing.T) 
 		if follower == leader {
 			follower = c.Nodes()[1]
 		}
+
 		c.Cut(leader.ID(), follower.ID())
 		c.Cut(follower.ID(), leader.ID())
 		time.Sleep(10 * time.Second)
-		if !leader.Ready() || follower.LeaderID() != "" {
-			t.Fatalf("the leader is ready: %v, and the follower follows %q", leader.Ready(), follower.LeaderID())
+		if !leader.Ready() {
+			t.Fatal("the leader is not ready, although it has a majority")
+		}
+		if follower.LeaderID() != "" {
+			t.Fatalf("the follower follows %q, want nobody", follower.LeaderID())
 		}
 		if follower.CouldElect(t.Context()) {
 			t.Error("the follower holds writes for an election that the others refuse")
 		}
+
 		c.Isolate(leader.ID())
 		expected := false
 		for begin := time.Now(); !expected && time.Since(begin) < 2*time.Second; time.Sleep(10 * time.Millisecond) {

@@ -41,6 +41,7 @@ func TestJoinAsNonVoterThenPromoted(t *testing.T) {
 			cfg.Stabilization = stable
 		}})
 		mustPut(t, c.WaitLeader(), "p", "text")
+
 		start := time.Now()
 		n4 := c.Join()
 		c.Wait("the new member", func() bool { _, member := voter(t, c.WaitLeader(), n4.ID()); return member })
@@ -48,6 +49,7 @@ func TestJoinAsNonVoterThenPromoted(t *testing.T) {
 			t.Error("the new node votes at once")
 		}
 		mustGet(t, n4, "p", "text")
+
 		c.Wait("its promotion", func() bool { v, _ := voter(t, c.WaitLeader(), n4.ID()); return v })
 		mustGet(t, c.WaitLeader(), "p", "text") // the last entry is a change of the membership
 		if took := time.Since(start); took < stable {
@@ -67,6 +69,7 @@ func TestRemovedPeerStops(t *testing.T) {
 		leader := c.WaitLeader()
 		id := others(c, leader.ID())[0]
 		c.Wait("the recorded address", func() bool { return leader.APIAddr(id) != "" })
+
 		if err := leader.RemovePeer(within(t, 5*time.Second), id); err != nil {
 			t.Fatalf("remove: %v", err)
 		}
@@ -76,10 +79,12 @@ func TestRemovedPeerStops(t *testing.T) {
 		if got := leader.APIAddr(id); got != "" {
 			t.Errorf("its address is still %q, want none", got)
 		}
+
 		c.Wait("the removed node to stop", func() bool { return c.Fatal(id) != nil })
 		if got := c.Fatal(id).Error(); !strings.Contains(got, "removed") {
 			t.Errorf("reason: got %q, want one that says removed", got)
 		}
+
 		if got := code(leader.RemovePeer(within(t, 5*time.Second), "nobody")); got != lease.NotFound {
 			t.Errorf("remove a stranger: got %v, want %v", got, lease.NotFound)
 		}
@@ -95,10 +100,12 @@ func TestRemovedPeerStaysOut(t *testing.T) {
 		leader := c.WaitLeader()
 		id := others(c, leader.ID())[0]
 		c.Wait("the recorded address", func() bool { return leader.APIAddr(id) != "" })
+
 		if err := leader.RemovePeer(within(t, 5*time.Second), id); err != nil {
 			t.Fatalf("remove: %v", err)
 		}
 		c.Wait("the removed node to stop", func() bool { return c.Fatal(id) != nil })
+
 		for range 2 {
 			c.Stop(id)
 			c.Restart(id)
@@ -107,6 +114,7 @@ func TestRemovedPeerStaysOut(t *testing.T) {
 				t.Errorf("reason: got %#v, want ErrRemoved", got)
 			}
 		}
+
 		if _, member := voter(t, c.WaitLeader(), id); member {
 			t.Error("a removed node is a member again")
 		}
@@ -179,6 +187,7 @@ func (g *gossipers) start(i, expect int) *cluster.Node {
 	if g.configure != nil {
 		g.configure(&cfg)
 	}
+
 	node, err := cluster.Open(cfg)
 	if err != nil {
 		g.t.Fatal(err)
@@ -238,7 +247,7 @@ func TestBootstrapWaitsForTheLast(t *testing.T) {
 		time.Sleep(time.Minute) // long enough for a wrong bootstrap
 		for _, n := range []*cluster.Node{a, b} {
 			if cfg, err := n.Members(); err != nil || len(cfg.Servers) != 0 {
-				t.Fatalf("two of three founded a cluster: %+v, %v", cfg, err)
+				t.Fatalf("two of three founded a cluster: got %+v, %v, want no servers", cfg, err)
 			}
 		}
 		if !log.has("no cluster formed yet", "2 of 3 nodes were found") {
@@ -260,7 +269,7 @@ func TestBootstrapNeedsAgreement(t *testing.T) {
 		time.Sleep(time.Minute) // long enough for a wrong bootstrap
 		for _, n := range g.nodes {
 			if cfg, err := n.Members(); err != nil || len(cfg.Servers) != 0 {
-				t.Errorf("%s founded a cluster of %+v, %v", n.ID(), cfg, err)
+				t.Errorf("%s founded a cluster: got %+v, %v, want no servers", n.ID(), cfg, err)
 			}
 		}
 	})
@@ -281,6 +290,7 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 					first = c.Node(others(c, leader.ID())[0])
 				}
 				c.Wait("its record", func() bool { return leader.APIAddr(first.ID()) != "" })
+
 				stopped := make(chan error, 1)
 				second, err := cluster.Open(cluster.Config{
 					NodeID: first.ID(), PeerBind: "127.0.0.1:0", AskPeers: []string{leader.PeerAddr()}, PeerKeys: clustertest.PeerKeys,
@@ -291,6 +301,7 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer second.Close()
+
 				select {
 				case err := <-stopped:
 					if want := "belongs to the node that runs at " + first.PeerAddr(); !strings.Contains(err.Error(), want) {
@@ -299,6 +310,7 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 				case <-time.After(clustertest.Patience):
 					t.Fatal("the second node goes on")
 				}
+
 				cfg, err := leader.Members()
 				if err != nil {
 					t.Fatal(err)
@@ -352,12 +364,14 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 				APIAddr: "http://renamed.test", Version: "test", Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(),
 			})
 		}
+
 		if n, err := open(); err == nil {
 			n.Close()
 			t.Fatal("a node with another's data started")
 		} else if want := `belongs to node "n1", not to "renamed"`; !strings.Contains(err.Error(), want) {
 			t.Errorf("got %q, want %q in it", err, want)
 		}
+
 		writePeers(t, dir, `[{"id": "renamed", "address": "127.0.0.1:1"}]`)
 		n, err := open()
 		if err != nil {

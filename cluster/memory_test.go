@@ -30,19 +30,24 @@ func TestLeaderRefusesForTheSmallestVoter(t *testing.T) {
 				return cluster.Memory{Used: used.Load() << 20, Limit: 1000 << 20}
 			}
 		}})
+
 		id := "n1"
 		if c.WaitLeader().ID() == id {
 			id = "n2"
 		}
 		small.Store(id)
+
 		await := func(mib uint64, growth, reserve bool) {
 			t.Helper()
 			used.Store(mib)
 			c.Wait("the leader's decision", func() bool {
 				leader := c.WaitLeader()
 				err := leader.AdmitGrowth(0)
-				if err != nil && (lease.CodeOf(err) != lease.Unavailable || !strings.Contains(err.Error(), `"`+id+`"`)) {
-					t.Fatalf("got %v, want Unavailable and %s named", err, id)
+				if err != nil && lease.CodeOf(err) != lease.Unavailable {
+					t.Fatalf("got %v, want Unavailable", err)
+				}
+				if err != nil && !strings.Contains(err.Error(), `"`+id+`"`) {
+					t.Fatalf("got %v, want %s named", err, id)
 				}
 				if e, ok := errors.AsType[*lease.Error](err); ok && e.ErrorCode != lease.CodeMemoryLow {
 					t.Fatalf("got the error code %q, want %q", e.ErrorCode, lease.CodeMemoryLow)
@@ -50,6 +55,7 @@ func TestLeaderRefusesForTheSmallestVoter(t *testing.T) {
 				return (err == nil) == growth && (leader.AdmitFromReserve(0) == nil) == reserve
 			})
 		}
+
 		await(96, false, false)
 		got := c.Node(id).Health()
 		if !slices.ContainsFunc(got.Problems, func(p health.Problem) bool { return p.Kind == health.MemoryLow }) {
@@ -90,10 +96,18 @@ func TestSmallNodeReceivesASnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		appliedMeanwhile, err := cluster.RestoreWithMemory(old, sent, cluster.Memory{Used: 60 << 20, Limit: 100 << 20})
-		if err != nil || appliedMeanwhile != 0 || old.Applied() != sent.Applied() {
-			t.Errorf("got %v, index %d meanwhile and %d after, want 0 and %d", err, appliedMeanwhile, old.Applied(), sent.Applied())
+		if err != nil {
+			t.Errorf("restore with little memory: %v", err)
 		}
+		if appliedMeanwhile != 0 {
+			t.Errorf("with little memory: index during the restore = %d, want 0", appliedMeanwhile)
+		}
+		if old.Applied() != sent.Applied() {
+			t.Errorf("with little memory: index after the restore = %d, want %d", old.Applied(), sent.Applied())
+		}
+
 		appliedMeanwhile, err = cluster.RestoreWithMemory(old, sent, cluster.Memory{Used: 60 << 20, Limit: 1000 << 20})
 		if err != nil || appliedMeanwhile == 0 {
 			t.Errorf("with much memory: got %v and index %d meanwhile, want the state kept", err, appliedMeanwhile)

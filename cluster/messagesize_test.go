@@ -34,6 +34,7 @@ func fillLargest(v reflect.Value) {
 			*at = time.Unix(math.MaxInt32, 999_999_999)
 			return
 		}
+
 		for i := range v.NumField() {
 			fillLargest(v.Field(i))
 		}
@@ -42,6 +43,7 @@ func fillLargest(v reflect.Value) {
 		if v.Type().Elem() == reflect.TypeFor[fsm.Leadership]() {
 			count = fsm.KeptLeaderships
 		}
+
 		v.Set(reflect.MakeSlice(v.Type(), count, count))
 		for i := range count {
 			fillLargest(v.Index(i))

@@ -32,12 +32,14 @@ func TestNewAddressesForAllAtOnce(t *testing.T) {
 					cfg.GossipBind, cfg.GossipKeys = seeds[cfg.NodeID], [][]byte{key}
 					cfg.RetryJoin = []string{seeds["n1"], seeds["n2"], seeds["n3"]}
 				}
+
 				var c *clustertest.Cluster
 				if name == "certificates" {
 					c = startSecured(t, 3, gossip).Cluster
 				} else {
 					c = clustertest.Start(t, 3, clustertest.Options{Configure: gossip})
 				}
+
 				moveAll(t, c)
 			})
 		})
@@ -48,6 +50,7 @@ func TestNewAddressesForAllAtOnce(t *testing.T) {
 func moveAll(t *testing.T, c *clustertest.Cluster) {
 	mustPut(t, c.WaitLeader(), "p", "text")
 	c.WaitApplied()
+
 	ids := []string{"n1", "n2", "n3"}
 	for _, id := range ids {
 		c.Stop(id)
@@ -56,6 +59,7 @@ func moveAll(t *testing.T, c *clustertest.Cluster) {
 	for _, id := range ids {
 		c.Restart(id)
 	}
+
 	mustGet(t, c.WaitLeader(), "p", "text")
 	c.Wait("the new addresses to be recorded", func() bool {
 		at := addresses(t, c.WaitLeader())

@@ -27,6 +27,7 @@ func TestS6_NonVotersConfirmNoLeader(t *testing.T) {
 		})
 		mustPut(t, old, "p", "old")
 		time.Sleep(time.Minute)
+
 		for range 2 {
 			n := c.Join()
 			c.Wait("the new member", func() bool { _, member := voter(t, old, n.ID()); return member })
@@ -37,6 +38,7 @@ func TestS6_NonVotersConfirmNoLeader(t *testing.T) {
 				t.Fatalf("%s votes: the test shows nothing", id)
 			}
 		}
+
 		for _, here := range []string{"n1", "n4", "n5"} {
 			for _, there := range []string{"n2", "n3"} {
 				c.Cut(here, there)
@@ -47,6 +49,7 @@ func TestS6_NonVotersConfirmNoLeader(t *testing.T) {
 		if !old.IsLeader() {
 			t.Fatal("the old leader knows that it is none: the test shows nothing")
 		}
+
 		if text, err := get(within(t, 5*time.Second), old, "p"); err == nil && text != "new" {
 			t.Errorf("the old leader served %q after the new one acknowledged %q", text, "new")
 		}

@@ -37,6 +37,7 @@ func forget(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var id map[string]any
 	if err := json.Unmarshal(text, &id); err != nil {
 		t.Fatal(err)
@@ -44,6 +45,7 @@ func forget(t *testing.T, dir string) {
 	if id["cluster_id"] == nil {
 		t.Fatalf("%s names no cluster: %s", file, text)
 	}
+
 	delete(id, "cluster_id")
 	delete(id, "checksum")
 	if text, err = json.Marshal(id); err == nil {
@@ -65,12 +67,14 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
 		right := waitOrigins(c)
+
 		id := others(c, leader.ID())[0]
 		dir := filepath.Join(c.Dir(), id)
 		c.Stop(id)
 		if err := os.Rename(dir, dir+".kept"); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, other := range others(c, id) { // else it would stop as soon as the leader dials it
 			c.Network.Cut("alone", other)
 			c.Network.Cut(other, "alone")
@@ -90,6 +94,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 		if err := alone.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, name := range []string{"of this release", "of an earlier release"} {
 			if name != "of this release" {
 				forget(t, dir)
@@ -101,6 +106,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 					t.Errorf("%s: it stops with %q, want %q in it", name, got, want)
 				}
 			}
+
 			for _, other := range others(c, id) { // the others must not accept its statements about the membership
 				c.Stop(other)
 				c.Restart(other)
@@ -114,6 +120,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 			}
 			c.Stop(id)
 		}
+
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
@@ -137,15 +144,21 @@ func TestTwoClustersAfterARecovery(t *testing.T) {
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
 		whole := waitOrigins(c)
+
 		id := others(c, leader.ID())[0]
 		c.Isolate(id)
 		c.Stop(id)
 		writePeers(t, filepath.Join(c.Dir(), id), fmt.Sprintf(`[{"id": %q, "address": %q}]`, id, c.Addr(id)))
 		recovered := c.Restart(id)
 		c.Wait("the recovered node to lead", recovered.Ready)
-		if now, recovery := recovered.Origin(); now != whole || recovery == "" {
-			t.Errorf("the recovered data is of cluster %q, recovery %q, want %q and an ID", now, recovery, whole)
+		now, recovery := recovered.Origin()
+		if now != whole {
+			t.Errorf("the recovered data is of cluster %q, want %q", now, whole)
 		}
+		if recovery == "" {
+			t.Error("the recovered data has no recovery ID")
+		}
+
 		mustPut(t, recovered, "p", "recovered")
 		mustPut(t, leader, "p", "have continued from")
 		c.Heal()
@@ -153,6 +166,7 @@ func TestTwoClustersAfterARecovery(t *testing.T) {
 			return log.has("node "+id+" and this one ("+leader.ID()+") have continued from different recoveries") &&
 				log.has("have continued from different recoveries", "("+id+")")
 		})
+
 		for range 20 { // longer than an election takes
 			time.Sleep(100 * time.Millisecond)
 			mustGet(t, recovered, "p", "recovered")
@@ -163,6 +177,7 @@ func TestTwoClustersAfterARecovery(t *testing.T) {
 				t.Errorf("%s stops: %v", n.ID(), err)
 			}
 		}
+
 		// The solution is to give up the recovered data.
 		c.Stop(id)
 		c.Wipe(id)
@@ -182,6 +197,7 @@ func TestDataWithoutIdentity(t *testing.T) {
 		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
 		want := waitOrigins(c)
+
 		for i, id := range others(c, leader.ID()) {
 			c.Stop(id)
 			dir := filepath.Join(c.Dir(), id)
@@ -190,6 +206,7 @@ func TestDataWithoutIdentity(t *testing.T) {
 			} else if err := os.Remove(filepath.Join(dir, "identity.json")); err != nil {
 				t.Fatal(err)
 			}
+
 			mustGet(t, c.Restart(id), "p", "text")
 			if got := waitOrigins(c); got != want {
 				t.Errorf("the data is of cluster %s now, want %s", got, want)

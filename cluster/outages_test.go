@@ -106,6 +106,7 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 		w.configure(cfg)
 		cfg.Stores.Clock = files[cfg.NodeID]
 	}})
+
 	mustPut(t, c.WaitLeader(), "p", "kept")
 	time.Sleep(o.uptime)
 	if !o.quiet {
@@ -115,6 +116,7 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 	if o.early != "" {
 		o.snapshotAndStop(t, c)
 	}
+
 	before := c.WaitLeader().Now()
 	if o.end != "stop" {
 		for _, id := range three {
@@ -127,17 +129,20 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 			files[id].cutPower()
 		}
 	}
+
 	files[o.forgot] = new(cachedFile)
 	w.set(o.length, three...)
 	if !o.corrected {
 		w.set(o.length+o.wrongBy, o.wrong)
 	}
+
 	if o.early != "" {
 		c.Restart(o.early)
 		time.Sleep(headStart)
 		c.Node(o.early).Now() // as a scrape of its metrics does
 	}
 	o.restart(c)
+
 	if o.loss != "" {
 		first := firstLeader(c)
 		time.Sleep(o.lossAfter)
@@ -147,6 +152,7 @@ func (o fullOutage) play(t *testing.T) (*clustertest.Cluster, lease.Time) {
 		o.restart(c)
 		time.Sleep(2 * time.Second) // an isolated leader learns of its successor
 	}
+
 	return c, before
 }
 
@@ -241,10 +247,12 @@ func TestS11_Outages(t *testing.T) {
 			uptime: 130 * time.Second, end: "power cut", length: short,
 		},
 	}
+
 	rng := rand.New(rand.NewPCG(uint64(testseed.Get(t)), 0))
 	for i := range 40 {
 		outages[fmt.Sprint(i)] = randomOutage(rng)
 	}
+
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -17,10 +17,12 @@ func TestPacedWorkGetsAQuarterOfTheTime(t *testing.T) {
 				pacedWriter{io.Discard, p, hurry}.Write(nil)
 			}
 		}
+
 		workASecond()
 		if slept < 2900*time.Millisecond || slept > 3100*time.Millisecond {
 			t.Errorf("pauses that end %v late: a second of work paused for %v, want about 3 s", late, slept)
 		}
+
 		close(hurry)
 		slept = 0
 		workASecond()

@@ -82,15 +82,22 @@ func TestL16_APauseDuringAnEntryIsNoProblem(t *testing.T) {
 			cfg.Applied = func(uint64, []fsm.Result) { applying.pass() }
 		}})
 		leader := c.WaitLeader()
+
 		freeze(t, &applying)
 		hangWrite(t, leader)
 		time.Sleep(10 * time.Millisecond)
+
 		clock.pause(time.Minute)
 		if h := leader.Health(); hasProblem(h, health.NotApplying) {
 			t.Errorf("after the pause: got %+v, want that the entry is not blamed", h)
 		}
+
 		time.Sleep(cluster.DefaultStallLimit)
-		if h := leader.Health(); h.Healthy || !hasProblem(h, health.NotApplying) {
+		h := leader.Health()
+		if h.Healthy {
+			t.Errorf("when the entry hangs: got %+v, want the node unhealthy", h)
+		}
+		if !hasProblem(h, health.NotApplying) {
 			t.Errorf("when the entry hangs: got %+v, want the problem %s", h, health.NotApplying)
 		}
 	})

@@ -34,12 +34,14 @@ func TestForwardedConnections(t *testing.T) {
 				}()
 			}
 		}()
+
 		for _, n := range c.Nodes() {
 			c.Wait("the leader to be known", func() bool { return n.LeaderID() == leader.ID() })
 			conn, err := n.DialPeer(within(t, 5*time.Second), n.LeaderID())
 			if err != nil {
 				t.Fatalf("dial from %s: %v", n.ID(), err)
 			}
+
 			want := "hello from " + n.ID()
 			fmt.Fprint(conn, want)
 			got := make([]byte, len(want))
@@ -48,6 +50,7 @@ func TestForwardedConnections(t *testing.T) {
 			}
 			conn.Close()
 		}
+
 		if _, err := leader.DialPeer(within(t, time.Second), "nobody"); code(err) != lease.NotFound {
 			t.Errorf("dial a stranger: got %v, want %v", err, lease.NotFound)
 		}
@@ -70,6 +73,7 @@ func TestForwardedRequestsLeaveRoomOnThePeerPort(t *testing.T) {
 				}
 			}
 		}()
+
 		var others []string
 		for _, n := range c.Nodes() {
 			if n.ID() != leader.ID() {
@@ -77,11 +81,13 @@ func TestForwardedRequestsLeaveRoomOnThePeerPort(t *testing.T) {
 			}
 		}
 		c.Stop(others[1])
+
 		for i := range 1100 {
 			if _, err := c.Node(others[0]).DialPeer(within(t, 5*time.Second), leader.ID()); err != nil {
 				t.Fatalf("connection %d: %v", i, err)
 			}
 		}
+
 		back := c.Restart(others[1])
 		c.Wait("the node that came back to read", func() bool {
 			_, err := back.ReadIndex(within(t, time.Second))
@@ -96,6 +102,7 @@ func TestPeerPortCutsStrangers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 1, clustertest.Options{})
 		leader := c.WaitLeader()
+
 		for _, words := range []string{
 			"GET / HTTP/1.1\r\n\r\n", "\x00", "C\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff",
 			"C\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00",
@@ -104,6 +111,7 @@ func TestPeerPortCutsStrangers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			fmt.Fprint(conn, words)
 			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 			if n, err := conn.Read(make([]byte, 1)); err == nil {
@@ -113,6 +121,7 @@ func TestPeerPortCutsStrangers(t *testing.T) {
 			}
 			conn.Close()
 		}
+
 		mustPut(t, leader, "p", "served")
 	})
 }
@@ -154,11 +163,13 @@ func TestCloseCutsIdleConnections(t *testing.T) {
 			fmt.Fprint(conn, first)
 			conns = append(conns, conn)
 		}
+
 		start := time.Now()
 		c.Stop("n1")
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("close took %v with idle connections, want at most 3 s", took)
 		}
+
 		for i, conn := range conns {
 			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 			if _, err := conn.Read(make([]byte, 1)); err == nil {
@@ -211,27 +222,32 @@ func TestS11_OneWallClockIsOff(t *testing.T) {
 					}
 				}})
 				c.WaitLeader()
+
 				led := map[string]bool{}
 				var last lease.Time
 				for i := 0; len(led) < 3 && i < 30; i++ {
 					leader := c.WaitLeader()
 					led[leader.ID()] = true
 					mustPut(t, leader, "p", "text")
+
 					var now lease.Time
 					leader.State().Read(func(v *fsm.View) { now = v.Now() })
 					if now < last {
 						t.Fatalf("log time went from %v back to %v", last, now)
 					}
 					last = now
+
 					// The first leader may have reached only its own clock and n1's, and uses the earlier of the two. Later leaders
 					// never move log time by more than the time that has passed.
 					if d := now.Sub(lease.At(time.Now())); d > time.Minute {
 						t.Fatalf("log time is %v ahead of the majority's clocks", d)
 					}
+
 					term := leader.Term()
 					leader.StepDown(within(t, 5*time.Second))
 					c.Wait("another leadership", func() bool { l := c.Leader(); return l != nil && l.Term() > term })
 				}
+
 				if !led["n1"] {
 					t.Error("n1 never led: the run shows nothing")
 				}
@@ -256,7 +272,7 @@ func TestFollowersKnowLogTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			if behind := leader.Now().Sub(now); behind < 0 || behind > time.Second {
-				t.Errorf("log time of a read on %s is %v behind the leader's", n.ID(), behind)
+				t.Errorf("log time of a read on %s is %v behind the leader's, want 0 to 1s", n.ID(), behind)
 			}
 		}
 	})

@@ -87,6 +87,7 @@ func TestProposerPacksInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newStillLog()
 		p := runProposer(t, log)
+
 		var wg sync.WaitGroup
 		seqs := make([]uint64, 696)
 		for i := range seqs {
@@ -99,11 +100,13 @@ func TestProposerPacksInOrder(t *testing.T) {
 			})
 			synctest.Wait() // so that the commands are queued in this order
 		}
+
 		// One entry contains what was queued when its slot was free, and a second one the number of commands that it needs. Later
 		// commands wait.
 		if got := len(log.entries); got != maxOutstanding {
 			t.Fatalf("%d entries outstanding, want %d", got, maxOutstanding)
 		}
+
 		var sizes []int
 		for range 5 {
 			sizes = append(sizes, len(log.commit(t)))
@@ -113,6 +116,7 @@ func TestProposerPacksInOrder(t *testing.T) {
 		if got, want := fmt.Sprint(sizes), "[1 128 256 256 55]"; got != want {
 			t.Errorf("commands per entry: got %s, want %s", got, want)
 		}
+
 		for i := 1; i < len(seqs); i++ {
 			if seqs[i] != seqs[i-1]+1 {
 				t.Fatalf("command %d has number %d after %d: order was lost", i, seqs[i], seqs[i-1])
@@ -125,11 +129,13 @@ func TestProposerBoundsEntriesByBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newStillLog()
 		p := runProposer(t, log)
+
 		var wg sync.WaitGroup
 		for i := range 8 {
 			wg.Go(func() { p.propose(t.Context(), policy(i, 100<<10)) })
 			synctest.Wait()
 		}
+
 		var sizes []int
 		for range 5 {
 			sizes = append(sizes, len(log.commit(t)))
@@ -139,6 +145,7 @@ func TestProposerBoundsEntriesByBytes(t *testing.T) {
 		if got, want := fmt.Sprint(sizes), "[1 2 2 2 1]"; got != want {
 			t.Errorf("commands of 100 KiB per entry: got %s, want %s", got, want)
 		}
+
 		_, err := p.propose(t.Context(), policy(9, maxBatchBytes))
 		var e *lease.Error
 		if !errors.As(err, &e) || e.Code != lease.TooLarge {
@@ -153,6 +160,7 @@ func TestProposerContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newStillLog()
 		p := runProposer(t, log)
+
 		var wg sync.WaitGroup
 		codes := make([]lease.Code, 4)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -166,12 +174,14 @@ func TestProposerContextEnds(t *testing.T) {
 			})
 			synctest.Wait()
 		}
+
 		cancel()
 		wg.Wait()
 		want := []lease.Code{lease.Uncertain, lease.Unavailable, lease.Unavailable, lease.Unavailable}
 		if fmt.Sprint(codes) != fmt.Sprint(want) {
 			t.Errorf("codes: got %v, want %v", codes, want)
 		}
+
 		log.commit(t)
 		synctest.Wait()
 		if got := len(log.entries); got != 0 {
@@ -184,6 +194,7 @@ func TestProposerQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newStillLog()
 		p := runProposer(t, log)
+
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		const handedOver = 1 + secondEntryAt
@@ -194,10 +205,12 @@ func TestProposerQueueIsBounded(t *testing.T) {
 			}
 		}
 		synctest.Wait()
+
 		_, err := p.propose(t.Context(), policy(0, 1))
 		if !errors.Is(err, errQueueFull) {
 			t.Errorf("with a full queue: got %v, want %v", err, errQueueFull)
 		}
+
 		cancel()
 		wg.Wait()
 		log.commit(t)
@@ -214,6 +227,7 @@ func TestProposerEnds(t *testing.T) {
 		p.begin()
 		var wg sync.WaitGroup
 		wg.Go(func() { p.run(ctx) })
+
 		codes := make([]lease.Code, 1+secondEntryAt+1) // in the first entry, in the second entry, and waiting
 		for i := range codes {
 			wg.Go(func() {
@@ -225,16 +239,19 @@ func TestProposerEnds(t *testing.T) {
 			})
 			synctest.Wait()
 		}
+
 		cancel()
 		synctest.Wait()
 		if _, err := p.propose(t.Context(), policy(9, 1)); !errors.Is(err, errNotLeader) {
 			t.Errorf("after the end: got %v, want %v", err, errNotLeader)
 		}
+
 		(<-log.entries).done <- raft.ErrLeadershipLost
 		second := <-log.entries
 		p.close() // raft has not answered this entry
 		wg.Wait()
 		second.done <- nil
+
 		for i, got := range codes {
 			want := lease.Uncertain
 			if i == len(codes)-1 {
@@ -266,11 +283,13 @@ func TestProposalErrors(t *testing.T) {
 		{"replaced by a restore", raft.ErrAbortedByRestore, lease.Conflict},
 		{"has a code already", lease.Errorf(lease.TooLarge, "big"), lease.TooLarge},
 	}
+
 	for _, tt := range tests {
 		if got := proposalError(tt.err); got.Code != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got.Code, tt.want)
 		}
 	}
+
 	if err := proposalError(nil); err != nil {
 		t.Errorf("no error: got %v, want nil", err)
 	}
@@ -288,17 +307,20 @@ func TestS19_UnknownEntryStopsTheNode(t *testing.T) {
 		}
 		return fsm.EncodeEntry(lease.Time(1e18), [][]byte{framed})
 	}
+
 	if _, ok := a.Apply(&raft.Log{Index: 1, Data: good(1)}).([]fsm.Result); !ok {
 		t.Fatal("a good entry was refused")
 	}
+
 	unknown := good(2)
 	unknown[0] = 250
 	if err, ok := a.Apply(&raft.Log{Index: 2, Data: unknown}).(error); !ok || err == nil {
-		t.Fatal("an entry of version 250 was applied")
+		t.Fatalf("an entry of version 250 was applied: got %v, want an error", err)
 	}
 	if err := <-fatal; err == nil {
 		t.Fatal("the node was not told to stop")
 	}
+
 	if err, ok := a.Apply(&raft.Log{Index: 3, Data: good(3)}).(error); !ok || !errors.Is(err, errStopped) {
 		t.Errorf("entry after it: got %v, want %v", err, errStopped)
 	}
@@ -356,16 +378,23 @@ func TestT30_NoCommandAboveTheLevel(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go p.run(ctx)
 		defer func() { cancel(); synctest.Wait() }()
+
 		newer := &command.SetAutopilot{}
 		level.Store(fsm.LevelOf(newer) - 1)
 		_, err := p.propose(ctx, newer)
 		e, ok := errors.AsType[*lease.Error](err)
-		if !ok || e.Code != lease.Unavailable || !strings.Contains(e.Message, "upgrade them all") {
-			t.Errorf("got %v, want Unavailable and what to do", err)
+		switch {
+		case !ok:
+			t.Errorf("got %v, want a refusal", err)
+		case e.Code != lease.Unavailable:
+			t.Errorf("code = %v, want Unavailable: %v", e.Code, err)
+		case !strings.Contains(e.Message, "upgrade them all"):
+			t.Errorf("message = %q, want it to say what to do", e.Message)
 		}
 		if len(log.entries) > 0 {
 			t.Error("it was proposed")
 		}
+
 		proposed := make(chan error, 1)
 		go func() {
 			_, err := p.propose(ctx, newer)

@@ -22,6 +22,7 @@ func TestProposeAllPacksOneCallersCommands(t *testing.T) {
 			cmds[i] = policy(i, 10)
 		}
 		cmds[7] = policy(7, maxBatchBytes)
+
 		var wg sync.WaitGroup
 		var results []fsm.Result
 		wg.Go(func() { results = p.proposeAll(t.Context(), cmds) })
@@ -32,6 +33,7 @@ func TestProposeAllPacksOneCallersCommands(t *testing.T) {
 			}
 		})
 		synctest.Wait()
+
 		var sizes []int
 		for range 4 {
 			sizes = append(sizes, len(log.commit(t)))
@@ -41,6 +43,7 @@ func TestProposeAllPacksOneCallersCommands(t *testing.T) {
 		if got, want := fmt.Sprint(sizes), fmt.Sprint([]int{maxGroupCommands, maxGroupCommands, 1, maxGroupCommands - 1}); got != want {
 			t.Errorf("commands per entry: got %s, want %s", got, want)
 		}
+
 		last := uint64(0)
 		for i, r := range results {
 			switch {
@@ -48,8 +51,10 @@ func TestProposeAllPacksOneCallersCommands(t *testing.T) {
 				if lease.CodeOf(r.Err) != lease.TooLarge {
 					t.Errorf("command over the bound: got %v, want %v", r.Err, lease.TooLarge)
 				}
-			case r.Err != nil || r.Seq <= last:
-				t.Fatalf("command %d has number %d after %d, and the error %v", i, r.Seq, last, r.Err)
+			case r.Err != nil:
+				t.Fatalf("command %d: %v", i, r.Err)
+			case r.Seq <= last:
+				t.Fatalf("command %d has number %d, want more than %d", i, r.Seq, last)
 			default:
 				last = r.Seq
 			}
@@ -66,11 +71,13 @@ func TestProposeAllIsGivenUp(t *testing.T) {
 		for i := range cmds {
 			cmds[i] = policy(i, 1)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var results []fsm.Result
 		wg.Go(func() { results = p.proposeAll(ctx, cmds) })
 		synctest.Wait()
+
 		cancel()
 		wg.Wait()
 		for i, r := range results {
@@ -82,6 +89,7 @@ func TestProposeAllIsGivenUp(t *testing.T) {
 				t.Fatalf("command %d: got %v, want %v", i, got, want)
 			}
 		}
+
 		log.commit(t)
 		log.commit(t)
 		synctest.Wait()

@@ -29,6 +29,7 @@ func TestRaftCastsNoVoteThatTheStoreRefuses(t *testing.T) {
 				written = append(written, key)
 			}
 		}
+
 		r.start("n1")
 		if r.getsElected() {
 			t.Fatal("a node that may not vote has elected itself")
@@ -36,6 +37,7 @@ func TestRaftCastsNoVoteThatTheStoreRefuses(t *testing.T) {
 		if keys := slices.Compact(slices.Sorted(slices.Values(written))); len(keys) != 1 {
 			t.Errorf("raft has stored %q, want only its term", keys)
 		}
+
 		close(a.judged)
 		if !r.getsElected() {
 			t.Error("the node may vote now, but has not elected itself")
@@ -63,12 +65,16 @@ func checkVotesForNewCandidates(t *testing.T, r *raftRig) {
 	if r.grants(voteRequest("n4")) {
 		t.Fatal("raft votes for unknown candidates by itself, so allowNewCandidate is obsolete")
 	}
+
 	preVote := &raft.RequestPreVoteRequest{RPCHeader: headerOf("n4"), Term: 2, LastLogIndex: 5, LastLogTerm: 1}
 	n.allowNewCandidate(preVote)
 	var resp raft.RequestPreVoteResponse
-	if err := r.others.RequestPreVote("n1", "n1", preVote, &resp); err != nil || !resp.Granted {
-		t.Errorf("a new candidate got no pre-vote (%v)", err)
+	if err := r.others.RequestPreVote("n1", "n1", preVote, &resp); err != nil {
+		t.Errorf("a new candidate's request for a pre-vote: %v", err)
+	} else if !resp.Granted {
+		t.Error("a new candidate got no pre-vote")
 	}
+
 	outdated := voteRequest("n6")
 	outdated.LastLogTerm = 0
 	for _, step := range []struct {
@@ -107,8 +113,10 @@ func TestRaftFuturesEndWithTheirShutdownChannel(t *testing.T) {
 				defer synctest.Wait() // lets raft answer before it is shut down
 				defer close(resume)
 				r.store.onAppend = func([]*raft.Log) { <-resume }
+
 				go func() { result <- awaitFuture(request(r), stopped) }()
 				synctest.Wait()
+
 				close(stopped)
 				synctest.Wait()
 				if len(result) == 0 {
@@ -142,8 +150,12 @@ func TestRaftRaisesItsTermBeforeItVotes(t *testing.T) {
 				}
 				r.start(tt.voters...)
 				running.Store(r.Raft)
-				if voted := tt.vote(r); !voted || term != 2 {
-					t.Errorf("voted: %v, while reporting term %d; want a vote in term 2", voted, term)
+
+				if voted := tt.vote(r); !voted {
+					t.Error("the node did not vote")
+				}
+				if term != 2 {
+					t.Errorf("the node reported term %d while it voted, want 2", term)
 				}
 			})
 		})
@@ -162,8 +174,11 @@ func TestRaftRefusesOnlyEntriesThatItHasNotAppended(t *testing.T) {
 			synctest.Wait()
 			before := r.LastIndex()
 			err := proposalError(r.Apply(nil, 0).Error())
-			if appended := r.LastIndex() - before; err == nil || err.Code != want.code || appended != want.appended {
-				t.Errorf("got %q with %d entries appended, want %v with %d", err, appended, want.code, want.appended)
+			if err == nil || err.Code != want.code {
+				t.Errorf("got %v, want %v", err, want.code)
+			}
+			if appended := r.LastIndex() - before; appended != want.appended {
+				t.Errorf("%v: %d entries were appended, want %d", want.code, appended, want.appended)
 			}
 		}
 	})
@@ -178,8 +193,12 @@ func TestRaftDeletesEntriesBeforeItReplacesThem(t *testing.T) {
 		if !r.accepts(2, &raft.Log{Index: 2, Term: 2}) {
 			t.Fatal("the first entry was refused")
 		}
-		if replaced := r.accepts(3, &raft.Log{Index: 2, Term: 3}); replaced || !errors.Is(stopped, errDiverged) {
-			t.Errorf("a committed entry was replaced: %v, and the node stopped with %v; want false and %v", replaced, stopped, errDiverged)
+
+		if replaced := r.accepts(3, &raft.Log{Index: 2, Term: 3}); replaced {
+			t.Error("a committed entry was replaced")
+		}
+		if !errors.Is(stopped, errDiverged) {
+			t.Errorf("the node stopped with %v, want %v", stopped, errDiverged)
 		}
 	})
 }
@@ -191,6 +210,7 @@ func TestRaftSendsEntriesAsTheyWereStored(t *testing.T) {
 		r.logs = historyLog{r.store, h}
 		r.startAsLeader()
 		r.must(r.AddNonvoter("n2", "n2", 0, 0).Error())
+
 		empty := <-r.others.Consumer()
 		previous, _ := h.entry(r.LastIndex())
 		r.must(r.Apply(nil, 0).Error())
@@ -199,9 +219,16 @@ func TestRaftSendsEntriesAsTheyWereStored(t *testing.T) {
 		if req == nil || len(req.Entries) != 1 {
 			t.Fatalf("raft has sent %+v, want one entry", req)
 		}
+
 		e := req.Entries[0]
-		if after := decodePredecessor(e.Extensions).after; e.AppendedAt.IsZero() || after == 0 || after != previous.appended {
-			t.Errorf("got an entry of %v that follows one of %d, want a time and %d", e.AppendedAt, after, previous.appended)
+		if e.AppendedAt.IsZero() {
+			t.Error("the entry that was sent has no time")
+		}
+		switch after := decodePredecessor(e.Extensions).after; {
+		case after == 0:
+			t.Errorf("the entry names no time of its predecessor, want %d", previous.appended)
+		case after != previous.appended:
+			t.Errorf("the entry follows one of %d, want %d", after, previous.appended)
 		}
 	})
 }

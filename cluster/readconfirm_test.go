@@ -13,6 +13,7 @@ func TestS6_OnlyAMajorityConfirmsARead(t *testing.T) {
 	request := func(term uint64, addr string) []byte {
 		return append(binary.BigEndian.AppendUint64(nil, term), addr...)
 	}
+
 	for _, tt := range []struct {
 		name    string
 		voters  int
@@ -37,6 +38,7 @@ func TestS6_OnlyAMajorityConfirmsARead(t *testing.T) {
 				servers[i].Suffrage = raft.Nonvoter
 			}
 		}
+
 		if got := confirmedByCaller(servers, "n1", 7, tt.caller, tt.request); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}

@@ -41,8 +41,11 @@ func TestAReadSaysWhetherTheNextLeaderCouldHelp(t *testing.T) {
 		check := func(ctx context.Context, what string, want bool) {
 			t.Helper()
 			_, err := follower.ReadIndex(ctx)
-			if code(err) != lease.Unavailable || errors.Is(err, lease.ErrNotLeader) != want {
-				t.Errorf("%s: got %v, want it to be unavailable, and ErrNotLeader: %t", what, err, want)
+			if code(err) != lease.Unavailable {
+				t.Errorf("%s: got %v, want it to be unavailable", what, err)
+			}
+			if errors.Is(err, lease.ErrNotLeader) != want {
+				t.Errorf("%s: got %v, want ErrNotLeader: %t", what, err, want)
 			}
 		}
 

@@ -31,8 +31,10 @@ func TestS6_AReadWaitsForARoundThatBeginsAfterIt(t *testing.T) {
 			synctest.Wait()
 			return got
 		}
+
 		first := read()
 		second, third := read(), read() // during the first round
+
 		release <- struct{}{}
 		synctest.Wait()
 		if got := <-first; got != 1 {
@@ -43,9 +45,13 @@ func TestS6_AReadWaitsForARoundThatBeginsAfterIt(t *testing.T) {
 			t.Fatalf("a read was answered by round %d, which began before it", got)
 		default:
 		}
+
 		release <- struct{}{}
-		if got, other := <-second, <-third; got != 2 || other != 2 {
-			t.Errorf("the later reads were answered by rounds %d and %d, want 2 for both", got, other)
+		if got := <-second; got != 2 {
+			t.Errorf("the second read was answered by round %d, want 2", got)
+		}
+		if other := <-third; other != 2 {
+			t.Errorf("the third read was answered by round %d, want 2", other)
 		}
 		r.wait()
 	})

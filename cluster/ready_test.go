@@ -29,10 +29,14 @@ func TestANewClusterHasItsLevelWhenItIsReady(t *testing.T) {
 			clustertest.Bubble(t, func(t *testing.T) {
 				check := func(who string, n *cluster.Node) {
 					level, id := seen(n, (*fsm.View).FeatureLevel), seen(n, (*fsm.View).Identity).Cluster
-					if level != tt.lowest || id == "" {
-						t.Errorf("%s finds level %d and cluster ID %q, want level %d and an ID", who, level, id, tt.lowest)
+					if level != tt.lowest {
+						t.Errorf("%s finds level %d, want %d", who, level, tt.lowest)
+					}
+					if id == "" {
+						t.Errorf("%s finds no cluster ID", who)
 					}
 				}
+
 				c := clustertest.Start(t, tt.size, clustertest.Options{
 					Configure: func(cfg *cluster.Config) {
 						if cfg.NodeID == "n1" {
@@ -47,6 +51,7 @@ func TestANewClusterHasItsLevelWhenItIsReady(t *testing.T) {
 						}}
 					},
 				})
+
 				check("the first request", c.WaitLeader())
 				for _, n := range c.Nodes() {
 					mustGet(t, n, "none", "")

@@ -49,11 +49,13 @@ func TestPeersRecovery(t *testing.T) {
 			mustPut(t, leader, fmt.Sprintf("p%d", i), "text")
 		}
 		c.WaitApplied()
+
 		left := others(c, leader.ID())[0]
 		addr := c.Node(left).PeerAddr()
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Kill(id)
 		}
+
 		file := writePeers(t, dirs[left], fmt.Sprintf(`[{"id": %q, "address": %q, "non_voter": false}]`, left, addr))
 		c.Restart(left)
 		n := c.WaitLeader()
@@ -65,6 +67,7 @@ func TestPeersRecovery(t *testing.T) {
 		for i := range 100 {
 			mustGet(t, n, fmt.Sprintf("p%d", i), "text")
 		}
+
 		if _, err := os.Stat(file); !os.IsNotExist(err) {
 			t.Errorf("peers.json is still there: %v", err)
 		}
@@ -72,11 +75,13 @@ func TestPeersRecovery(t *testing.T) {
 		if len(done) != 1 {
 			t.Fatalf("peers.json was renamed to %v, want one file", done)
 		}
+
 		c.Wait("the lost nodes to be forgotten", func() bool {
 			var nodes []fsm.Node
 			n.State().Read(func(v *fsm.View) { nodes = v.Nodes() })
 			return len(nodes) == 1 && voters(t, n) == 1
 		})
+
 		mustPut(t, n, "after", "text")
 		c.Stop(left) // a restart must not repeat the recovery, nor take the node for one that has always been alone
 		mustRemove(t, done[0])
@@ -85,6 +90,7 @@ func TestPeersRecovery(t *testing.T) {
 		expect = 0
 		c.WaitLeader()
 		mustGet(t, n, "after", "text")
+
 		for _, id := range []string{"n1", "n2", "n3"} {
 			if id != left {
 				c.Wipe(id)
@@ -106,6 +112,7 @@ func TestPeersRecoveryRefusesWhatItCannotUse(t *testing.T) {
 		c.WaitApplied()
 		id := others(c, leader.ID())[0]
 		c.Stop(id)
+
 		for text, want := range map[string]string{
 			`not json`: "cannot be used",
 			`[]`:       "cannot be used",
@@ -118,6 +125,7 @@ func TestPeersRecoveryRefusesWhatItCannotUse(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", text, err, want)
 			}
+
 			if _, err := os.Stat(file); err != nil {
 				t.Errorf("%s: the file is gone: %v", text, err)
 			}
@@ -125,6 +133,7 @@ func TestPeersRecoveryRefusesWhatItCannotUse(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		mustGet(t, c.Restart(id), "p", "text")
 	})
 }

@@ -33,11 +33,13 @@ func killRecovery(t *testing.T, file string) {
 			mustPut(t, leader, fmt.Sprintf("p%d", i), "text")
 		}
 		c.WaitApplied()
+
 		id := others(c, leader.ID())[0]
 		addr := c.Node(id).PeerAddr()
 		for _, id := range three {
 			c.Kill(id)
 		}
+
 		cfg := configs[id]
 		cfg.Network = c.Network.Host(id)
 		before := cfg.DataDir
@@ -61,10 +63,12 @@ func killRecovery(t *testing.T, file string) {
 						t.Fatal(err)
 					}
 				}
+
 				died := openDying(t, cfg, dir, steps)
 				if alive = !died; alive {
 					break
 				}
+
 				time.Sleep(2 * time.Hour) // a request that has begun does not expire
 				done, _ := filepath.Glob(filepath.Join(dir, file+".*.done"))
 				if putBack && (away || len(done) == 0) {
@@ -76,6 +80,7 @@ func killRecovery(t *testing.T, file string) {
 						t.Fatal(err)
 					}
 				}
+
 				what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
 				for range 2 {
 					got, held := startRecovered(t, c, cfg, dir, what)
@@ -89,6 +94,7 @@ func killRecovery(t *testing.T, file string) {
 					}
 				}
 			}
+
 			if steps > 100 {
 				t.Fatal("the recovery does not end")
 			}
@@ -109,8 +115,12 @@ func openDying(t *testing.T, cfg cluster.Config, dir string, steps int) (died bo
 	if err == nil {
 		err = n.Close()
 	}
-	if (err != nil) != dead() || (err != nil && !strings.Contains(err.Error(), errDied.Error())) {
-		t.Fatalf("after %d steps: got %v, died: %t", steps, err, dead())
+
+	if (err != nil) != dead() {
+		t.Fatalf("after %d steps: got %v, died: %t, want an error exactly if it died", steps, err, dead())
+	}
+	if err != nil && !strings.Contains(err.Error(), errDied.Error()) {
+		t.Fatalf("after %d steps: got %v, want %v", steps, err, errDied)
 	}
 	return dead()
 }

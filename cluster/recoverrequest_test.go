@@ -77,12 +77,14 @@ func TestRequestedRecoveryOfTwoOfFive(t *testing.T) {
 				}
 				mustPut(t, leader, "p", "last")
 				o.WaitApplied()
+
 				o.lose(rest[2], rest[3], leader.ID())
 				if behind {
 					o.Restart(a)
 					o.refuses("name it too", a)
 					o.refuses("name it too", b) // a longer log is not always the newer one
 				}
+
 				o.request(a, a, b)
 				o.request(b, b, a)
 				for _, id := range []string{a, b} {
@@ -93,6 +95,7 @@ func TestRequestedRecoveryOfTwoOfFive(t *testing.T) {
 						o.refuses("recovered already", a, a, b)
 					}
 				}
+
 				mustGet(t, o.WaitLeader(), "p", "last")
 				o.Wait("equal states", func() bool {
 					_, x := o.Node(a).State().Hash()
@@ -162,8 +165,11 @@ func TestRequestedRecoveryDoesNotSplitACluster(t *testing.T) {
 			clustertest.Bubble(t, func(t *testing.T) {
 				o := startSurvivors(t, 3)
 				before(o)
-				if o.restart("n1") || voters(t, o.Node("n1")) != 3 {
-					t.Error("the node has recovered")
+
+				if o.restart("n1") {
+					t.Error("the node has recovered: it starts with the hold")
+				} else if got := voters(t, o.Node("n1")); got != 3 {
+					t.Errorf("the node knows %d voters, want 3 still", got)
 				}
 			})
 		})

@@ -25,8 +25,10 @@ func TestNoRemovalTakesTheMajorityAway(t *testing.T) {
 			t.Helper()
 			begin := time.Now()
 			err := remove(within(t, 10*time.Second))
-			if code(err) != lease.Conflict || !strings.Contains(err.Error(), "Start "+dead+" again") {
-				t.Errorf("%s: got %v, want a refusal that names %s", what, err, dead)
+			if code(err) != lease.Conflict {
+				t.Errorf("%s: got %v, want a conflict", what, err)
+			} else if !strings.Contains(err.Error(), "Start "+dead+" again") {
+				t.Errorf("%s: got %q, want it to name %s", what, err, dead)
 			}
 			if took := time.Since(begin); took > 3*time.Second {
 				t.Errorf("%s was refused after %v", what, took)
@@ -43,9 +45,11 @@ func TestNoRemovalTakesTheMajorityAway(t *testing.T) {
 			t.Fatalf("the removal of one of two healthy voters: %v", err)
 		}
 		mustPut(t, leader, "p", "served alone")
-		if err := leader.RemovePeer(within(t, 5*time.Second), leader.ID()); code(err) != lease.Conflict ||
-			!strings.Contains(err.Error(), "last voter") {
-			t.Errorf("removal of the last voter: got %v, want a refusal that says so", err)
+
+		if err := leader.RemovePeer(within(t, 5*time.Second), leader.ID()); code(err) != lease.Conflict {
+			t.Errorf("removal of the last voter: got %v, want a conflict", err)
+		} else if !strings.Contains(err.Error(), "last voter") {
+			t.Errorf("removal of the last voter: got %q, want it to say that it is the last", err)
 		}
 		mustPut(t, leader, "p", "served still")
 		if got := leader.APIAddr(leader.ID()); got == "" {

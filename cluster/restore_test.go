@@ -72,6 +72,7 @@ func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 		mustPut(t, leader, "q", "later")
 		c.WaitApplied()
 		now, index, seq := leader.Now(), leader.AppliedIndex(), seen(leader, (*fsm.View).Seq)
+
 		lagging := c.WaitLeader().ID()
 		for _, n := range c.Nodes() { // one follower is stopped during the whole restore
 			if n.ID() != leader.ID() {
@@ -79,22 +80,33 @@ func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 			}
 		}
 		c.Stop(lagging)
+
 		if err := leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
 			t.Fatal(err)
 		}
 		mustPut(t, c.WaitLeader(), "r", "after it")
 		c.Restart(lagging)
+
 		check := func(when string, held bool) {
 			t.Helper()
 			c.WaitApplied()
 			for _, n := range c.Nodes() {
-				if n.Now() < now || n.AppliedIndex() <= index || seen(n, (*fsm.View).Seq) <= seq {
-					t.Errorf("%s: %s is at time %d, index %d, command %d; was at %d, %d, %d", when, n.ID(), n.Now(), n.AppliedIndex(),
-						seen(n, (*fsm.View).Seq), now, index, seq)
+				if n.Now() < now {
+					t.Errorf("%s: %s is at time %d, want at least %d", when, n.ID(), n.Now(), now)
 				}
-				if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held || (held && hold.Reason != "a test") {
-					t.Errorf("%s: %s holds %+v, want %v", when, n.ID(), hold, held)
+				if n.AppliedIndex() <= index {
+					t.Errorf("%s: %s is at index %d, want more than %d", when, n.ID(), n.AppliedIndex(), index)
 				}
+				if seen(n, (*fsm.View).Seq) <= seq {
+					t.Errorf("%s: %s is at command %d, want more than %d", when, n.ID(), seen(n, (*fsm.View).Seq), seq)
+				}
+
+				if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held {
+					t.Errorf("%s: %s holds %+v, want a hold: %v", when, n.ID(), hold, held)
+				} else if held && hold.Reason != "a test" {
+					t.Errorf("%s: %s holds for the reason %q, want \"a test\"", when, n.ID(), hold.Reason)
+				}
+
 				mustGet(t, n, "p", "old")
 				mustGet(t, n, "r", "after it")
 				if seen(n, func(v *fsm.View) *fsm.Policy { return v.Policy("", "q") }) != nil {
@@ -104,10 +116,12 @@ func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 			checkHashes(t, c)
 		}
 		check("restored", true)
+
 		before := c.WaitLeader()
 		mustStepDown(t, before)
 		c.WaitLeaderOtherThan(before.ID())
 		check("another leads", true)
+
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.Stop(id)
 		}
@@ -116,6 +130,7 @@ func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 		}
 		c.WaitLeader()
 		check("all were started again", true)
+
 		if _, err := c.WaitLeader().Propose(within(t, 10*time.Second), &command.ReleaseHold{}); err != nil {
 			t.Fatal(err)
 		}
@@ -140,12 +155,14 @@ func TestS23_DutiesEndBeforeARestore(t *testing.T) {
 		}})
 		leader := c.WaitLeader()
 		term := <-started
+
 		if err := leader.Restore(within(t, 20*time.Second), saved(t, leader)(), snapshot.Restore{Reason: "a test"}); err != nil {
 			t.Fatal(err)
 		}
 		if lineage := <-ended; lineage != "" {
 			t.Errorf("a duty ran when the state was that of restore %q", lineage)
 		}
+
 		c.Wait("the duty runs again", func() bool { return len(started) > 0 })
 		if again := <-started; again != term && leader.Term() == term {
 			t.Errorf("the duty runs in term %d, want %d", again, term)
@@ -161,24 +178,31 @@ func TestARestoreIsRefused(t *testing.T) {
 		leader := c.WaitLeader()
 		mustPut(t, leader, "p", "text")
 		state := saved(t, leader)
+
 		refuse := func(what string, n *cluster.Node, s *fsm.State, want lease.Code, text string) {
 			t.Helper()
 			err := n.Restore(within(t, 10*time.Second), s, snapshot.Restore{Reason: "a test"})
-			if code(err) != want || !strings.Contains(err.Error(), text) {
-				t.Errorf("%s: got %v, want code %s and %q", what, err, want, text)
+			if code(err) != want {
+				t.Errorf("%s: got %v, want code %s", what, err, want)
+			} else if !strings.Contains(err.Error(), text) {
+				t.Errorf("%s: got %q, want %q in it", what, err, text)
 			}
 		}
+
 		for _, n := range c.Nodes() {
 			if n.ID() != leader.ID() {
 				refuse("on a follower", n, state(), lease.Unavailable, "")
 			}
 		}
+
 		refuse("of nothing", leader, fsm.New(), lease.Invalid, "uninitialized")
+
 		newer := state()
 		if err := applyAll(newer, &command.SetFeatureLevel{Level: 99}); err != nil {
 			t.Fatal(err)
 		}
 		refuse("of a newer level", leader, newer, lease.Invalid, "run a newer leasehold")
+
 		for _, n := range c.Nodes() {
 			if seen(n, (*fsm.View).Lineage) != "" {
 				t.Errorf("%s has another state", n.ID())
@@ -262,6 +286,7 @@ func (m moment) play(t *testing.T) {
 		c.Isolate(*leading.Load())
 		close(struck)
 	})
+
 	c = startRestorable(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 		cfg.SnapshotThreshold = 1 << 30
 		parts := map[uint64]bool{} // by index, since entries may be stored again
@@ -279,6 +304,7 @@ func (m moment) play(t *testing.T) {
 			}, strike}
 		}
 	}})
+
 	leader := c.WaitLeader()
 	mustPut(t, leader, "p", "old")
 	for i := range 6 { // random text, which cannot be compressed
@@ -287,10 +313,12 @@ func (m moment) play(t *testing.T) {
 	state := saved(t, leader)
 	mustPut(t, leader, "p", "new")
 	c.WaitApplied()
+
 	id, other := leader.ID(), others(c, leader.ID())[0]
 	if m.survivor {
 		c.Stop(other)
 	}
+
 	leading.Store(&id)
 	resp := make(chan error, 1)
 	go func() { resp <- leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: why}) }()
@@ -301,11 +329,13 @@ func (m moment) play(t *testing.T) {
 	} else {
 		<-struck
 	}
+
 	c.Kill(id)
 	c.Rejoin(id)
 	if m.on != "" {
 		err = <-resp
 	}
+
 	if !m.survivor {
 		mustPut(t, c.WaitLeader(), "q", "without it")
 	}
@@ -314,6 +344,7 @@ func (m moment) play(t *testing.T) {
 	if m.survivor {
 		c.Restart(other)
 	}
+
 	m.check(t, c, id, err)
 }
 
@@ -324,6 +355,7 @@ func (m moment) check(t *testing.T, c *clustertest.Cluster, id string, err error
 	if seen(c.WaitLeader(), (*fsm.View).Lineage) != "" {
 		want = "old"
 	}
+
 	for _, n := range c.Nodes() {
 		mustGet(t, n, "p", want)
 		mustGet(t, n, "r", "with it")
@@ -332,6 +364,7 @@ func (m moment) check(t *testing.T, c *clustertest.Cluster, id string, err error
 		}
 	}
 	checkHashes(t, c)
+
 	switch restored := want == "old"; {
 	case err == nil && !restored:
 		t.Error("the caller was told that it was restored, and it was not")
@@ -342,6 +375,7 @@ func (m moment) check(t *testing.T, c *clustertest.Cluster, id string, err error
 	case (m.survivor || m.on == "") && !restored:
 		t.Error("the entry that commits the restore was lost")
 	}
+
 	if c.Fatal(id) != nil {
 		t.Errorf("the leader cannot go on: %v", c.Fatal(id))
 	}
@@ -366,6 +400,7 @@ func TestARestoreThatIsCutOffLeavesNothing(t *testing.T) {
 		mustPut(t, leader, "p", "old")
 		state := saved(t, leader)
 		bare := len(snapshotBytes(t, leader))
+
 		if _, err := leader.Propose(within(t, 10*time.Second), &command.StageRestore{Restore: "lost", Epoch: leader.Term(),
 			Data: []byte(text(100 << 10))}); err != nil {
 			t.Fatal(err)
@@ -373,6 +408,7 @@ func TestARestoreThatIsCutOffLeavesNothing(t *testing.T) {
 		if got := len(snapshotBytes(t, leader)); got < bare+90<<10 {
 			t.Fatalf("a snapshot has %d bytes with a part and had %d without", got, bare)
 		}
+
 		mustStepDown(t, leader)
 		next := c.WaitLeaderOtherThan(leader.ID())
 		c.WaitApplied()
@@ -381,6 +417,7 @@ func TestARestoreThatIsCutOffLeavesNothing(t *testing.T) {
 				t.Errorf("%s: a snapshot has %d bytes after the leadership ended, and had %d", n.ID(), got, bare)
 			}
 		}
+
 		mustPut(t, next, "p", "new")
 		if err := next.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
 			t.Fatal(err)

@@ -19,8 +19,14 @@ func TestARestoreThatWasNotDoneNamesTheCause(t *testing.T) {
 	} {
 		err := notRestored(cause)
 		got := lease.ErrorText(err)
-		if lease.CodeOf(err) != lease.Unavailable || !strings.Contains(got, want) || strings.Contains(got, "may have") {
-			t.Errorf("%v: got %q, want that nothing was done, and %q", cause, got, want)
+		if lease.CodeOf(err) != lease.Unavailable {
+			t.Errorf("%v: code = %v, want %v", cause, lease.CodeOf(err), lease.Unavailable)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%v: got %q, want %q in it", cause, got, want)
+		}
+		if strings.Contains(got, "may have") {
+			t.Errorf("%v: got %q, want it to say that nothing was done", cause, got)
 		}
 	}
 }

@@ -25,6 +25,7 @@ func TestEveryMemberTriesTheAuditDevicesOfASnapshot(t *testing.T) {
 		}})
 		leader := c.WaitLeader()
 		follower := others(c, leader.ID())[0]
+
 		checkWith := func(path, missingOn string) (string, error) {
 			device := &command.PutAudit{Id: path, Path: path, Type: "socket", Key: []byte("k"),
 				Options: map[string]string{"missing_on": missingOn}}
@@ -34,20 +35,25 @@ func TestEveryMemberTriesTheAuditDevicesOfASnapshot(t *testing.T) {
 			warnings, err := leader.CheckRestore(within(t, 20*time.Second), saved(t, leader)(), false)
 			return strings.Join(warnings, "\n"), err
 		}
+
 		want := follower + " cannot use the audit device a/ (no such directory)"
 		if _, err := checkWith("a/", follower); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("without any device: got %v, want %q", err, want)
 		}
+
 		if warnings, err := leader.CheckRestore(t.Context(), saved(t, leader)(), true); err != nil || len(warnings) > 0 {
-			t.Errorf("a drill has tried the collector: %q, %v", warnings, err)
+			t.Errorf("a drill has tried the collector: got %q, %v, want no warning", warnings, err)
 		}
+
 		missing := map[string]string{"missing_on": follower}
 		if _, err := leader.CheckAudit(t.Context(), "a/", "file", missing); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("a new device: got %v, want %q", err, want)
 		}
+
 		if warnings, err := checkWith("b/", ""); err != nil || warnings != want {
 			t.Errorf("with one of two: got %q and %v, want the warning %q", warnings, err, want)
 		}
+
 		c.Stop(follower)
 		if warnings, err := leader.CheckAudit(t.Context(), "a/", "file", missing); err != nil || len(warnings) != 1 {
 			t.Errorf("a new device with a member down: got %q and %v, want a warning", warnings, err)
@@ -72,10 +78,14 @@ func TestAMemberThatHangsInTheTestOfAnAuditDeviceOnlyCausesAWarning(t *testing.T
 		}})
 		leader := c.WaitLeader()
 		follower, begun := others(c, leader.ID())[0], time.Now()
+
 		warnings, err := leader.CheckAudit(within(t, time.Minute), "a/", "file", map[string]string{"hangs_on": follower})
 		want := "it is not known whether " + follower + " can use the audit device a/"
-		if took := time.Since(begun); err != nil || strings.Join(warnings, "\n") != want || took > 6*time.Second {
-			t.Errorf("got %q and %v after %s, want the warning %q after 5 s", warnings, err, took, want)
+		if err != nil || strings.Join(warnings, "\n") != want {
+			t.Errorf("got %q and %v, want the warning %q", warnings, err, want)
+		}
+		if took := time.Since(begun); took > 6*time.Second {
+			t.Errorf("the check took %s, want it to give up after 5 s", took)
 		}
 	})
 }

@@ -222,17 +222,21 @@ func TestT7_AClusterUnderTLS(t *testing.T) {
 		for _, n := range s.Nodes() {
 			mustGet(t, n, "p", "text")
 		}
+
 		away := others(s.Cluster, leader.ID())[0]
 		s.Stop(away)
 		mustPut(t, leader, "p", "while one was away")
 		s.Restart(away)
+
 		mustStepDown(t, s.WaitLeader())
 		s.WaitLeaderOtherThan(leader.ID())
+
 		n4 := s.Join()
 		s.Wait("the new member", func() bool { _, member := voter(t, s.WaitLeader(), n4.ID()); return member })
 		for _, n := range s.Nodes() {
 			mustGet(t, n, "p", "while one was away")
 		}
+
 		if got := s.log.count("was refused"); got != 0 {
 			t.Errorf("%d refusals were logged, want none\n%s", got, s.log.text.String())
 		}
@@ -248,6 +252,7 @@ func TestT7_StrangersAreRefused(t *testing.T) {
 		leader := s.WaitLeader()
 		other := newAuthority(t)
 		past := time.Now().Add(-48 * time.Hour)
+
 		tests := []struct {
 			name, reason string
 			own          *tls.Certificate
@@ -260,6 +265,7 @@ func TestT7_StrangersAreRefused(t *testing.T) {
 			{"not begun", "has expired or is not yet valid",
 				s.issue(cert.Request{Node: "n2", Now: time.Now().Add(3 * time.Hour), Lifetime: time.Hour})},
 		}
+
 		for _, tt := range tests {
 			for range 2 {
 				for _, proto := range []byte("RCH") {
@@ -271,10 +277,12 @@ func TestT7_StrangersAreRefused(t *testing.T) {
 			}
 			s.Wait("the reason for "+tt.name, func() bool { return s.log.count(tt.reason) > 0 })
 		}
+
 		// Two of the six attempts have the same reason and address.
 		if got, want := s.log.count("was refused"), 5; got != want {
 			t.Errorf("%d lines about refusals, want %d: one for each reason\n%s", got, want, s.log.text.String())
 		}
+
 		conn := s.dial(leader, s.node("n2"), 'C')
 		if outcome, _, err := ask(conn, callTerm, ""); outcome != 0 || err != nil {
 			t.Errorf("with a certificate: got outcome %d, %v, want an answer", outcome, err)
@@ -295,12 +303,14 @@ func TestT7_NoPlainTextAndNoOldTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+
 		conn.SetDeadline(time.Now().Add(10 * time.Second))
 		_, _ = conn.Write([]byte("C"))
 		if outcome, resp, err := ask(conn, callTerm, ""); err == nil && outcome == 0 {
 			t.Errorf("in plain text: got %q", resp)
 		}
 		s.Wait("the reason", func() bool { return s.log.count("does not speak TLS") == 1 })
+
 		if conn, err := s.handshake(leader, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {
 			conn.Close()
 			t.Error("TLS 1.2 was spoken")
@@ -316,10 +326,12 @@ func TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant(t *testing.T) {
 		s := startSecured(t, 3)
 		s.WaitLeader()
 		mustPut(t, s.WaitLeader(), "p", "before")
+
 		s.Stop("n2")
 		s.held["n2"].set(s.node("n3"), s.pool())
 		n2 := s.Restart("n2")
 		s.Wait("the reason", func() bool { return s.log.count("the certificate belongs to node n3, not to n2") > 0 })
+
 		leader := s.WaitLeader()
 		mustPut(t, leader, "p", "meanwhile")
 		index := leader.AppliedIndex()
@@ -330,6 +342,7 @@ func TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant(t *testing.T) {
 		if n2.AppliedIndex() >= index {
 			t.Error("the node with another's certificate got the log")
 		}
+
 		s.held["n2"].set(s.node("n2"), s.pool())
 		ctx, cancel := context.WithTimeout(context.Background(), clustertest.Patience)
 		defer cancel()

@@ -28,6 +28,7 @@ func TestT9_APeerSpeaksForItselfAlone(t *testing.T) {
 				follower = n
 			}
 		}
+
 		for _, tt := range []struct {
 			name string
 			call byte
@@ -39,10 +40,16 @@ func TestT9_APeerSpeaksForItselfAlone(t *testing.T) {
 		} {
 			conn := s.dial(leader, s.node("n8"), 'C')
 			outcome, resp, err := ask(conn, tt.call, tt.body)
-			if err != nil || outcome == 0 || !strings.Contains(resp, "n8") {
-				t.Errorf("%s for another: got outcome %d, %q, %v, want a refusal that names n8", tt.name, outcome, resp, err)
+			switch {
+			case err != nil:
+				t.Errorf("%s for another: %v", tt.name, err)
+			case outcome == 0:
+				t.Errorf("%s for another: got outcome 0 and %q, want a refusal", tt.name, resp)
+			case !strings.Contains(resp, "n8"):
+				t.Errorf("%s for another: got outcome %d and %q, want it to name n8", tt.name, outcome, resp)
 			}
 		}
+
 		cfg, err := leader.Members()
 		if err != nil || len(cfg.Servers) != 3 {
 			t.Errorf("members: got %v, %v, want the three as before", cfg, err)
@@ -52,12 +59,13 @@ func TestT9_APeerSpeaksForItselfAlone(t *testing.T) {
 				t.Errorf("%s was moved", srv.ID)
 			}
 		}
+
 		before := follower.Now()
 		body := binary.BigEndian.AppendUint64(nil, follower.Term()+100)
 		body = binary.BigEndian.AppendUint64(body, uint64(before)+uint64(time.Hour))
 		conn := s.dial(follower, s.node("n8"), 'C')
 		if outcome, _, err := ask(conn, callClock, string(body)); outcome != 0 || err != nil {
-			t.Errorf("clock: got outcome %d, %v", outcome, err)
+			t.Errorf("clock: got outcome %d, %v, want an answer", outcome, err)
 		}
 		if ahead := follower.Now().Sub(before); ahead > time.Minute {
 			t.Errorf("log time went ahead by %v at the word of a node that does not lead", ahead)
@@ -72,6 +80,7 @@ func TestT6_ForwardedRequestsComeFromMembers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		s := startSecured(t, 3)
 		leader := s.WaitLeader()
+
 		callers := make(chan string, 8)
 		server := &http.Server{
 			Handler: http.NotFoundHandler(),
@@ -82,6 +91,7 @@ func TestT6_ForwardedRequestsComeFromMembers(t *testing.T) {
 		}
 		go server.Serve(leader.PeerListener())
 		defer server.Close()
+
 		id := others(s.Cluster, leader.ID())[0]
 		conn, err := s.Node(id).DialPeer(within(t, 5*time.Second), leader.ID())
 		if err != nil {
@@ -96,6 +106,7 @@ func TestT6_ForwardedRequestsComeFromMembers(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatal("the member's connection does not arrive")
 		}
+
 		stranger := s.dial(leader, s.node("n8"), 'H')
 		_, _ = fmt.Fprint(stranger, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 		if n, err := stranger.Read(make([]byte, 1)); err == nil {

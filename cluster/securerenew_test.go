@@ -19,15 +19,18 @@ func TestT7_CredentialsAreReplacedWhileRunning(t *testing.T) {
 		next := newAuthority(t)
 		both := s.pool()
 		both.AppendCertsFromPEM(next.pem)
+
 		old := s.dial(leader, s.node("n2"), 'C')
 		if outcome, _, err := ask(old, callTerm, ""); outcome != 0 || err != nil {
-			t.Fatalf("before: got outcome %d, %v", outcome, err)
+			t.Fatalf("before: got outcome %d, %v, want an answer", outcome, err)
 		}
+
 		shown := func() string {
 			conn := s.dial(leader, next.node("n2"), 'C')
 			return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 		}
 		before := shown()
+
 		for id, c := range s.held {
 			c.set(s.held[id].Certificate(), both)
 		}
@@ -40,13 +43,16 @@ func TestT7_CredentialsAreReplacedWhileRunning(t *testing.T) {
 		if after := shown(); after == before {
 			t.Error("a new connection sees the old certificate")
 		}
+
 		if outcome, _, err := ask(old, callTerm, ""); outcome != 0 || err != nil {
 			t.Errorf("the connection of before: got outcome %d, %v, want it to live", outcome, err)
 		}
+
 		refused := s.dial(leader, s.node("n2"), 'C')
 		if _, _, err := ask(refused, callTerm, ""); err == nil {
 			t.Error("a certificate of the old authority is believed still")
 		}
+
 		id := others(s.Cluster, leader.ID())[0]
 		s.Stop(id)
 		mustPut(t, leader, "p", "afterwards")
@@ -65,10 +71,12 @@ func TestT22_AHandshakeHasADeadline(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer silent.Close()
+
 		conn := s.dial(leader, s.node("n2"), 'C')
 		if outcome, _, err := ask(conn, callTerm, ""); outcome != 0 || err != nil {
-			t.Errorf("beside a silent connection: got outcome %d, %v", outcome, err)
+			t.Errorf("beside a silent connection: got outcome %d, %v, want an answer", outcome, err)
 		}
+
 		silent.SetReadDeadline(time.Now().Add(clustertest.Patience))
 		if _, err := silent.Read(make([]byte, 1)); err == nil {
 			t.Error("a silent connection got an answer")

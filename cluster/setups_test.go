@@ -28,6 +28,7 @@ func TestADifferenceIsAProblemOnceItOutlastsARollout(t *testing.T) {
 				return s
 			}
 		}})
+
 		after := func(wait time.Duration, want bool) {
 			t.Helper()
 			time.Sleep(wait)
@@ -36,16 +37,29 @@ func TestADifferenceIsAProblemOnceItOutlastsARollout(t *testing.T) {
 				got := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
 					return p.Kind == health.SettingsDiffer && strings.Contains(p.Detail, "bucket is not set on n2, but b on n1")
 				})
-				if got != want || !h.Healthy || !h.Votes {
-					t.Errorf("%s: got %+v, want a healthy voter, and the problem: %v", n.ID(), h, want)
+				if got != want {
+					t.Errorf("%s: problems = %+v, want the difference among them: %v", n.ID(), h.Problems, want)
+				}
+				if !h.Healthy {
+					t.Errorf("%s: got %+v, want it healthy", n.ID(), h)
+				}
+				if !h.Votes {
+					t.Errorf("%s: got %+v, want it to vote", n.ID(), h)
 				}
 			}
 		}
+
 		after(14*time.Minute, false)
-		if n := c.Node("n2"); !n.AnyMemberMaySet("bucket") || n.AnyMemberMaySet("proxies") {
-			t.Error("n2 does not know that a member has a bucket, and that none has proxies")
+		n2 := c.Node("n2")
+		if !n2.AnyMemberMaySet("bucket") {
+			t.Error("n2 does not know that a member has a bucket")
 		}
+		if n2.AnyMemberMaySet("proxies") {
+			t.Error("n2 does not know that no member has proxies")
+		}
+
 		after(2*time.Minute, true)
+
 		rolledOut.Store(true)
 		after(10*time.Second, false)
 	})
@@ -60,15 +74,18 @@ func TestTheSettingsOfAMemberCountUntilItIsRemoved(t *testing.T) {
 			}
 		}})
 		time.Sleep(10 * time.Second)
+
 		c.Kill("n3")
 		time.Sleep(10 * time.Second)
 		n := c.Node("n1")
 		if !n.AnyMemberMaySet("bucket") {
 			t.Error("the bucket of a member that is down was forgotten")
 		}
+
 		if _, err := n.InspectMember(t.Context(), "n2", nil); err == nil || !strings.Contains(err.Error(), "earlier release") {
 			t.Errorf("inspecting n2: got %v, want that it runs an earlier release", err)
 		}
+
 		if err := c.WaitLeader().RemovePeer(t.Context(), "n3"); err != nil {
 			t.Fatal(err)
 		}

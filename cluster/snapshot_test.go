@@ -107,6 +107,7 @@ func appendUncommitted(t *testing.T, dir string, term uint64, count int) {
 			t.Fatal(err)
 		}
 	}()
+
 	last, err := stores.Log.LastIndex()
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +116,7 @@ func appendUncommitted(t *testing.T, dir string, term uint64, count int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	data := fsm.EncodeEntry(lease.At(time.Now()), [][]byte{framed})
 	for i := range count {
 		entry := &raft.Log{Index: last + 1 + uint64(i), Term: term, Type: raft.LogCommand, Data: data}

@@ -23,8 +23,13 @@ func TestBothOfTwoClustersReportIt(t *testing.T) {
 				for _, n := range c.Nodes() {
 					h := n.Health()
 					got := slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.Kind == health.TwoClusters })
-					if got != reported || !h.Healthy || !h.Votes {
-						t.Fatalf("%s: %s has %+v, want a healthy voter that reports two clusters: %v", when, n.ID(), h, reported)
+					switch {
+					case got != reported:
+						t.Fatalf("%s: %s has the problems %+v, want two clusters among them: %v", when, n.ID(), h.Problems, reported)
+					case !h.Healthy:
+						t.Fatalf("%s: %s has %+v, want it healthy", when, n.ID(), h)
+					case !h.Votes:
+						t.Fatalf("%s: %s has %+v, want it to vote", when, n.ID(), h)
 					}
 				}
 				time.Sleep(time.Second)

@@ -9,6 +9,7 @@ import (
 func TestS32_TheAgeDuringASnapshot(t *testing.T) {
 	now, applied := time.Unix(1000, 0), uint64(5)
 	a := &stateAge{now: func() time.Time { return now }, applied: func() uint64 { return applied }}
+
 	a.record(5, now)
 	for i := range uint64(1000) {
 		now = now.Add(time.Second)
@@ -17,6 +18,7 @@ func TestS32_TheAgeDuringASnapshot(t *testing.T) {
 	if len(a.pending) > maxPending {
 		t.Errorf("%d points are kept, want at most %d", len(a.pending), maxPending)
 	}
+
 	for _, step := range []struct {
 		what    string
 		applied uint64

@@ -69,6 +69,7 @@ func TestS32_AFollowerThatCannotStoreGrowsOld(t *testing.T) {
 		leader := c.WaitLeader()
 		sick := c.Node(others(c, leader.ID())[0])
 		awaitFresh(c, sick)
+
 		broken.Store(sick.ID())
 		mustPut(t, leader, "a", "missed")
 		time.Sleep(30 * time.Second)
@@ -76,8 +77,9 @@ func TestS32_AFollowerThatCannotStoreGrowsOld(t *testing.T) {
 			t.Fatalf("the last heartbeat came %v ago, want that they go on", contact)
 		}
 		if age := sick.StateAge(); age < 30*time.Second || age > 30*time.Second+freshAge {
-			t.Errorf("30 s after the write that it lacks: got an age of %v", age)
+			t.Errorf("30 s after the write that it lacks: got an age of %v, want 30s to %v", age, 30*time.Second+freshAge)
 		}
+
 		broken.Store("")
 		awaitFresh(c, sick)
 	})
@@ -140,6 +142,7 @@ func TestS32_ABusyFollowerDoesNotFlap(t *testing.T) {
 		leader := c.WaitLeader()
 		busy := c.Node(others(c, leader.ID())[0])
 		awaitFresh(c, busy)
+
 		slow.Store(busy.ID())
 		for i := range 300 {
 			mustPut(t, leader, "a", fmt.Sprint(i))
@@ -151,6 +154,7 @@ func TestS32_ABusyFollowerDoesNotFlap(t *testing.T) {
 		if age := busy.StateAge(); age < lag/2 {
 			t.Errorf("got an age of %v at a follower that is %v behind", age, lag)
 		}
+
 		slow.Store("")
 		c.WaitApplied()
 	})
@@ -201,6 +205,7 @@ func TestS32_ADeposedLeaderRefreshesNobody(t *testing.T) {
 		rest := others(c, old.ID())
 		follower := c.Node(rest[0])
 		awaitFresh(c, follower)
+
 		freeze(t, appends[old.ID()])
 		hangWrite(t, old)
 		for _, far := range rest[1:] {
@@ -209,11 +214,16 @@ func TestS32_ADeposedLeaderRefreshesNobody(t *testing.T) {
 				c.Cut(far, near)
 			}
 		}
+
 		mustPut(t, c.WaitLeaderOtherThan(old.ID()), "a", "missed")
 		time.Sleep(health.MaxStateAge)
-		if !old.IsLeader() || follower.LeaderID() != old.ID() {
-			t.Fatalf("%s follows %q, want that %s still leads it", follower.ID(), follower.LeaderID(), old.ID())
+		if !old.IsLeader() {
+			t.Fatalf("%s knows that it was deposed, want that it still leads", old.ID())
 		}
+		if follower.LeaderID() != old.ID() {
+			t.Fatalf("%s follows %q, want %s still", follower.ID(), follower.LeaderID(), old.ID())
+		}
+
 		for _, n := range []*cluster.Node{old, follower} {
 			if age := n.StateAge(); age <= health.MaxStateAge {
 				t.Errorf("%s: got an age of %v, want more than %v", n.ID(), age, health.MaxStateAge)
@@ -230,19 +240,27 @@ func TestS32_AnOldStateIsAProblem(t *testing.T) {
 		n := c.Node(others(c, c.WaitLeader().ID())[0])
 		want := func(when string, old bool) {
 			t.Helper()
-			if h := n.Health(); h.Healthy == old || hasProblem(h, health.StateTooOld) != old {
+			h := n.Health()
+			if h.Healthy == old {
+				t.Errorf("%s: got %+v, want healthy: %v", when, h, !old)
+			}
+			if hasProblem(h, health.StateTooOld) != old {
 				t.Errorf("%s: got %+v, want a state that is too old: %v", when, h, old)
 			}
 		}
+
 		awaitFresh(c, n)
 		c.Isolate(n.ID())
 		time.Sleep(health.MaxStateAge / 2)
 		want("shortly after it was cut off", false)
+
 		time.Sleep(health.MaxStateAge)
 		want("long after it was cut off", true)
+
 		c.Stop(n.ID())
 		n = c.Restart(n.ID())
 		want("after a start", true)
+
 		c.Heal()
 		awaitFresh(c, n)
 		want("when it has caught up", false)
@@ -258,6 +276,7 @@ func TestTheMetricShowsTheAgeOfTheState(t *testing.T) {
 			metrics[cfg.NodeID] = cfg.Metrics
 		}})
 		id := others(c, c.WaitLeader().ID())[0]
+
 		want := func(when string, least, most float64) {
 			t.Helper()
 			families, err := metrics[id].Gather()
@@ -274,11 +293,14 @@ func TestTheMetricShowsTheAgeOfTheState(t *testing.T) {
 			}
 			t.Errorf("%s: the metric is missing", when)
 		}
+
 		awaitFresh(c, c.Node(id))
 		want("while it keeps up", 0, freshAge.Seconds())
+
 		c.Isolate(id)
 		time.Sleep(30 * time.Second)
 		want("30 s after it was cut off", 29, 30+freshAge.Seconds())
+
 		c.Stop(id)
 		c.Restart(id)
 		want("after a start", -1, -1)

@@ -45,6 +45,7 @@ func TestS18_AStateThatDiffersIsFound(t *testing.T) {
 					}
 				}})
 				mustPut(t, c.WaitLeader(), "p", "text")
+
 				for end := time.Now().Add(clustertest.Patience); c.Fatal("n3") == nil &&
 					time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 					if l := c.Leader(); l != nil && leads != (l.ID() == "n3") {
@@ -54,14 +55,17 @@ func TestS18_AStateThatDiffersIsFound(t *testing.T) {
 				if err := c.Fatal("n3"); err == nil || !strings.Contains(err.Error(), "this node's state differs") {
 					t.Fatalf("n3 ended with %v, want it to say that its state differs", err)
 				}
+
 				c.Stop("n3")
 				checkStopped(t, c, "n3")
+
 				c.Wipe("n3")
 				faulty = false
 				c.Restart("n3")
 				c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), "n3"); return v })
 				mustGet(t, c.Node("n3"), "p", "text")
 				checkHashes(t, c)
+
 				for _, id := range []string{"n1", "n2"} {
 					if err := c.Fatal(id); err != nil {
 						t.Errorf("%s ended: %v", id, err)

@@ -42,6 +42,7 @@ func startStopping(t *testing.T, size int, level uint32) *stopping {
 		cfg.Stores, cfg.FeatureLevel = stores, level
 		cfg.Memory = func() cluster.Memory { return cluster.Memory{Used: s.memoryUsed.Load() << 30, Limit: 100 << 30} }
 	}})
+
 	leader := s.WaitLeader()
 	for i := range 32 { // a snapshot takes a dozen writes
 		mustPut(t, leader, fmt.Sprint("large", i), strings.Repeat("#", 24<<10))
@@ -53,6 +54,7 @@ func startStopping(t *testing.T, size int, level uint32) *stopping {
 	}
 	mustPut(t, leader, "p", "last")
 	s.WaitApplied()
+
 	return s
 }
 
@@ -134,6 +136,7 @@ func TestStopSnapshotIsLeftOutWithoutHarm(t *testing.T) {
 		time.Sleep(time.Second)
 		return nil
 	}
+
 	for name, tt := range map[string]struct {
 		level    uint32
 		deadline time.Duration
@@ -153,11 +156,13 @@ func TestStopSnapshotIsLeftOutWithoutHarm(t *testing.T) {
 				if tt.write != nil {
 					s.beforeWrite.Store(&tt.write)
 				}
+
 				ctx := within(t, tt.deadline)
 				s.stop(ctx, "n1", 0)
 				if ctx.Err() != nil {
 					t.Error("the stop has missed its deadline")
 				}
+
 				s.Restart("n1")
 				mustGet(t, s.WaitLeader(), "p", "last")
 			})
@@ -180,12 +185,14 @@ func TestStopSnapshotSurvivesAKill(t *testing.T) {
 			return os.CopyFS(killed, os.DirFS(dir))
 		}))
 		s.stop(t.Context(), "n1", 1)
+
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Rename(killed, dir); err != nil {
 			t.Fatal(err)
 		}
+
 		s.Restart("n1")
 		mustGet(t, s.WaitLeader(), "p", "last")
 		s.stop(t.Context(), "n1", 1)

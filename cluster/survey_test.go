@@ -23,6 +23,7 @@ func TestEveryNodeLearnsTheLastCalls(t *testing.T) {
 			logs[cfg.NodeID] = backend.NewCallLog(func() lease.Time { return lease.At(time.Now()) }, func(_, _ string) bool { return true })
 			cfg.TargetCalls = logs[cfg.NodeID]
 		}})
+
 		callAll := func(node string, err error) {
 			for i := range mounts {
 				logs[node].NoteRotation(t.Context(), awake.Start(t.Context()), fmt.Sprint(i), backend.Rotation{Err: err})
@@ -39,11 +40,14 @@ func TestEveryNodeLearnsTheLastCalls(t *testing.T) {
 				}
 			}
 		}
+
 		callAll("n1", errors.New("no connection"))
 		want("after the calls", backend.CallFailed)
+
 		c.Stop("n1")
 		c.Restart("n1")
 		want("after a restart", backend.CallFailed)
+
 		callAll("n2", nil)
 		want("after later calls of another node", backend.CallOK)
 	})

@@ -80,15 +80,18 @@ func startGated(t *testing.T, gate func(middle uint64) *gatedLog) (*clustertest.
 			}
 		}
 	}})
+
 	for _, name := range []string{"a", "b", "c"} {
 		mustPut(t, c.WaitLeader(), name, "kept")
 	}
+
 	node := c.Node("n1")
 	var logged lease.Time
 	node.State().Read(func(v *fsm.View) { logged = v.Now() })
 	c.Wait("the node to know whose its data is", func() bool { id, _ := node.Origin(); return id != "" }) // else it reads the log
 	middle := node.AppliedIndex() - 1
 	c.Stop("n1")
+
 	ahead, g = 0, gate(middle)
 	t.Cleanup(g.open) // runs before the cluster is stopped
 	c.Restart("n1")

@@ -16,6 +16,7 @@ func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{})
 		old := c.WaitLeader()
 		mustPut(t, old, "p", "old")
+
 		var others []*cluster.Node
 		for _, n := range c.Nodes() {
 			if n != old {
@@ -23,6 +24,7 @@ func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 				c.Network.Delay(n.ID(), old.ID(), 100*time.Millisecond) // the next leader takes over before its response arrives
 			}
 		}
+
 		var next, third *cluster.Node
 		for end := time.Now().Add(clustertest.Patience); next == nil && time.Now().Before(end); {
 			go old.StepDown(within(t, 5*time.Second)) // refused during the transfer
@@ -37,10 +39,12 @@ func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 		if next == nil {
 			t.Fatal("nobody took over")
 		}
+
 		c.Isolate(next.ID())
 		for _, n := range others {
 			c.Network.Delay(n.ID(), old.ID(), 0)
 		}
+
 		cut := time.Now()
 		c.Wait("a write through the old leader", func() bool {
 			if third.Ready() {
