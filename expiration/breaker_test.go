@@ -29,9 +29,11 @@ func TestLeasesThatCannotBeDestroyedDoNotStopTheOthers(t *testing.T) {
 		}
 		r.lead(2, func(c *expiration.Config) { c.Rand = func() float64 { return 0.999 } })
 		r.open()
+
 		time.Sleep(12 * time.Minute) // quiet: only the failing ones are left for probes, and some of them were never tried
 		r.target("a/good/0", time.Second)
 		near(t, "a good lease among bad ones that were never tried went", r.waitGone("a/good/0", time.Hour), time.Second, time.Minute)
+
 		time.Sleep(80 * time.Minute)
 		if r.mount("a").Down == nil {
 			t.Fatal("the target is thought to work")
@@ -39,6 +41,7 @@ func TestLeasesThatCannotBeDestroyedDoNotStopTheOthers(t *testing.T) {
 		r.target("a/good/1", time.Second)
 		near(t, "a good lease among bad ones that were all tried went", r.waitGone("a/good/1", time.Hour), time.Second,
 			100*time.Millisecond)
+
 		// From here on a good lease is issued every 20 s. The bad ones are tried, fail and become irrevocable.
 		worst := time.Duration(0)
 		for i := range 180 {
@@ -50,10 +53,14 @@ func TestLeasesThatCannotBeDestroyedDoNotStopTheOthers(t *testing.T) {
 		if worst > 30*time.Second {
 			t.Errorf("a good lease waited for %s", worst)
 		}
-		if c := r.counts("a"); c.Of(lease.Irrevocable) != bad || r.mount("a").Down != nil {
-			t.Errorf("%d irrevocable, down %v; want all %d bad ones, and a target that answers",
-				c.Of(lease.Irrevocable), r.mount("a").Down, bad)
+
+		if c := r.counts("a"); c.Of(lease.Irrevocable) != bad {
+			t.Errorf("%d irrevocable, want all %d bad ones", c.Of(lease.Irrevocable), bad)
 		}
+		if r.mount("a").Down != nil {
+			t.Errorf("the mount is down with %v, want a target that answers", r.mount("a").Down)
+		}
+
 		for i := range 60 {
 			good := id("a/good/late", i)
 			r.target(good, 20*time.Second)
@@ -74,12 +81,16 @@ func TestOnlyTheTargetsFailuresCount(t *testing.T) {
 			r.must(sealed, &command.Activate{Id: id("b/creds", i)})
 		}
 		r.lead(2, nil)
+
 		time.Sleep(5 * time.Minute)
 		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 0 {
 			t.Errorf("%d reports, want none", len(reports))
 		}
-		if a, b := r.counts("a").Of(lease.Irrevocable), r.counts("b").Of(lease.Irrevocable); a != 50 || b != 50 {
-			t.Errorf("%d and %d irrevocable, want 50 and 50", a, b)
+		if a := r.counts("a").Of(lease.Irrevocable); a != 50 {
+			t.Errorf("%d irrevocable in mount a, want 50", a)
+		}
+		if b := r.counts("b").Of(lease.Irrevocable); b != 50 {
+			t.Errorf("%d irrevocable in mount b, want 50", b)
 		}
 	})
 }
@@ -165,15 +176,18 @@ func TestARepeatedRefusalClosesTheBreakerOnlyIfNoConnectionIsDown(t *testing.T) 
 		r.down()
 		r.target(refused, time.Second)
 		r.target(waiting, time.Minute)
+
 		calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
 		for range 5 {
 			noteCheck(calls, "other", context.DeadlineExceeded)
 		}
 		r.lead(2, func(cfg *expiration.Config) { cfg.Backends = cfg.Backends.WithCalls(calls) })
+
 		time.Sleep(70 * time.Minute) // the refused lease is tried every hour
 		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 1 {
 			t.Errorf("%d reports, want only that of the outage", len(reports))
 		}
+
 		r.must(&command.OpenJob{Cause: string(lease.CauseForce), Force: true,
 			Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: waiting}})
 		noteCheck(calls, "other", nil)

@@ -31,6 +31,7 @@ func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 				for _, c := range append(connections, "well") {
 					f.keepInUse(c)
 				}
+
 				for step := range uint64(8) {
 					settled, first := time.Now().Add(90*time.Second), rng.IntN(len(connections))
 					changed := connections[first:min(first+1+rng.IntN(2), len(connections))]
@@ -45,6 +46,7 @@ func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 						}
 					}
 					f.expectOnTime("well", []int{1, 3, 1500}[rng.IntN(3)])
+
 					time.Sleep(time.Until(settled))
 					if rng.IntN(3) == 0 {
 						stop()
@@ -55,8 +57,12 @@ func TestL7_AServerThatFailsDelaysNoOther(t *testing.T) {
 						t.Fatalf("%v are down, want %v", got, want)
 					}
 				}
-				if n := r.counts("a").Of(lease.Irrevocable); n > 0 || f.most > limit {
-					t.Errorf("%d leases are irrevocable after up to %d calls at a time, want none and at most %d", n, f.most, limit)
+
+				if n := r.counts("a").Of(lease.Irrevocable); n > 0 {
+					t.Errorf("%d leases are irrevocable, want none", n)
+				}
+				if f.most > limit {
+					t.Errorf("up to %d calls ran at a time, want at most %d", f.most, limit)
 				}
 			})
 		})
@@ -223,11 +229,15 @@ func TestARequestIsTriedAtEachConnectionThatIsDown(t *testing.T) {
 		ids := slices.Concat(f.expire("x", 30), f.expire("y", 30))
 		f.lead(2)
 		time.Sleep(6 * time.Minute)
+
 		f.set("y", nil)
 		r.must(&command.RetryRevocations{Ids: ids})
 		time.Sleep(time.Second)
-		if x, y := f.waiting("x"), f.waiting("y"); x != 30 || y != 0 {
-			t.Errorf("%d leases are left at x and %d at y, want 30 and none", x, y)
+		if x := f.waiting("x"); x != 30 {
+			t.Errorf("%d leases are left at x, want 30", x)
+		}
+		if y := f.waiting("y"); y != 0 {
+			t.Errorf("%d leases are left at y, want none", y)
 		}
 	})
 }

@@ -75,9 +75,19 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 				t.Errorf("%s: recorded %q, want %q", id, got, want)
 			}
 		}
-		if e := j.last("a/creds/short/1"); e.Mount.Path != "a/" || e.Mount.Type != "fake" || e.ExternalName != "x:a/creds/short/1" ||
-			e.Attempt != 1 {
-			t.Errorf("recorded %+v", e)
+
+		short := j.last("a/creds/short/1")
+		if short.Mount.Path != "a/" {
+			t.Errorf("expired lease: recorded the mount %q, want a/", short.Mount.Path)
+		}
+		if short.Mount.Type != "fake" {
+			t.Errorf("expired lease: recorded the mount type %q, want fake", short.Mount.Type)
+		}
+		if short.ExternalName != "x:a/creds/short/1" {
+			t.Errorf("expired lease: recorded the external name %q, want x:a/creds/short/1", short.ExternalName)
+		}
+		if short.Attempt != 1 {
+			t.Errorf("expired lease: recorded attempt %d, want 1", short.Attempt)
 		}
 
 		// The target fails: each attempt is recorded with its error and the time of the next one, then the end of the quick
@@ -90,9 +100,13 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 			t.Errorf("recorded %q", got)
 		}
 		e := j.last("a/creds/never/1")
-		if wait := time.Until(e.Next); e.Error != "no such grant" || wait < 55*time.Minute || wait > time.Hour {
-			t.Errorf("recorded %+v", e)
+		if e.Error != "no such grant" {
+			t.Errorf("irrevocable lease: recorded the error %q, want \"no such grant\"", e.Error)
 		}
+		if wait := time.Until(e.Next); wait < 55*time.Minute || wait > time.Hour {
+			t.Errorf("irrevocable lease: recorded the next attempt in %v, want 55 to 60 minutes", wait)
+		}
+
 		heal()
 		heal = r.backend.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
 		r.target("b/creds/again/1", time.Second)
@@ -114,20 +128,37 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		if got := j.of("b/creds/forced/1"); got != "revoking/revoke-force forgotten/revoke-force" {
 			t.Errorf("recorded %q", got)
 		}
-		if e := j.last("b/creds/forced/1"); e.ExternalName != "x:b/creds/forced/1" || e.Job != job[0].Job.ID || e.Error != "down" {
-			t.Errorf("recorded %+v", e)
+
+		forced := j.last("b/creds/forced/1")
+		if forced.ExternalName != "x:b/creds/forced/1" {
+			t.Errorf("forced lease: recorded the external name %q, want x:b/creds/forced/1", forced.ExternalName)
 		}
-		if e := j.last("locks/forced/1"); e.Kind != audit.Revoked || e.Cause != "revoke-prefix" || e.Job != job[1].Job.ID {
-			t.Errorf("recorded %+v", e)
+		if forced.Job != job[0].Job.ID {
+			t.Errorf("forced lease: recorded job %v, want %v", forced.Job, job[0].Job.ID)
 		}
+		if forced.Error != "down" {
+			t.Errorf("forced lease: recorded the error %q, want down", forced.Error)
+		}
+
+		swept := j.last("locks/forced/1")
+		if swept.Kind != audit.Revoked {
+			t.Errorf("lease under the prefix: recorded the kind %v, want %v", swept.Kind, audit.Revoked)
+		}
+		if swept.Cause != "revoke-prefix" {
+			t.Errorf("lease under the prefix: recorded the cause %q, want revoke-prefix", swept.Cause)
+		}
+		if swept.Job != job[1].Job.ID {
+			t.Errorf("lease under the prefix: recorded job %v, want %v", swept.Job, job[1].Job.ID)
+		}
+
 		heal()
 		stop()
 		j.wantDocumentedKinds(t)
 	})
 }
 
-// wantDocumentedKinds checks that there was an event of every kind in docs/operate/audit.md, but those that the audit log writes itself, and
-// those of rotations, which lessor/periodic records and tests.
+// wantDocumentedKinds checks that there was an event of every kind in docs/operate/audit.md, but those that the audit log writes
+// itself, and those of rotations, which lessor/periodic records and tests.
 func (j *journal) wantDocumentedKinds(t *testing.T) {
 	page, err := os.ReadFile("../docs/operate/audit.md")
 	_, table, found := strings.Cut(string(page), "| `event.kind` | meaning |\n|---|---|\n")
@@ -154,12 +185,14 @@ func TestS26_ExpiryGoesOnUnrecorded(t *testing.T) {
 	if log.Request(new(audit.Request), "") == nil {
 		t.Fatal("the device works")
 	}
+
 	bubble(t, func(r *rig) {
 		stop := r.lead(1, func(c *expiration.Config) { c.Audit = log })
 		for i := range 100 {
 			r.issue(id("locks/x", i), time.Second)
 			r.target(id("a/creds", i), time.Second)
 		}
+
 		time.Sleep(10 * time.Second)
 		r.waitIdle()
 		if n := r.leases(); n != 0 {
@@ -167,6 +200,7 @@ func TestS26_ExpiryGoesOnUnrecorded(t *testing.T) {
 		}
 		stop()
 	})
+
 	if s := log.Stats(); s.EventsPending != 300 {
 		t.Errorf("%+v, want three events for two leases, a hundred times", s)
 	}

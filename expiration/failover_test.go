@@ -23,6 +23,7 @@ func TestS13_S24_LeadershipLostMidCall(t *testing.T) {
 		if r.backend.Running("") != 1 {
 			t.Fatal("no call is running")
 		}
+
 		stop()
 		if n := r.backend.Running(""); n != 0 {
 			t.Errorf("%d calls run after Run has returned, want 0", n)
@@ -33,6 +34,7 @@ func TestS13_S24_LeadershipLostMidCall(t *testing.T) {
 		if l := r.lease("a/creds/1"); l.Ending.Attempts != 0 {
 			t.Errorf("the cancelled call counts as attempt %d", l.Ending.Attempts)
 		}
+
 		r.backend.Heal()
 		r.lead(3, nil)
 		near(t, "gone under the next leader", r.waitGone("a/creds/1", time.Minute), 0, 10*time.Millisecond)
@@ -53,6 +55,7 @@ func TestS14_ALateWorkerChangesNothing(t *testing.T) {
 		r.target("a/creds/1", time.Second)
 		stop := r.lead(2, nil)
 		time.Sleep(2 * time.Second)
+
 		r.depose()
 		stop3 := r.lead(3, nil)
 		time.Sleep(time.Second)
@@ -60,11 +63,13 @@ func TestS14_ALateWorkerChangesNothing(t *testing.T) {
 		if l == nil || l.Ending.Attempts != 1 {
 			t.Fatalf("under the next leader: %+v, want one failed attempt", l)
 		}
+
 		close(release) // the paused call continues: it has an old fencing index, so it fails
 		time.Sleep(time.Second)
 		if got := r.lease("a/creds/1"); got != l {
 			t.Errorf("the late outcome changed the lease: %+v", got)
 		}
+
 		// The old outcome has no effect even if it reaches the log.
 		old := uint64(r.destroyed()[0].Fence)
 		for _, res := range r.apply(&command.Finish{Id: "a/creds/1", Claim: old}, &command.Fail{Id: "a/creds/1", Claim: old}) {
@@ -72,6 +77,7 @@ func TestS14_ALateWorkerChangesNothing(t *testing.T) {
 				t.Error("an outcome of an old claim was taken")
 			}
 		}
+
 		stop()
 		r.waitGone("a/creds/1", time.Minute)
 		stop3()
@@ -87,6 +93,7 @@ func TestUnknownOutcomesAreNeverGuessedAt(t *testing.T) {
 			r.target(id("a/creds", i), time.Second)
 			r.issue(id("locks/x", i), time.Second)
 		}
+
 		var dice atomic.Int64
 		r.setRefuse(func(cmd fsm.Command) error {
 			switch dice.Add(1) % 3 {
@@ -98,10 +105,12 @@ func TestUnknownOutcomesAreNeverGuessedAt(t *testing.T) {
 			}
 			return nil
 		})
+
 		r.lead(2, nil)
 		time.Sleep(10 * time.Minute) // longer than claims need to time out
 		r.setRefuse(nil)
 		time.Sleep(5 * time.Minute)
+
 		if left := r.leases(); left != 0 {
 			t.Errorf("%d leases are left, want 0", left)
 		}
@@ -123,11 +132,15 @@ func TestS13_AnOutcomeIsOfferedUntilItIsTaken(t *testing.T) {
 			}
 			return nil
 		})
+
 		r.target("a/creds/1", time.Second)
 		r.lead(2, nil)
 		near(t, "gone", r.waitGone("a/creds/1", time.Minute), time.Second, time.Second)
-		if calls := r.destroyed(); len(calls) != 1 || refused != 5 {
-			t.Errorf("%d calls after %d refusals, want 1 after 5", len(calls), refused)
+		if calls := r.destroyed(); len(calls) != 1 {
+			t.Errorf("%d calls, want 1", len(calls))
+		}
+		if refused != 5 {
+			t.Errorf("%d refusals, want 5", refused)
 		}
 	})
 }
@@ -172,6 +185,7 @@ func TestASweepIsResumedAndADisabledMountVanishes(t *testing.T) {
 			r.target(id("a/creds", i), time.Hour)
 		}
 		r.latency = 10 * time.Millisecond
+
 		job := r.must(&command.DisableMount{Id: "a"})[0].Job.ID
 		stop := r.lead(2, nil)
 		time.Sleep(12 * time.Millisecond) // one step and a bit
@@ -181,6 +195,7 @@ func TestASweepIsResumedAndADisabledMountVanishes(t *testing.T) {
 		if cursor == "" || cursor >= id("a/creds", n-1) {
 			t.Fatalf("the first leader left the sweep at %q, want it half-way", cursor)
 		}
+
 		before, _ := proposed[*command.Sweep](r)
 		r.lead(3, nil)
 		time.Sleep(time.Minute)
@@ -188,9 +203,17 @@ func TestASweepIsResumedAndADisabledMountVanishes(t *testing.T) {
 		if steps := len(after) - len(before); steps > n/fsm.MaxSweep+2 {
 			t.Errorf("%d steps to finish, want at most %d: the sweep started anew", steps, n/fsm.MaxSweep+2)
 		}
+
 		r.state.Read(func(v *fsm.View) {
-			if j := v.Job(job); j.State != lease.JobFinished || j.Done != n || j.Left() != 0 {
-				t.Errorf("the job: %+v, want it finished with %d done", j, n)
+			j := v.Job(job)
+			if j.State != lease.JobFinished {
+				t.Errorf("state of the job = %v, want %v", j.State, lease.JobFinished)
+			}
+			if j.Done != n {
+				t.Errorf("the job has %d done, want %d", j.Done, n)
+			}
+			if j.Left() != 0 {
+				t.Errorf("the job has %d left, want 0", j.Left())
 			}
 			if v.Mount("a") != nil {
 				t.Error("the mount is still there")
@@ -215,11 +238,15 @@ func TestS16_ForceLetsGoAfterOneAttempt(t *testing.T) {
 			Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a/creds", Display: "a/creds"}})
 		near(t, "the first was dropped", r.waitGone("a/creds/1", time.Minute), 0, 60*time.Millisecond)
 		near(t, "the second was dropped", r.waitGone("a/creds/2", time.Minute), 0, 60*time.Millisecond)
+
 		r.waitIdle() // the outcome is logged after it is recorded
 		want := `level=WARN msg="lease abandoned by force: its credential may still exist" ` +
 			`lease_id=a/creds/1 mount=a/ namespace="" cause=revoke-force attempt=1`
-		if !strings.Contains(r.logs(), want) || !strings.Contains(r.logs(), "external_name=x:a/creds/1") {
-			t.Errorf("the log lacks %q with the external name:\n%s", want, r.logs())
+		if !strings.Contains(r.logs(), want) {
+			t.Errorf("the log lacks %q:\n%s", want, r.logs())
+		}
+		if !strings.Contains(r.logs(), "external_name=x:a/creds/1") {
+			t.Errorf("the log lacks the external name:\n%s", r.logs())
 		}
 	})
 }

@@ -21,8 +21,10 @@ func TestS14_FencesThatWentBack(t *testing.T) {
 		}
 		r.target("b/creds/1", time.Second)
 		r.backend.SawFence("x:b/creds/1", 1<<62) // refuses every index
+
 		r.lead(2, nil)
 		time.Sleep(10 * time.Second)
+
 		left := 0
 		var seq uint64
 		r.state.Read(func(v *fsm.View) { left, seq = v.Counts().Total(), v.Seq() })

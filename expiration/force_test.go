@@ -84,6 +84,7 @@ func TestS16_ForceLeavesBehindOnlyWhatItMust(t *testing.T) {
 		{habit{takes: 10 * time.Second, err: errUnreachable}, 1, false},
 		{habit{err: backend.Waiting(backend.RetryAfter(errors.New("not visible yet"), time.Minute))}, 1, false},
 	}
+
 	for round := range uint64(testsize.Pick(4, 20)) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(testseed.Get(t), round))
@@ -96,12 +97,17 @@ func TestS16_ForceLeavesBehindOnlyWhatItMust(t *testing.T) {
 						kindOf[leaseID], h.habits[leaseID] = kind, kinds[kind].habit
 					}
 				}
+
 				h.lead(r)
 				r.revokeAll(lease.CauseForce)
 				r.waitEmpty("a", time.Hour)
+
 				for leaseID, kind := range kindOf {
-					if want := kinds[kind]; h.calls[leaseID] != want.calls || h.destroyed[leaseID] != want.destroyed {
-						t.Fatalf("%s: %d calls, destroyed: %t; want %+v", leaseID, h.calls[leaseID], h.destroyed[leaseID], want)
+					switch want := kinds[kind]; {
+					case h.calls[leaseID] != want.calls:
+						t.Fatalf("%s (%+v): %d calls, want %d", leaseID, want.habit, h.calls[leaseID], want.calls)
+					case h.destroyed[leaseID] != want.destroyed:
+						t.Fatalf("%s (%+v): destroyed = %t, want %t", leaseID, want.habit, h.destroyed[leaseID], want.destroyed)
 					}
 				}
 			})
@@ -138,9 +144,11 @@ func TestS16_ForceKeepsTheRateAndTheBreakerWhileLoginsWait(t *testing.T) {
 					h.habits[id("a/x", i)] = habit{takes: time.Second, waits: 100}
 					r.target(id("a/x", i), time.Hour)
 				}
+
 				h.lead(r)
 				r.revokeAll(lease.CauseForce)
 				r.waitEmpty("a", time.Hour)
+
 				if strings.Contains(r.logs(), "does not respond") {
 					t.Error("the breaker has opened")
 				}

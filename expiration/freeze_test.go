@@ -25,20 +25,26 @@ func TestAFrozenMountDestroysNothingUntilItsEnd(t *testing.T) {
 		r.target("b/creds/1", 30*time.Minute)
 		r.lead(2, nil)
 		time.Sleep(2 * time.Second)
+
 		r.must(&command.FreezeMount{Id: "a", Reason: "a backup is restored", Duration: int64(time.Hour)})
 		begun := time.Now()
 		release()
 		near(t, "what was under way is gone", r.waitGone("a/creds/running", time.Minute), 0, time.Millisecond)
 		time.Sleep(30 * time.Second)
-		if c := r.counts("a"); c.Of(lease.Revoking) != n || len(r.destroyed()) != 1 {
-			t.Errorf("%d of %d are dead, %d calls; want all, and one call", c.Of(lease.Revoking), n, len(r.destroyed()))
+		if c := r.counts("a"); c.Of(lease.Revoking) != n {
+			t.Errorf("%d leases are dead, want all %d", c.Of(lease.Revoking), n)
 		}
+		if len(r.destroyed()) != 1 {
+			t.Errorf("%d calls, want only the one that was under way", len(r.destroyed()))
+		}
+
 		time.Sleep(2 * time.Minute) // the index has moved the entries that were filed too early because of the intents' deadlines
 		before, _ := proposed[fsm.Command](r)
 		time.Sleep(20 * time.Minute)
 		if after, _ := proposed[fsm.Command](r); len(after) != len(before) {
 			t.Errorf("%d proposals over a frozen mount, want none", len(after)-len(before))
 		}
+
 		r.waitGone("b/creds/1", 10*time.Minute)
 		near(t, "another mount's lease went", time.Since(begun), 30*time.Minute-2*time.Second, 60*time.Millisecond)
 		r.waitEmpty("a", time.Hour)
@@ -104,19 +110,26 @@ func TestInAFreezeAnyCallThatSucceedsClosesTheBreaker(t *testing.T) {
 				t.Errorf("after a check with the result %v: %d reports, want it still down: %v", err, len(reports), wantDown)
 			}
 		}
+
 		r.issueMany(100, time.Second, 0)
 		repair := r.down()
 		r.lead(2, func(cfg *expiration.Config) { cfg.Backends = cfg.Backends.WithCalls(calls) })
 		time.Sleep(20 * time.Minute)
 		check(nil, true)
 		check(context.DeadlineExceeded, true)
+
 		r.must(&command.FreezeMount{Id: "a"})
 		check(context.DeadlineExceeded, true)
+
 		repair()
 		check(nil, false)
-		if left, down := r.counts("a").Total(), r.mount("a").Down; left != 100 || down != nil {
-			t.Errorf("before the thaw: %d leases, down %+v; want 100 and nil", left, down)
+		if left := r.counts("a").Total(); left != 100 {
+			t.Errorf("before the thaw: %d leases, want 100", left)
 		}
+		if down := r.mount("a").Down; down != nil {
+			t.Errorf("before the thaw: down = %+v, want nil", down)
+		}
+
 		r.must(&command.ThawMount{Id: "a"})
 		near(t, "all are gone", r.waitEmpty("a", time.Hour), 0, time.Second)
 	})
@@ -128,17 +141,33 @@ func TestAMovedMountIsEmptiedFirst(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.issueMany(1500, time.Hour, 0)
 		r.lead(2, nil)
+
 		job := r.must(&command.MoveMount{Id: "a", Path: "there/"})[0].Job.ID
 		r.waitIdle()
 		m := r.mount("a")
-		if m.Path != "there/" || m.Tainted != 0 || m.MovingTo != "" || len(r.destroyed()) != 1500 {
-			t.Errorf("%+v after %d calls, want it at there/ after 1500", m, len(r.destroyed()))
+		if m.Path != "there/" {
+			t.Errorf("path = %q, want there/", m.Path)
 		}
+		if m.Tainted != 0 {
+			t.Errorf("tainted = %v, want 0", m.Tainted)
+		}
+		if m.MovingTo != "" {
+			t.Errorf("the mount is still moving to %q", m.MovingTo)
+		}
+		if len(r.destroyed()) != 1500 {
+			t.Errorf("%d calls, want 1500", len(r.destroyed()))
+		}
+
 		r.state.Read(func(v *fsm.View) {
-			if j := v.Job(job); j.State != lease.JobFinished || j.Done != 1500 {
-				t.Errorf("the job: %+v", j)
+			j := v.Job(job)
+			if j.State != lease.JobFinished {
+				t.Errorf("state of the job = %v, want %v", j.State, lease.JobFinished)
+			}
+			if j.Done != 1500 {
+				t.Errorf("the job has %d done, want 1500", j.Done)
 			}
 		})
+
 		g := grant("there/creds/1", time.Second)
 		g.MountId = "a"
 		r.must(&command.Reserve{Grant: g, ExternalName: "x:there", Internal: []byte("sealed:fake:planned"), Deadline: int64(time.Minute)},
@@ -162,6 +191,7 @@ func TestTheRateIsKeptInEverySecond(t *testing.T) {
 				r.target(id("b/creds", i), time.Second)
 			}
 			r.latency = 3 * time.Millisecond
+
 			var at []time.Time
 			r.backend.Observe(func(call fake.Call) {
 				if call.Mount == "a/" {
@@ -170,10 +200,12 @@ func TestTheRateIsKeptInEverySecond(t *testing.T) {
 					at = append(at, time.Now())
 				}
 			})
+
 			r.lead(2, func(cfg *expiration.Config) { cfg.Workers = 20 })
 			near(t, "the other mount's leases went", r.waitEmpty("b", time.Minute), time.Second, time.Second)
 			r.waitEmpty("a", time.Hour)
 			r.waitIdle()
+
 			for i := c.rate; i < len(at); i++ {
 				if within := at[i].Sub(at[i-c.rate]); within < time.Second {
 					t.Fatalf("rate %d: %d calls within %s", c.rate, c.rate+1, within)

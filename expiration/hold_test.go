@@ -55,16 +55,21 @@ func TestS23_NothingEndsWhileTheStateIsHeld(t *testing.T) {
 		r.must(&command.Revoke{Ids: []string{"b/creds/revoked"}, Cause: "revoked"},
 			&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "b"}, Cause: "revoked"})
 		before := r.leases()
+
 		old := r.snapshot(r.state)
 		time.Sleep(time.Hour)
 		r.restore(old)
+
 		for term := range 3 {
 			stop := r.lead(uint64(2+term), nil)
 			time.Sleep(2 * time.Hour)
 			stop()
 		}
-		if calls := r.destroyed(); len(calls) > 0 || r.leases() != before {
-			t.Fatalf("%d calls, %d of %d leases are left: want no calls and all", len(calls), r.leases(), before)
+		if calls := r.destroyed(); len(calls) > 0 {
+			t.Fatalf("%d calls over a held state, want none", len(calls))
+		}
+		if r.leases() != before {
+			t.Fatalf("%d leases are left, want all %d", r.leases(), before)
 		}
 		for _, p := range r.log {
 			switch p.cmd.(type) {
@@ -73,6 +78,7 @@ func TestS23_NothingEndsWhileTheStateIsHeld(t *testing.T) {
 				t.Errorf("%T is proposed over a held state", p.cmd)
 			}
 		}
+
 		r.lead(9, nil)
 		time.Sleep(time.Minute)
 		r.must(&command.ReleaseHold{})
@@ -91,6 +97,7 @@ func TestS23_PlanOfAHeldState(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
 	p.revoking("a/creds", 2)
 	p.add("a/later", 1, time.Minute)
+
 	var packed bytes.Buffer
 	if err := p.state.Snapshot().Pack(&packed); err != nil {
 		t.Fatal(err)
@@ -98,11 +105,24 @@ func TestS23_PlanOfAHeldState(t *testing.T) {
 	p.do(&command.StageRestore{Restore: "r", Epoch: 1, Data: packed.Bytes()})
 	p.do(&command.CommitRestore{Restore: "r", Epoch: 1, Parts: 1, Reason: "test"})
 	p.advance(time.Hour)
-	if todo := p.plan(&expiration.InProgress{}); len(todo.Expire) != 0 || len(todo.Claim) != 0 || todo.Wake != 0 {
-		t.Errorf("held: expires %v, claims %v, wake %s; want nothing", todo.Expire, todo.Claim, todo.Wake)
+
+	todo := p.plan(&expiration.InProgress{})
+	if len(todo.Expire) != 0 {
+		t.Errorf("held: expires %v, want nothing", todo.Expire)
 	}
+	if len(todo.Claim) != 0 {
+		t.Errorf("held: claims %v, want nothing", todo.Claim)
+	}
+	if todo.Wake != 0 {
+		t.Errorf("held: wakes at %s, want never", todo.Wake)
+	}
+
 	p.do(&command.ReleaseHold{})
-	if todo := p.plan(&expiration.InProgress{}); len(todo.Expire) != 1 || len(todo.Claim) != 2 {
-		t.Errorf("released: expires %v, claims %v; want one and two", todo.Expire, todo.Claim)
+	todo = p.plan(&expiration.InProgress{})
+	if len(todo.Expire) != 1 {
+		t.Errorf("released: expires %v, want one", todo.Expire)
+	}
+	if len(todo.Claim) != 2 {
+		t.Errorf("released: claims %v, want two", todo.Claim)
 	}
 }

@@ -130,6 +130,7 @@ func TestS16_AnEndIsRecordedWithTheMountThatTheLeaseHad(t *testing.T) {
 				r.issue("locks/x/expired", time.Second)
 				r.issue("locks/x/swept", time.Hour)
 				r.waitGone("locks/x/expired", time.Minute)
+
 				r.must(cmd)
 				time.Sleep(5 * time.Second)
 				for _, id := range []string{"locks/x/expired", "locks/x/swept"} {
@@ -137,6 +138,7 @@ func TestS16_AnEndIsRecordedWithTheMountThatTheLeaseHad(t *testing.T) {
 						t.Errorf("%s is recorded with the mount %q, want locks/", id, got)
 					}
 				}
+
 				labels := map[string]string{"mount": "locks/", "cause": "expired", "result": "destroyed"}
 				if got, _ := readSample(t, reg, "leasehold_revocations_total", labels); got.count != 1 {
 					t.Errorf("the next scrape counts %d expiries at locks/, want 1", got.count)

@@ -136,14 +136,22 @@ func TestLockOutComesFirst(t *testing.T) {
 			bubble(t, func(r *rig) {
 				d := r.withDisabler(n, lease.MountConfig{})
 				r.lead(2, d.use)
+
 				end(r)
 				d.wantDeadAfter(8*callTime, n)
 				r.waitEmpty("a", n/lease.DefaultRevokeConcurrency*callTime)
-				if most := slices.Max(slices.Collect(maps.Values(d.offered))); most != 1 || len(d.attempts) != n {
-					t.Errorf("a lease was in %d batches, and %d were destroyed; want 1 and %d", most, len(d.attempts), n)
+
+				if most := slices.Max(slices.Collect(maps.Values(d.offered))); most != 1 {
+					t.Errorf("a lease was in %d batches, want 1", most)
 				}
-				if d.most != lease.DefaultRevokeConcurrency || !strings.Contains(r.logs(), "credentials locked out") {
-					t.Errorf("%d calls ran at once, or no batch was logged", d.most)
+				if len(d.attempts) != n {
+					t.Errorf("%d leases were destroyed, want %d", len(d.attempts), n)
+				}
+				if d.most != lease.DefaultRevokeConcurrency {
+					t.Errorf("%d calls ran at once, want %d", d.most, lease.DefaultRevokeConcurrency)
+				}
+				if !strings.Contains(r.logs(), "credentials locked out") {
+					t.Error("no batch was logged")
 				}
 			})
 		})
@@ -166,8 +174,12 @@ func TestLockOutSharesASingleSlot(t *testing.T) {
 		r.must(revokeAll(false))
 		d.wantDeadAfter(5*callTime/2, 2*expiration.MaxBatch)
 		stop()
-		if d.most != 1 || len(d.attempts) != 1 {
-			t.Errorf("%d calls at once, and %d attempts between two batches; want 1 and 1", d.most, len(d.attempts))
+
+		if d.most != 1 {
+			t.Errorf("%d calls at once, want 1", d.most)
+		}
+		if len(d.attempts) != 1 {
+			t.Errorf("%d attempts between two batches, want 1", len(d.attempts))
 		}
 	})
 }
@@ -192,10 +204,14 @@ func TestAFailedLockOutCountsAgainstNothing(t *testing.T) {
 				r.lead(2, d.use)
 				r.must(revokeAll(false))
 				r.waitEmpty("a", 7*time.Second)
+
 				_, failures := proposed[*command.Fail](r)
 				_, reports := proposed[*command.SetMountHealth](r)
-				if len(d.offered) == 0 || len(failures)+len(reports) > 0 {
-					t.Errorf("%d leases in batches, failures %v, reports %v; want some, and neither", len(d.offered), failures, reports)
+				if len(d.offered) == 0 {
+					t.Error("no lease was in a batch, want some")
+				}
+				if len(failures)+len(reports) > 0 {
+					t.Errorf("got the failures %v and the reports %v, want neither", failures, reports)
 				}
 			})
 		})
@@ -220,9 +236,11 @@ func TestLockOutKeepsTheRate(t *testing.T) {
 				d := r.withDisabler(n, lease.MountConfig{RevokeRate: c.rate, RevokeConcurrency: 4})
 				d.refuses = batchFailures[c.refuses]
 				r.lead(2, d.use)
+
 				r.must(revokeAll(false))
 				d.wantDeadAfter(c.dead, n)
 				r.waitEmpty("a", c.gone-c.dead)
+
 				for what, times := range map[string][]time.Time{"credentials": d.deaths(), "attempts": d.attempts} {
 					for i := c.rate; i < len(times); i++ {
 						if took := times[i].Sub(times[i-c.rate]); took < time.Second {
@@ -286,6 +304,7 @@ func TestLockOutGoesOnAfterAnObstacle(t *testing.T) {
 				r.latency = time.Millisecond
 				r.lead(2, d.use)
 				time.Sleep(r.latency / 2)
+
 				remove := obstruct(r, d, job)
 				d.wantDeadAfter(2*time.Second, 0)
 				remove()

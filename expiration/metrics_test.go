@@ -25,6 +25,7 @@ func readSample(t *testing.T, reg *telemetry.Registry, family string, labels map
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range families {
 		if f.GetName() != family {
 			continue
@@ -36,6 +37,7 @@ func readSample(t *testing.T, reg *telemetry.Registry, family string, labels map
 					continue next
 				}
 			}
+
 			if h := m.GetHistogram(); h != nil {
 				return sample{h.GetSampleCount(), h.GetSampleSum()}, true
 			}
@@ -55,8 +57,13 @@ func TestLatenessIsMeasured(t *testing.T) {
 		at := func(family string, labels map[string]string, count uint64, least, most float64) {
 			t.Helper()
 			got, ok := readSample(t, reg, family, labels)
-			if !ok || got.count != count || got.sum < least || got.sum > most {
-				t.Errorf("%s%v: got %+v (there: %v), want %d in all %v to %v", family, labels, got, ok, count, least, most)
+			switch {
+			case !ok:
+				t.Errorf("%s%v is missing", family, labels)
+			case got.count != count:
+				t.Errorf("%s%v: count = %d, want %d", family, labels, got.count, count)
+			case got.sum < least || got.sum > most:
+				t.Errorf("%s%v: sum = %v, want %v to %v", family, labels, got.sum, least, most)
 			}
 		}
 		mountA, locks := map[string]string{"mount": "a/"}, map[string]string{"mount": "locks/"}

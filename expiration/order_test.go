@@ -114,9 +114,11 @@ func TestRetriesAndCleanUpsKeepAShare(t *testing.T) {
 		r.waitGone(id("a/cleanup", 0), 40*time.Minute)
 		r.waitGone(id("a/cleanup", 1), 20*time.Minute)
 		first, last := r.lease(id("a/busy", 0)), r.lease(id("a/busy", 2499))
-		if first.Ending.Attempts < 2 || last.Ending.Attempts > 0 {
-			t.Errorf("the first lease has had %d attempts and the last %d, want a retry while first attempts still wait",
-				first.Ending.Attempts, last.Ending.Attempts)
+		if first.Ending.Attempts < 2 {
+			t.Errorf("the first lease has had %d attempts, want a retry", first.Ending.Attempts)
+		}
+		if last.Ending.Attempts > 0 {
+			t.Errorf("the last lease has had %d attempts, want its first one still to wait", last.Ending.Attempts)
 		}
 	})
 }

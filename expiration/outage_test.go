@@ -112,9 +112,13 @@ func TestAfterAnOutageAllIsTriedAgain(t *testing.T) {
 		r.issueMany(n, time.Second, 0)
 		stop := r.lead(2, nil)
 		time.Sleep(2 * time.Second)
-		if c := r.counts("a"); c.Of(lease.Irrevocable) != n || r.mount("a").Down != nil {
-			t.Fatalf("%d irrevocable, down %v; want %d, and a target that answers", c.Of(lease.Irrevocable), r.mount("a").Down, n)
+		if c := r.counts("a"); c.Of(lease.Irrevocable) != n {
+			t.Fatalf("%d irrevocable, want %d", c.Of(lease.Irrevocable), n)
 		}
+		if r.mount("a").Down != nil {
+			t.Fatalf("the mount is down with %v, want a target that answers", r.mount("a").Down)
+		}
+
 		wrong()
 		repair := r.down()
 		for i := range 20 {
@@ -122,6 +126,7 @@ func TestAfterAnOutageAllIsTriedAgain(t *testing.T) {
 		}
 		r.open()
 		time.Sleep(10 * time.Minute)
+
 		repair()
 		near(t, "all are gone", r.waitEmpty("a", time.Hour), 0, 5*time.Minute)
 		stop()
@@ -140,6 +145,7 @@ func TestL7_AHangingTargetIsProbedWithOneCall(t *testing.T) {
 		for i := range 600 {
 			r.target(id("b/creds", i), time.Duration(i)*time.Second+time.Second)
 		}
+
 		r.lead(2, nil)
 		begun, most := time.Now(), 0
 		for i := range 600 {
@@ -152,6 +158,7 @@ func TestL7_AHangingTargetIsProbedWithOneCall(t *testing.T) {
 		if most != 1 {
 			t.Errorf("up to %d calls at once hung at a target known to hang, want 1", most)
 		}
+
 		close(release)
 		near(t, "the rest is gone", r.waitEmpty("a", time.Hour), 0, 5*time.Minute)
 	})
@@ -167,6 +174,7 @@ func TestAnOutageOutlivesItsLeader(t *testing.T) {
 		r.target(late, time.Second)
 		r.backend.Inject(fake.Fault{Action: fake.Destroy, Times: 1, Name: "x:" + late, Err: backend.Permanent(errors.New("not allowed"))})
 		repair := r.down()
+
 		stop := r.lead(2, nil)
 		r.open()
 		time.Sleep(time.Minute)
@@ -175,6 +183,7 @@ func TestAnOutageOutlivesItsLeader(t *testing.T) {
 		if r.lease(late).Status != lease.Irrevocable {
 			t.Fatalf("%s is %s", late, r.lease(late).Status)
 		}
+
 		stop()
 		for i := range 5 { // requests for retries under the last leader are dropped
 			r.must(&command.RetryRevocations{Ids: []string{id("a/creds", 100+i)}})
@@ -185,10 +194,12 @@ func TestAnOutageOutlivesItsLeader(t *testing.T) {
 		if got := len(r.destroyed()) - before; got != 1 {
 			t.Errorf("the next leader began with %d calls, want 1", got)
 		}
+
 		time.Sleep(20 * time.Minute)
 		if c := r.counts("a"); c.Of(lease.Irrevocable) != 1 {
 			t.Errorf("%d irrevocable, want one", c.Of(lease.Irrevocable))
 		}
+
 		r.setRefuse(func(cmd fsm.Command) error {
 			if _, ok := cmd.(*command.RetryRevocations); ok {
 				return &lease.Error{Code: lease.Unavailable, Message: "the queue is full"}
@@ -198,10 +209,15 @@ func TestAnOutageOutlivesItsLeader(t *testing.T) {
 		repair()
 		r.must(&command.Revoke{Ids: []string{id("a/creds", n-1)}, Cause: "revoked"}) // a requested attempt succeeds
 		time.Sleep(5 * time.Minute)
-		if r.counts("a").Total() != 1 || r.lease(late) == nil || r.mount("a").Down == nil {
-			t.Fatalf("%d left, among them %s: %v, down %v; want the one that nobody made due, and no report that the target is up",
-				r.counts("a").Total(), late, r.lease(late) != nil, r.mount("a").Down)
+		switch {
+		case r.counts("a").Total() != 1:
+			t.Fatalf("%d leases are left, want 1", r.counts("a").Total())
+		case r.lease(late) == nil:
+			t.Fatalf("%s is gone, although nobody made it due", late)
+		case r.mount("a").Down == nil:
+			t.Fatal("the target was reported to be up, want no such report yet")
 		}
+
 		stop()
 		r.setRefuse(nil)
 		r.lead(4, nil)
@@ -225,6 +241,7 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 		repair := r.down()
 		r.lead(2, func(c *expiration.Config) { c.Rand = func() float64 { return 0.999 } })
 		time.Sleep(30 * time.Minute)
+
 		tried := func(prefix string) (n int) {
 			for _, c := range r.destroyed() {
 				if strings.HasPrefix(c.LeaseID, prefix) {
@@ -233,6 +250,7 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 			}
 			return n
 		}
+
 		for i := range 30 {
 			r.must(&command.Revoke{Ids: []string{id("a/asked", i)}, Cause: "revoked"})
 			r.waitIdle()
@@ -240,6 +258,7 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 				t.Fatalf("%s revoked by hand: %+v, want one attempt", l.ID, l.Ending)
 			}
 		}
+
 		r.must(&command.OpenJob{
 			Cause: string(lease.CausePrefix), Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a/prefix"},
 		})
@@ -252,6 +271,7 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 		if len(open) != 1 || open[0].Failed != 1 {
 			t.Errorf("the job %+v, want one that knows of a failure", open)
 		}
+
 		repair()
 		before := tried("a")
 		r.must(&command.RetryRevocations{Ids: []string{id("a/asked", 7), id("a/asked", 8)}})
@@ -272,12 +292,14 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 				r.target(id("a/asked", i), 10*time.Hour)
 				r.target(id("a/fresh", i), time.Duration(2000+i*50)*time.Millisecond)
 			}
+
 			repair := r.down()
 			calls := backend.NewCallLog(now, func(_, _ string) bool { return true })
 			r.lead(2, func(c *expiration.Config) {
 				c.Rand = func() float64 { return 0.999 }
 				c.Backends = c.Backends.WithCalls(calls)
 			})
+
 			time.Sleep(2 * time.Second)
 			for i := range 60 { // five seconds
 				r.must(&command.Revoke{Ids: []string{id("a/asked", i)}, Cause: "revoked"})
@@ -288,6 +310,7 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 			if r.mount("a").Down == nil {
 				t.Fatal("the target is not thought to be down")
 			}
+
 			repair()
 			limit := 25 * time.Second // 20 s is the second pause
 			if called {
@@ -312,6 +335,7 @@ func TestOnlyARecoveryAllowsAnEarlyProbe(t *testing.T) {
 			c.Rand = func() float64 { return 0.999 }
 			c.Backends = c.Backends.WithCalls(calls)
 		})
+
 		probesBeside := func(connection string) int {
 			before := len(r.destroyed())
 			for range 100 {
@@ -320,6 +344,7 @@ func TestOnlyARecoveryAllowsAnEarlyProbe(t *testing.T) {
 			}
 			return len(r.destroyed()) - before
 		}
+
 		time.Sleep(6 * time.Minute) // the next probe is four minutes away
 		if got := probesBeside("other"); got != 0 {
 			t.Errorf("%d probes while another connection works, want none", got)
@@ -327,6 +352,7 @@ func TestOnlyARecoveryAllowsAnEarlyProbe(t *testing.T) {
 		if got := probesBeside(""); got != 1 {
 			t.Errorf("%d probes while only revocations fail, want 1", got)
 		}
+
 		for range 5 {
 			noteCheck(calls, "", errors.New("connection refused"))
 		}
@@ -345,18 +371,24 @@ func TestS16_ForceDoesNotWaitForTheTarget(t *testing.T) {
 		r.lead(2, nil)
 		r.open()
 		time.Sleep(20 * time.Minute)
+
 		r.must(&command.FreezeMount{Id: "a", Duration: int64(time.Minute)})
 		r.must(&command.OpenJob{Cause: string(lease.CauseForce), Force: true,
 			Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a"}})
 		before := len(r.destroyed())
 		time.Sleep(59 * time.Second)
-		if got := len(r.destroyed()) - before; got != 0 || r.counts("a").Total() != 3000 {
-			t.Errorf("%d calls at a frozen mount, %d leases; want none, all 3000", got, r.counts("a").Total())
+		if got := len(r.destroyed()) - before; got != 0 {
+			t.Errorf("%d calls at a frozen mount, want none", got)
 		}
+		if r.counts("a").Total() != 3000 {
+			t.Errorf("%d leases at a frozen mount, want all 3000", r.counts("a").Total())
+		}
+
 		near(t, "all are dropped", r.waitEmpty("a", time.Hour), time.Second-10*time.Millisecond, time.Second)
 		if got := len(r.destroyed()) - before; got != 3000 {
 			t.Errorf("%d calls, want one for each", got)
 		}
+
 		time.Sleep(time.Second)
 		if d := r.mount("a").Down; d != nil {
 			t.Errorf("nothing is left to be destroyed and the target is down: %+v", d)

@@ -30,8 +30,11 @@ func TestL16_APauseIsNotTheTargetsFault(t *testing.T) {
 
 			var down bool
 			r.state.Read(func(v *fsm.View) { down = v.Mount("a").Down != nil })
-			if counted := r.lease(id("a/creds", 0)).Ending.Attempts > 0; down == paused || counted == paused {
-				t.Errorf("paused %v: target down %v, attempt counted %v", paused, down, counted)
+			if down == paused {
+				t.Errorf("paused %v: target down = %v, want %v", paused, down, !paused)
+			}
+			if counted := r.lease(id("a/creds", 0)).Ending.Attempts > 0; counted == paused {
+				t.Errorf("paused %v: attempt counted = %v, want %v", paused, counted, !paused)
 			}
 			r.waitEmpty("a", 2*time.Minute)
 		})

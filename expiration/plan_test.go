@@ -142,6 +142,7 @@ func TestPlanClaims(t *testing.T) {
 			for _, m := range []string{"a", "b", "c"} {
 				p.revoking(m+"/creds", 3)
 			}
+
 			if got := claimIDs(p.plan(&c.busy)); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -168,9 +169,14 @@ func TestPlanExpire(t *testing.T) {
 	p.do(reserve("a/creds/intent", time.Hour))
 	p.do(&command.Renew{Id: "locks/x/000001", Increment: int64(10 * time.Second)})
 
-	if got := p.plan(&expiration.InProgress{}); len(got.Expire) != 0 || got.Wake <= p.now {
-		t.Errorf("before the end: %v, wake %s", got.Expire, got.Wake)
+	early := p.plan(&expiration.InProgress{})
+	if len(early.Expire) != 0 {
+		t.Errorf("before the end: expires %v, want nothing", early.Expire)
 	}
+	if early.Wake <= p.now {
+		t.Errorf("before the end: wakes at %s, want after %s", early.Wake, p.now)
+	}
+
 	p.advance(10 * time.Second)
 	want := "a/creds/000000@0 locks/x/000000@0 locks/x/000001@1"
 	if got := expireIDs(p.plan(&expiration.InProgress{})); got != want {
@@ -202,6 +208,7 @@ func TestPlanExpireSharesTheBatch(t *testing.T) {
 	p.add("locks2/x", 3, 11*time.Second)
 	p.add("locks3/x", 300, 12*time.Second)
 	p.advance(time.Minute)
+
 	todo := p.plan(&expiration.InProgress{})
 	counts := map[string]int{}
 	for _, ref := range todo.Expire {
@@ -211,8 +218,18 @@ func TestPlanExpireSharesTheBatch(t *testing.T) {
 		}
 		counts[m]++
 	}
-	if len(todo.Expire) != expiration.MaxExpire || counts["locks2"] != 3 || counts["locks"] < 170 || counts["locks3"] < 170 {
-		t.Errorf("got %d by mount %v, want %d with all 3 of locks2 and a share for each", len(todo.Expire), counts, expiration.MaxExpire)
+
+	if len(todo.Expire) != expiration.MaxExpire {
+		t.Errorf("got %d leases (by mount: %v), want %d", len(todo.Expire), counts, expiration.MaxExpire)
+	}
+	if counts["locks2"] != 3 {
+		t.Errorf("got %d leases of locks2, want all 3", counts["locks2"])
+	}
+	if counts["locks"] < 170 {
+		t.Errorf("got %d leases of locks, want a share of at least 170", counts["locks"])
+	}
+	if counts["locks3"] < 170 {
+		t.Errorf("got %d leases of locks3, want a share of at least 170", counts["locks3"])
 	}
 }
 
@@ -244,6 +261,7 @@ func TestPlanExpireServesEveryMount(t *testing.T) {
 		}
 	}
 	p.advance(time.Minute)
+
 	served, turn := map[string]bool{}, expiration.LastServed{}
 	for range 2 {
 		todo := p.plan(&expiration.InProgress{LastExpire: turn})
@@ -252,6 +270,7 @@ func TestPlanExpireServesEveryMount(t *testing.T) {
 		}
 		turn = todo.LastExpire
 	}
+
 	if len(served) != 600 {
 		t.Errorf("two batches served %d of 600 mounts", len(served))
 	}
@@ -262,17 +281,25 @@ func TestPlanSweeps(t *testing.T) {
 	open := func() {
 		p.do(&command.OpenJob{Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "locks/x"}})
 	}
+
 	open()
 	todo := p.plan(&expiration.InProgress{})
-	if len(todo.Sweeps) != 2 || todo.Sweeps[0].Limit != fsm.MaxSweep || todo.Sweeps[1].Limit != fsm.MaxSweep {
-		t.Fatalf("one job: %v, want two steps with the whole budget each", todo.Sweeps)
+	switch {
+	case len(todo.Sweeps) != 2:
+		t.Fatalf("one job: steps = %v, want two", todo.Sweeps)
+	case todo.Sweeps[0].Limit != fsm.MaxSweep:
+		t.Fatalf("one job: limit of the first step = %d, want the whole budget, %d", todo.Sweeps[0].Limit, fsm.MaxSweep)
+	case todo.Sweeps[1].Limit != fsm.MaxSweep:
+		t.Fatalf("one job: limit of the second step = %d, want the whole budget, %d", todo.Sweeps[1].Limit, fsm.MaxSweep)
 	}
+
 	first := todo.Sweeps[0].Job
 	for outstanding, want := range []int{2, 1, 0} {
 		if got := p.plan(&expiration.InProgress{Sweeps: map[uint64]int{first: outstanding}}).Sweeps; len(got) != want {
 			t.Errorf("with %d steps outstanding: %v, want %d", outstanding, got, want)
 		}
 	}
+
 	for range 99 {
 		open()
 	}
@@ -280,13 +307,20 @@ func TestPlanSweeps(t *testing.T) {
 	sum := 0
 	for i, s := range got {
 		sum += int(s.Limit)
-		if (i > 0 && s.Job <= got[i-1].Job) || s.Job == first {
-			t.Errorf("step %d is for job %d, want the oldest first and each once", i, s.Job)
+		if i > 0 && s.Job <= got[i-1].Job {
+			t.Errorf("step %d is for job %d after job %d, want the oldest first and each once", i, s.Job, got[i-1].Job)
+		}
+		if s.Job == first {
+			t.Errorf("step %d is for job %d, which has a step outstanding", i, s.Job)
 		}
 	}
-	if len(got) != expiration.MaxSweeps-1 || sum > fsm.MaxSweep {
-		t.Errorf("%d steps of %d in all, want %d and at most %d", len(got), sum, expiration.MaxSweeps-1, fsm.MaxSweep)
+	if len(got) != expiration.MaxSweeps-1 {
+		t.Errorf("%d steps, want %d", len(got), expiration.MaxSweeps-1)
 	}
+	if sum > fsm.MaxSweep {
+		t.Errorf("the limits of the steps add up to %d, want at most %d", sum, fsm.MaxSweep)
+	}
+
 	full := map[uint64]int{}
 	for i := range uint64(expiration.MaxSweeps) {
 		full[i+1_000_000] = 1
@@ -330,7 +364,12 @@ func TestPlanClaimsTargetsOnly(t *testing.T) {
 	p.do(&command.Issue{Grant: g})
 	p.do(&command.RevokeToken{Hash: "t"})
 	p.advance(time.Minute)
-	if todo := p.plan(&expiration.InProgress{}); len(todo.Claim) != 0 || len(todo.Expire) != 3 {
-		t.Errorf("claims %v, expire %d; want none and 3", todo.Claim, len(todo.Expire))
+
+	todo := p.plan(&expiration.InProgress{})
+	if len(todo.Claim) != 0 {
+		t.Errorf("claims %v, want none", todo.Claim)
+	}
+	if len(todo.Expire) != 3 {
+		t.Errorf("expires %d leases, want 3", len(todo.Expire))
 	}
 }

@@ -53,6 +53,7 @@ func TestPlansOfLockOuts(t *testing.T) {
 		p := randomBacklog(t, rng, conf)
 		lo, running := new(expiration.LockOut), id("a/creds", rng.IntN(backlogSize))
 		var all []string
+
 		for range 10 {
 			target := &expiration.Target{Open: rng.IntN(8) == 0}
 			used := &expiration.Rate{Credentials: slices.Repeat([]lease.Time{p.now}, rng.IntN(5))}
@@ -61,6 +62,7 @@ func TestPlansOfLockOuts(t *testing.T) {
 				CanLockOut: anyType, LockOuts: map[lease.Endpoint]*expiration.LockOut{atA: lo}, Targets: targets{atA: target},
 				Leases: map[string]bool{running: true}, Mounts: map[string]int{"a": calls}, Rates: map[string]*expiration.Rate{"a": used},
 			})
+
 			var ids []string
 			for _, b := range todo.Batches {
 				ids, lo.Passed = append(ids, b.IDs...), b.Passed
@@ -75,6 +77,7 @@ func TestPlansOfLockOuts(t *testing.T) {
 			}
 			all = append(all, ids...)
 		}
+
 		for _, claim := range []fsm.Command{&command.ClaimLockOut{Epoch: 1, Ids: all}, &command.Claim{Epoch: 1, Ids: all, Timeout: 1}} {
 			if got := len(p.do(claim)[0].Leases); got != len(all) {
 				t.Fatalf("run %d: %T gets %d of the %d leases %v", run, claim, got, len(all), all)
@@ -82,6 +85,7 @@ func TestPlansOfLockOuts(t *testing.T) {
 		}
 		planned += min(len(all), 1)
 	}
+
 	if planned < 20 {
 		t.Errorf("only %d runs had a batch", planned)
 	}
@@ -95,6 +99,7 @@ func randomBacklog(t *testing.T, rng *rand.Rand, conf lease.MountConfig) *planne
 	p.do(&command.SetFeatureLevel{Level: feature.LockOuts}, reserve("a/creating/0", time.Hour))
 	p.add("a/creds", backlogSize, time.Hour)
 	job := p.do(revokeAll(false))[0].Job.ID
+
 	for range 40 {
 		p.now = p.now.Add(time.Duration(rng.IntN(3)) * 20 * time.Millisecond)
 		one := []string{id("a/creds", rng.IntN(backlogSize))}
@@ -115,5 +120,6 @@ func randomBacklog(t *testing.T, rng *rand.Rand, conf lease.MountConfig) *planne
 			p.do(&command.Revoke{Ids: one, Cause: "revoked", Force: rng.IntN(4) == 0})
 		}
 	}
+
 	return p
 }

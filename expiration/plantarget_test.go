@@ -76,11 +76,15 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 					Ids: []string{id("a/creds", 0), id("a/creds", 1), id("a/creds", 2), id("a/creds", 3), id("a/creds", 4)}, Force: true,
 				})
 			}
+
 			c.busy.Targets = targets{atA: &c.target}
 			todo := p.plan(&c.busy)
 			probe := len(todo.Claim) > 0 && todo.Claim[0].Probe
-			if got := claimIDs(todo); got != c.want || probe != c.probe {
-				t.Errorf("got %q as a probe: %v, want %q, %v", got, probe, c.want, c.probe)
+			if got := claimIDs(todo); got != c.want {
+				t.Errorf("claims = %q, want %q", got, c.want)
+			}
+			if probe != c.probe {
+				t.Errorf("the first claim is a probe: %v, want %v", probe, c.probe)
 			}
 			if c.target.ProbeAt > p.now && todo.Wake != c.target.ProbeAt {
 				t.Errorf("wake at %s, want when the next probe may be made, at %s", todo.Wake, c.target.ProbeAt)
@@ -136,19 +140,27 @@ func TestPlanClaimsDoNotWaitForAnotherMount(t *testing.T) {
 	busy := expiration.InProgress{Targets: targets{atA: {Open: true, ProbeAt: now.Add(time.Minute)}}, Rates: map[string]*expiration.Rate{
 		"b": {Calls: []lease.Time{now.Add(-2 * time.Second), now.Add(-time.Second), now.Add(-999 * time.Millisecond), now, now}},
 	}}
+
 	todo := p.plan(&busy)
 	if got, want := claimIDs(todo), "b0 c0 c1 c2"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for _, c := range todo.Claim {
-		if c.Rated != (c.MountID == "b") || c.Probe {
-			t.Errorf("%+v: rated, or a probe", c)
+		if c.Rated != (c.MountID == "b") {
+			t.Errorf("%+v: rated = %v, want only the claims of b rated", c, c.Rated)
+		}
+		if c.Probe {
+			t.Errorf("%+v is a probe, want none", c)
 		}
 	}
+
 	busy.Rates["b"].Calls = []lease.Time{now.Add(-900 * time.Millisecond), now, now, now}
 	todo = p.plan(&busy)
-	if got, want := claimIDs(todo), "c0 c1 c2"; got != want || todo.Wake != now.Add(100*time.Millisecond) {
-		t.Errorf("at its rate: got %q and wake %s, want %q and when the first of four calls is a second ago", got, todo.Wake, want)
+	if got, want := claimIDs(todo), "c0 c1 c2"; got != want {
+		t.Errorf("at its rate: claims = %q, want %q", got, want)
+	}
+	if todo.Wake != now.Add(100*time.Millisecond) {
+		t.Errorf("at its rate: wakes at %s, want when the first of four calls is a second ago", todo.Wake)
 	}
 }
 
@@ -159,19 +171,26 @@ func TestPlanOfAFrozenMount(t *testing.T) {
 	p.add("b/creds", 1, time.Hour)
 	p.add("a/later", 1, 5*time.Hour)
 	p.do(&command.FreezeMount{Id: "a", Duration: int64(3 * time.Hour)})
+
 	todo := p.plan(&expiration.InProgress{})
-	if len(todo.Claim) != 0 || todo.Wake != t0.Add(time.Hour) {
-		t.Errorf("claims %v, wake %s; want none, and when the other mount's lease ends", todo.Claim, todo.Wake)
+	if len(todo.Claim) != 0 {
+		t.Errorf("claims %v, want none", todo.Claim)
 	}
+	if todo.Wake != t0.Add(time.Hour) {
+		t.Errorf("wakes at %s, want when the other mount's lease ends", todo.Wake)
+	}
+
 	p.advance(time.Hour)
 	p.do(&command.Expire{Epoch: 1, Leases: []*command.Ref{{Id: "b/creds/000000"}}})
 	if todo = p.plan(&expiration.InProgress{Leases: map[string]bool{"b/creds/000000": true}}); len(todo.Claim) != 0 {
 		t.Errorf("claims %v, want none", todo.Claim)
 	}
+
 	p.do(&command.Claim{Epoch: 1, Ids: []string{"b/creds/000000"}, Timeout: int64(9 * time.Hour)})
 	if todo = p.plan(&expiration.InProgress{}); todo.Wake != t0.Add(3*time.Hour) {
 		t.Errorf("wake %s, want the end of the freeze", todo.Wake)
 	}
+
 	p.advance(2 * time.Hour)
 	if got, want := claimIDs(p.plan(&expiration.InProgress{})), "a0 a1 a2"; got != want {
 		t.Errorf("after the freeze: %q, want %q", got, want)
@@ -203,12 +222,20 @@ func TestPlanRetries(t *testing.T) {
 	if r := p.plan(&busy).Retry; r != nil {
 		t.Errorf("open, and one has a quick attempt left: %+v, want none made due", r)
 	}
+
 	*target = expiration.Target{Recovering: true, From: p.now}
 	var got []string
 	for step := 0; target.Recovering; step++ {
 		r := p.plan(&busy).Retry
-		if r == nil || !r.Walk || step > 3 || len(r.Cmd.Ids) > fsm.MaxRetry {
-			t.Fatalf("step %d: %+v", step, r)
+		switch {
+		case r == nil:
+			t.Fatalf("step %d: nothing is made due", step)
+		case !r.Walk:
+			t.Fatalf("step %d: got %+v, want a step of the walk", step, r)
+		case step > 3:
+			t.Fatalf("step %d: got %+v, want the walk to have ended after four steps", step, r)
+		case len(r.Cmd.Ids) > fsm.MaxRetry:
+			t.Fatalf("step %d: %d leases are made due, want at most %d", step, len(r.Cmd.Ids), fsm.MaxRetry)
 		}
 		got = append(got, r.Cmd.Ids...)
 		p.do(r.Cmd)
@@ -223,9 +250,15 @@ func TestPlanRetries(t *testing.T) {
 	p.failed(0, true, givenUp...)
 	*target = expiration.Target{Open: true}
 	first := fmt.Sprint([]string{givenUp[0]})
-	if r := p.plan(&busy).Retry; r == nil || r.Walk || fmt.Sprint(r.Cmd.Ids) != first {
-		t.Errorf("%+v, want the first of the irrevocable ones", r)
+	switch r := p.plan(&busy).Retry; {
+	case r == nil:
+		t.Error("nothing is made due, want the first of the irrevocable ones")
+	case r.Walk:
+		t.Errorf("got %+v, want no walk for a probe", r)
+	case fmt.Sprint(r.Cmd.Ids) != first:
+		t.Errorf("%v are made due, want the first of the irrevocable ones, %s", r.Cmd.Ids, first)
 	}
+
 	for what, change := range map[string]func(*expiration.InProgress){
 		"it is not time": func(b *expiration.InProgress) {
 			b.Targets[atA] = &expiration.Target{Open: true, ProbeAt: p.now + 1}
@@ -259,6 +292,7 @@ func rest(prefix string, from, to int) (ids []string) {
 func TestPlanReports(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
 	p.revoking("a/creds", 1)
+
 	for _, c := range []struct {
 		name   string
 		down   string
@@ -284,6 +318,7 @@ func TestPlanReports(t *testing.T) {
 				t.Errorf("%s: a report of %s", c.name, r.Id)
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("%s: reported %q, want %q", c.name, got, c.want)
 		}

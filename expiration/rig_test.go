@@ -117,11 +117,13 @@ func (n node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 		n.t.Errorf("%T is proposed after the context has ended", cmd)
 		return fsm.Result{}, err
 	}
+
 	n.mu.Lock()
 	n.log = append(n.log, proposal{now(), cmd})
 	latency, refuse := n.latency, n.refuse
 	delay := time.Duration(n.rng.Int64N(int64(maxResponseDelay)))
 	n.mu.Unlock()
+
 	if refuse != nil {
 		if err := refuse(cmd); err != nil {
 			return fsm.Result{}, err
@@ -134,6 +136,7 @@ func (n node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 			return fsm.Result{}, &lease.Error{Code: lease.Uncertain, Message: "leadership was lost"}
 		}
 	}
+
 	res, err := n.commit(cmd)
 	n.delayed.Add(1)
 	defer n.delayed.Add(-1)

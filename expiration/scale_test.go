@@ -29,6 +29,7 @@ func TestL12_MassExpiryIsBounded(t *testing.T) {
 				batch = batch[:0]
 			}
 		}
+
 		r.latency = 4 * time.Millisecond
 		r.lead(2, nil)
 		time.Sleep(time.Minute)
@@ -39,6 +40,7 @@ func TestL12_MassExpiryIsBounded(t *testing.T) {
 		if took := time.Since(begun); took > 2*time.Second {
 			t.Errorf("gone after %s, want at most 2s at 4ms an entry", took)
 		}
+
 		at, cmds := proposed[*command.Expire](r)
 		for i, cmd := range cmds {
 			if len(cmd.Leases) > expiration.MaxExpire {
@@ -65,30 +67,48 @@ func TestL5_AnOutageOfHalfAnHour(t *testing.T) {
 			c.Rand = func() float64 { return 0.999 }
 			c.Backends = backend.NewRegistry(r.backend.With(slow{r.backend, 300 * time.Millisecond}))
 		})
+
 		time.Sleep(time.Minute)
 		since := r.mount("a").Down
-		if since == nil || !strings.Contains(since.Error, "connection refused") || since.Since > t0InBubble().Add(15*time.Second) {
-			t.Fatalf("after a minute the target is known to be down: %+v", since)
+		switch {
+		case since == nil:
+			t.Fatal("after a minute the target is not known to be down")
+		case !strings.Contains(since.Error, "connection refused"):
+			t.Fatalf("the target is down with %q, want \"connection refused\" in it", since.Error)
+		case since.Since > t0InBubble().Add(15*time.Second):
+			t.Fatalf("the target is down since %s, want within 15 s of the start", since.Since)
 		}
+
 		time.Sleep(30*time.Minute - time.Minute)
 		c := r.counts("a")
-		if got := len(r.destroyed()); got > 60 || c.Of(lease.Irrevocable) > 0 || c.Of(lease.Revoking) != n {
-			t.Errorf("in half an hour: %d calls, %d irrevocable, %d revoking; want few, none, all",
-				got, c.Of(lease.Irrevocable), c.Of(lease.Revoking))
+		if got := len(r.destroyed()); got > 60 {
+			t.Errorf("in half an hour: %d calls, want at most 60", got)
+		}
+		if c.Of(lease.Irrevocable) > 0 {
+			t.Errorf("after half an hour: %d irrevocable, want none", c.Of(lease.Irrevocable))
+		}
+		if c.Of(lease.Revoking) != n {
+			t.Errorf("after half an hour: %d revoking, want all %d", c.Of(lease.Revoking), n)
 		}
 		if d := r.mount("a").Down; d == nil || d.Since != since.Since {
 			t.Errorf("down %+v, want since %s", d, since.Since)
 		}
+
 		repair()
 		took := r.waitEmpty("a", 10*time.Minute)
 		t.Logf("all gone %s after the repair", took)
 		if living := r.backend.Living(); len(living) != 0 {
 			t.Errorf("%d things live on at the target", len(living))
 		}
+
 		time.Sleep(time.Second)
-		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 2 || r.mount("a").Down != nil {
-			t.Errorf("%d reports, down %+v; want two, one of each change", len(reports), r.mount("a").Down)
+		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 2 {
+			t.Errorf("%d reports, want two, one of each change", len(reports))
 		}
+		if r.mount("a").Down != nil {
+			t.Errorf("after the repair: down = %+v, want nil", r.mount("a").Down)
+		}
+
 		for _, want := range []string{`level=WARN msg="a target does not respond: its revocations are paused" ` +
 			`mount=a/ namespace="" failures=5 err="connection refused" next_probe=`,
 			`level=INFO msg="a target responds again: its revocations resume" mount=a/ namespace=""`} {

@@ -22,14 +22,20 @@ func TestS2_L3_ALeaseEndsAtItsTime(t *testing.T) {
 		r.issue("locks/x/1", 10*time.Second)
 		r.target("a/creds/1", 10*time.Second)
 		r.target("a/creds/renewed", 10*time.Second)
+
 		time.Sleep(9 * time.Second)
 		r.must(&command.Renew{Id: "a/creds/renewed", Increment: int64(20 * time.Second)})
 		renewed := time.Now()
+
 		time.Sleep(time.Second - time.Nanosecond)
 		r.waitIdle()
-		if n := r.leases(); n != 3 || len(r.destroyed()) != 0 {
-			t.Fatalf("a moment before the end: %d leases, %d calls; want 3 and 0", n, len(r.destroyed()))
+		if n := r.leases(); n != 3 {
+			t.Fatalf("a moment before the end: %d leases, want 3", n)
 		}
+		if len(r.destroyed()) != 0 {
+			t.Fatalf("a moment before the end: %d calls, want 0", len(r.destroyed()))
+		}
+
 		near(t, "locks/x/1 went", r.waitGone("locks/x/1", time.Second), 0, 5*time.Millisecond)
 		near(t, "a/creds/1 went", r.waitGone("a/creds/1", time.Second), 0, 5*time.Millisecond)
 		r.waitGone("a/creds/renewed", time.Minute)
@@ -94,12 +100,17 @@ func TestL5_RetriesGrowThenGoHourly(t *testing.T) {
 		for i := range 20 {
 			r.target(id("a/other", i), time.Duration(i)*10*time.Second+7*time.Second)
 		}
+
 		r.lead(2, nil)
 		time.Sleep(30 * time.Minute)
 		l := r.lease("a/creds/1")
-		if l.Status != lease.Irrevocable || l.Ending.Error != "out of retries: down for  [1mnow" {
-			t.Errorf("after six failures: %s, %q", l.Status, l.Ending.Error)
+		if l.Status != lease.Irrevocable {
+			t.Errorf("status after six failures = %s, want %s", l.Status, lease.Irrevocable)
 		}
+		if l.Ending.Error != "out of retries: down for  [1mnow" {
+			t.Errorf("error after six failures = %q, want that it is out of retries, without control characters", l.Ending.Error)
+		}
+
 		r.waitGone("a/creds/1", 24*time.Hour)
 		r.waitIdle()
 		want := []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second,
@@ -110,12 +121,14 @@ func TestL5_RetriesGrowThenGoHourly(t *testing.T) {
 		for i, w := range want {
 			near(t, "attempt "+string(rune('2'+i)), at[i+1].Sub(at[i]), w, 60*time.Millisecond)
 		}
+
 		calls := slices.DeleteFunc(r.destroyed(), func(c fake.Call) bool { return c.LeaseID != "a/creds/1" })
 		for i, c := range calls {
 			if c.Attempt != i+1 {
 				t.Errorf("call %d says attempt %d", i+1, c.Attempt)
 			}
 		}
+
 		r.waitIdle() // the outcome is logged after it is recorded
 		for _, text := range []string{`msg="revocation failed" lease_id=a/creds/1 mount=a/ namespace="" cause=expired attempt=1`,
 			`msg="lease is irrevocable" lease_id=a/creds/1 mount=a/ namespace="" cause=expired attempt=6`,
@@ -136,12 +149,17 @@ func TestTheMountSetsTheSchedule(t *testing.T) {
 		var at []time.Time
 		r.backend.Observe(func(fake.Call) { at = append(at, time.Now()) })
 		r.target("a/creds/1", time.Second)
+
 		r.lead(2, func(c *expiration.Config) { c.Rand = func() float64 { return 1 } })
 		time.Sleep(10 * time.Minute)
 		r.waitIdle()
-		if len(at) != 4 || r.lease("a/creds/1").Status != lease.Irrevocable {
-			t.Fatalf("%d attempts, %s; want 4, irrevocable", len(at), r.lease("a/creds/1").Status)
+		if len(at) != 4 {
+			t.Fatalf("%d attempts, want 4", len(at))
 		}
+		if r.lease("a/creds/1").Status != lease.Irrevocable {
+			t.Fatalf("status = %s, want %s", r.lease("a/creds/1").Status, lease.Irrevocable)
+		}
+
 		for i, want := range []time.Duration{2 * time.Second, 4 * time.Second, 5 * time.Second} {
 			near(t, "a retry", at[i+1].Sub(at[i]), want, 60*time.Millisecond)
 		}
@@ -154,9 +172,16 @@ func TestAPermanentErrorNeedsOneAttempt(t *testing.T) {
 		r.target("a/creds/1", time.Second)
 		r.lead(2, nil)
 		time.Sleep(2 * time.Second)
+
 		l := r.lease("a/creds/1")
-		if l.Status != lease.Irrevocable || l.Ending.Attempts != 1 || l.Ending.Error != "no such role" {
-			t.Errorf("got %s after %d attempts, %q; want irrevocable after 1", l.Status, l.Ending.Attempts, l.Ending.Error)
+		if l.Status != lease.Irrevocable {
+			t.Errorf("status = %s, want %s", l.Status, lease.Irrevocable)
+		}
+		if l.Ending.Attempts != 1 {
+			t.Errorf("%d attempts, want 1", l.Ending.Attempts)
+		}
+		if l.Ending.Error != "no such role" {
+			t.Errorf("error = %q, want \"no such role\"", l.Ending.Error)
 		}
 	})
 }
@@ -188,6 +213,7 @@ func TestL7_AHangingMountDelaysOnlyItsOwn(t *testing.T) {
 		for i := range 100 {
 			r.target(id("b/creds", i), time.Duration(i)*100*time.Millisecond+time.Second)
 		}
+
 		r.lead(2, nil)
 		begun := time.Now()
 		for i := range 100 {
@@ -197,6 +223,7 @@ func TestL7_AHangingMountDelaysOnlyItsOwn(t *testing.T) {
 		if got := r.backend.Peak("a/"); got != lease.DefaultRevokeConcurrency {
 			t.Errorf("%d calls at once at the hanging mount, want %d", got, lease.DefaultRevokeConcurrency)
 		}
+
 		time.Sleep(40 * time.Second)
 		failed := 0
 		for i := range 200 {
@@ -223,6 +250,7 @@ func TestWhatIsNotTheTargetsFaultIsAnErrorOfTheAttempt(t *testing.T) {
 		r.target("old/creds/1", time.Second)
 		r.target("bad/creds/1", time.Second)
 		r.must(foreign, &command.Activate{Id: "a/creds/foreign"})
+
 		r.lead(2, func(c *expiration.Config) { c.Backends = backend.NewRegistry(r.backend, panicking{}) })
 		time.Sleep(1100 * time.Millisecond)
 		for id, want := range map[string]string{
@@ -230,10 +258,16 @@ func TestWhatIsNotTheTargetsFaultIsAnErrorOfTheAttempt(t *testing.T) {
 			"bad/creds/1":     "the backend panicked: a value of type string",
 			"a/creds/foreign": "decrypt the lease's stored data: the key version 7 is not known",
 		} {
-			if l := r.lease(id); l.Ending == nil || l.Ending.Attempts != 1 || l.Ending.Error != want {
-				t.Errorf("%s: %+v, want one attempt and %q", id, l.Ending, want)
+			switch l := r.lease(id); {
+			case l.Ending == nil:
+				t.Errorf("%s has not begun to end, want one attempt", id)
+			case l.Ending.Attempts != 1:
+				t.Errorf("%s: %d attempts, want 1", id, l.Ending.Attempts)
+			case l.Ending.Error != want:
+				t.Errorf("%s: error = %q, want %q", id, l.Ending.Error, want)
 			}
 		}
+
 		r.issue("locks/x/1", time.Second)
 		r.waitGone("locks/x/1", 2*time.Second) // the scheduler still works
 	})

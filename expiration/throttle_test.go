@@ -61,9 +61,13 @@ func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
 
 		time.Sleep(5 * time.Minute)
 		l := r.lease(id("a/creds", 0))
-		if l.Status != lease.Revoking || l.Ending.Error != "throttled: too many requests" || calls.Load() < 55 || calls.Load() > 65 {
-			t.Errorf("got %s with %+v after %d calls, want a lease that says why it waits, and a call about every 5 s",
-				l.Status, l.Ending, calls.Load())
+		if l.Status != lease.Revoking {
+			t.Errorf("status = %s, want %s", l.Status, lease.Revoking)
+		} else if l.Ending.Error != "throttled: too many requests" {
+			t.Errorf("error = %q, want it to say why the lease waits", l.Ending.Error)
+		}
+		if calls.Load() < 55 || calls.Load() > 65 {
+			t.Errorf("%d calls in 5 minutes, want one about every 5 s", calls.Load())
 		}
 		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 0 {
 			t.Errorf("the target was reported: %v", reports)
@@ -72,8 +76,11 @@ func TestL17_ThrottlingSpendsNoAttempt(t *testing.T) {
 		// It has all its attempts left, with their short pauses.
 		down.Store(true)
 		time.Sleep(4 * time.Minute)
-		if got := r.lease(l.ID).Status; got != lease.Irrevocable || failures.Load() < lease.DefaultRevokeAttempts {
-			t.Errorf("%s after %d failures, want irrevocable after %d", got, failures.Load(), lease.DefaultRevokeAttempts)
+		if got := r.lease(l.ID).Status; got != lease.Irrevocable {
+			t.Errorf("status after the failures = %s, want %s", got, lease.Irrevocable)
+		}
+		if failures.Load() < lease.DefaultRevokeAttempts {
+			t.Errorf("%d failures, want at least %d", failures.Load(), lease.DefaultRevokeAttempts)
 		}
 	})
 }
@@ -125,8 +132,11 @@ func TestTheLeaderFindsTheRateOfATarget(t *testing.T) {
 		time.Sleep(2 * leases * interval)
 		mu.Lock()
 		defer mu.Unlock()
-		if r.leases() > 0 || calls > 4*leases {
-			t.Errorf("%d leases are left after %d calls, want none after at most %d", r.leases(), calls, 4*leases)
+		if r.leases() > 0 {
+			t.Errorf("%d leases are left, want none", r.leases())
+		}
+		if calls > 4*leases {
+			t.Errorf("%d calls, want at most %d", calls, 4*leases)
 		}
 	})
 }
@@ -181,14 +191,20 @@ func TestThrottlingClosesNoBreaker(t *testing.T) {
 
 		response.Store(&errThrottled)
 		time.Sleep(5 * time.Minute)
-		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 1 || r.mount("a").Down == nil {
+		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 1 {
 			t.Errorf("got the reports %v, want only that the target is down", reports)
+		}
+		if r.mount("a").Down == nil {
+			t.Error("the target counts as up while it throttles, want it still down")
 		}
 
 		response.Store(new(error))
 		time.Sleep(15 * time.Second)
-		if r.leases() > 0 || r.mount("a").Down != nil {
-			t.Errorf("%d leases are left, and the target is down: %v; want neither", r.leases(), r.mount("a").Down)
+		if r.leases() > 0 {
+			t.Errorf("%d leases are left, want none", r.leases())
+		}
+		if r.mount("a").Down != nil {
+			t.Errorf("the target is down with %v, want it up", r.mount("a").Down)
 		}
 	})
 }
@@ -207,7 +223,11 @@ func TestASuccessThatWasUnderWayClosesNoBreaker(t *testing.T) {
 
 		r.waitGone("a/slow/1", 3*time.Second)
 		time.Sleep(time.Second)
-		if logs := r.logs(); r.mount("a").Down == nil || strings.Contains(logs, "responds again") {
+		logs := r.logs()
+		if r.mount("a").Down == nil {
+			t.Errorf("the target counts as up, want it still down:\n%s", logs)
+		}
+		if strings.Contains(logs, "responds again") {
 			t.Errorf("the breaker was closed:\n%s", logs)
 		}
 	})

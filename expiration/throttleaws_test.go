@@ -42,8 +42,11 @@ func TestL17_ManyUsersAtAThrottlingIAM(t *testing.T) {
 				}
 				least := time.Duration(users*callsPerUser) * time.Second / time.Duration(limit.perSecond)
 				for r.leases() > 0 {
-					if irrevocable := r.counts("aws").Of(lease.Irrevocable); irrevocable > 0 || time.Since(begun) > 2*least {
-						r.t.Fatalf("after %v, %d leases are left and %d irrevocable", time.Since(begun), r.leases(), irrevocable)
+					if irrevocable := r.counts("aws").Of(lease.Irrevocable); irrevocable > 0 {
+						r.t.Fatalf("after %v, %d of the %d leases left are irrevocable, want none", time.Since(begun), irrevocable, r.leases())
+					}
+					if time.Since(begun) > 2*least {
+						r.t.Fatalf("after %v, %d leases are left, want none after %v", time.Since(begun), r.leases(), 2*least)
 					}
 					time.Sleep(time.Second)
 				}

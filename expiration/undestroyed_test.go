@@ -28,8 +28,10 @@ func TestTheStateShowsLeasesThatAreNotDestroyed(t *testing.T) {
 				r.target("a/creds/1", time.Minute)
 				cause(r)
 				near(t, "the wait before the end", r.undestroyedFor(), 0, 0)
+
 				time.Sleep(3 * time.Minute)
 				near(t, "the wait", r.undestroyedFor(), 2*time.Minute, time.Second)
+
 				r.setRefuse(nil)
 				r.lead(2, nil)
 				r.waitGone("a/creds/1", time.Minute)

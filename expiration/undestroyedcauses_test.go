@@ -39,6 +39,7 @@ func TestLeasesCountAsUndestroyedWithoutABreak(t *testing.T) {
 				defer cause(r)()
 				r.must(revocationOfA())
 				r.lead(2, nil)
+
 				time.Sleep(3 * time.Minute)
 				for second := range 600 {
 					if got := r.undestroyedFor(); got <= 2*time.Minute {

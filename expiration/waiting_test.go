@@ -50,14 +50,21 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 		failures.Add(1)
 		return errors.New("down")
 	}
+
 	waitingRig(t, feature.LockWaits, response, func(r *rig, id string) {
 		time.Sleep(3 * time.Hour)
-		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 30 || l.Ending.Error != "a table is locked" {
-			r.t.Errorf("got %s with %+v, want a lease that is tried often and says why it waits", l.Status, l.Ending)
+		switch l := r.lease(id); {
+		case l.Status != lease.Revoking:
+			r.t.Errorf("status = %s with %+v, want %s", l.Status, l.Ending, lease.Revoking)
+		case l.Ending.Attempts < 30:
+			r.t.Errorf("%d attempts in three hours, want at least 30", l.Ending.Attempts)
+		case l.Ending.Error != "a table is locked":
+			r.t.Errorf("error = %q, want it to say why the lease waits", l.Ending.Error)
 		}
 		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 0 {
 			r.t.Errorf("the target was reported: %v", reports)
 		}
+
 		unlocked.Store(true)
 		for r.lease(id).Status != lease.Irrevocable {
 			time.Sleep(100 * time.Millisecond)
@@ -80,8 +87,11 @@ func TestWaitingCountsBelowItsFeatureLevel(t *testing.T) {
 	waitingRig(t, feature.LockWaits-1, func(int) error { return errLocked }, func(r *rig, id string) {
 		time.Sleep(30 * time.Minute)
 		_, fails := proposed[*command.Fail](r)
-		if l := r.lease(id); l.Status != lease.Irrevocable || fails[0].Waiting {
-			r.t.Errorf("got %s after %v, want irrevocable after a command without the field", l.Status, fails[0])
+		if l := r.lease(id); l.Status != lease.Irrevocable {
+			r.t.Errorf("status = %s, want %s", l.Status, lease.Irrevocable)
+		}
+		if fails[0].Waiting {
+			r.t.Errorf("got the command %v, want it without the field Waiting", fails[0])
 		}
 	})
 }
@@ -90,8 +100,10 @@ func TestACredentialThatStillWorksIsTriedOftenHoweverLongItWaits(t *testing.T) {
 	blocked := backend.WaitingUrgently(errors.New("a backup runs"))
 	waitingRig(t, feature.LockWaits, func(int) error { return blocked }, func(r *rig, id string) {
 		time.Sleep(time.Hour)
-		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 175 {
-			r.t.Errorf("got %s with %+v, want an attempt at least every 20 s", l.Status, l.Ending)
+		if l := r.lease(id); l.Status != lease.Revoking {
+			r.t.Errorf("status = %s with %+v, want %s", l.Status, l.Ending, lease.Revoking)
+		} else if l.Ending.Attempts < 175 {
+			r.t.Errorf("%d attempts in an hour, want one at least every 20 s", l.Ending.Attempts)
 		}
 	})
 }

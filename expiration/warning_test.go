@@ -16,14 +16,26 @@ func TestTheWarningOfADestructionIsRecorded(t *testing.T) {
 		j := new(journal)
 		defer r.lead(1, func(c *expiration.Config) { c.Audit = j })()
 		r.backend.Warn(lease.Warning{Text: "a session\nis left", Minor: true})
+
 		r.target("a/creds/1", time.Second)
 		r.waitGone("a/creds/1", time.Minute)
 		r.waitIdle()
-		if _, cmds := proposed[*command.Finish](r); len(cmds) != 1 || cmds[0].Warning != "a session is left" || !cmds[0].Minor {
-			t.Errorf("got the commands %v, want one with the warning", cmds)
+
+		switch _, cmds := proposed[*command.Finish](r); {
+		case len(cmds) != 1:
+			t.Errorf("got the commands %v, want one", cmds)
+		case cmds[0].Warning != "a session is left":
+			t.Errorf("the command's warning = %q, want \"a session is left\"", cmds[0].Warning)
+		case !cmds[0].Minor:
+			t.Errorf("got the command %v, want its warning to be minor", cmds[0])
 		}
-		if e := j.last("a/creds/1"); e.Kind != audit.Revoked || e.Error != "a session is left" {
-			t.Errorf("the audit log has %+v, want the revocation with its warning", e)
+
+		e := j.last("a/creds/1")
+		if e.Kind != audit.Revoked {
+			t.Errorf("the audit log has the kind %v, want %v", e.Kind, audit.Revoked)
+		}
+		if e.Error != "a session is left" {
+			t.Errorf("the audit log has the error %q, want the warning", e.Error)
 		}
 		if want := `warning="a session is left"`; !strings.Contains(r.logs(), want) {
 			t.Errorf("the log says %q, want %s in it", r.logs(), want)

@@ -78,6 +78,7 @@ func TestL7_ManyHangingMountsDelayNoOther(t *testing.T) {
 			bubble(t, func(r *rig) {
 				c.hang(r)
 				r.lead(2, nil)
+
 				r.healthy(35 * time.Second)
 				if got := r.backend.Peak(""); got > expiration.DefaultWorkers+expiration.MaxSlow {
 					t.Errorf("%d calls at once, want at most %d", got, expiration.DefaultWorkers+expiration.MaxSlow)
@@ -98,10 +99,14 @@ func TestS24_HangingCallsEndWithTheLeadership(t *testing.T) {
 		if n := r.backend.Running(""); n < expiration.DefaultWorkers+100 {
 			t.Fatalf("%d calls hang, want more than there are workers", n)
 		}
+
 		begun := time.Now()
 		stop()
-		if took, n := time.Since(begun), r.backend.Running(""); took > 0 || n > 0 {
-			t.Errorf("after %s %d calls still run, want none at once", took, n)
+		if took := time.Since(begun); took > 0 {
+			t.Errorf("the stop took %s, want no time", took)
+		}
+		if n := r.backend.Running(""); n > 0 {
+			t.Errorf("%d calls still run after the stop, want none", n)
 		}
 	})
 }
@@ -115,15 +120,28 @@ func TestWorkersAreBoundedInAll(t *testing.T) {
 			r.target(id("a/creds", i), time.Second)
 			r.target(id("b/creds", i), time.Second)
 		}
+
 		r.lead(2, func(c *expiration.Config) { c.Workers = 10 })
 		time.Sleep(1200 * time.Millisecond)
-		if all, a, b := r.backend.Running(""), r.backend.Running("a/"), r.backend.Running("b/"); all != 10 || a != 5 || b != 5 {
-			t.Errorf("%d calls run, %d and %d by mount; want 10, 5 and 5", all, a, b)
+		if all := r.backend.Running(""); all != 10 {
+			t.Errorf("%d calls run, want 10", all)
 		}
+		if a := r.backend.Running("a/"); a != 5 {
+			t.Errorf("%d calls run at a/, want 5", a)
+		}
+		if b := r.backend.Running("b/"); b != 5 {
+			t.Errorf("%d calls run at b/, want 5", b)
+		}
+
 		time.Sleep(time.Second)
-		if a, b := r.backend.Running("a/"), r.backend.Running("b/"); a != lease.DefaultRevokeConcurrency || b != a {
-			t.Errorf("%d and %d calls hang, want %d each", a, b, lease.DefaultRevokeConcurrency)
+		a, b := r.backend.Running("a/"), r.backend.Running("b/")
+		if a != lease.DefaultRevokeConcurrency {
+			t.Errorf("%d calls hang at a/, want %d", a, lease.DefaultRevokeConcurrency)
 		}
+		if b != a {
+			t.Errorf("%d calls hang at b/, want %d as at a/", b, a)
+		}
+
 		release()
 		r.waitIdle()
 		if n := r.leases(); n != 0 {
