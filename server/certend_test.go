@@ -29,12 +29,14 @@ func TestTheWholeChainIsWatched(t *testing.T) {
 			}
 			return certtest.Sign(c, parent)
 		}
+
 		p, root := certtest.New(t), issue("root", nil)
 		intermediate := issue("intermediate", root)
 		leaf := issue("leaf", intermediate)
 		p.WriteFile("ca.pem", []byte(issue("unused", nil).PEM()+root.PEM()))
 		p.WriteFile("n1.pem", []byte(leaf.PEM()+intermediate.PEM()))
 		p.WriteFile("n1-key.pem", []byte(leaf.KeyPEM()))
+
 		c := config.Default()
 		c.NodeID, c.Listener.TLSCertFile, c.Listener.TLSKeyFile = "n1", p.Path("n1.pem"), p.Path("n1-key.pem")
 		c.ClusterTLS.CertFile, c.ClusterTLS.KeyFile, c.ClusterTLS.CAFile = p.Path("n1.pem"), p.Path("n1-key.pem"), p.Path("ca.pem")
@@ -42,13 +44,22 @@ func TestTheWholeChainIsWatched(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var log strings.Builder
 		all.watched[1].warnOfEnd(slog.New(slog.NewTextHandler(&log, nil)))
-		if got := log.String(); !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: got the log %q, want %q", ending, got, want)
+		switch got := log.String(); {
+		case !strings.Contains(got, want):
+			t.Errorf("%s: got the log %q, want %q in it", ending, got, want)
+		case want == "" && got != "":
+			t.Errorf("%s: got the log %q, want none", ending, got)
 		}
-		if end := all.endOf(all.api); end.Equal(now.Add(29*day)) != (want != "") || !end.Equal(all.firstEnd()) {
-			t.Errorf("%s: got the ends %v and %v", ending, end, all.firstEnd())
+
+		end := all.endOf(all.api)
+		if end.Equal(now.Add(29*day)) != (want != "") {
+			t.Errorf("%s: the API's chain ends at %v, want it to end in 29 days: %v", ending, end, want != "")
+		}
+		if !end.Equal(all.firstEnd()) {
+			t.Errorf("%s: the first end = %v, want that of the API's chain, %v", ending, all.firstEnd(), end)
 		}
 	}
 }

@@ -14,6 +14,7 @@ func TestACertificateWithoutTheHostOfAPIAddrCausesAWarning(t *testing.T) {
 	t.Parallel()
 	p := certtest.New(t)
 	p.Write("n1", cert.Request{Node: "n1", Names: []string{"n1.example.com", "2001:db8::1"}})
+
 	for addr, want := range map[string]bool{
 		"https://n1.example.com:8200": false,
 		"https://[2001:db8::1]:8200":  false,
@@ -23,6 +24,7 @@ func TestACertificateWithoutTheHostOfAPIAddrCausesAWarning(t *testing.T) {
 	} {
 		c := config.Default()
 		c.APIAddr, c.Listener.TLSCertFile, c.Listener.TLSKeyFile = addr, p.Path("n1.pem"), p.Path("n1-key.pem")
+
 		var log strings.Builder
 		if _, err := openCertificates(c, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 			t.Fatal(err)

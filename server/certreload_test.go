@@ -35,6 +35,7 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 				api = "api"
 				p.Write(api, own)
 			}
+
 			c := config.Default()
 			c.NodeID, c.APIAddr = "n1", "https://n1.example.com:8200"
 			c.Listener.TLSCertFile, c.Listener.TLSKeyFile = p.Path(api+".pem"), p.Path(api+"-key.pem")
@@ -43,6 +44,7 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			reload := func() string {
 				var log bytes.Buffer
 				for i, candidate := range all.readCandidates() {
@@ -50,22 +52,35 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 				}
 				return log.String()
 			}
+
 			forClients, forPeers, signer := all.api.Certificate(), all.peers.Certificate(), p
 			if tt.otherCA {
 				signer.Authority = certtest.New(t).Authority
 			}
 			signer.Write(api, tt.req)
 			log := reload()
-			if all.api.Certificate() != forClients || all.peers.Certificate() != forPeers {
-				t.Errorf("a certificate was replaced:\n%s", log)
+			if all.api.Certificate() != forClients {
+				t.Errorf("the certificate for clients was replaced:\n%s", log)
 			}
-			if !strings.Contains(log, tt.want) || strings.Contains(log, "was replaced") {
-				t.Errorf("got the log\n%swant %q, and no replacement", log, tt.want)
+			if all.peers.Certificate() != forPeers {
+				t.Errorf("the certificate for peers was replaced:\n%s", log)
 			}
+			if !strings.Contains(log, tt.want) {
+				t.Errorf("got the log\n%swant %q in it", log, tt.want)
+			}
+			if strings.Contains(log, "was replaced") {
+				t.Errorf("got the log\n%swant no replacement", log)
+			}
+
 			p.Write(api, cert.Request{Node: "n1", Names: []string{"n1.example.com", "balancer"}})
-			if log := reload(); all.api.Certificate() == forClients || strings.Contains(log, "ERROR") {
+			log = reload()
+			if all.api.Certificate() == forClients {
 				t.Errorf("a renewed certificate was not used:\n%s", log)
 			}
+			if strings.Contains(log, "ERROR") {
+				t.Errorf("after a renewal: got the log\n%swant no error", log)
+			}
+
 			p.Write(api, own)
 			if log := reload(); !strings.Contains(log, "names=[balancer]") {
 				t.Errorf("got the log\n%swant the dropped name", log)

@@ -20,6 +20,7 @@ func TestGossipKeyFile(t *testing.T) {
 		lines = append(lines, base64.StdEncoding.EncodeToString(k))
 	}
 	name := filepath.Join(t.TempDir(), "gossip.key")
+
 	tests := []struct {
 		name, text string
 		keys       int // 0: refused
@@ -36,13 +37,18 @@ func TestGossipKeyFile(t *testing.T) {
 		{"nine", strings.Join(lines, "\n"), 0, []string{"line 9: there are more than 8 keys", "delete"}},
 		{"long", strings.Repeat("x", maxGossipKeyFile+1), 0, []string{"larger than 4096 bytes"}},
 	}
+
 	for _, tt := range tests {
 		if err := os.WriteFile(name, []byte(tt.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		keys, err := LoadGossipKeys(name)
-		if len(keys) != tt.keys || (err == nil) != (tt.keys > 0) {
-			t.Errorf("%s: got %d keys, %v, want %d", tt.name, len(keys), err, tt.keys)
+		if len(keys) != tt.keys {
+			t.Errorf("%s: got %d keys (%v), want %d", tt.name, len(keys), err, tt.keys)
+		}
+		if (err == nil) != (tt.keys > 0) {
+			t.Errorf("%s: error = %v, want one: %v", tt.name, err, tt.keys == 0)
 		}
 		if tt.keys > 0 {
 			if got := base64.StdEncoding.EncodeToString(keys[0]); got != lines[0] {
@@ -50,6 +56,7 @@ func TestGossipKeyFile(t *testing.T) {
 			}
 			continue
 		}
+
 		for _, word := range append(tt.words, "gossip.key_file: "+name) {
 			if !strings.Contains(err.Error(), word) {
 				t.Errorf("%s: %q does not say %q", tt.name, err, word)
@@ -74,30 +81,44 @@ func TestGossipKeyFileIsReplaced(t *testing.T) {
 	if err := os.Symlink(name, link); err != nil {
 		t.Fatal(err)
 	}
+
 	want := [][]byte{bytes.Repeat([]byte{2}, 32), bytes.Repeat([]byte{1}, 32)}
 	if err := saveGossipKeys(link, want); err != nil {
 		t.Fatal(err)
 	}
 	got, err := LoadGossipKeys(name)
-	if err != nil || len(got) != 2 || !bytes.Equal(got[0], want[0]) || !bytes.Equal(got[1], want[1]) {
-		t.Errorf("got %v, %v, want %v", got, err, want)
+	switch {
+	case err != nil:
+		t.Errorf("load the saved keys: %v", err)
+	case len(got) != 2:
+		t.Errorf("got %d keys, want 2", len(got))
+	case !bytes.Equal(got[0], want[0]):
+		t.Errorf("first key = %v, want %v", got[0], want[0])
+	case !bytes.Equal(got[1], want[1]):
+		t.Errorf("second key = %v, want %v", got[1], want[1])
 	}
-	if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode: got %v, %v, want 0600", info.Mode(), err)
+
+	if info, err := os.Stat(name); err != nil {
+		t.Errorf("look at the file: %v", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("mode of the file = %v, want 0600", info.Mode())
 	}
-	if info, err := os.Lstat(link); err != nil || info.Mode()&os.ModeSymlink == 0 {
-		t.Errorf("the link is none any more: %v, %v", info.Mode(), err)
+	if info, err := os.Lstat(link); err != nil {
+		t.Errorf("look at the link: %v", err)
+	} else if info.Mode()&os.ModeSymlink == 0 {
+		t.Errorf("mode of the link = %v, want it still to be a link", info.Mode())
 	}
+
 	// A directory cannot be replaced by a file, not even by root, for whom permissions do not matter.
 	taken := filepath.Join(dir, "taken")
 	if err := os.Mkdir(taken, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := saveGossipKeys(taken, want); err == nil || !strings.Contains(err.Error(), "gossip.key_file "+taken+" was not written") {
-		t.Errorf("over a directory: got %v", err)
+		t.Errorf("over a directory: got %v, want that it was not written", err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 2 {
-		t.Errorf("left behind: %v, %v", entries, err)
+		t.Errorf("left behind: got %v, %v, want only the file and the directory", entries, err)
 	}
 }

@@ -35,11 +35,13 @@ func TestTheCheckOfABackupTriesItsCopiesAndReadsItWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	copies := []seal.Copy{works, {Type: "transit"}, {Type: "age"}}
 	of := snapshot.Cluster{SealKey: seal.WrappedKey{Fingerprint: w.SealKey.ID(), Copies: copies}}
 	w.State.Read(func(v *fsm.View) { of.ID = v.Cluster().ID })
 	archive, upload := backupOf(t, w, of)
 	later, _ := seal.NewStaticKey(rand.Reader)
+
 	for name, check := range map[string]func(c *backupChecker, cut int) error{
 		"file": func(c *backupChecker, cut int) error {
 			return c.archive(t.Context(), bytes.NewReader(archive[:len(archive)-cut]))
@@ -50,9 +52,19 @@ func TestTheCheckOfABackupTriesItsCopiesAndReadsItWhole(t *testing.T) {
 	} {
 		c := &backupChecker{keys: seal.StaticKeys{later}, sources: sources}
 		err := check(c, 0)
-		if err != nil || c.Hash != w.SealKey.Hash() || !c.Copies[0].Opens || c.Copies[1].Err == nil || !c.Copies[2].Offline {
-			t.Errorf("%s: got %+v, %v", name, c.backupCheck, err)
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", name, err)
+		case c.Hash != w.SealKey.Hash():
+			t.Errorf("%s: hash of the seal key = %v, want %v", name, c.Hash, w.SealKey.Hash())
+		case !c.Copies[0].Opens:
+			t.Errorf("%s: the command's copy = %+v, want it to open", name, c.Copies[0])
+		case c.Copies[1].Err == nil:
+			t.Errorf("%s: the transit copy = %+v, want an error", name, c.Copies[1])
+		case !c.Copies[2].Offline:
+			t.Errorf("%s: the age copy = %+v, want it offline", name, c.Copies[2])
 		}
+
 		if check(c, 1) == nil {
 			t.Errorf("%s: it passes without its last byte", name)
 		}
