@@ -22,6 +22,7 @@ func TestCalls(t *testing.T) {
 	each(t, func(t *testing.T, command []string) {
 		url := "http://" + start(t, command)
 		seen := map[any]bool{}
+
 		for _, step := range []struct {
 			call object
 			want int
@@ -48,15 +49,27 @@ func TestCalls(t *testing.T) {
 			{thing("revoke", "lh-a-3", 9), 200, 0},
 		} {
 			status, response := send(t, url, step.call)
-			if held := list(t, url); status != step.want || len(held) != step.held {
-				t.Errorf("%v: answered %d and holds %v; want %d and %d things", step.call, status, held, step.want, step.held)
+			if status != step.want {
+				t.Errorf("%v: answered %d, want %d", step.call, status, step.want)
 			}
+			if held := list(t, url); len(held) != step.held {
+				t.Errorf("%v: holds %v, want %d things", step.call, held, step.held)
+			}
+
 			if step.call["action"] != "issue" || status != http.StatusOK {
 				continue
 			}
 			data, _ := response["data"].(map[string]any)
-			if data["login"] != step.call["external_name"] || len(response) != 1 || data["password"] == nil || seen[data["password"]] {
-				t.Errorf("%v: answered %v, want the login and a new password", step.call, response)
+			if data["login"] != step.call["external_name"] {
+				t.Errorf("%v: login = %v, want %v", step.call, data["login"], step.call["external_name"])
+			}
+			if len(response) != 1 {
+				t.Errorf("%v: answered %v, want only the data", step.call, response)
+			}
+			if data["password"] == nil {
+				t.Errorf("%v: answered %v, want a password", step.call, response)
+			} else if seen[data["password"]] {
+				t.Errorf("%v: password = %v, want a new one", step.call, data["password"])
 			}
 			seen[data["password"]] = true
 		}
@@ -70,6 +83,7 @@ func TestT17_UnsignedCallsAreRefused(t *testing.T) {
 		const body = `{"action":"issue","external_name":"lh-a-1","fencing_index":5,"expire_time":"2030-01-02T03:04:05Z"}`
 		now := time.Now()
 		good := signature(secret, now, body)
+
 		for name, signed := range map[string]string{
 			"none":               "",
 			"another key":        signature("another key of sixteen", now, body),
@@ -90,6 +104,7 @@ func TestT17_UnsignedCallsAreRefused(t *testing.T) {
 				t.Errorf("%s: answered %d, want 401", name, status)
 			}
 		}
+
 		long := `{"action":"issue","external_name":"lh-a-1","padding":"` + strings.Repeat("x", 2<<20) + `"}`
 		req, err := http.NewRequest(http.MethodPost, url, strings.NewReader(long))
 		if err != nil {
@@ -102,9 +117,11 @@ func TestT17_UnsignedCallsAreRefused(t *testing.T) {
 				t.Errorf("two megabytes: answered %d, want 401", resp.StatusCode)
 			}
 		}
+
 		if held := list(t, url); len(held) != 0 {
 			t.Errorf("refused calls left %v", held)
 		}
+
 		for name, signed := range map[string]string{
 			"good":                  good,
 			"with a later version":  good + ",v2=abc",
@@ -124,8 +141,11 @@ func TestSamplesInsistOnASecret(t *testing.T) {
 			cmd := exec.Command(command[0], command[1:]...)
 			cmd.Env = append(os.Environ(), "WEBHOOK_SECRET="+short, "WEBHOOK_LISTEN=127.0.0.1:0")
 			out, err := cmd.CombinedOutput()
-			if err == nil || !strings.Contains(string(out), "WEBHOOK_SECRET is shorter than 16 bytes") {
-				t.Errorf("with %q: %v, %q", short, err, out)
+			if err == nil {
+				t.Errorf("with %q: the sample succeeded with %q, want it to fail", short, out)
+			}
+			if !strings.Contains(string(out), "WEBHOOK_SECRET is shorter than 16 bytes") {
+				t.Errorf("with %q: got %q (%v), want it to say that the secret is too short", short, out, err)
 			}
 		}
 	})
@@ -135,7 +155,7 @@ func TestSamplesInsistOnASecret(t *testing.T) {
 func TestTheGoSampleNeedsTheStandardLibraryAlone(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "./webhook-go").Output()
 	if got := strings.TrimSpace(string(out)); err != nil || got != "github.com/leasehold/leasehold/examples/webhook-go" {
-		t.Errorf("webhook-go needs %q, %v", got, err)
+		t.Errorf("webhook-go needs %q, %v, want only itself", got, err)
 	}
 }
 

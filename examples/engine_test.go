@@ -59,6 +59,7 @@ func TestConformance(t *testing.T) {
 		backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
 			between := newWire(t, "http://"+address)
 			h := mount(t, between.url, map[string]any{"allowed_hosts": "127.0.0.1"})
+
 			return &backendtest.Harness{
 				Backend: h.engine,
 				Request: func() *backend.Request { return h.request(backend.Read, "creds/ci", nil) },
@@ -154,12 +155,14 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // the caller has disconnected
 	}
+
 	w.mu.Lock()
 	fault, healed := w.fault, w.healed
 	if w.step--; w.step == 0 {
 		fault = backendtest.FailBefore
 	}
 	w.mu.Unlock()
+
 	switch fault {
 	case backendtest.FailBefore, backendtest.FailHalf: // a sample's work has only one step
 		out.WriteHeader(http.StatusServiceUnavailable)
@@ -167,6 +170,7 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	case backendtest.HangBefore:
 		w.hang(r, healed)
 	}
+
 	status, response := w.forward(r, body)
 	switch fault {
 	case backendtest.Twice:
@@ -178,6 +182,7 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	case backendtest.HangAfter:
 		w.hang(r, healed)
 	}
+
 	out.WriteHeader(status)
 	_, _ = out.Write(response)
 }
@@ -220,17 +225,20 @@ func TestSamplesServeHTTPS(t *testing.T) {
 		h := mount(t, "https://"+address, map[string]any{
 			"allowed_hosts": address, "ca_cert": authority, "tls_server_name": "accounts.example.com",
 		})
+
 		plan, err := h.engine.Prepare(t.Context(), h.request(backend.Write, "creds/ci", nil))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		made, err := h.engine.Create(t.Context(), &backend.Intent{
 			ExternalName: "lh-a-1", Role: "ci", Generation: 1, Fence: 1, TTL: time.Hour, ExpireTime: time.Now().Add(time.Hour),
 			Internal: plan.Internal, Request: h.request(backend.Write, "creds/ci", nil),
 		})
 		if err != nil || made.Data["login"] != "lh-a-1" {
-			t.Fatalf("got %+v, %v", made, err)
+			t.Fatalf("create: got %+v, %v, want the login lh-a-1", made, err)
 		}
+
 		err = h.engine.Destroy(t.Context(), &backend.Destruction{
 			ExternalName: "lh-a-1", Role: "ci", Generation: 1, Fence: 2, Attempt: 1, Internal: plan.Internal, Store: h.store,
 		})

@@ -42,12 +42,14 @@ func TestPythonCallsGoOnBesideOthers(t *testing.T) {
 		status, _ := send(t, url, thing("issue", "lh-a-slow", 1))
 		slow <- status
 	}()
+
 	if status, _ := send(t, url, thing("issue", "lh-a-fault", 1)); status != http.StatusInternalServerError {
 		t.Errorf("a fault: answered %d, want 500", status)
 	}
 	if status, _ := send(t, url, thing("issue", "lh-a-quick", 1)); status != http.StatusOK {
 		t.Errorf("beside a slow call: answered %d, want 200", status)
 	}
+
 	select {
 	case status := <-slow:
 		if status != http.StatusOK {

@@ -61,6 +61,7 @@ func start(t *testing.T, command []string, environment ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -68,6 +69,7 @@ func start(t *testing.T, command []string, environment ...string) string {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
+
 	address, lines := make(chan string, 1), bufio.NewScanner(said)
 	go func() {
 		defer close(address)
@@ -77,6 +79,7 @@ func start(t *testing.T, command []string, environment ...string) string {
 			}
 		}
 	}()
+
 	select {
 	case a, ok := <-address:
 		if !ok {
@@ -108,6 +111,7 @@ func post(t *testing.T, url, body, signed string) (int, object) {
 	if signed != "" {
 		req.Header.Set("X-Leasehold-Signature", signed)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -117,6 +121,7 @@ func post(t *testing.T, url, body, signed string) (int, object) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var response object
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if resp.StatusCode == http.StatusOK {

@@ -37,16 +37,19 @@ func TestTheLoginIsReplacedInTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		user, kept := &databaseUser{vault: vault}, make(chan struct{})
 		go func() {
 			defer close(kept)
 			user.keep(ctx, func() {})
 		}()
+
 		time.Sleep(59 * time.Minute) // the user lasts an hour
 		if secret := user.now(); secret == nil || secret.Data["username"] != "app-2" {
 			t.Errorf("got %v, want the next user", secret)
 		}
+
 		cancel()
 		<-kept
 	})
