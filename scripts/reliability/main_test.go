@@ -57,9 +57,11 @@ func TestWriteTable(t *testing.T) {
 	if err := os.WriteFile(page, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := run(runs); err == nil {
 		t.Error("a directory without runs was taken")
 	}
+
 	line := `{"form":"processes","fault":"kill","strikes":3,"checked":70}` + "\n"
 	if err := os.WriteFile(filepath.Join(runs, "one.jsonl"), []byte(line), 0o644); err != nil {
 		t.Fatal(err)
@@ -68,6 +70,6 @@ func TestWriteTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(page); err != nil || !strings.Contains(string(got), "| kill | processes | 3 | 70 |") {
-		t.Errorf("the page holds %s (%v)", got, err)
+		t.Errorf("the page holds %s (%v), want the row of the run", got, err)
 	}
 }
