@@ -79,6 +79,7 @@ func TestTheDecoderAgreesOnRandomRecords(t *testing.T) {
 	fields := flatRecord().ProtoReflect().Descriptor().Fields()
 	texts := []string{"", "db", "db/creds", "db/creds/1", "ä", "\xc3", "\x0a\x02ab", "0123456789abcdef", string(make([]byte, 300))}
 	var d decoder
+
 	for range 20_000 {
 		record := encode(t, &command.Lease{Status: 1 + random.Uint32N(4)})
 		for range random.IntN(12) {
@@ -96,6 +97,7 @@ func TestTheDecoderAgreesOnRandomRecords(t *testing.T) {
 				record = protowire.AppendVarint(record, random.Uint64()>>random.IntN(65))
 			}
 		}
+
 		compareWithLibrary(t, &d, record)
 	}
 }

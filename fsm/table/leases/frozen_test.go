@@ -15,15 +15,18 @@ func TestFrozenLeasesEnd(t *testing.T) {
 		all.tree.changing(r)
 		return len(all.tree.frozen)
 	}
+
 	held := all.Freeze(&mu)
 	all.CountByLabel(&mu, "", "team")()
 	if got := kept(); got != 1 {
 		t.Fatalf("old values are kept for %d readers, want only for the snapshot that is in use", got)
 	}
+
 	held.Release()
 	if kept() != 0 {
 		t.Fatal("old values are kept for a snapshot that was released")
 	}
+
 	all.Freeze(&mu)
 	go runtime.GC()
 	for begin := time.Now(); kept() != 0; runtime.Gosched() {

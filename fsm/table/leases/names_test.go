@@ -17,6 +17,7 @@ func TestNamesAreOrderedByTheirLeases(t *testing.T) {
 	for i := range 40 {
 		known = append(known, &name{in: all, displayName: fmt.Sprintf("n%02d", i)})
 	}
+
 	grown := 0
 	for step := range 40_000 {
 		n := known[random.IntN(1+random.IntN(len(known)))] // some more often than others
@@ -29,16 +30,24 @@ func TestNamesAreOrderedByTheirLeases(t *testing.T) {
 		if step%97 != 0 && step < 39_900 {
 			continue
 		}
+
 		want := slices.DeleteFunc(slices.Clone(known), func(n *name) bool { return n.leases == 0 })
 		slices.SortFunc(want, func(a, b *name) int {
 			return cmp.Or(cmp.Compare(b.leases, a.leases), strings.Compare(a.displayName, b.displayName))
 		})
 		limit := 1 + random.IntN(len(known)+5)
-		if got := all.largest(limit); all.count != len(want) || !slices.Equal(got, want[:min(limit, len(want))]) {
-			t.Fatalf("step %d: the largest %d of %d names differ from those of %d", step, limit, all.count, len(want))
+		switch got := all.largest(limit); {
+		case all.count != len(want):
+			t.Fatalf("step %d: %d names are counted, want %d", step, all.count, len(want))
+		case !slices.Equal(got, want[:min(limit, len(want))]):
+			t.Fatalf("step %d: the largest %d of %d names differ from those of the sorted list", step, limit, all.count)
 		}
 	}
-	if grown <= manyLeases || all.count == len(known) {
-		t.Errorf("the largest name had %d leases, and %d names are left: that tests too little", grown, all.count)
+
+	if grown <= manyLeases {
+		t.Errorf("the largest name had %d leases, want more than %d: that tests too little", grown, manyLeases)
+	}
+	if all.count == len(known) {
+		t.Errorf("all %d names are left: that tests too little", all.count)
 	}
 }

@@ -22,6 +22,7 @@ func TestAbbreviatedKeysKeepTheOrder(t *testing.T) {
 		}
 		all = append(all, ds.abbreviate(recordAt("n"[:random.IntN(2)], string(id)).Record))
 	}
+
 	for _, a := range all {
 		for _, b := range all {
 			x, y := table.Key(a.Lease.Namespace, a.Lease.ID), table.Key(b.Lease.Namespace, b.Lease.ID)
