@@ -29,6 +29,7 @@ func BenchmarkHistory(b *testing.B) {
 					Cause: lease.CauseExpired, Ended: at})
 				n++
 			}
+
 			kept := uint64(0)
 			for _, p := range j.Parts(0) {
 				kept += p.Records

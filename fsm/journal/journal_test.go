@@ -48,34 +48,48 @@ func TestRecordsComeBackAsTheyWere(t *testing.T) {
 	for n := range 3000 {
 		want = append(want, sample(n))
 	}
+
 	for i := range want {
 		if got := j.Append(&want[i]); got != uint64(i+1) {
 			t.Fatalf("record %d got the number %d", i+1, got)
 		}
 		want[i].Number = uint64(i + 1)
 	}
+
 	if parts := j.Parts(0); len(parts) < 2 {
 		t.Fatalf("%d parts test nothing", len(parts))
 	}
 	if got := read(t, j.Parts(0)); !slices.Equal(got, want) {
 		t.Errorf("%d records came back, and not as they were", len(got))
 	}
+
 	late := j.Parts(2900)
-	if len(late) != 1 || late[0].First > 2900 || !late[0].MayContain(want[2950].ID) || late[0].MayContain(want[10].ID) {
-		t.Errorf("the parts from 2900 on: %d, from %d", len(late), late[0].First)
+	if len(late) != 1 {
+		t.Fatalf("from record 2900 on there are %d parts, want 1", len(late))
 	}
+	if late[0].First > 2900 {
+		t.Errorf("the part with record 2900 begins at %d", late[0].First)
+	}
+	if !late[0].MayContain(want[2950].ID) {
+		t.Errorf("the last part rules out %s, which it holds", want[2950].ID)
+	}
+	if late[0].MayContain(want[10].ID) {
+		t.Errorf("the last part does not rule out %s, which is in an earlier one", want[10].ID)
+	}
+
 	var r journal.Reader
 	got, err := r.Read(1, late[0], 2900)
 	if err != nil || !slices.Equal(got, want[2899:]) {
-		t.Errorf("the reader found %d records, error %v", len(got), err)
+		t.Errorf("the reader found %d records, error %v; want the last %d as they were", len(got), err, len(want)-2899)
 	}
+
 	next := sample(1)
 	next.Number = j.Append(&next)
 	if got, err = r.Read(1, j.Parts(next.Number)[0], next.Number); err != nil || !slices.Equal(got, []journal.Record{next}) {
-		t.Errorf("the reader went on with %v, error %v", got, err)
+		t.Errorf("the reader went on with %v, error %v; want %v", got, err, next)
 	}
 	if got, err = r.Read(1, late[0], 2900); err != nil || len(got) != len(want)-2899 {
-		t.Errorf("an older part has %d records now, error %v", len(got), err)
+		t.Errorf("an older part has %d records now, error %v; want %d", len(got), err, len(want)-2899)
 	}
 }
 
@@ -86,6 +100,7 @@ func TestLoadedJournalContinuesAlike(t *testing.T) {
 		r := sample(n)
 		a.Append(&r)
 	}
+
 	load := func() {
 		b = journal.New(100_000, journal.ChunkSize)
 		for _, p := range a.All() {
@@ -100,10 +115,17 @@ func TestLoadedJournalContinuesAlike(t *testing.T) {
 		equal := slices.EqualFunc(a.All(), b.All(), func(p, q journal.Part) bool {
 			return p.First == q.First && p.Records == q.Records && p.Newest == q.Newest && bytes.Equal(p.Data, q.Data)
 		})
-		if !equal || a.Bytes() != b.Bytes() || a.Next() != b.Next() {
-			t.Errorf("the journals differ: %d and %d bytes, next %d and %d", a.Bytes(), b.Bytes(), a.Next(), b.Next())
+		if !equal {
+			t.Error("the parts of the journals differ")
+		}
+		if a.Bytes() != b.Bytes() {
+			t.Errorf("the loaded journal has %d bytes, want %d", b.Bytes(), a.Bytes())
+		}
+		if a.Next() != b.Next() {
+			t.Errorf("the next number of the loaded journal = %d, want %d", b.Next(), a.Next())
 		}
 	}
+
 	load()
 	for n := range 2000 {
 		r := sample(n * 3)
@@ -111,12 +133,17 @@ func TestLoadedJournalContinuesAlike(t *testing.T) {
 		b.Append(&r)
 	}
 	same()
+
 	a.DropBefore(begin + 1_000_000*second)
-	if a.Bytes() != 0 || len(a.Parts(0)) != 0 {
+	if a.Bytes() != 0 {
 		t.Fatalf("%d bytes are left of records that are all too old", a.Bytes())
+	}
+	if len(a.Parts(0)) != 0 {
+		t.Fatalf("%d parts are left of records that are all too old", len(a.Parts(0)))
 	}
 	load()
 	same()
+
 	r := sample(1)
 	if x, y := a.Append(&r), b.Append(&r); x != y || x != 4001 {
 		t.Errorf("after all was dropped the next records are %d and %d, want 4001", x, y)
@@ -134,14 +161,21 @@ func TestJournalKeepsWithinItsLimits(t *testing.T) {
 			t.Fatalf("%d bytes after record %d", j.Bytes(), n)
 		}
 	}
+
 	all := read(t, j.Parts(0))
-	if last := all[len(all)-1]; last.Number != 20_000 || len(all) < 2000 {
-		t.Errorf("%d records are left, up to %d", len(all), last.Number)
+	last := all[len(all)-1]
+	if last.Number != 20_000 {
+		t.Errorf("the last record has the number %d, want 20000", last.Number)
 	}
+	if len(all) < 2000 {
+		t.Errorf("%d records are left, want at least 2000", len(all))
+	}
+
 	j.SetLimit(1)
 	if len(j.Parts(0)) != 1 {
 		t.Errorf("%d parts within one byte", len(j.Parts(0)))
 	}
+
 	j.DropBefore(begin + 20_000*second)
 	if j.Bytes() != 0 {
 		t.Errorf("%d bytes are left of what is too old", j.Bytes())
@@ -177,18 +211,24 @@ func FuzzLoad(f *testing.F) {
 		f.Add(bytes.Clone(p.Data), p.Records)
 	}
 	f.Add([]byte{}, uint64(0))
+
 	f.Fuzz(func(t *testing.T, data []byte, records uint64) {
 		p := journal.Part{First: 1, Records: records, Newest: begin, Data: data}
 		var r journal.Reader
 		read, readErr := r.Read(1, p, 1)
 		p.MayContain("a/b")
+
 		j := journal.New(1<<20, journal.ChunkSize)
 		if err := j.Load(p); err != nil {
 			return
 		}
-		if readErr != nil || uint64(len(read)) != records {
-			t.Fatalf("loaded %d records, read %d: %v", records, len(read), readErr)
+		if readErr != nil {
+			t.Fatalf("reading what could be loaded: %v", readErr)
 		}
+		if uint64(len(read)) != records {
+			t.Fatalf("read %d records, want the %d that were loaded", len(read), records)
+		}
+
 		next := sample(1)
 		next.Number = j.Append(&next)
 		parts := j.Parts(next.Number)
@@ -196,8 +236,11 @@ func FuzzLoad(f *testing.F) {
 		if len(data) >= 64<<10 {
 			got, err = r.Read(2, parts[0], next.Number)
 		}
-		if err != nil || len(got) != 1 || got[0] != next {
-			t.Fatalf("the next record came back as %+v: %v", got, err)
+		if err != nil {
+			t.Fatalf("reading the next record: %v", err)
+		}
+		if len(got) != 1 || got[0] != next {
+			t.Fatalf("the next record came back as %+v, want %+v", got, next)
 		}
 	})
 }
