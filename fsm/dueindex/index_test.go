@@ -21,6 +21,7 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 		x, entries, now := dueindex.New(), map[string]*dueindex.Entry{}, start
 		x.Begin(now)
 		soon := func() lease.Time { return now.Add(time.Duration(chance.Int64N(int64(20 * time.Second)))) }
+
 		for range 2000 {
 			id := fmt.Sprint("a/", chance.IntN(100))
 			e := entries[id]
@@ -51,18 +52,22 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 				x.Drain(now, 1+chance.IntN(100))
 			}
 		}
+
 		if err := x.Check(entries, thawed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
+
 		for x.Undrained(now) {
 			x.Drain(now, 100)
 		}
+
 		due, found := 0, 0
 		for _, e := range entries {
 			if at := e.Lease.Due(); at != 0 && at <= now {
 				due++
 			}
 		}
+
 		for place := dueindex.Ends; place <= dueindex.Forced; place++ {
 			for _, mount := range x.Mounts(now, place) {
 				last := lease.Time(0)
@@ -76,6 +81,7 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 				})
 			}
 		}
+
 		if due != found {
 			t.Errorf("seed %d: %d leases are due and %d are found", seed, due, found)
 		}

@@ -14,6 +14,7 @@ func TestHistogram(t *testing.T) {
 		spread := []int64{3, 700, 20_000, 1 << 33}[seed%4]
 		var got Histogram
 		want, total := map[int64]int{}, 0
+
 		for step := range 40_000 {
 			second := chance.Int64N(spread)
 			if chance.IntN(20_000) < step { // the share of removals grows
@@ -34,6 +35,7 @@ func TestHistogram(t *testing.T) {
 				compare(t, &got, want, chance.Int64N(spread))
 			}
 		}
+
 		for second, n := range want {
 			got.Add(second, -n)
 		}
@@ -61,6 +63,7 @@ func compare(t *testing.T, got *Histogram, want map[int64]int, at int64) {
 	if len(seconds) > 0 {
 		last = seconds[len(seconds)-1]
 	}
+
 	for _, second := range []int64{-1, at, last, last + 1} {
 		before, next := 0, int64(-1)
 		for _, s := range seconds {
@@ -70,11 +73,14 @@ func compare(t *testing.T, got *Histogram, want map[int64]int, at int64) {
 				next = s
 			}
 		}
-		if got.UpTo(second) != before || got.After(second) != next {
-			t.Fatalf("%d seconds, at %d: %d before and %d next, want %d and %d",
-				len(seconds), second, got.UpTo(second), got.After(second), before, next)
+		if got.UpTo(second) != before {
+			t.Fatalf("%d seconds: UpTo(%d) = %d, want %d", len(seconds), second, got.UpTo(second), before)
+		}
+		if got.After(second) != next {
+			t.Fatalf("%d seconds: After(%d) = %d, want %d", len(seconds), second, got.After(second), next)
 		}
 	}
+
 	if got.Last() != last {
 		t.Fatalf("last: got %d, want %d", got.Last(), last)
 	}
@@ -86,8 +92,11 @@ func compare(t *testing.T, got *Histogram, want map[int64]int, at int64) {
 // checkNode returns the sum below a node, and checks that the node is neither too large nor holds anything empty.
 func checkNode(t *testing.T, n *node) (sum int) {
 	t.Helper()
-	if (len(n.buckets) > 0 && len(n.children) > 0) || n.size() == 0 || n.size() > maxWidth {
-		t.Fatalf("a node of %d buckets and %d children", len(n.buckets), len(n.children))
+	if len(n.buckets) > 0 && len(n.children) > 0 {
+		t.Fatalf("a node has %d buckets and %d children, want only one kind", len(n.buckets), len(n.children))
+	}
+	if n.size() == 0 || n.size() > maxWidth {
+		t.Fatalf("a node has the size %d, want 1 to %d", n.size(), maxWidth)
 	}
 	for _, m := range n.buckets {
 		sum += m.count()

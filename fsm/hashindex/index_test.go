@@ -29,8 +29,13 @@ func TestAnIndexIsLikeAMap(t *testing.T) {
 				x.Delete(key)
 			}
 		}
-		if got := maps.Collect(x.All()); !maps.Equal(got, want) || x.Len() != len(want) {
-			t.Fatalf("the index lists %d values and counts %d, want the map's %d", len(got), x.Len(), len(want))
+
+		got := maps.Collect(x.All())
+		if !maps.Equal(got, want) {
+			t.Fatalf("the index lists %d values, which are not the map's %d", len(got), len(want))
+		}
+		if x.Len() != len(want) {
+			t.Fatalf("the index counts %d values, want %d", x.Len(), len(want))
 		}
 		for _, table := range x.tables {
 			if len(table.hashes) > (table.count+minSlots)*4 {
@@ -50,8 +55,11 @@ func TestKeysWithOneHashAtTheEndOfATable(t *testing.T) {
 	}
 	one.free(minSlots - 1)
 	for key, want := range map[string]bool{"a": false, "b": true, "c": true} {
-		if i, found := one.find(last, key); found != want || (found && one.values[i].key != key) {
+		switch i, found := one.find(last, key); {
+		case found != want:
 			t.Errorf("%s: found is %t in slot %d, want %t", key, found, i, want)
+		case found && one.values[i].key != key:
+			t.Errorf("%s: found in slot %d, which holds %s", key, i, one.values[i].key)
 		}
 	}
 }
@@ -81,6 +89,7 @@ func TestGrowDoesNotDependOnItsEstimate(t *testing.T) {
 	for i := range 3000 {
 		items = append(items, &item{strconv.Itoa(i)})
 	}
+
 	for _, estimate := range []int{0, 300, 2000, 20_000} {
 		x := New[*item]()
 		for i, it := range items {
@@ -89,9 +98,14 @@ func TestGrowDoesNotDependOnItsEstimate(t *testing.T) {
 			}
 			x.Set(it)
 		}
+
 		for _, want := range items {
-			if got := x.Get(want.key); got != want || x.Len() != len(items) {
-				t.Fatalf("estimate %d: got %v among %d values, want %v among %d", estimate, got, x.Len(), want, len(items))
+			got := x.Get(want.key)
+			if got != want {
+				t.Fatalf("estimate %d: got %v, want %v", estimate, got, want)
+			}
+			if x.Len() != len(items) {
+				t.Fatalf("estimate %d: the index counts %d values, want %d", estimate, x.Len(), len(items))
 			}
 		}
 	}

@@ -24,6 +24,7 @@ func TestCountsFollowTheLeases(t *testing.T) {
 		return prefixtree.InMount
 	}
 	known := func(namespace string) bool { return namespace == "" }
+
 	for seed := range uint64(20) {
 		chance := rand.New(rand.NewPCG(seed, 1))
 		tree, leases := prefixtree.New(), map[string]*counted{}
@@ -47,18 +48,27 @@ func TestCountsFollowTheLeases(t *testing.T) {
 				tree.Remove(c.node, c.lease)
 				delete(leases, id)
 			}
+
 			if step%100 == 0 {
 				got := tree.Stats(prefixtree.Query{Limit: 10}).Tally.Total()
-				if err := tree.Check(known); err != nil || got != len(leases) {
-					t.Fatalf("seed %d, step %d: %d leases are counted, want %d; %v", seed, step, got, len(leases), err)
+				if err := tree.Check(known); err != nil {
+					t.Fatalf("seed %d, step %d: %v", seed, step, err)
+				}
+				if got != len(leases) {
+					t.Fatalf("seed %d, step %d: %d leases are counted, want %d", seed, step, got, len(leases))
 				}
 			}
 		}
+
 		for _, c := range leases {
 			tree.Remove(c.node, c.lease)
 		}
-		if got := tree.Stats(prefixtree.Query{Limit: 10}); got.Tally.Total() != 0 || len(got.Children) != 0 {
-			t.Errorf("seed %d: all are gone, and %+v is counted", seed, got)
+		got := tree.Stats(prefixtree.Query{Limit: 10})
+		if got.Tally.Total() != 0 {
+			t.Errorf("seed %d: all are gone, and %d are counted", seed, got.Tally.Total())
+		}
+		if len(got.Children) != 0 {
+			t.Errorf("seed %d: all are gone, and the children %+v are listed", seed, got.Children)
 		}
 	}
 }
