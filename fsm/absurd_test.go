@@ -42,6 +42,7 @@ func (a absurd) name() string { return a.names[a.IntN(len(a.names))] }
 
 func (a absurd) value(f protoreflect.FieldDescriptor) protoreflect.Value {
 	small := []int64{0, 1, 2, 5, 30, -1, 60e9, 3600e9, math.MaxInt64, math.MinInt64, int64(start), -int64(start)}[a.IntN(12)]
+
 	switch f.Kind() {
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(a.IntN(2) == 0)
@@ -63,5 +64,6 @@ func (a absurd) value(f protoreflect.FieldDescriptor) protoreflect.Value {
 		}
 		return protoreflect.ValueOfUint64(uint64(a.IntN(100)))
 	}
+
 	panic(f.Kind())
 }

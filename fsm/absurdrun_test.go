@@ -29,6 +29,7 @@ func TestS19_AbsurdCommands(t *testing.T) {
 		"ns3", "ns4", "ns9", "apps/", "apps/sub/", "apps/sub/new/", "auth/login/", "m-ns4", "m-login", "m-token-ns3", "t5", "t6",
 		"sys/wrapping/wrap", "auth/login/x/hnew1", "long", "swap/new"}
 	snapshot := snapshotOf(t, base.s)
+
 	for seed := range uint64(rounds) {
 		a := absurd{rand.New(rand.NewPCG(seed, 2)), names}
 		s := fsm.New()
@@ -37,6 +38,7 @@ func TestS19_AbsurdCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		var said []string
 		for step := range steps {
 			numbers := fsm.CommandNumbers()
@@ -45,6 +47,7 @@ func TestS19_AbsurdCommands(t *testing.T) {
 			if l, ok := cmd.(*command.Lineage); ok {
 				s.Read(func(v *fsm.View) { l.Restore = v.Lineage() }) // another lineage would stop the node
 			}
+
 			said = append(said, fmt.Sprintf("%T{%v}", cmd, cmd))
 			w := &world{t: t, s: s, now: anyTime(a), index: s.Applied()}
 			func() {
@@ -55,6 +58,7 @@ func TestS19_AbsurdCommands(t *testing.T) {
 				}()
 				w.do(cmd)
 			}()
+
 			if step != steps-1 && (uint64(step)+seed)%5 != 0 { // the check takes much longer than a command
 				continue
 			}
@@ -62,6 +66,7 @@ func TestS19_AbsurdCommands(t *testing.T) {
 				t.Fatalf("seed %d step %d: %q: %v", seed, step, said[max(0, step-4):], err)
 			}
 		}
+
 		restored := fsm.New()
 		if err := restored.Restore(bytes.NewReader(snapshotOf(t, s))); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

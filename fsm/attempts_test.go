@@ -21,12 +21,14 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 		w.target(id, rootHash, time.Hour)
 	}
 	w.target("db/creds/lives", rootHash, time.Minute)
+
 	w.must(&command.Revoke{Ids: names})
 	c := w.must(&command.Claim{Epoch: 1, Ids: names[:5], Timeout: int64(time.Hour)})[0].Seq
 	for i, id := range names[:4] { // 0 and 1 after 20 s, 2 and 3 after 10 s; 4 times out after an hour; 5 is due
 		w.must(&command.Fail{Id: id, Claim: c, RetryAfter: int64(20*time.Second) - int64(i/2)*int64(10*time.Second)})
 	}
 	w.must(&command.Revoke{Ids: names[3:4], Force: true})
+
 	list := func(from lease.Time, after string) string {
 		var got []string
 		w.s.Read(func(v *fsm.View) {
@@ -37,6 +39,7 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 		})
 		return strings.Join(got, " ")
 	}
+
 	for _, q := range []struct {
 		from  lease.Time
 		after string
@@ -52,8 +55,10 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 			t.Errorf("behind %s at %s: got %q, want %q", q.after, since(q.from), got, q.want)
 		}
 	}
+
 	w.advance(time.Minute)
 	w.must(&command.Tick{})
+
 	var latest, forced, ended []string
 	w.s.Read(func(v *fsm.View) {
 		into := func(list *[]string) func(*lease.Lease) bool {
@@ -69,12 +74,17 @@ func TestAttemptsAreListedInOrder(t *testing.T) {
 			t.Errorf("mounts %q", got)
 		}
 	})
+
 	if want := []string{names[1], names[0], names[2]}; !slices.Equal(latest, want) {
 		t.Errorf("the latest: got %q, want %q", latest, want)
 	}
-	if !slices.Equal(forced, names[3:4]) || !slices.Equal(ended, []string{"db/creds/lives"}) {
-		t.Errorf("by force %q, ended %q", forced, ended)
+	if !slices.Equal(forced, names[3:4]) {
+		t.Errorf("by force: got %q, want %q", forced, names[3:4])
 	}
+	if !slices.Equal(ended, []string{"db/creds/lives"}) {
+		t.Errorf("ended: got %q, want only db/creds/lives", ended)
+	}
+
 	w.check()
 }
 
@@ -91,21 +101,27 @@ func TestWhatIsAskedForIsBounded(t *testing.T) {
 			w.must(&command.Reserve{Grant: g, ExternalName: "x", Deadline: int64(time.Hour)}, &command.Revoke{Ids: []string{g.Id}})
 		}
 	}
+
 	all := 0
 	for e, asked := range w.s.TakeRequestedRetries() {
-		if len(asked) > 64 || asked[0] != e.MountID+"/creds/0" {
-			t.Errorf("%s: %d asked for, the first %s; want at most 64, and the oldest", e.MountID, len(asked), asked[0])
+		if len(asked) > 64 {
+			t.Errorf("%s: %d asked for, want at most 64", e.MountID, len(asked))
+		}
+		if asked[0] != e.MountID+"/creds/0" {
+			t.Errorf("%s: the first asked for is %s, want the oldest", e.MountID, asked[0])
 		}
 		all += len(asked)
 	}
 	if all != 1024 {
 		t.Errorf("%d asked for in all, want 1024", all)
 	}
+
 	if again := w.s.TakeRequestedRetries(); len(again) != 0 {
 		t.Errorf("taken twice: %v", again)
 	}
+
 	if many := w.one(&command.RetryRevocations{Ids: make([]string, fsm.MaxRetry+1)}); many.Err == nil || many.Err.Code != lease.Invalid {
-		t.Errorf("more than %d named: %v", fsm.MaxRetry, many.Err)
+		t.Errorf("more than %d named: got %v, want it refused as invalid", fsm.MaxRetry, many.Err)
 	}
 }
 
@@ -121,21 +137,25 @@ func TestAFrozenMountCausesNoWakeUp(t *testing.T) {
 			return false
 		}
 	}
+
 	w.target("db/creds/1", rootHash, time.Hour)
 	w.target("db/creds/2", rootHash, time.Hour)
 	w.must(&command.Revoke{Ids: []string{"db/creds/1"}})
 	if !roused() {
 		t.Error("a revoked lease causes no wake-up")
 	}
+
 	w.must(&command.FreezeMount{Id: targetMnt})
 	w.must(&command.Revoke{Ids: []string{"db/creds/2"}})
 	if roused() {
 		t.Error("a revoked lease of a frozen mount causes a wake-up")
 	}
+
 	w.must(&command.ThawMount{Id: targetMnt})
 	if !roused() {
 		t.Error("the thaw causes no wake-up")
 	}
+
 	w.must(&command.ThawMount{Id: targetMnt})
 	if roused() {
 		t.Error("a thaw of what is not frozen causes a wake-up")

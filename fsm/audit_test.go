@@ -28,6 +28,7 @@ func auditPaths(s *fsm.State) (paths []string) {
 func TestAuditDevices(t *testing.T) {
 	w := newWorld(t)
 	w.must(auditDevice("a1", "file/"), auditDevice("a1", "file/"), auditDevice("a2", "team/x/"))
+
 	for _, c := range []struct {
 		cmd  *command.PutAudit
 		want string
@@ -42,11 +43,13 @@ func TestAuditDevices(t *testing.T) {
 			t.Errorf("%v: %v, want %q", c.cmd, err, c.want)
 		}
 	}
+
 	changes := w.s.AuditChanges()
 	w.must(&command.DeleteAudit{Path: "none/"}, auditDevice("a1", "file/"))
 	if w.s.AuditChanges() != changes {
 		t.Error("what changed nothing counts as a change")
 	}
+
 	w.must(&command.DeleteAudit{Path: "file/"})
 	if w.s.AuditChanges() == changes {
 		t.Error("a change does not count")
@@ -54,6 +57,7 @@ func TestAuditDevices(t *testing.T) {
 	if got := fmt.Sprint(auditPaths(w.s)); got != "[team/x/=a2]" {
 		t.Errorf("left are %s", got)
 	}
+
 	n := 1
 	for ; n < 100 && w.do(auditDevice("x"+strconv.Itoa(n), "x"+strconv.Itoa(n)+"/"))[0].Err == nil; n++ {
 	}

@@ -87,14 +87,19 @@ func benchApply(b *testing.B, w *world, make func(i int) fsm.Command) {
 		}
 		entries = append(entries, entry(b, w.now, cmds...))
 	}
+
 	b.ResetTimer()
 	begin := processorTime()
 	defer func() { b.ReportMetric(float64(processorTime()-begin)/float64(b.N), "cpu-ns/op") }()
+
 	for _, e := range entries {
 		w.index++
 		res, err := w.s.Apply(w.index, e)
-		if err != nil || res[0].Err != nil {
-			b.Fatal(err, res[0].Err)
+		if err != nil {
+			b.Fatalf("entry %d: %v", w.index, err)
+		}
+		if res[0].Err != nil {
+			b.Fatalf("the first command of entry %d: %v", w.index, res[0].Err)
 		}
 	}
 }
@@ -149,15 +154,21 @@ func BenchmarkSweep(b *testing.B) {
 		}
 		w.must(cmds...)
 	}
+
 	job := w.must(openPrefix("locks"))[0].Job.ID
 	step := entry(b, w.now, &command.Sweep{Epoch: 1, Job: job, Limit: fsm.MaxSweep})
+
 	b.ResetTimer()
 	for range b.N {
 		w.index++
-		if res, err := w.s.Apply(w.index, step); err != nil || res[0].Count != fsm.MaxSweep {
-			b.Fatal(err, res)
+		switch res, err := w.s.Apply(w.index, step); {
+		case err != nil:
+			b.Fatalf("sweep: %v", err)
+		case res[0].Count != fsm.MaxSweep:
+			b.Fatalf("sweep: got %v, want a count of %d", res, fsm.MaxSweep)
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/lease")
 }
 
@@ -177,10 +188,12 @@ func BenchmarkEndOfAJob(b *testing.B) {
 				if open > 0 { // and one job that covers all of them
 					w.sweep(w.must(openPrefix("db"))[0].Job.ID, fsm.MaxSweep)
 				}
+
 				for i := range b.N {
 					w.token(fmt.Sprint("parent", i), rootHash, time.Hour)
 					w.token(fmt.Sprint("child", i), fmt.Sprint("parent", i), time.Hour)
 				}
+
 				b.ResetTimer()
 				for i := range b.N {
 					w.sweep(w.must(&command.RevokeToken{Hash: fmt.Sprint("parent", i), Cause: "token-revoked"})[0].Job.ID, 10)
@@ -197,8 +210,11 @@ func BenchmarkLookupAmongAMillion(b *testing.B) {
 		for i := 0; pb.Next(); i++ {
 			id := benchID(i * 7919 % million)
 			w.s.Read(func(v *fsm.View) {
-				if l := v.Lease(id); l == nil || v.EffectiveStatus(l, w.now) != lease.Active {
-					b.Error(id, l)
+				switch l := v.Lease(id); {
+				case l == nil:
+					b.Errorf("%s is not found", id)
+				case v.EffectiveStatus(l, w.now) != lease.Active:
+					b.Errorf("%s is not active: %v", id, l)
 				}
 			})
 		}

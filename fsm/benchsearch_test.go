@@ -33,6 +33,7 @@ func BenchmarkSearch(b *testing.B) {
 			b.Run(owners.name+"/"+search.name, func(b *testing.B) {
 				w := owners.world(b)
 				calls, found := 0, 0
+
 				b.ResetTimer()
 				for range b.N {
 					s := search.Search
@@ -47,17 +48,22 @@ func BenchmarkSearch(b *testing.B) {
 						calls++
 					}
 				}
+
 				b.ReportMetric(float64(found)/float64(b.N), "leases/op")
 				b.ReportMetric(float64(calls)/float64(b.N), "calls/op")
 			})
 		}
+
 		b.Run(owners.name+"/counts", func(b *testing.B) {
 			w := owners.world(b)
 			b.ResetTimer()
 			for range b.N {
 				w.s.Read(func(v *fsm.View) {
-					if largest, all := v.LargestNames("", 100); len(largest) != 100 || all < owners.names {
-						b.Fatalf("%d of %d names", len(largest), all)
+					switch largest, all := v.LargestNames("", 100); {
+					case len(largest) != 100:
+						b.Fatalf("%d largest names, want 100", len(largest))
+					case all < owners.names:
+						b.Fatalf("%d names in all, want at least %d", all, owners.names)
 					}
 				})
 			}

@@ -20,11 +20,17 @@ func TestS25_AStepTakesEffectOnlyInItsTerm(t *testing.T) {
 	defer call.Stop()
 
 	w.must(renew(7, 5, 1), renew(8, 5, 2))
-	if early := w.do(renew(7, 6, 3))[0]; early.Err == nil || term.Err() != nil {
-		t.Errorf("a step of the next term: got %v, and the term has ended with %v", early.Err, term.Err())
+	switch early := w.do(renew(7, 6, 3))[0]; {
+	case early.Err == nil:
+		t.Error("a step of the next term was accepted")
+	case term.Err() != nil:
+		t.Errorf("after a step of the next term, the term has ended with %v", term.Err())
 	}
-	if late := w.do(&command.Epoch{Term: 6}, renew(7, 5, 4))[1]; late.Err == nil || term.Err() == nil {
-		t.Errorf("a step of the last term: got %v, and the term has ended with %v", late.Err, term.Err())
+	switch late := w.do(&command.Epoch{Term: 6}, renew(7, 5, 4))[1]; {
+	case late.Err == nil:
+		t.Error("a step of the last term was accepted")
+	case term.Err() == nil:
+		t.Error("the term has not ended with the epoch of the next one")
 	}
 
 	progress, known := call.Progress()
@@ -32,12 +38,18 @@ func TestS25_AStepTakesEffectOnlyInItsTerm(t *testing.T) {
 	if err == nil {
 		progress, err = fsm.DecodeProgress(encoded)
 	}
-	if err != nil || !known {
-		t.Fatalf("got %v, known: %v", err, known)
+	if err != nil {
+		t.Fatalf("encoding and decoding the progress: %v", err)
+	}
+	if !known {
+		t.Fatal("the progress of the call is not known")
 	}
 	for item := range uint32(5) {
-		if done := progress.Of(item).Done; (done != nil) != (item == 1) || (done != nil && (done.Lease.ID != id || done.Lease.Generation != 1)) {
-			t.Errorf("item %d has the result %+v", item, done)
+		switch done := progress.Of(item).Done; {
+		case (done != nil) != (item == 1):
+			t.Errorf("item %d has the result %+v, want one for item 1 only", item, done)
+		case done != nil && (done.Lease.ID != id || done.Lease.Generation != 1):
+			t.Errorf("item %d has the lease %s in generation %d, want %s in generation 1", item, done.Lease.ID, done.Lease.Generation, id)
 		}
 	}
 }
@@ -57,6 +69,7 @@ func TestARenamedIntentLeavesItsNameAndKeepsItsPlace(t *testing.T) {
 		}
 		w.must(&command.Finish{Id: id, Claim: claimed.Seq})
 	}
+
 	const id, left = "db/creds/app/1", "db/creds/app/left"
 	first := ask(id).Lease
 	resumed := w.must(&command.Resume{Id: id, Timeout: int64(time.Second), ExternalName: "second", LeftoverId: left})[0].Lease
@@ -64,8 +77,15 @@ func TestARenamedIntentLeavesItsNameAndKeepsItsPlace(t *testing.T) {
 	if late := w.one(&command.Complete{Id: id, Fence: uint64(first.Fence)}); late.Err == nil {
 		t.Error("the first creator has completed the lease too")
 	}
-	if w.lease(id).ExternalName() != "second" || w.lease(left).ExternalName() != "first" || ask("db/creds/app/2").Err == nil {
-		t.Fatalf("got %+v and %+v, or a second holder", w.lease(id), w.lease(left))
+
+	if w.lease(id).ExternalName() != "second" {
+		t.Fatalf("the external name of the lease = %q, want second", w.lease(id).ExternalName())
+	}
+	if w.lease(left).ExternalName() != "first" {
+		t.Fatalf("the external name of the leftover = %q, want first", w.lease(left).ExternalName())
+	}
+	if ask("db/creds/app/2").Err == nil {
+		t.Fatal("a second holder was accepted")
 	}
 
 	destroy(left)

@@ -25,27 +25,32 @@ func TestS22_DamagedSnapshotsAreRefused(t *testing.T) {
 			t.Fatalf("%s: accepted", what)
 		}
 	}
+
 	stride := testsize.Pick(13, 1)
 	for n := 0; n < len(data); n += stride {
 		refuse(fmt.Sprintf("cut to %d of %d bytes", n, len(data)), data[:n])
 	}
+
 	for at := 0; at < len(data); at += stride {
 		damaged := bytes.Clone(data)
 		damaged[at] ^= 1 << chance.IntN(8)
 		refuse(fmt.Sprintf("one bit of byte %d flipped", at), damaged)
 	}
+
 	for range testsize.Pick(200, 2000) {
 		damaged := bytes.Clone(data)
 		from := chance.IntN(len(data) - 40)
 		to := from + 1 + chance.IntN(30)
 		refuse(fmt.Sprintf("bytes %d to %d left out", from, to), append(damaged[:from], damaged[to:]...))
 	}
+
 	if err := s.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 	if after := describe(s); after != before {
 		t.Errorf("a refused restore changed the state:\n%s", lineDiff(after, before))
 	}
+
 	if err := s.Restore(bytes.NewReader(data)); err != nil {
 		t.Errorf("undamaged: %v", err)
 	}

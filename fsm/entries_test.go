@@ -58,8 +58,10 @@ func TestEntryLevelAgainstEveryKey(t *testing.T) {
 			}
 			w.must(&command.PutEntry{MountId: plainMount, Key: key, Value: []byte("x")}) // an entry of another mount
 		}
+
 		w.advance(time.Second)
 		w.do() // time passes, and nothing removes expired entries
+
 		w.s.Read(func(v *fsm.View) {
 			var got []string
 			v.Entries(targetMnt, "", func(key string) bool {
@@ -70,19 +72,24 @@ func TestEntryLevelAgainstEveryKey(t *testing.T) {
 			if !slices.Equal(got, living) {
 				t.Errorf("seed %d: entries %q, want %q", seed, got, living)
 			}
+
 			for _, prefix := range []string{"", "a/", "a/x/", "a//", "b/", "b/c/", "b/c/d/", "role/", "/", "none/"} {
 				for _, after := range append([]string{"", "a/", "b/", "x/", "zz", "/", "a/x"}, levelKeys...) {
 					for limit := range 8 {
 						got, more := v.EntryLevel(targetMnt, prefix, after, limit)
 						want, wantMore := naiveLevel(living, prefix, after, limit)
-						if !slices.Equal(got, want) || more != wantMore {
-							t.Fatalf("seed %d: level of %q below %q after %q, at most %d: %q and more: %v, want %q and %v",
-								seed, living, prefix, after, limit, got, more, want, wantMore)
+						if !slices.Equal(got, want) {
+							t.Fatalf("seed %d: level of %q below %q after %q, at most %d: got %q, want %q", seed, living, prefix, after, limit, got, want)
+						}
+						if more != wantMore {
+							t.Fatalf("seed %d: level of %q below %q after %q, at most %d: more = %v, want %v",
+								seed, living, prefix, after, limit, more, wantMore)
 						}
 					}
 				}
 			}
 		})
+
 		w.check()
 	}
 }
@@ -104,39 +111,49 @@ func TestAnEndedEntryIsGoneBeforeItIsRemoved(t *testing.T) {
 	swap := func(key, seen, value string) *lease.Error {
 		return w.one(&command.SwapEntry{MountId: targetMnt, Key: key, Seen: []byte(seen), Value: []byte(value)}).Err
 	}
+
 	put("short", "1", time.Minute)
 	put("other", "1", time.Minute)
 	put("ever", "1", math.MaxInt64)
+
 	w.advance(time.Minute - 1)
 	w.do()
 	if got, there := seen("short"); got != "1" || !there {
-		t.Errorf("a nanosecond before its end: %q, %v", got, there)
+		t.Errorf("a nanosecond before its end: got %q, %v, want 1, true", got, there)
 	}
+
 	w.advance(1)
 	w.do()
-	if got, there := seen("short"); got != "" || there || w.s.EntryCount() != 3 {
-		t.Errorf("at its end: %q, %v; %d are stored, want 3", got, there, w.s.EntryCount())
+	if got, there := seen("short"); got != "" || there {
+		t.Errorf("at its end: got %q, %v, want nothing", got, there)
+	}
+	if w.s.EntryCount() != 3 {
+		t.Errorf("at its end %d entries are stored, want 3", w.s.EntryCount())
 	}
 	if got, there := seen("ever"); got != "1" || !there {
-		t.Errorf("with a time to live that overflows: %q, %v", got, there)
+		t.Errorf("with a time to live that overflows: got %q, %v, want 1, true", got, there)
 	}
+
 	put("short", "2", time.Minute)
 	w.advance(time.Minute)
 	if err := swap("short", "2", "3"); err != lease.ErrChanged {
 		t.Errorf("a swap that saw it: %v, want %v", err, lease.ErrChanged)
 	}
+
 	put("short", "2", time.Minute)
 	w.advance(time.Minute)
 	if err := swap("short", "", "3"); err != nil {
 		t.Errorf("a swap that saw none: %v", err)
 	}
 	if got, there := seen("short"); got != "3" || !there {
-		t.Errorf("swapped in: %q, %v", got, there)
+		t.Errorf("swapped in: got %q, %v, want 3, true", got, there)
 	}
+
 	put("empty", "", 0)
 	if err := swap("empty", "", "1"); err != lease.ErrChanged {
 		t.Errorf("a swap that saw none where there is an empty one: %v, want %v", err, lease.ErrChanged)
 	}
+
 	w.check()
 }
 
@@ -149,6 +166,7 @@ func TestS17_ManyEntriesEndInSteps(t *testing.T) {
 		w.must(&command.PutEntry{MountId: otherMount, Key: fmt.Sprintf("short/%04d", i), Value: []byte("x"), Ttl: int64(time.Minute)})
 		w.must(&command.PutEntry{MountId: plainMount, Key: fmt.Sprintf("kept/%04d", i), Value: []byte("x")})
 	}
+
 	drained := func(what string) {
 		t.Helper()
 		w.s = restoredCopy(t, w.s)
@@ -166,9 +184,11 @@ func TestS17_ManyEntriesEndInSteps(t *testing.T) {
 			t.Errorf("%s: %d steps, want at least %d", what, steps, want)
 		}
 	}
+
 	job := w.must(&command.DisableMount{Id: plainMount})[0].Job
 	w.sweep(job.ID, 10)
 	w.check()
+
 	w.s = restoredCopy(t, w.s) // a node restored from a snapshot continues
 	w.check()
 	w.s.Read(func(v *fsm.View) {
@@ -176,19 +196,23 @@ func TestS17_ManyEntriesEndInSteps(t *testing.T) {
 			t.Error("the empty mount is still there")
 		}
 	})
+
 	if r := w.one(mountCommand(plainMount, "", "again/", "lease")); r.Err == nil {
 		t.Error("a mount took over what one with its UUID left behind")
 	}
+
 	for w.s.EntryCount() > many {
 		w.must(&command.Tick{})
 	}
+
 	w.advance(time.Minute)
 	w.do()
 	w.s.Read(func(v *fsm.View) {
 		if keys, more := v.EntryLevel(otherMount, "", "", 10); len(keys) > 0 || more {
-			t.Errorf("past their end %q are seen", keys)
+			t.Errorf("past their end %q are seen, and more: %v; want none", keys, more)
 		}
 	})
+
 	drained("expired")
 	w.must(mountCommand(plainMount, "", "again/", "lease"))
 }
@@ -198,15 +222,22 @@ func TestAMountThatIsEmptiedStoresAConnectionFromLevelTen(t *testing.T) {
 	stores := func(forConnection bool) bool {
 		return w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Value: []byte("x"), ForConnection: forConnection}).Err == nil
 	}
+
 	w.must(&command.SetFeatureLevel{Level: 9})
 	job := w.must(&command.DisableMount{Id: targetMnt})[0].Job.ID
 	if stores(true) {
 		t.Error("a connection was stored at level 9")
 	}
+
 	w.must(&command.SetFeatureLevel{Level: 10})
-	if other, connection := stores(false), stores(true); other || !connection {
-		t.Errorf("stored another value: %v, a connection: %v; want only the connection", other, connection)
+	other, connection := stores(false), stores(true)
+	if other {
+		t.Error("at level 10 a value that is not for a connection was stored")
 	}
+	if !connection {
+		t.Error("at level 10 a connection was not stored")
+	}
+
 	w.sweep(job, 10)
 	if stores(true) {
 		t.Error("a connection was stored for a mount that is gone")
@@ -226,8 +257,12 @@ func TestAMarkStandsForItsValueFromLevelFourteen(t *testing.T) {
 		t.Error("it was accepted at level 13")
 	}
 	w.must(&command.SetFeatureLevel{Level: 14})
-	if once, twice := swaps(), swaps(); !once || twice {
-		t.Errorf("it was accepted once: %t, and twice: %t", once, twice)
+	once, twice := swaps(), swaps()
+	if !once {
+		t.Error("it was refused at level 14")
+	}
+	if twice {
+		t.Error("it was accepted a second time")
 	}
 	w.check()
 }

@@ -15,8 +15,11 @@ func (w *world) alike(cmds ...fsm.Command) fsm.Result {
 	w.t.Helper()
 	restored := &world{t: w.t, s: restoredCopy(w.t, w.s), now: w.now, index: w.index}
 	got, want := restored.do(cmds...)[0], w.do(cmds...)[0]
-	if describeResult(got) != describeResult(want) || hashOf(restored.s) != hashOf(w.s) {
-		w.t.Errorf("after %T the nodes differ:\nrestored: %s\nreplayed: %s", cmds[0], describeResult(got), describeResult(want))
+	if describeResult(got) != describeResult(want) {
+		w.t.Errorf("after %T the results differ:\nrestored: %s\nreplayed: %s", cmds[0], describeResult(got), describeResult(want))
+	}
+	if hashOf(restored.s) != hashOf(w.s) {
+		w.t.Errorf("after %T the restored node has the hash %s, the one that replayed %s", cmds[0], hashOf(restored.s), hashOf(w.s))
 	}
 	w.check()
 	return want
@@ -47,8 +50,10 @@ func TestS18_AtMostForgetsThePathsOfLeasesThatAreGone(t *testing.T) {
 			if r := w.one(revoke); r.Err == nil || r.Err.Code != lease.Limited {
 				t.Errorf("level 6: got %v, want the refusal of the released members that replayed the same log", r.Err)
 			}
-		} else if r := w.alike(revoke); r.Err != nil || w.alive("v2") {
+		} else if r := w.alike(revoke); r.Err != nil {
 			t.Errorf("level 7: got %v, want the token revoked", r.Err)
+		} else if w.alive("v2") {
+			t.Error("level 7: the token is alive, want it revoked")
 		}
 	}
 }
@@ -63,6 +68,7 @@ func TestAtMostAmongManyLeases(t *testing.T) {
 			login.Token.Role, login.Token.DisplayName = "ci", "Ann"
 			w.must(login)
 			w.issue("locks/a/ann", "ann", time.Hour)
+
 			r := w.alike(&command.RevokeFound{Criteria: &command.Criteria{Role: "ci"}, AtMost: 2})
 			if r.Err == nil || r.Err.Code != lease.Limited {
 				t.Errorf("a role alone: got %v, want that there are too many to look at", r.Err)
@@ -73,6 +79,7 @@ func TestAtMostAmongManyLeases(t *testing.T) {
 			if r := w.alike(&command.RevokeFound{Criteria: k, AtMost: 2}); r.Err != nil {
 				t.Errorf("at most two of two: %v", r.Err)
 			}
+
 			w.wantStatus("revoking", "locks/a/ann")
 			w.wantStatus("active", "locks/a/000")
 		})
@@ -97,7 +104,10 @@ func TestS18_ATidyJobSweepsAgainBesideANewerOne(t *testing.T) {
 	newer := w.must(&command.OpenTidy{})[0].Job.ID
 	for _, step := range []fsm.Command{&command.PaceJob{Job: older, Rate: 1}, &command.Sweep{Epoch: 1, Job: older, Limit: 100}} {
 		w.must(step)
-		if r := w.alike(&command.OpenTidy{}); !r.Repeated || r.Job.ID != newer {
+		switch r := w.alike(&command.OpenTidy{}); {
+		case !r.Repeated:
+			t.Errorf("after %T: the request does not count as repeated, want job %d again", step, newer)
+		case r.Job.ID != newer:
 			t.Errorf("after %T: got job %d, want %d again", step, r.Job.ID, newer)
 		}
 	}

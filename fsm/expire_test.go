@@ -25,13 +25,16 @@ func TestS2_ExpireIsConditional(t *testing.T) {
 			t.Errorf("%s: ending is %+v", what, w.lease(id).Ending)
 		}
 	}
+
 	w.advance(59 * time.Second)
 	expire("before its end", 1, 0, 0)
+
 	w.must(&command.Renew{Id: id, Increment: int64(10 * time.Second)})
 	w.advance(20 * time.Second)
 	if got := w.effectiveStatus(id); got != lease.Revoking.String() {
 		t.Fatalf("the renewed lease is %s, want it past its end", got)
 	}
+
 	expire("as it was before its renewal", 1, 0, 0)
 	expire("by an earlier leader", 0, 1, 0)
 	expire("as it is", 1, 1, 1)

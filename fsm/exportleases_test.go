@@ -26,26 +26,39 @@ func (c *core) checkLeases(fail *failures) {
 		if l.Status == lease.Irrevocable {
 			irrevocable = append(irrevocable, l)
 		}
-		if (l.Status >= lease.Revoking) != (l.Ending != nil) || (l.Kind == lease.Plain && l.Status != lease.Active) {
+
+		if (l.Status >= lease.Revoking) != (l.Ending != nil) {
 			fail.add("%s of kind %v is %s with ending %v", l.ID, l.Kind, l.Status, l.Ending)
 		}
-		if uint64(l.Fence) < l.Seq || l.Seq > c.seq || uint64(l.Fence) > c.seq {
-			fail.add("%s: seq %d, fence %d, state at %d", l.ID, l.Seq, l.Fence, c.seq)
+		if l.Kind == lease.Plain && l.Status != lease.Active {
+			fail.add("the plain lease %s is %s, want it active", l.ID, l.Status)
+		}
+		if uint64(l.Fence) < l.Seq {
+			fail.add("%s: fence %d, want at least its seq %d", l.ID, l.Fence, l.Seq)
+		}
+		if l.Seq > c.seq {
+			fail.add("%s: seq %d, want at most the state's %d", l.ID, l.Seq, c.seq)
+		}
+		if uint64(l.Fence) > c.seq {
+			fail.add("%s: fence %d, want at most the state's seq %d", l.ID, l.Fence, c.seq)
 		}
 		if path := c.leases.RolePath(l.MountID, l.Role); l.Role != "" && !lease.Within(l.ID, path) {
 			fail.add("%s is not below %q, the path of its role", l.ID, path)
 		}
 	}
+
 	slices.SortFunc(irrevocable, func(a, b *lease.Lease) int {
 		return cmp.Or(cmp.Compare(a.ExpireTime, b.ExpireTime), cmp.Compare(a.ID, b.ID))
 	})
 	if listed = slices.Collect(c.leases.Irrevocable); !slices.Equal(listed, irrevocable) {
 		fail.add("%d leases are listed as irrevocable, want %d in order", len(listed), len(irrevocable))
 	}
+
 	slices.Sort(claimed)
 	if !slices.Equal(c.leases.Claimed(), claimed) {
 		fail.add("claimed: got %v, want %v", c.leases.Claimed(), claimed)
 	}
+
 	*fail = append(*fail, c.leases.Check(c.mounts.Thawed, func(id string) bool {
 		_, ok := c.mounts.Namespace(id)
 		return ok
@@ -91,6 +104,7 @@ func (c *core) checkCounts(fail *failures) {
 			ends[max(l.ExpireTime.Add(time.Hour/2)/hour*hour, 1)]++
 		}
 	}
+
 	all.compare(fail, "the cluster", func(string) Tally { return c.leases.Counts() })
 	ofMount.compare(fail, "mount", c.leases.MountCounts)
 	ofEndpoint.compare(fail, "endpoint", c.leases.EndpointCounts)
@@ -104,11 +118,13 @@ func (c *core) checkCounts(fail *failures) {
 	}
 	ofOwner.compare(fail, "owner", c.leases.OwnerCounts)
 	ofRole.compare(fail, "role", func(key [2]string) Tally { return c.leases.RoleCounts(key[0], key[1]) })
+
 	for id, issued := range oldest {
 		if got := c.leases.OldestIssue(id); got != issued-issued%lease.Time(time.Minute) {
 			fail.add("the oldest lease of mount %s is of %s, want the minute of %s", id, got, issued)
 		}
 	}
+
 	got := map[lease.Time]int{}
 	c.leases.ExpiriesByHour(func(hour lease.Time, n int) { got[hour] = n })
 	if !maps.Equal(got, ends) {
@@ -138,8 +154,11 @@ func (c *core) checkOwners(fail *failures) {
 		for ; r != nil; r = r.NextSecret() {
 			got = append(got, r)
 		}
-		if count != len(got) || !slices.Equal(got, list) {
-			fail.add("owner %s: list of %d (count %d), want %d in order of seq", owner, len(got), count, len(list))
+		if count != len(got) {
+			fail.add("owner %s: the count is %d, but the list has %d leases", owner, count, len(got))
+		}
+		if !slices.Equal(got, list) {
+			fail.add("owner %s: list of %d, want %d in order of seq", owner, len(got), len(list))
 		}
 		if c.tokens.Get(owner) == nil {
 			fail.add("%s lives and its token is gone", list[0].Lease.ID)
@@ -173,15 +192,20 @@ func (c *core) checkPrincipals(fail *failures) {
 		logins.add([3]string{l.Namespace, p.Auth, p.Role}, l)
 		names.add([2]string{l.Namespace, p.DisplayName()}, l)
 	}
+
 	for p, want := range by {
 		c.checkSeries(fail, []*leases.Principal{p}, want)
 		found := slices.Collect(func(yield func(*leases.Principal) bool) {
 			c.leases.Principals(want[0].Lease.Namespace, p.DisplayName(), p.Login, yield)
 		})
-		if !slices.Contains(found, p) || p.Len() != len(want) {
-			fail.add("%q of %v is not found, or has %d leases instead of %d", p.DisplayName(), p.Login, p.Len(), len(want))
+		if !slices.Contains(found, p) {
+			fail.add("%q of %v is not found", p.DisplayName(), p.Login)
+		}
+		if p.Len() != len(want) {
+			fail.add("%q of %v has %d leases, want %d", p.DisplayName(), p.Login, p.Len(), len(want))
 		}
 	}
+
 	gotLogins, gotNames := tallies[[3]string]{}, tallies[[2]string]{}
 	c.leases.Logins(func(ns string, login lease.Login, n Tally) { gotLogins[[3]string{ns, login.Auth, login.Role}] = n })
 	for _, ns := range append(c.mounts.Namespaces(), &Namespace{}) {
@@ -195,8 +219,12 @@ func (c *core) checkPrincipals(fail *failures) {
 			}
 		}
 	}
-	if !maps.Equal(gotLogins, logins) || !maps.Equal(gotNames, names) {
-		fail.add("logins and names have %v and %v leases, want %v and %v", gotLogins, gotNames, logins, names)
+
+	if !maps.Equal(gotLogins, logins) {
+		fail.add("leases by login: got %v, want %v", gotLogins, logins)
+	}
+	if !maps.Equal(gotNames, names) {
+		fail.add("leases by name: got %v, want %v", gotNames, names)
 	}
 }
 
@@ -207,11 +235,18 @@ func (c *core) checkJobs(fail *failures) {
 	for _, j := range slices.Backward(slices.Collect(c.jobs.Descend)) {
 		if j.State == lease.JobFinished {
 			finished++
-			if j.Left() != 0 || j.Finished == 0 || len(j.Successors) > 0 {
-				fail.add("job %d is finished: %+v", j.ID, j)
+			if j.Left() != 0 {
+				fail.add("job %d is finished with %d leases left", j.ID, j.Left())
+			}
+			if j.Finished == 0 {
+				fail.add("job %d is finished, but has no time for that: %+v", j.ID, j)
+			}
+			if len(j.Successors) > 0 {
+				fail.add("job %d is finished, but waits for %v", j.ID, j.Successors)
 			}
 			continue
 		}
+
 		open = append(open, j)
 		if j.Paused {
 			paused = append(paused, j)
@@ -222,6 +257,7 @@ func (c *core) checkJobs(fail *failures) {
 				tidy = j.ID
 			}
 		}
+
 		key := [2]string{j.Selector.Namespace, j.Selector.Value}
 		if j.Selector.Kind == lease.SelectPrefix {
 			ofPrefix[key] = append(ofPrefix[key], j.ID)
@@ -232,12 +268,24 @@ func (c *core) checkJobs(fail *failures) {
 			}
 		}
 	}
+
 	_, _, kept := c.jobs.Counts()
-	if !slices.Equal(slices.Collect(c.jobs.Open), open) || !slices.Equal(slices.Collect(c.jobs.Sweeping), sweeping) ||
-		!slices.Equal(slices.Collect(c.jobs.Paused), paused) || kept != finished || kept > jobs.KeepFinishedJobs {
-		fail.add("%d open, %d sweeping, %d paused and %d finished jobs are listed otherwise",
-			len(open), len(sweeping), len(paused), finished)
+	if !slices.Equal(slices.Collect(c.jobs.Open), open) {
+		fail.add("the %d open jobs are listed otherwise", len(open))
 	}
+	if !slices.Equal(slices.Collect(c.jobs.Sweeping), sweeping) {
+		fail.add("the %d sweeping jobs are listed otherwise", len(sweeping))
+	}
+	if !slices.Equal(slices.Collect(c.jobs.Paused), paused) {
+		fail.add("the %d paused jobs are listed otherwise", len(paused))
+	}
+	if kept != finished {
+		fail.add("%d finished jobs are counted, want %d", kept, finished)
+	}
+	if kept > jobs.KeepFinishedJobs {
+		fail.add("%d finished jobs are kept, want at most %d", kept, jobs.KeepFinishedJobs)
+	}
+
 	if got := c.jobs.NewestTidy(); got != tidy {
 		fail.add("the newest tidy job is %d, want %d", got, tidy)
 	}
@@ -258,6 +306,7 @@ func (c *core) checkLeasesOfJobs(fail *failures) {
 			}
 		}
 	}
+
 	for j := range c.jobs.Descend {
 		failed, want := 0, []string(nil)
 		for _, l := range counted[j.ID] {
@@ -266,17 +315,24 @@ func (c *core) checkLeasesOfJobs(fail *failures) {
 				want = append(want, l.ID)
 			}
 		}
-		if j.Left() != len(counted[j.ID]) || j.Failed != failed {
-			fail.add("job %d: %d left and %d failed, want %d and %d", j.ID, j.Left(), j.Failed, len(counted[j.ID]), failed)
+		if j.Left() != len(counted[j.ID]) {
+			fail.add("job %d: %d left, want %d", j.ID, j.Left(), len(counted[j.ID]))
 		}
+		if j.Failed != failed {
+			fail.add("job %d: %d failed, want %d", j.ID, j.Failed, failed)
+		}
+
 		got := slices.Collect(func(yield func(string) bool) { c.jobs.EachUnmatched(j.ID, "", yield) })
 		slices.Sort(want)
-		if !slices.Equal(got, want) ||
-			c.jobs.HasSuspended(j.ID) != slices.ContainsFunc(counted[j.ID], jobs.IsSuspended) {
-			fail.add("job %d has the unmatched leases %v, want %v, or is wrong about suspended ones", j.ID, got, want)
+		if !slices.Equal(got, want) {
+			fail.add("job %d has the unmatched leases %v, want %v", j.ID, got, want)
+		}
+		if c.jobs.HasSuspended(j.ID) != slices.ContainsFunc(counted[j.ID], jobs.IsSuspended) {
+			fail.add("job %d: HasSuspended = %v, want the opposite", j.ID, c.jobs.HasSuspended(j.ID))
 		}
 		delete(counted, j.ID)
 	}
+
 	if len(counted) != 0 {
 		fail.add("leases are counted by jobs that are gone: %v", counted)
 	}

@@ -51,6 +51,7 @@ func describeFields(parts map[string]string, prefix string, of reflect.Value) {
 		if isLocal[name] {
 			continue
 		}
+
 		v = reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem() // readable, although it is private
 		if sized, ok := v.Interface().(interface{ Len() int }); ok {
 			v = reflect.ValueOf(sized.Len())
@@ -59,6 +60,7 @@ func describeFields(parts map[string]string, prefix string, of reflect.Value) {
 		} else if v.Kind() == reflect.Map || v.Kind() == reflect.Slice {
 			v = reflect.ValueOf(v.Len())
 		}
+
 		switch v = reflect.Indirect(v); {
 		case v.Kind() == reflect.Struct && v.Type().Name() == "Table":
 			describeFields(parts, name+"/", v)
@@ -104,8 +106,17 @@ func records[M proto.Message](f table.Frozen) (all []M) {
 func TestRecordTypesAreComplete(t *testing.T) {
 	taken := map[byte]bool{recTrailer: true}
 	for _, row := range New().core.recordTypes {
-		if taken[row.number] || row.freeze == nil || row.load == nil || (row.sealed == nil) != (row.reseal == nil) {
-			t.Errorf("record type %d has two rows, or lacks a column", row.number)
+		if taken[row.number] {
+			t.Errorf("record type %d has two rows", row.number)
+		}
+		if row.freeze == nil {
+			t.Errorf("record type %d lacks freeze", row.number)
+		}
+		if row.load == nil {
+			t.Errorf("record type %d lacks load", row.number)
+		}
+		if (row.sealed == nil) != (row.reseal == nil) {
+			t.Errorf("record type %d has only one of sealed and reseal", row.number)
 		}
 		taken[row.number] = true
 	}

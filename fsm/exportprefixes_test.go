@@ -39,6 +39,7 @@ func naiveStats(leases []counted, prefix string, now lease.Time) Stats {
 	prefix = strings.TrimSuffix(prefix, "/")
 	out := Stats{Expiring: make([]int, len(ExpirySpans)+1), Children: []ChildStats{}}
 	children := map[string]*ChildStats{}
+
 	first, _ := slices.BinarySearchFunc(leases, prefix, func(l counted, id string) int { return strings.Compare(l.ID, id) })
 	for _, l := range leases[first:] {
 		rest, begins := strings.CutPrefix(l.ID, prefix)
@@ -52,6 +53,7 @@ func naiveStats(leases []counted, prefix string, now lease.Time) Stats {
 		if !below && l.ID != prefix {
 			continue
 		}
+
 		l.addTo(&out.PathStats)
 		at := l.ExpireTime.Sub(second)
 		if l.ExpireTime != 0 && l.status == lease.Active {
@@ -61,6 +63,7 @@ func naiveStats(leases []counted, prefix string, now lease.Time) Stats {
 			}
 			out.Expiring[span]++
 		}
+
 		if name, _, more := strings.Cut(rest, "/"); below && more {
 			if children[name] == nil {
 				children[name] = &ChildStats{Key: name + "/"}
@@ -68,6 +71,7 @@ func naiveStats(leases []counted, prefix string, now lease.Time) Stats {
 			l.addTo(&children[name].PathStats)
 		}
 	}
+
 	for _, child := range children {
 		out.Children = append(out.Children, *child)
 	}
@@ -152,11 +156,13 @@ func (v *View) CheckStats() error {
 			}
 			return leases[now]
 		}
+
 		for i, n := range naiveStats(at(v.c.now), "", v.c.now).Expiring {
 			if i < len(ExpirySpans) && ExpirySpans[i] <= time.Hour {
 				within += n
 			}
 		}
+
 		compare := func(path string, now lease.Time, after string, limit int, all Stats) {
 			if got, want := v.Stats(ns.ID, path, now, after, limit), pageOf(all, after, limit); !equalStats(got, want) {
 				errs = append(errs, fmt.Errorf("stats of %q in %q after %q:\n got %+v\nwant %+v", path, ns.ID, after, got, want))
@@ -174,6 +180,7 @@ func (v *View) CheckStats() error {
 			}
 		}
 	}
+
 	if got := v.EndingWithin(v.c.now, time.Hour); got != within {
 		errs = append(errs, fmt.Errorf("%d leases end within an hour, want %d", got, within))
 	}

@@ -40,6 +40,7 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 		if t := c.tokens.Get(l.Owner); t != nil && ofLogins && role != "" && c.level >= feature.Names && l.Namespace != "" {
 			in = c.mounts.LoginNamespace(t) == q.Namespace
 		}
+
 		byStatus := l.Ending == nil
 		byTime := c.naiveStatus(l, now-now%lease.Time(time.Second)) <= lease.Active
 		m, _ := c.mounts.Get(l.MountID)
@@ -78,6 +79,7 @@ func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 			login = c.requester(c.leases.Get(t.LeaseID).Lease).Login
 		}
 	}
+
 	switch m := cmd.(type) {
 	case *command.Issue:
 		grant(m.Grant)
@@ -101,9 +103,11 @@ func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 	default:
 		return false
 	}
+
 	if _, ok := c.mounts.Namespace(l.Namespace); !ok {
 		return false
 	}
+
 	full := func(q *Quota) bool { return c.naiveUse(q, now) >= q.MaxLeases }
 	var rules []*Quota
 	holder := false
@@ -118,9 +122,11 @@ func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 		}
 		return true
 	})
+
 	if len(rules) == 0 {
 		return holder
 	}
+
 	specific := func(q *Quota) int {
 		n := len(q.Namespace) + 100*len(q.Path)
 		if ns, _ := c.mounts.Namespace(q.Namespace); ns != nil {

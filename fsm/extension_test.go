@@ -22,6 +22,7 @@ func TestAnExtensionAfterARecoveryMakesUpForLostRenewals(t *testing.T) {
 		w.must(&command.Renew{Id: "db/longer", Increment: int64(2 * time.Hour)},
 			&command.Renew{Id: "db/capped", Limits: &command.RoleLimits{MaxTtl: int64(80 * time.Minute)}},
 			&command.Renew{Id: "db/final", Final: true})
+
 		w.advance(40 * time.Minute)
 		w.must(&command.Tick{})
 		w.s.HoldForRecovery("r1")
@@ -29,6 +30,7 @@ func TestAnExtensionAfterARecoveryMakesUpForLostRenewals(t *testing.T) {
 			w.advance(5 * time.Minute)
 			w.must(&command.ExtendLeases{Restore: "r1"})
 		}
+
 		w.s.Read(func(v *fsm.View) {
 			if _, ends := v.EndsAtRelease(v.Lease("db/ended"), w.now); !ends {
 				t.Errorf("level %d: a lease that had ended before the outage is back", level)

@@ -18,9 +18,13 @@ func TestT30_EveryCommandHasItsLevel(t *testing.T) {
 		LevelOf(&InCall{Command: commandTypes[0].new()}))
 	for i, row := range commandTypes {
 		number, level := row.number, LevelOf(row.new())
-		if byNumber[number] != &commandTypes[i] || byMessage[reflect.TypeOf(row.new())] != &commandTypes[i] {
-			t.Errorf("command %d (%T) has two rows", number, row.new())
+		if byNumber[number] != &commandTypes[i] {
+			t.Errorf("command %d (%T): its number has two rows", number, row.new())
 		}
+		if byMessage[reflect.TypeOf(row.new())] != &commandTypes[i] {
+			t.Errorf("command %d (%T): its message has two rows", number, row.new())
+		}
+
 		switch {
 		case number > lastOfLevelOne && level < 2:
 			t.Errorf("command %d (%T) is new and has the first level", number, row.new())
@@ -29,6 +33,7 @@ func TestT30_EveryCommandHasItsLevel(t *testing.T) {
 		}
 		highest = max(highest, level)
 	}
+
 	if highest != feature.Current {
 		t.Errorf("the build's feature level is %d, want %d, which is the highest that anything needs", feature.Current, highest)
 	}

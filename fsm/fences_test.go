@@ -19,20 +19,27 @@ func TestS14_FencesLeapOnceADay(t *testing.T) {
 		return w.must(&command.Claim{Epoch: 1, Ids: []string{id}, Timeout: int64(time.Minute)})[0].Seq
 	}
 	first, second := claim("db/creds/a/1"), claim("db/creds/b/1")
+
 	if res := w.do(&command.LeapFences{Id: "db/creds/a/1", Claim: first - 1})[0]; res.Err == nil {
 		t.Error("they leap for a claim that does not stand")
 	}
-	if res := w.must(&command.LeapFences{Id: "db/creds/a/1", Claim: first})[0]; res.Count != 1 || res.Seq < first+1<<40 {
-		t.Errorf("got %+v, want a leap", res)
+
+	switch res := w.must(&command.LeapFences{Id: "db/creds/a/1", Claim: first})[0]; {
+	case res.Count != 1:
+		t.Errorf("the count of leaps = %d, want 1", res.Count)
+	case res.Seq < first+1<<40:
+		t.Errorf("seq after the leap = %d, want at least %d", res.Seq, first+1<<40)
 	}
 	if res := w.must(&command.LeapFences{Id: "db/creds/b/1", Claim: second})[0]; res.Count != 0 {
 		t.Errorf("got %+v, want no second leap for what was claimed before the first", res)
 	}
+
 	w.must(&command.Fail{Id: "db/creds/a/1", Claim: first})
 	anew := claim("db/creds/a/1")
 	if res := w.do(&command.LeapFences{Id: "db/creds/a/1", Claim: anew})[0]; res.Err == nil {
 		t.Error("they leap again for a target that refuses everything")
 	}
+
 	w.advance(25 * time.Hour)
 	if res := w.must(&command.LeapFences{Id: "db/creds/a/1", Claim: anew})[0]; res.Count != 1 {
 		t.Errorf("a day later: got %+v, want a leap", res)

@@ -24,8 +24,11 @@ func TestASearchWaitsForLeasesThatHadEndedBefore(t *testing.T) {
 		w.sweep(w.must(openPrefix("db"))[0].Job.ID, 2)
 		job := w.revokeMountBySearch()
 		w.s.Read(func(v *fsm.View) {
-			if j := v.Job(job); j.Left() != want || (j.State == lease.JobFinished) != (want == 0) {
+			switch j := v.Job(job); {
+			case j.Left() != want:
 				t.Errorf("at level %d: got %+v, want %d leases left", level, j, want)
+			case (j.State == lease.JobFinished) != (want == 0):
+				t.Errorf("at level %d: the job is %v with %d leases left, want it finished only if none is", level, j.State, want)
 			}
 		})
 		w.check()

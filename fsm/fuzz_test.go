@@ -19,6 +19,7 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte{1, 0, 1, 0, 1, 1})                             // an empty Init
 	f.Add([]byte{1, 0, 3, 2, 1, 10, 1, 11, 1, 30})              // empty Issue, Reserve and CreateToken
 	f.Add([]byte{1, 0, 255, 255, 255, 255, 255, 255, 255, 127}) // very many commands
+
 	base := snapshotOf(f, goldenWorld(f).s)
 	f.Fuzz(func(t *testing.T, e []byte) {
 		var states [2]*fsm.State
@@ -28,6 +29,7 @@ func FuzzApply(f *testing.F) {
 			if err := states[i].Restore(bytes.NewReader(base)); err != nil {
 				t.Fatal(err)
 			}
+
 			index := states[i].Applied() + 1
 			results, err := states[i].Apply(index, e)
 			stopped[i] = err != nil
@@ -38,9 +40,14 @@ func FuzzApply(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		if a, b := describe(states[0]), describe(states[1]); a != b || stopped[0] != stopped[1] {
+
+		switch a, b := describe(states[0]), describe(states[1]); {
+		case a != b:
 			t.Fatalf("two nodes differ:\n%s", lineDiff(a, b))
+		case stopped[0] != stopped[1]:
+			t.Fatalf("one node stopped and the other did not: %v", stopped)
 		}
+
 		restored := fsm.New()
 		if err := restored.Restore(bytes.NewReader(snapshotOf(t, states[0]))); err != nil {
 			t.Fatal(err)

@@ -55,6 +55,7 @@ func TestS18_GoldenLog(t *testing.T) {
 	if *update {
 		writeGolden(t, goldenNext, levelFifteenWorld(t))
 	}
+
 	for _, dir := range goldenDirs {
 		s := fsm.New()
 		for i, e := range readLog(t, dir) {
@@ -65,6 +66,7 @@ func TestS18_GoldenLog(t *testing.T) {
 		if err := s.CheckInvariants(); err != nil {
 			t.Error(err)
 		}
+
 		golden(t, dir+"/state.sha256", []byte(hashOf(s)+"\n"))
 		var buf bytes.Buffer
 		if err := s.Snapshot().Write(&buf); err != nil {
@@ -191,6 +193,7 @@ func goldenWorld(t testing.TB) *world {
 		&command.PutEntry{MountId: targetMnt, Key: "role/x", Value: []byte("x")}, &command.DeleteEntry{MountId: targetMnt, Key: "role/x"},
 		&command.TuneMount{Id: targetMnt, Description: "the database", Options: map[string]string{"z": "1", "y": "2"},
 			Config: fsm.ConfigRecord(lease.MountConfig{MaxTTL: time.Hour, DefaultTTL: 30 * time.Minute, RevokeAttempts: 2})})
+
 	w.advance(time.Second)
 	w.token("t1", rootHash, time.Hour)
 	w.token("t2", "t1", time.Hour)
@@ -199,32 +202,39 @@ func goldenWorld(t testing.TB) *world {
 	limited := createToken("t4", rootHash, time.Hour)
 	limited.Token.NumUses, limited.Token.Meta = 3, []*command.Pair{{Key: "team", Value: "core"}}
 	w.must(limited, &command.UseToken{Hash: "t4"})
+
 	g := grant("locks/a/1", "t1", time.Minute)
 	g.Labels, g.Data = map[string]string{"b": "2", "a": "1"}, []byte("sealed")
 	g.Idempotency = &command.Idempotency{Key: []byte("key"), Body: []byte("body")}
 	w.must(&command.Issue{Grant: g})
+
 	for _, id := range []string{"gone", "irrevocable", "claimed", "active", "swept", "covered"} {
 		w.target("db/creds/"+id+"/1", "t3", 10*time.Minute)
 	}
 	w.must(reserve("db/creds/open/1", "t3", time.Hour), &command.Renew{Id: "db/creds/active/1", Increment: int64(time.Minute)},
 		&command.Revoke{Ids: []string{"db/creds/gone/1", "db/creds/irrevocable/1", "db/creds/claimed/1"}, Cause: "revoked"})
+
 	for range 2 {
 		w.advance(time.Minute)
 		c := w.must(&command.Claim{Epoch: 1, Ids: []string{"db/creds/irrevocable/1"}, Timeout: int64(time.Minute)})[0]
 		w.must(&command.Fail{Id: "db/creds/irrevocable/1", Claim: c.Seq, Error: "down", RetryAfter: int64(time.Second)})
 	}
+
 	c := w.must(&command.Claim{Epoch: 1, Ids: []string{"db/creds/gone/1", "db/creds/claimed/1"}, Timeout: int64(time.Minute)})[0]
 	w.must(&command.Finish{Id: "db/creds/gone/1", Claim: c.Seq}, &command.Tick{})
 	w.must(&command.Expire{Epoch: 1, Leases: []*command.Ref{{Id: "locks/a/1"}}})
+
 	swept := w.must(openPrefix("db/creds/swept"))[0].Job
 	w.sweep(swept.ID, 10)
 	w.must(openPrefix("db/creds/covered"), &command.RevokeToken{Hash: "t1", Cause: "token-revoked"},
 		&command.RevokeToken{Hash: "t3", Cause: "token-revoked", OrphanChildren: true}, &command.DisableMount{Id: otherMount})
 	w.issue("locks/b/1", rootHash, time.Hour)
+
 	goldenNamespaces(w)
 	goldenMounts(w)
 	goldenMembers(w)
 	goldenAudit(w)
+
 	w.must(&command.Lineage{}, &command.ReleaseHold{}, &command.ReleaseHold{Restore: "none"})
 	if err := w.restore(snapshotOf(t, w.s), "r1"); err != nil {
 		t.Fatal(err)
@@ -243,6 +253,7 @@ func goldenNamespaces(w *world) {
 		&command.PutPolicy{Namespace: "ns4", Name: "p", Text: "x"}, &command.PutPolicy{Namespace: "ns5", Name: "p", Text: "x"},
 		&command.PutEntry{MountId: "m-ns4", Key: "config", Value: []byte("sealed")},
 		&command.PutEntry{MountId: "m-ns5", Key: "config", Value: []byte("sealed")})
+
 	login := loginToken("t5", "ns3", "m-login", "auth/login/x", time.Hour)
 	login.MaxTtl, login.Token.BoundCidrs = int64(time.Minute), []string{"10.0.0.0/8", "::1/128"}
 	w.must(login, wrapToken("t6", "ns3", time.Hour, "wrapped"), wrapToken("t7", "", time.Hour, "opened"), &command.UseToken{Hash: "t7"})
@@ -251,16 +262,19 @@ func goldenNamespaces(w *world) {
 		g.Namespace, g.MountId = ns, "m-"+ns
 		w.must(&command.Reserve{Grant: g, ExternalName: "x", Deadline: int64(time.Minute)}, &command.Activate{Id: g.Id})
 	}
+
 	gone := w.must(&command.CloseNamespace{Id: "ns5"})[0].Job
 	w.sweep(gone.ID, 10)
 	c := w.must(&command.Claim{Epoch: 1, Ids: []string{"db/creds/x/1.ns5"}, Timeout: int64(time.Minute)})[0]
 	w.must(&command.Finish{Id: "db/creds/x/1.ns5", Claim: c.Seq})
 	w.must(&command.CloseNamespace{Id: "ns4", Parent: "ns3"}, &command.CloseNamespace{Id: "none"})
+
 	w.must(&command.PutEntry{MountId: targetMnt, Key: "short", Value: []byte("x"), Ttl: int64(time.Second)},
 		&command.PutEntry{MountId: targetMnt, Key: "long", Value: []byte("x"), Ttl: int64(time.Hour)},
 		&command.SwapEntry{MountId: targetMnt, Key: "swap/new", Value: []byte("1"), Ttl: int64(time.Hour)},
 		&command.SwapEntry{MountId: targetMnt, Key: "swap/new", Seen: []byte("1"), Value: []byte("2")},
 		&command.SwapEntry{MountId: targetMnt, Key: "config/main", Seen: []byte{0, 1, 2}})
+
 	tidied := w.must(&command.OpenTidy{})[0].Job
 	w.sweep(tidied.ID, 100)
 	w.advance(time.Second)
@@ -275,13 +289,16 @@ func goldenMounts(w *world) {
 		g.MountId = "m-" + id
 		w.must(&command.Reserve{Grant: g, ExternalName: "x", Deadline: int64(time.Minute)}, &command.Activate{Id: g.Id})
 	}
+
 	w.must(&command.PutEntry{MountId: "m-moved", Key: "config", Value: []byte("sealed")})
 	moved := w.must(&command.MoveMount{Id: "m-moved", Path: "there/"})[0].Job
 	w.sweep(moved.ID, 10)
 	c := w.must(&command.Claim{Epoch: 1, Ids: []string{"moved/creds/1"}, Timeout: int64(time.Minute)})[0]
 	w.must(&command.Finish{Id: "moved/creds/1", Claim: c.Seq})
+
 	moving := w.must(&command.MoveMount{Id: "m-moving", Path: "elsewhere/"})[0].Job
 	w.sweep(moving.ID, 10)
+
 	w.must(&command.FreezeMount{Id: "m-frozen", Reason: "a backup is restored", Duration: int64(time.Hour)},
 		&command.Revoke{Ids: []string{"frozen/creds/1"}, Cause: "revoked"},
 		&command.FreezeMount{Id: otherMount}, &command.FreezeMount{Id: plainMount}, &command.ThawMount{Id: plainMount},

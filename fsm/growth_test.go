@@ -28,6 +28,7 @@ func (l *steadyLoad) step() {
 	parent, child := name("parent%d"), name("child%d")
 	l.token(parent, "", 30*time.Minute)
 	l.token(child, parent, 30*time.Minute)
+
 	for i := range 5 {
 		l.issue(name("locks/a/%d-")+fmt.Sprint(i), child, 7*time.Minute)
 	}
@@ -35,8 +36,10 @@ func (l *steadyLoad) step() {
 	g := grant(name("slots/keyed/%d"), parent, 5*time.Minute)
 	g.Idempotency = &command.Idempotency{Key: []byte(name("key%d")), Body: []byte("b")}
 	l.must(&command.Issue{Grant: g})
+
 	l.target(name("db/creds/%d"), child, 5*time.Minute)
 	l.must(reserve(name("db/never/%d"), child, 5*time.Minute)) // the leader dies before it activates the lease
+
 	switch l.minute % 4 {
 	case 1:
 		l.sweep(l.must(openPrefix("locks/a/"))[0].Job.ID, 64)
@@ -45,6 +48,7 @@ func (l *steadyLoad) step() {
 	case 3:
 		l.must(&command.RevokeToken{Hash: parent})
 	}
+
 	l.advance(time.Minute)
 	l.minute++
 	l.clear()
@@ -65,10 +69,12 @@ func (l *steadyLoad) clear() {
 			jobs = append(jobs, j.ID)
 		}
 	})
+
 	l.must(&command.Expire{Epoch: 1, Leases: ended})
 	for _, j := range jobs {
 		l.sweep(j, 64)
 	}
+
 	var due []string
 	l.s.Read(func(v *fsm.View) {
 		for _, m := range v.AttemptMounts(l.now) {
@@ -81,6 +87,7 @@ func (l *steadyLoad) clear() {
 	if len(due) == 0 {
 		return
 	}
+
 	claimed := l.must(&command.Claim{Epoch: 1, Ids: due, Timeout: int64(time.Minute)})[0]
 	for _, id := range due {
 		l.must(&command.Finish{Id: id, Claim: claimed.Seq})
@@ -115,10 +122,12 @@ func TestL15_TheStateDoesNotGrow(t *testing.T) {
 		l.log = nil
 	}
 	settled := l.size()
+
 	for range 36 * 60 {
 		l.step()
 		l.log = nil
 	}
+
 	l.check() // also checks that no derived state is left over
 	if grown := l.size(); grown > settled+settled/50 {
 		t.Errorf("after 36 hours a snapshot has %d bytes, after 72 hours %d: want it as large", settled, grown)
@@ -128,15 +137,21 @@ func TestL15_TheStateDoesNotGrow(t *testing.T) {
 			t.Errorf("%d leases are left, want those of the last half hour", got)
 		}
 	})
+
 	for range 24 * 60 { // no more load
 		l.advance(time.Minute)
 		l.must(&command.Tick{})
 		l.clear()
 		l.log = nil
 	}
+
 	l.s.Read(func(v *fsm.View) {
-		if leases, tokens := v.Counts().Total(), v.TokenCount(); leases > 1 || tokens > 1 {
-			t.Errorf("%d leases and %d tokens are left, want the root token alone", leases, tokens)
+		leases, tokens := v.Counts().Total(), v.TokenCount()
+		if leases > 1 {
+			t.Errorf("%d leases are left, want that of the root token alone", leases)
+		}
+		if tokens > 1 {
+			t.Errorf("%d tokens are left, want the root token alone", tokens)
 		}
 	})
 	if idle := l.size(); idle > settled*2/3 { // most of it are the last thousand jobs

@@ -20,6 +20,7 @@ func TestLeasesAreCountedByTheirTimes(t *testing.T) {
 		l := v.Lease("locks/a")
 		mount, first = l.MountID, l.IssueTime/lease.Time(time.Minute)*lease.Time(time.Minute)
 	})
+
 	w.advance(5 * time.Minute)
 	w.issue("locks/b", "root", 2*time.Hour)
 	look := func() (oldest lease.Time, ends int) {
@@ -34,14 +35,23 @@ func TestLeasesAreCountedByTheirTimes(t *testing.T) {
 		})
 		return oldest, ends
 	}
-	if oldest, ends := look(); oldest != first || ends < 2 {
-		t.Errorf("two leases: the oldest is of %v and %d end, want %v and 2 at least", oldest, ends, first)
+
+	switch oldest, ends := look(); {
+	case oldest != first:
+		t.Errorf("two leases: the oldest is of %v, want %v", oldest, first)
+	case ends < 2:
+		t.Errorf("two leases: %d end, want at least 2", ends)
 	}
+
 	_, before := look()
 	w.must(&command.Revoke{Ids: []string{"locks/a"}})
-	if oldest, ends := look(); oldest <= first || ends != before-1 {
-		t.Errorf("one is revoked: the oldest is of %v and %d end, want later than %v and %d", oldest, ends, first, before-1)
+	switch oldest, ends := look(); {
+	case oldest <= first:
+		t.Errorf("one is revoked: the oldest is of %v, want later than %v", oldest, first)
+	case ends != before-1:
+		t.Errorf("one is revoked: %d end, want %d", ends, before-1)
 	}
+
 	w.must(&command.Revoke{Ids: []string{"locks/b"}})
 	if oldest, _ := look(); oldest != 0 {
 		t.Errorf("none is left, and the oldest is of %v", oldest)

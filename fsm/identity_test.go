@@ -18,6 +18,7 @@ func TestIdentityIsForGood(t *testing.T) {
 		w.s.Read(func(v *fsm.View) { id = v.Identity() })
 		return id
 	}
+
 	w.must(&command.Identify{ClusterId: "c1"}, &command.Identify{ClusterId: "c1", RecoveryId: "r1"})
 	for _, other := range []string{"c2", ""} {
 		if r := w.do(&command.Identify{ClusterId: other, RecoveryId: "r2"})[0]; r.Err == nil {
@@ -28,6 +29,7 @@ func TestIdentityIsForGood(t *testing.T) {
 	if got := identity(); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+
 	if err := w.restore(snapshot, "restore"); err != nil {
 		t.Fatal(err)
 	}

@@ -74,13 +74,30 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 		"revoked db/b expired", "revoking auth/token/create/happ token-revoked", "revoked locks/a token-revoked",
 		"revoked auth/token/create/happ token-revoked", "frozen locks/")
 	wantTold(t, "renewals", records(t, w.s, fsm.Renewals), "renewed locks/a")
+
 	history := records(t, w.s, fsm.History)
 	wantTold(t, "history", history, "revoked db/b expired", "revoked locks/a token-revoked", "revoked auth/token/create/happ token-revoked")
-	if b := history[0]; b.Attempts != 1 || b.Error != "refused" || b.From.Accessor != "acc-app" || b.Ended == 0 || b.Mount != "db/" {
-		t.Errorf("the history of db/b is %+v", b)
+	switch b := history[0]; {
+	case b.Attempts != 1:
+		t.Errorf("the history of db/b: attempts = %d, want 1", b.Attempts)
+	case b.Error != "refused":
+		t.Errorf("the history of db/b: error = %q, want refused", b.Error)
+	case b.From.Accessor != "acc-app":
+		t.Errorf("the history of db/b: accessor = %q, want acc-app", b.From.Accessor)
+	case b.Ended == 0:
+		t.Errorf("the history of db/b does not say when it ended: %+v", b)
+	case b.Mount != "db/":
+		t.Errorf("the history of db/b: mount = %q, want db/", b.Mount)
 	}
-	if a := history[1]; a.Renewals != 1 || a.LastRenewal != start.Add(time.Second) || a.Ended != a.Time || a.From.Accessor != "acc-app" {
-		t.Errorf("the history of locks/a is %+v", a)
+	switch a := history[1]; {
+	case a.Renewals != 1:
+		t.Errorf("the history of locks/a: renewals = %d, want 1", a.Renewals)
+	case a.LastRenewal != start.Add(time.Second):
+		t.Errorf("the history of locks/a: last renewal at %s, want 1s", since(a.LastRenewal))
+	case a.Ended != a.Time:
+		t.Errorf("the history of locks/a: ended at %v, want the record's time %v", a.Ended, a.Time)
+	case a.From.Accessor != "acc-app":
+		t.Errorf("the history of locks/a: accessor = %q, want acc-app", a.From.Accessor)
 	}
 
 	// What is too old is dropped, and a node that starts from the snapshot still numbers the next record as the others do.
@@ -90,6 +107,7 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 	if left := records(t, w.s, fsm.Events); len(left) != 0 {
 		t.Errorf("%d records are left after their time", len(left))
 	}
+
 	var saved bytes.Buffer
 	if err := w.s.Snapshot().Write(&saved); err != nil {
 		t.Fatal(err)
@@ -98,6 +116,7 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 	if err := other.Restore(&saved); err != nil {
 		t.Fatal(err)
 	}
+
 	woken := other.WatchEvents()
 	e := entry(t, w.now, &command.Issue{Grant: grant("locks/late", rootHash, time.Hour)})
 	for _, s := range []*fsm.State{w.s, other} {
@@ -105,9 +124,10 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 			t.Fatal(err)
 		}
 		if late := records(t, s, fsm.Events); len(late) != 1 || late[0].Number != uint64(len(events)+1) {
-			t.Errorf("after a restart the journal goes on with %+v", late)
+			t.Errorf("after a restart the journal goes on with %+v, want one record with the number %d", late, len(events)+1)
 		}
 	}
+
 	select {
 	case <-woken:
 	default:
@@ -142,8 +162,12 @@ func TestJournalsHaveWarningsFromTheirLevelOn(t *testing.T) {
 		w.target("db/b", rootHash, time.Minute)
 		w.must(&command.Revoke{Ids: []string{"db/b"}, Cause: string(lease.CauseRevoked)})
 		w.must(&command.Finish{Id: "db/b", Claim: w.claimed("db/b"), Warning: "a session is left"})
-		if got := records(t, w.s, fsm.History)[0]; got.Error != want || got.Warned != (want != "") {
+		got := records(t, w.s, fsm.History)[0]
+		if got.Error != want {
 			t.Errorf("level %d: got %+v, want the warning %q", level, got, want)
+		}
+		if got.Warned != (want != "") {
+			t.Errorf("level %d: Warned = %v, want %v", level, got.Warned, want != "")
 		}
 	}
 }

@@ -21,6 +21,7 @@ func TestS17_ADeepAndWideTree(t *testing.T) {
 	depth, descendants := testsize.Pick(200, 1000), testsize.Pick(2_000, 100_000)
 	w := newWorld(t)
 	tree(w, depth, descendants)
+
 	r := w.must(&command.RevokeToken{Hash: "top", Cause: "token-revoked"})[0]
 	last := fmt.Sprintf("leaf%d", descendants-1)
 	if w.alive(last) {
@@ -30,6 +31,7 @@ func TestS17_ADeepAndWideTree(t *testing.T) {
 	if got := w.one(&command.Issue{Grant: grant("locks/late/1", last, time.Hour)}).Err; got != lease.ErrDenied {
 		t.Errorf("a dead token leases: %v, want %v", got, lease.ErrDenied)
 	}
+
 	ended, steps := 0, 0
 	for ; ; steps++ {
 		s := w.must(&command.Sweep{Epoch: 1, Job: r.Job.ID, Limit: 1_000_000})[0]
@@ -41,6 +43,7 @@ func TestS17_ADeepAndWideTree(t *testing.T) {
 			break
 		}
 	}
+
 	// Each token needs one step down and one for itself, each lease one step.
 	if limit := (3*(depth+descendants)+10)/fsm.MaxSweep + 2; steps > limit {
 		t.Errorf("%d steps, want at most %d: the sweep walks in circles", steps, limit)
@@ -48,9 +51,13 @@ func TestS17_ADeepAndWideTree(t *testing.T) {
 	if want := 2*descendants + depth + 1; ended != want {
 		t.Errorf("%d ended, want %d", ended, want)
 	}
+
 	w.s.Read(func(v *fsm.View) {
-		if v.TokenCount() != 1 || v.Counts().Total() != 1 {
-			t.Errorf("%d tokens and %d leases are left, want the root's alone", v.TokenCount(), v.Counts().Total())
+		if v.TokenCount() != 1 {
+			t.Errorf("%d tokens are left, want the root token alone", v.TokenCount())
+		}
+		if v.Counts().Total() != 1 {
+			t.Errorf("%d leases are left, want that of the root token alone", v.Counts().Total())
 		}
 	})
 	w.check()
@@ -72,6 +79,7 @@ func TestS17_AWideNamespace(t *testing.T) {
 		w.must(tok, &command.Issue{Grant: inside}, &command.Issue{Grant: grant(fmt.Sprintf("locks/%d", i), name, 10*time.Hour)})
 	}
 	w.issue("locks/kept/1", "outside", 10*time.Hour)
+
 	job := w.must(&command.CloseNamespace{Id: "n1"})[0].Job.ID
 	last := many - 1
 	if w.alive(fmt.Sprintf("t%d", last)) {
@@ -79,6 +87,7 @@ func TestS17_AWideNamespace(t *testing.T) {
 	}
 	w.wantStatus("revoking", fmt.Sprintf("locks/%d.n1", last), fmt.Sprintf("locks/%d", last))
 	w.wantStatus("active", "locks/kept/1")
+
 	ended, steps := 0, 0
 	for ; ; steps++ {
 		s := w.must(&command.Sweep{Epoch: 1, Job: job, Limit: 1_000_000})[0]
@@ -90,12 +99,23 @@ func TestS17_AWideNamespace(t *testing.T) {
 			break
 		}
 	}
-	if limit := 5*many/fsm.MaxSweep + 2; steps > limit || ended != 3*many {
-		t.Errorf("%d ended in %d steps, want %d in at most %d", ended, steps, 3*many, limit)
+
+	limit := 5*many/fsm.MaxSweep + 2
+	if steps > limit {
+		t.Errorf("%d steps, want at most %d", steps, limit)
+	}
+	if ended != 3*many {
+		t.Errorf("%d ended, want %d", ended, 3*many)
 	}
 	w.s.Read(func(v *fsm.View) {
-		if v.Namespace("n1") != nil || v.NamespaceByPath("team") != nil || v.Counts().Total() != 3 {
-			t.Errorf("the namespace is there: %v, %d leases are left, want 3", v.Namespace("n1"), v.Counts().Total())
+		if v.Namespace("n1") != nil {
+			t.Errorf("the namespace is still found by its ID: %v", v.Namespace("n1"))
+		}
+		if v.NamespaceByPath("team") != nil {
+			t.Errorf("the namespace is still found by its path: %v", v.NamespaceByPath("team"))
+		}
+		if v.Counts().Total() != 3 {
+			t.Errorf("%d leases are left, want 3", v.Counts().Total())
 		}
 	})
 	w.check()

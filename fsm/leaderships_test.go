@@ -27,6 +27,7 @@ func TestLeaderships(t *testing.T) {
 	if got := known(); !slices.Equal(got, want) {
 		t.Fatalf("got %v, want %v", got, want)
 	}
+
 	old := snapshotOf(t, w.s)
 	for i := range len(old) {
 		got, err := fsm.LeadershipsIn(old[:i])
@@ -41,6 +42,7 @@ func TestLeaderships(t *testing.T) {
 	if _, err := fsm.LeadershipsIn(bytes.Repeat([]byte("x"), 100)); err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("from what is no snapshot: got %v, want another error", err)
 	}
+
 	w.must(&command.Leadership{Term: 3, First: 9, Appended: 30})
 	if err := w.restore(old, "r1"); err != nil {
 		t.Fatal(err)
@@ -48,11 +50,15 @@ func TestLeaderships(t *testing.T) {
 	if got := known(); len(got) != 3 {
 		t.Errorf("after a restore: got %v, want all three", got)
 	}
+
 	for i := range 2000 {
 		w.must(&command.Leadership{Term: 4, First: uint64(10 + i)})
 	}
-	if got := known(); len(got) != 1000 || got[999].First != 2009 {
+	switch got := known(); {
+	case len(got) != 1000:
 		t.Errorf("got %d leaderships, want the last 1000", len(got))
+	case got[999].First != 2009:
+		t.Errorf("the last leadership begins at %d, want 2009", got[999].First)
 	}
 }
 

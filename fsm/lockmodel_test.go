@@ -52,6 +52,7 @@ func (m *lockModel) step(chance *rand.Rand, now lease.Time, id string) fsm.Comma
 		id, m.queue = m.queue[i].id, slices.Concat(m.queue[:i], m.queue[i+1:])
 		return &command.Leave{Id: "mutex/" + id}
 	}
+
 	p := &m.slots[chance.IntN(len(m.slots))]
 	switch chance.IntN(4) {
 	case 0:
@@ -83,18 +84,26 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 					expire.Leases = append(expire.Leases, &command.Ref{Id: l.ID, Generation: uint64(l.Generation)})
 				}
 			}
+
 			m.settle(w.now)
 			w.do(expire, m.step(chance, w.now, fmt.Sprint("a/", step)))
 			m.settle(w.now)
+
 			var got, want []string
 			l, before, taken := w.lockAt("mutex/a"), highest, map[int]bool{}
 			for _, h := range l.Holders {
-				if known, ok := tokens[h.LeaseID]; (ok && known != h.FencingToken) || (!ok && h.FencingToken <= before) || taken[h.Number] {
-					t.Fatalf("seed %d step %d: %+v after the fencing token %d", seed, step, h.LockSlot, before)
+				switch known, ok := tokens[h.LeaseID]; {
+				case ok && known != h.FencingToken:
+					t.Fatalf("seed %d step %d: the fencing token of %+v has changed from %d", seed, step, h.LockSlot, known)
+				case !ok && h.FencingToken <= before:
+					t.Fatalf("seed %d step %d: the new holder %+v has no fencing token above %d", seed, step, h.LockSlot, before)
+				case taken[h.Number]:
+					t.Fatalf("seed %d step %d: the slot of %+v is taken twice", seed, step, h.LockSlot)
 				}
 				got, highest = append(got, h.LeaseID), max(highest, h.FencingToken)
 				tokens[h.LeaseID], taken[h.Number] = h.FencingToken, true
 			}
+
 			for _, p := range m.slots {
 				if !p.ended {
 					want = append(want, "mutex/"+p.id)
@@ -102,15 +111,23 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 			}
 			slices.Sort(got)
 			slices.Sort(want)
-			if !slices.Equal(got, want) || len(got)+len(l.Blocked) != len(m.slots) || l.Waiters != len(m.queue) {
-				t.Fatalf("seed %d step %d: got %+v, want %+v", seed, step, l, m)
+			if !slices.Equal(got, want) {
+				t.Fatalf("seed %d step %d: holders %q, want %q; lock %+v, model %+v", seed, step, got, want, l, m)
 			}
+			if len(got)+len(l.Blocked) != len(m.slots) {
+				t.Fatalf("seed %d step %d: %d slots are in use, want %d; lock %+v, model %+v", seed, step, len(got)+len(l.Blocked), len(m.slots), l, m)
+			}
+			if l.Waiters != len(m.queue) {
+				t.Fatalf("seed %d step %d: %d waiters, want %d; lock %+v, model %+v", seed, step, l.Waiters, len(m.queue), l, m)
+			}
+
 			if chance.IntN(40) == 0 {
 				if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
+
 		w.check()
 	}
 }

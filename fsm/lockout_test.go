@@ -31,6 +31,7 @@ func TestALockOutClaimsOnlyWhatIsDue(t *testing.T) {
 			w.target(living, rootHash, time.Hour)
 			w.target(abandoned, rootHash, time.Hour)
 			w.must(&command.Revoke{Ids: []string{abandoned}, Cause: string(lease.CauseAbandoned)}, c.change(w.lease(id)))
+
 			before := w.lease(id)
 			got := w.do(&command.ClaimLockOut{Epoch: 1, Ids: []string{id, living, abandoned, "unknown"}})[0].Leases
 			if len(got) != c.want {

@@ -106,6 +106,7 @@ func TestS29_OnlyTheHolderFreesItsSlotEarly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, next := lockWorld(t), acquire("a/2", rootHash, 0)
 			w.must(&command.Renew{Id: "mutex/a/1", Increment: int64(45 * time.Second)})
+
 			end(w, next.Grant)
 			w.wantStatus("gone", "mutex/a/1")
 			w.wantFreeAfter(45*time.Second, next)
@@ -166,16 +167,23 @@ func TestS31_HoldersAndOrderSurviveAFailover(t *testing.T) {
 	w := lockWorld(t)
 	w.must(acquire("a/2", rootHash, time.Minute), withKey(acquire("a/3", rootHash, time.Minute), "first"),
 		withKey(acquire("a/4", rootHash, time.Minute), "second"), &command.Epoch{Term: 2})
+
 	w.advance(lease.LockAbsence)
 	w.must(&command.Renew{Id: "mutex/a/1"}, acquire("a/5", rootHash, time.Minute))
 	w.must(withKey(acquire("a/6", rootHash, time.Minute), "second"), withKey(acquire("a/7", rootHash, time.Minute), "first"))
+
 	w.advance(lockTTL - time.Second)
 	w.one(&command.Expire{Epoch: 1, Leases: []*command.Ref{{Id: "mutex/a/1"}}})
 	w.wantHolder("a/1")
+
 	w.must(release("a/1", "t"))
-	if r := w.one(withKey(acquire("a/8", rootHash, 0), "first")); !r.Repeated || r.Lease.ID != "mutex/a/7" {
-		t.Fatalf("a repeat got %+v, want the lease of its key", r)
+	switch r := w.one(withKey(acquire("a/8", rootHash, 0), "first")); {
+	case !r.Repeated:
+		t.Fatalf("a repeat does not count as one: %+v", r)
+	case r.Lease.ID != "mutex/a/7":
+		t.Fatalf("a repeat got the lease %s, want mutex/a/7, that of its key", r.Lease.ID)
 	}
+
 	w.must(&command.Leave{Id: "mutex/a/7"}) // sent for the call whose response the repeat has replaced
 	for _, id := range []string{"a/7", "a/6", "a/5"} {
 		w.wantHolder(id)
@@ -189,8 +197,11 @@ func TestS4_ALockIsRenewedWithoutEndInCappedSteps(t *testing.T) {
 	for range 100 {
 		w.advance(20 * time.Second)
 		r := w.must(&command.Renew{Id: "mutex/a/1", Increment: int64(time.Hour)})[0]
-		if got := r.Lease.Remaining(w.now); got != time.Minute || r.Cap == nil {
-			t.Fatalf("renewed for %s with the warning %v, want a minute and one", got, r.Cap)
+		switch got := r.Lease.Remaining(w.now); {
+		case got != time.Minute:
+			t.Fatalf("renewed for %s, want a minute", got)
+		case r.Cap == nil:
+			t.Fatal("renewed without the warning that the increment was capped")
 		}
 	}
 }

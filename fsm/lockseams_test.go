@@ -19,8 +19,11 @@ func acquireCredential(id string) *command.Acquire {
 
 func (w *world) wantHeld(m *command.Acquire) {
 	w.t.Helper()
-	if r := w.one(m); r.Err == nil || r.Err.ErrorCode != lease.CodeLockHeld || r.Lease != nil {
-		w.t.Errorf("%s: got the error %v and a lease: %v; want the lock to be held", m.Grant.Id, r.Err, r.Lease != nil)
+	switch r := w.one(m); {
+	case r.Err == nil || r.Err.ErrorCode != lease.CodeLockHeld:
+		w.t.Errorf("%s: got the error %v, want the lock to be held", m.Grant.Id, r.Err)
+	case r.Lease != nil:
+		w.t.Errorf("%s: got a lease with the refusal, want none", m.Grant.Id)
 	}
 }
 
@@ -115,8 +118,12 @@ func TestTheDataOfAWaiterGoesToItsLease(t *testing.T) {
 	w.must(next)
 	w.reload()
 	w.must(release("a/1", "t"))
-	if l := w.lease("mutex/a/2"); string(l.Data) != "sealed" || l.Labels()["host"] != "two" {
-		t.Errorf("after a snapshot: got the data %q and the labels %v", l.Data, l.Labels())
+	l := w.lease("mutex/a/2")
+	if string(l.Data) != "sealed" {
+		t.Errorf("after a snapshot: got the data %q, want sealed", l.Data)
+	}
+	if l.Labels()["host"] != "two" {
+		t.Errorf("after a snapshot: got the labels %v, want host=two", l.Labels())
 	}
 	w.check()
 }

@@ -22,8 +22,11 @@ func (w *world) wantUse(quota string, want int) {
 	w.s.Read(func(v *fsm.View) {
 		q := v.Quota(fsm.LeaseCount, quota)
 		users, _ := v.QuotaUsers(q, v.Now(), 1)
-		if got := v.QuotaUse(q, v.Now()); got != want || (want > 0 && (len(users) == 0 || users[0].Leases != want)) {
-			w.t.Errorf("the quota %q counts %d, used by %v, want %d", quota, got, users, want)
+		switch got := v.QuotaUse(q, v.Now()); {
+		case got != want:
+			w.t.Errorf("the quota %q counts %d, want %d", quota, got, want)
+		case want > 0 && (len(users) == 0 || users[0].Leases != want):
+			w.t.Errorf("the quota %q is used by %v, want a first user with %d leases", quota, users, want)
 		}
 	})
 }
@@ -85,14 +88,17 @@ func TestQuotasThatWereStoredWithCapitals(t *testing.T) {
 			lax.Name, lax.MaxLeases, lax.Role, lax.Path = "lax", 100, lease.FoldName(q.Role), lease.FoldName(q.Path)
 			w := newQuotaWorld(t, &q, &lax, &fsm.Quota{Name: "locks", MountID: plainMount, Path: "A", MaxLeases: 1})
 			logins := func(n int) fsm.Command { return loginOfCI(fmt.Sprint("l", n), "", loginMount) }
+
 			w.must(logins(100))
 			w.wantUse("strict", 0)
+
 			w.must(&command.SetFeatureLevel{Level: 7})
 			if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 				t.Fatal(err)
 			}
 			w.limit("logins", 2, logins)
 			w.wantUse("strict", 3)
+
 			w.issue("locks/A/1", rootHash, time.Hour)
 			w.issue("locks/a/1", rootHash, time.Hour)
 			w.must(&command.DeleteQuota{Kind: uint32(fsm.LeaseCount), Name: "strict"}, logins(200))

@@ -23,6 +23,7 @@ func TestS20_KeysAreForgottenAfterADay(t *testing.T) {
 		g.Idempotency = &command.Idempotency{Key: []byte(fmt.Sprint(n))}
 		return w.one(&command.Issue{Grant: g})
 	}
+
 	for n := range limit {
 		if r := issue(n); r.Err != nil {
 			t.Fatal(r.Err)
@@ -34,10 +35,12 @@ func TestS20_KeysAreForgottenAfterADay(t *testing.T) {
 	if r := issue(5); !r.Repeated {
 		t.Errorf("a known key in a full table: %+v, want the first answer", r)
 	}
+
 	w.advance(24 * time.Hour)
 	if r := issue(limit); r.Err == nil {
 		t.Error("one entry forgot the whole table")
 	}
+
 	for range limit / 8 {
 		w.must(&command.Tick{})
 	}
@@ -60,18 +63,24 @@ func TestS20_BriefKeysMakeRoom(t *testing.T) {
 		g.Idempotency = &command.Idempotency{Key: []byte(key), Ttl: int64(ttl)}
 		return w.one(&command.Issue{Grant: g})
 	}
+
 	issue("day", 0)
 	for i := range limit + 2 {
-		if r := issue(fmt.Sprint(i), 10*time.Minute); r.Err != nil || r.Repeated {
-			t.Fatalf("key %d: got %+v, want a lease", i, r)
+		switch r := issue(fmt.Sprint(i), 10*time.Minute); {
+		case r.Err != nil:
+			t.Fatalf("key %d: %v", i, r.Err)
+		case r.Repeated:
+			t.Fatalf("key %d: got the repeat %+v, want a new lease", i, r)
 		}
 	}
+
 	for key, kept := range map[string]bool{"day": true, fmt.Sprint(limit + 1): true, "2": true, "1": false} {
 		if r := issue(key, 10*time.Minute); r.Repeated != kept {
 			t.Errorf("key %s: got %+v, want it known: %v", key, r, kept)
 		}
 	}
 	w.check()
+
 	w.advance(10 * time.Minute)
 	for range limit / 8 {
 		w.must(&command.Tick{})

@@ -39,6 +39,7 @@ func TestT9_JoinTokens(t *testing.T) {
 			t.Errorf("%s: got %v, want a refusal", what, err)
 		}
 	}
+
 	w.must(put("n4", "h4", time.Minute), put("n5", "h5", time.Minute))
 	bad("no token was made", "n6", "h6", "n6:1")
 	bad("another node's token", "n5", "h4", "n5:1")
@@ -47,10 +48,12 @@ func TestT9_JoinTokens(t *testing.T) {
 	good("n4", "h4", "n4:1")
 	good("n4", "h4", "n4:1") // the leader died before the node was admitted
 	bad("a used token from elsewhere", "n4", "h4", "n9:1")
+
 	w.must(put("n4", "", 0))
 	bad("a voided token", "n4", "h4", "n4:1")
 	w.must(put("n5", "newer", time.Minute))
 	bad("a replaced token", "n5", "h5", "n5:1")
+
 	w.advance(time.Minute)
 	w.must(&command.Tick{}) // the check uses the log time of the last entry
 	bad("an expired token", "n5", "newer", "n5:1")
@@ -63,6 +66,7 @@ func TestT9_JoinTokens(t *testing.T) {
 	if err := w.do(put("", "h", time.Minute))[0].Err; err == nil {
 		t.Error("a token for no node was made")
 	}
+
 	w.must(put("n7", "h7", fsm.JoinTokenMaxTTL))
 	w.s.Read(func(v *fsm.View) {
 		if _, ok := v.JoinToken("n5"); ok {
@@ -98,9 +102,11 @@ func TestAutopilotSettings(t *testing.T) {
 	if get().Set {
 		t.Error("settings are there before they were set")
 	}
+
 	want := fsm.Autopilot{Set: true, CleanupDeadServers: true, DeadServerLastContact: time.Hour, LastContact: time.Second,
 		MaxTrailingLogs: 7, MinQuorum: 5, Stabilization: time.Minute}
 	w.must(fsm.SetAutopilot(want))
+
 	var buf bytes.Buffer
 	if err := w.s.Snapshot().Write(&buf); err != nil {
 		t.Fatal(err)
@@ -112,6 +118,7 @@ func TestAutopilotSettings(t *testing.T) {
 	if got := get(); got != want {
 		t.Errorf("after a restore: got %+v, want %+v", got, want)
 	}
+
 	w.must(fsm.SetAutopilot(fsm.Autopilot{MinQuorum: 3}))
 	if got, want := get(), (fsm.Autopilot{Set: true, MinQuorum: 3}); got != want {
 		t.Errorf("replaced: got %+v, want %+v", got, want)

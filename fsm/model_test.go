@@ -30,6 +30,7 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 		m.mounts["m-token-n1"] = &mMount{namespace: "n1", path: "auth/token/"}
 	}
 	w.must(mountCommand(childMount, "n1", "db/", "fake"), mountCommand(loginMount, "", "auth/up/", "login"))
+
 	if m.waits = seed%8 > 1; m.waits {
 		w.must(&command.SetFeatureLevel{Level: 2})
 	}
@@ -43,6 +44,7 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 	if m.found = seed%8 == 7; m.found {
 		w.must(&command.SetFeatureLevel{Level: 5})
 	}
+
 	m.finds = func(id string, k *command.Criteria) (ok bool) {
 		w.s.Read(func(v *fsm.View) { ok = finds(v, v.Lease(id), criteriaOf(k)) })
 		return ok
@@ -55,6 +57,7 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 		})
 		return job
 	}
+
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), m: m, tokens: []string{rootHash, rootHash}}
 	steps := 30 + g.IntN(90)
 	for step := range steps {
@@ -63,6 +66,7 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 		if m.found && g.IntN(12) == 0 {
 			w.do(g.quotaCommand())
 		}
+
 		full := w.quotaFull(cmd)
 		r := w.one(cmd)
 		if verbose {
@@ -75,10 +79,12 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 			m.now = max(m.now, w.now)
 			continue
 		}
+
 		if err := m.follow(w, g, cmd, r); err != nil {
 			return fmt.Errorf("step %d, %T{%v}: %w", step, cmd, cmd, err)
 		}
 		w.now = max(w.now, r.Now)
+
 		if g.IntN(150) == 0 {
 			if err := m.rebase(w); err != nil {
 				return fmt.Errorf("restore after step %d: %w", step, err)
@@ -90,6 +96,7 @@ func runList(t *testing.T, seed uint64, verbose bool) error {
 			}
 		}
 	}
+
 	return checkCopies(w, g.Rand)
 }
 
@@ -98,6 +105,7 @@ func (m *model) follow(w *world, g *generator, cmd fsm.Command, r fsm.Result) er
 	if err := m.apply(w.now, cmd, r); err != nil {
 		return err
 	}
+
 	if r.Job != nil && !slices.Contains(g.opened, r.Job.ID) {
 		g.opened = append(g.opened, r.Job.ID)
 	}
@@ -110,6 +118,7 @@ func (m *model) follow(w *world, g *generator, cmd fsm.Command, r fsm.Result) er
 	for _, l := range r.Leases {
 		g.claimed = append(g.claimed, claimed{l.ID, l.Ending.Claim})
 	}
+
 	var err error
 	w.s.Read(func(v *fsm.View) {
 		if err = m.sync(v); err != nil {
@@ -134,6 +143,7 @@ func checkCopies(w *world, chance *rand.Rand) error {
 	if err := w.s.CheckInvariants(); err != nil {
 		return err
 	}
+
 	want := describe(w.s)
 	var buf bytes.Buffer
 	if err := w.s.Snapshot().Write(&buf); err != nil {
@@ -149,6 +159,7 @@ func checkCopies(w *world, chance *rand.Rand) error {
 	if got := describe(restored); got != want {
 		return fmt.Errorf("the restored state differs:\n%s", lineDiff(got, want))
 	}
+
 	packed := w.log
 	if chance.IntN(2) == 0 {
 		packed = repack(w.log, chance)
@@ -162,6 +173,7 @@ func checkCopies(w *world, chance *rand.Rand) error {
 	if got := describe(replayed); got != want {
 		return fmt.Errorf("replayed in %d entries instead of %d, the state differs:\n%s", len(packed), len(w.log), lineDiff(got, want))
 	}
+
 	if chance.IntN(2) == 0 {
 		w.s = restored // continue with the restored state
 	}
@@ -179,6 +191,7 @@ func repack(log [][]byte, chance *rand.Rand) [][]byte {
 		}
 		framed = nil
 	}
+
 	for _, e := range log {
 		now, cmds := fsm.SplitEntry(e)
 		for _, c := range cmds {
@@ -200,6 +213,7 @@ func describe(s *fsm.State) string {
 	s.Read(func(v *fsm.View) {
 		fmt.Fprintln(&b, v.Now(), v.Seq(), v.Epoch(), v.Counts(), v.TokenCount())
 		describeLeases(&b, v)
+
 		v.Tokens("", func(t *lease.Token) bool {
 			shown, login := *t, lease.Login{}
 			if shown.Login != nil {
@@ -226,6 +240,7 @@ func describe(s *fsm.State) string {
 			fmt.Fprintln(&b)
 			return true
 		})
+
 		v.Jobs(func(j *lease.Job) bool {
 			shown, criteria := *j, lease.Criteria{}
 			if shown.Selector.Criteria != nil {
@@ -240,6 +255,7 @@ func describe(s *fsm.State) string {
 		for _, j := range v.SweepingJobs(100) {
 			fmt.Fprintln(&b, "sweeping", j.ID)
 		}
+
 		fmt.Fprintln(&b, "next", v.NextDue() <= v.Now())
 		for _, id := range v.DueMounts(v.Now()) {
 			v.Due(id, v.Now(), func(l *lease.Lease) bool {
@@ -257,6 +273,7 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 		fmt.Fprintf(b, "namespace %+v policies %q\n", *space, v.Policies(ns))
 		accessors, _ := v.Accessors(ns, "", 1000)
 		fmt.Fprintf(b, "accessors %q\n", accessors)
+
 		v.Ascend(ns, "", func(l *lease.Lease) bool {
 			shown := *l
 			shown.Source, shown.Ending, shown.Request = nil, nil, nil
@@ -271,6 +288,7 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 				shown, *l.Source, ending, v.EffectiveStatus(l, v.Now()), v.Requester(l))
 			return true
 		})
+
 		for _, m := range v.Mounts(ns) {
 			shown := *m
 			shown.Frozen, shown.Down = nil, nil
@@ -281,10 +299,12 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 				return true
 			})
 		}
+
 		for _, prefix := range []string{"", "db/creds/ro", "locks/a"} {
 			fmt.Fprintf(b, "count %q %d\n", prefix, v.CountPrefix(ns, prefix))
 		}
 	}
+
 	v.Quotas(fsm.LeaseCount, func(q *fsm.Quota) bool {
 		fmt.Fprintf(b, "quota %+v used %d\n", *q, v.QuotaUse(q, v.Now()))
 		return true

@@ -18,6 +18,7 @@ func (m *model) apply(now lease.Time, cmd fsm.Command, r fsm.Result) error {
 	if r.Now != m.now {
 		return fmt.Errorf("log time %s, want %s (S10)", r.Now, m.now)
 	}
+
 	var want string // part of the expected error, "" if there must be none
 	switch c := cmd.(type) {
 	case *command.Issue:
@@ -68,6 +69,7 @@ func (m *model) apply(now lease.Time, cmd fsm.Command, r fsm.Result) error {
 	default:
 		return m.applyRest(cmd, r)
 	}
+
 	return wantErr(r, want)
 }
 
@@ -129,15 +131,20 @@ func (m *model) issue(g *command.Grant, r fsm.Result, begin func(*mLease), kind 
 		return err
 	}
 	if repeated != "" {
-		if !r.Repeated || r.Lease.ID != repeated {
-			return fmt.Errorf("got %+v, want the lease %s again (S20)", r, repeated)
+		if !r.Repeated {
+			return fmt.Errorf("got %+v, want a repeat of the lease %s (S20)", r, repeated)
+		}
+		if r.Lease.ID != repeated {
+			return fmt.Errorf("got the lease %s, want %s again (S20)", r.Lease.ID, repeated)
 		}
 		return nil
 	}
+
 	l := m.newLease(g, kind)
 	l.seq = r.Seq
 	begin(l)
 	m.leases[l.id] = l
+
 	if k := g.Idempotency; k != nil {
 		key := mKey{body: string(k.Body), lease: l.id, expires: m.now.Add(24 * time.Hour)}
 		if m.shortLivedKeys {
@@ -151,8 +158,16 @@ func (m *model) issue(g *command.Grant, r fsm.Result, begin func(*mLease), kind 
 			m.creators[l.id] = &mCreator{fence: l.seq, until: l.expires, key: string(k.Key)}
 		}
 	}
-	if r.Repeated || r.Lease == nil || r.Lease.ID != l.id || r.Lease.Seq != r.Seq {
-		return fmt.Errorf("got %+v, want the new lease", r.Lease)
+
+	switch {
+	case r.Repeated:
+		return fmt.Errorf("got a repeat of %+v, want the new lease %s", r.Lease, l.id)
+	case r.Lease == nil:
+		return fmt.Errorf("got no lease, want %s", l.id)
+	case r.Lease.ID != l.id:
+		return fmt.Errorf("got the lease %s, want %s", r.Lease.ID, l.id)
+	case r.Lease.Seq != r.Seq:
+		return fmt.Errorf("the new lease %s has seq %d, want %d", l.id, r.Lease.Seq, r.Seq)
 	}
 	return nil
 }
@@ -276,12 +291,14 @@ func (m *model) createToken(c *command.CreateToken, r fsm.Result) string {
 	case t.Parent != "" && !m.alive(t.Parent):
 		return "no parent found"
 	}
+
 	l := &mLease{id: t.LeaseId, namespace: t.Namespace, mount: mount, owner: t.Hash, kind: lease.OfToken, renewable: t.Renewable,
 		issued: m.now, seq: r.Seq, data: string(c.Data),
 		ttl: time.Duration(c.Ttl), max: time.Duration(t.ExplicitMaxTtl), period: time.Duration(t.Period)}
 	if role := time.Duration(c.MaxTtl); role > 0 && l.period == 0 && (l.max == 0 || role < l.max) {
 		l.max = role
 	}
+
 	ttl, _ := m.grant(l, m.now, l.ttl)
 	l.expires = m.now.Add(ttl)
 	m.leases[l.id] = l

@@ -18,6 +18,7 @@ func (m *model) syncConfig(v *fsm.View) error {
 			}
 			continue
 		}
+
 		for _, l := range m.leases {
 			if l.mount == id {
 				return fmt.Errorf("mount %s is gone and %s is there", id, l.id)
@@ -26,6 +27,7 @@ func (m *model) syncConfig(v *fsm.View) error {
 		if !m.unusable(mt) {
 			return fmt.Errorf("mount %s is gone and nobody disabled it", id)
 		}
+
 		delete(m.mounts, id)
 		for key := range m.entries {
 			if strings.HasPrefix(key, id+" ") {
@@ -33,6 +35,7 @@ func (m *model) syncConfig(v *fsm.View) error {
 			}
 		}
 	}
+
 	for id, n := range m.namespaces {
 		if v.Namespace(id) != nil {
 			continue
@@ -45,6 +48,7 @@ func (m *model) syncConfig(v *fsm.View) error {
 		if !n.closed {
 			return fmt.Errorf("namespace %s is gone and nobody closed it", id)
 		}
+
 		m.forgetNamespace(id)
 	}
 	return nil
@@ -65,17 +69,22 @@ func (m *model) compareConfig(v *fsm.View) error {
 		}
 		slices.Sort(want)
 		got, more := v.Accessors(ns, "", len(want))
-		if !slices.Equal(got, want) || more {
-			return fmt.Errorf("accessors of %q: %q and more: %v, want %q", ns, got, more, want)
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("accessors of %q: %q, want %q", ns, got, want)
+		}
+		if more {
+			return fmt.Errorf("accessors of %q: there are more than %q", ns, want)
 		}
 		accessors = append(accessors, got...)
 	}
+
 	if err := m.compareMounts(v); err != nil {
 		return err
 	}
 	if len(accessors) != len(m.tokens) {
 		return fmt.Errorf("%d accessors of all namespaces, want %d", len(accessors), len(m.tokens))
 	}
+
 	var paths, wantPaths []string
 	for _, ns := range v.NamespacesBelow("") {
 		paths = append(paths, fmt.Sprint(ns.Path, ns.Tainted != 0))
@@ -87,6 +96,7 @@ func (m *model) compareConfig(v *fsm.View) error {
 	if !slices.Equal(paths, wantPaths) {
 		return fmt.Errorf("namespaces %q, want %q", paths, wantPaths)
 	}
+
 	for id := range m.mounts {
 		for _, key := range levelKeys {
 			value, got := v.Entry(id, key)
@@ -113,6 +123,7 @@ func (m *model) comparePolicies(v *fsm.View, ns string) error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("policies %q, want %q", got, want)
 	}
+
 	key := fmt.Sprint(ns, " ", v.PolicyVersion(ns))
 	seen, known := m.policyAges[key]
 	if now := strings.Join(want, ";"); known && seen != now {

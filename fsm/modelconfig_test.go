@@ -110,6 +110,7 @@ func (m *model) applyConfig(cmd fsm.Command, r fsm.Result) error {
 	default:
 		return fmt.Errorf("the model knows no %T", cmd)
 	}
+
 	return wantErr(r, want)
 }
 
@@ -278,8 +279,15 @@ func (m *model) forgetNamespace(id string) {
 
 func (m *model) openTidy(r fsm.Result) error {
 	_, marking := m.jobs[m.tidying]
-	if r.Err != nil || r.Job == nil || r.Repeated != marking || marking != (r.Job.ID == m.tidying) {
-		return fmt.Errorf("got %+v, want the job %d again: %v", r, m.tidying, marking)
+	switch {
+	case r.Err != nil:
+		return fmt.Errorf("tidy is refused: %v", r.Err)
+	case r.Job == nil:
+		return fmt.Errorf("got %+v, want a tidy job", r)
+	case r.Repeated != marking:
+		return fmt.Errorf("tidy counts as repeated: %v, want %v, with the job %d", r.Repeated, marking, m.tidying)
+	case marking != (r.Job.ID == m.tidying):
+		return fmt.Errorf("got the tidy job %d, want the job %d again: %v", r.Job.ID, m.tidying, marking)
 	}
 	if !marking {
 		m.jobs[r.Job.ID], m.tidying, m.tidied = false, r.Job.ID, ""

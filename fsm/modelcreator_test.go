@@ -57,12 +57,14 @@ func (m *model) resume(c *command.Resume, r fsm.Result) error {
 	case l.kind != lease.Target || l.generation > 0:
 		return wantErr(r, "changed meanwhile")
 	}
+
 	if err := wantErr(r, ""); err != nil {
 		return err
 	}
 	if uint64(r.Lease.Fence)+1 != r.Seq {
 		return fmt.Errorf("the fence is %d, want one below %d, which the lease keeps", r.Lease.Fence, r.Seq)
 	}
+
 	mk := m.creators[c.Id]
 	if mk == nil {
 		mk = new(mCreator)

@@ -98,6 +98,7 @@ func (g *generator) grant(mount string) *command.Grant {
 	if mount == childMount {
 		gr.Namespace = "n1"
 	}
+
 	if g.IntN(2) == 0 {
 		gr.Role, gr.Address, gr.Labels = g.pick(modelRoles), []byte{10, 0, 0,
 			byte(g.IntN(4))}, map[string]string{"team": g.pick(modelRoles)}
@@ -108,10 +109,12 @@ func (g *generator) grant(mount string) *command.Grant {
 	if g.IntN(4) == 0 {
 		gr.DefaultTtl = g.ttl()
 	}
+
 	if g.IntN(6) == 0 || (g.m.creators != nil && g.IntN(2) == 0) {
 		gr.Idempotency = &command.Idempotency{Key: []byte{byte('a' + g.IntN(3))}, Body: []byte{byte('x' + g.IntN(2))},
 			Ttl: g.ttl() * int64(g.IntN(2)), Attempt: uint32(g.IntN(4))} // no effect below their feature level
 	}
+
 	for _, id := range sortedNames(g.m.mounts) { // a mount that was enabled again at this path
 		if mt := g.m.mounts[id]; g.IntN(2) == 0 && mt.path == g.m.pathOf(mount) && mt.namespace == gr.Namespace && !mt.disabled {
 			gr.MountId = id

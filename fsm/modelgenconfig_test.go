@@ -22,6 +22,7 @@ func (g *generator) createToken(hash, parent string) fsm.Command {
 	g.tokens = append(g.tokens, hash)
 	cmd := createToken(hash, parent, time.Duration(g.ttl()))
 	t := cmd.Token
+
 	switch g.IntN(8) {
 	case 0, 1:
 		t.Namespace = g.namespace()
@@ -38,10 +39,12 @@ func (g *generator) createToken(hash, parent string) fsm.Command {
 		t.Namespace = g.namespace()
 		t.Path, cmd.Data = lease.WrappingPath, []byte("what "+hash+" wraps")
 	}
+
 	t.LeaseId = t.Path + "/h" + hash
 	if t.Namespace != "" {
 		t.LeaseId += "." + t.Namespace
 	}
+
 	t.DisplayName, t.Role = g.pick([]string{"", "ann", "bot"}), g.pick([]string{"", "", "x"})
 	t.NumUses = int32(max(0, g.IntN(6)-3))
 	if g.IntN(4) == 0 {

@@ -13,13 +13,18 @@ func (m *model) claim(c *command.Claim, r fsm.Result) error {
 	if want := m.mayNotEnd(c.Epoch); want != "" {
 		return wantErr(r, want)
 	}
+
 	granted := map[string]bool{}
 	for _, l := range r.Leases {
 		granted[l.ID] = true
-		if l.Ending.Claim != r.Seq || uint64(l.Fence) != r.Seq {
-			return fmt.Errorf("%s: claim %d and fence %d, want %d (S14)", l.ID, l.Ending.Claim, l.Fence, r.Seq)
+		if l.Ending.Claim != r.Seq {
+			return fmt.Errorf("%s: claim %d, want %d (S14)", l.ID, l.Ending.Claim, r.Seq)
+		}
+		if uint64(l.Fence) != r.Seq {
+			return fmt.Errorf("%s: fence %d, want %d (S14)", l.ID, l.Fence, r.Seq)
 		}
 	}
+
 	for _, id := range c.Ids {
 		l := m.leases[id]
 		possible := l != nil && l.kind == lease.Target && (l.dead || l.ending) && !m.mounts[l.mount].isFrozen(m.now) && !m.awaitsCreator(l)
@@ -27,9 +32,13 @@ func (m *model) claim(c *command.Claim, r fsm.Result) error {
 			possible = l.next <= m.now
 		}
 		certain := possible && l.ending && l.nextKnown
-		if (granted[id] && !possible) || (!granted[id] && certain) {
-			return fmt.Errorf("%s claimed: %v; model: %+v", id, granted[id], l)
+		if granted[id] && !possible {
+			return fmt.Errorf("%s is claimed, and must not be; model: %+v", id, l)
 		}
+		if !granted[id] && certain {
+			return fmt.Errorf("%s is not claimed, and must be; model: %+v", id, l)
+		}
+
 		if granted[id] {
 			l.ending, l.dead, l.tried = true, true, true
 			m.forgetDone(l)
@@ -129,9 +138,13 @@ func (m *model) tidy(c *command.Sweep, r fsm.Result) error {
 		l.dead, l.ending = true, true
 		m.settleNext(l)
 	}
+
 	m.tidied = r.Job.Cursor
-	if looked > int(c.Limit) || r.Count > ended {
-		return fmt.Errorf("a step of %d looked at %d leases and ended %d, want at most %d", c.Limit, looked, r.Count, ended)
+	if looked > int(c.Limit) {
+		return fmt.Errorf("a step looked at %d leases, want at most %d", looked, c.Limit)
+	}
+	if r.Count > ended {
+		return fmt.Errorf("a step of %d ended %d leases, want at most %d", c.Limit, r.Count, ended)
 	}
 	return nil
 }
@@ -143,6 +156,7 @@ func (m *model) compareJobs(v *fsm.View) (err error) {
 		if j.Selector.Kind != lease.SelectPrefix {
 			return true
 		}
+
 		if j.State != lease.JobFinished {
 			key := fmt.Sprint(j.Selector, j.Force)
 			if other := open[key]; other != 0 && m.oneJob {
@@ -151,6 +165,7 @@ func (m *model) compareJobs(v *fsm.View) (err error) {
 			open[key] = j.ID
 			return err == nil
 		}
+
 		for id, l := range m.leases {
 			if l.namespace == j.Selector.Namespace && below(j.Selector.Value, id) && l.seq < j.Covers() {
 				err = fmt.Errorf("job %+v is finished and %s is there", *j, id)

@@ -132,8 +132,12 @@ func (m *model) retry(c *command.RetryRevocations, r fsm.Result) error {
 			l.next = min(l.next, m.now)
 		}
 	}
-	if r.Err != nil || r.Count < certain || r.Count > possible {
-		return fmt.Errorf("retried %d, %v, want %d to %d", r.Count, r.Err, certain, possible)
+
+	if r.Err != nil {
+		return fmt.Errorf("retry: %v, want %d to %d retried", r.Err, certain, possible)
+	}
+	if r.Count < certain || r.Count > possible {
+		return fmt.Errorf("retried %d, want %d to %d", r.Count, certain, possible)
 	}
 	return nil
 }
@@ -156,22 +160,39 @@ func (m *model) syncMove(id string, mt *mMount, now *lease.Mount) error {
 func (m *model) compareMounts(v *fsm.View) error {
 	for id, want := range m.mounts {
 		got := v.Mount(id)
-		if got.Path != want.path || got.MovingTo != want.movingTo || (got.Tainted != 0) != want.disabled ||
-			v.MountOf(want.namespace, want.path) != got {
-			return fmt.Errorf("mount %s: %+v, want %+v", id, got, want)
+		switch {
+		case got.Path != want.path:
+			return fmt.Errorf("mount %s is at %q, want %q", id, got.Path, want.path)
+		case got.MovingTo != want.movingTo:
+			return fmt.Errorf("mount %s moves to %q, want %q", id, got.MovingTo, want.movingTo)
+		case (got.Tainted != 0) != want.disabled:
+			return fmt.Errorf("mount %s is tainted by %d, want it disabled: %v", id, got.Tainted, want.disabled)
+		case v.MountOf(want.namespace, want.path) != got:
+			return fmt.Errorf("mount %s is not found by its path %q in namespace %q", id, want.path, want.namespace)
 		}
+
 		f := got.Frozen
-		if (f != nil) != want.frozen ||
-			(want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil})) ||
-			got.IsFrozen(m.now) != want.isFrozen(m.now) {
-			return fmt.Errorf("mount %s is frozen: %+v, want %+v", id, f, want)
+		switch {
+		case (f != nil) != want.frozen:
+			return fmt.Errorf("mount %s has the freeze %+v, want one: %v", id, f, want.frozen)
+		case want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil}):
+			return fmt.Errorf("mount %s has the freeze %+v, want that of %+v", id, f, want)
+		case got.IsFrozen(m.now) != want.isFrozen(m.now):
+			return fmt.Errorf("mount %s is frozen now: %v, want %v", id, got.IsFrozen(m.now), want.isFrozen(m.now))
 		}
-		if len(got.Outages) != len(want.down) || (got.Down != nil) != (len(want.down) > 0) {
-			return fmt.Errorf("mount %s is down: %+v, want %+v", id, got.Outages, want.down)
+
+		if len(got.Outages) != len(want.down) {
+			return fmt.Errorf("mount %s has the outages %+v, want %+v", id, got.Outages, want.down)
+		}
+		if (got.Down != nil) != (len(want.down) > 0) {
+			return fmt.Errorf("mount %s has the first outage %+v, want the first of %+v", id, got.Down, want.down)
 		}
 		for connection, down := range want.down {
-			if d := got.DownAt(connection); d == nil || *d != down || got.Down.Since > d.Since {
-				return fmt.Errorf("mount %s is down: %+v, first %+v, want %+v", id, got.Outages, got.Down, want.down)
+			switch d := got.DownAt(connection); {
+			case d == nil || *d != down:
+				return fmt.Errorf("mount %s is down at %q: %+v, want %+v", id, connection, d, down)
+			case got.Down.Since > d.Since:
+				return fmt.Errorf("mount %s has the first outage %+v, but %+v at %q is earlier", id, got.Down, d, connection)
 			}
 		}
 	}

@@ -18,6 +18,7 @@ func (g *generator) quotaCommand() fsm.Command {
 		warnAt := uint32(g.IntN(110))
 		return &command.SetQuotaConfig{WarnAt: &warnAt}
 	}
+
 	q := &fsm.Quota{Kind: fsm.LeaseCount, Name: name, MaxLeases: 1 + g.IntN(8), Inheritable: g.IntN(2) == 0}
 	switch g.IntN(6) {
 	case 0:

@@ -200,6 +200,7 @@ func (m *model) revokeToken(hash string, job uint64, spare bool) {
 		return
 	}
 	t.dead = true
+
 	for _, l := range m.leases {
 		switch {
 		case l.owner != hash || l.ending: // a lease that is being revoked no longer belongs to the token
@@ -208,6 +209,7 @@ func (m *model) revokeToken(hash string, job uint64, spare bool) {
 			m.markRevoked(l, job)
 		}
 	}
+
 	for _, child := range m.tokens {
 		if child.parent == hash && spare {
 			child.parent = ""
@@ -295,8 +297,11 @@ func (m *model) sync(v *fsm.View) error {
 		if v.Lease(id) != nil {
 			continue
 		}
-		if !l.dead || l.kind == lease.Target {
-			return fmt.Errorf("%s is gone; dead: %v, kind %d", id, l.dead, l.kind)
+		if !l.dead {
+			return fmt.Errorf("%s of kind %d is gone, but was not dead", id, l.kind)
+		}
+		if l.kind == lease.Target {
+			return fmt.Errorf("%s is gone, but its secret at the target was not destroyed", id)
 		}
 		delete(m.leases, id)
 		if l.kind == lease.OfToken {
@@ -311,23 +316,42 @@ func (m *model) compare(v *fsm.View) error {
 	if got := v.Counts().Total(); got != len(m.leases) {
 		return fmt.Errorf("%d leases, want %d", got, len(m.leases))
 	}
+
 	for id, want := range m.leases {
 		l := v.Lease(id)
 		if got, want := v.EffectiveStatus(l, m.now), m.effectiveStatus(want); got != want {
 			return fmt.Errorf("%s is %s, want %s", id, got, want)
 		}
-		if !want.dead && (l.ExpireTime != want.expires || uint64(l.Generation) != want.generation || l.Renewable != want.renewable ||
-			l.IssueTime != want.issued) {
-			return fmt.Errorf("%s: got %+v, want %+v", id, l, want)
+		if !want.dead {
+			switch {
+			case l.ExpireTime != want.expires:
+				return fmt.Errorf("%s expires at %s, want %s", id, l.ExpireTime, want.expires)
+			case uint64(l.Generation) != want.generation:
+				return fmt.Errorf("%s has generation %d, want %d", id, l.Generation, want.generation)
+			case l.Renewable != want.renewable:
+				return fmt.Errorf("%s is renewable: %v, want %v", id, l.Renewable, want.renewable)
+			case l.IssueTime != want.issued:
+				return fmt.Errorf("%s was issued at %s, want %s", id, l.IssueTime, want.issued)
+			}
 		}
-		if e := l.Ending; want.ending && (e == nil || e.Attempts != want.attempts || e.Claim != want.claim ||
-			(want.nextKnown && e.NextAttempt != want.next)) {
-			return fmt.Errorf("%s: ending %+v, want %+v", id, e, want)
+
+		if e := l.Ending; want.ending {
+			switch {
+			case e == nil:
+				return fmt.Errorf("%s is not ending, want %+v", id, want)
+			case e.Attempts != want.attempts:
+				return fmt.Errorf("%s has had %d attempts, want %d", id, e.Attempts, want.attempts)
+			case e.Claim != want.claim:
+				return fmt.Errorf("%s has the claim %d, want %d", id, e.Claim, want.claim)
+			case want.nextKnown && e.NextAttempt != want.next:
+				return fmt.Errorf("%s has its next attempt at %s, want %s", id, e.NextAttempt, want.next)
+			}
 		}
 		if !want.dead && l.Ending != nil {
 			return fmt.Errorf("%s is ending and nobody asked for it", id)
 		}
 	}
+
 	for hash := range m.tokens {
 		t := v.Token(hash)
 		if got, want := t != nil && v.TokenAlive(t, m.now), m.alive(hash); got != want {
@@ -337,6 +361,7 @@ func (m *model) compare(v *fsm.View) error {
 	if got := v.TokenCount(); got != len(m.tokens) {
 		return fmt.Errorf("%d tokens, want %d", got, len(m.tokens))
 	}
+
 	if err := m.compareJobs(v); err != nil {
 		return err
 	}
@@ -363,6 +388,7 @@ func (m *model) refused(g *command.Grant) (reason, repeated string) {
 	case !m.alive(g.Owner):
 		return "permission denied", ""
 	}
+
 	if g.Idempotency != nil {
 		if k, ok := m.keys[string(g.Idempotency.Key)]; ok && k.expires > m.now {
 			if k.body != string(g.Idempotency.Body) {
@@ -381,6 +407,7 @@ func (m *model) refused(g *command.Grant) (reason, repeated string) {
 			return m.whyEnded(k.lease), ""
 		}
 	}
+
 	if !strings.HasPrefix(g.Id, mt.path) {
 		return "does not begin with", ""
 	}

@@ -63,6 +63,7 @@ func (g *generator) compareSearch(v *fsm.View, now lease.Time) error {
 	if !g.m.found { // leases that ended at earlier levels do not say who requested them
 		return nil
 	}
+
 	s := &fsm.Search{Namespace: g.pick([]string{"", "", "n1"}), Order: fsm.Order(g.IntN(3)), Descending: g.IntN(2) == 0,
 		Limit: 1 + g.IntN(4), Now: now.Add(time.Duration(g.IntN(2)*g.IntN(900)) * time.Second)}
 	if g.IntN(5) > 0 {
@@ -79,6 +80,7 @@ func (g *generator) compareSearch(v *fsm.View, now lease.Time) error {
 			*bound = now.Add(time.Duration(g.IntN(7200)-3600) * time.Second)
 		}
 	}
+
 	want, budget := scan(v, s), 1+g.IntN(12)
 	var got []string
 	next := *s
@@ -87,14 +89,18 @@ func (g *generator) compareSearch(v *fsm.View, now lease.Time) error {
 		for _, l := range found.Leases {
 			got = append(got, l.ID)
 		}
-		if len(found.Leases) > s.Limit || pages > 1000 {
-			return fmt.Errorf("%+v: a page has %d leases, and it is the page %d", *s, len(found.Leases), pages)
+		if len(found.Leases) > s.Limit {
+			return fmt.Errorf("%+v: page %d has %d leases, want at most %d", *s, pages, len(found.Leases), s.Limit)
+		}
+		if pages > 1000 {
+			return fmt.Errorf("%+v: the search has not ended after %d pages", *s, pages)
 		}
 		if !found.More {
 			break
 		}
 		next.After = found.Next
 	}
+
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("search %+v within %d:\ngot  %q\nwant %q", *s, budget, got, want)
 	}
@@ -116,6 +122,7 @@ func scan(v *fsm.View, s *fsm.Search) []string {
 		}
 		return true
 	})
+
 	slices.SortFunc(all, func(a, b *lease.Lease) int {
 		n := strings.Compare(a.ID, b.ID)
 		switch s.Order {
@@ -129,6 +136,7 @@ func scan(v *fsm.View, s *fsm.Search) []string {
 		}
 		return n
 	})
+
 	ids := make([]string, len(all))
 	for i, l := range all {
 		ids[i] = l.ID

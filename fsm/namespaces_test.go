@@ -41,6 +41,7 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 			}
 			return strings.Join(parts, "/")
 		}
+
 		w := newWorld(t)
 		for i := range 12 {
 			p := path(4)
@@ -50,6 +51,7 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 				w.one(&command.PutNamespace{Id: fmt.Sprintf("n%d", i), Path: p + "/"})
 			}
 		}
+
 		w.s.Read(func(v *fsm.View) {
 			all := v.Namespaces()
 			for _, base := range append(slices.Clone(all), v.Namespace("")) {
@@ -57,11 +59,14 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 					p := path(6)
 					got, rest := v.NamespaceAt(base, p)
 					want, wantRest := naiveNamespaceAt(all, base, p)
-					if got != want || rest != wantRest {
-						t.Errorf("seed %d: %q from %q: %q and %q is left, want %q and %q",
-							seed, p, base.Path, got.Path, rest, want.Path, wantRest)
+					if got != want {
+						t.Errorf("seed %d: %q from %q is in %q, want %q", seed, p, base.Path, got.Path, want.Path)
+					}
+					if rest != wantRest {
+						t.Errorf("seed %d: of %q from %q, %q is left, want %q", seed, p, base.Path, rest, wantRest)
 					}
 				}
+
 				var below []string
 				for _, ns := range v.NamespacesBelow(base.ID) {
 					below = append(below, ns.Path)
@@ -77,8 +82,13 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 					t.Errorf("seed %d: below %q: %q, want %q", seed, base.Path, below, want)
 				}
 			}
-			if ns, rest := v.NamespaceAt(nil, "x/y"); ns.ID != "" || rest != "x/y" {
-				t.Errorf("from nowhere: %+v, %q", ns, rest)
+
+			ns, rest := v.NamespaceAt(nil, "x/y")
+			if ns.ID != "" {
+				t.Errorf("from nowhere: got %+v, want the root namespace", ns)
+			}
+			if rest != "x/y" {
+				t.Errorf("from nowhere: %q is left, want x/y", rest)
 			}
 			if list := v.NamespacesBelow("none"); list != nil {
 				t.Errorf("below what is not there: %v", list)
@@ -106,30 +116,41 @@ func TestPolicyVersionOfANamespaceMadeAgain(t *testing.T) {
 		w.s.Read(func(v *fsm.View) { n = v.PolicyVersion(ns) })
 		return n
 	}
+
 	for range 2 {
 		w.must(createNamespace("n1", "team/"), createNamespace("n2", "other/"))
 		w.must(&command.PutPolicy{Namespace: "n1", Name: "p", Text: "old"})
 		w.s = restoredCopy(t, w.s)
 		before, other := version("n1"), version("n2")
 		w.must(&command.Tick{})
-		if version("n1") != before || version("n2") != other {
-			t.Error("a version changed, and no policy did")
+		if version("n1") != before {
+			t.Errorf("the version of n1 changed from %d to %d, and no policy did", before, version("n1"))
 		}
+		if version("n2") != other {
+			t.Errorf("the version of n2 changed from %d to %d, and no policy did", other, version("n2"))
+		}
+
 		w.sweep(w.must(&command.CloseNamespace{Id: "n1"})[0].Job.ID, 10)
 		w.must(createNamespace("n1", "team/"))
 		if after := version("n1"); after == before {
 			t.Errorf("version %d stands for the policies of the namespace that went and for those of the new one", after)
 		}
+
 		between := version("n1")
 		w.must(&command.PutPolicy{Namespace: "n1", Name: "p", Text: "new"})
-		if version("n1") == between || version("n2") == version("n1") {
-			t.Errorf("a policy was written and the version is %d still, or another namespace's %d is as well", between, version("n2"))
+		if version("n1") == between {
+			t.Errorf("a policy was written and the version is still %d", between)
 		}
+		if version("n2") == version("n1") {
+			t.Errorf("a policy was written in n1, and n2 has its version %d as well", version("n2"))
+		}
+
 		between = version("n1")
 		w.must(&command.DeletePolicy{Namespace: "n1", Name: "p"})
 		if version("n1") == between {
 			t.Error("a policy was deleted and the version is the same")
 		}
+
 		for _, id := range []string{"n1", "n2"} {
 			w.sweep(w.must(&command.CloseNamespace{Id: id})[0].Job.ID, 10)
 		}

@@ -29,6 +29,7 @@ func TestIntentThatReachedNoTarget(t *testing.T) {
 		if test.resumed {
 			fence = w.must(&command.Resume{Id: id, Timeout: int64(time.Minute)})[0].Lease.Fence
 		}
+
 		w.must(&command.Abandon{Id: id, Fence: uint64(fence), Open: test.open, NothingCreated: true})
 		w.s.Read(func(v *fsm.View) {
 			if got := v.Lease(id) != nil; got != test.stays {

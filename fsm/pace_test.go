@@ -41,6 +41,7 @@ func TestAPausedJobDestroysNothing(t *testing.T) {
 	if got := w.due(2); got != 0 {
 		t.Errorf("%d leases of a paused job were claimed before it came to them", got)
 	}
+
 	w.sweep(job.ID, 2)
 	w.must(&command.Epoch{Term: 2})
 	if err := w.s.CheckInvariants(); err != nil {
@@ -49,6 +50,7 @@ func TestAPausedJobDestroysNothing(t *testing.T) {
 	if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 		t.Fatal(err)
 	}
+
 	w.wantStatus("revoking", "db/creds/app/0", "db/creds/app/4")
 	w.advance(48 * time.Hour)
 	if got := w.due(5); got != 0 {
@@ -60,11 +62,13 @@ func TestAPausedJobDestroysNothing(t *testing.T) {
 			t.Errorf("the mount has had undestroyed leases since %v, want %v", got, l.Ending.Since)
 		}
 	})
+
 	one := w.must(openPrefix("db/creds/app/3"))[0].Job
 	w.sweep(one.ID, 2)
 	if got := w.due(5); got != 1 {
 		t.Errorf("%d leases were claimed, want the one that another job revokes too", got)
 	}
+
 	w.must(&command.PaceJob{Job: job.ID})
 	w.sweep(job.ID, 2)
 	if got := w.due(5); got != 4 {
@@ -115,6 +119,7 @@ func TestEveryKindOfJobFollowsItsRate(t *testing.T) {
 					w.target(fmt.Sprintf("db/creds/app/%d", i), "login", time.Hour)
 				}
 				job := w.must(open)[0].Job.ID
+
 				pace := func(paused bool, rate uint32) {
 					w.must(&command.PaceJob{Job: job, Paused: paused, Rate: rate})
 					w.sweep(job, 3)
@@ -127,6 +132,7 @@ func TestEveryKindOfJobFollowsItsRate(t *testing.T) {
 				case "paused":
 					pace(true, 0)
 				}
+
 				pace(false, 2)
 				for second, want := range []int{1, 2, 2} {
 					if got := w.due(10); got != want {
@@ -134,6 +140,7 @@ func TestEveryKindOfJobFollowsItsRate(t *testing.T) {
 					}
 					w.advance(time.Second)
 				}
+
 				pace(false, 0)
 				if got := w.due(10); got != 5 {
 					t.Errorf("without a rate %d leases were claimed, want the other 5", got)
@@ -149,6 +156,7 @@ func TestAtMost(t *testing.T) {
 	w.token("login", "", time.Hour)
 	w.token("child", "login", time.Hour)
 	w.issue("locks/a/1", "child", time.Hour)
+
 	for _, c := range []struct {
 		criteria *command.Criteria
 		ends     uint64
@@ -163,6 +171,7 @@ func TestAtMost(t *testing.T) {
 			t.Errorf("%v: at most %d: got %v, want a refusal", c.criteria, c.ends-1, r.Err)
 		}
 	}
+
 	w.wantStatus("active", "db/creds/app/0", "locks/a/1")
 	w.must(&command.RevokeFound{Criteria: &command.Criteria{Owner: "login"}, Cause: "revoked", AtMost: 3})
 	w.wantStatus("revoking", "locks/a/1")

@@ -31,6 +31,7 @@ func TestAPauseHoldsItsLeasesAndNoOthers(t *testing.T) {
 				if swept {
 					w.sweep(paused, 2)
 				}
+
 				w.target("db/creds/app/3", rootHash, time.Hour)
 				later := w.must(again)[0].Job.ID
 				w.s.Read(func(v *fsm.View) {
@@ -38,20 +39,27 @@ func TestAPauseHoldsItsLeasesAndNoOthers(t *testing.T) {
 						t.Errorf("the later job is held by %+v, want job %d", got, paused)
 					}
 				})
+
 				w.sweep(later, 2)
 				w.check()
 				if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 					t.Fatal(err)
 				}
-				if old, all := w.due(3), w.due(4); old != 0 || all != 1 {
-					t.Errorf("%d paused leases and %d later ones were claimed, want 0 and 1", old, all)
+				old, all := w.due(3), w.due(4)
+				if old != 0 {
+					t.Errorf("%d paused leases were claimed, want 0", old)
 				}
+				if all != 1 {
+					t.Errorf("%d later leases were claimed, want 1", all)
+				}
+
 				w.must(&command.PaceJob{Job: paused})
 				w.s.Read(func(v *fsm.View) {
 					if got := v.PauseCovering(v.Job(later)); got != nil {
 						t.Errorf("after the pause the later job is held by %+v", got)
 					}
 				})
+
 				w.sweep(paused, 2)
 				if got := w.due(3); got != 3 {
 					t.Errorf("%d leases were claimed after the pause, want 3", got)

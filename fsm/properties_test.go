@@ -28,6 +28,7 @@ func TestS8_IntentsRacingAPrefix(t *testing.T) {
 			for _, id := range ids("db/creds/ro", 100) {
 				cmds = append(cmds, &command.Activate{Id: id})
 			}
+
 			var results []fsm.Result
 			if packed {
 				results = w.do(cmds...) // in one entry: the order of commands counts, not that of entries
@@ -36,18 +37,21 @@ func TestS8_IntentsRacingAPrefix(t *testing.T) {
 					results = append(results, w.one(c))
 				}
 			}
+
 			job := results[50].Job.ID
 			check := func() {
 				t.Helper()
 				w.wantStatus("revoking", ids("db/creds/ro", 50)...)
 				w.wantStatus("active", ids("db/creds/ro", 100)[50:]...)
 			}
+
 			for i, r := range results[101:] {
 				if (r.Err == nil) != (i >= 50) {
 					t.Errorf("activation %d: %v", i, r.Err)
 				}
 			}
 			check()
+
 			w.sweep(job, 7)
 			check()
 			w.check()
@@ -68,11 +72,13 @@ func TestS9_PrefixesMatchSegments(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.target("db/creds/ro/x/1", rootHash, time.Hour)
+
 		job := w.must(openPrefix(c.prefix))[0].Job.ID
 		want := map[bool]string{true: "revoking", false: "active"}[c.covers]
 		if got := w.effectiveStatus("db/creds/ro/x/1"); got != want {
 			t.Errorf("prefix %q before the sweep: %s, want %s", c.prefix, got, want)
 		}
+
 		w.sweep(job, 100)
 		if got := w.effectiveStatus("db/creds/ro/x/1"); got != want {
 			t.Errorf("prefix %q after the sweep: %s, want %s", c.prefix, got, want)
@@ -88,8 +94,11 @@ func TestS10_LogTimeNeverGoesBack(t *testing.T) {
 	w.must(&command.Tick{})
 	w.now = start // a new leader whose clock is behind
 	r := w.one(&command.Renew{Id: "locks/a/1"})
-	if r.Now != start.Add(2*time.Minute) || r.Err != lease.ErrLeaseExpired {
-		t.Errorf("got %s, %v; want %s, %v", since(r.Now), r.Err, "2m0s", lease.ErrLeaseExpired)
+	if r.Now != start.Add(2*time.Minute) {
+		t.Errorf("the renewal's log time = %s, want 2m0s", since(r.Now))
+	}
+	if r.Err != lease.ErrLeaseExpired {
+		t.Errorf("the renewal: got %v, want %v", r.Err, lease.ErrLeaseExpired)
 	}
 	w.s.Read(func(v *fsm.View) {
 		if v.Now() != start.Add(2*time.Minute) {
@@ -108,6 +117,7 @@ func tree(w *world, depth, descendants int) {
 		w.token(name, parent, 100*time.Hour)
 		parent = name
 	}
+
 	for i := 0; i < descendants; i += 500 {
 		var cmds []fsm.Command
 		above := parent
@@ -183,18 +193,31 @@ func TestS19_BadEntries(t *testing.T) {
 	} {
 		w := newWorld(t)
 		before := hashOf(w.s)
+
 		results, err := w.s.Apply(100, c.entry)
 		if c.stop != "" {
-			if err == nil || !strings.Contains(err.Error(), c.stop) || !strings.Contains(err.Error(), "run a newer leasehold") {
+			switch {
+			case err == nil || !strings.Contains(err.Error(), c.stop):
 				t.Errorf("%s: got %v, want an error with %q", c.name, err, c.stop)
+			case !strings.Contains(err.Error(), "run a newer leasehold"):
+				t.Errorf("%s: got %v, want the advice to run a newer leasehold", c.name, err)
 			}
-			if hashOf(w.s) != before || w.s.Applied() == 100 {
+			if hashOf(w.s) != before {
 				t.Errorf("%s: the state has changed", c.name)
+			}
+			if w.s.Applied() == 100 {
+				t.Errorf("%s: the entry counts as applied", c.name)
 			}
 			continue
 		}
-		if err != nil || len(results) != c.count || results[0].Err == nil {
-			t.Errorf("%s: %v, %v; want %d results and a refusal", c.name, results, err, c.count)
+
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", c.name, err)
+		case len(results) != c.count:
+			t.Errorf("%s: got the results %v, want %d", c.name, results, c.count)
+		case results[0].Err == nil:
+			t.Errorf("%s: the first result is %v, want a refusal", c.name, results[0])
 		}
 		w.s.Read(func(v *fsm.View) {
 			if v.Malformed() != 1 {
@@ -211,6 +234,7 @@ func TestFinishedJobsAreKeptForAWhile(t *testing.T) {
 	w.target("db/creds/ro/1", rootHash, time.Hour)
 	old := w.must(openPrefix("db/creds"))[0].Job.ID
 	w.sweep(old, 10)
+
 	var first uint64
 	for i := range 1100 {
 		job := w.must(openPrefix("locks/none"))[0].Job.ID
@@ -220,8 +244,10 @@ func TestFinishedJobsAreKeptForAWhile(t *testing.T) {
 		w.advance(time.Millisecond)
 		w.sweep(job, 10)
 	}
+
 	c := w.must(&command.Claim{Epoch: 1, Ids: []string{"db/creds/ro/1"}, Timeout: 1})[0]
 	w.must(&command.Finish{Id: "db/creds/ro/1", Claim: c.Seq})
+
 	w.s.Read(func(v *fsm.View) {
 		if v.Job(first) != nil {
 			t.Error("the first of 1,100 finished jobs is still kept")
@@ -241,6 +267,7 @@ func TestL5_NoPauseLosesALease(t *testing.T) {
 	r := reserve("db/creds/ro/1", rootHash, time.Hour)
 	r.Deadline = absurd()
 	w.must(r)
+
 	for _, step := range []func(){
 		func() {
 			w.must(&command.Expire{Epoch: 1, Leases: []*command.Ref{{Id: "db/creds/ro/1"}}})

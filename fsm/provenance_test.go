@@ -69,6 +69,7 @@ func TestADrillTakesThePlaceOfNoRealCluster(t *testing.T) {
 	early := snapshotOf(t, successor.s)
 	successor.mustRestore(successor.restore, backup, "r1")
 	drill.mustRestore(drill.drill, backup, "r1")
+
 	for _, tt := range []struct {
 		err  error
 		want string
@@ -83,8 +84,15 @@ func TestADrillTakesThePlaceOfNoRealCluster(t *testing.T) {
 			t.Errorf("got %v, want %q", tt.err, tt.want)
 		}
 	}
-	if production.s.IsDrill() || successor.s.IsDrill() || busy.s.IsDrill() {
-		t.Error("a refused drill took effect")
+
+	if production.s.IsDrill() {
+		t.Error("a refused drill took effect in the cluster of the backup")
+	}
+	if successor.s.IsDrill() {
+		t.Error("a refused drill took effect in the successor")
+	}
+	if busy.s.IsDrill() {
+		t.Error("a refused drill took effect in the cluster with leases")
 	}
 }
 
@@ -94,8 +102,12 @@ func TestARepeatedRestoreRemembersAClusterWithoutAnIdentity(t *testing.T) {
 	for _, id := range []string{"r1", "r2"} {
 		w.mustRestore(w.restore, snapshotOf(t, old.s), id)
 		w.s.Read(func(v *fsm.View) {
-			if members := v.RestoreHold().SourceMembers; len(members) != 1 || !v.AwaitsReconcile("new") {
-				t.Errorf("%s: members %v, comparisons wait: %v", id, members, v.AwaitsReconcile("new"))
+			members := v.RestoreHold().SourceMembers
+			if len(members) != 1 {
+				t.Errorf("%s: the members of the source are %v, want one", id, members)
+			}
+			if !v.AwaitsReconcile("new") {
+				t.Errorf("%s: comparisons do not wait", id)
 			}
 		})
 	}
@@ -109,14 +121,22 @@ func TestARestoreRemembersTheOtherClusterFromItsLevelOn(t *testing.T) {
 		w.reload()
 		w.s.Read(func(v *fsm.View) {
 			members := v.RestoreHold().SourceMembers
-			if got := len(members) == 1 && members[0].APIAddr == "https://a"; got != want || v.AwaitsReconcile("new") != want {
-				t.Errorf("level %d: members %v, comparisons wait: %v", level, members, v.AwaitsReconcile("new"))
+			got := len(members) == 1 && members[0].APIAddr == "https://a"
+			if got != want {
+				t.Errorf("level %d: the members of the source are %v, want the one at https://a: %v", level, members, want)
+			}
+			if v.AwaitsReconcile("new") != want {
+				t.Errorf("level %d: comparisons wait: %v, want %v", level, v.AwaitsReconcile("new"), want)
 			}
 		})
+
 		w.must(&command.ReleaseHold{}, &command.ResumeReconcile{MountId: "new"})
 		w.s.Read(func(v *fsm.View) {
-			if v.AwaitsReconcile(targetMnt) != want || v.AwaitsReconcile("new") {
-				t.Errorf("level %d: the comparison of one mount counts for another, or not for itself", level)
+			if v.AwaitsReconcile(targetMnt) != want {
+				t.Errorf("level %d: the comparison of another mount waits: %v, want %v", level, v.AwaitsReconcile(targetMnt), want)
+			}
+			if v.AwaitsReconcile("new") {
+				t.Errorf("level %d: the comparison that was resumed still waits", level)
 			}
 		})
 	}
@@ -135,6 +155,7 @@ func TestAnExtensionGivesBackTheTimeSinceTheSnapshot(t *testing.T) {
 	w.advance(time.Minute)
 	w.must(&command.Tick{})
 	backup := snapshotOf(t, w.s)
+
 	w.advance(10 * time.Minute)
 	w.mustRestore(w.restore, backup, "r1")
 	w.must(&command.Renew{Id: "db/renewed", Increment: int64(20 * time.Minute)})
@@ -146,6 +167,7 @@ func TestAnExtensionGivesBackTheTimeSinceTheSnapshot(t *testing.T) {
 			}
 		}
 	})
+
 	for pass := range 2 { // the second adds only the time since the first
 		w.advance(time.Duration(pass) * time.Minute)
 		for more := true; more; w.reload() {
@@ -153,6 +175,7 @@ func TestAnExtensionGivesBackTheTimeSinceTheSnapshot(t *testing.T) {
 			w.s.Read(func(v *fsm.View) { more = v.RestoreHold().Extension.Until != 0 })
 		}
 	}
+
 	w.wantStatus("revoking", "db/ended", "db/capped")
 	w.wantStatus("active", "db/of-token")
 	for id, want := range map[string]time.Duration{"db/short": time.Minute, "db/renewed": 19 * time.Minute} {
@@ -161,6 +184,7 @@ func TestAnExtensionGivesBackTheTimeSinceTheSnapshot(t *testing.T) {
 		}
 	}
 	w.check()
+
 	w.must(&command.ReleaseHold{})
 	if w.one(&command.ExtendLeases{Restore: "r1"}).Err == nil {
 		t.Error("leases were extended without a hold")

@@ -27,8 +27,11 @@ func (w *world) limit(what string, want int, command func(n int) fsm.Command) {
 	w.t.Helper()
 	for n := range want + 1 {
 		r := w.one(command(n))
-		if refused := r.Err != nil && r.Err.Code == lease.Limited; refused != (n == want) || (!refused && r.Err != nil) {
-			w.t.Fatalf("%s: number %d of %d: %v", what, n+1, want, r.Err)
+		switch refused := r.Err != nil && r.Err.Code == lease.Limited; {
+		case refused != (n == want):
+			w.t.Fatalf("%s: number %d of %d: got %v, want the quota to refuse it: %v", what, n+1, want, r.Err, n == want)
+		case !refused && r.Err != nil:
+			w.t.Fatalf("%s: number %d of %d is refused for another reason: %v", what, n+1, want, r.Err)
 		}
 	}
 	w.check()
@@ -50,20 +53,25 @@ func TestQuotaCountsWhatLives(t *testing.T) {
 		w.must(&command.Activate{Id: "db/creds/ro/0"}, &command.Renew{Id: "db/creds/ro/0", Increment: int64(2 * time.Hour)})
 		return reserve("db/creds/ro/x", rootHash, time.Hour)
 	})
+
 	w.must(&command.FreezeMount{Id: targetMnt}, &command.Revoke{Ids: []string{"db/creds/ro/0"}, Cause: "revoked"})
 	w.limit("one was revoked at a frozen mount", 1, reserveNth("db/creds/ro/again"))
+
 	w.must(openPrefix("db/creds/ro"))
 	keyed := reserve("db/creds/ro/keyed", rootHash, time.Hour)
 	keyed.Grant.Idempotency = &command.Idempotency{Key: []byte("k")}
 	w.must(keyed)
 	w.limit("all were revoked and none was marked", 3, reserveNth("db/creds/ro/new"))
+
 	repeated := reserve("db/creds/ro/other", rootHash, time.Hour)
 	repeated.Grant.Idempotency = &command.Idempotency{Key: []byte("k")}
 	if r := w.one(repeated); !r.Repeated {
 		t.Errorf("a repeated request at a full quota: %+v, want the first lease", r)
 	}
+
 	w.advance(2 * time.Minute) // the intents have passed their deadlines
 	w.limit("all are past their end", 4, reserveNth("db/creds/ro/late"))
+
 	exempt := reserve("db/creds/ro/exempt", rootHash, time.Hour)
 	exempt.Grant.QuotaExempt = true
 	w.must(exempt)
@@ -115,6 +123,7 @@ func TestQuotaPrecedence(t *testing.T) {
 		q.Kind, q.Name, q.MaxLeases = fsm.LeaseCount, name, limit
 		w.must(fsm.QuotaRecord(&q))
 	}
+
 	put("all", 3, fsm.Quota{Inheritable: true})
 	w.limit("the cluster, which has a root token", 2, inside)
 	put("team", 4, fsm.Quota{Namespace: "n1", Inheritable: true})
@@ -123,15 +132,23 @@ func TestQuotaPrecedence(t *testing.T) {
 	w.limit("the namespace itself", 1, func(n int) fsm.Command { return inside(n + 4) })
 	put("mount", 7, fsm.Quota{Namespace: "n2", MountID: "m-n2"})
 	w.limit("the mount", 2, func(n int) fsm.Command { return inside(n + 5) })
+
 	r := w.one(fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: "other", Namespace: "n2", MountID: "m-n2", MaxLeases: 1}))
 	if r.Err == nil ||
 		!strings.Contains(r.Err.Message, `exists under the name "mount"`) {
-		t.Errorf("a second rule for the mount: %v", r.Err)
+		t.Errorf("a second rule for the mount: got %v, want a refusal that names the first", r.Err)
 	}
+
 	w.sweep(w.must(&command.CloseNamespace{Id: "n2", Parent: "n1"})[0].Job.ID, 100)
 	w.s.Read(func(v *fsm.View) {
-		if v.Quota(fsm.LeaseCount, "sub") != nil || v.Quota(fsm.LeaseCount, "mount") != nil || v.Quota(fsm.LeaseCount, "team") == nil {
-			t.Error("the namespace is gone: its two quotas must be too, and no other")
+		if v.Quota(fsm.LeaseCount, "sub") != nil {
+			t.Error("the namespace is gone, and its quota is not")
+		}
+		if v.Quota(fsm.LeaseCount, "mount") != nil {
+			t.Error("the namespace is gone, and the quota of its mount is not")
+		}
+		if v.Quota(fsm.LeaseCount, "team") == nil {
+			t.Error("the quota of the parent is gone with the namespace")
 		}
 	})
 	w.check()
@@ -147,12 +164,14 @@ func TestQuotaIsNotedOnce(t *testing.T) {
 			t.Errorf("lease %d: %+v, want a warning from the 16th on", i+1, r.Quotas)
 		}
 	}
+
 	for range 3 {
 		w.must(&command.Revoke{Ids: []string{"locks/x/0", "locks/x/1", "locks/x/2", "locks/x/3", "locks/x/4"}, Cause: "revoked"})
 		for i := range 5 {
 			w.issue(fmt.Sprint("locks/x/", i), rootHash, time.Hour)
 		}
 	}
+
 	var got []string
 	w.s.Read(func(v *fsm.View) {
 		parts, _ := v.Journal(fsm.Events, 0)
@@ -187,6 +206,7 @@ func BenchmarkIssueWithQuotas(b *testing.B) {
 		login.Token.Role = "r1"
 		w.must(login)
 	}
+
 	const pack = 100 // as the proposer packs them under load
 	var used [2]time.Duration
 	for i := 0; i < b.N; i += pack {
@@ -202,11 +222,15 @@ func BenchmarkIssueWithQuotas(b *testing.B) {
 			begin := processorTime()
 			res, err := w.s.Apply(w.index, e)
 			used[which] += processorTime() - begin
-			if err != nil || res[0].Err != nil {
-				b.Fatal(err, res[0].Err)
+			if err != nil {
+				b.Fatalf("entry %d: %v", w.index, err)
+			}
+			if res[0].Err != nil {
+				b.Fatalf("the first command of entry %d: %v", w.index, res[0].Err)
 			}
 		}
 	}
+
 	leases := float64((b.N + pack - 1) / pack * pack)
 	b.ReportMetric(float64(used[0])/leases, "cpu-ns/lease")
 	b.ReportMetric(float64(used[1]-used[0])/leases, "cpu-ns-by-quotas/lease")
@@ -226,19 +250,41 @@ func TestQuotaUses(t *testing.T) {
 	for i := range 3000 {
 		w.issue(fmt.Sprint("locks/p", i%3, "/", i), []string{"busy", "busy", rootHash}[i%3], time.Hour)
 	}
+
 	seen := map[string]int{}
 	w.s.QuotaUses(w.now, func(_ *fsm.View, q *fsm.Quota, used int) { seen[q.Name] = used })
-	if len(seen) != 451 || seen["q000"] != 1000 || seen["q449"] != 0 || seen["all"] != 3002 {
-		t.Errorf("%d quotas were visited, q000 with %d leases and all with %d", len(seen), seen["q000"], seen["all"])
+	if len(seen) != 451 {
+		t.Errorf("%d quotas were visited, want 451", len(seen))
 	}
+	if seen["q000"] != 1000 {
+		t.Errorf("q000 counts %d leases, want 1000", seen["q000"])
+	}
+	if seen["q449"] != 0 {
+		t.Errorf("q449 counts %d leases, want 0", seen["q449"])
+	}
+	if seen["all"] != 3002 {
+		t.Errorf("all counts %d leases, want 3002", seen["all"])
+	}
+
 	w.s.Read(func(v *fsm.View) {
 		users, estimated := v.QuotaUsers(v.Quota(fsm.LeaseCount, "all"), w.now, 5)
-		if !estimated || len(users) != 2 || users[0].Leases < 1500 || users[0].Leases+users[1].Leases > 3002 {
-			t.Errorf("users %+v, estimated: %v", users, estimated)
+		switch {
+		case !estimated:
+			t.Errorf("the users of all are not estimated: %+v", users)
+		case len(users) != 2:
+			t.Errorf("the users of all are %+v, want two", users)
+		case users[0].Leases < 1500:
+			t.Errorf("the first user of all has %d leases, want at least 1500", users[0].Leases)
+		case users[0].Leases+users[1].Leases > 3002:
+			t.Errorf("the users of all are %+v, want at most 3002 leases together", users)
 		}
+
 		users, estimated = v.QuotaUsers(v.Quota(fsm.LeaseCount, "q000"), w.now, 5)
-		if estimated || len(users) != 1 || users[0].Leases != 1000 {
-			t.Errorf("users of one path: %+v, estimated: %v", users, estimated)
+		if estimated {
+			t.Errorf("the users of one path are estimated: %+v", users)
+		}
+		if len(users) != 1 || users[0].Leases != 1000 {
+			t.Errorf("the users of one path are %+v, want one with 1000 leases", users)
 		}
 	})
 }

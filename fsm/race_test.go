@@ -28,6 +28,7 @@ func TestReadersBesideApply(t *testing.T) {
 			}
 		})
 	}
+
 	beside(func() {
 		w.s.Read(func(v *fsm.View) {
 			n := 0
@@ -49,6 +50,7 @@ func TestReadersBesideApply(t *testing.T) {
 			v.OwnedBy(rootHash, func(*lease.Lease) bool { return true })
 		})
 	})
+
 	beside(func() { _ = w.s.Snapshot().Write(io.Discard) })
 	beside(func() { w.s.Hash() })
 	beside(func() { w.s.TakeRequestedRetries() })
@@ -65,6 +67,7 @@ func TestReadersBesideApply(t *testing.T) {
 		defer cancel()
 		_ = w.s.WaitApplied(next, w.s.Applied()+3)
 	})
+
 	for i := range 1500 {
 		id := fmt.Sprintf("locks/%d/1", i%50)
 		w.do(&command.Issue{Grant: grant(id, rootHash, time.Minute)}, &command.Renew{Id: id, Increment: int64(time.Hour)},
@@ -78,6 +81,7 @@ func TestReadersBesideApply(t *testing.T) {
 		}
 		w.advance(time.Second)
 	}
+
 	stop()
 	readers.Wait()
 	w.check()
@@ -91,12 +95,17 @@ func TestWaiters(t *testing.T) {
 	defer cancel()
 	other, cancelOther := w.s.WatchLease("locks/a/2")
 	cancelOther()
+
 	w.must(&command.Renew{Id: "locks/a/1"})
 	w.issue("locks/a/2", rootHash, time.Minute)
 	w.must(&command.Revoke{Ids: []string{"locks/a/2"}})
-	if !closed(changed) || closed(other) {
-		t.Errorf("watched: %v, cancelled: %v; want true, false", closed(changed), closed(other))
+	if !closed(changed) {
+		t.Error("who watched the lease was not woken")
 	}
+	if closed(other) {
+		t.Error("who had cancelled the watch was woken")
+	}
+
 	job := w.must(openPrefix("locks"))[0].Job.ID
 	swept, cancelJob := w.s.WatchJob(job)
 	defer cancelJob()
@@ -104,6 +113,7 @@ func TestWaiters(t *testing.T) {
 	if !closed(swept) {
 		t.Error("who watched the job was not woken")
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
 	if err := w.s.WaitApplied(ctx, w.s.Applied()+1); err != context.Canceled {
@@ -112,6 +122,7 @@ func TestWaiters(t *testing.T) {
 	if err := w.s.WaitApplied(ctx, w.s.Applied()); err != nil {
 		t.Errorf("an index that is there: %v", err)
 	}
+
 	w.s.Advance(w.s.Applied() + 5)
 	if err := w.s.WaitApplied(context.Background(), w.s.Applied()); err != nil {
 		t.Errorf("after Advance: %v", err)

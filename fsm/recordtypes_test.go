@@ -33,6 +33,7 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 			}
 		}
 	}
+
 	for _, dir := range goldenDirs {
 		s := fsm.New()
 		for _, e := range append(readLog(t, dir), nil) { // the last one is malformed
@@ -40,6 +41,7 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 			look(s)
 		}
 	}
+
 	w := newWorld(t) // only below level 3 does a job wait for another
 	w.target("db/creds/app/1", rootHash, time.Hour)
 	for range 2 {
@@ -47,6 +49,7 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 		w.must(&command.Sweep{Job: job.ID, Limit: 10, Epoch: w.epoch()})
 	}
 	look(w.s)
+
 	for seed := range uint64(40) {
 		s := fsm.New()
 		h := newHistory(t, rand.New(rand.NewPCG(seed, 4)), s)
@@ -58,6 +61,7 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 			}
 		}
 	}
+
 	for field, ever := range filled {
 		if !ever {
 			t.Errorf("no history fills %s: its command needs a row in historyCommands, or it needs a reason in localParts", field)

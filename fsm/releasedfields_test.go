@@ -51,8 +51,11 @@ func TestT30_AFieldWithoutALevelIsFound(t *testing.T) {
 	})
 
 	got := usesWithoutLevel(feature.Connections-1, earlier)
-	if !slices.Contains(got, "Reserve.grant.role") || slices.Contains(got, "Reserve.grant.connection") {
-		t.Errorf("got %q, want Reserve.grant.role and not Reserve.grant.connection", got)
+	if !slices.Contains(got, "Reserve.grant.role") {
+		t.Errorf("got %q, want Reserve.grant.role among them", got)
+	}
+	if slices.Contains(got, "Reserve.grant.connection") {
+		t.Errorf("got %q, want them without Reserve.grant.connection", got)
 	}
 }
 

@@ -54,32 +54,52 @@ func TestS8_ARepeatTakesOverTheOpenJob(t *testing.T) {
 	first := w.must(openPrefix("db"))[0].Job
 	w.sweep(first.ID, 10)
 	w.attempt(true, "db/creds/1")
+
 	w.target("db/creds/2", rootHash, time.Hour)
-	if again := w.must(openPrefix("db/"))[0].Job; again.ID != first.ID || again.State != lease.JobSweeping || again.FailedLease != "" {
-		t.Errorf("the repeat is %+v, want job %d without its old failure", again, first.ID)
+	switch again := w.must(openPrefix("db/"))[0].Job; {
+	case again.ID != first.ID:
+		t.Errorf("the repeat is job %d, want %d", again.ID, first.ID)
+	case again.State != lease.JobSweeping:
+		t.Errorf("the repeat is %s, want it sweeping", again.State)
+	case again.FailedLease != "":
+		t.Errorf("the repeat keeps the old failure of %s", again.FailedLease)
 	}
+
 	w.target("db/creds/3", rootHash, time.Hour)
 	w.wantStatus("revoking", "db/creds/1", "db/creds/2")
 	w.wantStatus("active", "db/creds/3")
 	w.check()
+
 	w.sweep(first.ID, 10)
 	w.wantStatus("active", "db/creds/3")
 	w.attempt(true, "db/creds/1", "db/creds/2")
+
 	for range 100 {
 		w.sweep(w.must(openPrefix("db"))[0].Job.ID, 10)
 		w.check()
 	}
-	if open := w.openJobs(); len(open) != 1 || open[0].Total != 3 || open[0].Failed != 2 {
-		t.Errorf("after a hundred repeats: %d open jobs, the first is %+v; want one of three leases", len(open), open[0])
+	switch open := w.openJobs(); {
+	case len(open) != 1:
+		t.Errorf("after a hundred repeats: %d open jobs, want 1", len(open))
+	case open[0].Total != 3:
+		t.Errorf("after a hundred repeats the job has %d leases, want 3", open[0].Total)
+	case open[0].Failed != 2:
+		t.Errorf("after a hundred repeats %d leases of the job have failed, want 2", open[0].Failed)
 	}
+
 	w.attempt(false, "db/creds/1", "db/creds/2")
 	if j := w.job(first.ID); j.State == lease.JobFinished {
 		t.Errorf("%+v is finished before the last of what it covers is gone", j)
 	}
+
 	w.attempt(false, "db/creds/3")
-	if j := w.job(first.ID); j.State != lease.JobFinished || j.Done != 3 {
+	switch j := w.job(first.ID); {
+	case j.State != lease.JobFinished:
 		t.Errorf("got %+v, want it finished", j)
+	case j.Done != 3:
+		t.Errorf("the finished job has done %d leases, want 3", j.Done)
 	}
+
 	if next := w.must(openPrefix("db"))[0].Job; next.ID == first.ID {
 		t.Error("a job that is finished went on")
 	}
@@ -94,13 +114,18 @@ func TestARepeatWithForceIsAnotherJob(t *testing.T) {
 	plain := w.must(openPrefix("db"))[0].Job
 	w.sweep(plain.ID, 10)
 	w.attempt(true, "db/creds/1")
+
 	forced := openPrefix("db")
 	forced.Force = true
 	force := w.must(forced)[0].Job
 	w.target("db/creds/2", rootHash, time.Hour)
-	if again := w.must(openPrefix("db"))[0].Job; force.ID == plain.ID || again.ID != plain.ID {
-		t.Fatalf("jobs %d, %d by force, %d; want the first again", plain.ID, force.ID, again.ID)
+	switch again := w.must(openPrefix("db"))[0].Job; {
+	case force.ID == plain.ID:
+		t.Fatalf("the job by force is the plain job %d, want another", plain.ID)
+	case again.ID != plain.ID:
+		t.Fatalf("the plain repeat is job %d, want %d again; %d is by force", again.ID, plain.ID, force.ID)
 	}
+
 	w.sweep(force.ID, 10)
 	w.sweep(plain.ID, 10)
 	w.attempt(true, "db/creds/1", "db/creds/2")
@@ -119,6 +144,7 @@ func TestS15_OverlappingJobsEndWithWhatTheyCover(t *testing.T) {
 		w.target(id, rootHash, time.Hour)
 	}
 	w.target("db/creds/b/1", rootHash, time.Hour)
+
 	jobs := map[string]uint64{}
 	for range 20 {
 		for _, prefix := range []string{"db", "db/creds/a", "db/creds", "db/creds/a/000"} {
@@ -130,6 +156,7 @@ func TestS15_OverlappingJobsEndWithWhatTheyCover(t *testing.T) {
 	if n := len(w.openJobs()); n != 4 {
 		t.Errorf("%d jobs are open for four prefixes", n)
 	}
+
 	w.attempt(false, "db/creds/a/000")
 	w.attempt(true, "db/creds/a/001")
 	w.attempt(false, "db/creds/a/002", "db/creds/b/1")
@@ -139,6 +166,7 @@ func TestS15_OverlappingJobsEndWithWhatTheyCover(t *testing.T) {
 			t.Errorf("%s: got %+v, want it %s", prefix, j, want)
 		}
 	}
+
 	w.advance(time.Hour)
 	w.attempt(false, "db/creds/a/001")
 	if n := len(w.openJobs()); n != 0 {
@@ -155,16 +183,19 @@ func TestRepeatsDoNotHoldUpASweep(t *testing.T) {
 		w.target(id, rootHash, time.Hour)
 	}
 	job := w.must(openPrefix("db"))[0].Job.ID
+
 	for i := range 60 {
 		w.one(&command.Sweep{Epoch: 1, Job: job, Limit: 2})
 		w.target(fmt.Sprintf("db/creds/a/%03d", i), rootHash, time.Hour)
 		w.must(openPrefix("db"))
 	}
+
 	for _, id := range ids("db/creds/m", 50) {
 		if w.lease(id).Ending == nil {
 			t.Fatalf("%s is not ending after 60 steps of two leases", id)
 		}
 	}
+
 	w.sweep(job, 10)
 	for _, id := range ids("db/creds/a", 60) {
 		if w.lease(id).Ending == nil {
@@ -185,15 +216,18 @@ func TestARepeatTriesWhatTokensHadLeased(t *testing.T) {
 	first := w.must(openPrefix("auth/token/create"))[0].Job
 	w.sweep(first.ID, 10)
 	w.attempt(true, ids("db/creds/x", 5)...)
+
 	restored := fsm.New()
 	if err := restored.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 		t.Fatal(err)
 	}
 	w.s = restored // the index of these leases is not in the snapshot
+
 	again := w.must(openPrefix("auth/token/create"))[0].Job
 	if again.ID != first.ID {
 		t.Fatalf("the repeat is job %d, want %d", again.ID, first.ID)
 	}
+
 	w.sweep(again.ID, 2)
 	w.check()
 	w.attempt(false, ids("db/creds/x", 5)...)
@@ -211,6 +245,7 @@ func TestL15_RepeatsOpenNoJobs(t *testing.T) {
 	inside.Grant.Namespace, inside.Grant.MountId = "ns1", "m-ns"
 	w.target("db/creds/1", rootHash, time.Hour)
 	w.must(inside, &command.Activate{Id: inside.Grant.Id})
+
 	for _, cmd := range []fsm.Command{&command.MoveMount{Id: targetMnt, Path: "there/"}, &command.DisableMount{Id: targetMnt},
 		&command.CloseNamespace{Id: "ns1"}} {
 		before := len(w.openJobs())
@@ -222,6 +257,7 @@ func TestL15_RepeatsOpenNoJobs(t *testing.T) {
 			t.Errorf("%T ten times: %d open jobs more, want 1", cmd, n-before)
 		}
 	}
+
 	w.attempt(false, "db/creds/1", inside.Grant.Id)
 	if n := len(w.openJobs()); n != 0 {
 		t.Errorf("%d jobs are open and nothing is left", n)
@@ -256,10 +292,12 @@ func TestJobsOfAnEarlierLevelEndAsBefore(t *testing.T) {
 	if len(open) != 5 {
 		t.Fatalf("%d jobs are open, want 5: an old entry means what it meant", len(open))
 	}
+
 	w.must(&command.SetFeatureLevel{Level: 3})
 	if again := w.must(openPrefix("db"))[0].Job.ID; again != open[4].ID {
 		t.Errorf("job %d goes on, want the newest, %d", again, open[4].ID)
 	}
+
 	w.sweep(open[4].ID, 10)
 	w.check()
 	w.attempt(false, "db/creds/1")

@@ -37,6 +37,7 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 	replayed, restored := fsm.New(), fsm.New()
 	h := newHistory(t, chance, replayed)
 	restoreEvery := []int{4, 10, 30}[chance.IntN(3)]
+
 	for index := uint64(1); index <= historyLength; index++ {
 		ofReplayed.Use()
 		cmds := h.next()
@@ -51,6 +52,7 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 				t.Logf("%3d %s %T %v -> %d %v", index, since(h.now), cmd, cmd, want[i].Seq, want[i].Err)
 			}
 		}
+
 		ofRestored.Use()
 		got, err := restored.Apply(index, e)
 		if err != nil {
@@ -61,6 +63,7 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 				return fmt.Errorf("entry %d, %T{%v}:\nrestored: %s\nreplayed: %s", index, cmd, cmd, got, want)
 			}
 		}
+
 		if got, want := comparedHash(restored), comparedHash(replayed); got != want {
 			return fmt.Errorf("entry %d: the states that Compare froze differ", index)
 		}
@@ -70,6 +73,7 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 			}
 		}
 	}
+
 	fsm.Limits{"drainLimit": 1 << 20}.Use() // what is due shows only once it is drained, and the nodes do that at their own pace
 	for _, s := range []*fsm.State{replayed, restored} {
 		if _, err := s.Apply(historyLength+1, entry(t, h.now)); err != nil {
@@ -179,6 +183,7 @@ func TestEveryLimitIsShrunk(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	tables, _ := filepath.Glob("table/*/*.go")
 	files = append(files, tables...)
+
 	found := 0
 	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
@@ -196,6 +201,7 @@ func TestEveryLimitIsShrunk(t *testing.T) {
 			return !inFunction
 		})
 	}
+
 	if found < 30 {
 		t.Errorf("%d limits were found: the test does not understand the source", found)
 	}

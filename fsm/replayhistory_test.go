@@ -59,6 +59,7 @@ func (h *history) next() (cmds []fsm.Command) {
 	if h.IntN(80) == 0 {
 		h.now = h.now.Add(oneOf(h, time.Minute, time.Minute, 11*time.Minute, 2*time.Hour, 25*time.Hour, 8*24*time.Hour))
 	}
+
 	if len(h.planned) == 0 && h.IntN(150) == 0 {
 		h.planRestore()
 	}
@@ -66,6 +67,7 @@ func (h *history) next() (cmds []fsm.Command) {
 		cmds, h.planned = h.planned[0], h.planned[1:]
 		return cmds
 	}
+
 	h.s.Read(func(v *fsm.View) {
 		h.v = v
 		for n := oneOf(h, 1, 1, 1, 2, 4); len(cmds) < n; {
@@ -313,6 +315,7 @@ func (h *history) revokeFound() fsm.Command {
 			func() { k.Label, k.LabelValue = "team", l.Labels()["team"] },
 		)()
 	}
+
 	cmd := &command.RevokeFound{Namespace: l.Namespace, Criteria: k, Cause: "revoked", Display: "search", Force: h.IntN(20) == 0}
 	if h.exact() || k.MountId == "" {
 		cmd.AtMost = oneOf[uint64](h, 0, 1, 1, 2, 10)

@@ -109,35 +109,60 @@ func TestS10_ARestoreTakesNothingBack(t *testing.T) {
 	for range 20 {
 		w.issue(fmt.Sprintf("locks/a/%d", w.index), rootHash, time.Hour)
 	}
+
 	before := restoredCopy(t, w.s)
 	var version uint64
 	before.Read(func(v *fsm.View) { version = v.PolicyVersion("") })
+
 	if err := w.restore(old, "r1"); err != nil {
 		t.Fatal(err)
 	}
+
 	before.Read(func(was *fsm.View) {
 		w.s.Read(func(v *fsm.View) {
-			if v.Now() != was.Now() || v.Seq() <= was.Seq() || v.Epoch() != 7 || v.FeatureLevel() != 3 || v.Index() < was.Index() {
-				t.Errorf("time %s, commands %d, epoch %d, level %d, index %d; before %s, %d, 7, 3, %d", since(v.Now()), v.Seq(),
-					v.Epoch(), v.FeatureLevel(), v.Index(), since(was.Now()), was.Seq(), was.Index())
+			if v.Now() != was.Now() {
+				t.Errorf("log time = %s, want %s as before", since(v.Now()), since(was.Now()))
 			}
+			if v.Seq() <= was.Seq() {
+				t.Errorf("seq = %d, want more than the %d of before", v.Seq(), was.Seq())
+			}
+			if v.Epoch() != 7 {
+				t.Errorf("epoch = %d, want 7", v.Epoch())
+			}
+			if v.FeatureLevel() != 3 {
+				t.Errorf("feature level = %d, want 3", v.FeatureLevel())
+			}
+			if v.Index() < was.Index() {
+				t.Errorf("index = %d, want at least the %d of before", v.Index(), was.Index())
+			}
+
 			if got := v.PolicyVersion(""); got <= version {
 				t.Errorf("the policies have version %d, and had %d: a cache would take the old for the new", got, version)
 			}
 			if v.Policy("", "p").Text != "old" {
 				t.Error("the policy is not the snapshot's")
 			}
-			if n, _ := v.Node("n1"); n.APIAddr != "http://new" || len(v.Nodes()) != 2 {
-				t.Errorf("the members are %+v, want those of now", v.Nodes())
+
+			n, _ := v.Node("n1")
+			if n.APIAddr != "http://new" {
+				t.Errorf("the address of n1 = %q, want that of now, http://new", n.APIAddr)
 			}
-			if v.Cluster().ID != was.Cluster().ID || v.RestoreHold().Cluster != "" {
-				t.Errorf("cluster %q, hold %+v", v.Cluster().ID, v.RestoreHold())
+			if len(v.Nodes()) != 2 {
+				t.Errorf("the members are %+v, want the two of now", v.Nodes())
+			}
+			if v.Cluster().ID != was.Cluster().ID {
+				t.Errorf("cluster = %q, want %q", v.Cluster().ID, was.Cluster().ID)
+			}
+			if v.RestoreHold().Cluster != "" {
+				t.Errorf("the hold names the cluster %q, want none", v.RestoreHold().Cluster)
 			}
 		})
 	})
+
 	if before, after := w.index, w.s.Applied(); after < before {
 		t.Errorf("index %d is applied, was %d", after, before)
 	}
+
 	held := hashOf(w.s)
 	if err := w.restore(old, "r1"); err == nil {
 		t.Error("two restores have one ID")
@@ -157,6 +182,7 @@ func TestS14_ARestoreFromAnotherClusterLeapsAhead(t *testing.T) {
 	}
 	var seen uint64
 	lost.s.Read(func(v *fsm.View) { seen = v.Seq() })
+
 	w := bareWorld(t)
 	init := initCommand()
 	init.ClusterId = "c2"
@@ -164,20 +190,25 @@ func TestS14_ARestoreFromAnotherClusterLeapsAhead(t *testing.T) {
 	if err := w.restore(data, "r1"); err != nil {
 		t.Fatal(err)
 	}
+
 	w.s.Read(func(v *fsm.View) {
 		if v.Seq() < seen+1_000_000_000 {
 			t.Errorf("commands are counted from %d, and the lost cluster had come to %d", v.Seq(), seen)
 		}
-		if v.Cluster().ID != "c1" || v.RestoreHold().Cluster != "c2" {
-			t.Errorf("cluster %q, hold %+v, want c1 and c2", v.Cluster().ID, v.RestoreHold())
+		if v.Cluster().ID != "c1" {
+			t.Errorf("cluster = %q, want c1", v.Cluster().ID)
+		}
+		if v.RestoreHold().Cluster != "c2" {
+			t.Errorf("the hold names the cluster %q, want c2", v.RestoreHold().Cluster)
 		}
 	})
+
 	var empty bytes.Buffer
 	if err := fsm.New().Snapshot().Write(&empty); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.restore(empty.Bytes(), "r2"); err == nil || !strings.Contains(err.Error(), "uninitialized") {
-		t.Errorf("the snapshot of nothing: %v", err)
+		t.Errorf("the snapshot of nothing: got %v, want it refused as uninitialized", err)
 	}
 }
 
@@ -191,16 +222,21 @@ func TestS18_AnotherLineageStopsTheNode(t *testing.T) {
 		before := hashOf(w.s)
 		_, err := w.s.Apply(w.index+1, entry(t, w.now, &command.Tick{}, &command.Lineage{Restore: restore}, &command.PutPolicy{Name: "p"}))
 		if err == nil || !strings.Contains(err.Error(), "with an empty storage.path") {
-			t.Errorf("lineage %q: %v", restore, err)
+			t.Errorf("lineage %q: got %v, want the advice to start with an empty storage.path", restore, err)
 		}
-		if hashOf(w.s) != before || w.s.Applied() != w.index {
-			t.Errorf("lineage %q: the entry was applied", restore)
+		if hashOf(w.s) != before {
+			t.Errorf("lineage %q: the entry has changed the state", restore)
+		}
+		if w.s.Applied() != w.index {
+			t.Errorf("lineage %q: index %d is applied, want %d", restore, w.s.Applied(), w.index)
 		}
 	}
+
 	refuse("r1")
 	if err := w.restore(snapshotOf(t, w.s), "r1"); err != nil {
 		t.Fatal(err)
 	}
+
 	w.must(&command.Lineage{Restore: "r1"}, &command.ReleaseHold{})
 	refuse("")
 	refuse("r2")
@@ -214,17 +250,20 @@ func TestS18_ARestoreIsAllOrNothing(t *testing.T) {
 	parts := cmds[:len(cmds)-1]
 	commit := cmds[len(parts)].(*command.CommitRestore)
 	w.must(&command.PutPolicy{Name: "p", Text: "kept"})
+
 	part := func(i int) *command.StageRestore { return proto.CloneOf(parts[i].(*command.StageRestore)) }
 	bad := func(change func(*command.StageRestore)) fsm.Command {
 		p := part(1)
 		change(p)
 		return p
 	}
+
 	if len(parts) < 3 {
 		t.Fatalf("the snapshot is in %d parts: too few to show anything", len(parts))
 	}
 	flipped := part(1)
 	flipped.Data[20] ^= 4
+
 	for _, tt := range []struct {
 		name    string
 		cmds    []fsm.Command
@@ -251,20 +290,27 @@ func TestS18_ARestoreIsAllOrNothing(t *testing.T) {
 					refused++
 				}
 			}
+
 			var kept bool
 			w.s.Read(func(v *fsm.View) { kept = v.Policy("", "p") != nil && v.Lineage() == "" && v.RestoreHold() == nil })
-			if refused != tt.refused || !kept {
-				t.Errorf("%s, in one entry %v: %d commands were refused, want %d; the state is kept: %v",
-					tt.name, together, refused, tt.refused, kept)
+			if refused != tt.refused {
+				t.Errorf("%s, in one entry %v: %d commands were refused, want %d", tt.name, together, refused, tt.refused)
+			}
+			if !kept {
+				t.Errorf("%s, in one entry %v: the state is not kept", tt.name, together)
 			}
 			w.must(&command.StageRestore{Epoch: 1})
 			w.check()
 		}
 	}
+
 	w.entries(true, cmds) // one entry for all has the same effect as one for each
 	w.s.Read(func(v *fsm.View) {
-		if v.Policy("", "p") != nil || v.Lineage() != "r1" {
-			t.Errorf("lineage %q, want the restored state", v.Lineage())
+		if v.Policy("", "p") != nil {
+			t.Error("the policy that was written after the snapshot is still there")
+		}
+		if v.Lineage() != "r1" {
+			t.Errorf("lineage = %q, want r1", v.Lineage())
 		}
 	})
 	w.check()
@@ -308,23 +354,35 @@ func TestS23_TheHoldIsReplicated(t *testing.T) {
 	if err := w.restore(snapshotOf(t, w.s), "r1"); err != nil {
 		t.Fatal(err)
 	}
+
 	held := hashOf(w.s)
 	replica := restoredCopy(t, w.s)
 	if hashOf(replica) != held {
 		t.Error("a copy has another hash")
 	}
 	replica.Read(func(v *fsm.View) {
-		if h := v.RestoreHold(); h == nil || h.Reason != "test" || h.SnapshotIndex == 0 || h.Since == 0 {
-			t.Errorf("a copy holds %+v", h)
+		switch h := v.RestoreHold(); {
+		case h == nil:
+			t.Error("a copy has no hold")
+		case h.Reason != "test":
+			t.Errorf("the reason of a copy's hold = %q, want test", h.Reason)
+		case h.SnapshotIndex == 0:
+			t.Errorf("a copy's hold lacks the snapshot's index: %+v", h)
+		case h.Since == 0:
+			t.Errorf("a copy's hold lacks its time: %+v", h)
 		}
 	})
+
 	w.must(&command.ReleaseHold{})
 	if hashOf(w.s) == held {
 		t.Error("the hash does not show the hold")
 	}
 	w.s.Read(func(v *fsm.View) {
-		if v.RestoreHold() != nil || v.Lineage() != "r1" {
-			t.Errorf("released: hold %+v, lineage %q", v.RestoreHold(), v.Lineage())
+		if v.RestoreHold() != nil {
+			t.Errorf("released: the hold is %+v, want none", v.RestoreHold())
+		}
+		if v.Lineage() != "r1" {
+			t.Errorf("released: lineage = %q, want r1", v.Lineage())
 		}
 	})
 }
@@ -338,8 +396,11 @@ func TestReleasingRousesTheLeader(t *testing.T) {
 	for len(w.s.WakeUps()) > 0 {
 		<-w.s.WakeUps()
 	}
-	if r := w.one(&command.ReleaseHold{Restore: "r2"}); r.Err == nil || r.Err.Code != lease.Conflict || len(w.s.WakeUps()) > 0 {
-		t.Errorf("a release of another restore: %v", r.Err)
+	switch r := w.one(&command.ReleaseHold{Restore: "r2"}); {
+	case r.Err == nil || r.Err.Code != lease.Conflict:
+		t.Errorf("a release of another restore: got %v, want a conflict", r.Err)
+	case len(w.s.WakeUps()) > 0:
+		t.Error("a release of another restore has roused the leader")
 	}
 	w.must(&command.ReleaseHold{Restore: "r1"})
 	if len(w.s.WakeUps()) == 0 {

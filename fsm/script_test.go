@@ -35,6 +35,7 @@ func runScript(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &script{world: newWorld(t), jobs: map[string]uint64{}, claims: map[string]uint64{}, creators: map[string]uint64{}}
 	var got bytes.Buffer
 	skipping := false
@@ -52,12 +53,14 @@ func runScript(t *testing.T, file string) {
 			skipping = true
 		}
 	}
+
 	if *update {
 		if err := os.WriteFile(file, got.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
+
 	if !bytes.Equal(got.Bytes(), want) {
 		t.Errorf("%s differs (run with -update and look at the change):\n%s", file, lineDiff(got.String(), string(want)))
 	}
@@ -90,6 +93,7 @@ func (s *script) run(line string) []string {
 	if s.seen == nil {
 		s.seen = s.dump()
 	}
+
 	words := strings.Fields(line)
 	args := &args{t: s.t, line: line, named: map[string]string{}}
 	for _, w := range words[1:] {
@@ -99,8 +103,10 @@ func (s *script) run(line string) []string {
 			args.plain = append(args.plain, w)
 		}
 	}
+
 	out := s.command(words[0], args)
 	args.finish()
+
 	now := s.dump()
 	for _, key := range sortedKeys(s.seen, now) {
 		before, was := s.seen[key]
@@ -153,6 +159,7 @@ func (s *script) dump() map[string]string {
 				d["namespace "+ns.ID] = describeNamespace(ns)
 			}
 		}
+
 		v.Tokens("", func(t *lease.Token) bool {
 			d["token "+t.Hash] = describeToken(t)
 			return true
@@ -179,6 +186,7 @@ func (s *script) describeLease(v *fsm.View, l *lease.Lease) string {
 	if len(l.Data) > 0 {
 		out += fmt.Sprintf(" data=%q", l.Data)
 	}
+
 	if e := l.Ending; e != nil {
 		out += fmt.Sprintf(" cause=%s attempts=%d next=%s", e.Cause, e.Attempts, since(e.NextAttempt))
 		if e.Claim != 0 {
@@ -194,6 +202,7 @@ func (s *script) describeLease(v *fsm.View, l *lease.Lease) string {
 			out += fmt.Sprintf(" error=%q", e.Error)
 		}
 	}
+
 	// The job, mount or token that covers a lease does not change the stored lease, but its effective status.
 	if status := v.EffectiveStatus(l, s.now); status != l.Status {
 		out += " effective=" + status.String()

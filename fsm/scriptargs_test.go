@@ -58,7 +58,10 @@ func (a *args) number(name string) int64 {
 func (a *args) yes(name string) bool { return a.get(name, "no") == "yes" }
 
 func (a *args) finish() {
-	if len(a.plain) > 0 || len(a.named) > 0 {
-		a.t.Fatalf("%q: unknown words %v %v", a.line, a.plain, a.named)
+	if len(a.plain) > 0 {
+		a.t.Fatalf("%q: unknown words %v", a.line, a.plain)
+	}
+	if len(a.named) > 0 {
+		a.t.Fatalf("%q: unknown named arguments %v", a.line, a.named)
 	}
 }

@@ -40,6 +40,7 @@ func (s *script) command(verb string, a *args) []string {
 	case "epoch":
 		return s.result(s.one(&command.Epoch{Term: uint64(a.number("term"))}))
 	}
+
 	name := a.get("as", "")
 	for _, build := range []func(string, *args) fsm.Command{s.leaseCommand, s.endCommand, s.otherCommand} {
 		if cmd := build(verb, a); cmd != nil {
@@ -51,6 +52,7 @@ func (s *script) command(verb string, a *args) []string {
 			return s.result(r)
 		}
 	}
+
 	s.t.Fatalf("unknown command %q", a.line)
 	return nil
 }
@@ -122,6 +124,7 @@ func (s *script) leaseCommand(verb string, a *args) fsm.Command {
 	case "use-token":
 		return &command.UseToken{Hash: a.word()}
 	}
+
 	return nil
 }
 
@@ -189,6 +192,7 @@ func (s *script) endCommand(verb string, a *args) fsm.Command {
 	case "revoke-token":
 		return &command.RevokeToken{Hash: a.word(), Cause: "token-revoked", OrphanChildren: a.yes("spare")}
 	}
+
 	return s.mountCommand(verb, a)
 }
 
@@ -252,6 +256,7 @@ func (s *script) otherCommand(verb string, a *args) fsm.Command {
 	case "features":
 		return &command.SetFeatureLevel{Level: uint32(a.number("level"))}
 	}
+
 	return nil
 }
 
@@ -265,6 +270,7 @@ func (s *script) result(r fsm.Result) []string {
 	if r.Err != nil {
 		return []string{fmt.Sprintf("%s: %s", r.Err.Code, r.Err.Message)}
 	}
+
 	out := fmt.Sprintf("ok %d", r.Seq)
 	if r.Repeated {
 		out += " repeated"

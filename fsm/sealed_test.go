@@ -70,34 +70,57 @@ func left(s *fsm.State) (n int) {
 func TestSealKeyChange(t *testing.T) {
 	w := newWorld(t)
 	sealedValues(w, 1)
+
 	use := &command.UseSealKey{Seen: []byte("wrapped"), Keyring: []byte("anew"), DataKey: 2}
 	w.must(use)
 	if r := w.one(use); r.Err == nil || r.Err.Code != lease.Conflict {
 		t.Errorf("a second call that saw the same: got %v, want a conflict", r.Err)
 	}
+
 	change := sealChange(w.s)
-	if change.Total != 5 || change.Clear != 0 || left(w.s) != 5 {
-		t.Fatalf("got %+v and %d left, want 5 to be resealed", change, left(w.s))
+	if change.Total != 5 {
+		t.Fatalf("the change has %d values in all, want 5", change.Total)
 	}
+	if change.Clear != 0 {
+		t.Fatalf("the change is clear since %d, want it not to be yet", change.Clear)
+	}
+	if left(w.s) != 5 {
+		t.Fatalf("%d values are left to be resealed, want 5", left(w.s))
+	}
+
 	w.must(&command.Issue{Grant: func() *command.Grant { // its creation was under way when the key changed
 		g := grant("locks/b/1", rootHash, time.Minute)
 		g.Data = sealedBy(1, "late")
 		return g
 	}()})
 	anew := outdated(w.s, 2)
-	if r := w.one(&command.FinishSealKey{Change: change.ID}); len(anew) != 6 || r.Err == nil {
-		t.Fatalf("%d values found, want 6; an early end: got %v, want an error", len(anew), r.Err)
+	switch r := w.one(&command.FinishSealKey{Change: change.ID}); {
+	case len(anew) != 6:
+		t.Fatalf("%d outdated values were found, want 6", len(anew))
+	case r.Err == nil:
+		t.Fatal("an early end of the change was accepted")
 	}
+
 	old := anew[0].Seen
 	anew[0].Seen = []byte("another")
-	if r := w.must(&command.Reseal{Values: anew})[0]; r.Count != 5 || left(w.s) != 1 {
-		t.Errorf("one of 6 has changed: got %d replaced and %d left, want 5 and 1", r.Count, left(w.s))
+	switch r := w.must(&command.Reseal{Values: anew})[0]; {
+	case r.Count != 5:
+		t.Errorf("one of 6 has changed: %d were replaced, want 5", r.Count)
+	case left(w.s) != 1:
+		t.Errorf("one of 6 has changed: %d are left, want 1", left(w.s))
 	}
+
 	anew[0].Seen = old
 	r := w.must(&command.Reseal{Values: anew})[0]
-	if got := sealChange(w.s); r.Count != 1 || left(w.s) != 0 || got.Clear != r.Seq {
-		t.Errorf("the last one: got %d replaced, %+v", r.Count, got)
+	switch got := sealChange(w.s); {
+	case r.Count != 1:
+		t.Errorf("the last one: %d were replaced, want 1", r.Count)
+	case left(w.s) != 0:
+		t.Errorf("the last one: %d are left, want 0", left(w.s))
+	case got.Clear != r.Seq:
+		t.Errorf("the last one: the change is clear since %d, want %d", got.Clear, r.Seq)
 	}
+
 	w.s.Read(func(v *fsm.View) {
 		l := v.Lease("db/creds/x/1")
 		entry, _ := v.Entry(targetMnt, "config")
@@ -107,9 +130,13 @@ func TestSealKeyChange(t *testing.T) {
 			t.Errorf("got %v, want %s", got, want)
 		}
 	})
+
 	w.must(&command.FinishSealKey{Change: change.ID})
-	if got := sealChange(w.s); got.Finished != w.now || got.ID != change.ID {
-		t.Errorf("got %+v, want it finished", got)
+	switch got := sealChange(w.s); {
+	case got.Finished != w.now:
+		t.Errorf("got %+v, want it finished at %v", got, w.now)
+	case got.ID != change.ID:
+		t.Errorf("the finished change has the ID %v, want %v", got.ID, change.ID)
 	}
 	if err := w.s.CheckInvariants(); err != nil {
 		t.Error(err)
@@ -128,6 +155,7 @@ func TestSealingAnewIsNoChange(t *testing.T) {
 			w := newWorld(t)
 			w.must(&command.PutEntry{MountId: targetMnt, Key: "config", Value: sealedBy(1, "old")})
 			seen := [][]byte{version(w)}
+
 			keyring := []byte("wrapped")
 			for i := range rounds {
 				next := fmt.Appendf(nil, "ring %d", i)
@@ -136,6 +164,7 @@ func TestSealingAnewIsNoChange(t *testing.T) {
 				keyring, seen = next, append(seen, version(w))
 				w.reload()
 			}
+
 			for _, s := range seen {
 				if r := w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Seen: s, Value: sealedBy(3, "new")}); r.Err != nil {
 					t.Errorf("seen %x: %v", s, r.Err)
@@ -159,8 +188,11 @@ func (w *world) reload() {
 	if err := s.Restore(bytes.NewReader(snapshotOf(w.t, w.s))); err != nil {
 		w.t.Fatal(err)
 	}
-	if err := s.CheckInvariants(); err != nil || hashOf(s) != want {
-		w.t.Fatalf("restored: %v, hash %s, want %s", err, hashOf(s), want)
+	switch err := s.CheckInvariants(); {
+	case err != nil:
+		w.t.Fatalf("restored: %v", err)
+	case hashOf(s) != want:
+		w.t.Fatalf("restored: hash %s, want %s", hashOf(s), want)
 	}
 	w.s = s
 }

@@ -20,13 +20,24 @@ func TestLoginsShareNames(t *testing.T) {
 		cmd.Token.DisplayName, cmd.Token.Role = "up-ann", "builders"
 		w.must(cmd)
 	}
+
 	for name, s := range map[string]*fsm.State{"applied": w.s, "restored": restoredCopy(t, w.s)} {
 		s.Read(func(v *fsm.View) {
 			one, two := v.Token("one"), v.Token("two")
 			first, second := v.Lease(one.LeaseID), v.Lease(two.LeaseID)
-			if one.DisplayName != "up-ann" || one.Role != "builders" || one.Path != "auth/up/login" || second.Role != "builders" {
-				t.Fatalf("%s: %+v, %+v", name, one, second)
+			if one.DisplayName != "up-ann" {
+				t.Fatalf("%s: the token's display name = %q, want up-ann", name, one.DisplayName)
 			}
+			if one.Role != "builders" {
+				t.Fatalf("%s: the token's role = %q, want builders", name, one.Role)
+			}
+			if one.Path != "auth/up/login" {
+				t.Fatalf("%s: the token's path = %q, want auth/up/login", name, one.Path)
+			}
+			if second.Role != "builders" {
+				t.Fatalf("%s: the second lease's role = %q, want builders", name, second.Role)
+			}
+
 			for what, pair := range map[string][2]string{
 				"the display name": {one.DisplayName, two.DisplayName}, "the role": {one.Role, two.Role},
 				"the lease's role": {one.Role, second.Role}, "the ID": {one.LeaseID, first.ID},

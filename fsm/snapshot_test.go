@@ -79,9 +79,11 @@ func TestSnapshotIsOnePoint(t *testing.T) {
 	for _, id := range ids("locks/a", 500) {
 		w.issue(id, rootHash, 1e12)
 	}
+
 	before := hashOf(w.s)
 	sn := w.s.Snapshot()
 	index := w.index
+
 	for i, id := range ids("locks/a", 500) {
 		switch i % 3 {
 		case 0:
@@ -91,6 +93,7 @@ func TestSnapshotIsOnePoint(t *testing.T) {
 		}
 	}
 	w.token("t", rootHash, 1e12)
+
 	var buf bytes.Buffer
 	if err := sn.Write(&buf); err != nil {
 		t.Fatal(err)
@@ -99,8 +102,15 @@ func TestSnapshotIsOnePoint(t *testing.T) {
 	if err := s.Restore(&buf); err != nil {
 		t.Fatal(err)
 	}
-	if got := hashOf(s); got != before || s.Applied() != index || sn.Index() != index {
-		t.Errorf("hash %s at %d, want %s at %d", got, s.Applied(), before, index)
+	got := hashOf(s)
+	if got != before {
+		t.Errorf("the restored state has the hash %s, want %s", got, before)
+	}
+	if s.Applied() != index {
+		t.Errorf("the restored state is at index %d, want %d", s.Applied(), index)
+	}
+	if sn.Index() != index {
+		t.Errorf("the snapshot is at index %d, want %d", sn.Index(), index)
 	}
 }
 
@@ -111,6 +121,7 @@ func TestLeasesMayChangeWhileTheyAreRead(t *testing.T) {
 	for _, id := range all {
 		w.issue(id, rootHash, 1e12)
 	}
+
 	before := hashOf(w.s)
 	calls := 0
 	got := w.s.Snapshot().Hash(func() bool {
@@ -125,7 +136,11 @@ func TestLeasesMayChangeWhileTheyAreRead(t *testing.T) {
 		}
 		return true
 	})
-	if calls < 2 || got != before {
+
+	if calls < 2 {
+		t.Errorf("%d interruptions, want at least 2", calls)
+	}
+	if got != before {
 		t.Errorf("got hash %s after %d interruptions, want %s", got, calls, before)
 	}
 }

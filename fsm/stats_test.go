@@ -33,6 +33,7 @@ func (w *world) checkStats(what, prefix string, want [4]int) {
 	if err := w.s.CheckInvariants(); err != nil {
 		w.t.Fatalf("%s: %v", what, err)
 	}
+
 	restored := fsm.New()
 	if err := restored.Restore(bytes.NewReader(snapshotOf(w.t, w.s))); err != nil {
 		w.t.Fatal(err)
@@ -40,6 +41,7 @@ func (w *world) checkStats(what, prefix string, want [4]int) {
 	if err := restored.CheckInvariants(); err != nil {
 		w.t.Fatalf("%s, restored: %v", what, err)
 	}
+
 	var a, b fsm.Stats
 	w.s.Read(func(v *fsm.View) { a = v.Stats("", prefix, w.now, "", 1000) })
 	restored.Read(func(v *fsm.View) { b = v.Stats("", prefix, w.now, "", 1000) })
@@ -107,22 +109,35 @@ func TestStatsByTime(t *testing.T) {
 	w.issue("locks/a", rootHash, 90*time.Second)
 	w.issue("locks/x/b", rootHash, 1500*time.Millisecond)
 	w.issue("slots/c", rootHash, 20*24*time.Hour)
+
 	s := w.stats("")
-	if want := []int{1, 1, 0, 0, 0, 0, 0, 1}; !reflect.DeepEqual(s.Expiring, want) || s.Next != w.now.Add(2*time.Second) {
-		t.Errorf("expiring %v, next %s; want %v", s.Expiring, s.Next, want)
+	want := []int{1, 1, 0, 0, 0, 0, 0, 1}
+	if !reflect.DeepEqual(s.Expiring, want) {
+		t.Errorf("expiring = %v, want %v", s.Expiring, want)
 	}
+	if s.Next != w.now.Add(2*time.Second) {
+		t.Errorf("the next end is at %s, want %s", s.Next, w.now.Add(2*time.Second))
+	}
+
 	w.advance(1999 * time.Millisecond)
 	w.checkStats("within its last second", "locks", [4]int{0, 2, 0, 0})
 	w.advance(time.Millisecond)
 	w.checkStats("over", "locks", [4]int{0, 1, 1, 0})
+
 	w.must(&command.DisableMount{Id: plainMount})
 	w.checkStats("a mount that goes", "locks", [4]int{0, 0, 2, 0})
+
 	w.must(&command.Issue{Grant: inNamespace("db/creds/ro/x.n1", "n1")})
 	w.must(&command.CloseNamespace{Id: "n1"})
 	w.s.Read(func(v *fsm.View) {
 		got := v.Stats("n1", "", w.now, "", 10)
-		if got.Tally.Of(lease.Revoking) != 1 || got.Tally.Total() != 1 || got.Children[0].Key != "db/" {
-			t.Errorf("a namespace that goes: %+v", got)
+		switch {
+		case got.Tally.Of(lease.Revoking) != 1:
+			t.Errorf("a namespace that goes: %d leases are revoking, want 1", got.Tally.Of(lease.Revoking))
+		case got.Tally.Total() != 1:
+			t.Errorf("a namespace that goes: %d leases in all, want 1", got.Tally.Total())
+		case got.Children[0].Key != "db/":
+			t.Errorf("a namespace that goes: the first child is %q, want db/", got.Children[0].Key)
 		}
 	})
 	w.checkStats("a namespace that goes", "", [4]int{0, 2, 2, 0})
@@ -171,6 +186,7 @@ func TestPagesOfStats(t *testing.T) {
 		w.issue("locks/"+id, rootHash, time.Hour)
 	}
 	w.must(openPrefix("locks/d"), openPrefix("locks/c"))
+
 	var keys []string
 	for after, more := "", true; more; {
 		var s fsm.Stats
@@ -184,8 +200,16 @@ func TestPagesOfStats(t *testing.T) {
 	if want := []string{"a-b/1", "a/2", "b/1", "d/2"}; !reflect.DeepEqual(keys, want) {
 		t.Errorf("got %q, want %q", keys, want)
 	}
-	if s := w.stats("locks/nothing"); s.Tally.Total() != 0 || len(s.Children) != 0 || s.Next != 0 {
-		t.Errorf("below nothing: %+v", s)
+
+	s := w.stats("locks/nothing")
+	if s.Tally.Total() != 0 {
+		t.Errorf("below nothing: %d leases, want 0", s.Tally.Total())
+	}
+	if len(s.Children) != 0 {
+		t.Errorf("below nothing: the children are %+v, want none", s.Children)
+	}
+	if s.Next != 0 {
+		t.Errorf("below nothing: the next end is at %s, want none", s.Next)
 	}
 }
 
@@ -199,29 +223,36 @@ func TestActivity(t *testing.T) {
 	w.issue("locks/c", rootHash, time.Minute)
 	w.target("db/creds/ro/x", rootHash, time.Hour)
 	w.must(reserve("db/creds/ro/p", rootHash, time.Hour), &command.Revoke{Ids: []string{"db/creds/ro/p"}, Cause: "revoked"})
+
 	w.must(&command.Renew{Id: "locks/a", Increment: int64(time.Hour)}, &command.RenewToken{Hash: "t", Increment: int64(time.Hour)})
 	w.must(&command.Revoke{Ids: []string{"db/creds/ro/x"}, Cause: "revoked"})
 	claim := w.must(&command.Claim{Epoch: 1, Ids: []string{"db/creds/ro/x"}, Timeout: int64(time.Minute)})[0].Seq
 	w.must(&command.Fail{Id: "db/creds/ro/x", Claim: claim, Error: "no"})
+
 	r := w.must(&command.RevokeToken{Hash: "t", Cause: string(lease.CauseTokenRevoked)})[0]
 	w.sweep(r.Job.ID, 2)
 	w.advance(2 * time.Minute)
 	r = w.must(&command.Expire{Epoch: 1, Leases: []*command.Ref{{Id: "locks/c"}, {Id: w.leaseOf("short")}}})[0]
 	w.sweep(r.Job.ID, 2)
+
 	var got fsm.Activity
 	w.s.Read(func(v *fsm.View) { got = v.Activity() })
 	// Issued: the root token, two tokens, four leases. Revoked: x, t, a. Expired: c, short, b.
 	if want := (fsm.Activity{Issued: 7, Renewed: 2, Revoked: 3, Expired: 3, Failed: 1}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+
 	before := hashOf(w.s)
 	if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 		t.Fatal(err)
 	}
 	var after fsm.Activity
 	w.s.Read(func(v *fsm.View) { after = v.Activity() })
-	if after != got || hashOf(w.s) != before {
-		t.Errorf("after a restore: %+v, want %+v and the same hash", after, got)
+	if after != got {
+		t.Errorf("the activity after a restore = %+v, want %+v", after, got)
+	}
+	if hashOf(w.s) != before {
+		t.Errorf("the hash after a restore = %s, want %s", hashOf(w.s), before)
 	}
 }
 
@@ -239,6 +270,7 @@ func FuzzStats(f *testing.F) {
 		f.Add(seed, "", uint8(3), int64(0))
 		f.Add(seed, "a/", uint8(0), int64(time.Hour))
 	}
+
 	w := newWorld(f)
 	w.token("t", rootHash, time.Hour)
 	for i := range 4 {
@@ -250,6 +282,7 @@ func FuzzStats(f *testing.F) {
 	w.must(openPrefix("db/creds/rw"), openPrefix("locks/a/b1"), openPrefix("locks/a2"))
 	w.must(&command.Revoke{Ids: []string{"db/creds/ro/x1"}, Cause: "revoked"})
 	w.issue("locks/a/b1/d", "t", time.Hour)
+
 	f.Fuzz(func(t *testing.T, prefix, after string, limit uint8, later int64) {
 		w.s.Read(func(v *fsm.View) {
 			now := w.now.Add(time.Duration(later & (1<<56 - 1)))

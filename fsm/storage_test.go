@@ -79,7 +79,7 @@ func TestTheEstimateOfStoredDataIsNearItsMemory(t *testing.T) {
 
 		t.Logf("%s: %d bytes each, estimated as %d", name, used/records, estimate/records)
 		if used > 3*estimate || estimate > 3*used {
-			t.Errorf("%s take %d bytes each, and are estimated as %d", name, used/records, estimate/records)
+			t.Errorf("%s take %d bytes each, and are estimated as %d; want them within a factor of 3", name, used/records, estimate/records)
 		}
 		if int64(announced) != estimate {
 			t.Errorf("%s were admitted as %d bytes, and are counted as %d", name, announced, estimate)

@@ -44,6 +44,7 @@ func TestAuditDevicesAgainstAModel(t *testing.T) {
 					model[path] = id
 				}
 			}
+
 			if chance.IntN(8) == 0 {
 				if err := checkCopies(w, chance); err != nil {
 					t.Fatalf("seed %d step %d: %v", seed, step, err)
@@ -56,6 +57,7 @@ func TestAuditDevicesAgainstAModel(t *testing.T) {
 					t.Fatal("a restore does not count as a change")
 				}
 			}
+
 			got := map[string]string{}
 			for _, p := range auditPaths(w.s) {
 				path, id, _ := strings.Cut(p, "=")
@@ -74,6 +76,7 @@ func TestJoinTokensAgainstAModel(t *testing.T) {
 		hash, used string
 		ends       lease.Time
 	}
+
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		w, model := newWorld(t), map[string]token{}
@@ -152,6 +155,7 @@ func TestSealedCountsHold(t *testing.T) {
 				w.advance(30 * time.Second)
 				w.reload()
 			}
+
 			if err := w.s.CheckInvariants(); err != nil {
 				t.Fatalf("seed %d, step %d: %v", seed, i, err)
 			}

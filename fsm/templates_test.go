@@ -39,25 +39,40 @@ func TestOnlyLoginsBringValuesAndSnapshotsKeepThem(t *testing.T) {
 	w := newWorld(t)
 	w.must(&command.SetFeatureLevel{Level: feature.Templates})
 	w.templatesAndLogins()
+
 	for _, when := range []string{"from the log", "from a snapshot"} {
 		w.s.Read(func(v *fsm.View) {
 			for _, hash := range []string{"pod", "pod-child", "pod-grandchild", "pod-sibling"} {
 				id := v.Token(hash).Identity
-				if id == nil || id.MountID() != podMount || id.Name() != "team/app" || id.Value("namespace") != "team" ||
-					id.Value("role") != "" {
-					t.Errorf("%s: %s has %+v, want the values of the login", when, hash, id)
+				switch {
+				case id == nil:
+					t.Errorf("%s: %s has no identity, want the values of the login", when, hash)
+				case id.MountID() != podMount:
+					t.Errorf("%s: the identity of %s is of the mount %q, want %q", when, hash, id.MountID(), podMount)
+				case id.Name() != "team/app":
+					t.Errorf("%s: the identity of %s has the name %q, want team/app", when, hash, id.Name())
+				case id.Value("namespace") != "team":
+					t.Errorf("%s: the identity of %s has the namespace %q, want team", when, hash, id.Value("namespace"))
+				case id.Value("role") != "":
+					t.Errorf("%s: the identity of %s has the role %q, want none", when, hash, id.Value("role"))
 				}
 			}
+
 			if v.Token("pod-child").Identity != v.Token("pod-sibling").Identity {
 				t.Errorf("%s: siblings do not share their identity", when)
 			}
 			if id := v.Token("pod-orphan").Identity; id != nil {
 				t.Errorf("%s: the orphan has %+v, want nothing", when, id)
 			}
-			if p := v.Policy("", "pods"); !p.AllowSlashes || p.AllowWildcards {
-				t.Errorf("%s: got %+v, want only slashes allowed", when, p)
+			p := v.Policy("", "pods")
+			if !p.AllowSlashes {
+				t.Errorf("%s: got %+v, want slashes allowed", when, p)
+			}
+			if p.AllowWildcards {
+				t.Errorf("%s: got %+v, want no wildcards allowed", when, p)
 			}
 		})
+
 		if err := w.s.Restore(bytes.NewReader(snapshotOf(t, w.s))); err != nil {
 			t.Fatal(err)
 		}
@@ -74,8 +89,11 @@ func TestTemplatesWaitForTheirLevel(t *testing.T) {
 	w.must(&command.SetFeatureLevel{Level: 8})
 	w.templatesAndLogins()
 	w.s.Read(func(v *fsm.View) {
-		if v.Token("pod").Identity != nil || v.Policy("", "pods").AllowSlashes {
-			t.Error("at level 8 the state has fields that older members would not store")
+		if v.Token("pod").Identity != nil {
+			t.Error("at level 8 the token has an identity, which older members would not store")
+		}
+		if v.Policy("", "pods").AllowSlashes {
+			t.Error("at level 8 the policy allows slashes, which older members would not store")
 		}
 	})
 }
@@ -98,12 +116,14 @@ func BenchmarkIdentityMemory(b *testing.B) {
 			w.must(cmd)
 			w.log = nil
 		}
+
 		var m runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&m)
 		runtime.KeepAlive(w)
 		return float64(m.HeapAlloc) / logins
 	}
+
 	for b.Loop() {
 		without := heap(nil)
 		b.ReportMetric(heap(uid)-without, "B/login-named-in-metadata")

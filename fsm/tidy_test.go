@@ -25,6 +25,7 @@ func TestS17_TidyingADeepLine(t *testing.T) {
 		w.issue(fmt.Sprintf("locks/%04d/2", i), "lives", 50*time.Hour)
 		parent = name
 	}
+
 	w.advance(time.Hour)
 	job := w.must(&command.OpenTidy{})[0].Job
 	ended, steps := 0, 1
@@ -38,9 +39,14 @@ func TestS17_TidyingADeepLine(t *testing.T) {
 			break
 		}
 	}
+
 	leases := 3*depth + 3 // two for each token of the chain, its own, and those of top, lives and the root token
-	if want := leases/limit + 1; steps > want+1 || ended != depth {
-		t.Errorf("%d ended in %d steps, want %d in about %d", ended, steps, depth, want)
+	want := leases/limit + 1
+	if steps > want+1 {
+		t.Errorf("%d steps, want about %d", steps, want)
+	}
+	if ended != depth {
+		t.Errorf("%d ended, want %d", ended, depth)
 	}
 	w.s.Read(func(v *fsm.View) {
 		if got := v.MountCounts(plainMount).Total(); got != depth {
@@ -56,21 +62,46 @@ func TestTidyIsOneAtATime(t *testing.T) {
 	w := newWorld(t)
 	results := w.do(&command.OpenTidy{}, &command.OpenTidy{}, &command.Sweep{Epoch: 1, Job: 9, Limit: 10}, &command.OpenTidy{})
 	first, again, swept, second := results[0], results[1], results[2], results[3]
-	if first.Job == nil || first.Repeated || first.Job.ID != first.Seq || first.Job.Cause != lease.CauseTidy || first.Job.Force {
-		t.Fatalf("the first order: %+v", first)
+
+	if first.Job == nil {
+		t.Fatalf("the first order opened no job: %+v", first)
 	}
-	if again.Job == nil || !again.Repeated || again.Job.ID != first.Job.ID || again.Job.State != lease.JobSweeping {
-		t.Errorf("while it sweeps: %+v, want job %d again", again, first.Job.ID)
+	if first.Repeated {
+		t.Fatalf("the first order counts as repeated: %+v", first)
 	}
+	if first.Job.ID != first.Seq {
+		t.Fatalf("the first order's job has the ID %d, want its seq %d", first.Job.ID, first.Seq)
+	}
+	if first.Job.Cause != lease.CauseTidy {
+		t.Fatalf("the first order's job has the cause %q, want %q", first.Job.Cause, lease.CauseTidy)
+	}
+	if first.Job.Force {
+		t.Fatalf("the first order's job uses force: %+v", first.Job)
+	}
+	switch {
+	case again.Job == nil:
+		t.Errorf("while it sweeps: got %+v, want job %d again", again, first.Job.ID)
+	case !again.Repeated:
+		t.Errorf("while it sweeps: the order does not count as repeated: %+v", again)
+	case again.Job.ID != first.Job.ID:
+		t.Errorf("while it sweeps: got job %d, want %d again", again.Job.ID, first.Job.ID)
+	case again.Job.State != lease.JobSweeping:
+		t.Errorf("while it sweeps: the job is %s, want it sweeping", again.Job.State)
+	}
+
 	if swept.Err == nil {
 		t.Fatalf("job 9 is none: %+v", swept)
 	}
 	if !second.Repeated {
 		t.Errorf("it sweeps still: %+v", second)
 	}
+
 	w.sweep(first.Job.ID, 10)
-	if r := w.must(&command.OpenTidy{})[0]; r.Repeated || r.Job.ID == first.Job.ID {
-		t.Errorf("after it has swept: %+v, want another job", r)
+	switch r := w.must(&command.OpenTidy{})[0]; {
+	case r.Repeated:
+		t.Errorf("after it has swept: the order counts as repeated: %+v", r)
+	case r.Job.ID == first.Job.ID:
+		t.Errorf("after it has swept: got job %d again, want another", r.Job.ID)
 	}
 	w.check()
 }

@@ -23,6 +23,7 @@ func TestTokensShareTheirPolicies(t *testing.T) {
 		cmd.Token.Policies = slices.Clone(lists[i%len(lists)])
 		w.must(cmd)
 	}
+
 	check := func(what string, s *fsm.State) {
 		t.Helper()
 		if err := s.CheckInvariants(); err != nil {
@@ -45,10 +46,12 @@ func TestTokensShareTheirPolicies(t *testing.T) {
 			}
 		})
 	}
+
 	check("made", w.s)
 	w.must(&command.RevokeToken{Hash: "t0"}, &command.RevokeToken{Hash: "t1"})
 	check("after two have gone", w.s)
 	check("restored", restoredCopy(t, w.s))
+
 	for i := range 50 {
 		w.must(&command.RevokeToken{Hash: fmt.Sprintf("t%d", i)})
 	}
@@ -72,6 +75,7 @@ func TestAccessorsPageByPage(t *testing.T) {
 		w.must(cmd)
 		want[ns] = append(want[ns], cmd.Token.Accessor)
 	}
+
 	for _, ns := range []string{"", "n", "n1", "o", "none"} {
 		slices.Sort(want[ns])
 		for _, limit := range []int{1, 2, 7, 50, 1000} {
@@ -81,8 +85,11 @@ func TestAccessorsPageByPage(t *testing.T) {
 				for {
 					page, more := v.Accessors(ns, after, limit)
 					got = append(got, page...)
-					if len(page) > limit || more != (len(got) < len(want[ns])) {
-						t.Fatalf("namespace %q after %q: a page of %d, more: %v, of %d in all", ns, after, len(page), more, len(want[ns]))
+					if len(page) > limit {
+						t.Fatalf("namespace %q after %q: a page of %d, want at most %d", ns, after, len(page), limit)
+					}
+					if more != (len(got) < len(want[ns])) {
+						t.Fatalf("namespace %q after %q: more = %v with %d of %d accessors read", ns, after, more, len(got), len(want[ns]))
 					}
 					if !more {
 						break
@@ -90,6 +97,7 @@ func TestAccessorsPageByPage(t *testing.T) {
 					after = page[len(page)-1]
 				}
 			})
+
 			if !slices.Equal(got, want[ns]) {
 				t.Errorf("namespace %q in pages of %d: %q, want %q", ns, limit, got, want[ns])
 			}
@@ -102,18 +110,34 @@ func TestT20_AUseGivesTheLease(t *testing.T) {
 	w := newWorld(t)
 	w.must(wrapToken("w", "", time.Hour, "secret"), createToken("t", "", time.Hour))
 	results := w.do(&command.UseToken{Hash: "w"}, &command.UseToken{Hash: "w"}, &command.UseToken{Hash: "t"})
+
 	first := results[0]
-	if first.Err != nil || first.Lease == nil || first.Lease.Data != "secret" || first.Token.NumUses != lease.SpentUses {
-		t.Errorf("the first use: %+v", first)
+	switch {
+	case first.Err != nil:
+		t.Errorf("the first use: %v", first.Err)
+	case first.Lease == nil:
+		t.Errorf("the first use gives no lease: %+v", first)
+	case first.Lease.Data != "secret":
+		t.Errorf("the first use gives the data %q, want secret", first.Lease.Data)
+	case first.Token.NumUses != lease.SpentUses:
+		t.Errorf("after the first use NumUses = %d, want %d", first.Token.NumUses, lease.SpentUses)
 	}
 	if want := w.now.Add(time.Minute); first.Lease != nil && first.Lease.ExpireTime != want {
 		t.Errorf("after the last use the lease ends at %s, want %s", first.Lease.ExpireTime, want)
 	}
-	if second := results[1]; second.Err != lease.ErrDenied || second.Lease != nil || second.Token != nil {
-		t.Errorf("the second use: %+v", second)
+
+	second := results[1]
+	if second.Err != lease.ErrDenied {
+		t.Errorf("the second use: got %v, want %v", second.Err, lease.ErrDenied)
+	}
+	if second.Lease != nil {
+		t.Errorf("the second use gives the lease %+v, want none", second.Lease)
+	}
+	if second.Token != nil {
+		t.Errorf("the second use gives the token %+v, want none", second.Token)
 	}
 	if third := results[2]; third.Lease == nil || third.Lease.ID != third.Token.LeaseID {
-		t.Errorf("a use of a token without limit: %+v", third)
+		t.Errorf("a use of a token without limit: got %+v, want the token's lease", third)
 	}
 }
 
@@ -125,6 +149,7 @@ func TestALoginsTokenSurvivesARestart(t *testing.T) {
 	cmd.MaxTtl, cmd.Data = int64(2*time.Hour), []byte("data")
 	cmd.Token.BoundCidrs = []string{"10.0.0.0/8", "::1/128"}
 	w.must(cmd)
+
 	w.s = restoredCopy(t, w.s)
 	w.s.Read(func(v *fsm.View) {
 		tok := v.Token("a")
@@ -132,8 +157,14 @@ func TestALoginsTokenSurvivesARestart(t *testing.T) {
 			t.Errorf("bound to %q, want %q", tok.BoundCIDRs, cmd.Token.BoundCidrs)
 		}
 		l := v.Lease(tok.LeaseID)
-		if l.MountID != "m-up" || l.MaxTTL != 2*time.Hour || l.Data != "data" {
-			t.Errorf("its lease is %+v", l)
+		if l.MountID != "m-up" {
+			t.Errorf("the mount of its lease = %q, want m-up", l.MountID)
+		}
+		if l.MaxTTL != 2*time.Hour {
+			t.Errorf("the maximum TTL of its lease = %v, want 2h", l.MaxTTL)
+		}
+		if l.Data != "data" {
+			t.Errorf("the data of its lease = %q, want data", l.Data)
 		}
 	})
 }
