@@ -116,6 +116,7 @@ func TestLines(t *testing.T) {
 			c, a := full()
 			a.List = true
 			bare := &audit.Request{ID: "5ec0-2", Operation: "read", Path: "sys/mounts", Remote: "@"}
+
 			for _, err := range []error{r.Request(c, ""), r.Response(c, a), r.Request(bare, "permission denied"),
 				r.Response(bare, &audit.Response{Status: 403, Error: "permission denied"})} {
 				if err != nil {
@@ -128,6 +129,7 @@ func TestLines(t *testing.T) {
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
+
 			got := r.read(r.file)
 			golden := filepath.Join("testdata", name+".log")
 			if *update {
@@ -135,6 +137,7 @@ func TestLines(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			if want := r.read(golden); !bytes.Equal(got, want) {
 				t.Errorf("got\n%s\nwant\n%s", got, want)
 			}
@@ -156,22 +159,31 @@ func TestT13_NoSecretInTheLog(t *testing.T) {
 	if err := r.Response(c, a); err != nil {
 		t.Fatal(err)
 	}
+
 	text := r.read(r.file)
 	for _, secret := range []string{"CANARY", "12345678"} {
 		if bytes.Contains(text, []byte(secret)) {
 			t.Errorf("%q is in the log:\n%s", secret, text)
 		}
 	}
+
 	for _, value := range []string{"CANARY-token", "CANARY-accessor", "CANARY-p", "12345678", "CANARY-d", "CANARY-u", "CANARY-k",
 		"CANARY-new", "CANARY-newaccessor", "CANARY-wrap", "CANARY-wrapaccessor", "CANARY-inner"} {
 		hash, err := r.Hash("file/", value)
-		if err != nil || !strings.HasPrefix(hash, "hmac-sha256:") || len(hash) != len("hmac-sha256:")+64 {
-			t.Fatalf("Hash: %q, %v", hash, err)
+		if err != nil {
+			t.Fatalf("Hash(%q): %v", value, err)
+		}
+		if !strings.HasPrefix(hash, "hmac-sha256:") {
+			t.Fatalf("Hash(%q) = %q, want it to begin with hmac-sha256:", value, hash)
+		}
+		if len(hash) != len("hmac-sha256:")+64 {
+			t.Fatalf("Hash(%q) = %q, want 64 digits after the prefix", value, hash)
 		}
 		if !bytes.Contains(text, []byte(hash)) {
 			t.Errorf("the hash of %q is not in the log", value)
 		}
 	}
+
 	if _, err := r.Hash("nope/", "x"); err != audit.ErrNoDevice {
 		t.Errorf("Hash at a device that is not there: %v", err)
 	}
@@ -206,21 +218,34 @@ func TestT14_NothingForgesALine(t *testing.T) {
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		text := r.read(r.file)
 		if got, want := bytes.Count(text, []byte("\n")), 3*len(hostile); got != want {
 			t.Errorf("%d lines, want %d", got, want)
 		}
 		for _, c := range string(text) {
-			if (c < ' ' && c != '\n') || (c >= 0x7f && c <= 0xa0) || c == 0x2028 || c == 0x2029 || c == 0x202e || c == 0xfeff ||
-				c == 0xfffd || c > 0xe0000 {
-				t.Fatalf("%U is in the log", c)
+			switch {
+			case (c < ' ' && c != '\n') || (c >= 0x7f && c <= 0xa0):
+				t.Fatalf("the control character or non-breaking space %U is in the log", c)
+			case c == 0x2028 || c == 0x2029:
+				t.Fatalf("the line or paragraph separator %U is in the log", c)
+			case c == 0x202e:
+				t.Fatalf("the right-to-left override %U is in the log", c)
+			case c == 0xfeff:
+				t.Fatalf("the byte order mark %U is in the log", c)
+			case c == 0xfffd:
+				t.Fatalf("the replacement character %U is in the log", c)
+			case c > 0xe0000:
+				t.Fatalf("the tag or private character %U is in the log", c)
 			}
 		}
+
 		for line := range bytes.Lines(text) {
 			if !json.Valid(line) {
 				t.Errorf("not JSON: %s", line)
 			}
 		}
+
 		if _, err := audit.Verify([]audit.Source{{Name: "log", Reader: bytes.NewReader(text)}}, ""); err != nil {
 			t.Error(err)
 		}
@@ -278,6 +303,7 @@ func TestOptions(t *testing.T) {
 			name, value, _ := strings.Cut(o, "=")
 			d.Options[name] = value
 		}
+
 		l := audit.New(audit.Config{Dialer: dialtest.New(t), Now: time.Now, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		err := l.Probe(d)
 		switch {

@@ -17,6 +17,7 @@ func BenchmarkCall(b *testing.B) {
 		Options: map[string]string{"file_path": filepath.Join(b.TempDir(), "audit.log")}}})
 	auth := &audit.Auth{Token: "hvs.xxxxxxxxxxxxxxxxxxxxxxxx", Accessor: "xxxxxxxxxxxxxxxxxxxxxxxx", DisplayName: "token",
 		Policies: []string{"default", "app"}, Type: "service", TTL: time.Hour, Issued: time.Now(), Allowed: true}
+
 	b.ReportAllocs()
 	b.SetParallelism(32)
 	b.RunParallel(func(pb *testing.PB) {

@@ -31,6 +31,7 @@ func TestT13_AlterationsAreFound(t *testing.T) {
 	for i := range 10 {
 		r.call(fmt.Sprint("first", i))
 	}
+
 	rotated := r.file + ".1"
 	if err := errors.Join(os.Rename(r.file, rotated), r.Reopen()); err != nil {
 		t.Fatal(err)
@@ -41,10 +42,15 @@ func TestT13_AlterationsAreFound(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	one, two := slices.Collect(bytes.Lines(r.read(rotated))), slices.Collect(bytes.Lines(r.read(r.file)))
-	if len(one) != 20 || len(two) != 20 {
-		t.Fatalf("%d and %d lines, want 20 and 20", len(one), len(two))
+	if len(one) != 20 {
+		t.Fatalf("the rotated file has %d lines, want 20", len(one))
 	}
+	if len(two) != 20 {
+		t.Fatalf("the new file has %d lines, want 20", len(two))
+	}
+
 	edit := func(lines [][]byte, n int, old, new string) [][]byte {
 		out := slices.Clone(lines)
 		out[n-1] = bytes.Replace(out[n-1], []byte(old), []byte(new), 1)
@@ -55,6 +61,7 @@ func TestT13_AlterationsAreFound(t *testing.T) {
 	}
 	swapped := slices.Clone(one)
 	swapped[4], swapped[5] = swapped[5], swapped[4]
+
 	for _, c := range []struct {
 		name     string
 		one, two [][]byte
@@ -84,13 +91,24 @@ func TestT13_AlterationsAreFound(t *testing.T) {
 		if file == "head" {
 			file = r.head()
 		}
+
 		switch {
 		case file == "" && err != nil:
 			t.Errorf("%s: %v", c.name, err)
-		case file == "" && (len(chains) != 1 || chains[0].Node != "n1" || chains[0].Last != 40):
-			t.Errorf("%s: %+v", c.name, chains)
-		case file != "" && (broken == nil || broken.File != file || broken.Line != c.line || !strings.Contains(broken.Why, c.why)):
-			t.Errorf("%s: %v, want %s line %d %q", c.name, err, file, c.line, c.why)
+		case file == "" && len(chains) != 1:
+			t.Errorf("%s: got the chains %+v, want one", c.name, chains)
+		case file == "" && chains[0].Node != "n1":
+			t.Errorf("%s: the chain is of the node %q, want n1", c.name, chains[0].Node)
+		case file == "" && chains[0].Last != 40:
+			t.Errorf("%s: the chain ends with record %d, want 40", c.name, chains[0].Last)
+		case file != "" && broken == nil:
+			t.Errorf("%s: got %v, want a break in %s at line %d: %q", c.name, err, file, c.line, c.why)
+		case file != "" && broken.File != file:
+			t.Errorf("%s: got %v, want the break in %s", c.name, err, file)
+		case file != "" && broken.Line != c.line:
+			t.Errorf("%s: got %v, want the break at line %d", c.name, err, c.line)
+		case file != "" && !strings.Contains(broken.Why, c.why):
+			t.Errorf("%s: got %v, want the reason %q", c.name, err, c.why)
 		}
 	}
 }
@@ -104,6 +122,7 @@ func TestTheChainGoesOn(t *testing.T) {
 	r.call("b")
 	r.open() // as after a kill: nothing was closed
 	r.call("c")
+
 	first := r.file + ".1"
 	if err := os.Rename(r.file, first); err != nil {
 		t.Fatal(err)
@@ -113,9 +132,17 @@ func TestTheChainGoesOn(t *testing.T) {
 	}
 	r.open() // as after a kill, before anything was written to the new file
 	r.call("d")
+
 	broken, chains, err := verify("", r.read(first), r.read(r.file))
-	if broken != nil || err != nil || len(chains) != 1 || chains[0].First != 1 || chains[0].Last != 8 {
-		t.Errorf("%v, %+v, want records 1 to 8", err, chains)
+	switch {
+	case broken != nil || err != nil:
+		t.Errorf("verify: %v", err)
+	case len(chains) != 1:
+		t.Errorf("got the chains %+v, want one", chains)
+	case chains[0].First != 1:
+		t.Errorf("the chain begins with record %d, want 1", chains[0].First)
+	case chains[0].Last != 8:
+		t.Errorf("the chain ends with record %d, want 8", chains[0].Last)
 	}
 	if bytes.Contains(r.serverLog.Bytes(), []byte("ERROR")) {
 		t.Errorf("the node's log: %s", r.serverLog.String())
@@ -131,21 +158,30 @@ func TestACutEndIsTold(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	lines := slices.Collect(bytes.Lines(r.read(r.file)))
 	if err := os.WriteFile(r.file, bytes.Join(lines[:4], nil), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	r.open()
 	r.call("after")
 	if err := r.Altered(); !strings.Contains(fmt.Sprint(err), "records 5 to 6 are missing") {
 		t.Errorf("listed as altered: %v", err)
 	}
-	if !strings.Contains(r.serverLog.String(), "the end of an audit log is missing") ||
-		!strings.Contains(r.serverLog.String(), "last_record=4 written=6") {
-		t.Errorf("the node's log: %s", r.serverLog.String())
+	if !strings.Contains(r.serverLog.String(), "the end of an audit log is missing") {
+		t.Errorf("the node's log does not say that the end is missing: %s", r.serverLog.String())
 	}
-	if broken, _, err := verify("", r.read(r.file)); broken == nil || broken.Line != 5 || !strings.Contains(broken.Why, "2 missing") {
-		t.Errorf("%v, want 2 missing at line 5", err)
+	if !strings.Contains(r.serverLog.String(), "last_record=4 written=6") {
+		t.Errorf("the node's log lacks last_record=4 written=6: %s", r.serverLog.String())
+	}
+	switch broken, _, err := verify("", r.read(r.file)); {
+	case broken == nil:
+		t.Errorf("verify: got %v, want a broken chain", err)
+	case broken.Line != 5:
+		t.Errorf("verify: got %v, want the break at line 5", err)
+	case !strings.Contains(broken.Why, "2 missing"):
+		t.Errorf("verify: got %v, want 2 missing", err)
 	}
 }
 
@@ -167,9 +203,15 @@ func TestNodesWriteToOneFile(t *testing.T) {
 			}
 		}
 	}
+
 	broken, chains, err := verify("", first.read(first.file))
-	if broken != nil || err != nil || len(chains) != 3 || chains[0].Last != 12 {
-		t.Errorf("%v, %v, chains %+v, want three of 12 records", broken, err, chains)
+	switch {
+	case broken != nil || err != nil:
+		t.Errorf("verify: %v, %v", broken, err)
+	case len(chains) != 3:
+		t.Errorf("got the chains %+v, want three", chains)
+	case chains[0].Last != 12:
+		t.Errorf("the first chain ends with record %d, want 12", chains[0].Last)
 	}
 }
 
@@ -181,19 +223,27 @@ func TestATornLineStandsAlone(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	text := r.read(r.file)
 	if err := os.WriteFile(r.file, append(text, text[:50]...), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	r.open()
 	r.call("b")
 	lines := slices.Collect(bytes.Lines(r.read(r.file)))
 	if len(lines) != 5 {
 		t.Fatalf("%d lines, want 5", len(lines))
 	}
+
 	broken, _, err := verify("", r.read(r.file))
-	if broken == nil || broken.Line != 3 || !strings.Contains(broken.Why, "not a complete record") {
-		t.Errorf("%v, want line 3", err)
+	switch {
+	case broken == nil:
+		t.Errorf("verify: got %v, want a broken chain", err)
+	case broken.Line != 3:
+		t.Errorf("verify: got %v, want the break at line 3", err)
+	case !strings.Contains(broken.Why, "not a complete record"):
+		t.Errorf("verify: got %v, want it to say that the record is not complete", err)
 	}
 	if broken, _, err := verify("", bytes.Join(slices.Delete(lines, 2, 3), nil)); broken != nil {
 		t.Errorf("without the half line: %v", err)
@@ -204,6 +254,7 @@ func TestATornLineStandsAlone(t *testing.T) {
 func TestManyAtOnce(t *testing.T) {
 	r := newRig(t)
 	const callers, calls = 32, 50
+
 	var wg sync.WaitGroup
 	for i := range callers {
 		wg.Go(func() {
@@ -216,9 +267,15 @@ func TestManyAtOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	broken, chains, err := verify("", r.read(r.file))
-	if broken != nil || err != nil || len(chains) != 1 || chains[0].Lines != 2*callers*calls {
-		t.Errorf("%v, %+v, want %d lines", err, chains, 2*callers*calls)
+	switch {
+	case broken != nil || err != nil:
+		t.Errorf("verify: %v", err)
+	case len(chains) != 1:
+		t.Errorf("got the chains %+v, want one", chains)
+	case chains[0].Lines != 2*callers*calls:
+		t.Errorf("the chain has %d lines, want %d", chains[0].Lines, 2*callers*calls)
 	}
 }
 
@@ -233,8 +290,11 @@ func TestNodesShareAFile(t *testing.T) {
 	both := slices.Concat(slices.Collect(bytes.Lines(a.read(a.file))), slices.Collect(bytes.Lines(b.read(b.file))))
 	both[1], both[2] = both[2], both[1]
 	broken, chains, err := verify("", bytes.Join(both, nil))
-	if broken != nil || err != nil || len(chains) != 2 {
-		t.Errorf("%v, %+v", err, chains)
+	switch {
+	case broken != nil || err != nil:
+		t.Errorf("verify: %v", err)
+	case len(chains) != 2:
+		t.Errorf("got the chains %+v, want two", chains)
 	}
 }
 
@@ -252,9 +312,16 @@ func TestLastLine(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				got, isTorn, err := audit.LastLine(f, int64(len(before)+size+1+len(torn)))
-				if string(got) != line || isTorn != (torn != "") || err != nil {
-					t.Errorf("line of %d, %d behind it: %d bytes, %v, %v", size, len(torn), len(got), isTorn, err)
+				if string(got) != line {
+					t.Errorf("line of %d, %d behind it: got %d other bytes", size, len(torn), len(got))
+				}
+				if isTorn != (torn != "") {
+					t.Errorf("line of %d, %d behind it: torn = %v, want %v", size, len(torn), isTorn, torn != "")
+				}
+				if err != nil {
+					t.Errorf("line of %d, %d behind it: %v", size, len(torn), err)
 				}
 				f.Close()
 			}
@@ -271,7 +338,10 @@ func TestTheChainOfAStreamGoesOnAfterAKill(t *testing.T) {
 		r.call("a")
 		r.call("b")
 	}
-	if broken, chains, err := verify("", bytes.Join(stream.lines(), nil)); broken != nil || err != nil || chains[0].Last != 16 {
-		t.Errorf("got %v, %v, want records 1 to 16", broken, err)
+	switch broken, chains, err := verify("", bytes.Join(stream.lines(), nil)); {
+	case broken != nil || err != nil:
+		t.Errorf("verify: %v, %v", broken, err)
+	case chains[0].Last != 16:
+		t.Errorf("the chain ends with record %d, want 16", chains[0].Last)
 	}
 }

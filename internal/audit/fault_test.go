@@ -106,10 +106,12 @@ func TestS26_ADeviceThatFails(t *testing.T) {
 		if err := r.Request(c, ""); err != nil {
 			t.Fatal(err)
 		}
+
 		sinks[0].set(errors.New("no space"))
 		if err := r.Response(c, &audit.Response{}); err != nil {
 			t.Errorf("one device of two fails: %v", err)
 		}
+
 		sinks[1].set(errors.New("no space"))
 		for range 3 {
 			if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
@@ -119,11 +121,27 @@ func TestS26_ADeviceThatFails(t *testing.T) {
 		if err := r.Response(c, &audit.Response{}); !errors.Is(err, audit.ErrNotRecorded) {
 			t.Errorf("both devices fail: %v", err)
 		}
+
 		s := r.Stats()
-		if s.RequestFailures != 3 || s.ResponseFailures != 1 || s.Devices[0].Taken != 1 || s.Devices[0].ResponseFailures != 2 ||
-			s.Devices[1].Taken != 2 || s.Devices[1].RequestFailures != 3 {
-			t.Errorf("%+v", s)
+		if s.RequestFailures != 3 {
+			t.Errorf("failed requests = %d, want 3", s.RequestFailures)
 		}
+		if s.ResponseFailures != 1 {
+			t.Errorf("failed responses = %d, want 1", s.ResponseFailures)
+		}
+		if s.Devices[0].Taken != 1 {
+			t.Errorf("records that a/ took = %d, want 1", s.Devices[0].Taken)
+		}
+		if s.Devices[0].ResponseFailures != 2 {
+			t.Errorf("failed responses of a/ = %d, want 2", s.Devices[0].ResponseFailures)
+		}
+		if s.Devices[1].Taken != 2 {
+			t.Errorf("records that b/ took = %d, want 2", s.Devices[1].Taken)
+		}
+		if s.Devices[1].RequestFailures != 3 {
+			t.Errorf("failed requests of b/ = %d, want 3", s.Devices[1].RequestFailures)
+		}
+
 		sinks[1].set(nil)
 		eventually(t, "the device works again", func() bool { return r.Request(c, "") == nil })
 		eventually(t, "only one device is listed as failing", func() bool { return fmt.Sprint(r.Failing()) == "a/: no space" })
@@ -133,6 +151,7 @@ func TestS26_ADeviceThatFails(t *testing.T) {
 		if !strings.Contains(r.serverLog.String(), "is accepting records again") {
 			t.Errorf("not told that it works again:\n%s", r.serverLog.String())
 		}
+
 		// The failed records left no gap in the chain.
 		if broken, _, err := verify("", bytes.Join(sinks[1].lines(), nil)); broken != nil || err != nil {
 			t.Error(err)
@@ -168,8 +187,12 @@ func TestS26_ADeviceThatHangs(t *testing.T) {
 		if took := time.Since(begin); took != timeout {
 			t.Errorf("100 calls took %s, want that only the first waits %s for the device that hangs", took, timeout)
 		}
-		if s := r.Stats(); s.Devices[0].RequestFailures != 100 || s.RequestFailures != 0 {
-			t.Errorf("%+v", s)
+		s := r.Stats()
+		if s.Devices[0].RequestFailures != 100 {
+			t.Errorf("failed requests of the device that hangs = %d, want 100", s.Devices[0].RequestFailures)
+		}
+		if s.RequestFailures != 0 {
+			t.Errorf("failed requests = %d, want 0", s.RequestFailures)
 		}
 	})
 }
@@ -186,13 +209,19 @@ func TestTheQueueOfADeviceIsBounded(t *testing.T) {
 				t.Fatal("a device that hangs took a record")
 			}
 		}
+
 		release()
 		eventually(t, "the device takes a new call", func() bool { // the callers of the earlier records may have timed out
 			_ = r.Request(&audit.Request{ID: "2"}, "")
 			return bytes.Contains(bytes.Join(sinks[0].lines(), nil), []byte(`"id":"2"`))
 		})
-		if s := r.Stats(); s.RequestFailures < calls || s.Devices[0].Taken > 2*audit.MaxQueued+100 {
-			t.Errorf("%+v, of %d calls", s, calls)
+
+		s := r.Stats()
+		if s.RequestFailures < calls {
+			t.Errorf("failed requests = %d, want at least %d", s.RequestFailures, calls)
+		}
+		if s.Devices[0].Taken > 2*audit.MaxQueued+100 {
+			t.Errorf("the device took %d records of %d calls, want at most %d", s.Devices[0].Taken, calls, 2*audit.MaxQueued+100)
 		}
 	})
 }
@@ -236,6 +265,7 @@ func TestS26_EventsWaitForADevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, sinks := valves(t, 20*time.Second, "a/")
 		sinks[0].set(errors.New("no space"))
+
 		const beyond = 100
 		for i := range (audit.MaxEvents + beyond) / 4 {
 			r.Record(audit.Event{Kind: audit.Revoked, LeaseID: fmt.Sprint("x", i)}, audit.Event{}, audit.Event{}, audit.Event{})
@@ -244,9 +274,11 @@ func TestS26_EventsWaitForADevice(t *testing.T) {
 		if err := r.Request(&audit.Request{}, ""); !errors.Is(err, audit.ErrNotRecorded) {
 			t.Errorf("a call beside it: %v", err)
 		}
+
 		sinks[0].set(nil)
 		eventually(t, "all is recorded", func() bool { return r.Stats().EventsPending == 0 })
 		r.Close()
+
 		lines := sinks[0].lines()
 		lost := 0
 		for _, line := range lines {
@@ -263,8 +295,12 @@ func TestS26_EventsWaitForADevice(t *testing.T) {
 				lost += e.Event.Count
 			}
 		}
-		if len(lines) < audit.MaxEvents+1 || lost != beyond {
-			t.Errorf("%d lines, %d said to be lost, want %d and %d", len(lines), lost, audit.MaxEvents+1, beyond)
+
+		if len(lines) < audit.MaxEvents+1 {
+			t.Errorf("%d lines, want at least %d", len(lines), audit.MaxEvents+1)
+		}
+		if lost != beyond {
+			t.Errorf("%d events are said to be lost, want %d", lost, beyond)
 		}
 		if !strings.Contains(r.serverLog.String(), "events") {
 			t.Errorf("no alarm in the server's log: %s", r.serverLog.String())
@@ -299,20 +335,30 @@ func TestDevicesComeAndGo(t *testing.T) {
 	if !r.Enabled() {
 		t.Error("not enabled")
 	}
+
 	r.Configure(5, nil)
 	r.Configure(4, []audit.Device{r.device()}) // an older version
-	if r.Enabled() || r.Version() != 5 {
-		t.Errorf("enabled %v at %d", r.Enabled(), r.Version())
+	if r.Enabled() {
+		t.Error("enabled by an older version of the devices")
 	}
+	if r.Version() != 5 {
+		t.Errorf("version = %d, want 5", r.Version())
+	}
+
 	r.call("b")
 	r.Record(audit.Event{Kind: audit.Revoked})
-	if s := r.Stats(); len(s.Devices) != 0 || s.EventsPending != 0 {
-		t.Errorf("%+v", s)
+	s := r.Stats()
+	if len(s.Devices) != 0 {
+		t.Errorf("the devices are %+v, want none", s.Devices)
+	}
+	if s.EventsPending != 0 {
+		t.Errorf("%d events are pending, want 0", s.EventsPending)
 	}
 	eventually(t, "its head is forgotten", func() bool { _, err := os.Stat(r.head()); return errors.Is(err, os.ErrNotExist) })
 	if n := bytes.Count(r.read(r.file), []byte("\n")); n != 2 {
 		t.Errorf("%d lines, want 2", n)
 	}
+
 	if err := r.Close(); err != nil {
 		t.Error(err)
 	}

@@ -18,12 +18,14 @@ func FuzzData(f *testing.F) {
 		`[1}`, `{"\n":"\\"}`, `{"pin":1}`} {
 		f.Add([]byte(s))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got := audit.Cloak([]byte("key"), data)
 		var in, out any
 		if !utf8.Valid(data) || json.Unmarshal(data, &in) != nil {
 			return
 		}
+
 		if err := json.Unmarshal(got, &out); err != nil {
 			t.Fatalf("%q became %q: %v", data, got, err)
 		}
@@ -69,6 +71,7 @@ func alike(in, out any) bool {
 		}
 		return in == out
 	}
+
 	return in == out
 }
 

@@ -70,8 +70,11 @@ func TestANewDeviceCannotUseTheNodesOwnFiles(t *testing.T) {
 	}
 
 	// It may be another member's file, which has yet to refuse it.
-	if info, err := os.Stat("logs/existing"); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the probe has changed the mode of a file: %v, %v", info.Mode(), err)
+	switch info, err := os.Stat("logs/existing"); {
+	case err != nil:
+		t.Errorf("stat after the probe: %v", err)
+	case info.Mode().Perm() != 0o600:
+		t.Errorf("the probe has changed the mode of a file to %v, want 0600", info.Mode())
 	}
 }
 

@@ -58,11 +58,17 @@ func TestL16_APauseIsNotTheDevicesFault(t *testing.T) {
 					Awake: awaketest.Clock(paused)})
 				defer l.Close()
 				l.Configure(1, socketDevice("tcp", "collector.test:9090"))
+
 				err := l.Request(&audit.Request{ID: "1"}, "")
 				time.Sleep(time.Second)
-				if problem := l.Failing(); (err == nil) != paused || (problem == nil) != paused {
-					t.Fatalf("%s, paused %v: got the error %v and the problem %v", late, paused, err, problem)
+				problem := l.Failing()
+				if (err == nil) != paused {
+					t.Fatalf("%s, paused %v: got the error %v, want one only without a pause", late, paused, err)
 				}
+				if (problem == nil) != paused {
+					t.Fatalf("%s, paused %v: got the problem %v, want one only without a pause", late, paused, problem)
+				}
+
 				if !paused {
 					return
 				}

@@ -73,8 +73,12 @@ func TestAGroupLearnsThatItsRecordsWereNotWritten(t *testing.T) {
 		if err := r.AwaitResponse(req); !errors.Is(err, audit.ErrNotRecorded) {
 			t.Errorf("the response: %v", err)
 		}
-		if s := r.Stats(); s.RequestFailures != 1 || s.ResponseFailures != 1 {
-			t.Errorf("got %+v, want one failure of each kind", s)
+		s := r.Stats()
+		if s.RequestFailures != 1 {
+			t.Errorf("failed requests = %d, want 1", s.RequestFailures)
+		}
+		if s.ResponseFailures != 1 {
+			t.Errorf("failed responses = %d, want 1", s.ResponseFailures)
 		}
 	})
 }

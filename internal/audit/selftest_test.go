@@ -15,16 +15,23 @@ func TestSelfTestNeedsOneDevice(t *testing.T) {
 		r, sinks := valves(t, time.Second, "a/", "b/")
 		check := func(when string, want bool) {
 			t.Helper()
-			if got := r.SelfTest(); got != want || r.AllFailing() == want {
-				t.Errorf("%s: got %t, and %t from AllFailing, want %t", when, got, r.AllFailing(), want)
+			got := r.SelfTest()
+			if got != want {
+				t.Errorf("%s: SelfTest = %t, want %t", when, got, want)
+			}
+			if r.AllFailing() == want {
+				t.Errorf("%s: AllFailing = %t, want %t", when, r.AllFailing(), !want)
 			}
 		}
+
 		sinks[0].set(errors.New("no space"))
 		check("one fails", true)
+
 		release := sinks[1].block()
 		for range 100 {
 			check("the other hangs", false)
 		}
+
 		release()
 		synctest.Wait()
 		check("it is released", true)
@@ -42,8 +49,13 @@ func TestSelfTestContinuesTheChain(t *testing.T) {
 	r.restart()
 	r.call("1")
 	text := r.read(r.file)
-	if _, chains, err := verify("", text); err != nil || chains[0].Lines != 4 || r.Altered() != nil {
-		t.Errorf("got %+v, %v, %v, want a chain of 4 lines", chains, err, r.Altered())
+	switch _, chains, err := verify("", text); {
+	case err != nil:
+		t.Errorf("verify: %v", err)
+	case chains[0].Lines != 4:
+		t.Errorf("the chain has %d lines, want 4", chains[0].Lines)
+	case r.Altered() != nil:
+		t.Errorf("the log is listed as altered: %v", r.Altered())
 	}
 	if got := bytes.Count(text, []byte(`"kind":"`+audit.Test+`"`)); got != 2 {
 		t.Errorf("got %d test events, want 2", got)

@@ -47,18 +47,22 @@ func testStream(t *testing.T, dialer dial.Dialer, network, addr string, listen f
 	}
 	got := make(chan []byte, 16)
 	stop := collect(l, got)
+
 	r := newRig(t)
 	r.Close()
 	r.cfg.Now, r.cfg.Dialer = time.Now, dialer
 	r.Log = audit.New(r.cfg)
 	r.Configure(1, socketDevice(network, addr))
+
 	r.call("a")
 	first := append(<-got, <-got...)
 	if broken, _, err := verify("", first); broken != nil || err != nil {
 		t.Error(err)
 	}
+
 	stop()
 	eventually(t, "a failure", func() bool { return r.Request(&audit.Request{}, "") != nil })
+
 	if l, err = listen(addr); err != nil {
 		t.Fatal(err)
 	}
@@ -72,6 +76,7 @@ func collect(l net.Listener, got chan<- []byte) (stop func()) {
 	var mu sync.Mutex
 	var conns []net.Conn
 	var wg sync.WaitGroup
+
 	wg.Go(func() {
 		for {
 			conn, err := l.Accept()
@@ -81,6 +86,7 @@ func collect(l net.Listener, got chan<- []byte) (stop func()) {
 			mu.Lock()
 			conns = append(conns, conn)
 			mu.Unlock()
+
 			wg.Go(func() {
 				text := make([]byte, 64<<10)
 				var rest []byte
@@ -101,6 +107,7 @@ func collect(l net.Listener, got chan<- []byte) (stop func()) {
 			})
 		}
 	})
+
 	return func() {
 		l.Close()
 		mu.Lock()
@@ -119,19 +126,30 @@ func testDatagrams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	r := newRig(t)
 	r.Configure(2, socketDevice("udp", conn.LocalAddr().String()))
+
 	r.call("a")
 	for range 2 {
 		text := make([]byte, 64<<10)
 		n, _, err := conn.ReadFrom(text)
-		if err != nil || !json.Valid(text[:n]) || text[n-1] != '\n' {
-			t.Errorf("%v: %s", err, text[:n])
+		switch {
+		case err != nil:
+			t.Errorf("read a datagram: %v", err)
+		case !json.Valid(text[:n]):
+			t.Errorf("the datagram is not JSON: %s", text[:n])
+		case text[n-1] != '\n':
+			t.Errorf("the datagram does not end with a newline: %s", text[:n])
 		}
 	}
+
 	large := &audit.Request{Path: strings.Repeat("x", 70_000)}
-	if err := r.Request(large, ""); !errors.Is(err, audit.ErrNotRecorded) || !strings.Contains(r.serverLog.String(), "use tcp") {
-		t.Errorf("a record that fits in no datagram: %v\n%s", err, r.serverLog.String())
+	switch err := r.Request(large, ""); {
+	case !errors.Is(err, audit.ErrNotRecorded):
+		t.Errorf("a record that fits in no datagram: got %v, want %v", err, audit.ErrNotRecorded)
+	case !strings.Contains(r.serverLog.String(), "use tcp"):
+		t.Errorf("the node's log lacks the advice to use tcp:\n%s", r.serverLog.String())
 	}
 	if err := errors.Join(r.Failing(), r.Request(&audit.Request{ID: "next"}, "")); err != nil {
 		t.Errorf("that record has failed the device, or the next call: %v", err)
