@@ -38,17 +38,21 @@ func TestTheNewestFileOfADirectoryIsNeverGuessed(t *testing.T) {
 			t.Errorf("the newest of %q: got %s, want %s", cluster, got, text)
 		}
 	}
+
 	put(".unfinished.snap", nil)
 	put("notes.txt", nil)
 	want("", "there is no .snap")
+
 	put("n1/newer.backup", of("lost", 2022))
 	put("n2/older.backup", of("lost", 2021))
 	put("prod-20200101T000000.000Z-1.snap", nil)
 	want("", "newer.backup")
 	want("test", "no backup of the cluster")
+
 	put("copy.backup", of("copy", 2023))
 	want("prod", "several clusters")
 	want("lost", "newer.backup")
+
 	put("prod-20240101T000000.000Z-9.snap", nil)
 	want("lost", `-9.snap": open archive`)
 }

@@ -48,11 +48,16 @@ func open(object []byte, keys seal.StaticKeys) (string, error) {
 func TestABackupHasAPlainHeaderAndAnEncryptedBody(t *testing.T) {
 	keys, archive := keyOf(t, "a"), strings.Repeat("names and policies ", 20_000)
 	object := write(t, keys, keys[0].ID(), archive)
-	if o, err := backup.Read(bytes.NewReader(object)); err != nil || o.Leases != 7 || bytes.Contains(object, []byte("policies")) {
-		t.Errorf("got %+v, %v", o, err)
+	switch o, err := backup.Read(bytes.NewReader(object)); {
+	case err != nil:
+		t.Errorf("read the header: %v", err)
+	case o.Leases != 7:
+		t.Errorf("the header counts %d leases, want 7", o.Leases)
+	case bytes.Contains(object, []byte("policies")):
+		t.Error("the object contains the archive in plain text")
 	}
 	if got, err := open(object, keys); err != nil || got != archive {
-		t.Errorf("got %d bytes, %v", len(got), err)
+		t.Errorf("got %d bytes, %v, want the %d of the archive", len(got), err, len(archive))
 	}
 	if _, err := open(object, keyOf(t, "b")); !errors.As(err, new(*seal.WrongKeyError)) {
 		t.Errorf("with another key: got %v", err)

@@ -37,6 +37,7 @@ func TestNoNameOfAClusterSelectsAnOutdatedBackup(t *testing.T) {
 	rng, s, dialer := rand.New(rand.NewPCG(testseed.Get(t), 0)), buckettest.New(), dialtest.InMemory()
 	config := s.Config(dialer.Serve(t, s))
 	key, _ := seal.NewStaticKey(crand.Reader)
+
 	for run := range 20 {
 		config.Prefix = fmt.Sprint("run", run)
 		b, err := bucket.Open(t.Context(), config, dialer)
@@ -44,6 +45,7 @@ func TestNoNameOfAClusterSelectsAnOutdatedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer b.Close()
+
 		files, newest := randomHistory(rng), make(map[string]backup.File)
 		for _, f := range files {
 			var object bytes.Buffer
@@ -53,10 +55,14 @@ func TestNoNameOfAClusterSelectsAnOutdatedBackup(t *testing.T) {
 				newest[name] = f
 			}
 		}
+
 		for name, want := range newest {
 			check := func(where string, got time.Time, err error) {
-				if (err == nil && !got.Equal(want.Taken)) || (err != nil && name == want.Header.StorageID) {
-					t.Errorf("run %d, %q in a %s: got %v, %v, want %v", run, name, where, got, err, want.Taken)
+				switch {
+				case err == nil && !got.Equal(want.Taken):
+					t.Errorf("run %d, %q in a %s: got the backup of %v, want that of %v", run, name, where, got, want.Taken)
+				case err != nil && name == want.Header.StorageID:
+					t.Errorf("run %d, the storage ID %q in a %s: got %v, want the backup of %v", run, name, where, err, want.Taken)
 				}
 			}
 			upload, err := b.Newest(t.Context(), name)

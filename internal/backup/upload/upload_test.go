@@ -130,14 +130,29 @@ func TestEachSnapshotIsUploadedAndTheOldestArePruned(t *testing.T) {
 		s.wantObjects(1)
 		first := s.store.Keys()[0]
 		h, err := backup.Verify(bytes.NewReader(s.store.Get(first)), s.world.Barrier.SealKeys())
-		if err != nil || h.StorageID != "ours" || h.Leases != 1 || !strings.HasPrefix(first, "site/ours/prod-") {
-			t.Errorf("%s: got %+v, %v", first, h, err)
+		switch {
+		case err != nil:
+			t.Errorf("verify %s: %v", first, err)
+		case h.StorageID != "ours":
+			t.Errorf("%s has the storage ID %q, want ours", first, h.StorageID)
+		case h.Leases != 1:
+			t.Errorf("%s has %d leases, want 1", first, h.Leases)
+		case !strings.HasPrefix(first, "site/ours/prod-"):
+			t.Errorf("the key is %s, want it to begin with site/ours/prod-", first)
 		}
+
 		time.Sleep(keep * period)
 		s.wantObjects(keep)
-		if slices.Contains(s.store.Keys(), first) || s.age(l) > time.Minute || l.Failing() != nil {
-			t.Errorf("got %q, the last one %v ago, and %v", s.store.Keys(), s.age(l), l.Failing())
+		if slices.Contains(s.store.Keys(), first) {
+			t.Errorf("the oldest backup %s was not pruned: %q", first, s.store.Keys())
 		}
+		if s.age(l) > time.Minute {
+			t.Errorf("the last backup is %v old, want at most a minute", s.age(l))
+		}
+		if l.Failing() != nil {
+			t.Errorf("the upload fails with %v", l.Failing())
+		}
+
 		second := s.store.Keys()[0]
 		for range 2 * keep { // as after rotate-root
 			if err := l.schedule.SaveNow(t.Context()); err != nil {
@@ -145,8 +160,15 @@ func TestEachSnapshotIsUploadedAndTheOldestArePruned(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 		}
-		if left, _ := os.ReadDir(l.dir); len(left) != keep || s.age(l) > 5*time.Second || len(s.store.Keys()) != keep {
-			t.Errorf("after %s and requested snapshots: got %q, and the files %v", second, s.store.Keys(), left)
+		left, _ := os.ReadDir(l.dir)
+		if len(left) != keep {
+			t.Errorf("after requested snapshots the files are %v, want %d", left, keep)
+		}
+		if s.age(l) > 5*time.Second {
+			t.Errorf("after requested snapshots the last backup is %v old, want at most 5s", s.age(l))
+		}
+		if len(s.store.Keys()) != keep {
+			t.Errorf("after %s and requested snapshots the objects are %q, want %d", second, s.store.Keys(), keep)
 		}
 	})
 }
@@ -191,13 +213,24 @@ func TestABackupThatDoesNotReadBackNeitherCountsNorPrunes(t *testing.T) {
 		good := s.store.Keys()
 		s.store.Corrupts.Store(true)
 		time.Sleep(2*period + 30*time.Second)
-		if got := s.store.Keys(); !slices.Equal(got, good) || s.age(l) < 2*period || l.Failing() == nil {
-			t.Errorf("got %q, the last one %v ago, and %v; want %q", got, s.age(l), l.Failing(), good)
+		got := s.store.Keys()
+		if !slices.Equal(got, good) {
+			t.Errorf("while the store corrupts, the objects are %q, want %q", got, good)
 		}
+		if s.age(l) < 2*period {
+			t.Errorf("while the store corrupts, the last backup is %v old, want at least %v", s.age(l), 2*period)
+		}
+		if l.Failing() == nil {
+			t.Error("while the store corrupts, the upload does not fail")
+		}
+
 		s.store.Corrupts.Store(false)
 		time.Sleep(2 * time.Minute)
-		if s.age(l) > 3*time.Minute || l.Failing() != nil {
-			t.Errorf("the last one is %v old, and it fails with %v", s.age(l), l.Failing())
+		if s.age(l) > 3*time.Minute {
+			t.Errorf("with a sound store the last backup is %v old, want at most 3m", s.age(l))
+		}
+		if l.Failing() != nil {
+			t.Errorf("with a sound store the upload fails with %v", l.Failing())
 		}
 	})
 }
@@ -208,12 +241,22 @@ func TestAStoreThatHangsDelaysNoLocalSnapshotAndNoChangeOfTheLeader(t *testing.T
 		s.hangs.Store(true)
 		before := l.schedule.Stats().Taken
 		time.Sleep(2*period + 5*time.Minute)
-		if taken := l.schedule.Stats().Taken - before; taken != 2 || l.Failing() == nil {
-			t.Errorf("%d snapshots were saved, and the upload fails with %v", taken, l.Failing())
+
+		taken := l.schedule.Stats().Taken - before
+		if taken != 2 {
+			t.Errorf("%d snapshots were saved, want 2", taken)
 		}
+		if l.Failing() == nil {
+			t.Error("the store hangs, and the upload does not fail")
+		}
+
 		begin := time.Now()
-		if l.stop(); time.Since(begin) > 0 || l.Failing() != nil {
-			t.Errorf("the leadership took %v to end, and left the failure %v", time.Since(begin), l.Failing())
+		l.stop()
+		if time.Since(begin) > 0 {
+			t.Errorf("the leadership took %v to end, want no time", time.Since(begin))
+		}
+		if l.Failing() != nil {
+			t.Errorf("the leadership left the failure %v", l.Failing())
 		}
 	})
 }
@@ -232,12 +275,16 @@ func TestADrillAndAnEmptyOrHeldClusterChangeNothing(t *testing.T) {
 			if name == "drill" && s.calls.Load() > 0 {
 				t.Error("a drill has called the store")
 			}
+
 			ended := time.Now()
 			s.change(func(c *upload.Cluster) { *flag(c) = false })
 			time.Sleep(5 * time.Second)
 			s.wantObjects(1)
-			if o, err := backup.Read(bytes.NewReader(s.store.Get(s.store.Keys()[0]))); err != nil || o.Created.Before(ended) {
-				t.Errorf("%s: a snapshot from that time was uploaded: %+v, %v", name, o, err)
+			switch o, err := backup.Read(bytes.NewReader(s.store.Get(s.store.Keys()[0]))); {
+			case err != nil:
+				t.Errorf("%s: read the upload: %v", name, err)
+			case o.Created.Before(ended):
+				t.Errorf("%s: a snapshot from that time was uploaded: created %v, before %v", name, o.Created, ended)
 			}
 		})
 	}
@@ -267,6 +314,7 @@ func TestTheNewestBackupIsNeverGuessed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer b.Close()
+
 		want := func(cluster, text string) {
 			t.Helper()
 			got, err := b.Newest(t.Context(), cluster)
@@ -277,6 +325,7 @@ func TestTheNewestBackupIsNeverGuessed(t *testing.T) {
 				t.Errorf("the newest of %q: got %s, want %q", cluster, got.Key, text)
 			}
 		}
+
 		want("", "there is no backup")
 		s.lead().stop()
 		s.lead().stop()
@@ -284,12 +333,14 @@ func TestTheNewestBackupIsNeverGuessed(t *testing.T) {
 		want("", newest)
 		want("prod", newest)
 		want("test", `no backup of the cluster "test"`)
+
 		s.change(func(c *upload.Cluster) { c.StorageID = "copy" })
 		s.lead().stop()
 		for _, ambiguous := range []string{"", "prod", s.cluster.Load().ClusterID} {
 			want(ambiguous, "several clusters")
 		}
 		want("ours", newest)
+
 		s.store.Put(newest, []byte("damaged"))
 		want("prod", "several clusters")
 		want("ours", "cannot be used")
@@ -306,8 +357,12 @@ func TestALastingFailureToEncryptIsAProblemAndNoStorm(t *testing.T) {
 				fine++
 			}
 		}
-		if taken := l.schedule.Stats().Taken; taken > 10 || fine > 0 {
-			t.Errorf("in two minutes: %d snapshots, and no problem in %d of 120 samples", taken, fine)
+		taken := l.schedule.Stats().Taken
+		if taken > 10 {
+			t.Errorf("%d snapshots in two minutes, want at most 10", taken)
+		}
+		if fine > 0 {
+			t.Errorf("no problem was reported in %d of 120 samples, want one in all", fine)
 		}
 	})
 }
@@ -351,13 +406,24 @@ func TestAnUploadThatCannotBeReadBackStays(t *testing.T) {
 			l := s.lead()
 			s.wantObjects(1)
 			first := s.store.Get(s.store.Keys()[0])
-			if l.Failing() == nil || l.Newest(s.cluster.Load().ClusterID) != 0 {
-				t.Errorf("%s: it counts", name)
+			if l.Failing() == nil {
+				t.Errorf("%s: the upload does not fail", name)
 			}
+			if l.Newest(s.cluster.Load().ClusterID) != 0 {
+				t.Errorf("%s: the upload counts as the newest backup", name)
+			}
+
 			s.reads.Store(nil)
 			time.Sleep(2 * time.Minute)
-			if again := !bytes.Equal(first, s.store.Get(s.store.Keys()[0])); again || l.Failing() != nil || s.age(l) > 3*time.Minute {
-				t.Errorf("%s: uploaded again: %t, age %v, %v", name, again, s.age(l), l.Failing())
+			again := !bytes.Equal(first, s.store.Get(s.store.Keys()[0]))
+			if again {
+				t.Errorf("%s: it was uploaded again", name)
+			}
+			if l.Failing() != nil {
+				t.Errorf("%s: the upload still fails with %v", name, l.Failing())
+			}
+			if s.age(l) > 3*time.Minute {
+				t.Errorf("%s: the last backup is %v old, want at most 3m", name, s.age(l))
 			}
 		})
 	}
