@@ -74,6 +74,7 @@ func TestT7_NodeOf(t *testing.T) {
 		{[]string{"n1.blue.leasehold.example.com"}, ""},
 		{[]string{"n1.blue.leasehold", "n2.blue.leasehold"}, ""},
 	}
+
 	for _, tt := range tests {
 		got, err := cert.NodeOf(tt.names, "blue")
 		if got != tt.want || (err == nil) != (tt.want != "") {
@@ -93,10 +94,12 @@ func TestIssue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	key, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok || key.Curve != elliptic.P256() {
 		t.Errorf("key: got %T, want ECDSA P-256", pair.PrivateKey)
 	}
+
 	roots := x509.NewCertPool()
 	caPEM, _, _ := a.PEM()
 	roots.AppendCertsFromPEM(caPEM)
@@ -111,6 +114,7 @@ func TestIssue(t *testing.T) {
 	if pair.Leaf.IsCA {
 		t.Error("it is an authority")
 	}
+
 	client := write(t, t.TempDir(), a, cert.Request{Client: "ann"})
 	pair, err = tls.LoadX509KeyPair(client.Cert, client.Key)
 	if err != nil {
@@ -119,6 +123,7 @@ func TestIssue(t *testing.T) {
 	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: noon}); err == nil {
 		t.Error("a client's certificate is good for a server")
 	}
+
 	if _, err := cert.ParseAuthority(read(t, files.Cert), read(t, files.Key)); err == nil {
 		t.Error("a node's certificate was taken for an authority")
 	}
@@ -144,6 +149,7 @@ func TestIssueRefuses(t *testing.T) {
 		change(&r)
 		return r
 	}
+
 	tests := []struct {
 		name, want string
 		a          *cert.Authority
@@ -158,11 +164,13 @@ func TestIssueRefuses(t *testing.T) {
 		{"two nodes", "is a node name", open, with(func(r *cert.Request) { r.Names = []string{"n2.blue.leasehold"} })},
 		{"no name", "neither a DNS name nor an IP address", open, with(func(r *cert.Request) { r.Names = []string{"n 1"} })},
 	}
+
 	for _, tt := range tests {
 		if _, _, err := tt.a.Issue(tt.req); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %q in it", tt.name, err, tt.want)
 		}
 	}
+
 	if _, _, err := bound.Issue(with(func(r *cert.Request) { r.Names = []string{"n1.example.com", "10.1.2.3"} })); err != nil {
 		t.Errorf("what it may certify: %v", err)
 	}
@@ -182,15 +190,18 @@ func TestStoreReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := s.Certificate()
+
 	if changed, err := s.Reload(); changed || err != nil {
-		t.Errorf("nothing changed: got %v, %v", changed, err)
+		t.Errorf("nothing changed: got %v, %v, want false and no error", changed, err)
 	}
+
 	good, key, authorities := read(t, files.Cert), read(t, files.Key), read(t, files.CA)
 	other := write(t, t.TempDir(), newAuthority(t), cert.Request{Node: "n1", Cluster: "blue"})
 	n2 := write(t, t.TempDir(), a, cert.Request{Node: "n2", Cluster: "blue"})
 	ended := write(t, t.TempDir(), a,
 		cert.Request{Node: "n1", Cluster: "blue", Now: noon.Add(-3 * day), Lifetime: 2*day + 23*time.Hour + 59*time.Minute})
 	client := write(t, t.TempDir(), a, cert.Request{Client: "n1", Names: []string{"n1.blue.leasehold"}})
+
 	for _, tt := range []struct {
 		name, want    string
 		cert, key, ca []byte
@@ -207,12 +218,17 @@ func TestStoreReloads(t *testing.T) {
 		put(t, files.Cert, tt.cert)
 		put(t, files.Key, tt.key)
 		put(t, files.CA, tt.ca)
+
 		for _, changed := range []bool{true, false} {
 			got, err := s.Reload()
-			if err == nil || !strings.Contains(err.Error(), tt.want) || got != changed {
-				t.Errorf("%s: got %v, %v, want %v and %q", tt.name, got, err, changed, tt.want)
+			switch {
+			case err == nil || !strings.Contains(err.Error(), tt.want):
+				t.Errorf("%s: got %v, want an error with %q", tt.name, err, tt.want)
+			case got != changed:
+				t.Errorf("%s: changed = %v, want %v", tt.name, got, changed)
 			}
 		}
+
 		if s.Certificate() != first {
 			t.Fatalf("%s: the store took it", tt.name)
 		}
@@ -220,27 +236,49 @@ func TestStoreReloads(t *testing.T) {
 			t.Errorf("%s: opened", tt.name)
 		}
 	}
+
 	if err := os.Remove(files.Key); err != nil {
 		t.Fatal(err)
 	}
-	if changed, err := s.Reload(); !changed || !errors.Is(err, os.ErrNotExist) || s.Certificate() != first {
-		t.Errorf("without its key: got %v, %v", changed, err)
+	switch changed, err := s.Reload(); {
+	case !changed || !errors.Is(err, os.ErrNotExist):
+		t.Errorf("without its key: got %v, %v, want true and %v", changed, err, os.ErrNotExist)
+	case s.Certificate() != first:
+		t.Error("without its key: the store has given up the first certificate")
 	}
+
 	write(t, dir, a, cert.Request{Node: "n1", Cluster: "blue", Lifetime: 2 * day, Now: noon.Add(2 * time.Hour)})
-	if changed, err := s.Reload(); !changed || err == nil || s.Certificate() != first {
-		t.Errorf("one that has not begun: got %v, %v", changed, err)
+	switch changed, err := s.Reload(); {
+	case !changed || err == nil:
+		t.Errorf("one that has not begun: got %v, %v, want true and an error", changed, err)
+	case s.Certificate() != first:
+		t.Error("one that has not begun: the store took it")
 	}
+
 	clock = noon.Add(2 * time.Hour)
-	if changed, err := s.Reload(); changed || err != nil || s.Certificate() == first {
-		t.Errorf("when it begins: got %v, %v, want it taken", changed, err)
+	switch changed, err := s.Reload(); {
+	case changed || err != nil:
+		t.Errorf("when it begins: got %v, %v, want false and no error", changed, err)
+	case s.Certificate() == first:
+		t.Error("when it begins: the store did not take it")
 	}
+
 	write(t, dir, a, cert.Request{Node: "n1", Cluster: "blue", Lifetime: 2 * day, Now: noon})
-	if changed, err := s.Reload(); !changed || err != nil || s.Certificate() == first || !s.End().Equal(noon.Add(2*day)) {
-		t.Errorf("a new one: got %v, %v, end %v", changed, err, s.End())
+	switch changed, err := s.Reload(); {
+	case !changed || err != nil:
+		t.Errorf("a new one: got %v, %v, want true and no error", changed, err)
+	case s.Certificate() == first:
+		t.Error("a new one: the store has the first certificate")
+	case !s.End().Equal(noon.Add(2 * day)):
+		t.Errorf("a new one: end = %v, want %v", s.End(), noon.Add(2*day))
 	}
+
 	put(t, files.Cert, good)
 	put(t, files.Key, key)
-	if changed, err := s.Reload(); !changed || err != nil || !s.End().Equal(noon.Add(day)) {
-		t.Errorf("the first one again: got %v, %v, end %v", changed, err, s.End())
+	switch changed, err := s.Reload(); {
+	case !changed || err != nil:
+		t.Errorf("the first one again: got %v, %v, want true and no error", changed, err)
+	case !s.End().Equal(noon.Add(day)):
+		t.Errorf("the first one again: end = %v, want %v", s.End(), noon.Add(day))
 	}
 }

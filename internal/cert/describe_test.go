@@ -19,8 +19,11 @@ func TestADroppedNameIsRememberedUntilItIsBack(t *testing.T) {
 	for i, step := range []struct{ names, dropped string }{{"", "lb.test"}, {"", "lb.test"}, {"lb.test", ""}} {
 		pki.Write("n1", cert.Request{Node: "n1", Names: strings.Fields(step.names)})
 		_, err := store.Reload()
-		if got := strings.Join(store.Describe().Dropped, " "); err != nil || got != step.dropped {
-			t.Errorf("step %d: got %q, %v, want %q", i, got, err, step.dropped)
+		switch got := strings.Join(store.Describe().Dropped, " "); {
+		case err != nil:
+			t.Errorf("step %d: reload: %v", i, err)
+		case got != step.dropped:
+			t.Errorf("step %d: the dropped names are %q, want %q", i, got, step.dropped)
 		}
 	}
 }
