@@ -172,6 +172,7 @@ func TestEveryFault(t *testing.T) {
 		{"level", func(c *Config) { c.LogLevel = "loud" }, `log_level "loud" is unknown`, "debug, info, warn or error"},
 		{"format", func(c *Config) { c.LogFormat = "xml" }, `log_format "xml" is unknown`, "text or json"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := validConfig()
@@ -180,9 +181,13 @@ func TestEveryFault(t *testing.T) {
 			if len(faults) != 1 {
 				t.Fatalf("faults: got %q, want one", faults)
 			}
+
 			got := faults[0].Key + " " + faults[0].Text
-			if !strings.HasPrefix(got, tt.want) || !strings.Contains(got, tt.remedy) {
-				t.Errorf("got %q, want %q with the remedy %q", got, tt.want, tt.remedy)
+			if !strings.HasPrefix(got, tt.want) {
+				t.Errorf("got %q, want it to begin with %q", got, tt.want)
+			}
+			if !strings.Contains(got, tt.remedy) {
+				t.Errorf("got %q, want the remedy %q in it", got, tt.remedy)
 			}
 			if _, ok := Find(faults[0].Key); !ok {
 				t.Errorf("got a fault of %q, want one of a setting", faults[0].Key)
@@ -210,13 +215,17 @@ func TestDerivedAddresses(t *testing.T) {
 		{"ports that the system chooses", "127.0.0.1:0", "127.0.0.1:0", false, "", ""},
 		{"IPv6", "[::1]:1", "[::1]:2", false, "http://[::1]:1", "[::1]:2"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := validConfig()
 			c.Dev, c.Listener.Address, c.Listener.ClusterAddress = tt.dev, tt.listener, tt.peers
 			c.complete()
-			if c.APIAddr != tt.wantAPI || c.ClusterAddr != tt.wantCluster {
-				t.Errorf("got %q and %q, want %q and %q", c.APIAddr, c.ClusterAddr, tt.wantAPI, tt.wantCluster)
+			if c.APIAddr != tt.wantAPI {
+				t.Errorf("api_addr = %q, want %q", c.APIAddr, tt.wantAPI)
+			}
+			if c.ClusterAddr != tt.wantCluster {
+				t.Errorf("cluster_addr = %q, want %q", c.ClusterAddr, tt.wantCluster)
 			}
 		})
 	}
@@ -228,6 +237,7 @@ func TestDocumentsNameEverySetting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var documented []string
 	rows := make(map[string][]string)
 	for line := range strings.Lines(string(page)) {
@@ -242,6 +252,7 @@ func TestDocumentsNameEverySetting(t *testing.T) {
 		documented = append(documented, key)
 		rows[key] = cells
 	}
+
 	var keys []string
 	base := Default()
 	for _, s := range Settings {
@@ -256,6 +267,7 @@ func TestDocumentsNameEverySetting(t *testing.T) {
 		if got, want := cells[3], s.Help; got != want {
 			t.Errorf("%s: got the meaning %q, want %q", s.Key, got, want)
 		}
+
 		value := reflect.ValueOf(s.Field(&base)).Elem()
 		if s.Key == "node_id" || value.IsZero() {
 			continue // described in a sentence instead
@@ -271,6 +283,7 @@ func TestDocumentsNameEverySetting(t *testing.T) {
 			t.Errorf("%s: got the default %s, want %s", s.Key, got, want)
 		}
 	}
+
 	slices.Sort(documented)
 	slices.Sort(keys)
 	if !slices.Equal(documented, keys) {
@@ -286,8 +299,11 @@ func TestDocumentedFileIsSound(t *testing.T) {
 	}
 	_, rest, found := strings.Cut(string(page), "```hcl\n")
 	sample, _, ended := strings.Cut(rest, "```")
-	if !found || !ended {
+	if !found {
 		t.Fatal("docs/reference/configuration.md has no sample")
+	}
+	if !ended {
+		t.Fatal("the sample in docs/reference/configuration.md has no end")
 	}
 	if _, _, err := readConfig(Default(), writeConfig(t, "leasehold.hcl", sample), nil, nil); err != nil {
 		t.Errorf("the sample: %v", err)
@@ -320,8 +336,12 @@ func TestFaultsQuoteNoPassword(t *testing.T) {
 		for _, text := range []string{"http://me:hunter2@a.test:4318", "me:hunter2@a.test:4318", "http://a.test:4318?key=hunter2"} {
 			c := validConfig()
 			set(&c, text)
-			if faults := fmt.Sprint(c.Validate()); !strings.Contains(faults, key) || strings.Contains(faults, "hunter2") {
-				t.Errorf("%s = %q: got %s, want a fault without the password", key, text, faults)
+			faults := fmt.Sprint(c.Validate())
+			if !strings.Contains(faults, key) {
+				t.Errorf("%s = %q: got %s, want a fault of that setting", key, text, faults)
+			}
+			if strings.Contains(faults, "hunter2") {
+				t.Errorf("%s = %q: got %s, want it without the password", key, text, faults)
 			}
 		}
 	}
@@ -330,7 +350,11 @@ func TestFaultsQuoteNoPassword(t *testing.T) {
 func TestAFaultInAFileQuotesNoQuery(t *testing.T) {
 	file := writeConfig(t, "node.hcl", `telemetry { otlp_endpoint = "https://a.test:4318?key=hunter2" }`)
 	_, _, err := readConfig(validConfig(), file, nil, nil)
-	if fault := fmt.Sprint(err); !strings.Contains(fault, "otlp_endpoint") || strings.Contains(fault, "hunter2") {
-		t.Errorf("got %s, want a fault without the key", fault)
+	fault := fmt.Sprint(err)
+	if !strings.Contains(fault, "otlp_endpoint") {
+		t.Errorf("got %s, want a fault of otlp_endpoint", fault)
+	}
+	if strings.Contains(fault, "hunter2") {
+		t.Errorf("got %s, want it without the key", fault)
 	}
 }

@@ -25,8 +25,12 @@ func TestIssuerProxyFaults(t *testing.T) {
 	} {
 		file := writeConfig(t, "c.hcl", fmt.Sprintf("issuer_proxy {\n  url = %q\n  hosts = %s\n}\n", test.url, test.hosts))
 		_, _, err := readConfig(validConfig(), file, nil, nil)
-		if got := fmt.Sprint(err); !strings.Contains(got, test.want) || strings.Contains(got, "canary") {
-			t.Errorf("%q for %s: got %s, want %q and no password", test.url, test.hosts, got, test.want)
+		got := fmt.Sprint(err)
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%q for %s: got %s, want %q", test.url, test.hosts, got, test.want)
+		}
+		if strings.Contains(got, "canary") {
+			t.Errorf("%q for %s: got %s, want it without the password", test.url, test.hosts, got)
 		}
 	}
 }

@@ -119,16 +119,19 @@ func every() Config {
 	c.EnablePprof, c.MemoryLimit, c.HoldFeatureLevel, c.VaultStatusCodes = true, "2GiB", true, true
 	c.DrainTime, c.Listener.ForwardedClientAddr = 7*time.Second, true
 	c.IssuerProxy.URL, c.IssuerProxy.Hosts = "http://proxy.test:3128", []string{"id.test", "keys.test"}
+
 	tlsOn(&c)
 	c.Listener.TLSMinVersion = "tls12"
 	c.Listener.Address, c.Listener.ClusterAddress = "0.0.0.0:1", "0.0.0.0:2"
 	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = "X-Client-Cert", "URL", []string{"10.0.0.9"}
+
 	c.Storage.Path, c.Storage.HeartbeatTimeout, c.Storage.ElectionTimeout = "/data", 600*time.Millisecond, 700*time.Millisecond
 	c.Storage.LeaderLeaseTimeout, c.Storage.CommitTimeout = 550*time.Millisecond, 30*time.Millisecond
 	c.Storage.SnapshotInterval, c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = time.Minute, 10, 20
 	c.Storage.SnapshotMaxSize, c.Storage.FixedTimeouts, c.Storage.SnapshotBudget = 30, true, 0
 	c.Storage.SnapshotDir, c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = "/backup", 2*time.Hour, 40
 	c.Storage.MinFreeSpace = "5GiB"
+
 	c.Gossip.Address, c.Gossip.AdvertiseAddr, c.Gossip.KeyFile = "0.0.0.0:3", "n1.test:3", "/k"
 	c.Gossip.RetryJoin, c.Seal.KeyFile = []string{"n2.test:3", "n3.test:3"}, "/seal"
 	c.Listener.Telemetry.UnauthenticatedMetricsAccess, c.Telemetry.MetricsPrefix = true, "lease"
@@ -162,6 +165,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_GOSSIP__RETRY_JOIN=n2.test:3, n3.test:3,", "LEASEHOLD_SEAL__KEY_FILE=/seal",
 		"LEASEHOLD_LISTENER__TELEMETRY__UNAUTHENTICATED_METRICS_ACCESS=true", "LEASEHOLD_TELEMETRY__METRICS_PREFIX=lease",
 		"LEASEHOLD_TELEMETRY__OTLP_ENDPOINT=http://otel.test:4318"}
+
 	flags := make(map[string]string)
 	for _, v := range variables {
 		name, value, _ := strings.Cut(v, "=")
@@ -174,6 +178,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 	if got, want := len(flags), len(Settings)-2-len(offsiteSettings()); got != want { // two files exclude other settings
 		t.Fatalf("settings that the test names: got %d, want %d", got, want)
 	}
+
 	for name, source := range map[string]struct {
 		file    string
 		environ []string
@@ -281,6 +286,7 @@ func TestFileFaults(t *testing.T) {
 		{"JSON, unknown setting", "c.json", `{"listener": {"tcp": {"adress": "127.0.0.1:1"}}}`,
 			`c.json:1:23: No argument or block type is named "adress". Did you mean "address"?`},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			path := writeConfig(t, tt.file, tt.text)
@@ -349,6 +355,7 @@ func TestUnknownVariables(t *testing.T) {
 	if err != nil {
 		t.Fatalf("an unknown variable stops a node: %v", err)
 	}
+
 	got := make(map[string]string)
 	for _, name := range unknown {
 		got[name] = UnknownVariable(name)
@@ -381,7 +388,11 @@ func TestNullIsTheSameAsNoSetting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := Default().Storage.SnapshotBudget; c.Storage.SnapshotBudget != want || c.Storage.FixedTimeouts {
-		t.Errorf("got the budget %d and fixed timeouts %t, want %d and false", c.Storage.SnapshotBudget, c.Storage.FixedTimeouts, want)
+	want := Default().Storage.SnapshotBudget
+	if c.Storage.SnapshotBudget != want {
+		t.Errorf("the snapshot budget = %d, want %d", c.Storage.SnapshotBudget, want)
+	}
+	if c.Storage.FixedTimeouts {
+		t.Error("a heartbeat_timeout of null fixes the timeouts")
 	}
 }

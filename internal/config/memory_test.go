@@ -41,9 +41,13 @@ func TestDevServerTakesVaultsVariables(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
+
 	l := newLoader(Default())
 	l.loadDevEnv(environ)
-	if l.Config.DevRootTokenID != "" || l.Config.Listener.Address != "127.0.0.1:8200" {
-		t.Errorf("without -dev: got %q and %q, want the variables ignored", l.Config.DevRootTokenID, l.Config.Listener.Address)
+	if l.Config.DevRootTokenID != "" {
+		t.Errorf("without -dev: the root token is %q, want the variable ignored", l.Config.DevRootTokenID)
+	}
+	if l.Config.Listener.Address != "127.0.0.1:8200" {
+		t.Errorf("without -dev: the address is %q, want the default 127.0.0.1:8200", l.Config.Listener.Address)
 	}
 }

@@ -33,6 +33,7 @@ func TestSourcesAreBlocksAsInVault(t *testing.T) {
 	want.Seal.KMS.KeyID, want.Seal.Transit.Address, want.Seal.Transit.KeyName = "alias/a", "https://vault.test", "k"
 	want.Seal.Command.Wrap, want.Seal.Command.Unwrap, want.Seal.Recipients = []string{"hsm", "-e"}, []string{"hsm"}, []string{recipient}
 	want.Storage.Upload.Bucket = "b"
+
 	for name, source := range map[string]struct {
 		text    string
 		environ []string
@@ -59,8 +60,11 @@ func TestSourcesAreBlocksAsInVault(t *testing.T) {
 			"LEASEHOLD_SEAL__COMMAND__WRAP=hsm,-e", "LEASEHOLD_SEAL__COMMAND__UNWRAP=hsm", "LEASEHOLD_SEAL__AGE__RECIPIENTS=" + recipient,
 			"LEASEHOLD_STORAGE__SNAPSHOT_UPLOAD__AWS_S3_BUCKET=b"}},
 	} {
-		if got, err := LoadOffsite(writeConfig(t, "c", source.text), source.environ); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", name, got.Seal, err)
+		switch got, err := LoadOffsite(writeConfig(t, "c", source.text), source.environ); {
+		case err != nil:
+			t.Errorf("%s: %v", name, err)
+		case !reflect.DeepEqual(got, want):
+			t.Errorf("%s:\n got %+v\nwant %+v", name, got, want)
 		}
 	}
 }
@@ -82,8 +86,11 @@ func TestOffsiteFaults(t *testing.T) {
 		upload(`aws_secret_access_key = "HIDDEN"`):                   "aws_access_key_id is missing",
 	} {
 		_, err := Load(Default(), writeConfig(t, "c.hcl", text), nil, nil)
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "HIDDEN") {
-			t.Errorf("%s: got %v, want %q and no secret", text, err, want)
+		switch {
+		case err == nil || !strings.Contains(err.Error(), want):
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		case strings.Contains(err.Error(), "HIDDEN"):
+			t.Errorf("%s: got %v, want it without the secret", text, err)
 		}
 	}
 }
