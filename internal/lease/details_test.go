@@ -32,8 +32,12 @@ func TestDetailsAreReadAsTheyWereSet(t *testing.T) {
 // TestALeaseIsSmall: a node holds millions, and each renewal copies one.
 func TestALeaseIsSmall(t *testing.T) {
 	l := (&Lease{ID: "locks/a/1"}).With(Details{Path: "locks/a"})
-	if size := unsafe.Sizeof(*l); size > 112 || l.details != nil {
-		t.Errorf("a lease takes %d bytes and has the details %v, want at most 112 and none", size, l.details)
+	size := unsafe.Sizeof(*l)
+	if size > 112 {
+		t.Errorf("a lease takes %d bytes, want at most 112", size)
+	}
+	if l.details != nil {
+		t.Errorf("a lease has the details %v, want none", l.details)
 	}
 }
 
@@ -43,8 +47,14 @@ func TestSetDataCopiesOnce(t *testing.T) {
 		l, sealed := &Lease{ID: "locks/a/1", Data: "old"}, []byte(want)
 		allocations := testing.AllocsPerRun(10, func() { l.SetData(sealed) })
 		clear(sealed)
-		if l.ID != "locks/a/1" || l.Data != want || allocations > 1 {
-			t.Errorf("%d bytes: got %q and %q with %v allocations", size, l.ID, l.Data, allocations)
+		if l.ID != "locks/a/1" {
+			t.Errorf("%d bytes: the ID = %q, want locks/a/1", size, l.ID)
+		}
+		if l.Data != want {
+			t.Errorf("%d bytes: the data = %q, want %q", size, l.Data, want)
+		}
+		if allocations > 1 {
+			t.Errorf("%d bytes: %v allocations, want at most 1", size, allocations)
 		}
 	}
 }

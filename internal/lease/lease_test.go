@@ -44,10 +44,17 @@ func TestGrantArithmetic(t *testing.T) {
 		{"past an explicit limit a period is refused", time.Hour, 0, lease.Limits{Default: time.Hour, Period: time.Minute, Hard: time.Hour},
 			0, false, lease.ErrPastMaxTTL},
 	}
+
 	for _, c := range cases {
 		ttl, cut, err := lease.Grant(start.Add(c.after), start, c.want, c.limits)
-		if ttl != c.ttl || (cut != nil) != c.cut || !errors.Is(err, c.err) {
-			t.Errorf("%s: got %v, cut %v, %v, want %v, cut %v, %v", c.name, ttl, cut, err, c.ttl, c.cut, c.err)
+		if ttl != c.ttl {
+			t.Errorf("%s: TTL = %v, want %v", c.name, ttl, c.ttl)
+		}
+		if (cut != nil) != c.cut {
+			t.Errorf("%s: cut = %v, want one: %v", c.name, cut, c.cut)
+		}
+		if !errors.Is(err, c.err) {
+			t.Errorf("%s: error = %v, want %v", c.name, err, c.err)
 		}
 	}
 }
@@ -58,10 +65,12 @@ func FuzzS4_GrantNeverExceedsItsLimits(f *testing.F) {
 	f.Add(int64(start), int64(0), int64(time.Hour), int64(time.Minute), int64(time.Hour), int64(0), int64(0))
 	f.Add(int64(start), int64(math.MaxInt64), int64(math.MaxInt64), int64(1), int64(math.MaxInt64), int64(0), int64(math.MaxInt64))
 	f.Add(int64(math.MaxInt64-5), int64(3), int64(math.MinInt64), int64(time.Hour), int64(7), int64(9), int64(11))
+
 	f.Fuzz(func(t *testing.T, issued, after, want, fallback, limit, period, hard int64) {
 		if issued <= 0 || after < 0 || fallback <= 0 {
 			t.Skip("leases are issued after 1970, renewed after that, and mounts have a default")
 		}
+
 		now := lease.Time(issued).Add(time.Duration(after))
 		l := lease.Limits{
 			Default: time.Duration(fallback), Max: time.Duration(limit), Period: time.Duration(period), Hard: time.Duration(hard),
@@ -70,6 +79,7 @@ func FuzzS4_GrantNeverExceedsItsLimits(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		if ttl <= 0 {
 			t.Fatalf("granted %d", ttl)
 		}
@@ -137,9 +147,15 @@ func TestTimeSaturates(t *testing.T) {
 	if got := lease.Time(math.MaxInt64).Sub(-1); got != math.MaxInt64 {
 		t.Errorf("Sub = %d, want %d", got, int64(math.MaxInt64))
 	}
-	if at := lease.At(time.Time{}); at != 0 || !at.Std().IsZero() {
-		t.Errorf("the zero time becomes %d and %v, want 0 and the zero time", at, at.Std())
+
+	at := lease.At(time.Time{})
+	if at != 0 {
+		t.Errorf("the zero time becomes %d, want 0", at)
 	}
+	if !at.Std().IsZero() {
+		t.Errorf("the zero time comes back as %v", at.Std())
+	}
+
 	now := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	if got := lease.At(now).Std(); !got.Equal(now) {
 		t.Errorf("got %v, want %v", got, now)
@@ -162,8 +178,11 @@ func TestWordsOfTheAPI(t *testing.T) {
 		lease.SelectPrefix: "prefix", lease.SelectToken: "token", lease.SelectMount: "mount",
 		lease.SelectNamespace: "namespace", lease.SelectOwnerless: "ownerless", 0: "unknown", 200: "unknown",
 	} {
-		if got := kind.String(); got != want || (seen[got] && got != "unknown") {
+		switch got := kind.String(); {
+		case got != want:
 			t.Errorf("selector %d is called %q, want %q", kind, got, want)
+		case seen[got] && got != "unknown":
+			t.Errorf("selector %d is called %q, as another is", kind, got)
 		}
 		seen[want] = true
 	}
@@ -179,10 +198,20 @@ func TestOnlyTheWrappingPathWraps(t *testing.T) {
 			t.Errorf("a token made at %q wraps: %v, want %v", path, got, want)
 		}
 	}
-	if root := (&lease.Token{Policies: []string{"default", "root"}}); !root.Root() || !root.Orphan() {
-		t.Error("a token with the policy root among others and without a parent is a root token and an orphan")
+
+	root := (&lease.Token{Policies: []string{"default", "root"}})
+	if !root.Root() {
+		t.Error("a token with the policy root among others is not a root token")
 	}
-	if t2 := (&lease.Token{Policies: []string{"roots"}, Parent: "x"}); t2.Root() || t2.Orphan() {
-		t.Error("a token with another policy and a parent is neither a root token nor an orphan")
+	if !root.Orphan() {
+		t.Error("a token without a parent is not an orphan")
+	}
+
+	t2 := (&lease.Token{Policies: []string{"roots"}, Parent: "x"})
+	if t2.Root() {
+		t.Error("a token with the policy roots is a root token")
+	}
+	if t2.Orphan() {
+		t.Error("a token with a parent is an orphan")
 	}
 }

@@ -25,8 +25,15 @@ func TestANameMatchesItsLeaseAlone(t *testing.T) {
 		"lh-0a1b2c3d-longrolename-sRYMvfr":              true,
 	} {
 		p, err := lease.ParseName(name)
-		if err != nil || !p.Matches(id) || p.Matches(other) || p.IsAmbiguous() != isCut {
-			t.Errorf("%s: got %+v, %v, want a pattern for its lease alone that is ambiguous: %v", name, p, err, isCut)
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", name, err)
+		case !p.Matches(id):
+			t.Errorf("%s: the pattern %+v does not match its lease", name, p)
+		case p.Matches(other):
+			t.Errorf("%s: the pattern %+v matches another lease", name, p)
+		case p.IsAmbiguous() != isCut:
+			t.Errorf("%s: the pattern %+v is ambiguous: %v, want %v", name, p, p.IsAmbiguous(), isCut)
 		}
 	}
 }

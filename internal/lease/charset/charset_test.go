@@ -30,6 +30,7 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %q", what, got, err, text)
 		}
 	}
+
 	for data, want := range map[string]string{
 		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32", "\xff\xfea": "is in UTF-16 and ends with an incomplete character",
 		"a\nb\xfc":               "by the byte 0xFC on line 2, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8",
@@ -40,6 +41,7 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%q: got %q, %v; want an error with %q", data, got, err, want)
 		}
 	}
+
 	for _, same := range []string{"", "a", "\x00", "a\x00b\x01", "ab\x00"} { // not text, but valid UTF-8
 		if got, err := charset.Decode([]byte(same)); err != nil || string(got) != same {
 			t.Errorf("%q: got %q, %v; want it as it is", same, got, err)
