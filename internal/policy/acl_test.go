@@ -47,6 +47,7 @@ func TestTheMostSpecificPatternCounts(t *testing.T) {
 		{"a+b/x", []string{"a+b/+", "+/x"}},
 		{"a*b/x", []string{"a*b/+", "a*b/*", "a*"}},
 	}
+
 	for _, tt := range tests {
 		for top := range tt.patterns {
 			var text strings.Builder
@@ -57,8 +58,12 @@ func TestTheMostSpecificPatternCounts(t *testing.T) {
 				}
 				text.WriteString(`path "` + tt.patterns[i] + `" { capabilities = ["` + capability + `"] }`)
 			}
-			if got, ok := granted(acl(t, text.String()), tt.path, policy.Read); got != tt.patterns[top] || !ok {
-				t.Errorf("%q among %q: got %q, allowed %v; want %q", tt.path, tt.patterns[top:], got, ok, tt.patterns[top])
+			got, ok := granted(acl(t, text.String()), tt.path, policy.Read)
+			if got != tt.patterns[top] {
+				t.Errorf("%q among %q: the rule is %q, want %q", tt.path, tt.patterns[top:], got, tt.patterns[top])
+			}
+			if !ok {
+				t.Errorf("%q among %q is refused, want it allowed", tt.path, tt.patterns[top:])
 			}
 		}
 	}
@@ -73,8 +78,12 @@ func TestPatternsThatDoNotMatch(t *testing.T) {
 	}
 	for _, tt := range tests {
 		a := acl(t, `path "`+tt.pattern+`" { capabilities = ["read"] }`)
-		if d := a.Check(policy.Request{Path: tt.path, Capability: policy.Read}); d.Allowed || d.Refusal != policy.NoRule {
-			t.Errorf("%q on %q: got %+v, want no rule", tt.pattern, tt.path, d)
+		d := a.Check(policy.Request{Path: tt.path, Capability: policy.Read})
+		if d.Allowed {
+			t.Errorf("%q on %q: got %+v, want it refused", tt.pattern, tt.path, d)
+		}
+		if d.Refusal != policy.NoRule {
+			t.Errorf("%q on %q: got %+v, want the reason that there is no rule", tt.pattern, tt.path, d)
 		}
 	}
 }
@@ -112,10 +121,15 @@ func TestListCountsRulesWithoutTheSlash(t *testing.T) {
 		"no rule":                        {`path "b" { capabilities = ["list"] }`, "a/", "", false},
 		"the top":                        {`path "" { capabilities = ["list"] }`, "", "", true},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got, ok := granted(acl(t, tt.text), tt.path, policy.List); got != tt.rule || ok != tt.allowed {
-				t.Errorf("LIST %q under %s: got %q, allowed %v; want %q, %v", tt.path, tt.text, got, ok, tt.rule, tt.allowed)
+			got, ok := granted(acl(t, tt.text), tt.path, policy.List)
+			if got != tt.rule {
+				t.Errorf("LIST %q under %s: the rule is %q, want %q", tt.path, tt.text, got, tt.rule)
+			}
+			if ok != tt.allowed {
+				t.Errorf("LIST %q under %s: allowed = %v, want %v", tt.path, tt.text, ok, tt.allowed)
 			}
 		})
 	}
@@ -126,11 +140,17 @@ func TestListCountsRulesWithoutTheSlash(t *testing.T) {
 func TestDefaultDoesNotHideAnOperatorsListOfLeases(t *testing.T) {
 	a := acl(t, policy.Default, `path "sys/leases/*" { capabilities = ["list", "sudo"] }`)
 	d := a.Check(policy.Request{Path: "sys/leases/lookup/", Capability: policy.List, Sudo: true})
-	if !d.Allowed || d.OwnOnly {
-		t.Errorf("got %+v, want allowed for all leases", d)
+	if !d.Allowed {
+		t.Errorf("list: got %+v, want it allowed", d)
 	}
-	if d := a.Check(policy.Request{Path: "sys/leases/lookup", Capability: policy.Update}); !d.Allowed || !d.OwnOnly {
-		t.Errorf("update: got %+v, want allowed for own leases", d)
+	if d.OwnOnly {
+		t.Errorf("list: got %+v, want it to cover all leases", d)
+	}
+	switch d := a.Check(policy.Request{Path: "sys/leases/lookup", Capability: policy.Update}); {
+	case !d.Allowed:
+		t.Errorf("update: got %+v, want it allowed", d)
+	case !d.OwnOnly:
+		t.Errorf("update: got %+v, want it to cover own leases only", d)
 	}
 }
 
@@ -175,6 +195,7 @@ func TestEqualPatternsAreMerged(t *testing.T) {
 		"own sudo that is not asked": {[]string{rule(`capabilities = ["sudo"] lease_scope = "own"`), rule(`capabilities = ["update"]`)},
 			update, policy.Decision{Allowed: true, Sudo: true, Rule: "a/*"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := acl(t, tt.policies...).Check(tt.req); got != tt.want {
@@ -233,12 +254,19 @@ func TestParametersAreEnforced(t *testing.T) {
 		// The error names the first refused parameter in order of name.
 		{`allowed_parameters = { "m" = [] }`, params{"z": 1, "m": 1, "c": 1, "y": 1}, "c"},
 	}
+
 	for _, tt := range tests {
 		a := acl(t, `path "p" { capabilities = ["create", "update", "delete", "list"] `+tt.fields+` }`)
 		for _, c := range []policy.Capability{policy.Update, policy.Create} {
 			d := a.Check(policy.Request{Path: "p", Capability: c, Params: tt.params})
-			if d.Allowed != (tt.bad == "") || d.Parameter != tt.bad || d.Allowed == (d.Refusal == policy.BadParameter) {
-				t.Errorf("%s with %v: got %+v, want bad parameter %q", tt.fields, tt.params, d, tt.bad)
+			if d.Allowed != (tt.bad == "") {
+				t.Errorf("%s with %v: got %+v, want it allowed: %v", tt.fields, tt.params, d, tt.bad == "")
+			}
+			if d.Parameter != tt.bad {
+				t.Errorf("%s with %v: the bad parameter is %q, want %q", tt.fields, tt.params, d.Parameter, tt.bad)
+			}
+			if d.Allowed == (d.Refusal == policy.BadParameter) {
+				t.Errorf("%s with %v: got %+v, want it either allowed or refused for a parameter", tt.fields, tt.params, d)
 			}
 		}
 		for _, c := range []policy.Capability{policy.Delete, policy.List} {
@@ -255,6 +283,7 @@ func TestRestrictionsOfMergedRulesAllStay(t *testing.T) {
 		head+`allowed_parameters = { "a" = ["x"], "b" = ["x"] } required_parameters = ["a"] max_wrapping_ttl = 60 }`,
 		head+`allowed_parameters = { "a" = ["y"], "b" = [] } denied_parameters = { "c" = ["x"] } max_wrapping_ttl = 120 }`,
 		head+`denied_parameters = { "c" = [] } required_parameters = ["b"] min_wrapping_ttl = 10 }`)
+
 	tests := []struct {
 		a, b, c any
 		wrap    time.Duration
@@ -270,6 +299,7 @@ func TestRestrictionsOfMergedRulesAllStay(t *testing.T) {
 		{"x", "x", nil, 9 * time.Second, policy.BadWrapping},
 		{"x", "x", nil, 61 * time.Second, policy.BadWrapping},
 	}
+
 	for _, tt := range tests {
 		params := map[string]any{}
 		for k, v := range map[string]any{"a": tt.a, "b": tt.b, "c": tt.c} {
@@ -278,8 +308,11 @@ func TestRestrictionsOfMergedRulesAllStay(t *testing.T) {
 			}
 		}
 		d := a.Check(policy.Request{Path: "p", Capability: policy.Update, Params: params, WrapTTL: tt.wrap})
-		if d.Refusal != tt.want || d.Allowed != (tt.want == policy.NotRefused) {
+		if d.Refusal != tt.want {
 			t.Errorf("%v, wrapped %v: got %+v, want refusal %d", params, tt.wrap, d, tt.want)
+		}
+		if d.Allowed != (tt.want == policy.NotRefused) {
+			t.Errorf("%v, wrapped %v: allowed = %v, want %v", params, tt.wrap, d.Allowed, tt.want == policy.NotRefused)
 		}
 	}
 }

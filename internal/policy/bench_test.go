@@ -28,6 +28,7 @@ func thousandPolicies(t testing.TB) []*policy.Policy {
 			}
 			fmt.Fprintf(&b, "path %q { capabilities = [\"read\", \"update\"] }\n", pattern)
 		}
+
 		policies = append(policies, mustParse(t, b.String()))
 	}
 	return policies

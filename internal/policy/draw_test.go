@@ -52,6 +52,7 @@ func drawPolicies(t *rapid.T) ([]*policy.Policy, reference) {
 	var ref reference
 	segment := rapid.SampledFrom([]string{"a", "b", "ab", "", "+", "+", "+a", "a*"})
 	pool := rapid.SliceOfN(rapid.SliceOfN(segment, 0, 5), 1, 8).Draw(t, "patterns")
+
 	for range rapid.IntRange(1, 4).Draw(t, "policies") {
 		var rules []policy.Rule
 		for range rapid.IntRange(0, 8).Draw(t, "rules") {
@@ -59,6 +60,7 @@ func drawPolicies(t *rapid.T) ([]*policy.Policy, reference) {
 			r.Line = 1 + len(rules)
 			rules = append(rules, r)
 		}
+
 		text := printRules(rules, rapid.Bool().Draw(t, "json"))
 		p, err := policy.Parse("drawn", text)
 		if err != nil {
@@ -67,6 +69,7 @@ func drawPolicies(t *rapid.T) ([]*policy.Policy, reference) {
 		if !slices.EqualFunc(p.Rules, rules, func(a, b policy.Rule) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
 			t.Fatalf("Parse(%s)\n got %+v\nwant %+v", text, p.Rules, rules)
 		}
+
 		policies = append(policies, p)
 		ref = append(ref, rules...)
 	}
@@ -79,14 +82,17 @@ func drawRule(t *rapid.T, pattern string) policy.Rule {
 	if rapid.Bool().Draw(t, "glob") && !strings.HasSuffix(r.Path, "+") {
 		r.Path += "*"
 	}
+
 	r.Capabilities = policy.Capability(rapid.IntRange(0, 63).Draw(t, "capabilities"))
 	if rapid.IntRange(0, 9).Draw(t, "deny") == 0 {
 		r.Capabilities = policy.Deny
 	}
 	r.Own = rapid.Bool().Draw(t, "own")
+
 	if rapid.Bool().Draw(t, "no restrictions") {
 		return r
 	}
+
 	// Usually there is only one kind of restriction: otherwise nearly all requests would fail because of the first.
 	switch rapid.IntRange(0, 6).Draw(t, "restriction") {
 	case 0:
@@ -126,6 +132,7 @@ func printRules(rules []policy.Rule, asJSON bool) string {
 	if asJSON {
 		rule, field, before, between, after = `{%q: {%s}}`, ", %q: %s", `{"path": [`, ",\n", "]}"
 	}
+
 	var lines []string
 	for _, r := range rules {
 		var fields strings.Builder
@@ -185,6 +192,7 @@ func (ref reference) badParameter(pattern string, params map[string]any) string 
 		addValues(allowed, r.Allowed)
 		addValues(denied, r.Denied)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(params)) {
 		value, key := params[name], strings.ToLower(name)
 		_, all := denied["*"]

@@ -21,6 +21,7 @@ func TestExamplesOfVaultsDocumentation(t *testing.T) {
 		wrap    time.Duration
 		allowed bool
 	}
+
 	tests := map[string]struct {
 		text string
 		asks []ask
@@ -120,6 +121,7 @@ func TestExamplesOfVaultsDocumentation(t *testing.T) {
 			{path: "auth/approle/role/my-role/secret-id", need: update, wrap: 91 * time.Second},
 		}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			a := acl(t, tt.text)

@@ -17,22 +17,33 @@ func FuzzParse(f *testing.F) {
 		`path "+/{{ identity.entity.aliases.a/b.c.metadata.d.e }}-*" { policy = "deny" }`, "<<A\n\nA    \nA"} {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := policy.Parse("fuzz", text)
 		if err != nil {
-			if p != nil || err.Error() == "" || strings.Contains(err.Error(), "\n") {
-				t.Errorf("Parse(%q): got %v, %q; want no policy and one line", text, p, err)
+			if p != nil {
+				t.Errorf("Parse(%q): got the policy %v with the error %q, want none", text, p, err)
+			}
+			if err.Error() == "" || strings.Contains(err.Error(), "\n") {
+				t.Errorf("Parse(%q): got the error %q, want one line of text", text, err)
 			}
 			return
 		}
+
 		a := policy.NewACL(p)
 		for _, r := range p.Rules {
-			if strings.HasPrefix(r.Path, "/") || (r.Capabilities.Has(policy.Deny) && r.Capabilities != policy.Deny) {
-				t.Errorf("Parse(%q): got rule %+v", text, r)
+			if strings.HasPrefix(r.Path, "/") {
+				t.Errorf("Parse(%q): got the rule %+v, want its path without a leading slash", text, r)
+			}
+			if r.Capabilities.Has(policy.Deny) && r.Capabilities != policy.Deny {
+				t.Errorf("Parse(%q): got the rule %+v, want deny without other capabilities", text, r)
 			}
 			if strings.Contains(r.Path, "{{") {
-				if !p.Templated() || (a.Reaches("") && len(a.Rules()) == 0) {
-					t.Errorf("Parse(%q): the template in %q was taken as text, or grants without a value", text, r.Path)
+				if !p.Templated() {
+					t.Errorf("Parse(%q): the template in %q was taken as text", text, r.Path)
+				}
+				if a.Reaches("") && len(a.Rules()) == 0 {
+					t.Errorf("Parse(%q): the template in %q grants without a value", text, r.Path)
 				}
 				continue
 			}
@@ -56,16 +67,19 @@ path "a/b/+/d/*" { policy = "sudo" }
 path "+/b" { capabilities = ["list"] }
 path "x*" { policy = "write" }
 `
+
 	p, err := policy.Parse("fuzz", text)
 	if err != nil {
 		f.Fatal(err)
 	}
 	a, ref := policy.NewACL(p), reference(p.Rules)
+
 	for _, seed := range []string{"", "/", "//", "a", "a/", "a/b", "a/b/c", "a/b/c/d/e", "a//c", "x/\x00", "+/+", "*", "a/%2e/c",
 		"b/b/", strings.Repeat("a/", 300), "\xff/b"} {
 		f.Add(seed, false)
 		f.Add(seed, true)
 	}
+
 	f.Fuzz(func(t *testing.T, path string, sudo bool) {
 		for _, need := range []policy.Capability{policy.Read, policy.Update, policy.List} {
 			req := policy.Request{Path: path, Capability: need, Sudo: sudo}
@@ -89,6 +103,7 @@ func FuzzPolicyAndPath(f *testing.F) {
 		f.Add(text, "a/x/b/")
 		f.Add(text, "sys/wrapping/lookup")
 	}
+
 	f.Fuzz(func(t *testing.T, text, path string) {
 		if len(text) > 4096 || len(path) > 512 {
 			return // the reference is slow
@@ -97,6 +112,7 @@ func FuzzPolicyAndPath(f *testing.F) {
 		if err != nil || p.Templated() { // templates have their own reference
 			return
 		}
+
 		a, ref := policy.NewACL(p), reference(p.Rules)
 		for _, req := range []policy.Request{
 			{Path: path, Capability: policy.Read}, {Path: path, Capability: policy.List, Sudo: true},

@@ -75,14 +75,24 @@ func TestAPolicyThatCannotBeLoadedRefusesWhatItCouldMatch(t *testing.T) {
 	// The policy is loaded once for its capabilities, and again for its restrictions. A failure at any of these steps must refuse.
 	for loads := range 5 {
 		d := join(loads).Check(policy.Request{Path: "a/b", Capability: policy.Update, Params: map[string]any{"y": 1}})
-		if d.Allowed || (loads == 0 && !d.Unavailable) {
+		if d.Allowed {
 			t.Errorf("with a failure after %d loads: got %+v, want a refusal", loads, d)
+		}
+		if loads == 0 && !d.Unavailable {
+			t.Errorf("with a failure after %d loads: got %+v, want it marked as unavailable", loads, d)
 		}
 	}
 
 	a := join(0)
-	if got := a.Capabilities("a/b"); !slices.Equal(got, []string{"deny"}) || a.Reaches("a") || a.Rules() != nil {
-		t.Errorf("got the capabilities %v, reached %v and the rules %v, want nothing", got, a.Reaches("a"), a.Rules())
+	got := a.Capabilities("a/b")
+	if !slices.Equal(got, []string{"deny"}) {
+		t.Errorf("got the capabilities %v, want deny", got)
+	}
+	if a.Reaches("a") {
+		t.Error("the folder a is reached, want it not to be")
+	}
+	if a.Rules() != nil {
+		t.Errorf("got the rules %v, want none", a.Rules())
 	}
 	if d := a.Check(policy.Request{Path: "c/d", Capability: policy.Read}); !d.Allowed {
 		t.Errorf("a path in another folder: got %+v, want allowed", d)
@@ -112,8 +122,11 @@ func TestNoByteOfAPathIsAWildcard(t *testing.T) {
 	for _, odd := range []string{"\xfc", "\xfd", "\xfe", "\xff"} {
 		matches := a.Check(policy.Request{Path: "a/" + odd + "/c", Capability: policy.Read}).Allowed
 		other := a.Check(policy.Request{Path: "a/" + odd + "/d", Capability: policy.Read}).Allowed
-		if !matches || other {
-			t.Errorf("%q: got %v and %v, want it to be an ordinary segment", odd, matches, other)
+		if !matches {
+			t.Errorf("a + does not match the segment %q", odd)
+		}
+		if other {
+			t.Errorf("the segment %q matches b, want it to be an ordinary segment", odd)
 		}
 	}
 }

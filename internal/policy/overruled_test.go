@@ -26,8 +26,11 @@ path "a/+/b/*" { policy = "read" }`: `path "a/+/b/+/c*" on line 1 denies nothing
 		`path "secret/+/*" { policy = "read" } path "secret/+/private/*" { policy = "deny" }`: "",
 	} {
 		got := mustParse(t, text).Overruled()
-		if (want == "" && len(got) != 0) || (want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want))) {
-			t.Errorf("%s:\n got %q\nwant %q", text, got, want)
+		switch {
+		case want == "" && len(got) != 0:
+			t.Errorf("%s:\n got %q\nwant no warning", text, got)
+		case want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want)):
+			t.Errorf("%s:\n got %q\nwant one warning that begins with %q", text, got, want)
 		}
 	}
 }
@@ -45,6 +48,7 @@ func TestARuleIsWarnedOfOnlyIfItNeverCounts(t *testing.T) {
 		}
 		paths, level = append(paths, next...), next
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		segment := rapid.SampledFrom([]string{"a", "b", "+", "+"})
 		draw := func(name string) string {
@@ -54,6 +58,7 @@ func TestARuleIsWarnedOfOnlyIfItNeverCounts(t *testing.T) {
 			}
 			return strings.TrimPrefix(pattern, "/")
 		}
+
 		denied := draw("denied")
 		text := fmt.Sprintf("path %q { policy = \"deny\" }\n", denied)
 		for range rapid.IntRange(1, 3).Draw(t, "others") {
@@ -65,6 +70,7 @@ func TestARuleIsWarnedOfOnlyIfItNeverCounts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		a := policy.NewACL(p)
 		counts := slices.ContainsFunc(paths, func(path string) bool {
 			return a.Check(policy.Request{Path: path, Capability: policy.Read}).Rule == denied ||

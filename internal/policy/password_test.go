@@ -30,9 +30,13 @@ func TestPasswordPolicyInEachSpelling(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if got, err := p.Draw(rand.NewChaCha8([32]byte{})); strings.Replace(got, "'", "", 1) != "äää" || len(got) != 7 ||
-			p.Alphabet() != "'ä" {
-			t.Errorf("%s: got %q, %v of the alphabet %q", text, got, err, p.Alphabet())
+		switch got, err := p.Draw(rand.NewChaCha8([32]byte{})); {
+		case strings.Replace(got, "'", "", 1) != "äää":
+			t.Errorf("%s: got %q, %v, want three ä and a '", text, got, err)
+		case len(got) != 7:
+			t.Errorf("%s: the password %q has %d bytes, want 7", text, got, len(got))
+		case p.Alphabet() != "'ä":
+			t.Errorf("%s: the alphabet = %q, want 'ä", text, p.Alphabet())
 		}
 		if _, err := p.Draw(iotest.ErrReader(iotest.ErrTimeout)); err == nil {
 			t.Errorf("%s: got a password without randomness", text)
@@ -45,6 +49,7 @@ func TestPasswordPoliciesThatAreRefused(t *testing.T) {
 	for i := range 8 {
 		tangled += charsetRule("abcdefghijklmnop"[i:i+8], 20)
 	}
+
 	for text, want := range map[string]string{
 		abc:                          "between 4 and 100 characters",
 		"length = 3\n" + abc:         "between 4 and 100 characters",
@@ -81,10 +86,17 @@ func TestTheNarrowestRulesAreMet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := p.Draw(rand.NewChaCha8([32]byte{}))
+	if err != nil {
+		t.Fatalf("draw: %v", err)
+	}
+	if len(got) != 100 {
+		t.Fatalf("the password %q has %d characters, want 100", got, len(got))
+	}
 	for c := 'A'; c < 'A'+31; c++ {
-		if err != nil || len(got) != 100 || strings.Count(got, string(c)) < 3 {
-			t.Fatalf("got %q, %v: too few of %c", got, err, c)
+		if strings.Count(got, string(c)) < 3 {
+			t.Fatalf("got %q, want at least three of %c", got, c)
 		}
 	}
 }
@@ -95,6 +107,7 @@ func TestPasswordsHaveTheSameChance(t *testing.T) {
 	const length, each = 4, 25
 	chars := []rune("a€😀b")
 	refused := 0
+
 	for seed := range byte(40) {
 		source := rand.NewChaCha8([32]byte{seed})
 		r := rand.New(source)
@@ -105,6 +118,7 @@ func TestPasswordsHaveTheSameChance(t *testing.T) {
 			text, alphabet, rules[set] = text+charsetRule(set, least), alphabet+set, max(rules[set], least)
 		}
 		rules[alphabet] = length
+
 		seen := passwordsThatMeet(rules, chars, length)
 		p, err := policy.ParsePassword(text)
 		if (err != nil) != (len(seen) == 0) {
@@ -112,13 +126,18 @@ func TestPasswordsHaveTheSameChance(t *testing.T) {
 		} else if err != nil {
 			refused++
 		}
+
 		for range each * len(seen) {
 			got, err := p.Draw(source)
-			if _, meets := seen[got]; !meets || err != nil {
-				t.Fatalf("seed %d: got %q, %v from\n%s", seed, got, err, text)
+			switch _, meets := seen[got]; {
+			case !meets:
+				t.Fatalf("seed %d: got %q, %v, which does not meet\n%s", seed, got, err, text)
+			case err != nil:
+				t.Fatalf("seed %d: got the error %v from\n%s", seed, err, text)
 			}
 			seen[got]++
 		}
+
 		var chiSquare float64
 		for _, n := range seen {
 			chiSquare += float64((n-each)*(n-each)) / each
@@ -127,8 +146,9 @@ func TestPasswordsHaveTheSameChance(t *testing.T) {
 			t.Errorf("seed %d: chi-square is %.0f for %.0f passwords of\n%s", seed, chiSquare, n, text)
 		}
 	}
+
 	if refused == 0 || refused > 20 {
-		t.Errorf("%d of the policies are impossible, want some", refused)
+		t.Errorf("%d of the policies are impossible, want 1 to 20", refused)
 	}
 }
 
@@ -143,6 +163,7 @@ func passwordsThatMeet(rules map[string]int, chars []rune, length int) map[strin
 		}
 		all = longer
 	}
+
 	for password := range all {
 		for set, least := range rules {
 			for _, c := range password {
@@ -164,15 +185,23 @@ func FuzzParsePassword(f *testing.F) {
 		f.Add(text)
 	}
 	f.Add("length = 20\n" + charsetRule("abc${}", 7) + charsetRule(`c"\`, 15) + charsetRule("0 1", 0))
+
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := policy.ParsePassword(text)
 		if err != nil {
 			return
 		}
+
 		got, err := p.Draw(rand.NewChaCha8([32]byte{}))
 		n := utf8.RuneCountInString(got)
-		if err != nil || n < policy.MinPasswordLength || n > policy.MaxPasswordLength || strings.Trim(got, p.Alphabet()) != "" {
-			t.Fatalf("%q: got %q, %v", text, got, err)
+		if err != nil {
+			t.Fatalf("%q: draw: %v", text, err)
+		}
+		if n < policy.MinPasswordLength || n > policy.MaxPasswordLength {
+			t.Fatalf("%q: got %q with %d characters, want %d to %d", text, got, n, policy.MinPasswordLength, policy.MaxPasswordLength)
+		}
+		if strings.Trim(got, p.Alphabet()) != "" {
+			t.Fatalf("%q: got %q, want only characters of %q", text, got, p.Alphabet())
 		}
 	})
 }

@@ -81,6 +81,7 @@ func TestParseTakesEveryFormThatVaultTakes(t *testing.T) {
 			Denied: map[string][]any{"bar": {}}, Allowed: map[string][]any{"*": {}, "foo": {
 				"x", num("1"), num("1.5e3"), true, nil, []any{"y"}, map[string]any{"z": num("2")}}}}}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := mustParse(t, tt.text)
@@ -181,10 +182,15 @@ func TestParseErrorsNameLineAndRemedy(t *testing.T) {
 		{`path "` + strings.Repeat("x", 50) + `" { policy = "" }`,
 			`path "` + strings.Repeat("x", 40) + `...": invalid policy "" on line 1`},
 	}
+
 	for _, tt := range tests {
 		p, err := policy.Parse("test", tt.text)
-		if err == nil || p != nil || err.Error() != tt.want {
-			text := tt.text[:min(len(tt.text), 80)]
+		switch text := tt.text[:min(len(tt.text), 80)]; {
+		case err == nil:
+			t.Errorf("Parse(%q)\n got no error\nwant %s", text, tt.want)
+		case p != nil:
+			t.Errorf("Parse(%q): got a policy with the error %v, want none", text, err)
+		case err.Error() != tt.want:
 			t.Errorf("Parse(%q)\n got error %v\nwant       %s", text, err, tt.want)
 		}
 	}
@@ -226,13 +232,17 @@ func TestTheDefaultPolicyReachesOwnLeasesOnly(t *testing.T) {
 		{"sys/leases", policy.Read, false, false},
 		{"auth/token/lookup", policy.Update, false, false},
 	}
+
 	for _, tt := range tests {
 		d := a.Check(policy.Request{Path: tt.path, Capability: tt.need})
-		if d.Allowed != tt.allowed || d.OwnOnly != tt.owns {
-			t.Errorf("%s %s: got allowed %v, own only %v; want %v, %v", tt.need, tt.path, d.Allowed, d.OwnOnly,
-				tt.allowed, tt.owns)
+		if d.Allowed != tt.allowed {
+			t.Errorf("%s %s: allowed = %v, want %v", tt.need, tt.path, d.Allowed, tt.allowed)
+		}
+		if d.OwnOnly != tt.owns {
+			t.Errorf("%s %s: own only = %v, want %v", tt.need, tt.path, d.OwnOnly, tt.owns)
 		}
 	}
+
 	if w := mustParse(t, policy.Default).Warnings; w != nil {
 		t.Errorf("got warnings %q, want none", w)
 	}
@@ -259,6 +269,7 @@ func TestTheDefaultPolicyTakesNothingFromOthers(t *testing.T) {
 		{`path "*" { capabilities = ["update"] } ` + own, true, true},
 		{`path "*" { capabilities = ["update"] lease_scope = "own" }`, true, true},
 	}
+
 	for _, tt := range tests {
 		standard, err := policy.Parse(policy.DefaultName, policy.Default)
 		if err != nil {
@@ -267,9 +278,11 @@ func TestTheDefaultPolicyTakesNothingFromOthers(t *testing.T) {
 		other := mustParse(t, tt.beside)
 		for _, list := range [][]*policy.Policy{{standard, other}, {other, standard}} {
 			d := policy.NewACL(list...).Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update})
-			if d.Allowed != tt.allowed || d.OwnOnly != tt.owns {
-				t.Errorf("default beside %q: got allowed %v, own only %v; want %v, %v",
-					tt.beside, d.Allowed, d.OwnOnly, tt.allowed, tt.owns)
+			if d.Allowed != tt.allowed {
+				t.Errorf("default beside %q: allowed = %v, want %v", tt.beside, d.Allowed, tt.allowed)
+			}
+			if d.OwnOnly != tt.owns {
+				t.Errorf("default beside %q: own only = %v, want %v", tt.beside, d.OwnOnly, tt.owns)
 			}
 		}
 	}
@@ -278,20 +291,37 @@ func TestTheDefaultPolicyTakesNothingFromOthers(t *testing.T) {
 func TestRootAllowsAllAndNoTextMakesIt(t *testing.T) {
 	root := policy.NewACL(mustParse(t, `path "*" { capabilities = ["deny"] }`), policy.Root())
 	d := root.Check(policy.Request{Path: "x", Capability: policy.Delete, Sudo: true})
-	if !d.Allowed || !d.Sudo || d.OwnOnly || !root.Root() {
-		t.Errorf("root: got %+v, want all allowed", d)
+	if !d.Allowed {
+		t.Errorf("root: got %+v, want it allowed", d)
+	}
+	if !d.Sudo {
+		t.Errorf("root: got %+v, want sudo", d)
+	}
+	if d.OwnOnly {
+		t.Errorf("root: got %+v, want it to cover all leases", d)
+	}
+	if !root.Root() {
+		t.Error("root: Root = false, want true")
 	}
 	if got := root.Capabilities("x"); !reflect.DeepEqual(got, []string{"root"}) {
 		t.Errorf("root: got %v, want [root]", got)
 	}
+
 	p, err := policy.Parse(policy.RootName, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, a := range map[string]*policy.ACL{"a text called root": policy.NewACL(p), "no policy": policy.NewACL(),
 		"a nil policy": policy.NewACL(nil), "a nil ACL": nil} {
-		if d := a.Check(policy.Request{Path: "x", Capability: policy.Read}); d.Allowed || d.Refusal != policy.NoRule || a.Root() {
-			t.Errorf("%s: got %+v, want no rule", name, d)
+		d := a.Check(policy.Request{Path: "x", Capability: policy.Read})
+		if d.Allowed {
+			t.Errorf("%s: got %+v, want it refused", name, d)
+		}
+		if d.Refusal != policy.NoRule {
+			t.Errorf("%s: got %+v, want the reason that there is no rule", name, d)
+		}
+		if a.Root() {
+			t.Errorf("%s: Root = true, want false", name)
 		}
 		if got := a.Capabilities("x"); !reflect.DeepEqual(got, []string{"deny"}) {
 			t.Errorf("%s: got %v, want [deny]", name, got)

@@ -25,17 +25,20 @@ func (ref reference) check(req policy.Request) policy.Decision {
 		d.Refusal, d.Missing = policy.NoRule, d.Missing|req.Capability
 		return d
 	}
+
 	all, unscoped := ref.merged(pattern)
 	if all&policy.Deny != 0 {
 		d.Refusal, d.Missing = policy.DeniedByRule, d.Missing|req.Capability
 		return d
 	}
+
 	sudo := d.Missing
 	d.Sudo = all&policy.Sudo != 0
 	d.Missing &^= all
 	if all&req.Capability == 0 {
 		d.Missing |= req.Capability
 	}
+
 	switch {
 	case d.Missing != 0 || req.Capability == 0:
 		d.Refusal = policy.NotGranted
@@ -46,6 +49,7 @@ func (ref reference) check(req policy.Request) policy.Decision {
 			d.Refusal = policy.BadParameter
 		}
 	}
+
 	if d.Refusal == policy.NotRefused {
 		d.Allowed = true
 		d.OwnOnly = unscoped&req.Capability == 0 || sudo&^unscoped != 0
@@ -79,6 +83,7 @@ func (ref reference) pattern(path string, list bool) (string, bool) {
 	if list && !strings.HasSuffix(path, "/") {
 		path += "/"
 	}
+
 	var exact, bareExact, others []string
 	for _, r := range ref {
 		all, _ := ref.merged(r.Path)
@@ -93,6 +98,7 @@ func (ref reference) pattern(path string, list bool) (string, bool) {
 			others = append(others, r.Path)
 		}
 	}
+
 	slices.SortFunc(others, func(a, b string) int {
 		if a == b {
 			return 0
@@ -102,6 +108,7 @@ func (ref reference) pattern(path string, list bool) (string, bool) {
 		}
 		return 1
 	})
+
 	for _, candidates := range [][]string{exact, bareExact, others} {
 		if len(candidates) > 0 {
 			return candidates[0], true
@@ -166,12 +173,14 @@ func TestDecisionsAreThoseOfANaiveReference(t *testing.T) {
 		policies, ref := drawPolicies(t)
 		a := policy.NewACL(policies...)
 		other := policy.NewACL(rapid.Permutation(policies).Draw(t, "another order")...)
+
 		for range 8 {
 			req := drawRequest(t, ref)
 			got := a.Check(req)
 			if want := ref.check(req); got != want {
 				t.Fatalf("%+v:\n got %+v\nwant %+v\nrules %+v", req, got, want, []policy.Rule(ref))
 			}
+
 			// If several required parameters are absent, another one may be named.
 			turned := other.Check(req)
 			turned.Parameter = got.Parameter
@@ -182,6 +191,7 @@ func TestDecisionsAreThoseOfANaiveReference(t *testing.T) {
 				t.Fatalf("capabilities on %q: got %v, want %v\nrules %+v", req.Path, got, want, []policy.Rule(ref))
 			}
 		}
+
 		checkRules(t, a.Rules(), ref)
 	})
 }
@@ -220,6 +230,7 @@ func checkRules(t *rapid.T, got []policy.Merged, ref reference) {
 	if patterns = slices.Compact(patterns); len(got) != len(patterns) {
 		t.Fatalf("got %d rules, want those of %q", len(got), patterns)
 	}
+
 	for i, r := range got {
 		all, unscoped := ref.merged(patterns[i])
 		names := []string{"deny"}
@@ -228,9 +239,21 @@ func checkRules(t *rapid.T, got []policy.Merged, ref reference) {
 		}
 		plain := pluses(r.Pattern) == 0
 		own := names[0] != "deny" && unscoped == 0
-		if r.Pattern != patterns[i] || !slices.Equal(r.Capabilities, names) || r.OwnOnly != own ||
-			r.Exact != (plain && !isGlob(r.Pattern)) || r.Prefix != (plain && isGlob(r.Pattern)) {
-			t.Fatalf("got %+v, want pattern %q with %v, own only %v", r, patterns[i], names, own)
+
+		if r.Pattern != patterns[i] {
+			t.Fatalf("got %+v, want the pattern %q", r, patterns[i])
+		}
+		if !slices.Equal(r.Capabilities, names) {
+			t.Fatalf("%q: capabilities = %v, want %v", r.Pattern, r.Capabilities, names)
+		}
+		if r.OwnOnly != own {
+			t.Fatalf("%q: own only = %v, want %v", r.Pattern, r.OwnOnly, own)
+		}
+		if r.Exact != (plain && !isGlob(r.Pattern)) {
+			t.Fatalf("%q: exact = %v, want %v", r.Pattern, r.Exact, !r.Exact)
+		}
+		if r.Prefix != (plain && isGlob(r.Pattern)) {
+			t.Fatalf("%q: prefix = %v, want %v", r.Pattern, r.Prefix, !r.Prefix)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package policy_test
 
 import (
-	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -38,6 +37,7 @@ func TestReaches(t *testing.T) {
 			[]string{"a", "a/b"}},
 		"what only a listing reaches": {`path "a/b" {} path "+/b" { capabilities = ["list"] }`, []string{"a", "a/b"}, []string{"a/b/c"}},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			a := acl(t, tt.text)
@@ -53,11 +53,23 @@ func TestReaches(t *testing.T) {
 			}
 		})
 	}
-	if root := policy.NewACL(policy.Root()); !root.Reaches("x") || root.Rules() != nil {
-		t.Error("root: got not everything, or rules")
+
+	root := policy.NewACL(policy.Root())
+	if !root.Reaches("x") {
+		t.Error("root does not reach x")
 	}
-	if none := policy.NewACL(); none.Reaches("") || (*policy.ACL)(nil).Reaches("x") || (*policy.ACL)(nil).Rules() != nil {
-		t.Error("no policy: got something")
+	if root.Rules() != nil {
+		t.Errorf("root has the rules %v, want none", root.Rules())
+	}
+	none := policy.NewACL()
+	if none.Reaches("") {
+		t.Error("an ACL without a policy reaches the top folder")
+	}
+	if (*policy.ACL)(nil).Reaches("x") {
+		t.Error("a nil ACL reaches x")
+	}
+	if (*policy.ACL)(nil).Rules() != nil {
+		t.Error("a nil ACL has rules")
 	}
 }
 
@@ -76,6 +88,7 @@ func TestReachesIsThatSomePathIsGranted(t *testing.T) {
 		}
 		level, tails = next, append(tails, next...)
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		var rules []policy.Rule
 		for i := range rapid.IntRange(1, 6).Draw(t, "rules") {
@@ -89,6 +102,7 @@ func TestReachesIsThatSomePathIsGranted(t *testing.T) {
 		}
 		a := policy.NewACL(&policy.Policy{Rules: rules})
 		folder := strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "z"}), 0, 2).Draw(t, "folder"), "/")
+
 		granted, usable := "", ""
 		for _, tail := range tails {
 			for _, path := range []string{folder, folder + "/" + tail, folder + "/" + tail + "/"} {
@@ -100,8 +114,12 @@ func TestReachesIsThatSomePathIsGranted(t *testing.T) {
 				}
 			}
 		}
-		if got := a.Reaches(folder); (got && granted == "") || (!got && usable != "") {
-			t.Fatalf("%q: got %v, but granted is %q\nrules %+v", folder, got, cmp.Or(usable, granted), rules)
+
+		switch got := a.Reaches(folder); {
+		case got && granted == "":
+			t.Fatalf("%q is reached, but nothing in it is granted\nrules %+v", folder, rules)
+		case !got && usable != "":
+			t.Fatalf("%q is not reached, but granted is %q\nrules %+v", folder, usable, rules)
 		}
 	})
 }

@@ -67,13 +67,18 @@ func TestParametersAreComparedByWhatIsKept(t *testing.T) {
 		{`allowed_parameters = { "ttl" = [] }`, params{"ttl": "1h"}, params{"name": "x"}, ""},
 		{`allowed_parameters = { "ttl" = [], "name" = ["y"] }`, params{"ttl": "1h"}, params{"name": "x"}, "name"},
 	}
+
 	for _, tt := range tests {
 		a := acl(t, `path "p" { capabilities = ["update"] `+tt.fields+` }`)
 		d := a.Check(policy.Request{Path: "p", Capability: policy.Update, Params: tt.params, Reading: reading{tt.besides}})
-		if d.Allowed != (tt.bad == "") || d.Parameter != tt.bad {
-			t.Errorf("%s with %v and %v: got %+v, want bad parameter %q", tt.fields, tt.params, tt.besides, d, tt.bad)
+		if d.Allowed != (tt.bad == "") {
+			t.Errorf("%s with %v and %v: got %+v, want it allowed: %v", tt.fields, tt.params, tt.besides, d, tt.bad == "")
+		}
+		if d.Parameter != tt.bad {
+			t.Errorf("%s with %v and %v: the bad parameter is %q, want %q", tt.fields, tt.params, tt.besides, d.Parameter, tt.bad)
 		}
 	}
+
 	// The few parameters of a deletion are checked, but required_parameters does not apply to it.
 	a := acl(t, `path "p" { capabilities = ["delete"] denied_parameters = { "force" = [true] } required_parameters = ["ttl"] }`)
 	for sent, want := range map[any]bool{true: false, false: true} {

@@ -56,8 +56,12 @@ func TestACheckCollectsNoRules(t *testing.T) {
 		d := login.Check(policy.Request{Path: "a", Capability: policy.Read})
 		runtime.ReadMemStats(&after)
 
-		if bytes := after.TotalAlloc - before.TotalAlloc; d.Allowed != (name != "") || bytes > 100<<10 {
-			t.Errorf("with the name %q: got %+v after allocating %d bytes, want at most a few for each rule", name, d, bytes)
+		bytes := after.TotalAlloc - before.TotalAlloc
+		if d.Allowed != (name != "") {
+			t.Errorf("with the name %q: got %+v, want it allowed: %v", name, d, name != "")
+		}
+		if bytes > 100<<10 {
+			t.Errorf("with the name %q: %d bytes were allocated, want at most a few for each rule", name, bytes)
 		}
 	}
 }

@@ -46,6 +46,7 @@ func TestErrorsOfValidVaultPoliciesHaveKinds(t *testing.T) {
 		if err == nil {
 			t.Errorf("%s: it was accepted", text)
 		}
+
 		for _, kind := range []error{policy.ErrNeedsIdentityStore, policy.ErrUnknownSelector, policy.ErrUnknownRestriction} {
 			if errors.Is(err, kind) != (kind == want) {
 				t.Errorf("%s: got %q, want an error of the kind %v", text, err, want)
@@ -74,6 +75,7 @@ func TestHowTemplatesNameMountsAndValues(t *testing.T) {
 		for _, r := range a.Rules() {
 			got += r.Pattern
 		}
+
 		if got != tt.want {
 			t.Errorf("%s for a login at %q: got %q, want %q", tt.selector, tt.mount, got, tt.want)
 		}
@@ -87,6 +89,7 @@ func TestWhatMissingValuesDo(t *testing.T) {
 		deny   = `path "kv/` + loginName + `/private" { capabilities = ["deny"] } path "kv/bob/private" { policy = "read" }`
 		second = `path "kv/{{identity.entity.aliases.others.name}}/*" { capabilities = ["list"] }`
 	)
+
 	for _, tt := range []struct{ why, text, name, path, want string }{
 		{"a value grants", own, "ann", "kv/ann/x", "delete read"},
 		{"a * is refused", own, "*", "kv/*/x", "deny"},
@@ -109,6 +112,7 @@ func TestWhatMissingValuesDo(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.why, got, tt.want)
 		}
 	}
+
 	if acl(t, `path "`+loginName+`/*" { policy = "deny" }`+broad+`path "kv/a/b" { policy = "read" }`).Reaches("kv/a") {
 		t.Error("a folder is reached although a deny without its value covers all of it")
 	}
@@ -120,8 +124,11 @@ func TestADroppedRuleLimitsTheWayAroundLeaseScope(t *testing.T) {
 	a := policy.NewACL(byDefault, mustParse(t, `path "sys/*" { policy = "write" } path "sys/`+loginName+`/*" { policy = "read" }`))
 	for name, want := range map[string]bool{"ann": false, "leases": true, "": true} {
 		d := a.For(loginAs(name)).Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update})
-		if !d.Allowed || d.OwnOnly != want {
-			t.Errorf("with the value %q: got %+v, want it allowed with OwnOnly %v", name, d, want)
+		if !d.Allowed {
+			t.Errorf("with the value %q: got %+v, want it allowed", name, d)
+		}
+		if d.OwnOnly != want {
+			t.Errorf("with the value %q: OwnOnly = %v, want %v", name, d.OwnOnly, want)
 		}
 	}
 }

@@ -42,10 +42,12 @@ func (ref *templated) add(r policy.Rule, allow policy.Allow, values map[string]s
 			return "?"
 		})
 	}
+
 	path := fill(false)
 	if strings.Contains(path, "+*") && !strings.ContainsAny(path, "?!") {
 		path = fill(true)
 	}
+
 	r.Path = path
 	if strings.ContainsAny(path, "?!") {
 		ref.dropped = append(ref.dropped, droppedRule{r, allow})
@@ -65,6 +67,7 @@ func (d droppedRule) candidates(path string, list bool) (rules []policy.Rule) {
 	values = append(values, "+", "*", "a*", "+/+", "+/*")
 	slices.Sort(values)
 	values = slices.Compact(values)
+
 	for patterns := []string{d.Path}; len(patterns) > 0; patterns = patterns[1:] {
 		p := patterns[0]
 		if at := strings.IndexAny(p, "?!"); at >= 0 {
@@ -75,6 +78,7 @@ func (d droppedRule) candidates(path string, list bool) (rules []policy.Rule) {
 			}
 			continue
 		}
+
 		if literal := p[:strings.IndexAny(p+"*", "*+")]; !strings.HasPrefix(path+"/", literal) || strings.Contains(p, "+*") {
 			continue // saves time
 		}
@@ -121,6 +125,7 @@ func drawTemplated(t *rapid.T) (*policy.ACL, *templated, []string) {
 	pool := rapid.SliceOfN(rapid.SliceOfN(segment, 0, 3).Filter(func(s []string) bool {
 		return strings.Count(strings.Join(s, ""), "{{") <= 2
 	}), 1, 5).Draw(t, "patterns")
+
 	var policies []*policy.Policy
 	var patterns []string
 	ref := &templated{}
@@ -134,6 +139,7 @@ func drawTemplated(t *rapid.T) (*policy.ACL, *templated, []string) {
 		for range rapid.IntRange(1, 4).Draw(t, "rules") {
 			rules = append(rules, drawRule(t, strings.Join(rapid.SampledFrom(pool).Draw(t, "pattern"), "/")))
 		}
+
 		p, err := policy.Parse("drawn", printRules(rules, rapid.Bool().Draw(t, "json")))
 		if err != nil {
 			t.Fatal(err)
@@ -144,6 +150,7 @@ func drawTemplated(t *rapid.T) (*policy.ACL, *templated, []string) {
 			patterns = append(patterns, drawnSelector.ReplaceAllString(r.Path, "+"))
 		}
 	}
+
 	return policy.NewACL(policies...).For(policy.Login{Identity: lease.NewIdentity("id", "", values, ""), Path: "auth/m/"}), ref, patterns
 }
 
@@ -171,16 +178,21 @@ func TestTemplatesDecideAsANaiveReference(t *testing.T) {
 			if len(ref.dropped) == 0 && got.Refusal == policy.BadParameter {
 				want.Parameter = got.Parameter // if several required parameters are absent, another one may be named
 			}
+
 			oneCapability := req.Capability != policy.Create|policy.Update
 			switch {
-			case len(ref.dropped) == 0 && got != want,
-				denied && got.Refusal != policy.DeniedByRule,
-				got.Allowed && (!want.Allowed || (want.OwnOnly && !got.OwnOnly)),
-				oneCapability && ref.exact(want.Rule) && want.Allowed && (!got.Allowed || got.OwnOnly != want.OwnOnly):
-				t.Fatalf("%+v:\n got %+v\nwant %+v, denied %v\n%+v", req, got, want, denied, ref)
+			case len(ref.dropped) == 0 && got != want:
+				t.Fatalf("%+v is decided otherwise although no rule is dropped:\n got %+v\nwant %+v\n%+v", req, got, want, ref)
+			case denied && got.Refusal != policy.DeniedByRule:
+				t.Fatalf("%+v:\n got %+v\nwant it denied by a rule\n%+v", req, got, ref)
+			case got.Allowed && (!want.Allowed || (want.OwnOnly && !got.OwnOnly)):
+				t.Fatalf("%+v is granted too much:\n got %+v\nwant %+v, denied %v\n%+v", req, got, want, denied, ref)
+			case oneCapability && ref.exact(want.Rule) && want.Allowed && (!got.Allowed || got.OwnOnly != want.OwnOnly):
+				t.Fatalf("%+v is not granted as its exact rule says:\n got %+v\nwant %+v, denied %v\n%+v", req, got, want, denied, ref)
 			}
 			checkCapabilities(t, a, ref, req.Path)
 		}
+
 		if len(ref.dropped) == 0 {
 			checkRules(t, a.Rules(), ref.known)
 		}
@@ -193,6 +205,7 @@ func checkCapabilities(t *rapid.T, a *policy.ACL, ref *templated, path string) {
 	if want := ref.known.capabilities(path); len(ref.dropped) == 0 && !slices.Equal(got, want) {
 		t.Fatalf("capabilities on %q: got %v, want %v\n%+v", path, got, want, ref)
 	}
+
 	needs := []policy.Capability{policy.Create, policy.Read, policy.Update, policy.Delete}
 	if strings.HasSuffix(path, "/") {
 		needs = []policy.Capability{policy.List}
@@ -204,6 +217,7 @@ func checkCapabilities(t *rapid.T, a *policy.ACL, ref *templated, path string) {
 			t.Fatalf("capabilities on %q are %v, but %s gives %+v\n%+v", path, got, need, d, ref)
 		}
 	}
+
 	folder, _, _ := strings.Cut(path, "/")
 	if got[0] != "deny" && !a.Reaches(path) {
 		t.Fatalf("capabilities on %q are %v, but it is not reached\n%+v", path, got, ref)
