@@ -16,6 +16,7 @@ func TestClockRequests(t *testing.T) {
 	if err := key.CheckClockRequest(request); err != nil {
 		t.Fatal(err)
 	}
+
 	root, _, err := key.NewRootRequest(rand.Reader, time.UnixMilli(request.LogTime))
 	if err != nil {
 		t.Fatal(err)

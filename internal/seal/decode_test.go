@@ -18,10 +18,21 @@ func TestMalformedSectionsAreErrors(t *testing.T) {
 		}
 		return b
 	}
+
 	ring, err := decodeKeyring(data(2, 1, 2, 9), record(4))
-	if err != nil || ring.Version() != 2 || len(ring.keys) != 3 || ring.TokenKeyVersion() != 4 {
-		t.Fatalf("got %v, %v; want 3 keys, version 2 active, token key 4", ring, err)
+	if err != nil {
+		t.Fatalf("decode a sound keyring: %v", err)
 	}
+	if ring.Version() != 2 {
+		t.Fatalf("the active version = %d, want 2", ring.Version())
+	}
+	if len(ring.keys) != 3 {
+		t.Fatalf("%d data keys, want 3", len(ring.keys))
+	}
+	if ring.TokenKeyVersion() != 4 {
+		t.Fatalf("the version of the token key = %d, want 4", ring.TokenKeyVersion())
+	}
+
 	for name, tt := range map[string]struct{ data, token []byte }{
 		"nothing":                     {nil, nil},
 		"no data keys":                {data(1), record(1)},

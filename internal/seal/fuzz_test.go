@@ -23,8 +23,11 @@ func FuzzOpen(f *testing.F) {
 	f.Add(at, bytes.Repeat([]byte{1}, 64))
 	f.Fuzz(func(t *testing.T, place string, blob []byte) {
 		plain, err := ring.Open(place, blob)
-		if genuine := place == at && bytes.Equal(blob, good); (err == nil) != genuine || (genuine && string(plain) != "a secret") {
-			t.Errorf("Open(%q, %x): got %q, %v", place, blob, plain, err)
+		switch genuine := place == at && bytes.Equal(blob, good); {
+		case (err == nil) != genuine:
+			t.Errorf("Open(%q, %x): got %q, %v, want it to open: %v", place, blob, plain, err, genuine)
+		case genuine && string(plain) != "a secret":
+			t.Errorf("Open(%q, %x) = %q, want a secret", place, blob, plain)
 		}
 	})
 }
@@ -38,8 +41,11 @@ func FuzzUnwrap(f *testing.F) {
 	f.Add(binary.BigEndian.AppendUint32(bytes.Clone(good[:9]), 1<<32-1))
 	f.Fuzz(func(t *testing.T, blob []byte) {
 		ring, err := seal.Unwrap(key, blob)
-		if (err == nil) != bytes.Equal(blob, good) || (ring == nil) != (err != nil) {
-			t.Errorf("Unwrap(%x): got %v, %v", blob, ring, err)
+		if (err == nil) != bytes.Equal(blob, good) {
+			t.Errorf("Unwrap(%x): got the error %v, want none for the genuine keyring only", blob, err)
+		}
+		if (ring == nil) != (err != nil) {
+			t.Errorf("Unwrap(%x): got %v, %v, want either a keyring or an error", blob, ring, err)
 		}
 	})
 }

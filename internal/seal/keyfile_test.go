@@ -19,6 +19,7 @@ func TestKeyFilesWithSeveralKeys(t *testing.T) {
 	for seed := range byte(9) {
 		many += line(10+seed) + "\n"
 	}
+
 	for name, tt := range map[string]struct{ text, want string }{
 		"one on each line":     {old + "\n" + anew + "\n", ""},
 		"blank lines, Windows": {"\r\n" + old + "\r\n\r\n " + anew + "\r\n", ""},
@@ -35,6 +36,7 @@ func TestKeyFilesWithSeveralKeys(t *testing.T) {
 			if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			keys, _, err := seal.LoadKeyFile(path)
 			if tt.want != "" {
 				if want := fmt.Sprintf("seal key file %q%s", path, tt.want); err == nil || err.Error() != want {
@@ -55,16 +57,22 @@ func TestKeyringsAreOpenedWithTheKeyThatTheyNeed(t *testing.T) {
 	for _, key := range keys {
 		blob := wrapped(t, keyring(t, 1), key)
 		if ring, err := keys.Unwrap(blob); err != nil || ring.Version() != 1 {
-			t.Errorf("%v: got %v, %v", key, ring, err)
+			t.Errorf("%v: got %v, %v, want a keyring of version 1", key, ring, err)
 		}
 		if id, err := seal.WrappedBy(blob); err != nil || id != key.ID() {
 			t.Errorf("got %s, %v; want %s", id, err, key.ID())
 		}
 	}
+
 	var wrong *seal.WrongKeyError
 	_, err := keys.Unwrap(wrapped(t, keyring(t, 1), staticKey(t, 5)))
-	if !errors.As(err, &wrong) || wrong.Needed != staticKey(t, 5).ID() || wrong.Given != keys[0].ID()+", "+keys[1].ID() {
-		t.Errorf("got %v, want what is needed and what is there", err)
+	switch {
+	case !errors.As(err, &wrong):
+		t.Errorf("with an unknown key: got %v, want a WrongKeyError", err)
+	case wrong.Needed != staticKey(t, 5).ID():
+		t.Errorf("the needed key = %s, want %s", wrong.Needed, staticKey(t, 5).ID())
+	case wrong.Given != keys[0].ID()+", "+keys[1].ID():
+		t.Errorf("the given keys = %s, want %s, %s", wrong.Given, keys[0].ID(), keys[1].ID())
 	}
 }
 
@@ -72,14 +80,30 @@ func TestKeyringsAreOpenedWithTheKeyThatTheyNeed(t *testing.T) {
 func TestSealedValuesTellTheirKeys(t *testing.T) {
 	ring := keyring(t, 1)
 	a, b := sealed(t, ring, "p", "x"), sealed(t, rotate(t, ring, 2), "p", "x")
-	if va, vb := seal.KeyVersion(a), seal.KeyVersion(b); va != 1 || vb != 2 {
-		t.Errorf("got versions %d and %d, want 1 and 2", va, vb)
+	va, vb := seal.KeyVersion(a), seal.KeyVersion(b)
+	if va != 1 {
+		t.Errorf("the key version before the rotation = %d, want 1", va)
 	}
-	if seal.Mark(a) == seal.Mark(b) || seal.Mark(a) == seal.Mark(sealed(t, ring, "p", "x")) ||
-		seal.Mark([]byte(seal.Mark(a))) != seal.Mark(a) {
-		t.Errorf("marks %x and %x", seal.Mark(a), seal.Mark(b))
+	if vb != 2 {
+		t.Errorf("the key version after the rotation = %d, want 2", vb)
 	}
-	if seal.KeyVersion(a[:20]) != 0 || seal.KeyVersion(nil) != 0 || seal.Mark(a[:10]) != "" {
-		t.Error("something cut short counts as sealed")
+
+	if seal.Mark(a) == seal.Mark(b) {
+		t.Errorf("values under two keys have the same mark %x", seal.Mark(a))
+	}
+	if seal.Mark(a) == seal.Mark(sealed(t, ring, "p", "x")) {
+		t.Errorf("a value that is sealed again has the same mark %x", seal.Mark(a))
+	}
+	if seal.Mark([]byte(seal.Mark(a))) != seal.Mark(a) {
+		t.Errorf("the mark of a mark = %x, want %x", seal.Mark([]byte(seal.Mark(a))), seal.Mark(a))
+	}
+	if seal.KeyVersion(a[:20]) != 0 {
+		t.Errorf("the key version of a value that is cut short = %d, want 0", seal.KeyVersion(a[:20]))
+	}
+	if seal.KeyVersion(nil) != 0 {
+		t.Errorf("the key version of nothing = %d, want 0", seal.KeyVersion(nil))
+	}
+	if seal.Mark(a[:10]) != "" {
+		t.Errorf("the mark of a value that is cut short = %x, want none", seal.Mark(a[:10]))
 	}
 }

@@ -16,11 +16,19 @@ func TestT11_AuthenticationCodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	data := []byte("manifest")
 	version, mac, err := ring.MAC("use", data)
-	if err != nil || version != ring.Version() || len(mac) != 32 {
-		t.Fatalf("version %d, %d bytes, %v", version, len(mac), err)
+	if err != nil {
+		t.Fatalf("MAC: %v", err)
 	}
+	if version != ring.Version() {
+		t.Fatalf("the version of the code = %d, want %d", version, ring.Version())
+	}
+	if len(mac) != 32 {
+		t.Fatalf("the code has %d bytes, want 32", len(mac))
+	}
+
 	rotated, err := ring.Rotate(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +39,7 @@ func TestT11_AuthenticationCodes(t *testing.T) {
 	}
 	flipped := bytes.Clone(mac)
 	flipped[31] ^= 1
+
 	for _, c := range []struct {
 		name    string
 		ring    *seal.Keyring
@@ -54,8 +63,9 @@ func TestT11_AuthenticationCodes(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
 		}
 	}
+
 	if err := ring.CheckMAC("use", data, 99, mac); err == nil || errors.Is(err, seal.ErrDamaged) {
-		t.Errorf("an unknown version: %v", err)
+		t.Errorf("an unknown version: got %v, want another error than ErrDamaged", err)
 	}
 	if _, _, err := ring.MAC("", data); err == nil {
 		t.Error("a code for no use")

@@ -17,13 +17,18 @@ func TestT28_RootRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := key.RootToken(request, now.Add(4*time.Minute))
-	if err != nil || got.Reveal() != token.Reveal() || len(got.Reveal()) != len("lhs.")+43 {
+	switch {
+	case err != nil || got.Reveal() != token.Reveal():
 		t.Errorf("the other side: got %q, %v, want %q", got.Reveal(), err, token.Reveal())
+	case len(got.Reveal()) != len("lhs.")+43:
+		t.Errorf("the token has %d characters, want 43 after lhs.", len(got.Reveal()))
 	}
 	if _, again, _ := key.NewRootRequest(rand.Reader, now); again.Reveal() == token.Reveal() {
 		t.Error("two requests ask for one token")
 	}
+
 	for name, change := range map[string]func(*seal.RootRequest){
 		"another time":  func(r *seal.RootRequest) { r.Time++ },
 		"another nonce": func(r *seal.RootRequest) { r.Nonce = slices.Clone(r.Nonce); r.Nonce[0]++ },
@@ -37,6 +42,7 @@ func TestT28_RootRequests(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrRootRequest", name, err)
 		}
 	}
+
 	for _, later := range []time.Duration{6 * time.Minute, -6 * time.Minute} {
 		if _, err := key.RootToken(request, now.Add(later)); !errors.Is(err, seal.ErrRootRequest) {
 			t.Errorf("%s later: got %v, want ErrRootRequest", later, err)

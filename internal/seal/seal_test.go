@@ -113,6 +113,7 @@ func TestABlobOpensNowhereElse(t *testing.T) {
 	ring := keyring(t, 1)
 	places := []string{seal.LeasePath("a/b", "internal"), seal.LeasePath("a", "internal"), seal.LeasePath("a/b", "data"),
 		seal.MountPath("a/b", "internal"), seal.MountPath("6f9619ff", "config"), "", "lease/a/b/internal\x00"}
+
 	for i, from := range places {
 		if from == "" {
 			if _, err := ring.Seal(from, nil); err == nil {
@@ -120,10 +121,14 @@ func TestABlobOpensNowhereElse(t *testing.T) {
 			}
 			continue
 		}
+
 		blob := sealed(t, ring, from, "x")
 		for j, to := range places {
-			if _, err := ring.Open(to, blob); (err == nil) != (i == j) || (i != j && !errors.Is(err, seal.ErrDamaged)) {
-				t.Errorf("sealed for %q, opened for %q: got %v", from, to, err)
+			switch _, err := ring.Open(to, blob); {
+			case (err == nil) != (i == j):
+				t.Errorf("sealed for %q, opened for %q: got %v, want it to open: %v", from, to, err, i == j)
+			case i != j && !errors.Is(err, seal.ErrDamaged):
+				t.Errorf("sealed for %q, opened for %q: got %v, want %v", from, to, err, seal.ErrDamaged)
 			}
 		}
 	}
@@ -133,6 +138,7 @@ func TestABlobOpensNowhereElse(t *testing.T) {
 func TestAlteredBlobsDoNotOpen(t *testing.T) {
 	ring := keyring(t, 1)
 	blob := sealed(t, ring, "p", "a secret")
+
 	for i := range blob {
 		for bit := range 8 {
 			bad := bytes.Clone(blob)
@@ -145,6 +151,7 @@ func TestAlteredBlobsDoNotOpen(t *testing.T) {
 			t.Errorf("cut to %d bytes: got no error", i)
 		}
 	}
+
 	if _, err := ring.Open("p", append(bytes.Clone(blob), 0)); !errors.Is(err, seal.ErrDamaged) {
 		t.Errorf("a byte more: got %v, want %v", err, seal.ErrDamaged)
 	}
@@ -152,7 +159,7 @@ func TestAlteredBlobsDoNotOpen(t *testing.T) {
 		t.Errorf("another keyring: got %v, want %v", err, seal.ErrDamaged)
 	}
 	if plain, err := ring.Open("p", blob); err != nil || string(plain) != "a secret" {
-		t.Errorf("opening changed the blob: got %q, %v", plain, err)
+		t.Errorf("opening changed the blob: got %q, %v, want a secret", plain, err)
 	}
 }
 
@@ -166,6 +173,7 @@ func TestErrorsSayWhatIsNeeded(t *testing.T) {
 	ringFormat := bytes.Clone(ringBlob)
 	ringFormat[4] = 2
 	key := staticKey(t, 3)
+
 	open := func(b []byte) error { _, err := ring.Open("p", b); return err }
 	unwrap := func(b []byte) error { _, err := seal.Unwrap(key, b); return err }
 	tests := []struct {
@@ -184,6 +192,7 @@ func TestErrorsSayWhatIsNeeded(t *testing.T) {
 		{unwrap(append(bytes.Clone(ringBlob), 0)),
 			"wrapped keyring: 1 bytes too many: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 	}
+
 	for _, tt := range tests {
 		if tt.err == nil || tt.err.Error() != tt.want {
 			t.Errorf("got  %v\nwant %s", tt.err, tt.want)
@@ -196,16 +205,24 @@ func TestKeyringsSurviveWrapping(t *testing.T) {
 	old := sealed(t, ring, "p", "old")
 	ring = rotate(t, rotate(t, ring, 20), 30)
 	blob := wrapped(t, ring, staticKey(t, 3))
+
 	got, err := seal.Unwrap(staticKey(t, 3), blob)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Version() != 3 || got.TokenKeyVersion() != 1 || got.String() != ring.String() {
-		t.Errorf("got %v, token key %d; want %v, token key 1", got, got.TokenKeyVersion(), ring)
+	if got.Version() != 3 {
+		t.Errorf("the active version = %d, want 3", got.Version())
+	}
+	if got.TokenKeyVersion() != 1 {
+		t.Errorf("the version of the token key = %d, want 1", got.TokenKeyVersion())
+	}
+	if got.String() != ring.String() {
+		t.Errorf("got %v, want %v", got, ring)
 	}
 	if got, want := got.HashToken("t"), ring.HashToken("t"); got != want {
 		t.Errorf("token hash: got %s, want %s", got, want)
 	}
+
 	for _, b := range [][]byte{old, sealed(t, ring, "p", "old")} {
 		if plain, err := got.Open("p", b); err != nil || string(plain) != "old" {
 			t.Errorf("got %q, %v; want old", plain, err)
@@ -214,6 +231,7 @@ func TestKeyringsSurviveWrapping(t *testing.T) {
 	if plain, err := ring.Open("p", sealed(t, got, "p", "back")); err != nil || string(plain) != "back" {
 		t.Errorf("sealed after unwrapping: got %q, %v; want back", plain, err)
 	}
+
 	if bytes.Equal(blob, wrapped(t, ring, staticKey(t, 3))) {
 		t.Error("two wrappings are alike: nonces repeat")
 	}
@@ -238,22 +256,34 @@ func TestAWrongStaticKeyIsNamed(t *testing.T) {
 	right, wrong := staticKey(t, 3), staticKey(t, 4)
 	_, err := seal.Unwrap(wrong, wrapped(t, keyring(t, 1), right))
 	var wrongKey *seal.WrongKeyError
-	if !errors.As(err, &wrongKey) || wrongKey.Needed != right.ID() || wrongKey.Given != wrong.ID() {
-		t.Fatalf("got %v, want a WrongKeyError from %s to %s", err, right.ID(), wrong.ID())
+	if !errors.As(err, &wrongKey) {
+		t.Fatalf("got %v, want a WrongKeyError", err)
 	}
+	if wrongKey.Needed != right.ID() {
+		t.Fatalf("the needed key = %s, want %s", wrongKey.Needed, right.ID())
+	}
+	if wrongKey.Given != wrong.ID() {
+		t.Fatalf("the given key = %s, want %s", wrongKey.Given, wrong.ID())
+	}
+
 	want := "the keyring needs the seal key with fingerprint " + right.ID() + ", but the key file has " + wrong.ID() +
 		": add a line with the required key, which the other nodes have"
 	if err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
-	if len(right.ID()) != 8 || right.ID() == wrong.ID() {
-		t.Errorf("got IDs %q and %q, want different ones of 8 digits", right.ID(), wrong.ID())
+
+	if len(right.ID()) != 8 {
+		t.Errorf("the ID is %q, want 8 digits", right.ID())
+	}
+	if right.ID() == wrong.ID() {
+		t.Errorf("two keys have the ID %q", right.ID())
 	}
 }
 
 func TestAlteredKeyringsDoNotUnwrap(t *testing.T) {
 	key := staticKey(t, 3)
 	blob := wrapped(t, rotate(t, keyring(t, 1), 9), key)
+
 	for i := range blob {
 		for bit := range 8 {
 			bad := bytes.Clone(blob)
@@ -266,6 +296,7 @@ func TestAlteredKeyringsDoNotUnwrap(t *testing.T) {
 			t.Errorf("cut to %d bytes: got no error", i)
 		}
 	}
+
 	// Swap the two sections, each with its length.
 	n := 13 + int(blob[11])<<8 + int(blob[12])
 	swapped := append(append(bytes.Clone(blob[:9]), blob[n:]...), blob[9:n]...)
@@ -295,6 +326,7 @@ func TestHashTokenIsTheHMACOfTheToken(t *testing.T) {
 	for i := range key {
 		key[i] = 33 + byte(i)
 	}
+
 	for _, token := range []string{"", "hvs.abc", strings.Repeat("x", 127), strings.Repeat("x", 128), strings.Repeat("xyz", 1000)} {
 		mac := hmac.New(sha256.New, key)
 		io.WriteString(mac, token)
@@ -304,6 +336,7 @@ func TestHashTokenIsTheHMACOfTheToken(t *testing.T) {
 				t.Errorf("token of %d bytes: got %s, want %s", len(token), got, want)
 			}
 		}
+
 		if got := rotate(t, ring, 9).HashToken(token); got != want {
 			t.Errorf("after a rotation of the data key: got %s, want %s", got, want)
 		}

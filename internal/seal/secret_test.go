@@ -30,6 +30,7 @@ func TestSecretsShowThemselvesNowhere(t *testing.T) {
 		Any     any
 	}
 	all := shown{s, &s, []seal.Secret{s}, map[string]seal.Secret{"k": s}, s}
+
 	var outputs []string
 	for _, v := range []any{s, &s, hidden{s}, &hidden{s}, all, &all, []any{all, hidden{s}}, fmt.Errorf("wrapped: %v", s)} {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%10.3s", "%T"} {
@@ -41,6 +42,7 @@ func TestSecretsShowThemselvesNowhere(t *testing.T) {
 			t.Errorf("json of %T: %v", v, err)
 		}
 		outputs = append(outputs, string(b))
+
 		for _, h := range []func(*bytes.Buffer) slog.Handler{
 			func(b *bytes.Buffer) slog.Handler { return slog.NewTextHandler(b, nil) },
 			func(b *bytes.Buffer) slog.Handler { return slog.NewJSONHandler(b, nil) },
@@ -50,11 +52,13 @@ func TestSecretsShowThemselvesNowhere(t *testing.T) {
 			outputs = append(outputs, buf.String())
 		}
 	}
+
 	x, err := xml.Marshal(document{s})
 	if err != nil {
 		t.Error(err)
 	}
 	outputs = append(outputs, string(x), s.String(), s.GoString(), s.LogValue().String())
+
 	for _, out := range outputs {
 		for _, leak := range []string{word, "68756e74657232", "68756E74657232", "0x68, 0x75"} {
 			if strings.Contains(out, leak) {
@@ -62,6 +66,7 @@ func TestSecretsShowThemselvesNowhere(t *testing.T) {
 			}
 		}
 	}
+
 	if got := fmt.Sprintf("%v|%s|%#v", s, s, s); got != "[redacted]|[redacted]|[redacted]" {
 		t.Errorf("got %s", got)
 	}
@@ -75,12 +80,20 @@ func TestSecretsCompareAndDecode(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"Password": "hunter2", "Empty": ""}`), &in); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := in.Password.Reveal(); got != "hunter2" {
 		t.Errorf("got %q, want hunter2", got)
 	}
-	if !in.Empty.IsZero() || in.Password.IsZero() || in.Empty.Reveal() != "" {
-		t.Errorf("got zero %v and %v, want true and false", in.Empty.IsZero(), in.Password.IsZero())
+	if !in.Empty.IsZero() {
+		t.Error("the empty secret is not zero")
 	}
+	if in.Password.IsZero() {
+		t.Error("the password is zero")
+	}
+	if in.Empty.Reveal() != "" {
+		t.Errorf("the empty secret reveals %q", in.Empty.Reveal())
+	}
+
 	for other, want := range map[string]bool{"hunter2": true, "hunter3": false, "": false, "hunter22": false} {
 		if got := in.Password.Equal(seal.NewSecret(other)); got != want {
 			t.Errorf("equal to %q: got %v, want %v", other, got, want)
@@ -94,6 +107,7 @@ func TestKeysAndKeyringsDoNotPrintTheirKeys(t *testing.T) {
 		key  *seal.StaticKey
 		ring *seal.Keyring
 	}
+
 	for _, v := range []any{key, *key, ring, owner{key, ring}, []any{key, ring}} {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%x", "%s", "%d"} {
 			out := fmt.Sprintf(verb, v)
@@ -108,6 +122,7 @@ func TestKeysAndKeyringsDoNotPrintTheirKeys(t *testing.T) {
 			t.Errorf("json of %T: got %s", v, b)
 		}
 	}
+
 	if got, want := key.String(), "static key "+key.ID(); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -120,6 +135,7 @@ func TestKeyFiles(t *testing.T) {
 	if url == std {
 		t.Fatal("the key does not tell the alphabets apart")
 	}
+
 	const end = ": expected 32 bytes in base64"
 	tests := map[string]struct {
 		text string
@@ -140,16 +156,21 @@ func TestKeyFiles(t *testing.T) {
 		"something quite else":    {strings.Repeat("A", 5000), " has more than 4096 bytes" + end},
 		"something long in limit": {strings.Repeat("A", 4000), " has 3000 bytes" + end},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "seal.key")
 			if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			got, warnings, err := seal.LoadKeyFile(path)
 			if tt.want == "" {
-				if err != nil || !slices.Equal(got.IDs(), []string{key.ID()}) || warnings != nil {
-					t.Errorf("got %v, %q, %v; want %v", got, warnings, err, key)
+				switch {
+				case err != nil || !slices.Equal(got.IDs(), []string{key.ID()}):
+					t.Errorf("got %v, %v; want %v", got, err, key)
+				case warnings != nil:
+					t.Errorf("got the warnings %q, want none", warnings)
 				}
 				return
 			}
@@ -185,6 +206,7 @@ func TestOpenKeyFilesAreWarnedOf(t *testing.T) {
 	if err := os.WriteFile(path, []byte(staticKey(t, 3).Encode().Reveal()), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for mode, warned := range map[os.FileMode]bool{0o600: false, 0o400: false, 0o640: true, 0o604: true, 0o644: true, 0o620: true} {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
@@ -195,8 +217,14 @@ func TestOpenKeyFilesAreWarnedOf(t *testing.T) {
 				fmt.Sprintf("seal key file %q is accessible to users other than its owner (mode %04o): chmod 600 it", path, mode),
 			}
 		}
-		if keys, got, err := seal.LoadKeyFile(path); err != nil || len(keys) != 1 || !reflect.DeepEqual(got, want) {
-			t.Errorf("mode %04o: got %q, %v; want %q", mode, got, err, want)
+
+		switch keys, got, err := seal.LoadKeyFile(path); {
+		case err != nil:
+			t.Errorf("mode %04o: %v", mode, err)
+		case len(keys) != 1:
+			t.Errorf("mode %04o: %d keys, want 1", mode, len(keys))
+		case !reflect.DeepEqual(got, want):
+			t.Errorf("mode %04o: got the warnings %q, want %q", mode, got, want)
 		}
 	}
 }
