@@ -24,8 +24,11 @@ func (c *cluster) apply(t *testing.T, cmd fsm.Command) {
 		t.Fatal(err)
 	}
 	results, err := c.state.Apply(c.state.Applied()+1, fsm.EncodeEntry(1e18, [][]byte{framed}))
-	if err != nil || results[0].Err != nil {
-		t.Fatalf("%T: %v, %v", cmd, err, results)
+	if err != nil {
+		t.Fatalf("apply %T: %v", cmd, err)
+	}
+	if results[0].Err != nil {
+		t.Fatalf("%T is refused: %v", cmd, results[0].Err)
 	}
 }
 
@@ -96,10 +99,12 @@ func TestTheNextLeaderSavesAfterARelease(t *testing.T) {
 				k := newKeeper(t, "n1", t.TempDir())
 				k.Keep = 10
 				k.leadFor(t, time.Minute)
+
 				c := k.of.Load()
 				c.restore(t, c, &command.CommitRestore{Restore: "r1"})
 				k.leadFor(t, heldFor)
 				before := len(names(t, k.Dir))
+
 				c.apply(t, &command.ReleaseHold{})
 				k.leadFor(t, time.Minute)
 				k.leadFor(t, time.Minute)
@@ -120,6 +125,7 @@ func TestScheduleKeepsWhatIsNotItsBackup(t *testing.T) {
 		drill.restore(t, k.of.Load(), &command.CommitRestore{Restore: "r1", Drill: true})
 		flipped := bytes.Clone(own)
 		flipped[len(own)/2]++
+
 		want := []string{at1}
 		for name, content := range map[string][]byte{
 			"prod-1-19991231T235900.000Z-1.snap": nil,
@@ -132,6 +138,7 @@ func TestScheduleKeepsWhatIsNotItsBackup(t *testing.T) {
 			want = append(want, name)
 		}
 		put(t, k.Dir, "prod-1-19991231T000000.000Z-6.snap", own)
+
 		k.leadFor(t, time.Hour+time.Minute)
 		slices.Sort(want)
 		wantNames(t, k.Dir, want...)

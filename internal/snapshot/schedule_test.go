@@ -121,6 +121,7 @@ func TestScheduleKeepsTheNewest(t *testing.T) {
 		k := newKeeper(t, "n1", filepath.Join(t.TempDir(), "made", "here"))
 		s := k.schedule(t)
 		wantNames(t, k.Dir)
+
 		foreign := []string{
 			"notes.txt", "prod-20000101T000000.000Z-1.snap", "prod-1-20000101T000000.000Z-010.snap", "prod-1-20000101T000000Z-1.snap",
 		}
@@ -129,22 +130,38 @@ func TestScheduleKeepsTheNewest(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		stop := lead(t, s)
 		time.Sleep(4*time.Hour + time.Minute)
 		synctest.Wait()
 		stop()
+
 		want := append(slices.Clone(foreign), at2, at3, at4)
 		slices.Sort(want)
 		wantNames(t, k.Dir, want...)
+
 		text, err := os.ReadFile(filepath.Join(k.Dir, at4))
-		if _, invalid := k.of.Load().check(text); err != nil || invalid != nil {
-			t.Errorf("the newest is not a valid archive: %v", errors.Join(err, invalid))
+		switch _, invalid := k.of.Load().check(text); {
+		case err != nil:
+			t.Errorf("read the newest: %v", err)
+		case invalid != nil:
+			t.Errorf("the newest is not a valid archive: %v", invalid)
 		}
-		if info, err := os.Stat(filepath.Join(k.Dir, at4)); err != nil || info.Mode() != 0o600 {
-			t.Errorf("its mode is %v (%v)", info.Mode(), err)
+		switch info, err := os.Stat(filepath.Join(k.Dir, at4)); {
+		case err != nil:
+			t.Errorf("stat the newest: %v", err)
+		case info.Mode() != 0o600:
+			t.Errorf("the mode of the newest = %v, want 0600", info.Mode())
 		}
-		if got := s.Stats(); got.Taken != 5 || got.Failed != 0 || got.Last.Std().Hour() != 4 {
-			t.Errorf("stats %+v", got)
+		got := s.Stats()
+		if got.Taken != 5 {
+			t.Errorf("%d snapshots were taken, want 5", got.Taken)
+		}
+		if got.Failed != 0 {
+			t.Errorf("%d snapshots have failed, want 0", got.Failed)
+		}
+		if got.Last.Std().Hour() != 4 {
+			t.Errorf("the last snapshot is of %v, want the hour 4", got.Last.Std())
 		}
 	})
 }
@@ -198,9 +215,11 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 		if err := s.Register(metrics); err != nil {
 			t.Fatal(err)
 		}
+
 		stop := lead(t, s)
 		time.Sleep(time.Minute)
 		synctest.Wait()
+
 		k.taking(func(w io.Writer) error {
 			_, err := io.WriteString(w, "half")
 			return errors.Join(err, errors.New("no space left"))
@@ -208,16 +227,26 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 		time.Sleep(62 * time.Minute)
 		synctest.Wait()
 		wantNames(t, k.Dir, at0)
-		if got := s.Stats(); got.Failed != 4 || got.Taken != 1 || !strings.Contains(got.LastError, "no space left") {
-			t.Errorf("stats %+v, want four failures", got)
+		switch got := s.Stats(); {
+		case got.Failed != 4:
+			t.Errorf("on a full disk %d snapshots have failed, want 4", got.Failed)
+		case got.Taken != 1:
+			t.Errorf("on a full disk %d snapshots were taken, want 1", got.Taken)
+		case !strings.Contains(got.LastError, "no space left"):
+			t.Errorf("on a full disk the last error = %q, want no space left", got.LastError)
 		}
+
 		k.taking(nil)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		stop()
-		if got := s.Stats(); got.Taken != 2 || got.LastError != "" {
-			t.Errorf("stats %+v, want the second one taken", got)
+		switch got := s.Stats(); {
+		case got.Taken != 2:
+			t.Errorf("with space again %d snapshots were taken, want 2", got.Taken)
+		case got.LastError != "":
+			t.Errorf("with space again the last error = %q, want none", got.LastError)
 		}
+
 		shown, err := metrics.Gather()
 		if err != nil {
 			t.Fatal(err)
@@ -228,9 +257,14 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 				lines = append(lines, fmt.Sprint(family.GetName(), m.GetCounter().GetValue(), m.GetGauge().GetValue()))
 			}
 		}
-		if len(lines) != 4 || !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") ||
-			!slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
-			t.Errorf("shown are %q, want 2 that went well and 4 that did not", lines)
+		if len(lines) != 4 {
+			t.Errorf("the metrics are %q, want 4", lines)
+		}
+		if !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") {
+			t.Errorf("the metrics are %q, want a count of 4 snapshots that failed", lines)
+		}
+		if !slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
+			t.Errorf("the metrics are %q, want a count of 2 snapshots that went well", lines)
 		}
 	})
 }
@@ -241,13 +275,22 @@ func TestScheduleWaitsForTheCluster(t *testing.T) {
 		k := newKeeper(t, "n1", t.TempDir())
 		initialized := k.of.Swap(&cluster{state: fsm.New()})
 		s := k.schedule(t)
+
 		stop := lead(t, s)
 		time.Sleep(time.Minute)
 		k.of.Store(initialized)
 		time.Sleep(6 * time.Second)
 		stop()
-		if got := s.Stats(); got.Failed != 0 || got.Taken != 1 || len(names(t, k.Dir)) != 1 {
-			t.Errorf("stats %+v, files %q", got, names(t, k.Dir))
+
+		got := s.Stats()
+		if got.Failed != 0 {
+			t.Errorf("%d snapshots have failed, want 0", got.Failed)
+		}
+		if got.Taken != 1 {
+			t.Errorf("%d snapshots were taken, want 1", got.Taken)
+		}
+		if len(names(t, k.Dir)) != 1 {
+			t.Errorf("the directory holds %q, want one file", names(t, k.Dir))
 		}
 	})
 }
@@ -264,6 +307,7 @@ func TestScheduleLeavesAHangingDisk(t *testing.T) {
 			return err
 		})
 		s := k.schedule(t)
+
 		stop := lead(t, s)
 		time.Sleep(time.Second)
 		before := time.Now()
@@ -271,11 +315,13 @@ func TestScheduleLeavesAHangingDisk(t *testing.T) {
 		if took := time.Since(before); took > 3*time.Second {
 			t.Errorf("the leadership ended %v later", took)
 		}
+
 		stop = lead(t, s)
 		time.Sleep(time.Hour)
 		if got := names(t, k.Dir); len(got) != 1 || !strings.HasPrefix(got[0], ".prod-1~n1~") {
 			t.Errorf("the directory holds %q, want one unfinished file", got)
 		}
+
 		k.taking(nil)
 		close(release)
 		time.Sleep(time.Second)
@@ -300,13 +346,22 @@ func TestScheduleRemovesLeftovers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		s := k.schedule(t)
 		stop := lead(t, s)
 		synctest.Wait()
 		stop()
+
 		got := names(t, k.Dir)
-		if len(got) != 3 || got[0] != ".other~n1~1" || got[1] != ".prod-1~n2~1" || !strings.HasSuffix(got[2], ".snap") {
-			t.Errorf("the directory holds %q", got)
+		switch {
+		case len(got) != 3:
+			t.Errorf("the directory holds %q, want three files", got)
+		case got[0] != ".other~n1~1":
+			t.Errorf("the directory holds %q, want the leftover of the other cluster first", got)
+		case got[1] != ".prod-1~n2~1":
+			t.Errorf("the directory holds %q, want the recent leftover of the other node second", got)
+		case !strings.HasSuffix(got[2], ".snap"):
+			t.Errorf("the directory holds %q, want an archive last", got)
 		}
 	})
 }
@@ -335,11 +390,13 @@ func TestAFollowerReportsAnUnwritableDirectory(t *testing.T) {
 		if s.Prepare() == nil {
 			t.Fatal("a directory was made below a file")
 		}
+
 		go s.Survey(t.Context())
 		time.Sleep(90 * time.Second)
 		if s.Failing() == nil {
 			t.Error("no problem is reported")
 		}
+
 		if err := os.Remove(filepath.Join(parent, "file")); err != nil {
 			t.Fatal(err)
 		}
@@ -375,6 +432,7 @@ func TestScheduleSavesOnRequest(t *testing.T) {
 		s := k.schedule(t)
 		defer lead(t, s)()
 		time.Sleep(time.Hour)
+
 		for range 5 {
 			time.Sleep(time.Minute)
 			if err := s.SaveNow(t.Context()); err != nil {
@@ -382,11 +440,13 @@ func TestScheduleSavesOnRequest(t *testing.T) {
 			}
 		}
 		wantNames(t, k.Dir, at0, at1, "prod-1-20000101T010500.000Z-70.snap")
+
 		full := errors.New("the disk is full")
 		k.taking(func(io.Writer) error { return full })
 		if err := s.SaveNow(t.Context()); !errors.Is(err, full) {
 			t.Errorf("got %v, want %v", err, full)
 		}
+
 		k.taking(nil)
 		time.Sleep(2 * time.Minute)
 		wantNames(t, k.Dir, at0, at1, "prod-1-20000101T010600.000Z-80.snap")

@@ -45,6 +45,7 @@ func newCluster(t testing.TB, id string) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &cluster{key, ring, fsm.New(), id}
 	framed, err := fsm.EncodeCommand(&command.Init{ClusterId: id, ClusterName: "test", Keyring: wrapped,
 		TokenMount: &command.EnableMount{Id: "m", Accessor: "acc", Path: "auth/token/", Type: "token"},
@@ -136,10 +137,24 @@ func TestASnapshotComesBack(t *testing.T) {
 	if _, got := a.State.Hash(); got != want {
 		t.Errorf("hash %s, want %s", got, want)
 	}
+
 	m := a.Manifest
-	if m.ClusterID != "c1" || m.Index != 9 || m.Term != 2 || a.Meta.ID != "2-9-1" || !m.Created.Equal(time.Unix(1e9, 0)) {
-		t.Errorf("manifest %+v, meta %+v", m, a.Meta)
+	if m.ClusterID != "c1" {
+		t.Errorf("the manifest's cluster = %q, want c1", m.ClusterID)
 	}
+	if m.Index != 9 {
+		t.Errorf("the manifest's index = %d, want 9", m.Index)
+	}
+	if m.Term != 2 {
+		t.Errorf("the manifest's term = %d, want 2", m.Term)
+	}
+	if a.Meta.ID != "2-9-1" {
+		t.Errorf("the ID in the metadata = %q, want 2-9-1", a.Meta.ID)
+	}
+	if !m.Created.Equal(time.Unix(1e9, 0)) {
+		t.Errorf("the manifest's time = %v, want %v", m.Created, time.Unix(1e9, 0))
+	}
+
 	if _, err := c.check(pack(t, unpack(t, data))); err != nil {
 		t.Errorf("packed again: %v", err)
 	}
@@ -158,9 +173,11 @@ func TestT11_WhatWasTamperedWithIsRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want it refused", what, err)
 		}
 	}
+
 	for n := range len(data) {
 		refuse(fmt.Sprintf("cut to %d of %d bytes", n, len(data)), data[:n])
 	}
+
 	good, foreign := unpack(t, data), unpack(t, other.archive(t))
 	chance := mathrand.New(mathrand.NewPCG(1, 1))
 	for i, m := range good {
@@ -175,6 +192,7 @@ func TestT11_WhatWasTamperedWithIsRefused(t *testing.T) {
 		refuse("without "+m.name, pack(t, append(append([]member{}, good[:i]...), good[i+1:]...)))
 		refuse("twice "+m.name, pack(t, append(append([]member{}, good[:i+1]...), good[i:]...)))
 	}
+
 	capitals := strings.ToUpper(good[3].text[strings.LastIndexByte(good[3].text, ' '):])
 	refuse("a code in capitals",
 		pack(t, replace(good, 3, member{good[3].name, good[3].text[:strings.LastIndexByte(good[3].text, ' ')] + capitals})))
@@ -182,6 +200,7 @@ func TestT11_WhatWasTamperedWithIsRefused(t *testing.T) {
 	refuse("another order", pack(t, []member{good[1], good[0], good[2], good[3]}))
 	refuse("something behind", append(bytes.Clone(data), data...))
 	refuse("all of another cluster with the same ID", other.archive(t))
+
 	forged := *c
 	forged.ring = other.ring // an attacker without the key makes up a keyring
 	refuse("made without the key", forged.archive(t))
@@ -211,6 +230,7 @@ func TestReadSaysWhatIsWrong(t *testing.T) {
 		at++
 	}
 	newer := good[1].text[:at+1] + "\x63" + good[1].text[at+2:]
+
 	for _, x := range []struct {
 		name string
 		data []byte
@@ -229,13 +249,14 @@ func TestReadSaysWhatIsWrong(t *testing.T) {
 			t.Errorf("%s: got %v, want %q in it", x.name, err, x.want)
 		}
 	}
+
 	a, err := snapshot.Read(bytes.NewReader(c.archive(t)), plenty, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Verify(seal.StaticKeys{newCluster(t, "c2").key}); err == nil ||
 		!strings.Contains(err.Error(), "needs the seal key with fingerprint "+c.key.ID()) {
-		t.Errorf("with another key: %v", err)
+		t.Errorf("with another key: got %v, want the fingerprint %s named", err, c.key.ID())
 	}
 }
 
@@ -269,6 +290,7 @@ func TestACodeOfAnOldDataKeyIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var seen []byte
 	c.state.Read(func(v *fsm.View) { seen = v.Cluster().Keyring })
 	framed, err := fsm.EncodeCommand(&command.UseSealKey{Seen: seen, Keyring: wrapped, DataKey: ring.Version()})
@@ -278,9 +300,11 @@ func TestACodeOfAnOldDataKeyIsRefused(t *testing.T) {
 	if _, err := c.state.Apply(8, fsm.EncodeEntry(1e18, [][]byte{framed})); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := c.check(c.archive(t)); err == nil || !strings.Contains(err.Error(), "its code is of data key 1, and 2 was in use") {
-		t.Errorf("made with the old data key: got %v", err)
+		t.Errorf("made with the old data key: got %v, want a refusal that names both keys", err)
 	}
+
 	c.ring = ring
 	if _, err := c.check(c.archive(t)); err != nil {
 		t.Error(err)
