@@ -195,6 +195,7 @@ func TestAnInterruptedRunIsFinished(t *testing.T) {
 			c.create()
 			interrupt(c)
 			before := c.files()
+
 			c.create()
 			c.wantKept(before)
 			c.wantComplete()
@@ -235,6 +236,7 @@ func TestDamageIsReportedAndNothingIsReplaced(t *testing.T) {
 			c.create()
 			damage(c)
 			before := c.files()
+
 			if _, err := composekeys.Create(c.dir, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want an error with %q", err, want)
 			}

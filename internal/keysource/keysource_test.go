@@ -64,14 +64,16 @@ func TestAnyOneSourceOpensTheKey(t *testing.T) {
 	}.Sources(dialer)
 	key := newKey()
 	wrapped := wrap(t, key, sources...)
+
 	kms.MoveAlias()
 	openers := append(sources[:3:3], must(identityIn(t, classic.String())),
 		must(identityIn(t, "\ufeff# public key\r\n "+hybrid.String()+" \r\n")))
 	for _, s := range openers {
 		if got, err := keysource.Open(t.Context(), []keysource.Source{s}, wrapped, key.Hash()); err != nil || got.Hash() != key.Hash() {
-			t.Errorf("%s: got %v, %v", s.Name, got, err)
+			t.Errorf("%s: got %v, %v, want the key %v", s.Name, got, err, key)
 		}
 	}
+
 	kms.DeleteKeys()
 	transit.Revoked.Store(true)
 	_, err := keysource.Open(t.Context(), sources[:2], wrapped, key.Hash())
@@ -103,8 +105,11 @@ func TestASourceThatHangsDelaysNoOther(t *testing.T) {
 		wrapped := wrap(t, key, config.Sources(dialer)...)
 		config.KMS.Endpoint = "http://" + dialer.Listen(t).Addr().String()
 		sources, begin := config.Sources(dialer), time.Now()
-		if _, err := keysource.Open(t.Context(), sources, wrapped, key.ID()); err != nil || time.Since(begin) > time.Second {
-			t.Errorf("got %v after %v", err, time.Since(begin))
+		switch _, err := keysource.Open(t.Context(), sources, wrapped, key.ID()); {
+		case err != nil:
+			t.Errorf("open: %v", err)
+		case time.Since(begin) > time.Second:
+			t.Errorf("open took %v, want at most a second", time.Since(begin))
 		}
 		wantError(t, sources[0].Prove(t.Context(), wrapped.Copies[0], key), "no response within 15s")
 	})

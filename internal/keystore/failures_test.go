@@ -35,6 +35,7 @@ func TestABackupAfterARestartHasTheCopiesOnTheDisk(t *testing.T) {
 			})))}
 		_, err := m.WrapEverywhere(t.Context())
 		must(t, err)
+
 		hangs.Store(true)
 		must(t, m.start(t.Context()))
 		m.runChecks()
@@ -42,6 +43,7 @@ func TestABackupAfterARestartHasTheCopiesOnTheDisk(t *testing.T) {
 		if got := m.Wrapped(c.inUse).Sources(); len(got) != 2 {
 			t.Errorf("25 s after the start a backup gets the copies %q, although the disk has 2", got)
 		}
+
 		hangs.Store(false)
 		time.Sleep(time.Minute)
 	})
@@ -78,7 +80,10 @@ func TestATransitErrorDoesNotRepeatTheKey(t *testing.T) {
 		})))
 		_, err := c.wrapFor(keysource.Config{Transit: echo})
 		sent := base64.StdEncoding.EncodeToString([]byte(c.key.Encode().Reveal() + "\n"))
-		if err == nil || strings.Contains(err.Error(), sent) {
+		switch {
+		case err == nil:
+			t.Error("the wrap succeeded, want the error of the server")
+		case strings.Contains(err.Error(), sent):
 			t.Errorf("the error has the key: %.200v", err)
 		}
 	})
@@ -94,16 +99,19 @@ func TestExchangingACommandsKeyWarns(t *testing.T) {
 			wrap, unwrap := []string{"sh", script, "wrap", key}, []string{"sh", script, "unwrap", key}
 			return keysource.Config{Command: keysource.Command{Wrap: wrap, Unwrap: unwrap}}
 		}
+
 		c.mustWrapFor(with("leaked"))
 		m := c.members[0]
+
 		next := m.settings
 		if next.Sources = with("new"); m.CheckStart(t.Context(), next) == nil {
 			t.Error("a start works with only the new key")
 		}
 		next.Sources.Previous.Unwrap = with("leaked").Command.Unwrap
 		must(t, m.CheckStart(t.Context(), next))
+
 		if warnings, err := c.wrapFor(with("new")); err != nil || !strings.Contains(warnings, "still opens earlier backups") {
-			t.Errorf("got %q, %v", warnings, err)
+			t.Errorf("got %q, %v, want a warning that the old key still opens earlier backups", warnings, err)
 		}
 	})
 }
@@ -115,6 +123,7 @@ func TestTheSealKeyIsNotSentToTheEndpointOfTheBucket(t *testing.T) {
 		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": none, "AWS_SHARED_CREDENTIALS_FILE": none, "AWS_CA_BUNDLE": ""} {
 		t.Setenv(name, value)
 	}
+
 	run(t, func(t *testing.T, c *cluster) {
 		var got atomic.Bool
 		sent := base64.StdEncoding.EncodeToString([]byte(c.key.Encode().Reveal() + "\n"))
@@ -124,6 +133,7 @@ func TestTheSealKeyIsNotSentToTheEndpointOfTheBucket(t *testing.T) {
 			}
 			w.WriteHeader(http.StatusBadRequest)
 		}))
+
 		t.Setenv("AWS_ENDPOINT_URL", store)
 		_, err := c.wrapFor(keysource.Config{KMS: keysource.KMS{KeyID: "alias/leasehold"}})
 		if got.Load() {
@@ -153,14 +163,17 @@ func TestAnOldKeyFileDoesNotEraseTheNewKeyDuringReplay(t *testing.T) {
 		for _, m := range c.members {
 			m.settings.Sources = c.all
 		}
+
 		_, err := c.members[0].WrapEverywhere(t.Context())
 		must(t, err)
 		for _, m := range c.members {
 			must(t, os.Remove(m.settings.KeyFile))
 		}
+
 		made, err := c.members[0].NewKey(t.Context())
 		must(t, err)
 		c.wantStored(2, old, made)
+
 		// "use" is committed. All restart; their state shows the old key until the log is replayed.
 		for _, m := range c.members {
 			must(t, os.WriteFile(m.settings.KeyFile, []byte(c.key.Encode().Reveal()), 0o600))
@@ -168,6 +181,7 @@ func TestAnOldKeyFileDoesNotEraseTheNewKeyDuringReplay(t *testing.T) {
 			m.runChecks()
 		}
 		time.Sleep(time.Second)
+
 		c.locked(func() { c.inUse = made })
 		if err := c.members[0].Obtain(t.Context()); err != nil {
 			t.Errorf("the key in use is on no disk: %v", err)
@@ -223,14 +237,17 @@ func TestACheckDoesNotEraseAPreparedKey(t *testing.T) {
 			}
 			c.kms.ServeHTTP(w, r)
 		})))
+
 		c.mustWrapFor(sources)
 		m := c.members[0]
 		slow.Store(true)
 		m.runChecks()
 		time.Sleep(time.Second)
+
 		key, _ := seal.NewStaticKey(rand.Reader)
 		_, _, err := keystore.Prepare(t.Context(), m.settings, key, c.dialer)
 		must(t, err)
+
 		time.Sleep(time.Minute)
 		must(t, m.Reload(t.Context()))
 		if m.Keys().Find(key.ID()) == nil {

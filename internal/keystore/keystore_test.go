@@ -191,7 +191,7 @@ func TestTheLastSourceThatWorksIsNeverRemoved(t *testing.T) {
 		for _, removes := range []bool{true, false} {
 			warnings, err := c.wrapFor(keysource.Config{Transit: c.all.Transit})
 			if err != nil || strings.Contains(warnings, "awskms alias/leasehold was removed, but still opens earlier backups") != removes {
-				t.Errorf("got %q, %v", warnings, err)
+				t.Errorf("got %q, %v, want a warning about the removed source: %v", warnings, err, removes)
 			}
 			c.wantStored(1, c.inUse)
 		}
@@ -204,20 +204,23 @@ func TestARunningNodeNeedsNoSourceAndWarnsOfARestart(t *testing.T) {
 		m := c.members[0]
 		m.runChecks()
 		synctest.Wait()
+
 		c.kms.DeleteKeys()
 		time.Sleep(6 * time.Minute)
 		wantError(t, m.SourceFailure(), "awskms alias/leasehold: cannot unwrap: NotFoundException")
 		must(t, m.RestartFailure())
+
 		c.transit.Revoked.Store(true)
 		time.Sleep(time.Minute)
 		wantError(t, m.RestartFailure(), "permission denied")
 		must(t, m.Reload(t.Context()))
+
 		c.kms.MoveAlias()
 		must(t, os.WriteFile(m.settings.WrappedFile, []byte("damaged"), 0o600))
 		time.Sleep(time.Minute)
 		must(t, m.RestartFailure())
 		if keys, err := keystore.Load(t.Context(), m.settings, c.dialer); err != nil || keys.Find(c.inUse) == nil {
-			t.Errorf("after the alias has got a new key: got %v, %v", keys, err)
+			t.Errorf("after the alias has got a new key: got %v, %v, want %s", keys, err, c.inUse)
 		}
 	})
 }
@@ -232,7 +235,7 @@ func TestAStartWaitsUntilASourceWorksOrTheSettingsAreCorrected(t *testing.T) {
 		begin := time.Now()
 		must(t, m.start(t.Context()))
 		if took := time.Since(begin); took < time.Hour || took > time.Hour+time.Minute {
-			t.Errorf("it started after %v", took)
+			t.Errorf("it started after %v, want within a minute after the hour", took)
 		}
 	})
 }
@@ -242,18 +245,22 @@ func TestAKeyIsForgottenOnlyAfterItsReplacementIsFinished(t *testing.T) {
 		leader, old := c.members[0], c.inUse
 		_, err := leader.NewKey(t.Context())
 		wantError(t, err, "key file")
+
 		c.mustWrapFor(c.all)
 		made, err := leader.NewKey(t.Context())
 		must(t, err)
 		c.wantStored(2, old, made)
+
 		c.finished = true // an earlier change, whose request arrives late
 		must(t, leader.ForgetReplaced(t.Context()))
 		c.inUse, c.finished = made, false
 		must(t, leader.ForgetReplaced(t.Context()))
 		c.wantStored(2, old, made)
+
 		c.finished = true
 		must(t, leader.ForgetReplaced(t.Context()))
 		c.wantStored(2, made)
+
 		must(t, leader.start(t.Context()))
 		if got := leader.Keys().IDs(); !slices.Equal(got, []string{made}) {
 			t.Errorf("after a restart: got %v", got)
@@ -295,8 +302,12 @@ func TestAMemberThatCannotStoreANewKeyDoesNotShowIt(t *testing.T) {
 			_, err := c.members[0].NewKey(t.Context())
 			wantError(t, err, "n3: it needs a source in common with the leader")
 		}
-		if first, third := c.members[0].Keys(), c.members[2].Keys(); len(first) != 2 || len(third) != 1 {
-			t.Errorf("the members have %v and %v", first, third)
+		first, third := c.members[0].Keys(), c.members[2].Keys()
+		if len(first) != 2 {
+			t.Errorf("the leader has the keys %v, want two", first)
+		}
+		if len(third) != 1 {
+			t.Errorf("the member that cannot store has the keys %v, want one", third)
 		}
 	})
 }
@@ -338,6 +349,7 @@ func TestAPreparedKeyComesFirstAndDisplacesNone(t *testing.T) {
 		m := c.members[0]
 		key, err := seal.NewStaticKey(rand.Reader)
 		must(t, err)
+
 		for _, wrapped := range []bool{false, true} {
 			if wrapped {
 				c.mustWrapFor(c.all)
@@ -350,6 +362,7 @@ func TestAPreparedKeyComesFirstAndDisplacesNone(t *testing.T) {
 				t.Errorf("wrapped %t: got %v", wrapped, got)
 			}
 		}
+
 		if text, _ := os.ReadFile(m.settings.WrappedFile); strings.Contains(string(text), key.Encode().Reveal()) {
 			t.Error("the file has the plain key")
 		}

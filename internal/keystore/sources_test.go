@@ -47,8 +47,12 @@ func TestCopiesFollowTheNewestVersionOfTheTransitKey(t *testing.T) {
 		c.transit.Retired.Add(1)
 		must(t, m.CheckStart(t.Context(), m.settings))
 		wantError(t, c.members[1].CheckStart(t.Context(), c.members[1].settings), "too old")
-		if data := string(m.Wrapped(c.inUse).Copies[0].Data); !strings.HasPrefix(data, "vault:v2:") || m.rewraps.Load() != 1 {
-			t.Errorf("backups get %s, and %d were asked for, want version 2 and one", data, m.rewraps.Load())
+		data := string(m.Wrapped(c.inUse).Copies[0].Data)
+		if !strings.HasPrefix(data, "vault:v2:") {
+			t.Errorf("backups get %s, want version 2", data)
+		}
+		if m.rewraps.Load() != 1 {
+			t.Errorf("%d rewraps were asked for, want 1", m.rewraps.Load())
 		}
 	})
 }
@@ -78,16 +82,19 @@ func TestATokenThatWillEndIsReportedAndBlocksNothing(t *testing.T) {
 					fmt.Fprint(w, body)
 				})
 			}
+
 			m, sources := c.members[0], keysource.Config{Transit: c.transit.Config(c.dialer.Serve(t, routes))}
 			m.runChecks()
 			c.mustWrapFor(sources)
 			time.Sleep(13 * time.Second)
+
 			if err := m.SourceFailure(); (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
 				t.Errorf("%s: got %v, want %q", test.name, err, test.want)
 			}
 			if got := c.transit.Renewals.Load(); test.renewal == renewed && got < 6 {
 				t.Errorf("%s: %d renewals in two periods", test.name, got)
 			}
+
 			c.mustWrapFor(sources)
 		})
 	}
@@ -120,6 +127,7 @@ func TestASourceIsExchangedByARestart(t *testing.T) {
 			routes.HandleFunc("/v1/moved/{verb}/leasehold", otherKey)
 			old.Address = c.dialer.Serve(t, routes)
 			c.mustWrapFor(keysource.Config{Transit: old})
+
 			var during, after keysource.Config
 			switch change {
 			case "key":
@@ -136,12 +144,14 @@ func TestASourceIsExchangedByARestart(t *testing.T) {
 			case "type":
 				during.Transit, during.KMS, after.KMS = old, c.all.KMS, c.all.KMS
 			}
+
 			m := c.members[0]
 			m.settings.Sources = during
 			must(t, m.CheckStart(t.Context(), m.settings))
 			must(t, m.start(t.Context()))
 			m.runChecks()
 			time.Sleep(time.Second)
+
 			c.transit.Revoked.Store(true)
 			m.settings.Sources = after
 			must(t, m.CheckStart(t.Context(), m.settings))
