@@ -30,12 +30,17 @@ func TestCommands(t *testing.T) {
 			t.Errorf("%s: %v", c.url, err)
 			continue
 		}
+
 		args, environment, err := (&Client{kind: target.kind, isMariaDB: c.isMariaDB}).Command(target, nil)
 		if got := strings.Join(args, " "); err != nil || got != c.args {
 			t.Errorf("%s: got the arguments %q, %v, want %q", c.url, got, err, c.args)
 		}
-		if got := strings.Join(environment, " "); !strings.Contains(got, "=s@cret") || (c.variables != "" && got != c.variables) {
-			t.Errorf("%s: got the variables %q, want the password and %q", c.url, got, c.variables)
+		got := strings.Join(environment, " ")
+		if !strings.Contains(got, "=s@cret") {
+			t.Errorf("%s: got the variables %q, want the password among them", c.url, got)
+		}
+		if c.variables != "" && got != c.variables {
+			t.Errorf("%s: got the variables %q, want %q", c.url, got, c.variables)
 		}
 	}
 }
@@ -47,8 +52,14 @@ func TestTheUsersVariablesCannotRedirectPsql(t *testing.T) {
 	}
 	inherited := []string{"PGSERVICE=other", "PGHOSTADDR=other", "PGHOST=other", "PGSSLMODE=other", "PGSSLROOTCERT=ca.pem"}
 	_, environment, err := (&Client{kind: postgres}).Command(target, inherited)
-	if err != nil || strings.Contains(strings.Join(environment, " "), "other") || !slices.Contains(environment, "PGSSLROOTCERT=ca.pem") {
-		t.Errorf("got %q, %v", environment, err)
+	if err != nil {
+		t.Fatalf("Command: %v", err)
+	}
+	if strings.Contains(strings.Join(environment, " "), "other") {
+		t.Errorf("got the variables %q, want none that names the other server", environment)
+	}
+	if !slices.Contains(environment, "PGSSLROOTCERT=ca.pem") {
+		t.Errorf("got the variables %q, want PGSSLROOTCERT=ca.pem kept", environment)
 	}
 }
 
@@ -71,8 +82,11 @@ func TestAURLChoosesNothingButTheTarget(t *testing.T) {
 		"redis://ann:secret@db/app":                            "not a number",
 	} {
 		_, err := Parse(url)
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: got %v, want %q and no password", url, err, want)
+		switch {
+		case err == nil || !strings.Contains(err.Error(), want):
+			t.Errorf("%s: got %v, want %q", url, err, want)
+		case strings.Contains(err.Error(), "secret"):
+			t.Errorf("%s: got %v, want it without the password", url, err)
 		}
 	}
 }

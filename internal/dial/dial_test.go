@@ -25,6 +25,7 @@ func TestT16_SystemConnectsToTheAddressThatWasChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+
 	allowed := netip.MustParseAddrPort(listener.Addr().String())
 	errForbidden := errors.New("forbidden")
 	opts := dial.Options{Check: func(addr netip.AddrPort) error {
@@ -34,6 +35,7 @@ func TestT16_SystemConnectsToTheAddressThatWasChecked(t *testing.T) {
 		return nil
 	}}
 	dialer := dial.SystemWith(alternating(t, [4]byte{127, 0, 0, 1}, [4]byte{127, 0, 0, 2}))
+
 	for i, want := range []error{nil, errForbidden, nil, errForbidden} {
 		conn, err := dialer.Dial(t.Context(), "tcp4", fmt.Sprint("service.test.:", allowed.Port()), opts)
 		if !errors.Is(err, want) {
@@ -70,10 +72,12 @@ func answer(conn net.Conn, next func() [4]byte) {
 	if _, err := io.ReadFull(conn, query); err != nil {
 		return
 	}
+
 	var msg dnsmessage.Message
 	if msg.Unpack(query) != nil {
 		return
 	}
+
 	msg.Response, msg.Authoritative, msg.Additionals = true, true, nil
 	for _, q := range msg.Questions {
 		if q.Type == dnsmessage.TypeA {
@@ -83,6 +87,7 @@ func answer(conn net.Conn, next func() [4]byte) {
 			})
 		}
 	}
+
 	if out, err := msg.Pack(); err == nil {
 		_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(out))), out...))
 	}

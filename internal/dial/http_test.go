@@ -52,8 +52,14 @@ func TestPingsEndOnlyCallsOnALostConnection(t *testing.T) {
 		err := post()
 		took := time.Since(begun)
 		time.Sleep(2 * time.Minute)
-		if err == nil || took > 15*time.Second || arrived.Load() != 2 {
-			t.Errorf("got %v after %v and %d requests in all, want an error within 15 s and 2 requests", err, took, arrived.Load())
+		if err == nil {
+			t.Error("a call across the cut succeeded")
+		}
+		if took > 15*time.Second {
+			t.Errorf("a call across the cut took %v, want at most 15s", took)
+		}
+		if arrived.Load() != 2 {
+			t.Errorf("%d requests arrived in all, want 2", arrived.Load())
 		}
 	})
 }

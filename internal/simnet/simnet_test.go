@@ -78,15 +78,18 @@ func TestAddresses(t *testing.T) {
 		if got, want := w.server.RemoteAddr().(*net.TCPAddr).AddrPort().Addr(), w.Host("client").IP(); got != want {
 			t.Errorf("the client is at %v, want %v", got, want)
 		}
+
 		for _, addr := range []string{":0", "0.0.0.0:0", "localhost:0", "192.0.2.1:0", "[2001:db8::1]:0"} {
 			if _, err := w.dial(must(server.Listen(addr)).Addr().String()); err != nil {
 				t.Errorf("listening on %s: %v", addr, err)
 			}
 		}
+
 		_, err := server.Listen("server:8200")
 		wantErr(t, "a second listener", err, syscall.EADDRINUSE)
 		_, err = w.dial("server:1")
 		wantErr(t, "a closed port", err, syscall.ECONNREFUSED)
+
 		_, err = w.dial("other.test:8200")
 		if e, ok := errors.AsType[*net.DNSError](err); !ok || !e.IsNotFound {
 			t.Errorf("an unknown name: got %v, want it not to be found", err)
@@ -108,8 +111,12 @@ func TestAStreamKeepsItsOrderOnABadLink(t *testing.T) {
 		}
 		w.client.Close()
 		got := string(must(io.ReadAll(w.server)))
-		if took := time.Since(start); got != sent || took < 200*time.Millisecond {
-			t.Errorf("got %q after %v, want %q after a retransmission", got, took, sent)
+		took := time.Since(start)
+		if got != sent {
+			t.Errorf("got %q, want %q", got, sent)
+		}
+		if took < 200*time.Millisecond {
+			t.Errorf("it took %v, want at least the 200ms of a retransmission", took)
 		}
 	})
 }
@@ -120,8 +127,11 @@ func TestLatencyAndDelayAddUp(t *testing.T) {
 		w.Delay("client", "server", time.Second)
 		start := time.Now()
 		err := errors.Join(write(w.client), read(w.server), write(w.server), read(w.client))
-		if took, want := time.Since(start), 1002*time.Millisecond; err != nil || took != want {
-			t.Errorf("a round trip: got %v, %v, want %v", took, err, want)
+		switch took, want := time.Since(start), 1002*time.Millisecond; {
+		case err != nil:
+			t.Errorf("a round trip: %v", err)
+		case took != want:
+			t.Errorf("a round trip took %v, want %v", took, want)
 		}
 	})
 }
@@ -210,8 +220,12 @@ func TestDatagramsAreLostInACut(t *testing.T) {
 		from.Send(to.Addr(), []byte("lost"))
 		w.Heal()
 		from.Send(to.Addr(), []byte("second"))
-		if got := <-to.Received(); string(got.Data) != "second" || got.From != from.Addr() {
-			t.Errorf("got %q from %v, want the second from %v", got.Data, got.From, from.Addr())
+		got := <-to.Received()
+		if string(got.Data) != "second" {
+			t.Errorf("got the datagram %q, want the second", got.Data)
+		}
+		if got.From != from.Addr() {
+			t.Errorf("the datagram is from %v, want %v", got.From, from.Addr())
 		}
 		synctest.Wait()
 		to.Close()
@@ -233,8 +247,12 @@ func TestHTTPInVirtualTime(t *testing.T) {
 		start := time.Now()
 		resp := must(client.Get("http://" + serverAddr))
 		defer resp.Body.Close()
-		if got := string(must(io.ReadAll(resp.Body))); got != "late" || time.Since(start) != time.Hour {
-			t.Errorf("got %q after %v, want \"late\" after an hour", got, time.Since(start))
+		got := string(must(io.ReadAll(resp.Body)))
+		if got != "late" {
+			t.Errorf("got %q, want \"late\"", got)
+		}
+		if time.Since(start) != time.Hour {
+			t.Errorf("the response took %v, want an hour", time.Since(start))
 		}
 	})
 }

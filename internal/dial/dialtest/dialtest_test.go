@@ -41,8 +41,12 @@ func TestAnAddressThatTheCallerRefusesIsSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if got, blocked := conn.RemoteAddr().String(), d.TakeBlocked(); got != "127.0.0.1:9" || len(blocked) > 0 {
-		t.Errorf("connected to %s and blocked %v, want 127.0.0.1:9 and nothing", got, blocked)
+	got, blocked := conn.RemoteAddr().String(), d.TakeBlocked()
+	if got != "127.0.0.1:9" {
+		t.Errorf("connected to %s, want 127.0.0.1:9", got)
+	}
+	if len(blocked) > 0 {
+		t.Errorf("blocked %v, want nothing", blocked)
 	}
 }
 
