@@ -106,8 +106,14 @@ func TestAnswers(t *testing.T) {
 		f := sound()
 		s.change(f)
 		answers, found := f.judge(t)
-		if answers != s.answers || !strings.Contains(found, s.finding) || (s.finding == "" && found != "") {
-			t.Errorf("%s: got %q with %q, want %q with %q", s.name, answers, found, s.answers, s.finding)
+		if answers != s.answers {
+			t.Errorf("%s: got the answers %q, want %q", s.name, answers, s.answers)
+		}
+		if !strings.Contains(found, s.finding) {
+			t.Errorf("%s: got the findings %q, want %q among them", s.name, found, s.finding)
+		}
+		if s.finding == "" && found != "" {
+			t.Errorf("%s: got the findings %q, want none", s.name, found)
 		}
 	}
 }

@@ -31,8 +31,12 @@ func TestSharedNames(t *testing.T) {
 			names := append(strings.Fields(extra), host, id+".c.leasehold")
 			setups[id] = health.Setup{Hosts: []string{host}, Certificates: health.Certificates{APINames: names, Dropped: strings.Fields(dropped)}}
 		}
+
 		got := health.Compare(setups)
-		if len(got) != min(len(c.want), 1) || !strings.Contains(fmt.Sprint(got), c.want) {
+		if len(got) != min(len(c.want), 1) {
+			t.Errorf("%s: got %v, want %d findings", c.name, got, min(len(c.want), 1))
+		}
+		if !strings.Contains(fmt.Sprint(got), c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, got, c.want)
 		}
 	}

@@ -24,14 +24,17 @@ func TestProblemsLastAsLongAsTheirCause(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+
 	var full error
 	p.Watch(health.DiskFull, func() error { return full })
 	want()
+
 	p.Report(health.ReloadFailed, "settings", errors.New("first"))
 	p.Report(health.ReloadFailed, "settings", errors.Join(errors.New("second"), errors.New("third")))
 	p.Report(health.ReloadFailed, "seal keys", errors.New("empty"))
 	full = errors.New("no space")
 	want("disk_full no space", "reload_failed seal keys: empty", "reload_failed settings: second; third")
+
 	p.Report(health.ReloadFailed, "settings", nil)
 	full = nil
 	want("reload_failed seal keys: empty")
@@ -44,11 +47,18 @@ func TestManyProblemsOfOneKindHideNoOther(t *testing.T) {
 	}
 	p.Report(health.LogTimeOff, "", errors.New("behind"))
 	list := p.List()
-	if len(list) != 9 || list[8].Kind != health.LogTimeOff {
+	if len(list) != 9 {
 		t.Fatalf("got %d problems, want 8 of the first kind and then the other", len(list))
 	}
-	if detail := list[0].Detail; len(detail) > 500 || !utf8.ValidString(detail) {
-		t.Errorf("the detail has %d bytes: %q", len(detail), detail)
+	if list[8].Kind != health.LogTimeOff {
+		t.Fatalf("the last problem is of the kind %v, want %v", list[8].Kind, health.LogTimeOff)
+	}
+	detail := list[0].Detail
+	if len(detail) > 500 {
+		t.Errorf("the detail has %d bytes, want at most 500", len(detail))
+	}
+	if !utf8.ValidString(detail) {
+		t.Errorf("the detail is not valid UTF-8: %q", detail)
 	}
 }
 

@@ -16,6 +16,7 @@ func TestEventsAreShownAsByGoMetrics(t *testing.T) {
 		r, reference := New(""), metrics.NewInmemSink(interval, retained)
 		sample, counter := r.NewSample("", "expire", "renew-token"), r.NewCounter("", "expire", "lease_expiration")
 		random := rand.New(rand.NewPCG(1, 1))
+
 		for step := range 2000 {
 			value := 1 + random.IntN(25)
 			switch random.IntN(6) {

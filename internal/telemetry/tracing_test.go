@@ -14,6 +14,7 @@ func TestTracingThatIsOffCostsNothing(t *testing.T) {
 	h := http.Header{"Traceparent": {"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"}}
 	out := http.Header{}
 	ctx := context.Background()
+
 	if n := testing.AllocsPerRun(100, func() {
 		ctx, span := off.Serve(ctx, h)
 		ctx, root := off.Root(ctx, "destroy")
@@ -31,6 +32,7 @@ func TestTracingThatIsOffCostsNothing(t *testing.T) {
 	}); n > 0 {
 		t.Errorf("got %v allocations, want none", n)
 	}
+
 	if len(out) > 0 {
 		t.Errorf("headers were set: %v", out)
 	}

@@ -45,6 +45,7 @@ func TestUsualVariables(t *testing.T) {
 			set[name] = value
 		}
 		w := telemetry.ReadExportSettings(test.endpoint, func(name string) string { return set[name] })
+
 		warns := strings.Split(test.warns, "|")
 		if test.warns == "" {
 			warns = nil
@@ -53,8 +54,11 @@ func TestUsualVariables(t *testing.T) {
 		for i := range warns {
 			fits = fits && strings.Contains(w.Warnings[i], warns[i])
 		}
-		if w.On != test.on || !fits {
-			t.Errorf("%s, %q: got %v, %q; want %v, %q", test.set, test.endpoint, w.On, w.Warnings, test.on, warns)
+		if w.On != test.on {
+			t.Errorf("%s, %q: on = %v, want %v", test.set, test.endpoint, w.On, test.on)
+		}
+		if !fits {
+			t.Errorf("%s, %q: got the warnings %q, want %q", test.set, test.endpoint, w.Warnings, warns)
 		}
 	}
 }
@@ -80,6 +84,7 @@ func TestTracesGoByGRPC(t *testing.T) {
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
 	t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")
+
 	for _, by := range []string{"settings", "variable", "bare variable"} {
 		get, endpoint := map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, ""
 		switch by {
@@ -91,12 +96,14 @@ func TestTracesGoByGRPC(t *testing.T) {
 			get["OTEL_EXPORTER_OTLP_ENDPOINT"] = listener.Addr().String()
 		}
 		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", get["OTEL_EXPORTER_OTLP_ENDPOINT"])
+
 		tracer, err := telemetry.OpenTracer(t.Context(), telemetry.TracerConfig{
 			Export: telemetry.ReadExportSettings(endpoint, func(name string) string { return get[name] }), Node: "n1",
 			Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, span := tracer.Root(t.Context(), by)
 		span.End(false)
 		if err := tracer.Close(t.Context()); err != nil {
