@@ -20,8 +20,12 @@ func TestOnlyAPauseOfMoreThanHalfTheTimeIsAnExcuse(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			synctest.Wait()
 			jumped.Add(int64(pause))
-			if got := watch.MostlyPaused(); got != want || watch.Elapsed() != 10*time.Second {
-				t.Errorf("10s of work and a pause of %v: got %v after %v, want %v", pause, got, watch.Elapsed(), want)
+			got := watch.MostlyPaused()
+			if got != want {
+				t.Errorf("10s of work and a pause of %v: MostlyPaused = %v, want %v", pause, got, want)
+			}
+			if watch.Elapsed() != 10*time.Second {
+				t.Errorf("10s of work and a pause of %v: Elapsed = %v, want 10s", pause, watch.Elapsed())
 			}
 		}
 	})

@@ -52,8 +52,11 @@ func TestMorePartsGainNothing(t *testing.T) {
 
 	// The others' parts are protected from each other within what is left to their account.
 	first, second := len(takeAll(l, tenant("quiet").In("a"))), len(takeAll(l, tenant("quiet").In("b")))
-	if first != 48 || second != 24 {
-		t.Errorf("two parts of another account got %d and %d, want 48 and 24", first, second)
+	if first != 48 {
+		t.Errorf("the first part of another account got %d, want 48", first)
+	}
+	if second != 24 {
+		t.Errorf("the second part of another account got %d, want 24", second)
 	}
 }
 
@@ -213,8 +216,11 @@ func TestAShareIsGivenBackOnce(t *testing.T) {
 	other := l.TryAcquire(tenant("shop"), 3)
 	s := l.Empty(tenant("shop"))
 
-	if !s.TryGrow(5) || s.TryGrow(1) {
-		t.Errorf("the share holds %d, want it to grow to 5 and no further", s.Held())
+	switch {
+	case !s.TryGrow(5):
+		t.Errorf("the share holds %d, want it to grow to 5", s.Held())
+	case s.TryGrow(1):
+		t.Errorf("the share has grown to %d, want it to stop at 5", s.Held())
 	}
 	s.Adjust(10)
 	if l.Used() != 18 {
@@ -224,7 +230,10 @@ func TestAShareIsGivenBackOnce(t *testing.T) {
 	s.Release()
 	s.Release()
 	s.Adjust(1)
-	if s.TryGrow(1) || l.Used() != other.Held() {
+	if s.TryGrow(1) {
+		t.Error("the share has grown after its release")
+	}
+	if l.Used() != other.Held() {
 		t.Errorf("%d are used after the release, want only the %d of the other share", l.Used(), other.Held())
 	}
 }

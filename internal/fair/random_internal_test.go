@@ -30,11 +30,20 @@ func TestRandomUseEndsAndLeavesNothingBehind(t *testing.T) {
 		}
 		users.Wait()
 
-		if l.used != 0 || l.reserved != 0 || l.reservedWithoutToken != 0 {
-			t.Errorf("left behind: %d used, %d reserved, %d of that without a token", l.used, l.reserved, l.reservedWithoutToken)
+		if l.used != 0 {
+			t.Errorf("left behind: %d used", l.used)
 		}
-		if len(l.accounts) > 0 || len(l.waiting) > 0 {
-			t.Errorf("left behind: %d accounts, of which %d wait", len(l.accounts), len(l.waiting))
+		if l.reserved != 0 {
+			t.Errorf("left behind: %d reserved", l.reserved)
+		}
+		if l.reservedWithoutToken != 0 {
+			t.Errorf("left behind: %d reserved without a token", l.reservedWithoutToken)
+		}
+		if len(l.accounts) > 0 {
+			t.Errorf("left behind: %d accounts", len(l.accounts))
+		}
+		if len(l.waiting) > 0 {
+			t.Errorf("left behind: %d accounts that wait", len(l.waiting))
 		}
 	})
 }

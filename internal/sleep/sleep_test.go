@@ -38,8 +38,12 @@ func TestAWaitEndsAtItsTimeOrWithItsContext(t *testing.T) {
 
 					start := time.Now()
 					err := wait(ctx, c.wait)
-					if took := time.Since(start); took != c.wantTook || !errors.Is(err, c.wantErr) {
-						t.Errorf("got %v after %v, want %v after %v", err, took, c.wantErr, c.wantTook)
+					took := time.Since(start)
+					if took != c.wantTook {
+						t.Errorf("it took %v, want %v", took, c.wantTook)
+					}
+					if !errors.Is(err, c.wantErr) {
+						t.Errorf("got the error %v, want %v", err, c.wantErr)
 					}
 				})
 			})

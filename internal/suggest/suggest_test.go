@@ -33,7 +33,7 @@ func TestAShellReadsAWordAsItWasGiven(t *testing.T) {
 	for _, text := range []string{"db/creds/app", "", "two words", "it's", "$HOME", "a;b", "*", "`true`"} {
 		got, err := exec.Command("sh", "-c", "printf %s "+suggest.Word(text)).Output()
 		if err != nil || string(got) != text {
-			t.Errorf("%q: got %q, %v", text, got, err)
+			t.Errorf("%q: got %q, %v, want it unchanged", text, got, err)
 		}
 	}
 }

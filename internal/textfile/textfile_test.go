@@ -44,8 +44,12 @@ func TestCreateKeepsAnExistingFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	must(t, textfile.Create(path, []byte("first")))
 	err := textfile.Create(path, []byte("second"))
-	if got, _ := os.ReadFile(path); !errors.Is(err, fs.ErrExist) || string(got) != "first" {
-		t.Errorf("got %q, %v; want the first text and fs.ErrExist", got, err)
+	got, _ := os.ReadFile(path)
+	if !errors.Is(err, fs.ErrExist) {
+		t.Errorf("the second Create: got %v, want fs.ErrExist", err)
+	}
+	if string(got) != "first" {
+		t.Errorf("the file contains %q, want the first text", got)
 	}
 }
 
@@ -60,12 +64,20 @@ func TestUpdateKeepsOwnerModeAndLink(t *testing.T) {
 	if os.Chown(path, 65532, 65532) == nil {
 		owner = 65532
 	}
+
 	must(t, textfile.Update(link, []byte("new")))
 	info, err := os.Stat(path)
 	must(t, err)
 	got, _ := os.ReadFile(path)
-	if uid := int(info.Sys().(*syscall.Stat_t).Uid); string(got) != "new" || info.Mode() != 0o440 || uid != owner {
-		t.Errorf("got %q with mode %v of user %d, want \"new\" with mode 0440 of user %d", got, info.Mode(), uid, owner)
+	uid := int(info.Sys().(*syscall.Stat_t).Uid)
+	if string(got) != "new" {
+		t.Errorf("the file contains %q, want \"new\"", got)
+	}
+	if info.Mode() != 0o440 {
+		t.Errorf("the file has the mode %v, want 0440", info.Mode())
+	}
+	if uid != owner {
+		t.Errorf("the file belongs to user %d, want %d", uid, owner)
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) != 1 {
 		t.Errorf("got the files %v, want only the key", entries)
