@@ -28,9 +28,12 @@ func TestL16_APauseIsNoFailedCall(t *testing.T) {
 					return err
 				})
 			}
-			_, failed := calls.Last("fails")
-			if _, worked := calls.Last("works"); failed == paused || !worked {
-				t.Errorf("paused %v: the failure was recorded: %v, and the success: %v", paused, failed, worked)
+
+			if _, failed := calls.Last("fails"); failed == paused {
+				t.Errorf("paused %v: the failure was recorded: %v, want %v", paused, failed, !paused)
+			}
+			if _, worked := calls.Last("works"); !worked {
+				t.Errorf("paused %v: the success was not recorded", paused)
 			}
 		})
 	}
@@ -46,6 +49,7 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 	const rollback = "rollback"
 	patient, impatient := step{backend.CallIssue, 5 * time.Second, nil}, step{backend.CallIssue, time.Second, nil}
 	failing := step{backend.CallIssue, 0, errors.New("connection refused")}
+
 	for name, tt := range map[string]struct {
 		steps []step
 		want  string
@@ -61,6 +65,7 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
+
 			for _, s := range append([]step{{kind: backend.CallIssue}}, tt.steps...) {
 				for range 5 {
 					ctx, leave := context.WithCancel(t.Context())
@@ -76,9 +81,13 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 					leave()
 				}
 			}
+
 			last, _ := calls.Last("m")
-			if down, _ := calls.Down(&lease.Mount{ID: "m"}); last.Kind+" "+last.Result != tt.want || (down != nil) != tt.down {
-				t.Errorf("%s: got %+v and down: %v, want %q and %v", name, last, down, tt.want, tt.down)
+			if last.Kind+" "+last.Result != tt.want {
+				t.Errorf("%s: last call = %+v, want %q", name, last, tt.want)
+			}
+			if down, _ := calls.Down(&lease.Mount{ID: "m"}); (down != nil) != tt.down {
+				t.Errorf("%s: outage = %v; want one: %v", name, down, tt.down)
 			}
 		})
 	}
@@ -91,6 +100,7 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 		})
 	}
 	calls, follower := newLog(), newLog()
+
 	call := func(err error, connections ...string) {
 		_ = calls.Observe(t.Context(), "m", backend.CallList, func(ctx context.Context) error {
 			for _, connection := range connections {
@@ -103,11 +113,16 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 		t.Helper()
 		follower.Merge(calls.Share(0))
 		for _, log := range []*backend.CallLog{calls, follower} {
-			if down, got := log.Down(&lease.Mount{ID: "m"}); !slices.Equal(got, want) || (down != nil) != (want != nil) {
-				t.Errorf("%s: got %v at %v, want %v", when, down, got, want)
+			down, got := log.Down(&lease.Mount{ID: "m"})
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: connections that are down = %v, want %v", when, got, want)
+			}
+			if (down != nil) != (want != nil) {
+				t.Errorf("%s: outage = %v; want one: %v", when, down, want != nil)
 			}
 		}
 	}
+
 	stopped := errors.New("connection refused")
 	for range 5 {
 		wantDown("before the fifth failure")
@@ -116,8 +131,10 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 		call(nil, "a")
 	}
 	wantDown("after five failures", "b")
+
 	calls.NoteCheck(t.Context(), awake.Start(t.Context()), "m", "b", lease.Errorf(lease.Invalid, "cannot verify"))
 	wantDown("after a failed check", "b")
+
 	for i := range 1000 {
 		call(nil, fmt.Sprint("gone", i))
 	}
@@ -125,6 +142,7 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 		t.Errorf("at least %d deleted connections are kept", kept)
 	}
 	wantDown("after pruning", "b")
+
 	calls.NoteCheck(t.Context(), awake.Start(t.Context()), "m", "b", nil)
 	wantDown("after a check")
 }
@@ -132,11 +150,20 @@ func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 func TestOpenBreakersCountAsDownUnlessTheirConnectionIsGone(t *testing.T) {
 	calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, connection string) bool { return connection != "gone" })
 	m := &lease.Mount{ID: "m", Outages: []lease.TargetDown{{Connection: "gone", Since: 1}}}
-	if down, connections := calls.Down(m); down != nil || connections != nil {
-		t.Errorf("got %v at %v, want none", down, connections)
+	down, connections := calls.Down(m)
+	if down != nil {
+		t.Errorf("a connection that is gone: outage = %v, want none", down)
 	}
+	if connections != nil {
+		t.Errorf("a connection that is gone: %v are down, want none", connections)
+	}
+
 	m.Outages = append(m.Outages, lease.TargetDown{Connection: "x", Since: 3}, lease.TargetDown{Connection: "y", Since: 2})
-	if down, connections := calls.Down(m); down == nil || down.Since != 2 || !slices.Equal(connections, []string{"y", "x"}) {
-		t.Errorf("got %v at %v, want y and then x", down, connections)
+	down, connections = calls.Down(m)
+	if down == nil || down.Since != 2 {
+		t.Errorf("outage = %v, want the oldest, since 2", down)
+	}
+	if !slices.Equal(connections, []string{"y", "x"}) {
+		t.Errorf("%v are down, want y and then x", connections)
 	}
 }

@@ -19,18 +19,24 @@ func TestKeyedLockLeavesNothingBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := locks.Lock(t.Context(), "db", "c"); lease.CodeOf(err) != lease.Unavailable {
 		t.Errorf("beyond the limit: got %v, want Unavailable", err)
 	}
+
 	other()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := locks.Lock(ctx, "db", "a"); lease.CodeOf(err) != lease.Unavailable {
 		t.Errorf("a caller that left: got %v, want Unavailable", err)
 	}
+
 	unlock()
-	if len(locks.locks) != 0 || locks.callers.Used() != 0 {
-		t.Errorf("left behind: %d locks, %d callers", len(locks.locks), locks.callers.Used())
+	if len(locks.locks) != 0 {
+		t.Errorf("left behind: %d locks", len(locks.locks))
+	}
+	if locks.callers.Used() != 0 {
+		t.Errorf("left behind: %d callers", locks.callers.Used())
 	}
 }
 

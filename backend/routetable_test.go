@@ -20,6 +20,7 @@ func TestRouteTableFindsPaths(t *testing.T) {
 		{Path: "roles/{name}/custom-id", Operation: backend.Read},
 		{Path: "data/{path}", Operation: backend.Read, Class: backend.Issue},
 	})
+
 	for _, c := range []struct {
 		op    backend.Operation
 		path  string
@@ -47,15 +48,26 @@ func TestRouteTableFindsPaths(t *testing.T) {
 		class, err := table.Route(c.op, c.path)
 		var e *lease.Error
 		errors.As(err, &e)
-		if class != c.class || (err != nil && e.Code != c.code) || (err == nil) != (c.code == 0) {
-			t.Errorf("operation %d on %q: got class %d, error %v; want %d, code %v", c.op, c.path, class, err, c.class, c.code)
+		if class != c.class {
+			t.Errorf("operation %d on %q: class = %d, want %d", c.op, c.path, class, c.class)
 		}
+		if err != nil && e.Code != c.code {
+			t.Errorf("operation %d on %q: code of %q = %v, want %v", c.op, c.path, err, e.Code, c.code)
+		} else if (err == nil) != (c.code == 0) {
+			t.Errorf("operation %d on %q: error = %v; want one: %v", c.op, c.path, err, c.code != 0)
+		}
+
 		if _, name, _ := table.Find(c.op, c.path); name != c.name {
 			t.Errorf("%q: got the name %q, want %q", c.path, name, c.name)
 		}
 	}
-	if fields, inPath := table.Fields(backend.Write, "roles/a/id"); fields != name || inPath != "a" {
-		t.Errorf("got the fields %v and the name %q", fields, inPath)
+
+	fields, inPath := table.Fields(backend.Write, "roles/a/id")
+	if fields != name {
+		t.Errorf("fields of roles/a/id = %v, want %v", fields, name)
+	}
+	if inPath != "a" {
+		t.Errorf("name in roles/a/id = %q, want a", inPath)
 	}
 }
 
