@@ -22,15 +22,32 @@ func TestEachTypeIsListedOnce(t *testing.T) {
 			}
 			taken[name] = true
 		}
+
 		for _, task := range engine.Tasks {
-			if engine.Inventory == nil || task.Name == "" || task.Timeout <= 0 {
-				t.Errorf("%s: the task %q needs a name, a timeout and an inventory", engine.Type, task.Name)
+			if engine.Inventory == nil {
+				t.Errorf("%s: the task %q needs an inventory", engine.Type, task.Name)
+			}
+			if task.Name == "" {
+				t.Errorf("%s: a task has no name", engine.Type)
+			}
+			if task.Timeout <= 0 {
+				t.Errorf("%s: timeout of the task %q = %v, want a positive one", engine.Type, task.Name, task.Timeout)
 			}
 		}
-		if a := engine.Auth; a != nil && (a.Login == nil || a.Renew == nil || a.Role == nil) {
-			t.Errorf("%s lacks a function of Auth", engine.Type)
+
+		if a := engine.Auth; a != nil {
+			if a.Login == nil {
+				t.Errorf("%s lacks Auth.Login", engine.Type)
+			}
+			if a.Renew == nil {
+				t.Errorf("%s lacks Auth.Renew", engine.Type)
+			}
+			if a.Role == nil {
+				t.Errorf("%s lacks Auth.Role", engine.Type)
+			}
 		}
 	}
+
 	// Leases of a type with a target need more than one log entry to end.
 	for name, want := range map[string]bool{"kv": false, "lease": false, "webhook": true, "database": true, "aws": true} {
 		if registry.OfType(name) == nil {

@@ -48,10 +48,12 @@ func TestTwoPartialUpdatesAtOnceLoseNothing(t *testing.T) {
 		if len(o.fields) < 2 || slices.Contains(replacedAsAWhole, name) {
 			continue
 		}
+
 		t.Run(name, func(t *testing.T) {
 			first, second, want := o.twoUpdates(t, issuer)
 			p := o.prepare(t)
 			p.update(t, o.needs[0])
+
 			other := prepared{others[i], p.store, p.now, p.level}
 			p.store = &overtaken{p.store, func() { other.update(t, first) }}
 			if got := p.update(t, second); !reflect.DeepEqual(got, want) {
@@ -87,6 +89,7 @@ func (o object) twoUpdates(t *testing.T, issuer string) (first, second, result m
 		}
 		return data
 	}
+
 	var writes []map[string]any
 	for _, f := range o.fields {
 		for _, value := range values(f, issuer, nil) {
@@ -105,6 +108,7 @@ func (o object) twoUpdates(t *testing.T, issuer string) (first, second, result m
 			}
 		}
 	}
+
 	t.Fatal("found no two updates that add up")
 	return nil, nil, nil
 }

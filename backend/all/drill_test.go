@@ -19,6 +19,7 @@ func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
 		if b.Spec().Target == nil {
 			continue
 		}
+
 		s := registry.Of(&lease.Mount{Type: b.Spec().Type})
 		check := func(call string, err error) {
 			refused++
@@ -26,6 +27,7 @@ func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
 				t.Errorf("%s, %s: got %v, want that this is a drill", s.Type, call, err)
 			}
 		}
+
 		for _, r := range s.Routes() {
 			req := &backend.Request{Operation: r.Operation, Path: braces.ReplaceAllString(r.Path, "x")}
 			var err error
@@ -39,6 +41,7 @@ func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
 			}
 			check(r.Path, err)
 		}
+
 		_, err := s.Target.Create(t.Context(), new(backend.Intent))
 		check("create", err)
 		_, err = s.Target.Renew(t.Context(), new(backend.Renewal))
@@ -49,6 +52,7 @@ func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
 			t.Errorf("%s can log in at its target", s.Type)
 		}
 	}
+
 	if refused == 0 {
 		t.Error("no engine has a target")
 	}

@@ -55,6 +55,7 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 	jwtRole := []p{{"role_type": "jwt", "user_claim": "sub", "bound_subject": "s"},
 		{"role_type": "oidc", "user_claim": "sub", "allowed_redirect_uris": "https://app.example/", "groups_claim": "groups"}}
 	certificate, key := clientCertificate()
+
 	return map[string][]p{
 		"jwt config": jwtConfig, "oidc config": jwtConfig, "jwt role/a": jwtRole, "oidc role/a": jwtRole,
 		"kubernetes config": {{"kubernetes_host": issuer}},
@@ -111,6 +112,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 	case "vhost_topics":
 		return []any{map[string]any{"/": map[string]any{"amq.topic": map[string]any{"write": "^A", "read": ""}}}}
 	}
+
 	list := func(texts ...any) any { return texts }
 	texts := []any{"a", "Mixed-Case", issuer, issuer + "/", "http://localhost/Hook/", authority, authority + "\n", "/leased/", "eu-west-1",
 		"service", "default", "jwt", "oidc", "glob", "query", "serviceaccount_name", "password", "scram-sha-256", "iam_user",
@@ -125,6 +127,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 			}
 		}
 	}
+
 	lists := []any{list("b", "Admin", "a"), list("10.1.2.3/8", "192.0.2.7"), list("localhost", "Example.org:443"), list("RS256", "EdDSA"),
 		list("code"), list("https://app.example/Back/"), list("1.2.3.4"), list("1.2.3.4:*"), list("arn:aws:iam::aws:policy/B"),
 		list("arn:aws:iam::123456789012:role/B"), list("DB2.example:5432", "db1:5432")}
@@ -145,11 +148,13 @@ var placeholder = regexp.MustCompile(`\{\w+\}`)
 func objects(t *testing.T) (list []object, issuer string) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
+
 	var engines []*backend.Spec
 	for _, b := range all.List(dialtest.InMemory()) {
 		engine := b.Spec()
 		engines = append(append(engines, engine), engine.Variants...)
 	}
+
 	needed := needs(t, server.URL)
 	for _, engine := range engines {
 		for _, w := range engine.Routes() {
@@ -157,6 +162,7 @@ func objects(t *testing.T) (list []object, issuer string) {
 			if o.path == "static-roles/a" { // a role of the other kind has that name
 				o.path = "static-roles/b"
 			}
+
 			readable := slices.ContainsFunc(engine.Routes(), func(r backend.Route) bool {
 				return r.Path == w.Path && r.Operation == backend.Read && r.Class == backend.Query
 			})
@@ -164,6 +170,7 @@ func objects(t *testing.T) (list []object, issuer string) {
 			if w.Operation != backend.Write || w.Class == backend.Issue || !readable || o.path == "data/a" || o.path == "crls/a" {
 				continue
 			}
+
 			for _, f := range w.Input.Fields() {
 				if !f.InPath && !f.WriteOnly && f.OldFormOf == nil && !slices.Contains(notReadBack, f.Name) {
 					o.fields = append(o.fields, f)
@@ -177,6 +184,7 @@ func objects(t *testing.T) (list []object, issuer string) {
 			}
 		}
 	}
+
 	return list, server.URL
 }
 
@@ -223,25 +231,29 @@ func (p prepared) roundTrip(t reporter, needs map[string]any, f field.Field, val
 	if f.Name == "verify_connection" && value == true {
 		return false // it would connect
 	}
+
 	params := maps.Clone(needs)
 	params[f.Name] = value
 	if _, err := p.handle(t, backend.Write, p.path, params); err != nil {
 		return false
 	}
+
 	resp, err := p.handle(t, backend.Read, p.path, nil)
 	if err != nil || resp == nil {
-		t.Fatalf("%s %s cannot be read: %v", p.engine.Type, p.path, err)
+		t.Fatalf("reading %s %s: got %v, %v; want a response", p.engine.Type, p.path, resp, err)
 	}
 	data := asJSON(t, resp.Data).(map[string]any)
 	if details, ok := data["connection_details"].(map[string]any); ok {
 		maps.Copy(data, details)
 	}
+
 	got := data[f.Name]
 	for _, alias := range f.Aliases {
 		if got == nil {
 			got = data[alias]
 		}
 	}
+
 	// a duration as Go writes it
 	if text, ok := got.(string); ok && f.ShownAs == field.Text && reflect.TypeOf(value) != reflect.TypeOf(got) {
 		d, _ := f.Value(text)
@@ -249,6 +261,7 @@ func (p prepared) roundTrip(t reporter, needs map[string]any, f field.Field, val
 			return true
 		}
 	}
+
 	if f.Name == "policy_document" { // Vault returns it without white space
 		value = strings.TrimSpace(value.(string))
 	}

@@ -20,6 +20,7 @@ func TestEveryTargetTellsTheLimitsOfItsRoles(t *testing.T) {
 			t.Errorf("%s has no Limits", engine.Type)
 			continue
 		}
+
 		p := object{engine: engine}.prepare(t)
 		path, params := "roles/a", map[string]any{"default_ttl": "5m", "max_ttl": "1h"}
 		if engine.Type == "aws" {
@@ -30,9 +31,12 @@ func TestEveryTargetTellsTheLimitsOfItsRoles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		want := backend.RoleLimits{DefaultTTL: 5 * time.Minute, MaxTTL: time.Hour, DefaultSince: 2}
-		if got, err := engine.Limits(p.store, "a"); err != nil || got == nil || *got != want {
-			t.Errorf("%s: got %+v, %v, want %+v", engine.Type, got, err, want)
+		if got, err := engine.Limits(p.store, "a"); err != nil {
+			t.Errorf("%s: %v", engine.Type, err)
+		} else if got == nil || *got != want {
+			t.Errorf("%s: limits = %+v, want %+v", engine.Type, got, want)
 		}
 	}
 }
@@ -57,8 +61,14 @@ func TestEveryRoleSaysWhetherItHasATTL(t *testing.T) {
 
 			isMax := slices.Contains([]string{"max_ttl", "max_sts_ttl", "token_max_ttl", "token_explicit_max_ttl"}, ttl)
 			hasDefault := o.engine.Type == "aws" // credentials of STS last an hour by default
-			if before.Any != hasDefault || !after.Any || (after.Max == time.Hour) != isMax {
-				t.Errorf("%s %s: got %+v without %s, and %+v with it", o.engine.Type, o.path, before, ttl, after)
+			if before.Any != hasDefault {
+				t.Errorf("%s %s without %s: has a TTL = %v, want %v", o.engine.Type, o.path, ttl, before.Any, hasDefault)
+			}
+			if !after.Any {
+				t.Errorf("%s %s with %s: got %+v, want it to have a TTL", o.engine.Type, o.path, ttl, after)
+			}
+			if (after.Max == time.Hour) != isMax {
+				t.Errorf("%s %s with %s: maximum = %v; want 1h: %v", o.engine.Type, o.path, ttl, after.Max, isMax)
 			}
 			engines = append(engines, o.engine.Type)
 		}

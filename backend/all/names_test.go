@@ -42,6 +42,7 @@ func TestNothingAboveBackendNamesAnEngine(t *testing.T) {
 			}
 		}
 	}
+
 	root, files, read := os.DirFS("../.."), token.NewFileSet(), 0
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -52,11 +53,13 @@ func TestNothingAboveBackendNamesAnEngine(t *testing.T) {
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
+
 		file, err := parser.ParseFile(files, "../../"+name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		read++
+
 		ast.PreorderStack(file, nil, func(n ast.Node, above []ast.Node) bool {
 			if lit, ok := n.(*ast.BasicLit); ok {
 				text, _ := strconv.Unquote(lit.Value)
@@ -68,8 +71,11 @@ func TestNothingAboveBackendNamesAnEngine(t *testing.T) {
 		})
 		return nil
 	})
-	if err != nil || read < 100 {
-		t.Fatalf("read %d files: %v", read, err)
+	if err != nil {
+		t.Fatalf("after %d files: %v", read, err)
+	}
+	if read < 100 {
+		t.Fatalf("read %d files, want at least 100", read)
 	}
 }
 

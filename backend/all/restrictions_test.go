@@ -118,7 +118,7 @@ func (o object) checkLifting(t *testing.T, needs map[string]any, f field.Field, 
 func (p prepared) shown(t *testing.T) field.Shown {
 	resp, err := p.handle(t, backend.Read, p.path, nil)
 	if err != nil || resp == nil {
-		t.Fatalf("it cannot be read: %v", err)
+		t.Fatalf("reading it: got %v, %v; want a response", resp, err)
 	}
 	return resp.Data
 }

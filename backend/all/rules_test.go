@@ -109,11 +109,13 @@ func (c comparison) check(t reporter) (problem string, known bool) {
 	if !shown || !alsoShown {
 		return "", false
 	}
+
 	table, _ := c.engine.Fields(backend.Write, c.path)
 	allowed := permits(table, policy.Rule{Denied: map[string][]any{c.ruled: {c.denied}}}, map[string]any{c.as: c.sent})
 	same := reflect.DeepEqual(one, other)
 	_, isList := one.([]string)
 	at := c.engine.Type + " " + c.path
+
 	switch {
 	case same && allowed:
 		return fmt.Sprintf("%s: %s = %#v is denied, %s = %#v is allowed, and both are kept as %#v",
@@ -159,6 +161,7 @@ func TestARuleRefusesADeniedValue(t *testing.T) {
 			if at.engine != engine {
 				continue
 			}
+
 			c := comparison{engine: backend.NewRegistry(all.List(dialtest.InMemory())...).OfType(engine), path: at.path, needs: at.needs}
 			for _, c.field = range mustFields(c.engine, at.path) {
 				was := found
@@ -177,6 +180,7 @@ func TestARuleRefusesADeniedValue(t *testing.T) {
 				}
 			}
 		}
+
 		if found < want {
 			t.Errorf("%s: %d fields can be compared, want at least %d", engine, found, want)
 		}
@@ -194,6 +198,7 @@ func TestARuleRefusesWhatOtherParametersSay(t *testing.T) {
 		return policy.Rule{Allowed: map[string][]any{name: values, "*": {}}}
 	}
 	mysql := "mysql-database-plugin"
+
 	for i, test := range []struct {
 		engine, path string
 		rule         policy.Rule
@@ -260,17 +265,20 @@ func keep(t reporter, engine *backend.Spec, path, needs, name string, value any,
 		delete(params, other)
 	}
 	params[name] = value
+
 	req := &backend.Request{Mount: &lease.Mount{ID: "m", Path: "m/", Type: engine.Type}, Operation: backend.Write,
 		Path: path, Params: params, Store: backendtest.NewStore(), Random: rand.NewChaCha8([32]byte{}), Now: 1}
 	if _, err := engine.Handle(t.Context(), req); err != nil {
 		return nil, false
 	}
+
 	read := *req
 	read.Operation, read.Params = backend.Read, nil
 	resp, err := engine.Handle(t.Context(), &read)
 	if err != nil || resp == nil {
-		t.Fatalf("%s %s cannot be read: %v", engine.Type, path, err)
+		t.Fatalf("reading %s %s: got %v, %v; want a response", engine.Type, path, resp, err)
 	}
+
 	kept, ok := resp.Data[shown]
 	// it is shown as it was written, and used in its normal form
 	if f := table.Find(shown); ok && (f.Normal != nil || f.Kind == field.Leeway) {
@@ -289,8 +297,11 @@ func TestEveryEngineHasTables(t *testing.T) {
 			t.Errorf("%s %s: got no fields", at.engine, at.path)
 		}
 		for _, f := range mustFields(engine, at.path) {
-			if f.Help == "" || f.Kind == 0 {
-				t.Errorf("%s %s: field %q has no help or no kind", at.engine, at.path, f.Name)
+			if f.Help == "" {
+				t.Errorf("%s %s: field %q has no help", at.engine, at.path, f.Name)
+			}
+			if f.Kind == 0 {
+				t.Errorf("%s %s: field %q has no kind", at.engine, at.path, f.Name)
 			}
 		}
 	}

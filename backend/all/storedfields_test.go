@@ -49,8 +49,11 @@ func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {
 		}
 	}
 	for name := range newFields {
-		if !slices.Contains(present, name) || slices.Contains(released, name) {
-			t.Errorf("%q is not a new field: remove it from newFields", name)
+		if !slices.Contains(present, name) {
+			t.Errorf("%q is not a stored field: remove it from newFields", name)
+		}
+		if slices.Contains(released, name) {
+			t.Errorf("%q is released, so not a new field: remove it from newFields", name)
 		}
 	}
 }

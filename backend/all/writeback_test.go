@@ -20,6 +20,7 @@ import (
 // eachValue calls check for every field and every value that it takes, with an object to which params were just written.
 func eachValue(t *testing.T, check func(t *testing.T, p prepared, f field.Field, params map[string]any)) {
 	list, issuer := objects(t)
+
 	for _, o := range list {
 		for _, f := range o.fields {
 			t.Run(fmt.Sprintf("%s %s %s", o.engine.Type, o.path, f.Name), func(t *testing.T) {
@@ -45,7 +46,7 @@ func eachValue(t *testing.T, check func(t *testing.T, p prepared, f field.Field,
 func (p prepared) read(t *testing.T) map[string]any {
 	resp, err := p.handle(t, backend.Read, p.path, nil)
 	if err != nil || resp == nil {
-		t.Fatalf("it cannot be read: %v", err)
+		t.Fatalf("reading it: got %v, %v; want a response", resp, err)
 	}
 	return asJSON(t, resp.Data).(map[string]any)
 }
