@@ -49,8 +49,11 @@ func TestALoginWarnsInTheLastQuarterOfAReusableSecretID(t *testing.T) {
 
 			var log lines
 			got := r.loginWarnings(&log, roleID, secretID)
-			if strings.Contains(got, "expires at 2027-01-19T13:00:00Z") != c.warns || (len(log) > 0) != c.warns {
-				t.Errorf("got the warnings %q and the log %q, want the expiry in both: %v", got, log, c.warns)
+			if strings.Contains(got, "expires at 2027-01-19T13:00:00Z") != c.warns {
+				t.Errorf("warnings = %q; want the expiry in them: %v", got, c.warns)
+			}
+			if (len(log) > 0) != c.warns {
+				t.Errorf("log = %q; want the expiry in it: %v", log, c.warns)
 			}
 		})
 	}
@@ -71,7 +74,13 @@ func TestTheLogHasALineAnHourForEachRoleWithAnEndingSecretID(t *testing.T) {
 	}
 
 	all := strings.Join(log, "")
-	if len(log) != 4 || strings.Count(all, accessor) != 2 || strings.Contains(all, ofShop) {
-		t.Errorf("after 90 minutes, want two lines for each role, with its accessor and without the secret ID; got:\n%s", all)
+	if len(log) != 4 {
+		t.Errorf("after 90 minutes the log has %d lines, want two for each role:\n%s", len(log), all)
+	}
+	if strings.Count(all, accessor) != 2 {
+		t.Errorf("the log has the accessor %s %d times, want twice:\n%s", accessor, strings.Count(all, accessor), all)
+	}
+	if strings.Contains(all, ofShop) {
+		t.Errorf("the log has the secret ID:\n%s", all)
 	}
 }

@@ -35,6 +35,7 @@ func TestALoginEarnsWhatRoleAndSecretIDSay(t *testing.T) {
 		"token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24", "token_period": "0",
 	})
 	id, _ := r.secret("ci", params{"metadata": `{"tag":"x","role_name":"forged"}`, "token_bound_cidrs": "192.0.2.7"})
+
 	got, err := r.login(" "+roleID, id+"\n")
 	want := &backend.LoginPlan{
 		Role: "ci", DisplayName: "approle", Policies: []string{"dev"}, Meta: map[string]string{"tag": "x", "role_name": "ci"},
@@ -45,12 +46,21 @@ func TestALoginEarnsWhatRoleAndSecretIDSay(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%+v, %v\nwant\n%+v", got, err, want)
 	}
+
 	r.mount = &lease.Mount{ID: "m1", Path: "auth/team/machines/"}
 	plain, _ := r.secret("ci", nil)
 	got, err = r.login(roleID, plain)
-	if err != nil || got.DisplayName != "team-machines" || !reflect.DeepEqual(got.BoundCIDRs, []string{"192.0.2.0/24"}) ||
-		!reflect.DeepEqual(got.Meta, map[string]string{"role_name": "ci"}) {
-		t.Errorf("without options, at another path: got %+v, %v", got, err)
+	if err != nil {
+		t.Fatalf("without options, at another path: %v", err)
+	}
+	if got.DisplayName != "team-machines" {
+		t.Errorf("at another path: display name = %q, want team-machines", got.DisplayName)
+	}
+	if !reflect.DeepEqual(got.BoundCIDRs, []string{"192.0.2.0/24"}) {
+		t.Errorf("without options: bound networks = %q, want the role's, 192.0.2.0/24", got.BoundCIDRs)
+	}
+	if !reflect.DeepEqual(got.Meta, map[string]string{"role_name": "ci"}) {
+		t.Errorf("without options: meta = %v, want only role_name ci", got.Meta)
 	}
 }
 
@@ -58,20 +68,28 @@ func TestUsesRunOut(t *testing.T) {
 	r := newRig(t)
 	roleID := r.role("ci", params{"secret_id_num_uses": 3})
 	id, accessor := r.secret("ci", nil)
+
 	for left := 2; left >= 0; left-- {
 		r.advance(time.Second)
 		r.loginWorks(roleID, id, true)
 		data, err := r.handle(write, "role/ci/secret-id-accessor/lookup", params{"secret_id_accessor": accessor})
-		if left == 0 {
+		switch {
+		case left == 0:
 			checkError(t, err, lease.NotFound, "failed to find accessor entry")
-		} else if err != nil || data.Data["secret_id_num_uses"] != left || data.Data["last_updated_time"] != r.now.String() {
-			t.Errorf("%d uses left: got %v, %v", left, data, err)
+		case err != nil:
+			t.Errorf("%d uses left: %v", left, err)
+		case data.Data["secret_id_num_uses"] != left:
+			t.Errorf("secret_id_num_uses = %v, want %d", data.Data["secret_id_num_uses"], left)
+		case data.Data["last_updated_time"] != r.now.String():
+			t.Errorf("%d uses left: last_updated_time = %v, want %s", left, data.Data["last_updated_time"], r.now)
 		}
 	}
+
 	r.loginWorks(roleID, id, false)
 	if got := r.keys("secret-id/"); got != nil {
 		t.Errorf("a used up secret_id left %q", got)
 	}
+
 	unlimited, _ := func() (string, string) { r.role("free", nil); return r.secret("free", nil) }()
 	free := r.must(read, "role/free/role-id", nil)["role_id"].(string)
 	for range 5 {
@@ -121,6 +139,7 @@ func TestWhereLoginsMayComeFrom(t *testing.T) {
 		{"the secret_id's alone", "", "192.0.2.7", "192.0.2.7", true},
 		{"beside the secret_id's alone", "", "192.0.2.7", "2001:db8::1", false},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			r := newRig(t)
@@ -158,10 +177,18 @@ func TestARoleWithoutSecretIDs(t *testing.T) {
 	roleID := r.role("ci", params{"bind_secret_id": false, "secret_id_bound_cidrs": "192.0.2.0/24"})
 	for _, secretID := range []string{"", "whatever"} {
 		plan, err := r.login(roleID, secretID)
-		if err != nil || plan.Role != "ci" || plan.Alias.Name != "" || !reflect.DeepEqual(plan.Meta, map[string]string{"role_name": "ci"}) {
-			t.Errorf("secret_id %q: got %+v, %v", secretID, plan, err)
+		switch {
+		case err != nil:
+			t.Errorf("secret_id %q: %v", secretID, err)
+		case plan.Role != "ci":
+			t.Errorf("secret_id %q: role = %q, want ci", secretID, plan.Role)
+		case plan.Alias.Name != "":
+			t.Errorf("secret_id %q: alias = %q, want none", secretID, plan.Alias.Name)
+		case !reflect.DeepEqual(plan.Meta, map[string]string{"role_name": "ci"}):
+			t.Errorf("secret_id %q: meta = %v, want only role_name ci", secretID, plan.Meta)
 		}
 	}
+
 	r.must(write, "role/ci/bind-secret-id", params{"bind_secret_id": true})
 	_, err := r.login(roleID, "")
 	checkError(t, err, lease.Invalid, "missing secret_id")
@@ -172,6 +199,7 @@ func TestACustomRoleID(t *testing.T) {
 	r := newRig(t)
 	first := r.role("ci", nil)
 	id, _ := r.secret("ci", nil)
+
 	r.must(write, "role/ci/role-id", params{"role_id": " host-7 ", "token_ttl": 5})
 	r.shows("role/ci/role-id", params{"role_id": " host-7 "})
 	if got := r.must(read, "role/ci", nil)["token_ttl"]; got != int64(0) {
@@ -179,6 +207,7 @@ func TestACustomRoleID(t *testing.T) {
 	}
 	r.loginWorks("host-7", id, true)
 	r.loginWorks(first, id, false)
+
 	const taken = "role_id: already in use by a role of this mount"
 	r.advance(time.Hour)
 	r.role("cd", nil)
@@ -187,8 +216,10 @@ func TestACustomRoleID(t *testing.T) {
 	if got := r.must(read, "role/ce", nil); got != nil {
 		t.Errorf("a refused role_id left the role %v", got)
 	}
+
 	r.must(write, "role/ci/role-id", params{"role_id": "host-7"}) // the role's own role_id
 	r.loginWorks("host-7", id, true)
+
 	r.must(del, "role/ci", nil)
 	r.must(write, "role/cd/role-id", params{"role_id": "host-7"}) // free again at once
 	r.loginWorks("host-7", id, false)
@@ -236,6 +267,7 @@ func TestT29_WrongProofsAreOfOneKind(t *testing.T) {
 	elsewhere, _ := r.secret("ci", params{"cidr_list": "10.0.0.1"})
 	goneID, _ := r.secret("gone", nil)
 	r.must(del, "role/gone", nil)
+
 	tests := []struct {
 		name             string
 		on               *rig
@@ -253,6 +285,7 @@ func TestT29_WrongProofsAreOfOneKind(t *testing.T) {
 		{"an address that a role without secret_ids does not take", r, open, "x", 0},
 		{"an empty mount", empty, ci, id, 0},
 	}
+
 	want := []string{"key", "role-id", "role", "secret-id"}
 	for _, secretID := range []bool{true, false} {
 		for _, test := range tests {
@@ -264,9 +297,15 @@ func TestT29_WrongProofsAreOfOneKind(t *testing.T) {
 				text = "missing secret_id"
 				delete(req.Params, "secret_id")
 			}
+
 			_, err := test.on.method.Login(context.Background(), req)
-			if e := new(lease.Error); !errors.As(err, &e) || e.Code != lease.Invalid || e.Error() != text {
-				t.Errorf("%s: got %v, want %q", test.name, err, text)
+			switch e := new(lease.Error); {
+			case !errors.As(err, &e):
+				t.Errorf("%s: got %v, want the refusal %q", test.name, err, text)
+			case e.Code != lease.Invalid:
+				t.Errorf("%s: code of %q = %v, want %v", test.name, err, e.Code, lease.Invalid)
+			case e.Error() != text:
+				t.Errorf("%s: got %q, want %q", test.name, err, text)
 			}
 			if !slices.Equal(trace.reads, want) {
 				t.Errorf("%s: reads %q, want %q", test.name, trace.reads, want)
@@ -278,6 +317,7 @@ func TestT29_WrongProofsAreOfOneKind(t *testing.T) {
 func TestWhatIsNoLogin(t *testing.T) {
 	r := newRig(t)
 	long := strings.Repeat("x", 4097)
+
 	for _, test := range []struct {
 		send params
 		want string

@@ -22,6 +22,7 @@ func (r *rig) concurrently(n int, f func(i int) error) int {
 	var wins atomic.Int64
 	var start, ends sync.WaitGroup
 	start.Add(1)
+
 	for i := range n {
 		ends.Go(func() {
 			start.Wait()
@@ -38,6 +39,7 @@ func (r *rig) concurrently(n int, f func(i int) error) int {
 			}
 		})
 	}
+
 	start.Done()
 	ends.Wait()
 	return int(wins.Load())
@@ -102,6 +104,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		id, _ := r.secret("ci", params{"num_uses": 1})
 		r.interrupted("secret-id/", func() { r.loginWorks(roleID, id, true) }).loginWorks(roleID, id, false)
 	})
+
 	t.Run("a login, with uses for both", func(t *testing.T) {
 		r := newRig(t)
 		roleID := r.role("ci", nil)
@@ -109,6 +112,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		r.interrupted("secret-id/", func() { r.loginWorks(roleID, id, true) }).loginWorks(roleID, id, true)
 		r.loginWorks(roleID, id, false)
 	})
+
 	t.Run("a secret_id is registered again, for elsewhere", func(t *testing.T) {
 		r := newRig(t)
 		roleID := r.role("ci", nil)
@@ -120,6 +124,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 			r.must(write, "role/ci/custom-secret-id", with(send, "cidr_list", "10.0.0.0/8"))
 		}).loginWorks(roleID, "x", false)
 	})
+
 	t.Run("an expired secret_id is removed, which is registered again", func(t *testing.T) {
 		r := newRig(t)
 		roleID := r.role("ci", nil)
@@ -130,6 +135,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 			must(write, "role/ci/custom-secret-id", params{"secret_id": "x"})
 		r.loginWorks(roleID, "x", true)
 	})
+
 	t.Run("a role wants the role_id that another is getting", func(t *testing.T) {
 		r := newRig(t)
 		r.interrupted("role/", func() {
@@ -137,6 +143,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		}).must(write, "role/ci", params{"role_id": "wanted"})
 		r.settle()
 	})
+
 	t.Run("the role is made with another role_id", func(t *testing.T) {
 		r := newRig(t)
 		r.interrupted("role/", func() { r.must(write, "role/ci", params{"role_id": "theirs"}) }).
@@ -144,16 +151,22 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		r.shows("role/ci/role-id", params{"role_id": "ours"})
 		r.settle()
 	})
+
 	t.Run("the role is changed in another way", func(t *testing.T) {
 		r := newRig(t)
 		r.role("ci", nil)
 		r.interrupted("role/", func() { r.must(write, "role/ci/token-ttl", params{"token_ttl": 60}) }).
 			must(write, "role/ci/period", params{"period": 60})
-		if data := r.must(read, "role/ci", nil); data["token_ttl"] != int64(60) || data["period"] != int64(60) {
-			t.Errorf("got %v, want both changes", data)
+		data := r.must(read, "role/ci", nil)
+		if data["token_ttl"] != int64(60) {
+			t.Errorf("token_ttl = %v, want the other leader's 60", data["token_ttl"])
+		}
+		if data["period"] != int64(60) {
+			t.Errorf("period = %v, want 60", data["period"])
 		}
 		r.settle()
 	})
+
 	t.Run("the role is deleted", func(t *testing.T) {
 		r := newRig(t)
 		r.role("ci", nil)
@@ -164,6 +177,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		}
 		r.settle()
 	})
+
 	t.Run("a role is changed while it is deleted", func(t *testing.T) {
 		r := newRig(t)
 		r.role("ci", nil)
@@ -173,6 +187,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 		}
 		r.settle()
 	})
+
 	t.Run("the mount's key is drawn", func(t *testing.T) {
 		r := newRig(t)
 		r.interrupted("key", func() { r.role("cd", nil) }).must(write, "role/ci", nil)
@@ -262,6 +277,7 @@ func TestARoleIsDeletedWhileItIsUsed(t *testing.T) {
 	at := r.leaders(2)
 	var mu sync.Mutex
 	made := map[string]string{} // role_id by secret_id
+
 	r.concurrently(200, func(i int) error {
 		on := at[i%2]
 		switch i % 4 {
@@ -272,6 +288,7 @@ func TestARoleIsDeletedWhileItIsUsed(t *testing.T) {
 			_, err := on.handle(del, "role/ci", nil)
 			return err
 		}
+
 		of, err := on.handle(read, "role/ci/role-id", nil)
 		if of == nil || err != nil {
 			return err
@@ -280,6 +297,7 @@ func TestARoleIsDeletedWhileItIsUsed(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		id, roleID := resp.Data["secret_id"].(string), of.Data["role_id"].(string)
 		mu.Lock()
 		made[id] = roleID
@@ -287,6 +305,7 @@ func TestARoleIsDeletedWhileItIsUsed(t *testing.T) {
 		_, err = on.login(roleID, id)
 		return err
 	})
+
 	r.must(del, "role/ci", nil)
 	roleID := r.role("ci", nil)
 	for id, old := range made {
@@ -301,11 +320,13 @@ func TestTurnsAreWaitedForWithinBounds(t *testing.T) {
 	r := newRig(t)
 	roleID := r.role("ci", nil)
 	id, _ := r.secret("ci", params{"num_uses": 10_000})
+
 	gate := &gatedStore{Store: r.store, reached: make(chan struct{}), open: make(chan struct{})}
 	r.use = gate
 	var logins sync.WaitGroup
 	logins.Go(func() { r.loginWorks(roleID, id, true) })
 	<-gate.reached
+
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
 	late := func() error {
@@ -313,6 +334,7 @@ func TestTurnsAreWaitedForWithinBounds(t *testing.T) {
 		return err
 	}
 	checkError(t, late(), lease.Unavailable, "the request was canceled while it waited for others on the same resource")
+
 	for range 4095 {
 		logins.Go(func() { r.loginWorks(roleID, id, true) })
 	}
@@ -325,6 +347,7 @@ func TestTurnsAreWaitedForWithinBounds(t *testing.T) {
 		time.Sleep(time.Millisecond) // until all of them wait
 	}
 	checkError(t, err, lease.Unavailable, full)
+
 	close(gate.open)
 	logins.Wait()
 	if got := r.must(write, "role/ci/secret-id/lookup", params{"secret_id": id})["secret_id_num_uses"]; got != 10_000-4096 {

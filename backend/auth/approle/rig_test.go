@@ -81,8 +81,13 @@ func (r *rig) refused(op backend.Operation, path string, p params, code lease.Co
 func checkError(t testing.TB, err error, code lease.Code, want string) {
 	t.Helper()
 	var e *lease.Error
-	if !errors.As(err, &e) || e.Code != code || !strings.HasPrefix(e.Message, want) {
+	switch {
+	case !errors.As(err, &e):
 		t.Errorf("got %v, want code %v and %q", err, code, want)
+	case e.Code != code:
+		t.Errorf("code of %q = %v, want %v with %q", err, e.Code, code, want)
+	case !strings.HasPrefix(e.Message, want):
+		t.Errorf("message = %q, want it to begin with %q", e.Message, want)
 	}
 }
 

@@ -24,6 +24,7 @@ func TestARoleIsMergedAndShown(t *testing.T) {
 	if got := r.must(list, "role", nil); got != nil {
 		t.Errorf("a list of no roles: got %v, want nothing", got)
 	}
+
 	fresh := params{
 		"bind_secret_id": true, "secret_id_bound_cidrs": []string{}, "secret_id_num_uses": 0, "secret_id_ttl": int64(0),
 		"local_secret_ids": false, "token_ttl": int64(0), "token_max_ttl": int64(0), "token_explicit_max_ttl": int64(0),
@@ -32,6 +33,7 @@ func TestARoleIsMergedAndShown(t *testing.T) {
 	}
 	r.must(write, "role/ci", nil)
 	r.shows("role/ci", fresh)
+
 	r.must(write, "role/ci", params{
 		"secret_id_bound_cidrs": "10.1.2.3/8, 127.0.0.1/32", "secret_id_num_uses": json.Number("40"), "secret_id_ttl": "10m",
 		"local_secret_ids": false, "role_name": "other", "nonsense": 1,
@@ -45,10 +47,12 @@ func TestARoleIsMergedAndShown(t *testing.T) {
 		"token_type": "default",
 	}
 	r.shows("role/ci", full)
+
 	r.must(write, "role/ci", params{"policies": "old", "period": 60})
 	full["token_policies"], full["policies"] = []string{"old"}, []string{"old"}
 	full["token_period"], full["period"] = int64(60), int64(60)
 	r.shows("role/ci", full)
+
 	r.must(write, "role/ci", params{
 		"secret_id_bound_cidrs": "", "secret_id_num_uses": nil, "secret_id_ttl": "", "bind_secret_id": nil, "token_ttl": nil,
 		"token_max_ttl": nil, "token_policies": nil, "token_period": nil,
@@ -67,7 +71,7 @@ func TestARoleIDIsAUUIDThatStays(t *testing.T) {
 	r := newRig(t)
 	first := r.role("ci", nil)
 	if id, err := uuid.Parse(first); err != nil || id.Version() != 4 {
-		t.Errorf("role_id: got %q, want a random UUID", first)
+		t.Errorf("role_id: got %q, %v; want a random UUID", first, err)
 	}
 	if again := r.role("ci", params{"token_ttl": 60}); again != first {
 		t.Errorf("a change of the role changed its role_id from %q to %q", first, again)
@@ -88,6 +92,7 @@ func TestRefusedRoles(t *testing.T) {
 	for i := range 130 {
 		nets += fmt.Sprintf(",10.0.%d.0/24", i)
 	}
+
 	tests := []struct {
 		name   string
 		params params
@@ -112,9 +117,11 @@ func TestRefusedRoles(t *testing.T) {
 		{"ci", params{"token_ttl": "2h", "token_max_ttl": "1h"}, "'token_ttl' cannot be greater than 'token_max_ttl'"},
 		{"ci", params{"token_bound_cidrs": "x"}, `token_bound_cidrs: "x" is neither`},
 	}
+
 	for _, test := range tests {
 		r.refused(write, "role/"+test.name, test.params, lease.Invalid, test.want)
 	}
+
 	if got := r.keys(""); got != nil {
 		t.Errorf("refused writes left %q", got)
 	}
@@ -140,10 +147,13 @@ func TestAMaxTTLPastTheMountsIsWarnedOf(t *testing.T) {
 	r := newRig(t)
 	r.mount.Config.MaxTTL = time.Hour
 	resp, err := r.handle(write, "role/ci", params{"token_max_ttl": "2h"})
-	if err != nil || resp == nil || !reflect.DeepEqual(resp.Warnings,
+	if err != nil {
+		t.Errorf("past the limit: %v", err)
+	} else if resp == nil || !reflect.DeepEqual(resp.Warnings,
 		[]string{"token_max_ttl of 2h0m0s is longer than the mount's limit of 1h0m0s, which tokens will get"}) {
-		t.Errorf("got %+v, %v", resp, err)
+		t.Errorf("past the limit: got %+v, want only a warning of the mount's limit", resp)
 	}
+
 	if resp, err = r.handle(write, "role/ci", params{"token_max_ttl": "1h"}); resp != nil || err != nil {
 		t.Errorf("within the limit: got %+v, %v; want nothing", resp, err)
 	}
@@ -173,6 +183,7 @@ func TestProperties(t *testing.T) {
 		{"secret-id-ttl", params{"secret_id_ttl": "1h"}, params{"secret_id_ttl": int64(3600)}, params{"secret_id_ttl": int64(0)}},
 		{"bind-secret-id", params{"bind_secret_id": false}, params{"bind_secret_id": false}, params{"bind_secret_id": true}},
 	}
+
 	for _, test := range tests {
 		t.Run(test.path, func(t *testing.T) {
 			r := newRig(t)
@@ -185,6 +196,7 @@ func TestProperties(t *testing.T) {
 			if got := r.keys("role/"); got != nil {
 				t.Fatalf("a property made the role: %q", got)
 			}
+
 			// A role needs a constraint. Both kinds are set, so that each property can be deleted.
 			r.must(write, "role/ci", params{"secret_id_bound_cidrs": "192.0.2.0/24", "token_bound_cidrs": "192.0.2.0/24"})
 			before := r.must(read, "role/ci", nil)
@@ -197,6 +209,7 @@ func TestProperties(t *testing.T) {
 					t.Errorf("%s changed to %v as well", name, value)
 				}
 			}
+
 			r.must(del, path, nil)
 			r.shows(path, test.after)
 		})
@@ -221,11 +234,13 @@ func TestListsComeInPages(t *testing.T) {
 		r.role(fmt.Sprintf("r%d", i), nil)
 		r.secret("r0", nil)
 	}
+
 	for _, path := range []string{"role", "role/r0/secret-id"} {
 		all := r.must(list, path, params{"list": "true"})["keys"].([]string)
 		if len(all) != 5 {
 			t.Fatalf("%s: got %q, want 5 keys", path, all)
 		}
+
 		var got []string
 		for p := (params{"limit": 2}); ; {
 			data := r.must(list, path, p)
@@ -235,14 +250,18 @@ func TestListsComeInPages(t *testing.T) {
 			if !more {
 				break
 			}
-			if len(keys) != 2 || next != keys[1] {
-				t.Fatalf("%s: got page %v", path, data)
+			if len(keys) != 2 {
+				t.Fatalf("%s: a page before the last has the keys %q, want 2", path, keys)
+			}
+			if next != keys[1] {
+				t.Fatalf("%s: next = %v, want the page's last key, %s", path, next, keys[1])
 			}
 			p["after"] = next
 		}
 		if !reflect.DeepEqual(got, all) {
 			t.Errorf("%s: the pages hold %q, want %q", path, got, all)
 		}
+
 		if got := r.must(list, path, params{"after": all[4]}); got != nil {
 			t.Errorf("%s after the last: got %v, want nothing", path, got)
 		}
@@ -250,6 +269,7 @@ func TestListsComeInPages(t *testing.T) {
 			t.Errorf("%s without a limit after %s: got %v, want %q", path, all[2], got, all[3:])
 		}
 	}
+
 	r.refused(list, "role/none/secret-id", nil, lease.NotFound, `role "none" does not exist`)
 }
 
@@ -286,15 +306,18 @@ func TestARestrictionIsNotLost(t *testing.T) {
 			t.Errorf("secret_id_bound_cidrs: got %v, want %v", got, want)
 		}
 	}
+
 	r.must(write, "role/ci", params{"bound_cidr_list": "10.1.2.3/32"})
 	bound("10.1.2.3/32")
 	r.must(write, "role/ci", params{"bound_cidr_list": "10.0.0.0/8", "secret_id_bound_cidrs": "192.0.2.0/24"})
 	bound("192.0.2.0/24")
 	r.must(write, "role/ci/bound-cidr-list", params{"bound_cidr_list": "10.1.2.4/32"})
 	bound("10.1.2.4/32")
+
 	if got := r.must(read, "role/ci/local-secret-ids", nil); !reflect.DeepEqual(got, params{"local_secret_ids": false}) {
 		t.Errorf("local-secret-ids: got %v, want false", got)
 	}
+
 	for path, sent := range map[string]params{
 		"role/ci":           {"token_bound_cidr": "10.0.0.0/8"},
 		"role/ci/token-ttl": {"token_ttl": "1h", "token_bound_cidr": "10.0.0.0/8"},
@@ -302,8 +325,10 @@ func TestARestrictionIsNotLost(t *testing.T) {
 		"role/ci/secret-id": {"token_bound_cidr": "10.0.0.0/8"},
 	} {
 		resp, err := r.method.Handle(context.Background(), r.request(write, path, sent))
-		if err != nil || resp == nil || !strings.Contains(fmt.Sprint(resp.Warnings), "unrecognized parameters: [token_bound_cidr]") {
-			t.Errorf("%s: got %+v, %v; want a warning of token_bound_cidr", path, resp, err)
+		if err != nil {
+			t.Errorf("%s: %v", path, err)
+		} else if resp == nil || !strings.Contains(fmt.Sprint(resp.Warnings), "unrecognized parameters: [token_bound_cidr]") {
+			t.Errorf("%s: got %+v, want a warning of token_bound_cidr", path, resp)
 		}
 	}
 }

@@ -52,6 +52,7 @@ func TestRoutes(t *testing.T) {
 		"login/ci":                           nil,
 		"tidy":                               nil,
 	}
+
 	method := approle.New()
 	for path, want := range tests {
 		for _, op := range []backend.Operation{read, list, write, del} {
@@ -99,6 +100,7 @@ func TestExistsTellsCreatingARoleFromChangingIt(t *testing.T) {
 func TestT4_ARoleHasOneSpelling(t *testing.T) {
 	r := newRig(t)
 	r.role("prod", nil)
+
 	const want = `role_name: "PROD" has uppercase letters, but role names are lowercase: write "prod"`
 	for _, e := range []struct {
 		op   backend.Operation
@@ -112,6 +114,7 @@ func TestT4_ARoleHasOneSpelling(t *testing.T) {
 		r.refused(e.op, "role/PROD"+e.path, params{"role_id": "x", "secret_id": "x", "secret_id_accessor": "x", "policies": "x"},
 			lease.Invalid, want)
 	}
+
 	if got := r.keys("role/"); len(got) != 1 {
 		t.Errorf("roles: got %q, want prod alone", got)
 	}

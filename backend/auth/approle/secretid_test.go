@@ -17,6 +17,7 @@ import (
 func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 	r := newRig(t)
 	r.role("ci", params{"secret_id_num_uses": 40, "secret_id_ttl": "10m"})
+
 	resp, err := r.handle(write, "role/ci/secret-id", params{
 		"metadata": `{"tag":"production","n":7}`, "cidr_list": "192.0.2.0/24", "token_bound_cidrs": []any{"192.0.2.7"},
 		"num_uses": json.Number("5"), "ttl": "1m", "role_name": "other", "zoo": 1,
@@ -24,16 +25,20 @@ func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	id, accessor := resp.Data["secret_id"].(string), resp.Data["secret_id_accessor"].(string)
 	for _, text := range []string{id, accessor} {
 		if u, err := uuid.Parse(text); err != nil || u.Version() != 4 {
-			t.Errorf("%q is no random UUID", text)
+			t.Errorf("got %q, %v; want a random UUID", text, err)
 		}
 	}
 	if want := (params{
 		"secret_id": id, "secret_id_accessor": accessor, "secret_id_ttl": int64(60), "secret_id_num_uses": 5,
-	}); !reflect.DeepEqual(resp.Data, want) || id == accessor {
+	}); !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got %v, want %v", resp.Data, want)
+	}
+	if id == accessor {
+		t.Errorf("the accessor is the secret_id itself, %s", id)
 	}
 	if want := []string{
 		"Endpoint ignored these unrecognized parameters: [zoo]",
@@ -41,6 +46,7 @@ func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 	}; !reflect.DeepEqual(resp.Warnings, want) {
 		t.Errorf("warnings: got %q, want %q", resp.Warnings, want)
 	}
+
 	want := params{
 		"secret_id_accessor": accessor, "secret_id_num_uses": 5, "secret_id_ttl": int64(60),
 		"creation_time": "2027-01-15T09:00:00Z", "last_updated_time": "2027-01-15T09:00:00Z", "expiration_time": "2027-01-15T09:01:00Z",
@@ -55,14 +61,17 @@ func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 			t.Errorf("%s: got\n%v\nwant\n%v", path, got, want)
 		}
 	}
+
 	_, other := r.secret("ci", nil)
 	if got := r.must(list, "role/ci/secret-id", nil)["keys"].([]string); len(got) != 2 {
 		t.Errorf("accessors: got %q, want two", got)
 	}
+
 	r.must(write, "role/ci/secret-id/destroy", params{"secret_id": id})
 	if got := r.must(list, "role/ci/secret-id", nil)["keys"]; !reflect.DeepEqual(got, []string{other}) {
 		t.Errorf("accessors: got %q, want %q alone", got, other)
 	}
+
 	r.must(del, "role/ci/secret-id-accessor/destroy", params{"secret_id_accessor": other})
 	if got := r.must(list, "role/ci/secret-id", nil); got != nil {
 		t.Errorf("accessors: got %q, want none", got)
@@ -73,6 +82,7 @@ func TestASecretIDWithoutOptionsFollowsItsRole(t *testing.T) {
 	r := newRig(t)
 	r.role("limited", params{"secret_id_num_uses": 40, "secret_id_ttl": "10m"})
 	r.role("free", nil)
+
 	for _, test := range []struct {
 		role string
 		send params
@@ -87,16 +97,34 @@ func TestASecretIDWithoutOptionsFollowsItsRole(t *testing.T) {
 	} {
 		id, _ := r.secret(test.role, test.send)
 		got := r.must(write, "role/"+test.role+"/secret-id/lookup", params{"secret_id": id})
-		if got["secret_id_ttl"] != test.ttl || got["secret_id_num_uses"] != test.uses || got["expiration_time"] != test.end ||
-			!reflect.DeepEqual(got["metadata"], map[string]string{}) || !reflect.DeepEqual(got["cidr_list"], []string{}) {
-			t.Errorf("%s %v: got %v", test.role, test.send, got)
+
+		if got["secret_id_ttl"] != test.ttl {
+			t.Errorf("%s %v: secret_id_ttl = %v, want %d", test.role, test.send, got["secret_id_ttl"], test.ttl)
+		}
+		if got["secret_id_num_uses"] != test.uses {
+			t.Errorf("%s %v: secret_id_num_uses = %v, want %d", test.role, test.send, got["secret_id_num_uses"], test.uses)
+		}
+		if got["expiration_time"] != test.end {
+			t.Errorf("%s %v: expiration_time = %v, want %s", test.role, test.send, got["expiration_time"], test.end)
+		}
+		if !reflect.DeepEqual(got["metadata"], map[string]string{}) {
+			t.Errorf("%s %v: metadata = %#v, want an empty map", test.role, test.send, got["metadata"])
+		}
+		if !reflect.DeepEqual(got["cidr_list"], []string{}) {
+			t.Errorf("%s %v: cidr_list = %#v, want an empty list", test.role, test.send, got["cidr_list"])
 		}
 	}
+
 	r.mount.Config.MaxTTL = time.Minute
 	resp, err := r.handle(write, "role/limited/secret-id", nil)
-	if err != nil || resp.Data["secret_id_ttl"] != int64(60) ||
-		!reflect.DeepEqual(resp.Warnings, []string{"the secret_id is valid for 1m0s, which is the mount's limit"}) {
-		t.Errorf("past the mount's limit: got %+v, %v", resp, err)
+	if err != nil {
+		t.Fatalf("past the mount's limit: %v", err)
+	}
+	if resp.Data["secret_id_ttl"] != int64(60) {
+		t.Errorf("past the mount's limit: secret_id_ttl = %v, want 60", resp.Data["secret_id_ttl"])
+	}
+	if !reflect.DeepEqual(resp.Warnings, []string{"the secret_id is valid for 1m0s, which is the mount's limit"}) {
+		t.Errorf("past the mount's limit: warnings = %q, want only one that names the limit", resp.Warnings)
 	}
 }
 
@@ -105,9 +133,13 @@ func TestACustomSecretID(t *testing.T) {
 	roleID := r.role("ci", nil)
 	send := params{"secret_id": "  testsecretid\t", "num_uses": 1}
 	data := r.must(write, "role/ci/custom-secret-id", send)
-	if data["secret_id"] != "testsecretid" || data["secret_id_num_uses"] != 1 {
-		t.Errorf("got %v", data)
+	if data["secret_id"] != "testsecretid" {
+		t.Errorf("secret_id = %q, want testsecretid without white space", data["secret_id"])
 	}
+	if data["secret_id_num_uses"] != 1 {
+		t.Errorf("secret_id_num_uses = %v, want 1", data["secret_id_num_uses"])
+	}
+
 	const taken = "secret_id: already registered with the role"
 	r.refused(write, "role/ci/custom-secret-id", send, lease.Invalid, taken)
 	r.role("cd", nil)
@@ -137,6 +169,7 @@ func TestRefusedSecretIDs(t *testing.T) {
 	for i := range approle.MaxMetadata + 1 {
 		many[fmt.Sprint(i)] = "x"
 	}
+
 	tests := []struct {
 		path string
 		send params
@@ -174,12 +207,14 @@ func TestRefusedSecretIDs(t *testing.T) {
 		{"ci/role-id", nil, "missing role_id"},
 		{"ci/role-id", params{"role_id": nil}, "missing role_id"},
 	}
+
 	for _, test := range tests {
 		r.refused(write, "role/"+test.path, test.send, lease.Invalid, test.want)
 		if _, err := r.handle(write, "role/"+test.path, test.send); err != nil && strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: the error tells a secret: %v", test.path, err)
 		}
 	}
+
 	if got := r.keys("secret-id/"); got != nil {
 		t.Errorf("refused writes left %q", got)
 	}
@@ -192,6 +227,7 @@ func TestWhatIsNotThere(t *testing.T) {
 		r.refused(write, "role/none/"+path, params{"secret_id": "x", "secret_id_accessor": "x", "role_id": "x"}, lease.NotFound,
 			`role "none" does not exist`)
 	}
+
 	r.role("ci", nil)
 	r.role("cd", nil)
 	id, accessor := r.secret("ci", nil)
@@ -202,6 +238,7 @@ func TestWhatIsNotThere(t *testing.T) {
 			}
 		}
 	}
+
 	// A secret_id cannot be reached through another role, not even by callers who know it or its accessor.
 	r.must(write, "role/cd/secret-id/destroy", params{"secret_id": id})
 	for _, unknown := range []string{accessor, "another", "../" + accessor, strings.ToUpper(accessor), "{" + accessor + "}"} {
@@ -223,6 +260,7 @@ func TestT1_OnlyKeyedHashesAreStored(t *testing.T) {
 	r.must(write, "role/cd", params{"role_id": "host-7"})
 	made, _ := r.secret("ci", nil)
 	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "canary"})
+
 	for _, key := range r.keys("") {
 		value, _, err := r.store.Get(key)
 		if err != nil {
@@ -239,13 +277,20 @@ func TestT1_OnlyKeyedHashesAreStored(t *testing.T) {
 			}
 		}
 	}
+
 	// Two mounts have different HMAC keys, so the hashes of one reveal nothing about the other.
 	other := newRig(t)
 	other.role("ci", nil)
 	mine, _, _ := r.store.Get("key")
 	its, _, _ := other.store.Get("key")
-	if len(mine) != 32 || len(its) != 32 || string(mine) == string(its) {
-		t.Errorf("the mounts' keys have %d and %d bytes; want 32 different ones each", len(mine), len(its))
+	if len(mine) != 32 {
+		t.Errorf("the first mount's key has %d bytes, want 32", len(mine))
+	}
+	if len(its) != 32 {
+		t.Errorf("the second mount's key has %d bytes, want 32", len(its))
+	}
+	if string(mine) == string(its) {
+		t.Error("the two mounts have the same key")
 	}
 }
 
@@ -254,14 +299,19 @@ func TestTheStoreRemovesASecretIDAtItsEnd(t *testing.T) {
 	roleID := r.role("ci", nil)
 	id, accessor := r.secret("ci", params{"ttl": "1h", "num_uses": 3})
 	keys := r.keys("secret-id/")
-	if len(keys) != 1 || !strings.HasSuffix(keys[0], "/"+accessor) || r.store.TTL(keys[0]) != time.Hour {
-		t.Fatalf("got %q with a time to live of %v", keys, r.store.TTL(keys[0]))
+	if len(keys) != 1 || !strings.HasSuffix(keys[0], "/"+accessor) {
+		t.Fatalf("entries = %q, want one that ends in the accessor %s", keys, accessor)
 	}
+	if r.store.TTL(keys[0]) != time.Hour {
+		t.Fatalf("the entry is valid for %v, want 1h", r.store.TTL(keys[0]))
+	}
+
 	r.advance(15 * time.Minute)
 	r.loginWorks(roleID, id, true)
 	if got := r.store.TTL(keys[0]); got != 45*time.Minute {
 		t.Errorf("after a use the entry is valid for %v, want what was left, 45m", got)
 	}
+
 	forever, _ := r.secret("ci", params{"num_uses": 3})
 	r.advance(400 * 24 * time.Hour)
 	r.loginWorks(roleID, forever, true)

@@ -27,7 +27,7 @@ func (r *rig) checkRoles() {
 		seen[roleID] = name
 		id, accessor := r.secret(name, nil)
 		if plan, err := r.login(roleID, id); err != nil || plan.Role != name {
-			r.Errorf("login to %s: got %+v, %v", name, plan, err)
+			r.Errorf("login to %s: got %+v, %v; want that role", name, plan, err)
 		}
 		r.must(write, key+"/secret-id-accessor/destroy", params{"secret_id_accessor": accessor})
 	}
@@ -39,6 +39,7 @@ func (r *rig) settle() {
 	r.advance(11 * time.Minute)
 	r.must(write, "tidy/secret-id", nil)
 	r.must(write, "tidy/secret-id", nil)
+
 	roles := len(r.keys("role/"))
 	if got := r.keys("role-id/"); len(got) != roles {
 		r.Errorf("%d roles have %d role_ids", roles, len(got))
@@ -46,6 +47,7 @@ func (r *rig) settle() {
 	if got := r.keys("remains/"); got != nil {
 		r.Errorf("notes of deleted roles are left: %q", got)
 	}
+
 	reachable := map[string]bool{}
 	for _, key := range r.keys("role/") {
 		if data := r.must(list, key+"/secret-id", nil); data != nil {
@@ -59,6 +61,7 @@ func (r *rig) settle() {
 			r.Errorf("%s belongs to no role", key)
 		}
 	}
+
 	r.checkRoles()
 }
 
@@ -68,6 +71,7 @@ func TestADeletedRoleTakesItsSecretIDsAlong(t *testing.T) {
 	id, accessor := r.secret("ci", nil)
 	r.role("cd", nil)
 	kept, _ := r.secret("cd", nil)
+
 	for range 2 {
 		r.must(del, "role/ci", nil)
 	}
@@ -75,6 +79,7 @@ func TestADeletedRoleTakesItsSecretIDsAlong(t *testing.T) {
 	if got := r.keys("secret-id/"); len(got) != 1 {
 		t.Errorf("got %d secret_ids, want that of the other role", len(got))
 	}
+
 	// A role with the same name and the same role_id is still a new role.
 	r.role("ci", params{"role_id": "host-7"})
 	r.loginWorks("host-7", id, false)
@@ -97,18 +102,22 @@ func TestManySecretIDsGoInSteps(t *testing.T) {
 	r.role("big", nil)
 	r.secrets("big", 1024+100)
 	r.role("other", nil)
+
 	r.must(del, "role/big", nil)
 	if got := len(r.keys("secret-id/")); got != 100 {
 		t.Errorf("after the deletion: got %d, want 100", got)
 	}
+
 	r.must(write, "role/other", nil)
 	if got := len(r.keys("secret-id/")); got != 100-32 {
 		t.Errorf("after a write: got %d, want 68", got)
 	}
+
 	_, accessor := r.secret("other", nil)
 	if got := len(r.keys("secret-id/")); got != 100-32-32+1 {
 		t.Errorf("after a secret_id was made: got %d, want 37", got)
 	}
+
 	r.must(write, "role/other/secret-id-accessor/destroy", params{"secret_id_accessor": accessor})
 	r.settle()
 }
@@ -118,20 +127,30 @@ func TestTidySaysWhatItDid(t *testing.T) {
 	tidy := func(want string) {
 		t.Helper()
 		resp, err := r.handle(write, "tidy/secret-id", nil)
-		if err != nil || resp.Data != nil || len(resp.Warnings) != 1 {
-			t.Fatalf("got %+v, %v", resp, err)
+		if err != nil {
+			t.Fatalf("tidy: %v", err)
 		}
+		if resp.Data != nil {
+			t.Fatalf("tidy: data = %v, want none", resp.Data)
+		}
+		if len(resp.Warnings) != 1 {
+			t.Fatalf("tidy: warnings = %q, want one", resp.Warnings)
+		}
+
 		const always = "Expired secret IDs are removed automatically. Removed: "
 		if got := resp.Warnings[0]; got != always+want {
 			t.Errorf("got %q, want %q", got, always+want)
 		}
 	}
+
 	tidy("0 secret IDs of deleted roles, 0 role IDs without a role.")
+
 	r.role("big", nil)
 	r.secrets("big", 1024+8192+10)
 	r.must(del, "role/big", nil)
 	tidy("8192 secret IDs of deleted roles, 0 role IDs without a role. There are more secret IDs to remove: call this again.")
 	tidy("10 secret IDs of deleted roles, 0 role IDs without a role.")
+
 	// A claim whose request was interrupted.
 	r.use = &crashingStore{Store: r.store, left: 1}
 	if _, err := r.handle(write, "role/ci", nil); err == nil {
@@ -141,6 +160,7 @@ func TestTidySaysWhatItDid(t *testing.T) {
 	if got := r.keys("role-id/"); len(got) != 1 {
 		t.Fatalf("role_ids: got %q, want the one that was claimed", got)
 	}
+
 	tidy("0 secret IDs of deleted roles, 0 role IDs without a role.") // it may belong to a request in progress
 	r.advance(11 * time.Minute)
 	tidy("0 secret IDs of deleted roles, 1 role IDs without a role.")
@@ -202,6 +222,7 @@ func TestRequestsCutOffAtEveryWrite(t *testing.T) {
 		{"a custom secret_id is made", write, "role/ci/custom-secret-id", params{"secret_id": "x"}},
 		{"a tidy", write, "tidy/secret-id", nil},
 	}
+
 	for _, test := range tests {
 		for _, late := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/late=%v", test.name, late), func(t *testing.T) {
@@ -209,6 +230,7 @@ func TestRequestsCutOffAtEveryWrite(t *testing.T) {
 					if n > 50 {
 						t.Fatal("the request writes without an end")
 					}
+
 					r := newRig(t)
 					roleID := r.role("ci", nil)
 					id, _ := r.secret("ci", nil)
@@ -216,15 +238,18 @@ func TestRequestsCutOffAtEveryWrite(t *testing.T) {
 					r.secrets("old", 5)
 					r.use = &crashingStore{Store: r.store, left: 1, late: late}
 					r.handle(del, "role/old", nil)
+
 					disk := &crashingStore{Store: r.store, left: n, late: late}
 					r.use = disk
 					_, err := r.handle(test.op, test.path, test.send)
 					crashed = disk.left < 0
 					r.use = r.store
+
 					r.checkRoles()
 					if test.op == del && err == nil {
 						r.loginWorks(roleID, id, false)
 					}
+
 					if _, err := r.handle(test.op, test.path, test.send); err != nil && test.name != "a custom secret_id is made" {
 						t.Errorf("again after %d writes: %v", n, err)
 					}
@@ -288,16 +313,19 @@ func TestAStepEndsBetweenTwoRoles(t *testing.T) {
 		r.role(name, nil)
 		r.secrets(name, 32)
 	}
+
 	for _, name := range names {
 		r.use = &crashingStore{Store: r.store, left: 2} // the record and the deletion, but no sweep
 		r.handle(del, "role/"+name, nil)
 		r.use = r.store
 		r.advance(11 * time.Minute)
 	}
+
 	r.role("other", nil)
 	if got := len(r.keys("secret-id/")); got != 32 {
 		t.Errorf("after a step: got %d, want 32", got)
 	}
+
 	r.role("other", nil)
 	r.role("other", nil)
 	if got := r.keys("secret-id/"); got != nil {
@@ -315,6 +343,7 @@ func TestLateSecretIDsGo(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		r := newRig(t)
 		r.role("ci", nil)
+
 		gate := &gatedStore{Store: r.store, reached: make(chan struct{}), open: make(chan struct{})}
 		slow := *r
 		slow.use = gate
@@ -327,9 +356,11 @@ func TestLateSecretIDsGo(t *testing.T) {
 			done <- err
 		}()
 		<-gate.reached
+
 		r.must(del, "role/ci", nil)
 		close(gate.open)
 		err := <-done
+
 		if crash {
 			checkError(t, err, lease.Uncertain, errCrash.Message)
 		} else {
@@ -363,9 +394,15 @@ func TestAPlainDeletionLeavesNothingButItsNote(t *testing.T) {
 	r.secrets("ci", 3)
 	r.must(del, "role/ci", nil)
 	all := r.keys("")
-	if len(all) != 2 || all[0] != "key" || !strings.HasPrefix(all[1], "remains/") {
+	switch {
+	case len(all) != 2:
 		t.Errorf("left %q, want the mount's key and the note", all)
+	case all[0] != "key":
+		t.Errorf("the first entry left is %q, want the mount's key", all[0])
+	case !strings.HasPrefix(all[1], "remains/"):
+		t.Errorf("the second entry left is %q, want the note below remains/", all[1])
 	}
+
 	r.settle()
 	if got := r.keys(""); !reflect.DeepEqual(got, []string{"key"}) {
 		t.Errorf("in the end: left %q, want the mount's key", got)
