@@ -23,9 +23,13 @@ func TestAliasMetadataWaitsForItsFeatureLevel(t *testing.T) {
 			}
 			return nil
 		}
+
 		_, err := r.Spec.Handle(t.Context(), req)
-		if stored := r.Must(backend.Read, "config", nil).Data[name]; !errors.Is(err, test.want) || stored != test.stored {
-			t.Errorf("%+v: got %v, and %v is stored", test, err, stored)
+		if !errors.Is(err, test.want) {
+			t.Errorf("%+v: error = %v, want %v", test, err, test.want)
+		}
+		if stored := r.Must(backend.Read, "config", nil).Data[name]; stored != test.stored {
+			t.Errorf("%+v: %v is stored, want %v", test, stored, test.stored)
 		}
 	}
 }

@@ -23,6 +23,7 @@ const (
 func TestRulesOfRoles(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
 	client := issue(t, ca, web(t))
+
 	for name, test := range map[string]struct{ fits, fails any }{
 		"allowed_names":                {"*@web.test", "w2*"},
 		"allowed_common_names":         {[]any{"x", "w1.web.*"}, "w1"},
@@ -38,11 +39,13 @@ func TestRulesOfRoles(t *testing.T) {
 			if _, err := r.login("One", client); err != nil {
 				t.Errorf("%v: %v", test.fits, err)
 			}
+
 			r.Must(backend.Write, "certs/one", params{name: test.fails})
 			_, err := r.login("one", client)
 			if reason := backendtest.Refused(t, err, lease.Invalid, stranger); !strings.Contains(reason, name) {
 				t.Errorf("the log does not tell which rule refused: %s", reason)
 			}
+
 			r.Must(backend.Write, "certs/one", params{name: ""})
 			if _, err := r.login("one", client); err != nil {
 				t.Errorf("without the rule: %v", err)
@@ -54,6 +57,7 @@ func TestRulesOfRoles(t *testing.T) {
 func TestWhatATokenGets(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
 	client := issue(t, ca, web(t))
+
 	resp := r.Must(backend.Write, "certs/web",
 		params{"certificate": ca.pem(), "token_policies": "web", "allowed_metadata_extensions": "1.2.3.45"})
 	if resp == nil || !strings.Contains(resp.Warnings[0], "token_ttl") {
@@ -62,32 +66,50 @@ func TestWhatATokenGets(t *testing.T) {
 	if resp := r.Must(backend.Write, "certs/web", params{"token_ttl": "10m"}); resp != nil {
 		t.Errorf("got %v, want nothing", resp)
 	}
+
 	plan, err := r.login("web", client)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sum := plan.Meta["certificate_sha256"]
 	delete(plan.Meta, "certificate_sha256")
 	want := map[string]string{"cert_name": "web", "common_name": "w1.web.test", "serial_number": client.SerialNumber.String(),
 		"subject_key_id": "", "authority_key_id": plan.Meta["authority_key_id"], "1-2-3-45": "blue"}
-	if plan.Role != "web" || plan.DisplayName != "cert-web" || plan.TTL != 10*time.Minute || !reflect.DeepEqual(plan.Meta, want) ||
-		len(sum) != 64 || len(want["authority_key_id"]) != 59 {
-		t.Errorf("got %+v", plan)
+	if plan.Role != "web" {
+		t.Errorf("role = %q, want web", plan.Role)
+	}
+	if plan.DisplayName != "cert-web" {
+		t.Errorf("display name = %q, want cert-web", plan.DisplayName)
+	}
+	if plan.TTL != 10*time.Minute {
+		t.Errorf("TTL = %v, want 10m", plan.TTL)
+	}
+	if !reflect.DeepEqual(plan.Meta, want) {
+		t.Errorf("meta = %v, want %v", plan.Meta, want)
+	}
+	if len(sum) != 64 {
+		t.Errorf("certificate_sha256 = %q, want 64 characters", sum)
+	}
+	if len(want["authority_key_id"]) != 59 {
+		t.Errorf("authority_key_id = %q, want 59 characters", want["authority_key_id"])
 	}
 	if want := (backend.Alias{Name: "w1.web.test"}); plan.Alias != want {
 		t.Errorf("got the alias %+v, want %+v", plan.Alias, want)
 	}
+
 	r.Must(backend.Write, "config", params{"enable_identity_alias_metadata": true})
 	r.Must(backend.Write, "config", params{"disable_binding": false})
 	if plan, err = r.login("web", client); err != nil || !plan.Alias.HasMeta {
 		t.Errorf("with enable_identity_alias_metadata: got %+v, %v; want an alias with metadata", plan, err)
 	}
+
 	r.Must(backend.Write, "certs/web", params{"display_name": "front", "token_bound_cidrs": "10.0.0.0/8"})
 	_, err = r.login("web", client)
 	backendtest.Refused(t, err, lease.Denied, "permission denied")
 	r.From = "10.1.1.1"
 	if plan, err := r.login("", client); err != nil || plan.DisplayName != "cert-front" {
-		t.Errorf("got %+v, %v", plan, err)
+		t.Errorf("from the bound network: got %+v, %v; want the display name cert-front", plan, err)
 	}
 }
 
@@ -135,6 +157,7 @@ func TestChains(t *testing.T) {
 	client := issue(t, middle, web(t))
 	r.Must(backend.Write, "certs/root", params{"certificate": root.pem()})
 	r.Must(backend.Write, "certs/middle", params{"certificate": middle.pem()})
+
 	for _, test := range []struct {
 		role  string
 		chain []*issuer
@@ -144,6 +167,7 @@ func TestChains(t *testing.T) {
 			t.Errorf("%s with %d certificates: got %v, want success %v", test.role, len(test.chain), err, test.ok)
 		}
 	}
+
 	server, old := web(t), web(t)
 	server.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	old.NotBefore, old.NotAfter = now.Add(-2*time.Hour), now.Add(-time.Hour)
@@ -151,6 +175,7 @@ func TestChains(t *testing.T) {
 		_, err := r.login("middle", issue(t, middle, c))
 		backendtest.Refused(t, err, lease.Invalid, invalid)
 	}
+
 	_, err := r.login("middle")
 	backendtest.Refused(t, err, lease.Invalid, "no client certificate found")
 }
@@ -161,6 +186,7 @@ func TestRevocationLists(t *testing.T) {
 	client, other := issue(t, middle, web(t)), issue(t, root, web(t))
 	r.Must(backend.Write, "certs/root", params{"certificate": root.pem()})
 	r.Must(backend.Write, "certs/zpinned", params{"certificate": client.pem()})
+
 	both := func(want bool) {
 		t.Helper()
 		for _, role := range []string{"root", "zpinned", ""} {
@@ -169,15 +195,19 @@ func TestRevocationLists(t *testing.T) {
 			}
 		}
 	}
+
 	both(true)
+
 	r.Must(backend.Write, "crls/middle", params{"crl": middle.crl(t, client)})
 	both(false)
 	got := r.Must(backend.Read, "crls/middle", nil).Data["serials"]
 	if !reflect.DeepEqual(got, map[string]any{client.SerialNumber.String(): map[string]any{}}) {
 		t.Errorf("got %v", got)
 	}
+
 	r.Must(backend.Write, "crls/middle", params{"crl": middle.crl(t)})
 	both(true)
+
 	r.Must(backend.Write, "crls/root", params{"crl": root.crl(t, middle)})
 	if _, err := r.login("root", client, middle); err == nil {
 		t.Error("the certificate of a withdrawn authority counts")
@@ -185,6 +215,7 @@ func TestRevocationLists(t *testing.T) {
 	if _, err := r.login("root", other); err != nil {
 		t.Errorf("another certificate: %v", err)
 	}
+
 	r.Must(backend.Delete, "crls/root", nil)
 	both(true)
 
@@ -213,30 +244,37 @@ func TestRenewal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	token := &lease.Token{Role: plan.Role, Meta: plan.Meta, Policies: []string{"b", "default", "web"}}
 	renew := func(chain ...*issuer) (*backend.LoginLimits, error) {
 		return r.Method.RenewLogin(over(chain...), &backend.LoginRenewal{Mount: r.Mount, Token: token, Store: r.Store})
 	}
+
 	r.Must(backend.Write, "certs/web", params{"token_ttl": 90})
 	if limits, err := renew(client); err != nil || limits.TTL != 90*time.Second {
-		t.Errorf("got %v, %v", limits, err)
+		t.Errorf("got %v, %v; want the role's new TTL of 90s", limits, err)
 	}
+
 	_, err = renew()
 	backendtest.Refused(t, err, lease.Invalid, "no client certificate found")
 	_, err = renew(again)
 	backendtest.Refused(t, err, lease.Invalid, "client identity during renewal not matching client identity used during login")
+
 	r.Must(backend.Write, "config", params{"disable_binding": true})
 	if _, err = renew(); err != nil {
 		t.Errorf("with disable_binding: %v", err)
 	}
+
 	r.Must(backend.Write, "config", params{"disable_binding": "false"})
 	r.Must(backend.Write, "crls/ca", params{"crl": ca.crl(t, client)})
 	_, err = renew(client)
 	backendtest.Refused(t, err, lease.Invalid, stranger+": the role or a revocation list has changed")
+
 	r.Must(backend.Delete, "crls/ca", nil)
 	r.Must(backend.Write, "certs/web", params{"token_policies": "web"})
 	_, err = renew(client)
 	backendtest.Refused(t, err, lease.Invalid, "policies have changed, not renewing")
+
 	r.Must(backend.Delete, "certs/web", nil)
 	_, err = renew(client)
 	backendtest.Refused(t, err, lease.Invalid, "role web does not exist during renewal")
@@ -264,6 +302,7 @@ func TestRefusedRoles(t *testing.T) {
 	server := issue(t, nil, x509.Certificate{
 		Subject: pkix.Name{CommonName: "s"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
+
 	for want, p := range map[string]params{
 		"failed to parse certificate: there is none": {"certificate": "x"},
 		"failed to parse certificate: it contains a private": {"certificate": ca.pem() +
@@ -278,12 +317,19 @@ func TestRefusedRoles(t *testing.T) {
 		_, err := r.Handle(backend.Write, "certs/x", p)
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
+
 	// Terraform sends these fields even if OCSP is not configured.
 	r.Must(backend.Write, "certs/x", params{"certificate": ca.pem(), "token_ttl": 60, "ocsp_enabled": false, "ocsp_fail_open": false,
 		"ocsp_ca_certificates": "", "ocsp_servers_override": []any{}})
 	got := r.Must(backend.Read, "certs/x", nil).Data
-	if got["display_name"] != "x" || got["ocsp_enabled"] != false || got["certificate"] != ca.pem() {
-		t.Errorf("got %v", got)
+	if got["display_name"] != "x" {
+		t.Errorf("display_name = %v, want x", got["display_name"])
+	}
+	if got["ocsp_enabled"] != false {
+		t.Errorf("ocsp_enabled = %v, want false", got["ocsp_enabled"])
+	}
+	if got["certificate"] != ca.pem() {
+		t.Errorf("certificate = %q, want %q", got["certificate"], ca.pem())
 	}
 	if got := r.Must(backend.List, "certs", nil).Data["keys"]; !reflect.DeepEqual(got, []string{"x"}) {
 		t.Errorf("got %v", got)
