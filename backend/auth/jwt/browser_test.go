@@ -70,23 +70,40 @@ func TestPeopleLogIn(t *testing.T) {
 			p.provider.Change(change)
 			p.Must(backend.Write, "role/staff",
 				params{"bound_claims": params{"groups": "ops"}, "claim_mappings": "email=mail", "groups_claim": "groups"})
+
 			for _, redirect := range []string{ofCommand, "http://localhost:50123/oidc/callback", ofPage} {
 				address := p.begin(" Staff", redirect)
 				back := p.provider.Browse(t, address)
 				if got, _, _ := strings.Cut(back.String(), "?"); got != redirect {
 					t.Errorf("the browser comes back to %s, want %s", got, redirect)
 				}
+
 				in := callbackParams(back)
 				plan, err := p.end(in)
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				want := map[string]string{"role": "staff", "mail": "ann@example.com"}
-				if plan.DisplayName != "oidc-ann@example.com" || plan.Role != "staff" ||
-					plan.Alias != (backend.Alias{Name: "ann@example.com", HasMeta: true}) ||
-					!reflect.DeepEqual(plan.Meta, want) || !reflect.DeepEqual(plan.Policies, []string{"staff"}) || plan.TTL != 8*time.Hour {
-					t.Errorf("got %+v", plan)
+				if plan.DisplayName != "oidc-ann@example.com" {
+					t.Errorf("%s: display name = %q, want oidc-ann@example.com", redirect, plan.DisplayName)
 				}
+				if plan.Role != "staff" {
+					t.Errorf("%s: role = %q, want staff", redirect, plan.Role)
+				}
+				if plan.Alias != (backend.Alias{Name: "ann@example.com", HasMeta: true}) {
+					t.Errorf("%s: alias = %+v, want ann@example.com with metadata", redirect, plan.Alias)
+				}
+				if !reflect.DeepEqual(plan.Meta, want) {
+					t.Errorf("%s: meta = %v, want %v", redirect, plan.Meta, want)
+				}
+				if !reflect.DeepEqual(plan.Policies, []string{"staff"}) {
+					t.Errorf("%s: policies = %q, want staff", redirect, plan.Policies)
+				}
+				if plan.TTL != 8*time.Hour {
+					t.Errorf("%s: TTL = %v, want 8h", redirect, plan.TTL)
+				}
+
 				_, err = p.end(in)
 				backendtest.Refused(t, err, lease.Invalid, "this login was already completed")
 			}
@@ -98,6 +115,7 @@ func TestPeopleLogIn(t *testing.T) {
 func TestBeginning(t *testing.T) {
 	p := newPeople(t)
 	p.Must(backend.Write, "role/ci", params{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "x"})
+
 	for _, test := range []struct{ role, redirect, why string }{
 		{"none", ofPage, `role "none" could not be found`},
 		{"ci", ofPage, `of the type jwt`},
@@ -108,18 +126,29 @@ func TestBeginning(t *testing.T) {
 		{"staff", "http://localhost.example.com:8250/oidc/callback", `is not among allowed_redirect_uris`},
 	} {
 		resp := p.Must(backend.Write, "oidc/auth_url", params{"role": test.role, "redirect_uri": test.redirect})
-		if resp.Data["auth_url"] != "" || resp.Withheld == nil || !strings.Contains(resp.Withheld.Error(), test.why) ||
-			len(resp.Warnings) > 0 {
-			t.Errorf("%s to %s: got %+v, want nothing because %s", test.role, test.redirect, resp, test.why)
+		if resp.Data["auth_url"] != "" {
+			t.Errorf("%s to %s: auth_url = %v, want none", test.role, test.redirect, resp.Data["auth_url"])
 		}
+		if resp.Withheld == nil || !strings.Contains(resp.Withheld.Error(), test.why) {
+			t.Errorf("%s to %s: withheld reason = %v, want %q in it", test.role, test.redirect, resp.Withheld, test.why)
+		}
+		if len(resp.Warnings) > 0 {
+			t.Errorf("%s to %s: warnings = %q, want none", test.role, test.redirect, resp.Warnings)
+		}
+
 		data := p.Must(backend.Write, "explain", params{"role": test.role, "redirect_uri": test.redirect}).Data
-		if reason, _ := data["reason"].(string); data["accepted"] != false || !strings.Contains(reason, test.why) {
-			t.Errorf("%s to %s: explained as %v", test.role, test.redirect, data)
+		if data["accepted"] != false {
+			t.Errorf("%s to %s: explained as accepted = %v, want false", test.role, test.redirect, data["accepted"])
+		}
+		if reason, _ := data["reason"].(string); !strings.Contains(reason, test.why) {
+			t.Errorf("%s to %s: explained with the reason %q, want %q in it", test.role, test.redirect, reason, test.why)
 		}
 	}
+
 	if data := p.Must(backend.Write, "explain", params{"role": "staff", "redirect_uri": ofPage}).Data; data["accepted"] != true {
 		t.Errorf("a login that may begin is explained as %v", data)
 	}
+
 	for _, in := range []params{{"redirect_uri": ofPage}, {"role": "staff"}} {
 		_, err := p.Handle(backend.Write, "oidc/auth_url", in)
 		backendtest.Refused(t, err, lease.Invalid, "missing ")
@@ -131,6 +160,7 @@ func TestForeignEnds(t *testing.T) {
 	p := newPeople(t)
 	fresh := func() params { return callbackParams(p.provider.Browse(t, p.begin("staff", ofPage))) }
 	set := func(name, value string) func(params) { return func(in params) { in[name] = value } }
+
 	for name, test := range map[string]struct {
 		change func(params)
 		want   string
@@ -153,15 +183,18 @@ func TestForeignEnds(t *testing.T) {
 			t.Errorf("%s: the answer is %d bytes long", name, len(got))
 		}
 	}
+
 	in := fresh()
 	p.Mount.ID = "m2" // another mount with the same key
 	_, err := p.end(in)
 	backendtest.Refused(t, err, lease.Invalid, "expired or missing OAuth state")
+
 	p.Mount.ID = "m1"
 	p.Now = p.Now.Add(10*time.Minute - time.Second)
 	if _, err := p.end(in); err != nil {
 		t.Errorf("after almost ten minutes: %v", err)
 	}
+
 	in = fresh()
 	p.Now = p.Now.Add(10 * time.Minute)
 	_, err = p.end(in)
@@ -178,6 +211,7 @@ func TestBegunLoginsLeaveNothing(t *testing.T) {
 		}
 		return len(list)
 	}
+
 	before := keys()
 	for range 50 {
 		in := callbackParams(p.provider.Browse(t, p.begin("staff", ofPage)))
@@ -185,6 +219,7 @@ func TestBegunLoginsLeaveNothing(t *testing.T) {
 		_, err := p.end(in)
 		backendtest.Refused(t, err, lease.Invalid, "the identity provider rejected the authorization code")
 	}
+
 	if got := keys(); got != before {
 		t.Errorf("fifty logins that nobody finished left %d keys", got-before)
 	}
@@ -221,18 +256,26 @@ func TestRulesForPeople(t *testing.T) {
 			if test.world != nil {
 				p.provider.Change(test.world)
 			}
+
 			_, err := p.end(in)
 			if why := backendtest.Refused(t, err, lease.Invalid, response); !strings.Contains(why, test.why) {
 				t.Errorf("the log has %s, want %s", why, test.why)
 			}
 		})
 	}
+
 	p := newPeople(t)
 	in := callbackParams(p.provider.Browse(t, p.begin("staff", ofPage)))
 	data := p.Must(backend.Write, "explain", in).Data
 	c, _ := data["claims"].(map[string]any)
-	if data["accepted"] != true || c["email"] != "ann@example.com" || fmt.Sprint(c["groups"]) != "[staff ops]" {
-		t.Errorf("explained as %v", data)
+	if data["accepted"] != true {
+		t.Errorf("explained as %v, want it accepted", data)
+	}
+	if c["email"] != "ann@example.com" {
+		t.Errorf("explained with the email %v, want ann@example.com", c["email"])
+	}
+	if fmt.Sprint(c["groups"]) != "[staff ops]" {
+		t.Errorf("explained with the groups %v, want [staff ops]", c["groups"])
 	}
 }
 
@@ -259,8 +302,10 @@ func TestTypesOfRoles(t *testing.T) {
 		resp, err := method.Handle(t.Context(), req)
 		return resp.Data, err
 	}
+
 	const uris = "allowed_redirect_uris"
 	machine, person := params{"user_claim": "sub", "bound_audiences": "x"}, params{"user_claim": "sub", uris: ofPage}
+
 	for _, test := range []struct {
 		mount  string
 		writes []params
@@ -286,6 +331,7 @@ func TestTypesOfRoles(t *testing.T) {
 				break
 			}
 		}
+
 		if err != nil {
 			backendtest.Refused(t, err, lease.Invalid, test.want)
 		} else if role["role_type"] != test.want {
@@ -298,9 +344,16 @@ func TestTypesOfRoles(t *testing.T) {
 func TestClientSecret(t *testing.T) {
 	p := newPeople(t)
 	shown, err := json.Marshal(p.Must(backend.Read, "config", nil).Data)
-	if err != nil || strings.Contains(string(shown), "s3cret") || !strings.Contains(string(shown), `"oidc_client_id":"leasehold"`) {
-		t.Errorf("the config is shown as %s", shown)
+	if err != nil {
+		t.Errorf("encoding the config: %v", err)
 	}
+	if strings.Contains(string(shown), "s3cret") {
+		t.Errorf("the config shows the client secret: %s", shown)
+	}
+	if !strings.Contains(string(shown), `"oidc_client_id":"leasehold"`) {
+		t.Errorf("the config is shown as %s, want the oidc_client_id leasehold in it", shown)
+	}
+
 	for want, change := range map[string]params{
 		"both 'oidc_client_id' and 'oidc_client_secret' must be set": {"oidc_client_secret": ""},
 		"'oidc_discovery_url' must be set for OIDC":                  {"oidc_discovery_url": "", "jwks_url": p.issuer.URL + "/keys"},
@@ -314,9 +367,11 @@ func TestClientSecret(t *testing.T) {
 		_, err := p.Handle(backend.Write, "config", config)
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
+
 	p.provider.ClientSecret = "another"
 	_, err = p.end(callbackParams(p.provider.Browse(t, p.begin("staff", ofPage))))
 	backendtest.Refused(t, err, lease.Invalid, "the identity provider rejected this server's client credentials")
+
 	p.provider.Stop()
 	_, err = p.end(callbackParams(&url.URL{RawQuery: "state=" + url.QueryEscape(state(t, p.begin("staff", ofPage))) + "&code=x"}))
 	backendtest.Refused(t, err, lease.Unavailable, "the identity provider does not answer")

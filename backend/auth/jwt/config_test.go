@@ -21,6 +21,7 @@ func TestConfigs(t *testing.T) {
 	defer moved.Close()
 	gone := jwttest.New(t)
 	gone.Stop()
+
 	tests := map[string]struct {
 		config params
 		want   string
@@ -50,6 +51,7 @@ func TestConfigs(t *testing.T) {
 		"a role of no name":  {params{"jwks_url": r.issuer.URL + "/keys", "default_role": "a/b"}, "default_role: role_name:"},
 		"a metadata service": {params{"jwks_url": "https://user@issuer.example.com/keys"}, "jwks_url: contains a user name"},
 	}
+
 	for name, test := range tests {
 		_, err := r.Handle(backend.Write, "config", test.config)
 		if err == nil {
@@ -61,6 +63,7 @@ func TestConfigs(t *testing.T) {
 	if got := r.Must(backend.Read, "config", nil).Data["oidc_discovery_url"]; got != r.issuer.URL {
 		t.Errorf("after refused ones the config is %v", got)
 	}
+
 	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL + "/", "default_role": "CI"}) // with an extra slash
 	want := params{"oidc_discovery_url": r.issuer.URL + "/", "oidc_discovery_ca_pem": "", "jwks_url": "", "jwks_ca_pem": "",
 		"jwt_validation_pubkeys": []string{}, "bound_issuer": "", "jwt_supported_algs": []string{}, "default_role": "CI",
@@ -68,6 +71,7 @@ func TestConfigs(t *testing.T) {
 	if got := r.Must(backend.Read, "config", nil).Data; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
+
 	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s"})
 	r.enter("", r.issuer.Token(t, jwttest.Claims{"sub": "s"}))
 }
@@ -109,19 +113,26 @@ func TestRoles(t *testing.T) {
 			"token_max_ttl": 1},
 	}
 	bad[`multiple keys are mapped to metadata key "x"`]["claim_mappings"] = params{"a": "x", "b": "x"}
+
 	for want, role := range bad {
 		_, err := r.Handle(backend.Write, "role/bad", role)
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
+
 	resp := r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_claims": params{"n": json.Number("1.0"), "b": true},
 		"clock_skew_leeway": "-5m", "expiration_leeway": "2m"})
-	if resp == nil || len(resp.Warnings) != 1 ||
-		!strings.HasPrefix(resp.Warnings[0], "token_ttl is not set, so each login leaves a token that is valid for 768h") {
-		t.Errorf("got %+v, want a warning of tokens that stay", resp)
+	switch {
+	case resp == nil:
+		t.Error("got no response, want a warning of tokens that stay")
+	case len(resp.Warnings) != 1:
+		t.Errorf("warnings = %q, want one of tokens that stay", resp.Warnings)
+	case !strings.HasPrefix(resp.Warnings[0], "token_ttl is not set, so each login leaves a token that is valid for 768h"):
+		t.Errorf("warning = %q, want one of tokens that stay for 768h", resp.Warnings[0])
 	}
 	if resp := r.Must(backend.Write, "role/ci", params{"token_ttl": "10m"}); resp != nil { // the other fields stay unchanged
 		t.Errorf("got %+v, want no warning", resp)
 	}
+
 	neutral := params{"allowed_redirect_uris": []any{}, "oidc_scopes": nil, "verbose_oidc_logging": false, "max_age": json.Number("0")}
 	if resp := r.Must(backend.Write, "role/ci", neutral); resp != nil { // as hvac and Terraform send them
 		t.Errorf("got %+v, want no warning", resp)
@@ -130,6 +141,7 @@ func TestRoles(t *testing.T) {
 		!strings.Contains(resp.Warnings[0], "oidc_scopes") {
 		t.Errorf("got %+v, want a warning", resp)
 	}
+
 	data := r.Must(backend.Read, "role/ci", nil).Data
 	want := params{"role_type": "jwt", "user_claim": "sub", "clock_skew_leeway": int64(-300), "expiration_leeway": int64(120),
 		"not_before_leeway": int64(0), "bound_claims": params{"n": json.Number("1.0"), "b": true}, "bound_claims_type": "string",
@@ -139,10 +151,12 @@ func TestRoles(t *testing.T) {
 			t.Errorf("%s: got %#v, want %#v", name, data[name], value)
 		}
 	}
+
 	exp := time.Now().Add(-5 * time.Second).Unix() // the role does not allow any clock skew
 	_, err := r.login("ci", r.issuer.Token(t, jwttest.Claims{"sub": "s", "n": 1, "b": true, "exp": exp}))
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: invalid expiration time")
 	r.enter("ci", r.issuer.Token(t, jwttest.Claims{"sub": "s", "n": 1, "b": true}))
+
 	if got := r.Must(backend.List, "role", nil).Data["keys"]; !reflect.DeepEqual(got, []string{"ci"}) {
 		t.Errorf("got roles %v", got)
 	}
@@ -158,14 +172,29 @@ func TestExplain(t *testing.T) {
 	explain := func(c jwttest.Claims) params {
 		return r.Must(backend.Write, "explain", params{"role": "ci", "jwt": r.issuer.Token(t, c)}).Data
 	}
+
 	good := explain(github)
-	if good["accepted"] != true || good["reason"] != "" || good["display_name"] != "jwt-acme/app" ||
-		!reflect.DeepEqual(good["token_policies"], []string{"deploy"}) {
-		t.Errorf("got %v", good)
+	if good["accepted"] != true {
+		t.Errorf("a good token: accepted = %v, want true", good["accepted"])
 	}
+	if good["reason"] != "" {
+		t.Errorf("a good token: reason = %q, want none", good["reason"])
+	}
+	if good["display_name"] != "jwt-acme/app" {
+		t.Errorf("a good token: display_name = %v, want jwt-acme/app", good["display_name"])
+	}
+	if !reflect.DeepEqual(good["token_policies"], []string{"deploy"}) {
+		t.Errorf("a good token: token_policies = %v, want deploy", good["token_policies"])
+	}
+
 	bad := explain(with(github, "ref", "refs/heads/dev"))
 	want := `role "ci": claim "ref" does not match any associated bound claim values: it is "refs/heads/dev", and the role requires "refs/heads/main"`
-	if bad["accepted"] != false || bad["reason"] != want || bad["claims"].(params)["actor"] != "ann" {
-		t.Errorf("got %v", bad)
+	if bad["accepted"] != false {
+		t.Errorf("another branch: accepted = %v, want false", bad["accepted"])
+	}
+	if bad["reason"] != want {
+		t.Errorf("another branch: reason = %q, want %q", bad["reason"], want)
+	} else if bad["claims"].(params)["actor"] != "ann" {
+		t.Errorf("another branch: claims = %v, want the actor ann", bad["claims"])
 	}
 }

@@ -39,12 +39,19 @@ func TestGroupsGrantPolicies(t *testing.T) {
 		{[]string{"guests"}, "[base]", "[guests]"},
 	} {
 		plan := r.enter("staff", r.tokenIn(c.groups))
-		if fmt.Sprint(plan.Policies) != c.policies || fmt.Sprint(plan.Groups.Names) != c.stored {
-			t.Errorf("%v: got %v and the groups %v, want %s and %s", c.groups, plan.Policies, plan.Groups.Names, c.policies, c.stored)
+		if fmt.Sprint(plan.Policies) != c.policies {
+			t.Errorf("%v: policies = %v, want %s", c.groups, plan.Policies, c.policies)
 		}
+		if fmt.Sprint(plan.Groups.Names) != c.stored {
+			t.Errorf("%v: groups = %v, want %s", c.groups, plan.Groups.Names, c.stored)
+		}
+
 		explained := r.Must(backend.Write, "explain", params{"role": "staff", "jwt": r.tokenIn(c.groups)}).Data
-		if fmt.Sprint(explained["token_policies"]) != c.policies || fmt.Sprint(explained["groups"]) != c.stored {
-			t.Errorf("%v: explain says %v", c.groups, explained)
+		if fmt.Sprint(explained["token_policies"]) != c.policies {
+			t.Errorf("%v: explain gives the policies %v, want %s", c.groups, explained["token_policies"], c.policies)
+		}
+		if fmt.Sprint(explained["groups"]) != c.stored {
+			t.Errorf("%v: explain gives the groups %v, want %s", c.groups, explained["groups"], c.stored)
 		}
 	}
 }
@@ -62,8 +69,12 @@ func TestSomebodyInNoMappedGroupIsRefused(t *testing.T) {
 	}
 
 	r.Must(backend.Write, "role/staff", params{"group_policies": params{}, "groups_claim": ""})
-	if plan := r.enter("staff", r.tokenIn("choir")); plan.Groups != nil || !slices.Equal(plan.Policies, []string{"base"}) {
-		t.Errorf("without a map: got %v and %v", plan.Policies, plan.Groups)
+	plan := r.enter("staff", r.tokenIn("choir"))
+	if plan.Groups != nil {
+		t.Errorf("without a map: groups = %v, want none", plan.Groups)
+	}
+	if !slices.Equal(plan.Policies, []string{"base"}) {
+		t.Errorf("without a map: policies = %v, want base", plan.Policies)
 	}
 }
 
@@ -127,9 +138,13 @@ func TestExplainKnowsTheLimitOnPolicies(t *testing.T) {
 	if got := r.Must(backend.Write, "explain", params{"role": "staff", "jwt": r.tokenIn(groups)}).Data; got["accepted"] != true {
 		t.Errorf("at the limit: got the reason %v", got["reason"])
 	}
+
 	got := r.Must(backend.Write, "explain", params{"role": "staff", "jwt": r.tokenIn(append(groups, "extra"))}).Data
-	if got["accepted"] != false || got["reason"] != "the login would carry 1025 policies, at most 1024 are allowed" {
-		t.Errorf("above the limit: got %v and the reason %q", got["accepted"], got["reason"])
+	if got["accepted"] != false {
+		t.Errorf("above the limit: accepted = %v, want false", got["accepted"])
+	}
+	if got["reason"] != "the login would carry 1025 policies, at most 1024 are allowed" {
+		t.Errorf("above the limit: reason = %q, want that 1025 policies are more than 1024", got["reason"])
 	}
 }
 

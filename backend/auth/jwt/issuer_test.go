@@ -35,6 +35,7 @@ func newSource(t *testing.T) (*issuer, *source) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &source{}
 	i.fetch = func(ctx context.Context) (*keySet, error) {
 		s.asked++
@@ -87,6 +88,7 @@ func TestForgedTokensCostTheIssuerLittle(t *testing.T) {
 		if !i.takes(t, genuine) {
 			t.Fatal("a genuine token is refused")
 		}
+
 		var all sync.WaitGroup
 		end := time.Now().Add(time.Minute)
 		for range 20 {
@@ -98,13 +100,18 @@ func TestForgedTokensCostTheIssuerLittle(t *testing.T) {
 				}
 			})
 		}
+
 		for time.Now().Before(end) {
 			begin := time.Now()
-			if !i.takes(t, genuine) || time.Since(begin) > 0 {
-				t.Errorf("a genuine token took %v, or was refused", time.Since(begin))
+			if !i.takes(t, genuine) {
+				t.Error("a genuine token is refused among forged ones")
+			}
+			if time.Since(begin) > 0 {
+				t.Errorf("a genuine token took %v, want no wait", time.Since(begin))
 			}
 			time.Sleep(time.Second)
 		}
+
 		all.Wait()
 		if most := fetchBurst + int(time.Minute/fetchPause) + 2; s.asked > most {
 			t.Errorf("the issuer was asked %d times, want at most %d", s.asked, most)
@@ -119,19 +126,31 @@ func TestNewAndWithdrawnKeys(t *testing.T) {
 		i, s := newSource(t)
 		old, byOld := newKey(t, "a")
 		next, byNext := newKey(t, "b")
+
 		s.keys = keyring{old}
-		if !i.takes(t, byOld) || i.takes(t, byNext) {
-			t.Fatal("want the first key alone to count")
+		if !i.takes(t, byOld) {
+			t.Fatal("the first key does not count")
 		}
+		if i.takes(t, byNext) {
+			t.Fatal("the next key counts before it is published")
+		}
+
 		time.Sleep(time.Minute)
 		s.keys = keyring{old, next}
-		if !i.takes(t, byNext) || !i.takes(t, byOld) {
-			t.Fatal("want the new key to count too")
+		if !i.takes(t, byNext) {
+			t.Fatal("the new key does not count")
 		}
+		if !i.takes(t, byOld) {
+			t.Fatal("the first key does not count beside the new one")
+		}
+
 		s.keys = keyring{next}
 		time.Sleep(refreshAfter)
-		if i.takes(t, byOld) || !i.takes(t, byNext) {
-			t.Error("a key that was withdrawn counts still, or a good one does not")
+		if i.takes(t, byOld) {
+			t.Error("a key that was withdrawn counts still")
+		}
+		if !i.takes(t, byNext) {
+			t.Error("the new key does not count after the first was withdrawn")
 		}
 	})
 }
@@ -151,6 +170,7 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 				if !i.takes(t, token) {
 					t.Fatal("a genuine token is refused")
 				}
+
 				fail(s)
 				begin, waited := time.Now(), time.Duration(0)
 				for time.Since(begin) < maxKeyAge-time.Minute {
@@ -164,12 +184,14 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 				if waited > refreshTimeout {
 					t.Errorf("a login waited for %v", waited)
 				}
+
 				time.Sleep(2 * time.Minute)
 				_, err := i.verify(t.Context(), token)
 				var e *lease.Error
 				if !errors.As(err, &e) || e.Code != lease.Unavailable {
 					t.Errorf("after a day: got %v, want lease.Unavailable", err)
 				}
+
 				s.takes, s.err = 0, nil
 				time.Sleep(fetchTimeout)
 				if !i.takes(t, token) {

@@ -51,6 +51,7 @@ func TestPlatformsLogIn(t *testing.T) {
 	byClaims := params{"user_claim": "repository", "bound_audiences": "https://github.com/acme", "token_policies": "ci", "token_ttl": "10m",
 		"bound_claims":   params{"repository": "acme/app", "ref": "refs/heads/main"},
 		"claim_mappings": params{"run_id": "run", "absent": "none"}}
+
 	tests := map[string]struct {
 		role       params
 		claims     jwttest.Claims
@@ -72,24 +73,39 @@ func TestPlatformsLogIn(t *testing.T) {
 		"a role that only binds places": {params{"user_claim": "sub", "token_bound_cidrs": "192.0.2.0/24"}, with(kubernetes, "aud", nil),
 			"system:serviceaccount:shop:billing", ""},
 	}
+
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			r.Must(backend.Delete, "role/one", nil)
 			r.Must(backend.Write, "role/one", test.role)
 			plan := r.enter(" One", r.issuer.Token(t, test.claims)+"\n")
+
 			want := map[string]string{"role": "one"}
 			if key, value, ok := strings.Cut(test.meta, "="); ok {
 				want[key] = value
 			}
-			if plan.DisplayName != "jwt-"+test.user || !reflect.DeepEqual(plan.Meta, want) || plan.Role != "one" ||
-				plan.Alias != (backend.Alias{Name: test.user, HasMeta: true}) {
-				t.Errorf("got %q, %v, role %q; want %q, %v", plan.DisplayName, plan.Meta, plan.Role, "jwt-"+test.user, want)
+			if plan.DisplayName != "jwt-"+test.user {
+				t.Errorf("display name = %q, want %q", plan.DisplayName, "jwt-"+test.user)
+			}
+			if !reflect.DeepEqual(plan.Meta, want) {
+				t.Errorf("meta = %v, want %v", plan.Meta, want)
+			}
+			if plan.Role != "one" {
+				t.Errorf("role = %q, want one", plan.Role)
+			}
+			if plan.Alias != (backend.Alias{Name: test.user, HasMeta: true}) {
+				t.Errorf("alias = %+v, want %s with metadata", plan.Alias, test.user)
 			}
 		})
 	}
+
 	r.Must(backend.Write, "role/ci", byClaims)
-	if plan := r.enter("ci", r.issuer.Token(t, github)); plan.TTL != 10*time.Minute || !reflect.DeepEqual(plan.Policies, []string{"ci"}) {
-		t.Errorf("got %v for %v, want the role's policy and time", plan.Policies, plan.TTL)
+	plan := r.enter("ci", r.issuer.Token(t, github))
+	if plan.TTL != 10*time.Minute {
+		t.Errorf("TTL = %v, want the role's 10m", plan.TTL)
+	}
+	if !reflect.DeepEqual(plan.Policies, []string{"ci"}) {
+		t.Errorf("policies = %v, want the role's, ci", plan.Policies)
 	}
 }
 
@@ -99,6 +115,7 @@ func TestWrongTokensAreTold(t *testing.T) {
 	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s", "token_ttl": 60})
 	now := time.Now()
 	at := func(d time.Duration) int64 { return now.Add(d).Unix() }
+
 	tests := []struct {
 		name, want string // "": the token is accepted
 		claims     jwttest.Claims
@@ -118,6 +135,7 @@ func TestWrongTokensAreTold(t *testing.T) {
 			jwttest.Claims{"iat": at(-220 * time.Second), "exp": nil}},
 		{"a time that is none", "error validating token: invalid expiration", jwttest.Claims{"exp": 1e300}},
 	}
+
 	for _, test := range tests {
 		for _, role := range []string{"ci", "unknown"} { // the error is the same whether or not the role exists
 			_, err := r.login(role, r.issuer.Token(t, with(test.claims, "sub", "s")))
@@ -129,12 +147,14 @@ func TestWrongTokensAreTold(t *testing.T) {
 			}
 		}
 	}
+
 	for body, want := range map[string]string{`role`: "missing role", `jwt`: "missing token"} {
 		p := params{"role": "ci", "jwt": "x"}
 		delete(p, body)
 		_, err := r.Method.Login(t.Context(), r.Request(backend.Write, "login", p))
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
+
 	_, err := r.login("ci", "nonsense")
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: it is not a JSON Web Token")
 }
@@ -143,6 +163,7 @@ func TestWrongTokensAreTold(t *testing.T) {
 // cause, for the log.
 func TestTheRolesRulesAreNotTold(t *testing.T) {
 	r := newRig(t)
+
 	roles := map[string]struct {
 		role   params
 		reason string
@@ -164,6 +185,7 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		"type": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme",
 			"bound_claims": params{"run_id": json.Number("29")}}, `write it in bound_claims as the token does: "29"`},
 	}
+
 	responses := map[string]bool{}
 	for name, test := range roles {
 		if test.role != nil {
@@ -174,12 +196,14 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		if !strings.Contains(whole, test.reason) {
 			t.Errorf("%s: the log gets %q, want %q in it", name, whole, test.reason)
 		}
+
 		response := err.(*lease.Error).Message
 		responses[response] = true
 		if len(responses) > 1 {
 			t.Errorf("%s: the answer tells roles apart: %v", name, responses)
 		}
 	}
+
 	// A caller who fulfils the rules may learn that only the address is wrong.
 	r.Must(backend.Write, "role/place",
 		params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "token_bound_cidrs": "10.0.0.0/8"})
@@ -196,6 +220,7 @@ func TestForgedTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const unsigned = "error validating token: error verifying token signature: failed to verify id token signature"
 	forged := map[string]string{
 		"another key under the issuer's name": jwttest.Sign(t, jose.JSONWebKey{Key: other, KeyID: "key-1", Algorithm: "RS256"}, c),
@@ -207,6 +232,7 @@ func TestForgedTokens(t *testing.T) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
+
 	shared := jwttest.Sign(t, jose.JSONWebKey{Key: []byte(strings.Repeat("k", 32)), KeyID: "key-1", Algorithm: "HS256"}, c)
 	_, err = r.login("ci", shared)
 	backendtest.Refused(t, err, lease.Invalid,
@@ -221,6 +247,7 @@ func TestPublicKeys(t *testing.T) {
 	one, _ := rsa.GenerateKey(rand.Reader, 2048)
 	two, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	_, three, _ := ed25519.GenerateKey(rand.Reader)
+
 	encode := func(kind string, der []byte, err error) string {
 		if err != nil {
 			t.Fatal(err)
@@ -232,14 +259,17 @@ func TestPublicKeys(t *testing.T) {
 		return encode("PUBLIC KEY", der, err)
 	}
 	texts := []any{encode("RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(&one.PublicKey), nil), pkix(&two.PublicKey) + pkix(three.Public())}
+
 	r.Must(backend.Write, "config", params{"jwt_validation_pubkeys": texts})
 	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s"})
 	for algorithm, key := range map[string]any{"RS256": one, "PS384": one, "ES384": two, "EdDSA": three} {
 		r.enter("ci",
 			jwttest.Sign(t, jose.JSONWebKey{Key: key, KeyID: "any", Algorithm: algorithm}, r.issuer.Fill(jwttest.Claims{"sub": "s"})))
 	}
+
 	_, err := r.login("ci", r.issuer.Token(t, jwttest.Claims{"sub": "s"}))
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: error verifying token signature")
+
 	r.Must(backend.Write, "config", params{"jwt_validation_pubkeys": texts, "jwt_supported_algs": "es384"})
 	_, err = r.login("ci", jwttest.Sign(t, jose.JSONWebKey{Key: one, Algorithm: "RS256"}, r.issuer.Fill(jwttest.Claims{"sub": "s"})))
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: invalid algorithm (alg)")
@@ -249,11 +279,18 @@ func TestRenewalGoesByTheRoleOfNow(t *testing.T) {
 	r := newRig(t)
 	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s", "token_ttl": "10m"})
 	renewal := &backend.LoginRenewal{Mount: r.Mount, Store: r.Store, Token: &lease.Token{Role: "ci"}}
+
 	r.Must(backend.Write, "role/ci", params{"token_ttl": "20m", "token_max_ttl": "1h"})
 	limits, err := r.Method.RenewLogin(t.Context(), renewal)
-	if err != nil || limits.TTL != 20*time.Minute || limits.MaxTTL != time.Hour {
-		t.Errorf("got %+v, %v", limits, err)
+	switch {
+	case err != nil:
+		t.Errorf("renewal: %v", err)
+	case limits.TTL != 20*time.Minute:
+		t.Errorf("TTL = %v, want 20m", limits.TTL)
+	case limits.MaxTTL != time.Hour:
+		t.Errorf("max TTL = %v, want 1h", limits.MaxTTL)
 	}
+
 	r.Must(backend.Delete, "role/ci", nil)
 	_, err = r.Method.RenewLogin(t.Context(), renewal)
 	backendtest.Refused(t, err, lease.Invalid, "role ci does not exist during renewal")

@@ -48,8 +48,13 @@ func TestAFetchFromAHangingIssuerEnds(t *testing.T) {
 		dialer := dialtest.InMemory()
 		begin := time.Now()
 		err := configure(t, dialer, params{"jwks_url": "http://" + dialer.Listen(t).Addr().String() + "/keys"})
-		if took := time.Since(begin); !strings.Contains(fmt.Sprint(err), "did not respond in time") || took != 10*time.Second {
-			t.Errorf("got %v after %v, want a timeout after 10s", err, took)
+		took := time.Since(begin)
+
+		if !strings.Contains(fmt.Sprint(err), "did not respond in time") {
+			t.Errorf("got %v, want a timeout", err)
+		}
+		if took != 10*time.Second {
+			t.Errorf("the fetch took %v, want 10s", took)
 		}
 	})
 }

@@ -153,8 +153,11 @@ func (c *cluster) call(op backend.Operation, path string, p params, want lease.C
 	req := c.Request(c.mount, op, path)
 	req.Params = p
 	_, err := c.Tokens.Login(c.t.Context(), req)
-	if (err == nil) != (want == accepted) || (err != nil && lease.CodeOf(err) != want) {
-		c.t.Fatalf("got %v, want %v", err, want)
+	if (err == nil) != (want == accepted) {
+		c.t.Fatalf("%s: got the error %v; want it accepted: %v", path, err, want == accepted)
+	}
+	if err != nil && lease.CodeOf(err) != want {
+		c.t.Fatalf("%s: code of %q = %v, want %v", path, err, lease.CodeOf(err), want)
 	}
 }
 
@@ -177,17 +180,21 @@ func TestKeysLastADayAfterTheLastFetchAcrossFailovers(t *testing.T) {
 	inCluster(t, 0, func(c *cluster) {
 		c.pass(30 * time.Minute)
 		c.login(c.a, accepted) // the last successful fetch
+
 		c.stopIssuer()
 		c.pass(time.Hour)
 		c.login(c.a, accepted)
+
 		for range 22 {
 			c.failOver()
 			c.pass(time.Hour)
 			c.login(c.a, accepted)
 		}
+
 		c.pass(59 * time.Minute)
 		c.failOver()
 		c.login(c.a, accepted)
+
 		c.pass(time.Minute)
 		c.login(c.a, unavailable)
 		c.failOver()
@@ -224,15 +231,18 @@ func TestAWithdrawnKeyDoesNotComeBack(t *testing.T) {
 			c.login(c.b, accepted)
 			c.failOver()
 		},
+
 		"a failover after explain": func(c *cluster) {
 			c.write("explain", c.token(c.b))
 			c.failOver()
 		},
+
 		"the former leader leads again": func(c *cluster) {
 			former := c.failOver()
 			c.login(c.b, accepted)
 			c.Core = former
 		},
+
 		"a follower has fetched, and then leads for a while": func(c *cluster) {
 			c.failOver()
 			c.Proposer.FailOn(&command.SwapEntry{}, lessortest.Refuse)
@@ -243,6 +253,7 @@ func TestAWithdrawnKeyDoesNotComeBack(t *testing.T) {
 			c.login(c.b, accepted)
 			c.failOver()
 		},
+
 		"the write of a deposed leader arrives late": func(c *cluster) {
 			c.publish(c.a, c.b)
 			var late fsm.Command
@@ -250,13 +261,16 @@ func TestAWithdrawnKeyDoesNotComeBack(t *testing.T) {
 				late = cmd
 				return lessortest.LoseBefore
 			})
+
 			c.write("explain", c.token(c.b))
 			c.Proposer.Fault(nil)
+
 			c.publish(c.b)
 			c.pass(time.Minute)
 			former := c.failOver()
 			c.login(c.b, accepted)
 			c.stopIssuer()
+
 			_, _ = c.Proposer.Propose(c.t.Context(), late)
 			c.Core = former
 			c.login(c.b, accepted) // an occasion to save again
@@ -268,6 +282,7 @@ func TestAWithdrawnKeyDoesNotComeBack(t *testing.T) {
 				c.pass(time.Minute)
 				c.publish(c.b)
 				history(c)
+
 				c.stopIssuer()
 				c.login(c.b, accepted)
 				c.pass(time.Second)
@@ -303,6 +318,7 @@ func TestWhatEndsSavedKeys(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 0, func(c *cluster) {
 				event(c)
+
 				c.stopIssuer()
 				c.pass(time.Second)
 				c.login(c.a, unavailable)
@@ -316,6 +332,7 @@ func TestWhatEndsSavedKeys(t *testing.T) {
 func TestSavedKeysOutlastAChangeOfTheSealKey(t *testing.T) {
 	inCluster(t, 0, func(c *cluster) {
 		c.stopIssuer()
+
 		next, err := seal.NewStaticKey(rand.Reader)
 		if err != nil {
 			c.t.Fatal(err)
@@ -328,11 +345,13 @@ func TestSavedKeysOutlastAChangeOfTheSealKey(t *testing.T) {
 		if err := c.SealKeyChange.Use(c.t.Context(), next.ID(), members); err != nil {
 			c.t.Fatal(err)
 		}
+
 		ctx, stop := context.WithTimeout(c.t.Context(), time.Minute)
 		defer stop()
 		if err := c.Resealer.Run(ctx); err != nil {
 			c.t.Fatal(err)
 		}
+
 		c.SealKey = next
 		c.failOver()
 		c.login(c.a, accepted)
@@ -350,6 +369,7 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 				c.publish(c.a, other)
 				c.configure(nil)
 				before := len(c.saves())
+
 				for n := range 120 {
 					c.pass(time.Minute)
 					c.publish(c.a, other)
@@ -363,8 +383,12 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 						c.login(c.b, refused)
 					}
 				}
-				if saves := len(c.saves()) - before; saves < 2 || saves > test.most || c.fetches < 60 {
+
+				if saves := len(c.saves()) - before; saves < 2 || saves > test.most {
 					c.t.Errorf("%d fetches in two hours took %d log entries, want 2 to %d", c.fetches, saves, test.most)
+				}
+				if c.fetches < 60 {
+					c.t.Errorf("got %d fetches in two hours, want at least 60", c.fetches)
 				}
 			})
 		})
