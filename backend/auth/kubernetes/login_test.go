@@ -47,8 +47,13 @@ func (r *rig) login(role, token string) (*backend.LoginPlan, error) {
 func refused(t testing.TB, err error, code lease.Code, text string) {
 	t.Helper()
 	var e *lease.Error
-	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Error(), text) {
+	switch {
+	case !errors.As(err, &e):
 		t.Errorf("got %v, want %v with %q", err, code, text)
+	case e.Code != code:
+		t.Errorf("code of %q = %v, want %v with %q", err, e.Code, code, text)
+	case !strings.Contains(e.Error(), text):
+		t.Errorf("got %q, want %q in it", err, text)
 	}
 	if err != nil && code == lease.Denied && e != nil && e.Err != nil && e.Message != "permission denied" {
 		t.Errorf("the caller is told %q", e.Message)
@@ -61,12 +66,22 @@ func TestPodsLogIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	meta := map[string]string{"role": "shop", "service_account_name": "web-1", "service_account_namespace": "shop",
 		"service_account_uid": "uid-web-1", "service_account_secret_name": ""}
-	if plan.DisplayName != "kubernetes-shop-web-1" || !reflect.DeepEqual(plan.Meta, meta) ||
-		!reflect.DeepEqual(plan.Policies, []string{"shop"}) || plan.TTL != time.Hour {
-		t.Errorf("got %+v", plan)
+	if plan.DisplayName != "kubernetes-shop-web-1" {
+		t.Errorf("display name = %q, want kubernetes-shop-web-1", plan.DisplayName)
 	}
+	if !reflect.DeepEqual(plan.Meta, meta) {
+		t.Errorf("meta = %v, want %v", plan.Meta, meta)
+	}
+	if !reflect.DeepEqual(plan.Policies, []string{"shop"}) {
+		t.Errorf("policies = %q, want shop", plan.Policies)
+	}
+	if plan.TTL != time.Hour {
+		t.Errorf("TTL = %v, want 1h", plan.TTL)
+	}
+
 	for source, name := range map[string]string{"serviceaccount_uid": "uid-web-1", "serviceaccount_name": "shop/web-1"} {
 		r.Must(backend.Write, "role/shop", map[string]any{"alias_name_source": source})
 		plan, err = r.login("shop", r.server.Pod("shop", "web-1", "leasehold"))
@@ -81,6 +96,7 @@ func TestWhoIsRefused(t *testing.T) {
 	good := r.server.Pod("shop", "billing", "leasehold")
 	gone := r.server.Pod("shop", "billing", "leasehold", "other")
 	r.server.Remove(gone)
+
 	before := r.server.Asked
 	for want, token := range map[string]string{
 		"service account name not authorized": r.server.Pod("shop", "cron", "leasehold"),
@@ -96,17 +112,21 @@ func TestWhoIsRefused(t *testing.T) {
 	if r.server.Asked != before {
 		t.Errorf("the API server was asked %d times about what can be seen without it", r.server.Asked-before)
 	}
+
 	_, err = r.login("shop", gone)
 	refused(t, err, lease.Denied, "service account token has been invalidated")
+
 	_, err = r.login("", good)
 	refused(t, err, lease.Invalid, "missing role")
 	_, err = r.login("shop", "")
 	refused(t, err, lease.Invalid, "missing jwt")
+
 	for _, status := range []int{429, 500, 503} {
 		r.server.Down = status
 		_, err = r.login("shop", good)
 		refused(t, err, lease.Unavailable, "request timed out")
 	}
+
 	r.server.Close()
 	_, err = r.login("shop", good)
 	refused(t, err, lease.Unavailable, "cannot review the token at the moment: try again")
@@ -117,21 +137,29 @@ func TestWhoIsRefused(t *testing.T) {
 func TestWhoAsks(t *testing.T) {
 	r := newRig(t)
 	token := r.server.Pod("shop", "billing", "leasehold")
+
 	config := params{"kubernetes_host": r.server.URL, "kubernetes_ca_cert": r.server.CA(), "token_reviewer_jwt": "ended"}
 	r.Must(backend.Write, "config", config)
 	_, err := r.login("shop", token)
 	refused(t, err, lease.Denied, "the API server refuses the review by token_reviewer_jwt: 401 Unauthorized")
-	if data := r.Must(backend.Read, "config", nil).Data; data["token_reviewer_jwt_set"] != true || data["token_reviewer_jwt"] != nil {
-		t.Errorf("the config is shown as %v", data)
+	data := r.Must(backend.Read, "config", nil).Data
+	if data["token_reviewer_jwt_set"] != true {
+		t.Errorf("token_reviewer_jwt_set = %v, want true", data["token_reviewer_jwt_set"])
 	}
+	if data["token_reviewer_jwt"] != nil {
+		t.Errorf("the config shows the token_reviewer_jwt %v", data["token_reviewer_jwt"])
+	}
+
 	delete(config, "token_reviewer_jwt")
 	r.Must(backend.Write, "config", config)
 	_, err = r.login("shop", token)
 	refused(t, err, lease.Denied, "the API server refuses the review by the caller's own token: 403")
+
 	r.server.Reviewers = append(r.server.Reviewers, token)
 	if _, err = r.login("shop", token); err != nil {
 		t.Errorf("by the caller's own token: %v", err)
 	}
+
 	r.server.Reviewers = []string{"own"}
 	for name, text := range map[string]string{"token": "own\n", "ca.crt": r.server.CA()} {
 		if err := os.WriteFile(filepath.Join(r.pod, name), []byte(text), 0o600); err != nil {
@@ -142,6 +170,7 @@ func TestWhoAsks(t *testing.T) {
 	if _, err = r.login("shop", token); err != nil {
 		t.Errorf("by the token of this server's pod: %v", err)
 	}
+
 	r.Must(backend.Write, "config", params{"kubernetes_host": r.server.URL, "disable_local_ca_jwt": true})
 	_, err = r.login("shop", token)
 	refused(t, err, lease.Unavailable, "certificate")
@@ -160,6 +189,7 @@ func TestRolesAndConfigsThatAreRefused(t *testing.T) {
 		_, err := r.Handle(backend.Write, "role/bad", p)
 		refused(t, err, lease.Invalid, want)
 	}
+
 	for want, p := range map[string]params{
 		"no host provided":               {},
 		"kubernetes_host: plain http to": {"kubernetes_host": "http://10.0.0.1:8080"},
