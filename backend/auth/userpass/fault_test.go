@@ -62,13 +62,17 @@ func TestAFailingStoreLetsNobodyIn(t *testing.T) {
 		w.write("users/alice", `{"password": "p"}`)
 		w.want("counting", "alice", "q", invalid, 1) // so that the right password has failures to clear
 		test.store.Store = w.store
+
 		for _, password := range test.bodies {
 			req := w.request(backend.Write, "login/alice", `{"password": "`+password+`"}`)
 			req.Store = &test.store
 			plan, err := w.b.Login(context.Background(), req)
+			if plan != nil {
+				t.Errorf("%s, password %s: got the login %v, want none", test.what, password, plan)
+			}
 			var e *lease.Error
-			if plan != nil || (!errors.Is(err, errStore) && (!errors.As(err, &e) || e.Code != lease.Unavailable)) {
-				t.Errorf("%s, password %s: got %v, %v", test.what, password, plan, err)
+			if !errors.Is(err, errStore) && (!errors.As(err, &e) || e.Code != lease.Unavailable) {
+				t.Errorf("%s, password %s: got %v, want the store's error or that for contention", test.what, password, err)
 			}
 		}
 	}
@@ -95,6 +99,7 @@ func TestAFailingStoreFailsOperators(t *testing.T) {
 		w.write("users/alice", `{"password": "p"}`)
 		w.want("counting", "alice", "q", invalid, 1)
 		before := w.read("alice")
+
 		test.store.Store = w.store
 		req := w.request(backend.Write, test.path, test.body)
 		req.Store = &test.store
@@ -103,6 +108,7 @@ func TestAFailingStoreFailsOperators(t *testing.T) {
 		if !errors.Is(err, errStore) && (!errors.As(err, &e) || e.Code != lease.Unavailable) {
 			t.Errorf("%+v %s: got %v", test.store, test.path, err)
 		}
+
 		if got := w.read("alice"); !reflect.DeepEqual(got, before) {
 			t.Errorf("%+v %s: changed to %v", test.store, test.path, got)
 		}
@@ -118,16 +124,18 @@ func TestWhatCannotBeDecodedIsNamed(t *testing.T) {
 		w := newWorld(t)
 		w.write("users/alice", `{"password": "p"}`)
 		w.want("counting", "alice", "q", invalid, 1)
+
 		if key == "slot" {
 			keys, err := w.store.List(userpass.SlotKeys)
 			if err != nil || len(keys) != 1 {
-				t.Fatalf("slots %q, %v", keys, err)
+				t.Fatalf("slots: got %q, %v; want one", keys, err)
 			}
 			key = userpass.SlotKeys + keys[0]
 		}
 		if err := w.store.Put(context.Background(), key, []byte("{")); err != nil {
 			t.Fatal(err)
 		}
+
 		_, err := w.login("alice", "p")
 		wantError(t, key, err, lease.Internal, want)
 		if syntax := new(json.SyntaxError); !errors.As(err, &syntax) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -146,7 +154,7 @@ func TestTheHighestCostMendsItself(t *testing.T) {
 		w.want(broken, "alice", "p", in, 1)
 		w.write("users/bob", fmt.Sprintf(`{"password_hash": %q}`, userpass.Dummy(5)))
 		if got, _, err := w.store.Get("cost"); string(got) != "5" || err != nil {
-			t.Errorf("after %s and a hash of cost 5: got %s, %v", broken, got, err)
+			t.Errorf("after %s and a hash of cost 5: got %s, %v; want 5", broken, got, err)
 		}
 	}
 }
@@ -159,6 +167,7 @@ func TestTheKeyOfTheHashIsMadeOnce(t *testing.T) {
 	if _, err := w.b.Login(context.Background(), req); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("without chance: got %v", err)
 	}
+
 	outcomes := make(chan string, 20)
 	for range cap(outcomes) {
 		req := w.request(backend.Write, "login/alice", `{"password": "p"}`)
@@ -167,11 +176,15 @@ func TestTheKeyOfTheHashIsMadeOnce(t *testing.T) {
 			outcomes <- outcome(err)
 		}()
 	}
+
 	counts := map[string]int{}
 	for range cap(outcomes) {
 		counts[<-outcomes]++
 	}
-	if counts[invalid] != 5 || counts[denied] != 15 {
-		t.Errorf("got %v, want 5 counted by one key and 15 denied", counts)
+	if counts[invalid] != 5 {
+		t.Errorf("outcomes = %v, want 5 counted by one key", counts)
+	}
+	if counts[denied] != 15 {
+		t.Errorf("outcomes = %v, want 15 denied", counts)
 	}
 }

@@ -108,8 +108,11 @@ func TestALoginDoesNotWaitForTheQueueOfAnotherTenant(t *testing.T) {
 			next <- struct{}{}
 			synctest.Wait()
 		}
-		if err := <-quiet; err != nil || len(loud) > 2 {
-			t.Errorf("got %v after %d logins of another tenant, want success after 2 at most", err, len(loud))
+		if err := <-quiet; err != nil {
+			t.Errorf("the quiet tenant's login: %v", err)
+		}
+		if len(loud) > 2 {
+			t.Errorf("it came after %d logins of another tenant, want 2 at most", len(loud))
 		}
 
 		close(next)

@@ -126,7 +126,12 @@ func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
 func wantError(t *testing.T, what string, err error, code lease.Code, message string) {
 	t.Helper()
 	var e *lease.Error
-	if !errors.As(err, &e) || e.Code != code || !strings.HasPrefix(e.Message, message) {
+	switch {
+	case !errors.As(err, &e):
 		t.Errorf("%s: got %v, want code %q and a text beginning %q", what, err, code, message)
+	case e.Code != code:
+		t.Errorf("%s: code of %q = %q, want %q", what, err, e.Code, code)
+	case !strings.HasPrefix(e.Message, message):
+		t.Errorf("%s: message = %q, want it to begin with %q", what, e.Message, message)
 	}
 }

@@ -20,9 +20,11 @@ func TestFiveFailuresLockForFifteenMinutes(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p"}`)
 	w.write("users/bob", `{"password": "p"}`)
+
 	w.want("before", "alice", "q", invalid, 4)
 	w.pass(15*minute - 1)
 	w.want("the fifth, in time", "alice", "q", invalid, 1)
+
 	rounds, _ := userpass.CountWork(w.b)
 	w.want("locked", "alice", "q", denied, 3)
 	w.want("locked, with the right password", "alice", "p", denied, 1)
@@ -30,9 +32,11 @@ func TestFiveFailuresLockForFifteenMinutes(t *testing.T) {
 	if n := rounds.Load(); n != 0 {
 		t.Errorf("%d rounds were computed for a locked name, want none", n)
 	}
+
 	w.want("another", "bob", "p", in, 1)
 	w.pass(15*minute - 1)
 	w.want("to the end", "alice", "p", denied, 1)
+
 	w.pass(1)
 	w.want("afterwards the count begins anew", "alice", "q", invalid, 4)
 	w.want("and the right password", "alice", "p", in, 1)
@@ -48,10 +52,12 @@ func TestWhatClearsTheCount(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.write("users/alice", `{"password": "p"}`)
+
 		for range 3 {
 			w.want(what, "alice", "q", invalid, 4)
 			clear(w)
 		}
+
 		w.want(what, "alice", "q", invalid, 5)
 		w.want(what, "alice", "p", denied, 1)
 		if what != "a login" {
@@ -113,6 +119,7 @@ func TestCheckMount(t *testing.T) {
 			t.Errorf("%v: %v", good, err)
 		}
 	}
+
 	for _, bad := range []struct{ name, value, want string }{
 		{"lockout_threshold", "0",
 			`option lockout_threshold: "0" is invalid: give a number of failures from 1 to 1000, or set lockout_disable`},
@@ -138,6 +145,7 @@ func TestNobodyLearnsWhoExists(t *testing.T) {
 		existing.write("users/alice", `{"password": "p"}`)
 		existing.write("users/other1", `{"password": "p"}`)
 		absent.write("users/other2", `{"password": "p"}`)
+
 		seen := map[string]int{}
 		for range 20 {
 			name := []string{"alice", "Alice", "other1", "other2", "other3"}[random.IntN(5)]
@@ -152,8 +160,15 @@ func TestNobodyLearnsWhoExists(t *testing.T) {
 			existing.pass(pause)
 			absent.pass(pause)
 		}
-		if len(seen) != 2 || seen[invalid] < 10 || seen[denied] < 10 {
-			t.Errorf("seed %d: the answers were %v, want many of two kinds", seed, seen)
+
+		if len(seen) != 2 {
+			t.Errorf("seed %d: the answers were %v, want two kinds", seed, seen)
+		}
+		if seen[invalid] < 10 {
+			t.Errorf("seed %d: %d answers were %q, want at least 10", seed, seen[invalid], invalid)
+		}
+		if seen[denied] < 10 {
+			t.Errorf("seed %d: %d answers were %q, want at least 10", seed, seen[denied], denied)
 		}
 	}
 }
@@ -166,6 +181,7 @@ func TestRacingFailuresLockExactly(t *testing.T) {
 		w.b = userpass.NewCheap(4, 100) // all compare concurrently
 		w.write("users/alice", `{"password": "p"}`)
 		req := w.request(backend.Write, "login/"+name, `{"password": "q"}`)
+
 		start, outcomes := make(chan struct{}), make(chan string, 100)
 		var wg sync.WaitGroup
 		for range cap(outcomes) {
@@ -178,13 +194,18 @@ func TestRacingFailuresLockExactly(t *testing.T) {
 		close(start)
 		wg.Wait()
 		close(outcomes)
+
 		counts := map[string]int{}
 		for what := range outcomes {
 			counts[what]++
 		}
-		if counts[invalid] != 5 || counts[denied] != 95 {
-			t.Errorf("%s: got %v, want 5 and 95", name, counts)
+		if counts[invalid] != 5 {
+			t.Errorf("%s: outcomes = %v, want 5 counted as failures", name, counts)
 		}
+		if counts[denied] != 95 {
+			t.Errorf("%s: outcomes = %v, want 95 denied", name, counts)
+		}
+
 		w.want("afterwards", name, "p", denied, 1)
 	}
 }
@@ -205,6 +226,7 @@ func TestLoginsAtOnceDoNotLock(t *testing.T) {
 	w.write("users/alice", `{"password": "p"}`)
 	right := w.request(backend.Write, "login/alice", `{"password": "p"}`)
 	wrong := w.request(backend.Write, "login/alice", `{"password": "q"}`)
+
 	var wg sync.WaitGroup
 	for i := range 40 {
 		req, want := right, in
@@ -218,6 +240,7 @@ func TestLoginsAtOnceDoNotLock(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	w.want("clearing", "alice", "p", in, 1)
 	w.want("as many as before", "alice", "q", invalid, 5)
 }
@@ -230,22 +253,35 @@ func TestTheStateIsBounded(t *testing.T) {
 	for i := range names {
 		w.want("guessing", fmt.Sprint("guess", i), "q", invalid, 1)
 	}
+
 	keys, err := w.store.List(userpass.SlotKeys)
-	if err != nil || len(keys) > userpass.Slots || len(keys) < userpass.Slots/3 {
-		t.Errorf("%d slots, %v; want many, and at most %d", len(keys), err, userpass.Slots)
+	if err != nil {
+		t.Errorf("listing the slots: %v", err)
 	}
+	if len(keys) > userpass.Slots || len(keys) < userpass.Slots/3 {
+		t.Errorf("got %d slots, want %d to %d", len(keys), userpass.Slots/3, userpass.Slots)
+	}
+
 	for _, key := range keys {
-		if n, err := fmt.Sscanf(key, "%04d", new(int)); n != 1 || err != nil || len(key) != 4 {
+		if n, err := fmt.Sscanf(key, "%04d", new(int)); n != 1 || err != nil {
+			t.Errorf("slot %q: read %d numbers, %v; want one", key, n, err)
+		}
+		if len(key) != 4 {
 			t.Errorf("slot %q: want four digits", key)
 		}
+
 		value, _, err := w.store.Get(userpass.SlotKeys + key)
-		if err != nil || strings.Contains(string(value), "guess") {
-			t.Errorf("slot %s tells a name: %s, %v", key, value, err)
+		if err != nil {
+			t.Errorf("slot %s: %v", key, err)
+		}
+		if strings.Contains(string(value), "guess") {
+			t.Errorf("slot %s tells a name: %s", key, value)
 		}
 		if ttl := w.store.TTL(userpass.SlotKeys + key); ttl != 15*minute {
 			t.Errorf("slot %s lives for %v, want 15m", key, ttl)
 		}
 	}
+
 	w.write("users/alice", `{"password": "p"}`)
 	if all, err := w.store.List(""); err != nil || len(all) != len(keys)+2 {
 		t.Errorf("%d keys, %v; want the slots, a user and the key of the hash", len(all), err)
@@ -264,13 +300,16 @@ func TestASlotGoesWhenItSaysNothing(t *testing.T) {
 		}
 		return keys
 	}
+
 	for i, want := range []time.Duration{minute, time.Hour} {
 		w.want("failing", "alice", "q", invalid, 1)
-		if keys := slots(); len(keys) != 1 || w.store.TTL(userpass.SlotKeys+keys[0]) != want {
-			t.Errorf("after %d failures: slots %v, the first lives for %v; want %v",
-				i+1, keys, w.store.TTL(userpass.SlotKeys+keys[0]), want)
+		if keys := slots(); len(keys) != 1 {
+			t.Errorf("after %d failures: slots %v, want one", i+1, keys)
+		} else if w.store.TTL(userpass.SlotKeys+keys[0]) != want {
+			t.Errorf("after %d failures: the slot lives for %v, want %v", i+1, w.store.TTL(userpass.SlotKeys+keys[0]), want)
 		}
 	}
+
 	w.write("users/alice/unlock", "")
 	if keys := slots(); len(keys) != 0 {
 		t.Errorf("after the unlock: slots %v, want none", keys)
@@ -283,8 +322,9 @@ func TestTwoNamesInOneSlot(t *testing.T) {
 	w.want("making the key", "nobody", "q", invalid, 1)
 	key, _, err := w.store.Get("lockout/key")
 	if err != nil || len(key) != 32 {
-		t.Fatalf("key of %d bytes, %v", len(key), err)
+		t.Fatalf("got a key of %d bytes, %v; want 32", len(key), err)
 	}
+
 	found := map[string]string{}
 	var first, second, slot string
 	for i := 0; second == ""; i++ {
@@ -295,6 +335,7 @@ func TestTwoNamesInOneSlot(t *testing.T) {
 		}
 		found[slot] = name
 	}
+
 	w.write("users/"+second, `{"password": "p"}`)
 	w.want("the first", first, "q", invalid, 5)
 	w.pass(10 * minute)
@@ -303,10 +344,11 @@ func TestTwoNamesInOneSlot(t *testing.T) {
 	if ttl := w.store.TTL(slot); ttl != 15*minute {
 		t.Errorf("the slot lives for %v, want what the second needs", ttl)
 	}
+
 	w.pass(5 * minute)
 	w.write("users/"+second+"/unlock", "")
 	if value, existing, err := w.store.Get(slot); existing || err != nil {
-		t.Errorf("the slot says nothing any more and is kept: %s, %v", value, err)
+		t.Errorf("a slot that says nothing any more: got %s, kept %v, %v; want it gone", value, existing, err)
 	}
 }
 
@@ -318,7 +360,7 @@ func TestSlotsCannotBeForeseen(t *testing.T) {
 		w.want("failing", "alice", "q", invalid, 1)
 		keys, err := w.store.List(userpass.SlotKeys)
 		if err != nil || len(keys) != 1 {
-			t.Fatalf("slots %q, %v", keys, err)
+			t.Fatalf("slots: got %q, %v; want one", keys, err)
 		}
 		value, _, err := w.store.Get(userpass.SlotKeys + keys[0])
 		if err != nil {

@@ -21,6 +21,7 @@ func TestLoginEarnsTheTokenOfTheUser(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p", "token_policies": "dev", "token_ttl": "1h", "token_max_ttl": "2h", "token_period": "3h",
 		"token_explicit_max_ttl": "4h", "token_num_uses": 5, "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}`)
+
 	got, err := w.b.Login(context.Background(), w.request(backend.Write, "login/alice", `{"password": "p", "username": "bob", "x": 1}`))
 	want := &backend.LoginPlan{
 		Role: "alice", DisplayName: "userpass-alice", Policies: []string{"dev"}, Meta: map[string]string{"username": "alice"},
@@ -33,10 +34,12 @@ func TestLoginEarnsTheTokenOfTheUser(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
 	}
+
 	w.mount.Path = "auth/team/people/"
 	if got, err = w.login("alice", "p"); err != nil || got.DisplayName != "team-people-alice" {
-		t.Errorf("mounted elsewhere: got %+v, %v", got, err)
+		t.Errorf("mounted elsewhere: got %+v, %v; want the display name team-people-alice", got, err)
 	}
+
 	_, err = w.b.Login(context.Background(), w.request(backend.Write, "login/alice", `{"password": []}`))
 	wantError(t, "a password that is a list", err, lease.Invalid, `Field validation failed: error converting input for field "password"`)
 }
@@ -53,10 +56,12 @@ func TestFailuresAreAlike(t *testing.T) {
 		}
 		return fmt.Sprintf(`{"password_hash": %q}`, made)
 	}
+
 	long := strings.Repeat("x", 72)
 	w.write("users/alice", `{"password": "p"}`)
 	w.write("users/long", `{"password": "`+long+`"}`)
 	w.write("users/empty", hash("", 5))
+
 	for _, highest := range []int{5, 7} {
 		w.write("users/costly", hash("p", highest))
 		rounds, _ := userpass.CountWork(w.b)
@@ -91,10 +96,14 @@ func TestFailuresAreAlike(t *testing.T) {
 func TestDummies(t *testing.T) {
 	for cost := userpass.Cost; cost <= userpass.MaxCost; cost++ {
 		dummy := userpass.Dummy(cost)
-		if got, err := bcrypt.Cost([]byte(dummy)); err != nil || got != cost || userpass.CostOf(dummy) != cost {
-			t.Errorf("cost %d: %s has the cost %d, %d, %v", cost, dummy, got, userpass.CostOf(dummy), err)
+		if got, err := bcrypt.Cost([]byte(dummy)); err != nil || got != cost {
+			t.Errorf("bcrypt.Cost(%s) = %d, %v; want %d", dummy, got, err, cost)
+		}
+		if userpass.CostOf(dummy) != cost {
+			t.Errorf("CostOf(%s) = %d, want %d", dummy, userpass.CostOf(dummy), cost)
 		}
 	}
+
 	// Any other error would be returned before the work.
 	if err := bcrypt.CompareHashAndPassword([]byte(userpass.Dummy(4)), nil); !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword) {
 		t.Errorf("comparing with a dummy: got %v", err)
@@ -105,12 +114,14 @@ func TestTheProductsCost(t *testing.T) {
 	w := newWorld(t)
 	w.b = userpass.New()
 	w.write("users/alice", `{"password": "p"}`)
+
 	value, _, err := w.store.Get("user/alice")
 	if err != nil || !strings.Contains(string(value), "$2a$10$") {
 		t.Errorf("stored as %s, %v; want a hash of cost 10", value, err)
 	}
 	w.want("right", "alice", "p", in, 1)
 	w.want("wrong", "alice", "q", invalid, 1)
+
 	for cost, want := range map[int]string{
 		9: "password_hash: not a bcrypt hash with a cost from 10 to 14", 10: "", 14: "", 15: "password_hash: ",
 	} {
@@ -136,13 +147,16 @@ func TestBoundCIDRs(t *testing.T) {
 		w.want("from "+addr, "alice", "p", want, 1)
 		w.want("with a wrong password from "+addr, "alice", "q", invalid, 1)
 	}
+
 	// The right password from an address that is not allowed does not clear the failures either.
 	w.addr = netip.MustParseAddr("192.0.2.1")
 	w.want("clearing", "alice", "p", in, 1)
 	w.want("failing", "alice", "q", invalid, 4)
+
 	w.addr = netip.MustParseAddr("198.51.100.1")
 	w.want("from elsewhere", "alice", "p", denied, 1)
 	w.want("the fifth failure", "alice", "q", invalid, 1)
+
 	w.addr = netip.MustParseAddr("192.0.2.1")
 	w.want("locked", "alice", "p", denied, 1)
 }
@@ -174,6 +188,7 @@ func TestRenewLogin(t *testing.T) {
 			Mount: w.mount, Store: w.store, Token: &lease.Token{Role: "alice", Policies: policies},
 		})
 	}
+
 	w.write("users/alice", `{"password": "p", "token_policies": "dev,ops", "token_ttl": 60}`)
 	w.write("users/alice", `{"token_ttl": 120, "token_max_ttl": 600, "token_period": 30}`)
 	want := backend.LoginLimits{TTL: 2 * time.Minute, MaxTTL: 10 * time.Minute, Period: 30 * time.Second}
@@ -182,14 +197,17 @@ func TestRenewLogin(t *testing.T) {
 			t.Errorf("%v: got %+v, %v; want the limits of now, %+v", policies, got, err, want)
 		}
 	}
+
 	for _, policies := range [][]string{{"default", "dev"}, {"default", "dev", "ops", "x"}, {"default"}, nil} {
 		_, err := renew(policies...)
 		wantError(t, fmt.Sprint(policies), err, lease.Invalid, "policies have changed, not renewing")
 	}
+
 	w.write("users/alice", `{"token_policies": "default"}`)
 	if _, err := renew("default"); err != nil {
 		t.Errorf("default alone: %v", err)
 	}
+
 	if _, err := w.handle(backend.Delete, "users/alice", ""); err != nil {
 		t.Fatal(err)
 	}

@@ -16,15 +16,18 @@ func TestSlotCountsEachNameByItself(t *testing.T) {
 		n    int
 		last lease.Time
 	}
+
 	for seed := range uint64(50) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		threshold := 1 + random.IntN(4)
 		duration, reset := time.Duration(1+random.IntN(400)), time.Duration(1+random.IntN(400))
 		s := userpass.NewSlot(threshold, duration, reset)
+
 		alone, now, locked := map[string]count{}, lease.Time(1), 0
 		for range 1000 {
 			now += lease.Time(random.IntN(4))
 			name := fmt.Sprint(random.IntN(userpass.SlotNames))
+
 			c := alone[name]
 			end := c.last.Add(reset)
 			if c.n >= threshold {
@@ -37,6 +40,7 @@ func TestSlotCountsEachNameByItself(t *testing.T) {
 			if !want {
 				alone[name] = count{c.n + 1, now}
 			}
+
 			if got := s.Fail(name, now); got != want {
 				t.Fatalf("seed %d: %s at %d: locked %v, want %v", seed, name, now, got, want)
 			}
@@ -44,6 +48,7 @@ func TestSlotCountsEachNameByItself(t *testing.T) {
 				locked++
 			}
 		}
+
 		if locked == 0 {
 			t.Logf("seed %d never locked", seed)
 		}
@@ -64,12 +69,14 @@ func TestAFullSlot(t *testing.T) {
 		}
 	}
 	name := func(i int) string { return fmt.Sprint("name", i) }
+
 	for i := range userpass.SlotNames {
 		fail(name(i))
 	}
 	for i := range userpass.SlotNames - 2 { // all but the last two are locked
 		fail(name(i))
 	}
+
 	fail("new1") // replaces the older one of the two
 	fail(name(userpass.SlotNames - 1))
 	fail("new2") // replaces new1
@@ -79,13 +86,20 @@ func TestAFullSlot(t *testing.T) {
 			t.Errorf("%s: locked %v, want %v", name(i), got, want)
 		}
 	}
-	if !s.Locked("new2", now) || s.Len() != userpass.SlotNames {
-		t.Errorf("new2 is not locked among %d names", s.Len())
+	if !s.Locked("new2", now) {
+		t.Error("new2 is not locked")
 	}
+	if s.Len() != userpass.SlotNames {
+		t.Errorf("the slot has %d names, want %d", s.Len(), userpass.SlotNames)
+	}
+
 	fail("new3") // all are locked: replaces the lock that ends first
 	fail("new4") // replaces new3
-	if s.Locked(name(0), now) || !s.Locked(name(1), now) {
-		t.Errorf("locked: %s %v, %s %v; want false and true", name(0), s.Locked(name(0), now), name(1), s.Locked(name(1), now))
+	if s.Locked(name(0), now) {
+		t.Errorf("%s is still locked, want it replaced", name(0))
+	}
+	if !s.Locked(name(1), now) {
+		t.Errorf("%s is not locked any more, want it kept", name(1))
 	}
 }
 
@@ -114,7 +128,11 @@ func TestALateRequestDoesNotShortenTheLock(t *testing.T) {
 	s := userpass.NewSlot(2, 100, 100)
 	s.Fail("a", 50)
 	s.Fail("a", 10)
-	if !s.Locked("a", 149) || s.Locked("a", 150) {
-		t.Error("the lock does not end 100 after the later of the two")
+
+	if !s.Locked("a", 149) {
+		t.Error("the lock has ended at 149, want it to last for 100 after the later failure")
+	}
+	if s.Locked("a", 150) {
+		t.Error("the lock lasts at 150, want it to end 100 after the later failure")
 	}
 }

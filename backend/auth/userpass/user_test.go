@@ -40,6 +40,7 @@ func TestRoute(t *testing.T) {
 		{"login/a/b", none, none, none, none},
 		{"config", none, none, none, none},
 	}
+
 	for _, test := range tests {
 		for op, want := range map[backend.Operation]backend.Class{
 			backend.Read: test.read, backend.List: test.list, backend.Write: test.write, backend.Delete: test.delete,
@@ -56,6 +57,7 @@ func TestRoute(t *testing.T) {
 					t.Errorf("%s: class %d, %v; want %d", what, class, err, want)
 				}
 			}
+
 			if want == none || want == verb {
 				w := newWorld(t)
 				if _, err := w.handle(op, test.path, ""); err == nil {
@@ -85,6 +87,7 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	if resp, err := w.handle(backend.List, "users", ""); resp != nil || err != nil {
 		t.Errorf("list of nobody: got %v, %v; want nothing", resp, err)
 	}
+
 	w.write("users/alice",
 		`{"password": "s3cret-Pass", "token_policies": "Dev,ops", "ttl": "1h", "token_max_ttl": 7200, "token_bound_cidrs": "192.0.2.0/24"}`)
 	w.write("users/bob", `{"password": "other"}`)
@@ -96,6 +99,7 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	if got := w.read("alice"); !reflect.DeepEqual(got, want) {
 		t.Errorf("read: got  %v\nwant %v", got, want)
 	}
+
 	w.write("users/alice", `{"token_num_uses": 3}`)
 	want["token_num_uses"] = 3
 	if got := w.read("alice"); !reflect.DeepEqual(got, want) {
@@ -105,16 +109,29 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	if ttl := w.store.TTL("user/alice"); ttl != 0 {
 		t.Errorf("the user is kept for %v, want for ever", ttl)
 	}
+
 	resp, err := w.handle(backend.List, "users", `{"list": "true"}`)
-	if err != nil || !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"alice", "bob"}}) || resp.Warnings != nil {
-		t.Errorf("list: got %+v, %v", resp, err)
+	switch {
+	case err != nil:
+		t.Errorf("list: %v", err)
+	case !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"alice", "bob"}}):
+		t.Errorf("list: data = %v, want the keys alice and bob", resp.Data)
+	case resp.Warnings != nil:
+		t.Errorf("list: warnings = %q, want none", resp.Warnings)
 	}
+
 	resp, err = w.handle(backend.Delete, "users/alice", "")
-	if err != nil || resp.Warnings != nil || !strings.Contains(resp.Advice[0], "lease revoke -search -auth=userpass/alice") {
-		t.Errorf("delete: got %v, %v, want only advice about the user's tokens", resp, err)
+	switch {
+	case err != nil:
+		t.Errorf("delete: %v", err)
+	case resp.Warnings != nil:
+		t.Errorf("delete: warnings = %q, want none", resp.Warnings)
+	case !strings.Contains(resp.Advice[0], "lease revoke -search -auth=userpass/alice"):
+		t.Errorf("delete: advice = %q, want it to be about the user's tokens", resp.Advice)
 	}
+
 	if resp, err := w.handle(backend.Delete, "users/alice", ""); resp != nil || err != nil {
-		t.Errorf("the second deletion: got %v, %v", resp, err)
+		t.Errorf("the second deletion: got %v, %v; want nothing", resp, err)
 	}
 	if got := w.read("alice"); got != nil {
 		t.Errorf("after the delete: got %v", got)
@@ -131,18 +148,29 @@ func TestNothingShowsThePassword(t *testing.T) {
 	w.write("users/alice/password", `{"password": "s3cret-Pass"}`)
 	w.want("login", "alice", "s3cret-Pass", in, 1)
 	w.want("login", "alice", "s3cret-Pass-not", invalid, 1)
+
 	text, err := json.Marshal(w.read("alice"))
-	if err != nil || strings.Contains(string(text), "$2") || strings.Contains(string(text), "hash") {
-		t.Errorf("the answer shows a hash: %s, %v", text, err)
+	if err != nil {
+		t.Errorf("encoding the answer: %v", err)
 	}
+	if strings.Contains(string(text), "$2") {
+		t.Errorf("the answer shows a bcrypt hash: %s", text)
+	}
+	if strings.Contains(string(text), "hash") {
+		t.Errorf("the answer mentions a hash: %s", text)
+	}
+
 	keys, err := w.store.List("")
 	if err != nil || len(keys) < 3 {
 		t.Fatalf("keys %q, %v: want the user, a slot and a key", keys, err)
 	}
 	for _, key := range keys {
 		value, _, err := w.store.Get(key)
-		if err != nil || strings.Contains(string(value), "s3cret-Pass") {
-			t.Errorf("%s holds the password: %s, %v", key, value, err)
+		if err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+		if strings.Contains(string(value), "s3cret-Pass") {
+			t.Errorf("%s holds the password: %s", key, value)
 		}
 	}
 }
@@ -161,6 +189,7 @@ func TestCapitalsAreNoWayAroundAPolicy(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", path, got, want)
 		}
 	}
+
 	w.write("users/alice", `{"password": "p"}`)
 	for _, test := range []struct {
 		op   backend.Operation
@@ -176,6 +205,7 @@ func TestCapitalsAreNoWayAroundAPolicy(t *testing.T) {
 			t.Errorf("%s: got %v beside the error", test.path, resp)
 		}
 	}
+
 	_, err := w.b.Login(context.Background(), w.request(backend.Write, "login/Alice", `{"password": "p"}`))
 	wantError(t, "a login that would make a lease ID of its own", err, lease.Invalid, `username: "Alice" has uppercase letters`)
 	w.want("afterwards", "ALICE", "p", in, 1)
@@ -197,16 +227,22 @@ func TestExists(t *testing.T) {
 func TestPoliciesPathChangesNothingElse(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p", "token_policies": "a", "token_ttl": 60}`)
+
 	resp, err := w.handle(backend.Write, "users/alice/policies", `{"policies": ["x", "Y"], "token_ttl": 120, "username": "bob"}`)
 	want := []string{"Endpoint ignored these unrecognized parameters: [token_ttl]",
 		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [username]"}
 	if err != nil || !reflect.DeepEqual(resp.Warnings, want) {
 		t.Errorf("got %+v, %v; want the warnings %q", resp, err, want)
 	}
+
 	got := w.read("alice")
-	if !reflect.DeepEqual(got["token_policies"], []string{"x", "Y"}) || got["token_ttl"] != int64(60) {
-		t.Errorf("got %v", got)
+	if !reflect.DeepEqual(got["token_policies"], []string{"x", "Y"}) {
+		t.Errorf("token_policies = %v, want x and Y", got["token_policies"])
 	}
+	if got["token_ttl"] != int64(60) {
+		t.Errorf("token_ttl = %v, want 60 as before", got["token_ttl"])
+	}
+
 	w.write("users/alice/policies", `{"token_policies": ""}`)
 	if got := w.read("alice"); !reflect.DeepEqual(got["token_policies"], []string{}) {
 		t.Errorf("after an empty list: got %v", got)
@@ -218,6 +254,7 @@ func TestRefusalsOfOperators(t *testing.T) {
 	w.write("users/alice", `{"password": "p"}`)
 	hash := func(cost int) string { return userpass.Dummy(cost) }
 	long := strings.Repeat("n", userpass.MaxName+1)
+
 	tests := []struct{ path, body, want string }{
 		{"users/new", `{}`, "missing password"},
 		{"users/new", `{"password": ""}`, "missing password"},
@@ -247,6 +284,7 @@ func TestRefusalsOfOperators(t *testing.T) {
 		{"users/a%2fb", `{"password": "p"}`, "username: path"},
 		{"users/" + long, `{"password": "p"}`, "username: 129 bytes long, at most 128 are allowed"},
 	}
+
 	for _, test := range tests {
 		_, err := w.handle(backend.Write, test.path, test.body)
 		wantError(t, test.path+" "+test.body, err, lease.Invalid, test.want)
@@ -255,6 +293,7 @@ func TestRefusalsOfOperators(t *testing.T) {
 	if keys, err := w.store.List("user/"); err != nil || len(keys) != 1 {
 		t.Errorf("users %q, %v: want alice alone", keys, err)
 	}
+
 	w.write("users/"+long[1:], `{"password": "`+strings.Repeat("x", 72)+`"}`)
 	w.want("at the bounds", long[1:], strings.Repeat("x", 72), in, 1)
 
@@ -291,6 +330,7 @@ func TestUpdatesAtOnceAllCount(t *testing.T) {
 	bodies := []string{`{"token_ttl": 60}`, `{"token_max_ttl": 120}`, `{"token_num_uses": 3}`, `{"token_policies": "a"}`,
 		`{"token_period": 9}`, `{"token_type": "service"}`, `{"token_no_default_policy": true}`, `{"token_explicit_max_ttl": 5}`,
 		`{"token_bound_cidrs": "10.0.0.1"}`}
+
 	var wg sync.WaitGroup
 	for _, body := range bodies {
 		req := w.request(backend.Write, "users/alice", body)
@@ -301,6 +341,7 @@ func TestUpdatesAtOnceAllCount(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	got := w.read("alice")
 	for _, body := range bodies {
 		sent, err := field.ParseObject([]byte(body))
@@ -323,35 +364,44 @@ func FuzzName(f *testing.F) {
 	} {
 		f.Add(s)
 	}
+
 	f.Fuzz(func(t *testing.T, name string) {
 		w := newWorld(t)
 		if class, err := w.b.Route(backend.Write, "login/"+name); err != nil || class != backend.Login {
 			return
 		}
+
 		if got := w.try(name, "p"); got != invalid {
 			t.Errorf("%q: a login of nobody: got %q", name, got)
 		}
+
 		if _, err := w.handle(backend.Write, w.b.NormalizePath("users/"+name), `{"password": "p"}`); err != nil {
 			wantError(t, fmt.Sprintf("make %q", name), err, lease.Invalid, "username: ")
 			if got := w.try(name, "p"); got != invalid {
 				t.Errorf("%q: a login of a name that nobody can have: got %q", name, got)
 			}
 			if got, err := w.handle(backend.Read, w.b.NormalizePath("users/"+name), ""); got != nil || err != nil {
-				t.Errorf("%q: refused and yet there: %v, %v", name, got, err)
+				t.Errorf("%q was refused: reading it got %v, %v; want nothing", name, got, err)
 			}
 			return
 		}
+
 		id := lease.NewID("auth/userpass/login/"+name, strings.Repeat("f", 65), "")
 		if err := lease.CheckPath(id); err != nil {
 			t.Errorf("%q: taken, but no lease ID can be made of it: %v", name, err)
 		}
+
 		plan, err := w.login(strings.ToUpper(name), "p")
 		if err != nil {
 			t.Fatalf("%q: %v", name, err)
 		}
+
 		resp, err := w.handle(backend.List, "users", "")
-		if err != nil || !reflect.DeepEqual(resp.Data["keys"], []string{strings.ToLower(name)}) || plan.Role != strings.ToLower(name) {
-			t.Errorf("%q: listed as %v, role %q, %v", name, resp, plan.Role, err)
+		if err != nil || !reflect.DeepEqual(resp.Data["keys"], []string{strings.ToLower(name)}) {
+			t.Errorf("%q: listed as %v, %v; want only the name in lower case", name, resp, err)
+		}
+		if plan.Role != strings.ToLower(name) {
+			t.Errorf("%q: role = %q, want the name in lower case", name, plan.Role)
 		}
 	})
 }
