@@ -72,7 +72,9 @@ func TestTheSuiteFindsPlantedBugs(t *testing.T) {
 			cmd := exec.Command(os.Args[0], "-test.run=^TestPlanted$/^"+strings.ReplaceAll(bug.test, "/", "$/^")+"$", "-test.v")
 			cmd.Env = append(os.Environ(), bugVariable+"="+name)
 			out, err := cmd.CombinedOutput()
-			if err == nil || !strings.Contains(string(out), "--- FAIL: TestPlanted/"+bug.test+" ") {
+			if err == nil {
+				t.Errorf("the suite passed, want it to fail in %q:\n%s", bug.test, out)
+			} else if !strings.Contains(string(out), "--- FAIL: TestPlanted/"+bug.test+" ") {
 				t.Errorf("the suite did not fail in %q (%v):\n%s", bug.test, err, out)
 			}
 		})
