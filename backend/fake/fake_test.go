@@ -101,13 +101,21 @@ func TestHangUntilReleased(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			go func() { done <- b.Destroy(t.Context(), destruction(name, 1)) }()
 		}
+
 		if err := b.Wait(t.Context(), func(calls []fake.Call) bool { return len(calls) == 2 }); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if b.Running("fake/") != 2 || b.Peak("") != 2 || len(done) != 0 {
-			t.Errorf("running %d, peak %d, done %d; want 2, 2, 0", b.Running("fake/"), b.Peak(""), len(done))
+		if b.Running("fake/") != 2 {
+			t.Errorf("running = %d, want 2", b.Running("fake/"))
 		}
+		if b.Peak("") != 2 {
+			t.Errorf("peak = %d, want 2", b.Peak(""))
+		}
+		if len(done) != 0 {
+			t.Errorf("%d calls are done before the release, want none", len(done))
+		}
+
 		release()
 		release()
 		for range 2 {
@@ -115,8 +123,12 @@ func TestHangUntilReleased(t *testing.T) {
 				t.Errorf("after the release: %v", err)
 			}
 		}
-		if err := b.Destroy(t.Context(), destruction("c", 1)); err != nil || b.Running("") != 0 {
-			t.Errorf("a later call: %v, %d running; want none", err, b.Running(""))
+
+		if err := b.Destroy(t.Context(), destruction("c", 1)); err != nil {
+			t.Errorf("a later call: %v", err)
+		}
+		if b.Running("") != 0 {
+			t.Errorf("after a later call: running = %d, want none", b.Running(""))
 		}
 	})
 }
@@ -137,26 +149,38 @@ func TestCallsTellWhatWasAsked(t *testing.T) {
 	var seen []fake.Call
 	b.Observe(func(c fake.Call) { seen = append(seen, c) })
 	b.LimitTTL(time.Minute)
+
 	end := time.Unix(1_800_000_000, 0)
 	made, err := b.Create(context.Background(), &backend.Intent{
 		LeaseID: "fake/creds/ci/x", ExternalName: "n", Role: "ci", Generation: 1, Fence: 5, TTL: time.Hour, ExpireTime: end,
 		Request: &backend.Request{Mount: mount},
 	})
-	if err != nil || made.TTL != time.Minute || made.Data["username"] != "n" {
-		t.Fatalf("create: %+v, %v", made, err)
+	if err != nil {
+		t.Fatalf("create: %v", err)
 	}
+	if made.TTL != time.Minute {
+		t.Fatalf("create: TTL = %v, want 1m", made.TTL)
+	}
+	if made.Data["username"] != "n" {
+		t.Fatalf("create: data = %v, want the username n", made.Data)
+	}
+
 	d := destruction("n", 9)
 	d.Internal = made.Internal
 	if err := b.Destroy(context.Background(), d); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []fake.Call{
 		{Action: fake.Create, LeaseID: "fake/creds/ci/x", ExternalName: "n", Role: "ci", Mount: "fake/", Generation: 1, Fence: 5,
 			Attempt: 1, TTL: time.Hour, ExpireTime: end},
 		{Action: fake.Destroy, LeaseID: "fake/creds/ci/n", ExternalName: "n", Mount: "fake/", Fence: 9, Attempt: 1},
 	}
-	if got := b.Calls(""); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(seen, want) {
-		t.Errorf("got  %+v\nseen %+v\nwant %+v", got, seen, want)
+	if got := b.Calls(""); !reflect.DeepEqual(got, want) {
+		t.Errorf("recorded calls:\ngot  %+v\nwant %+v", got, want)
+	}
+	if !reflect.DeepEqual(seen, want) {
+		t.Errorf("observed calls:\ngot  %+v\nwant %+v", seen, want)
 	}
 	if got := b.Calls(fake.Destroy); len(got) != 1 {
 		t.Errorf("calls of one action: got %d, want 1", len(got))
@@ -182,6 +206,7 @@ func TestConfigIsKeptInTheStore(t *testing.T) {
 	if resp, err := call(backend.Read, nil); err != nil || resp.Data["value"] != "v" {
 		t.Errorf("read: got %v, %v; want v", resp, err)
 	}
+
 	if _, err := call(backend.Delete, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -200,6 +225,7 @@ func TestInventoryTellsWhatIsThere(t *testing.T) {
 	b.Add("lh-a-0", at)
 	b.Add("lh-b-0", at)
 	ask := &backend.InventoryRequest{Mount: mount, Mark: "lh-a"}
+
 	list := func() (items []backend.Item) {
 		t.Helper()
 		err := b.Inventory(ctx, ask, func(item backend.Item) error {
@@ -211,6 +237,7 @@ func TestInventoryTellsWhatIsThere(t *testing.T) {
 		}
 		return items
 	}
+
 	want := []backend.Item{
 		{ExternalName: "lh-a-0", Internal: []byte("fake:created:lh-a-0"), Created: at},
 		{ExternalName: "lh-a-1", Internal: []byte("fake:created:lh-a-1"), Role: "ci", Created: end.Add(-time.Hour)},
@@ -218,15 +245,25 @@ func TestInventoryTellsWhatIsThere(t *testing.T) {
 	if got := list(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
-	if !b.Remove("lh-a-1") || b.Remove("lh-a-1") || len(list()) != 1 {
-		t.Errorf("after Remove: %+v, want one item and a thing that is removed once", list())
+
+	switch {
+	case !b.Remove("lh-a-1"):
+		t.Error("the first Remove = false, want true")
+	case b.Remove("lh-a-1"):
+		t.Error("the second Remove = true, want false")
+	case len(list()) != 1:
+		t.Errorf("after Remove: %+v, want one item", list())
 	}
+
 	b.Inject(fake.Fault{Action: fake.Inventory, Stage: fake.After})
 	err := b.Inventory(ctx, ask, func(backend.Item) error {
 		t.Error("an item of an answer that was lost")
 		return nil
 	})
-	if !errors.Is(err, fake.ErrDown) || len(b.Calls(fake.Inventory)) == 0 {
-		t.Errorf("got %v, %d calls; want %v", err, len(b.Calls(fake.Inventory)), fake.ErrDown)
+	if !errors.Is(err, fake.ErrDown) {
+		t.Errorf("a lost answer: got %v, want %v", err, fake.ErrDown)
+	}
+	if len(b.Calls(fake.Inventory)) == 0 {
+		t.Error("no call for the inventory is recorded")
 	}
 }
