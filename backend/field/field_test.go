@@ -60,6 +60,7 @@ func TestDuration(t *testing.T) {
 		{true, 0, "could not parse duration from input"},
 		{[]any{"1h"}, 0, "could not parse duration from input"},
 	}
+
 	for _, test := range tests {
 		got, err := field.ParseDuration(test.in)
 		if got != test.want || text(err) != test.err {
@@ -74,11 +75,13 @@ func TestBool(t *testing.T) {
 			t.Errorf("%#v: got %v, %v; want true", in, got, err)
 		}
 	}
+
 	for _, in := range []any{false, "false", "0", "f", json.Number("0"), "", nil} {
 		if got, err := field.ParseBool(in); got || err != nil {
 			t.Errorf("%#v: got %v, %v; want false", in, got, err)
 		}
 	}
+
 	for in, want := range map[any]string{
 		"maybe":          "'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax",
 		json.Number("2"): "'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax",
@@ -138,14 +141,21 @@ func TestReaderKeepsTheFirstFaultAndNamesTheField(t *testing.T) {
 	if got := in.Int("n", 1); got != 3 {
 		t.Errorf("n: got %d, want 3", got)
 	}
+
 	in.Duration("ttl")
 	in.Bool("sync", true)
 	in.Failf("later")
 	want := `Field validation failed: error converting input for field "ttl": time: invalid duration "abc"`
 	var e *lease.Error
-	if err := in.Err(); !errors.As(err, &e) || e.Code != lease.Invalid || e.Message != want {
-		t.Errorf("got %v, want %q", err, want)
+	switch err := in.Err(); {
+	case !errors.As(err, &e):
+		t.Errorf("got %v, want the refusal %q", err, want)
+	case e.Code != lease.Invalid:
+		t.Errorf("code of %q = %v, want %v", err, e.Code, lease.Invalid)
+	case e.Message != want:
+		t.Errorf("message = %q, want %q", e.Message, want)
 	}
+
 	if err := readerFields.Read(nil).Err(); err != nil {
 		t.Errorf("a reader without faults: got %v, want nil", err)
 	}
@@ -175,23 +185,29 @@ func TestPage(t *testing.T) {
 		{map[string]any{"after": "b", "limit": "-1"}, map[string]any{"keys": keys[2:]}},
 		{map[string]any{"after": "d"}, nil},
 	}
+
 	for _, test := range tests {
 		in := field.Paging.Read(test.params)
 		if got, _ := in.Page(keys); !reflect.DeepEqual(got, test.want) || in.Err() != nil {
 			t.Errorf("%v: got %v, %v; want %v", test.params, got, in.Err(), test.want)
 		}
 	}
+
 	in := field.Paging.Read(map[string]any{"limit": "x"})
 	if got, _ := in.Page(keys); got != nil || in.Err() == nil {
-		t.Errorf("limit x: got %v, want an error", got)
+		t.Errorf("limit x: got %v, %v; want only an error", got, in.Err())
 	}
+
 	many := make([]string, field.MaxPage+1)
 	for i := range many {
 		many[i] = string(rune('a' + i))
 	}
 	got, warnings := field.Paging.Read(nil).Page(many)
-	if n := len(got["keys"].([]string)); n != field.MaxPage || len(warnings) != 1 {
-		t.Errorf("a long list: got %d keys and %d warnings, want %d and 1", n, len(warnings), field.MaxPage)
+	if n := len(got["keys"].([]string)); n != field.MaxPage {
+		t.Errorf("a long list: got %d keys, want %d", n, field.MaxPage)
+	}
+	if len(warnings) != 1 {
+		t.Errorf("a long list: warnings = %q, want one", warnings)
 	}
 }
 
@@ -214,11 +230,13 @@ func TestParseObject(t *testing.T) {
 		{``, "not valid JSON"},
 		{"{\"a\":\"\xff\"}", "not valid UTF-8"},
 	}
+
 	for _, test := range tests {
 		if _, err := field.ParseObject([]byte(test.in)); text(err) != test.err {
 			t.Errorf("%.40s: got %q, want %q", test.in, text(err), test.err)
 		}
 	}
+
 	got, err := field.ParseObject([]byte(`{"n":12345678901234567890,"l":[]}`))
 	want := map[string]any{"n": json.Number("12345678901234567890"), "l": []any{}}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -249,8 +267,11 @@ func FuzzDuration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, in := range []any{s, json.Number(s)} {
 			d, err := field.ParseDuration(in)
-			if d < 0 || d > field.MaxDuration || d%time.Second != 0 {
-				t.Errorf("%q: got %d, want whole seconds between zero and the maximum", s, d)
+			if d < 0 || d > field.MaxDuration {
+				t.Errorf("%q: got %d, want it between zero and the maximum", s, d)
+			}
+			if d%time.Second != 0 {
+				t.Errorf("%q: got %v, want whole seconds", s, d)
 			}
 			if err != nil && d != 0 {
 				t.Errorf("%q: got %v beside the error %v", s, d, err)
@@ -263,6 +284,7 @@ func FuzzParseObject(f *testing.F) {
 	for _, s := range []string{`{}`, `{"a":[1,{"b":null}]}`, `{"a":1,"a":2}`, `{"a":"\ud800"}`, `{"a":1e400}`, `{"a":[1,]}`, `{,}`} {
 		f.Add([]byte(s))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		obj, err := field.ParseObject(data)
 		if err != nil {
@@ -274,6 +296,7 @@ func FuzzParseObject(f *testing.F) {
 			}
 			return
 		}
+
 		// The standard decoder accepts the same input, and an encoded value is read back unchanged.
 		if !json.Valid(data) {
 			t.Fatalf("%q: accepted, but it is not JSON", data)

@@ -32,6 +32,7 @@ func TestGlobsAreSetsOfTexts(t *testing.T) {
 			fits[p] = append(fits[p], re.MatchString(text))
 		}
 	}
+
 	for _, p := range patterns {
 		for _, q := range patterns {
 			meets, within := false, true
@@ -39,6 +40,7 @@ func TestGlobsAreSetsOfTexts(t *testing.T) {
 				meets = meets || (fits[p][i] && fits[q][i])
 				within = within && (!fits[p][i] || fits[q][i])
 			}
+
 			if got := field.Glob(p).Overlaps(q); got != meets {
 				t.Errorf("%q meets %q: got %v, want %v", p, q, got, meets)
 			}

@@ -35,8 +35,10 @@ func TestALostPartOfPEMIsNamedWithItsCause(t *testing.T) {
 		{strings.ReplaceAll(keyPart, "PUBLIC KEY", "TRUSTED CERTIFICATE"), "part 1 is not a plain certificate"},
 	} {
 		got := strings.Join(pemFields.LostPEM(map[string]any{"ca": c.text}), "\n")
-		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%q: got %q, want %q", c.text, got, c.want)
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q: got %q, want %q in it", c.text, got, c.want)
+		} else if (got == "") != (c.want == "") {
+			t.Errorf("%q: got %q, want no warning", c.text, got)
 		}
 	}
 }
@@ -44,8 +46,14 @@ func TestALostPartOfPEMIsNamedWithItsCause(t *testing.T) {
 func TestThePartsOfAListAreCountedThroughAllItsTexts(t *testing.T) {
 	got := pemFields.LostPEM(map[string]any{"keys": []any{keyPart, keyPart + charset.Mark + keyPart}})
 
-	if len(got) != 1 || !strings.HasPrefix(got[0], "keys: 1 of 3 parts") || !strings.Contains(got[0], "part 3") {
-		t.Errorf("got %q", got)
+	if len(got) != 1 {
+		t.Fatalf("got %q, want one warning", got)
+	}
+	if !strings.HasPrefix(got[0], "keys: 1 of 3 parts") {
+		t.Errorf("got %q, want it to count 1 of 3 parts of keys", got[0])
+	}
+	if !strings.Contains(got[0], "part 3") {
+		t.Errorf("got %q, want it to name part 3", got[0])
 	}
 }
 

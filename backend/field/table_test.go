@@ -37,10 +37,12 @@ func TestReaderFindsAFieldUnderEachOfItsNames(t *testing.T) {
 			t.Errorf("%s: has it %v, want %v", sent, got, want)
 		}
 	}
+
 	in := table.Read(object(t, `{"lease": 60, "ttl": 120}`))
 	if got := in.Duration("lease"); got != time.Minute {
 		t.Errorf("by an alias: got %v, want what was sent by that name", got)
 	}
+
 	in = table.Read(object(t, `{"ttl": "x"}`))
 	in.Duration("token_ttl")
 	want := `Field validation failed: error converting input for field "ttl": time: invalid duration "x"`
@@ -52,6 +54,7 @@ func TestReaderFindsAFieldUnderEachOfItsNames(t *testing.T) {
 func TestReaderWritesTextsAsTheyAreKept(t *testing.T) {
 	in := table.Read(object(t,
 		`{"policies": " B,a,b", "hosts": "B,a", "statements": "a, b", "config": "{\"most\": \"1h\"}", "other": 1, "name": "x"}`))
+
 	if got, want := in.Strings("policies"), []string{"a", "b"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("policies: got %q, want %q", got, want)
 	}
@@ -64,10 +67,14 @@ func TestReaderWritesTextsAsTheyAreKept(t *testing.T) {
 	if got := in.Inner("config").Duration("max_ttl"); got != time.Hour {
 		t.Errorf("max_ttl within config: got %v, want 1h", got)
 	}
+
 	want := []string{"Endpoint ignored these unrecognized parameters: [other]",
 		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [name]"}
-	if got := in.Warnings(); !reflect.DeepEqual(got, want) || in.Err() != nil {
-		t.Errorf("warnings: got %q, %v; want %q", got, in.Err(), want)
+	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
+		t.Errorf("warnings: got %q, want %q", got, want)
+	}
+	if in.Err() != nil {
+		t.Errorf("the reader's error = %v, want none", in.Err())
 	}
 }
 
@@ -88,6 +95,7 @@ func TestReaderAsksForNothingThatTheTableDoesNotSay(t *testing.T) {
 			ask(table.Read(nil))
 		}()
 	}
+
 	in := table.Read(object(t, `{"renewable": null, "uses": null}`))
 	if got := in.Bool("renewable", true); !got {
 		t.Error("renewable: got false for null, want true")
@@ -106,13 +114,18 @@ func TestNamesByWhichARuleMeansAParameter(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", parameter, got, want)
 		}
 	}
-	if (*field.Table)(nil).Names("x") != nil || field.FreeForm().Names("x") != nil {
-		t.Error("a table without fields: got names, want none")
+
+	if (*field.Table)(nil).Names("x") != nil {
+		t.Error("a nil table: got names, want none")
+	}
+	if field.FreeForm().Names("x") != nil {
+		t.Error("a free-form table: got names, want none")
 	}
 }
 
 func TestValueIsWhatIsKept(t *testing.T) {
 	number := func(s string) json.Number { return json.Number(s) }
+
 	for _, test := range []struct {
 		parameter  string
 		sent, want any
@@ -128,6 +141,7 @@ func TestValueIsWhatIsKept(t *testing.T) {
 			t.Errorf("%s = %#v: got %#v, want %#v", test.parameter, test.sent, got, test.want)
 		}
 	}
+
 	inner := table.Implied(object(t, `{"config": {"most": "1h", "x": 1}, "ttl": 1}`))
 	if want := object(t, `{"most": "1h", "x": 1}`); !reflect.DeepEqual(inner, want) {
 		t.Errorf("within objects: got %v, want %v", inner, want)

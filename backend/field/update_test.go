@@ -16,6 +16,7 @@ func TestUpdateChangesOnlyWhatWasSent(t *testing.T) {
 		Uses      int
 	}
 	before := role{time.Hour, []string{"old"}, false, 3}
+
 	for name, test := range map[string]struct {
 		params map[string]any
 		want   role
@@ -30,6 +31,7 @@ func TestUpdateChangesOnlyWhatWasSent(t *testing.T) {
 		field.Update(in, "policies", &got.Policies)
 		field.Update(in, "renewable", &got.Renewable)
 		field.Update(in, "uses", &got.Uses)
+
 		if in.Err() != nil || !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: got %+v, %v, want %+v", name, got, in.Err(), test.want)
 		}
