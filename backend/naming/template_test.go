@@ -42,6 +42,7 @@ func TestTemplatesAreChecked(t *testing.T) {
 			t.Errorf("%q: %v", good, err)
 		}
 	}
+
 	for bad, want := range map[string]string{
 		"{{": "cannot be read", "{{.Nope}}": ".Nope is not known", "{{.Type.X}}": "is not known", "{{nope}}": "cannot be read",
 		"{{range .Type}}{{end}}": "is not allowed", "{{with .Type}}{{end}}": "is not allowed", "{{$x := .Type}}": "has a variable",
@@ -52,8 +53,10 @@ func TestTemplatesAreChecked(t *testing.T) {
 		" {{/* nothing */}}{{template}}": "cannot be read", strings.Repeat("x", 1025): "1025 bytes long",
 		strings.Repeat("x", 600): "longer than 512 bytes",
 	} {
-		if _, err := expand(bad); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 400 {
+		if _, err := expand(bad); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60q: got %v, want %q", bad, err, want)
+		} else if len(err.Error()) > 400 {
+			t.Errorf("%.60q: the error is %d bytes long, want at most 400: %v", bad, len(err.Error()), err)
 		}
 	}
 }
