@@ -34,6 +34,7 @@ func TestT16_WhichAddressesAreCalled(t *testing.T) {
 		{"http://localhost:8080", "localhost", "127.0.0.1:8080", ""},
 		{"http://localhost:8080", "localhost", "10.0.0.9:8080", "not a loopback address"},
 	}
+
 	for _, test := range tests {
 		addr := netip.MustParseAddrPort(test.address)
 		network := simnet.New(1) // nothing listens there, so an attempt to connect is refused
@@ -43,9 +44,12 @@ func TestT16_WhichAddressesAreCalled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = c.Get(t.Context(), fmt.Sprintf("https://%s:%d", test.host, addr.Port()), 100)
-		if attempted := errors.Is(err, syscall.ECONNREFUSED); attempted != (test.want == "") || !strings.Contains(err.Error(), test.want) {
+		if attempted := errors.Is(err, syscall.ECONNREFUSED); attempted != (test.want == "") {
 			t.Errorf("%s, %s at %s: got %v, want %q", test.base, test.host, test.address, err, cmp.Or(test.want, "an attempt to connect"))
+		} else if !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s, %s at %s: refused with %q, want %q in it", test.base, test.host, test.address, err, test.want)
 		}
 	}
 }
@@ -61,10 +65,10 @@ func TestResponsesAreBounded(t *testing.T) {
 	}
 	defer c.Close()
 	if body, err := c.Get(t.Context(), s.URL, 100); err != nil || len(body) != 100 {
-		t.Errorf("at the limit: got %d bytes, %v", len(body), err)
+		t.Errorf("at the limit: got %d bytes, %v; want 100", len(body), err)
 	}
 	if _, err := c.Get(t.Context(), s.URL, 99); err == nil || !strings.Contains(err.Error(), "longer than 99 bytes") {
-		t.Errorf("over the limit: got %v", err)
+		t.Errorf("over the limit: got %v, want that it is longer than 99 bytes", err)
 	}
 }
 
@@ -82,11 +86,13 @@ func TestErrorsShowNoQuery(t *testing.T) {
 		}
 	}))
 	server.Start()
+
 	c, err := outgoing.NewClient(dialer, server.URL, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	for _, path := range []string{"/moved", "/crash", "/absent"} {
 		if _, err := c.Get(t.Context(), server.URL+path+"?key=s3cret", 100); err == nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: got %v, want an error without the query", path, err)

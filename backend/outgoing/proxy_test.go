@@ -137,8 +137,14 @@ func TestAFailingProxyIsNamed(t *testing.T) {
 
 			begin := time.Now()
 			got, _ := r.get("https://id.example.com/keys")
-			if !strings.Contains(got, "the node's issuer_proxy") || !strings.Contains(got, test.want) || strings.Contains(got, "canary") {
+			if !strings.Contains(got, "the node's issuer_proxy") {
+				t.Errorf("a proxy that %s: got %q, want it to name the node's issuer_proxy", name, got)
+			}
+			if !strings.Contains(got, test.want) {
 				t.Errorf("a proxy that %s: got %q, want %q", name, got, test.want)
+			}
+			if strings.Contains(got, "canary") {
+				t.Errorf("a proxy that %s: got %q, want it without the canary", name, got)
 			}
 			if took := time.Since(begin); took > 5*time.Second {
 				t.Errorf("a proxy that %s: the call took %v, want at most 5s", name, took)
