@@ -36,6 +36,7 @@ func written(writes ...params) (s rotation.Schedule, err error) {
 
 func TestWrites(t *testing.T) {
 	hourly, weekly := params{"rotation_period": "1h"}, params{"rotation_schedule": "0 0 * * SAT", "rotation_window": "2h"}
+
 	for name, c := range map[string]struct {
 		writes []params
 		want   rotation.Schedule
@@ -75,7 +76,9 @@ func TestRefusals(t *testing.T) {
 		"above maximum": {{"rotation_schedule": "60 * * * *"}},
 	} {
 		for _, p := range list {
-			if _, err := written(p); lease.CodeOf(err) != lease.Invalid || !strings.Contains(err.Error(), want) {
+			if _, err := written(p); lease.CodeOf(err) != lease.Invalid {
+				t.Errorf("%v: got %v, want it refused as invalid with %q", p, err, want)
+			} else if !strings.Contains(err.Error(), want) {
 				t.Errorf("%v: got %v, want %q", p, err, want)
 			}
 		}
@@ -100,6 +103,7 @@ func TestWhenARotationBegins(t *testing.T) {
 	weekly := rotation.Schedule{Cron: "0 0 * * SAT", Next: saturday}
 	windowed, paused := weekly, weekly
 	windowed.Window, paused.Paused = time.Hour, true
+
 	for name, c := range map[string]struct {
 		s   rotation.Schedule
 		now time.Duration // after the date
@@ -115,10 +119,18 @@ func TestWhenARotationBegins(t *testing.T) {
 		"paused":                       {paused, day, false, 0},
 	} {
 		now := saturday.Add(c.now)
-		if ttl, planned := c.s.TTL(now); ttl != c.ttl || planned == c.s.Paused || c.s.IsDue(now) != c.due {
-			t.Errorf("%s: got the TTL %s, planned %v, due %v; want %s and due %v", name, ttl, planned, c.s.IsDue(now), c.ttl, c.due)
+		ttl, planned := c.s.TTL(now)
+		if ttl != c.ttl {
+			t.Errorf("%s: TTL = %s, want %s", name, ttl, c.ttl)
+		}
+		if planned == c.s.Paused {
+			t.Errorf("%s: planned = %v, want %v", name, planned, !c.s.Paused)
+		}
+		if c.s.IsDue(now) != c.due {
+			t.Errorf("%s: due = %v, want %v", name, c.s.IsDue(now), c.due)
 		}
 	}
+
 	weekly.Rotated(saturday.Add(20 * day))
 	if weekly.Next != saturday.Add(21*day) {
 		t.Errorf("after an outage the next date is %s, want the missed ones left out", weekly.Next)
@@ -147,6 +159,7 @@ func TestShortestInterval(t *testing.T) {
 func TestAnAcceptedScheduleKeepsFiring(t *testing.T) {
 	random, accepted := rand.New(rand.NewPCG(1, 2)), 0
 	parts := strings.Fields("* * * * * * ? 0 1 2 30 31 */5 */0 1-5 5-1 1,2 , - / SAT feb TZ= @daily 99999999999999999999 ü")
+
 	for range 2000 {
 		var text string
 		for range 4 + random.IntN(3) {
@@ -156,11 +169,16 @@ func TestAnAcceptedScheduleKeepsFiring(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		accepted++
-		if s.Next <= monday || s.After(s.Next) <= s.Next {
-			t.Errorf("%q has the dates %s and %s", text, s.Next, s.After(s.Next))
+		if s.Next <= monday {
+			t.Errorf("%q: first date = %s, want one after %s", text, s.Next, monday)
+		}
+		if s.After(s.Next) <= s.Next {
+			t.Errorf("%q: second date = %s, want one after %s", text, s.After(s.Next), s.Next)
 		}
 	}
+
 	if accepted < 10 {
 		t.Errorf("only %d expressions were accepted", accepted)
 	}
@@ -180,6 +198,7 @@ func TestARootScheduleNeedsItsLevelAndWarnsWithoutSnapshots(t *testing.T) {
 		var level uint32
 		req := &backend.Request{Now: monday, NoSnapshots: c.noSnapshots,
 			AwaitLevel: func(_ context.Context, needs uint32) error { level = needs; return nil }}
+
 		advice, err := new(rotation.Schedule).ReadRoot(t.Context(), req, table.Read(c.p))
 		if got := fmt.Sprintf("level %d, %d warnings", level, len(advice)); got != c.want || err != nil {
 			t.Errorf("%v: got %s and %v, want %s", c.p, got, err, c.want)
