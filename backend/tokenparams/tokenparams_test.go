@@ -44,6 +44,7 @@ func TestReadTakesEveryField(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cidrs := []string{"10.0.0.0/8", "192.0.2.7", "2001:db8::1"}
 	limits := backend.LoginLimits{TTL: 10 * time.Minute, MaxTTL: 2 * time.Hour, Period: 5 * time.Minute}
 	want := backend.LoginPlan{
@@ -56,6 +57,7 @@ func TestReadTakesEveryField(t *testing.T) {
 	if got := p.Limits(); got != limits {
 		t.Errorf("limits: got %+v, want %+v", got, limits)
 	}
+
 	data := map[string]any{
 		"token_ttl": int64(600), "token_max_ttl": int64(7200), "token_explicit_max_ttl": int64(86400),
 		"token_period": int64(300), "token_num_uses": 3, "token_policies": []string{"B", "a", "b", "ROOT"},
@@ -87,6 +89,7 @@ func TestAnUpdateLeavesWhatItDoesNotSend(t *testing.T) {
 	full := `{"token_ttl": 60, "token_max_ttl": 120, "token_explicit_max_ttl": 180, "token_period": 30, "token_num_uses": 2,
 		"token_policies": ["a"], "token_no_default_policy": true, "token_bound_cidrs": ["10.0.0.0/8"], "token_type": "service"}`
 	var zero tokenparams.Params
+
 	for name := range zero.Data() {
 		t.Run(name, func(t *testing.T) {
 			for _, empty := range []any{nil, ""} {
@@ -98,6 +101,7 @@ func TestAnUpdateLeavesWhatItDoesNotSend(t *testing.T) {
 				if reflect.DeepEqual(want[name], zero.Data()[name]) {
 					t.Fatalf("the test does not set %s", name)
 				}
+
 				want[name] = zero.Data()[name]
 				if err := read(&p, map[string]any{name: empty, "other": "x"}); err != nil {
 					t.Fatal(err)
@@ -116,27 +120,47 @@ func TestOldNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	data := p.Data()
-	if _, found := data["ttl"]; found || p.TTL != 0 {
-		t.Errorf("a name that the method does not take was read: %v", data)
+	if _, found := data["ttl"]; found {
+		t.Errorf("ttl is shown, though the method does not take that name: %v", data)
 	}
-	if !reflect.DeepEqual(data["policies"], []string{"x"}) || !reflect.DeepEqual(p.Policies, []string{"x"}) {
-		t.Errorf("policies: got %v", data)
+	if p.TTL != 0 {
+		t.Errorf("TTL = %v, want none: the method does not take the name ttl", p.TTL)
 	}
+	if !reflect.DeepEqual(data["policies"], []string{"x"}) {
+		t.Errorf("policies are shown as %v, want x", data["policies"])
+	}
+	if !reflect.DeepEqual(p.Policies, []string{"x"}) {
+		t.Errorf("policies = %q, want x", p.Policies)
+	}
+
 	// If both names are sent, the current one applies, and responses show both, as in Vault.
 	if err := read(&p, object(t, `{"policies": "y", "token_policies": "z"}`), allOld...); err != nil {
 		t.Fatal(err)
 	}
-	if data = p.Data(); !reflect.DeepEqual(data["policies"], []string{"z"}) || !reflect.DeepEqual(p.Policies, []string{"z"}) {
-		t.Errorf("both names: got %v", data)
+	if data = p.Data(); !reflect.DeepEqual(data["policies"], []string{"z"}) {
+		t.Errorf("both names: policies are shown as %v, want z", data["policies"])
 	}
+	if !reflect.DeepEqual(p.Policies, []string{"z"}) {
+		t.Errorf("both names: policies = %q, want z", p.Policies)
+	}
+
 	earlier := p
 	err := read(&p, object(t, `{"token_policies": "w", "max_ttl": "2h", "num_uses": 4, "period": 9, "bound_cidrs": "10.0.0.1"}`), allOld...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	data = p.Data()
-	if _, found := data["policies"]; found || data["max_ttl"] != int64(7200) || data["num_uses"] != 4 || data["period"] != int64(9) {
-		t.Errorf("after an update under the new name: got %v", data)
+	if _, found := data["policies"]; found {
+		t.Errorf("after an update under the new name: policies are shown as %v, want the old name gone", data["policies"])
+	}
+	if data["max_ttl"] != int64(7200) {
+		t.Errorf("max_ttl = %v, want 7200", data["max_ttl"])
+	}
+	if data["num_uses"] != 4 {
+		t.Errorf("num_uses = %v, want 4", data["num_uses"])
+	}
+	if data["period"] != int64(9) {
+		t.Errorf("period = %v, want 9", data["period"])
 	}
 	if !reflect.DeepEqual(earlier.Data()["policies"], []string{"z"}) {
 		t.Errorf("the update changed a copy made before: %v", earlier.Data())
@@ -157,6 +181,7 @@ func TestRefusals(t *testing.T) {
 	conversion := func(name string) string {
 		return `Field validation failed: error converting input for field "` + name + `": `
 	}
+
 	tests := []struct{ in, want string }{
 		{`{"token_ttl": 7201, "token_max_ttl": "2h"}`, "'token_ttl' cannot be greater than 'token_max_ttl'"},
 		{`{"ttl": 7201, "max_ttl": "2h"}`, "'token_ttl' cannot be greater than 'token_max_ttl'"},
@@ -182,13 +207,20 @@ func TestRefusals(t *testing.T) {
 		{`{"token_bound_cidrs": "10.0.0.` + strings.ReplaceAll(numbers(129), ",", ",10.0.0.") + `"}`,
 			"token_bound_cidrs: more than the 128 entries that are allowed: give larger networks"},
 	}
+
 	for _, test := range tests {
 		err := read(new(tokenparams.Params), object(t, test.in), allOld...)
 		var e *lease.Error
-		if !errors.As(err, &e) || e.Code != lease.Invalid || !strings.HasPrefix(e.Message, test.want) {
-			t.Errorf("%.80s: got %v, want a text beginning %q", test.in, err, test.want)
+		switch {
+		case !errors.As(err, &e):
+			t.Errorf("%.80s: got %v, want a refusal beginning %q", test.in, err, test.want)
+		case e.Code != lease.Invalid:
+			t.Errorf("%.80s: code of %q = %v, want %v", test.in, err, e.Code, lease.Invalid)
+		case !strings.HasPrefix(e.Message, test.want):
+			t.Errorf("%.80s: message = %q, want it to begin with %q", test.in, e.Message, test.want)
 		}
 	}
+
 	bounds := `{"token_policies": "` + numbers(256) + `", "token_num_uses": 1073741824, "token_ttl": 7200, "token_max_ttl": "2h",
 		"token_bound_cidrs": "10.0.0.` + strings.ReplaceAll(numbers(128), ",", ",10.0.0.") + `"}`
 	if err := read(new(tokenparams.Params), object(t, bounds)); err != nil {
@@ -210,8 +242,12 @@ func TestThePlanIsTheCallersOwn(t *testing.T) {
 	plan, data := p.Plan(), p.Data()
 	plan.Policies[0], plan.BoundCIDRs[0] = "x", "x"
 	data["token_policies"].([]string)[0], data["token_bound_cidrs"].([]string)[0] = "x", "x"
-	if p.Policies[0] != "a" || p.BoundCIDRs[0] != "10.0.0.1" {
-		t.Errorf("what was handed out is the Params' own: %+v", p)
+
+	if p.Policies[0] != "a" {
+		t.Errorf("policies = %q after what was handed out was changed, want a", p.Policies)
+	}
+	if p.BoundCIDRs[0] != "10.0.0.1" {
+		t.Errorf("bound networks = %q after what was handed out was changed, want 10.0.0.1", p.BoundCIDRs)
 	}
 }
 
@@ -240,6 +276,7 @@ func TestPermits(t *testing.T) {
 		{"nonsense", "10.0.0.1", false},
 		{"nonsense,10.0.0.1", "10.0.0.1", true},
 	}
+
 	for _, test := range tests {
 		var cidrs []string
 		if test.cidrs != "" {
@@ -264,6 +301,7 @@ func FuzzRead(f *testing.F) {
 	} {
 		f.Add([]byte(s))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		params, err := field.ParseObject(body)
 		if err != nil {
@@ -273,24 +311,51 @@ func FuzzRead(f *testing.F) {
 		if err := read(&p, params, allOld...); err != nil {
 			return
 		}
-		if p.TTL < 0 || p.MaxTTL < 0 || (p.MaxTTL > 0 && p.TTL > p.MaxTTL) || p.Period < 0 || p.ExplicitMaxTTL < 0 || p.NumUses < 0 {
-			t.Errorf("%s: accepted %+v", body, p)
+
+		if p.TTL < 0 {
+			t.Errorf("%s: accepted the negative TTL %v", body, p.TTL)
 		}
-		if !slices.IsSorted(p.Policies) || len(slices.Compact(slices.Clone(p.Policies))) != len(p.Policies) ||
-			slices.Contains(p.Policies, "") {
-			t.Errorf("%s: policies %q", body, p.Policies)
+		if p.MaxTTL < 0 {
+			t.Errorf("%s: accepted the negative max TTL %v", body, p.MaxTTL)
 		}
+		if p.MaxTTL > 0 && p.TTL > p.MaxTTL {
+			t.Errorf("%s: accepted the TTL %v above the max TTL %v", body, p.TTL, p.MaxTTL)
+		}
+		if p.Period < 0 {
+			t.Errorf("%s: accepted the negative period %v", body, p.Period)
+		}
+		if p.ExplicitMaxTTL < 0 {
+			t.Errorf("%s: accepted the negative explicit max TTL %v", body, p.ExplicitMaxTTL)
+		}
+		if p.NumUses < 0 {
+			t.Errorf("%s: accepted the negative number of uses %d", body, p.NumUses)
+		}
+
+		if !slices.IsSorted(p.Policies) {
+			t.Errorf("%s: policies = %q, want them sorted", body, p.Policies)
+		}
+		if len(slices.Compact(slices.Clone(p.Policies))) != len(p.Policies) {
+			t.Errorf("%s: policies = %q, want each once", body, p.Policies)
+		}
+		if slices.Contains(p.Policies, "") {
+			t.Errorf("%s: policies = %q, want no empty name", body, p.Policies)
+		}
+
 		stored, err := json.Marshal(&p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var back tokenparams.Params
 		if err := json.Unmarshal(stored, &back); err != nil || !reflect.DeepEqual(back, p) {
-			t.Errorf("%s: stored as %s, read back as %+v, %v", body, stored, back, err)
+			t.Errorf("%s: stored as %s, read back as %+v, %v; want %+v", body, stored, back, err, p)
 		}
+
 		shown, err := json.Marshal(p.Data())
-		if err != nil || (strings.Contains(string(shown), "null") && !strings.Contains(string(body), "null")) {
-			t.Errorf("%s: shown as %s, %v", body, shown, err)
+		if err != nil {
+			t.Errorf("%s: encoding what is shown: %v", body, err)
+		}
+		if strings.Contains(string(shown), "null") && !strings.Contains(string(body), "null") {
+			t.Errorf("%s: shown as %s, want no null", body, shown)
 		}
 		var again tokenparams.Params
 		if err := read(&again, object(t, string(shown)), allOld...); err != nil || !reflect.DeepEqual(again, p) {
@@ -307,11 +372,13 @@ func FuzzPermits(f *testing.F) {
 	} {
 		f.Add(s[0], s[1])
 	}
+
 	f.Fuzz(func(t *testing.T, network, client string) {
 		addr, err := netip.ParseAddr(client)
 		if err != nil {
 			return
 		}
+
 		got := tokenparams.Permits([]string{network}, addr)
 		if _, err := tokenparams.ParseCIDR(network); err != nil {
 			if got {
@@ -319,6 +386,7 @@ func FuzzPermits(f *testing.F) {
 			}
 			return
 		}
+
 		if addr.Zone() != "" {
 			return // the older type does not support zones
 		}
@@ -330,6 +398,7 @@ func FuzzPermits(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%q is taken, and the standard library says %v", network, err)
 		}
+
 		if want := old.Contains(addr.AsSlice()); got != want {
 			t.Errorf("%q for %q: got %v, want %v", network, client, got, want)
 		}
