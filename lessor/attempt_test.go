@@ -23,9 +23,11 @@ func TestS20_ALateAttemptTakesNothingAway(t *testing.T) {
 			r.KeyTTL, r.KeyAttempt = 10*time.Minute, n
 			return w.Lessor.Issue(t.Context(), r)
 		}
+
 		if _, err := attempt(2); err != nil {
 			t.Fatal(err)
 		}
+
 		_, err := attempt(1)
 		if refused {
 			lessortest.WantError(t, err, lease.Unavailable, "a later call")
@@ -35,6 +37,7 @@ func TestS20_ALateAttemptTakesNothingAway(t *testing.T) {
 		if made := len(w.Fake.Calls(fake.Create)); made != map[bool]int{true: 1, false: 2}[refused] {
 			t.Errorf("level %d: got %d calls to create", level, made)
 		}
+
 		if _, err := attempt(3); err != nil {
 			t.Errorf("level %d: the client's next attempt: %v", level, err)
 		}
@@ -62,11 +65,13 @@ func TestAKeyIsKeptForItsTime(t *testing.T) {
 			}
 			return issued.Lease.ID
 		}
+
 		first := known()
 		w.Clock.Advance(kept - time.Second)
 		if again := known(); again != first {
 			t.Errorf("kept for %v: the key was forgotten before %v", asked, kept)
 		}
+
 		w.Clock.Advance(time.Second)
 		if again := known(); again == first {
 			t.Errorf("kept for %v: the key is still known after %v", asked, kept)

@@ -44,6 +44,7 @@ func TestS12_IssueCrashAtEachStep(t *testing.T) {
 		"refused": lessortest.Refuse, "lost before": lessortest.LoseBefore, "lost after": lessortest.LoseAfter,
 		"committed": lessortest.Commit,
 	}
+
 	for stage, fault := range stages {
 		for outcome, f := range outcomes {
 			for step := range 3 { // Reserve, then Activate or Revoke, then Revoke
@@ -80,7 +81,7 @@ func crashIssue(t *testing.T, fault *fake.Fault, step int, outcome lessortest.Ou
 	checkNoOrphans(t, w)
 	if err == nil {
 		if le := w.Lease(got.Lease.ID); le == nil || le.Status != lease.Active {
-			t.Errorf("an acknowledged lease is %+v", le)
+			t.Errorf("an acknowledged lease is %+v, want it active", le)
 		}
 	}
 	if err != nil && key == "" && outcome != lessortest.LoseAfter && len(w.Fake.Living()) != 0 {
@@ -98,11 +99,13 @@ func TestRenewCrashAtEachStep(t *testing.T) {
 					m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: seconds(300)})
 					le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 					w.Fake.Observe(func(fake.Call) { checkLimit(t, w, le.ID) })
+
 					w.Proposer.CrashAt(step, outcome)
 					_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, seconds(to))
 					if step == 0 && err == nil {
 						t.Error("got success from a proposer that failed")
 					}
+
 					w.Proposer.Elect()
 					checkLimit(t, w, le.ID)
 				})

@@ -28,10 +28,16 @@ func TestS12_NothingIsMadeAfterTheIntentIsDue(t *testing.T) {
 				SealKey: w.SealKey, IntentDeadline: tt.deadline,
 			})
 			w.Fake.Hang(fake.Create)
+
 			begun := time.Now()
 			got, err := l.Lessor.Issue(t.Context(), w.Request(m, backend.Read, "creds/ci"))
-			if took := time.Since(begun); err == nil || took != tt.want {
-				t.Errorf("deadline %s: got %v, error %v after %s, want an error after %s", tt.deadline, got, err, took, tt.want)
+			took := time.Since(begun)
+
+			if err == nil {
+				t.Errorf("deadline %s: got %v, want an error", tt.deadline, got)
+			}
+			if took != tt.want {
+				t.Errorf("deadline %s: the call took %s, want %s", tt.deadline, took, tt.want)
 			}
 		})
 	}

@@ -109,9 +109,16 @@ func TestDecide(t *testing.T) {
 		for _, set := range c.facts {
 			set(&o)
 		}
+
 		got, err := o.decide()
-		if got != c.want || (err == nil) != (c.err == nil) || (err != nil && !strings.Contains(err.Error(), c.err.Error())) {
-			t.Errorf("%s: got action %d, %v; want %d, %v", c.name, got, err, c.want, c.err)
+		if got != c.want {
+			t.Errorf("%s: action = %d, want %d", c.name, got, c.want)
+		}
+		switch {
+		case (err == nil) != (c.err == nil):
+			t.Errorf("%s: error = %v, want %v", c.name, err, c.err)
+		case err != nil && !strings.Contains(err.Error(), c.err.Error()):
+			t.Errorf("%s: error = %q, want it to contain %q", c.name, err, c.err)
 		}
 	}
 }

@@ -24,10 +24,12 @@ func TestHistoryIsCutForAFullNode(t *testing.T) {
 		}
 		w.Clock.Advance(1000 * time.Hour)
 		w.Settle()
+
 		var exhausted atomic.Uint64
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go w.Lessor.FitHistory(exhausted.Load)(ctx)
+
 		for _, c := range []struct {
 			name      string
 			exhausted uint64

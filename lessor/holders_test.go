@@ -99,9 +99,13 @@ func (w *turns) end(call *turn) {
 // holds checks that a call has the only credential at the target, and that the others still wait.
 func (w *turns) holds(call *turn, waiting ...*turn) {
 	w.t.Helper()
-	if !call.done.Load() || call.err != nil {
-		w.t.Fatalf("the call is done: %v, with the error %v; want a credential", call.done.Load(), call.err)
+	if !call.done.Load() {
+		w.t.Fatal("the call still waits, want a credential")
 	}
+	if call.err != nil {
+		w.t.Fatalf("the call failed with %v, want a credential", call.err)
+	}
+
 	if living := w.target.Living(); len(living) != 1 || living[0] != call.got.Lease.ExternalName() {
 		w.t.Errorf("the target has %q, want only %s", living, call.got.Lease.ExternalName())
 	}
@@ -115,8 +119,13 @@ func (w *turns) holds(call *turn, waiting ...*turn) {
 func (w *turns) refused(why string) {
 	w.t.Helper()
 	var e *lease.Error
-	if err := w.ask(0, "").err; !errors.As(err, &e) || e.ErrorCode != lease.CodeLockHeld || !strings.Contains(e.Details[0], why) {
+	switch err := w.ask(0, "").err; {
+	case !errors.As(err, &e):
 		w.t.Errorf("got %#v, want a refusal with %q", err, why)
+	case e.ErrorCode != lease.CodeLockHeld:
+		w.t.Errorf("error code of %v = %v, want %v", err, e.ErrorCode, lease.CodeLockHeld)
+	case !strings.Contains(e.Details[0], why):
+		w.t.Errorf("details of the refusal = %q, want %q in the first", e.Details, why)
 	}
 }
 

@@ -16,12 +16,22 @@ import (
 // first leases.
 func TestIrrevocableCountAndList(t *testing.T) {
 	w := lessortest.New(t)
-	if total, counts := w.Lessor.CountIrrevocable("", false); total != 0 || len(counts) != 0 || counts == nil {
-		t.Errorf("none: got %d, %v", total, counts)
+	total, counts := w.Lessor.CountIrrevocable("", false)
+	if total != 0 {
+		t.Errorf("none: total of the count = %d, want 0", total)
 	}
-	if list, total := w.Lessor.Irrevocable("", false, 0); len(list) != 0 || total != 0 {
-		t.Errorf("none: got %v, %d", list, total)
+	if len(counts) != 0 || counts == nil {
+		t.Errorf("none: counts = %#v, want an empty map that is not nil", counts)
 	}
+
+	list, total := w.Lessor.Irrevocable("", false, 0)
+	if len(list) != 0 {
+		t.Errorf("none: list = %v, want it empty", list)
+	}
+	if total != 0 {
+		t.Errorf("none: total of the list = %d, want 0", total)
+	}
+
 	a, b := w.Enable("a", "fake", lease.MountConfig{}), w.Enable("b", "fake", lease.MountConfig{})
 	ctx := context.Background()
 	if _, err := w.Proposer.Propose(ctx, &command.PutNamespace{Id: "n1", Path: "team/"}); err != nil {
@@ -45,22 +55,37 @@ func TestIrrevocableCountAndList(t *testing.T) {
 	check := func(ns string, children bool, want map[string]int, ids ...string) {
 		t.Helper()
 		total, counts := w.Lessor.CountIrrevocable(ns, children)
-		if total != len(ids) || !maps.Equal(counts, want) {
-			t.Errorf("count in %q (%v): got %d, %v; want %d, %v", ns, children, total, counts, len(ids), want)
+		if total != len(ids) {
+			t.Errorf("count in %q (%v): total = %d, want %d", ns, children, total, len(ids))
 		}
+		if !maps.Equal(counts, want) {
+			t.Errorf("count in %q (%v): counts = %v, want %v", ns, children, counts, want)
+		}
+
 		for limit := range len(ids) + 2 {
 			list, total := w.Lessor.Irrevocable(ns, children, limit)
 			n := min(limit, len(ids))
 			if limit == 0 {
 				n = len(ids)
 			}
-			if len(list) != n || total != len(ids) {
-				t.Errorf("list in %q by %d: got %d of %d; want %d of %d", ns, limit, len(list), total, n, len(ids))
+			if len(list) != n {
+				t.Errorf("list in %q by %d: got %d leases, want %d", ns, limit, len(list), n)
 				continue
 			}
+			if total != len(ids) {
+				t.Errorf("list in %q by %d: total = %d, want %d", ns, limit, total, len(ids))
+				continue
+			}
+
 			for i, got := range list {
-				if got.LeaseID != ids[i] || got.Error != "wrong password" || want[got.Accessor] == 0 {
-					t.Errorf("list in %q: got %+v at %d, want %s", ns, got, i, ids[i])
+				if got.LeaseID != ids[i] {
+					t.Errorf("list in %q: lease at %d = %s, want %s", ns, i, got.LeaseID, ids[i])
+				}
+				if got.Error != "wrong password" {
+					t.Errorf("list in %q: error at %d = %q, want wrong password", ns, i, got.Error)
+				}
+				if want[got.Accessor] == 0 {
+					t.Errorf("list in %q: accessor at %d = %s, want one of %v", ns, i, got.Accessor, want)
 				}
 			}
 		}

@@ -24,12 +24,23 @@ func TestIssuePlain(t *testing.T) {
 	got := w.Issue(m, "build/42", w.Root(), map[string]any{
 		"ttl": "10m", "data": map[string]any{"host": "ci-7"}, "labels": map[string]any{"team": "core"}, "keep_data": true,
 	})
+
 	if !regexp.MustCompile(`^locks/build/42/[0-9A-Za-z]{24}$`).MatchString(got.Lease.ID) {
 		t.Errorf("got lease ID %q, want the path and 24 base62 characters", got.Lease.ID)
 	}
-	if got.Duration != 10*time.Minute || !got.Lease.Renewable || got.Data["host"] != "ci-7" || got.Lease.Labels()["team"] != "core" {
-		t.Errorf("got %+v (lease %+v)", got, got.Lease)
+	if got.Duration != 10*time.Minute {
+		t.Errorf("duration = %s, want 10m", got.Duration)
 	}
+	if !got.Lease.Renewable {
+		t.Error("the lease is not renewable")
+	}
+	if got.Data["host"] != "ci-7" {
+		t.Errorf("data = %v, want host ci-7", got.Data)
+	}
+	if got.Lease.Labels()["team"] != "core" {
+		t.Errorf("labels = %v, want team core", got.Lease.Labels())
+	}
+
 	if strings.Contains(got.Lease.Data, "ci-7") {
 		t.Error("the kept data is in the state in plain text")
 	}
@@ -37,6 +48,7 @@ func TestIssuePlain(t *testing.T) {
 	if err != nil || data["host"] != "ci-7" {
 		t.Errorf("kept data: got %v, %v; want host ci-7", data, err)
 	}
+
 	other := *got.Lease
 	other.ID = "locks/build/43/x"
 	if data, err := w.Barrier.OpenData(&other); err == nil {
@@ -50,8 +62,11 @@ func TestIssueCutsToTheMaxTTL(t *testing.T) {
 		m := w.Enable(mountType, mountType, lease.MountConfig{DefaultTTL: seconds(10), MaxTTL: seconds(30)})
 		got := w.Issue(m, "creds/ci", w.Root(), map[string]any{"ttl": "1h"})
 		want := `TTL of "1h" exceeded the effective max_ttl of "30s"; TTL value is capped accordingly`
-		if got.Duration != seconds(30) || len(got.Warnings) != 1 || got.Warnings[0] != want {
-			t.Errorf("%s: got %s, %q; want 30s, %q", mountType, got.Duration, got.Warnings, want)
+		if got.Duration != seconds(30) {
+			t.Errorf("%s: duration = %s, want 30s", mountType, got.Duration)
+		}
+		if len(got.Warnings) != 1 || got.Warnings[0] != want {
+			t.Errorf("%s: warnings = %q, want only %q", mountType, got.Warnings, want)
 		}
 	}
 }
@@ -63,39 +78,63 @@ func TestIssueTarget(t *testing.T) {
 	got := w.Issue(m, "creds/ci", w.Root(), nil)
 
 	le := w.Lease(got.Lease.ID)
-	if le.Status != lease.Active || le.Kind != lease.Target || le.Role != "ci" || got.Duration != time.Minute {
-		t.Errorf("got %+v", le)
+	if le.Status != lease.Active {
+		t.Errorf("status = %v, want %v", le.Status, lease.Active)
 	}
+	if le.Kind != lease.Target {
+		t.Errorf("kind = %v, want %v", le.Kind, lease.Target)
+	}
+	if le.Role != "ci" {
+		t.Errorf("role = %q, want ci", le.Role)
+	}
+	if got.Duration != time.Minute {
+		t.Errorf("duration = %s, want 1m", got.Duration)
+	}
+
 	random := got.Lease.ID[strings.LastIndexByte(got.Lease.ID, '/')+1:]
 	if !regexp.MustCompile(`^lh-[0-9a-f]{8}-` + random + `$`).MatchString(le.ExternalName()) {
 		t.Errorf("got external name %q for random part %q", le.ExternalName(), random)
 	}
-	if living := w.Fake.Living(); len(living) != 1 || living[0] != le.ExternalName() || got.Data["username"] != le.ExternalName() {
-		t.Errorf("got %v living and data %v, want %s", living, got.Data, le.ExternalName())
+	if living := w.Fake.Living(); len(living) != 1 || living[0] != le.ExternalName() {
+		t.Errorf("living = %v, want only %s", living, le.ExternalName())
 	}
+	if got.Data["username"] != le.ExternalName() {
+		t.Errorf("data = %v, want the username %s", got.Data, le.ExternalName())
+	}
+
 	if until, want := w.Fake.Until(le.ExternalName()), w.Clock.Wall().Add(time.Minute+5*time.Second); !until.Equal(want) {
 		t.Errorf("the target's limit: got %s, want the wall's now + 1m5s = %s", until, want)
 	}
+
 	if strings.Contains(string(le.Internal()), "fake:") {
 		t.Error("what the backend keeps is in the state in plain text")
 	}
 	if internal, err := w.Barrier.OpenInternal(le); err != nil || string(internal) != "fake:created:"+le.ExternalName() {
-		t.Errorf("internal: got %q, %v", internal, err)
+		t.Errorf("internal: got %q, %v; want fake:created:%s", internal, err, le.ExternalName())
 	}
 }
 
 func TestIssueIntentComesBeforeCreate(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
+
 	w.Fake.Observe(func(c fake.Call) {
 		le := w.Lease(c.LeaseID)
-		if le == nil || le.Status != lease.Pending || le.ExternalName() != c.ExternalName || le.Fence != c.Fence {
-			t.Errorf("at the call to create %s the state holds %+v", c.ExternalName, le)
+		switch {
+		case le == nil:
+			t.Errorf("at the call to create %s the state holds no lease", c.ExternalName)
+		case le.Status != lease.Pending:
+			t.Errorf("at the call to create %s: status = %v, want %v", c.ExternalName, le.Status, lease.Pending)
+		case le.ExternalName() != c.ExternalName:
+			t.Errorf("at the call to create: the lease's external name = %s, want %s", le.ExternalName(), c.ExternalName)
+		case le.Fence != c.Fence:
+			t.Errorf("at the call to create %s: the lease's fence = %d, want %d", c.ExternalName, le.Fence, c.Fence)
 		}
 		if end := w.Clock.Now().Add(lessor.DefaultIntentDeadline); le != nil && le.ExpireTime != end {
 			t.Errorf("deadline of the intent: got %s, want %s", le.ExpireTime, end)
 		}
 	})
+
 	w.Issue(m, "creds/ci", w.Root(), nil)
 }
 
@@ -110,12 +149,14 @@ func TestIssueShorterThanTheTarget(t *testing.T) {
 		{"the target's own limit", 20 * time.Second, 0, 20 * time.Second},
 		{"the target's own limit counts from the call", 20 * time.Second, 4 * time.Second, 16 * time.Second},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
 			m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Minute})
 			w.Fake.LimitTTL(tt.limit)
 			w.Fake.Observe(func(fake.Call) { w.Clock.Advance(tt.took) })
+
 			start := w.Clock.Wall()
 			got := w.Issue(m, "creds/ci", w.Root(), nil)
 			if got.Duration != tt.want {
@@ -157,14 +198,17 @@ func TestIssueFailureIsCleanedUp(t *testing.T) {
 		{"the backend's own error", fake.Fault{Err: refused}, lease.Invalid, "the service says no"},
 		{"control characters", fake.Fault{Err: errors.New("a\x1b[31m\nb")}, lease.Upstream, "a [31m b"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
 			m := w.Enable("db", "fake", lease.MountConfig{})
 			tt.fault.Action = fake.Create
 			w.Fake.Inject(tt.fault)
+
 			_, err := w.Lessor.Issue(context.Background(), w.Request(m, backend.Read, "creds/ci"))
 			lessortest.WantError(t, err, tt.code, tt.text)
+
 			w.Settle()
 			if calls := w.Fake.Calls(fake.Destroy); len(calls) != 1 {
 				t.Errorf("got %d calls to destroy, want 1", len(calls))
@@ -203,12 +247,15 @@ func TestIssueWithAnUnknownOutcome(t *testing.T) {
 		r := w.Request(m, backend.Read, "creds/ci")
 		r.IdempotencyKey = key
 		w.Proposer.FailOn(&command.Complete{}, lessortest.LoseAfter)
+
 		_, err := w.Lessor.Issue(context.Background(), r)
 		lessortest.WantError(t, err, lease.Uncertain, "may have happened")
+
 		w.Settle()
 		if living, want := len(w.Fake.Living()), len(key)/2; living != want {
 			t.Errorf("key %q: got %d living, want %d", key, living, want)
 		}
+
 		if key == "" {
 			continue
 		}
@@ -275,21 +322,26 @@ func TestHandleAndStore(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	ctx := context.Background()
+
 	put := w.Request(m, backend.Write, "config")
 	put.Params = map[string]any{"value": "hunter2"}
 	if _, err := w.Router.Handle(ctx, put); err != nil {
 		t.Fatal(err)
 	}
 	got, err := w.Router.Handle(ctx, w.Request(m, backend.Read, "config"))
-	if err != nil || got == nil || got.Data["value"] != "hunter2" {
-		t.Errorf("read back: got %+v, %v", got, err)
+	if err != nil {
+		t.Errorf("read back: %v", err)
+	} else if got == nil || got.Data["value"] != "hunter2" {
+		t.Errorf("read back: got %+v, want the value hunter2", got)
 	}
+
 	for _, cmd := range w.Proposer.Commands() {
 		framed := cmd
 		if e, ok := framed.(*command.PutEntry); ok && strings.Contains(string(e.Value), "hunter2") {
 			t.Error("the value is in the log in plain text")
 		}
 	}
+
 	store := w.Barrier.Store(m.ID)
 	for _, key := range []string{"roles/b", "roles/a", "role"} {
 		if err := store.Put(ctx, key, []byte(key)); err != nil {
@@ -300,12 +352,14 @@ func TestHandleAndStore(t *testing.T) {
 	if err != nil || strings.Join(keys, " ") != "a b" {
 		t.Errorf("list: got %v, %v; want a b", keys, err)
 	}
+
 	if err := store.Delete(ctx, "roles/a"); err != nil {
 		t.Fatal(err)
 	}
 	if _, ok, err := store.Get("roles/a"); ok || err != nil {
-		t.Errorf("deleted key: got %v, %v", ok, err)
+		t.Errorf("deleted key: got %v, %v; want it not found, without an error", ok, err)
 	}
+
 	// A sealed value is bound to its mount and key.
 	blob := w.Proposer.Commands()
 	for _, cmd := range blob {

@@ -26,10 +26,13 @@ func TestS20_AFailedCallFreesItsKey(t *testing.T) {
 			m := w.Enable("db", "fake", lease.MountConfig{})
 			fault.Action, fault.Times = fake.Create, 1
 			w.Fake.Inject(fault)
+
 			_, err := w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
 			lessortest.WantError(t, err, lease.Upstream, "target is down")
+
 			_, err = w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
 			lessortest.WantError(t, err, lease.Unavailable, "is being rolled back")
+
 			w.Settle()
 			first, err := w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
 			if err != nil {
@@ -53,6 +56,7 @@ func TestS20_ACallerThatLeftFindsItsIntentOpen(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			w.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1, Stage: fake.After, Until: make(chan struct{})})
 			w.Fake.Observe(func(fake.Call) { cancel() })
+
 			_, err := w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil))
 			lessortest.WantError(t, err, lease.Unavailable, "repeat it with the same Idempotency-Key")
 			w.Fake.Observe(nil)
@@ -60,18 +64,24 @@ func TestS20_ACallerThatLeftFindsItsIntentOpen(t *testing.T) {
 			if calls := w.Fake.Calls(fake.Destroy); len(calls) != 0 {
 				t.Errorf("got %d calls to destroy, want none", len(calls))
 			}
+
 			if returns {
 				got, err := w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
 				if err != nil || got.Lease.ID != w.Fake.Calls(fake.Create)[0].LeaseID {
 					t.Fatalf("the repeat: got %+v, %v; want the lease of the first call", got, err)
 				}
 			}
+
 			w.Clock.Advance(lessor.DefaultIntentDeadline)
 			w.Settle()
 			checkNoOrphans(t, w)
-			if living := len(w.Fake.Living()); (living != 1 && returns) || (living != 0 && !returns) {
-				t.Errorf("%d live at the target", living)
+			switch living := len(w.Fake.Living()); {
+			case living != 1 && returns:
+				t.Errorf("%d live at the target, want 1 for the caller that returned", living)
+			case living != 0 && !returns:
+				t.Errorf("%d live at the target, want none as the caller stayed away", living)
 			}
+
 			if _, err := w.Lessor.Issue(t.Context(), keyed(w, m, "creds/ci", nil)); err != nil {
 				t.Errorf("a day is not over: %v", err)
 			}
@@ -109,6 +119,7 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 	before := len(w.Fake.Calls(fake.Create))
 	until := make(chan struct{})
 	w.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1, Until: until})
+
 	done := make(chan error, 1)
 	go func() {
 		_, err := at.Issue(ctx, keyed(w, m, "creds/ci", nil))
@@ -117,6 +128,7 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 	if err := w.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return len(w.Fake.Calls(fake.Create)) > before }); err != nil {
 		t.Fatal(err)
 	}
+
 	return func(leave bool) error {
 		if leave {
 			cancel()
@@ -139,23 +151,30 @@ func TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven(t *testing.T) {
 					if !fences {
 						w.Fake.IgnoreFences()
 					}
+
 					a, b := newNode(w), newNode(w)
 					finish := hanging(t, w, m, a)
+
 					w.Proposer.Elect()
 					got, err := b.Issue(t.Context(), keyed(w, m, "creds/ci", nil))
 					if err != nil {
 						t.Fatalf("the repeat: %v", err)
 					}
+
 					w.Proposer.Elect()
 					if err := finish(leave); err == nil {
 						t.Error("both calls were given a secret of one credential")
 					} else if level == feature.Current {
 						lessortest.WantError(t, err, lease.Unavailable, "has taken over")
 					}
+
 					w.Clock.Advance(lessor.DefaultIntentDeadline)
 					w.Settle()
-					if le := w.Lease(got.Lease.ID); le == nil || le.Status != lease.Active || len(w.Fake.Living()) != 1 {
-						t.Errorf("the acknowledged lease is %+v; living at the target: %v", le, w.Fake.Living())
+					if le := w.Lease(got.Lease.ID); le == nil || le.Status != lease.Active {
+						t.Errorf("the acknowledged lease is %+v, want it active", le)
+					}
+					if len(w.Fake.Living()) != 1 {
+						t.Errorf("living at the target: %v, want one", w.Fake.Living())
 					}
 				})
 			}
@@ -174,9 +193,11 @@ func TestS12_ARepeatOfADeposedLeaderLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	finish := hanging(t, w, m, a)
 	a.away.Store(true)
 	w.Proposer.Elect()
+
 	if _, err := b.RevokeLease(t.Context(), replica.Progress{}, "", "", first.Lease.ID, false); err != nil {
 		t.Fatal(err)
 	}
@@ -184,13 +205,18 @@ func TestS12_ARepeatOfADeposedLeaderLeavesNothing(t *testing.T) {
 	if living := w.Fake.Living(); len(living) != 0 {
 		t.Errorf("%v lives on until the repeat must be over", living)
 	}
+
 	if err := finish(false); err == nil {
 		t.Error("got the secret of a lease that was revoked")
 	}
+
 	w.Clock.Advance(time.Minute)
 	w.Settle()
-	if living := w.Fake.Living(); len(living) != 0 || w.Lease(first.Lease.ID) != nil {
-		t.Errorf("%v lives on; the lease is %+v", living, w.Lease(first.Lease.ID))
+	if living := w.Fake.Living(); len(living) != 0 {
+		t.Errorf("%v lives on", living)
+	}
+	if w.Lease(first.Lease.ID) != nil {
+		t.Errorf("the lease is %+v, want it gone", w.Lease(first.Lease.ID))
 	}
 }
 
@@ -204,6 +230,7 @@ func TestS14_ARenewalOutranksAnEarlierRepeat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Clock.Advance(time.Minute)
 	finish := hanging(t, w, m, a)
 	a.away.Store(true)
@@ -211,6 +238,7 @@ func TestS14_ARenewalOutranksAnEarlierRepeat(t *testing.T) {
 	if _, _, err := b.Renew(t.Context(), replica.Progress{}, "", first.Lease.ID, 2*time.Hour); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := finish(false); err == nil {
 		t.Error("got a new secret for a lease that was renewed")
 	}

@@ -30,6 +30,7 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 				Cause: "revoke-prefix", Force: force}
 		}
 	}
+
 	for name, revoke := range map[string]func(w world) fsm.Command{
 		"prefix": prefix(false),
 		"force":  prefix(true),
@@ -42,6 +43,7 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 				w.mount = w.Enable("db", "fake", lease.MountConfig{})
 				w.owner = w.NewToken(w.Root(), tokens.Request{}).Token
 				w.Fake.IgnoreFences()
+
 				release := w.Fake.Hang(fake.Create)
 				done := make(chan error, 1)
 				r := w.Request(w.mount, backend.Read, "creds/ci")
@@ -53,12 +55,14 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 				if err := w.Fake.Wait(lessortest.Patient(t), func(c []fake.Call) bool { return len(c) == 1 }); err != nil {
 					t.Fatal(err)
 				}
+
 				for range 2 {
 					if _, err := w.Proposer.Propose(context.Background(), revoke(w)); err != nil {
 						t.Fatal(err)
 					}
 					w.Settle()
 				}
+
 				if creator == "dies" {
 					w.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.Refuse })
 				}
@@ -66,6 +70,7 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 				if err := <-done; err == nil {
 					t.Error("got a credential that was revoked")
 				}
+
 				if creator == "dies" {
 					w.Proposer.Elect()
 					w.Clock.Advance(lessor.DefaultIntentDeadline)
@@ -115,6 +120,7 @@ func TestS12_AFailedRepeatLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Fake.Inject(fake.Fault{Action: fake.Create, Stage: fake.After})
 	w.Fake.Observe(func(c fake.Call) {
 		if c.Action != fake.Create {
@@ -125,6 +131,7 @@ func TestS12_AFailedRepeatLeavesNothing(t *testing.T) {
 		}
 		w.Settle()
 	})
+
 	_, err = w.Lessor.Issue(context.Background(), keyed(w, m, "creds/ci", nil))
 	lessortest.WantError(t, err, lease.Upstream, "")
 	w.WantNoneLiving(t)

@@ -43,8 +43,13 @@ func TestANewRateDoesNotUndoAPause(t *testing.T) {
 		time.Sleep(time.Second / 2)
 		job, err := slow.Lessor.PaceJob(t.Context(), "", revoked.Job, lessor.Pace{Rate: new(5)})
 
-		if err != nil || !job.Paused || job.Rate != 5 {
-			t.Errorf("got %+v, %v; want a paused job with the rate 5", job, err)
+		switch {
+		case err != nil:
+			t.Errorf("changing the rate: %v", err)
+		case !job.Paused:
+			t.Errorf("the job %+v is not paused", job)
+		case job.Rate != 5:
+			t.Errorf("rate = %d, want 5", job.Rate)
 		}
 		if err := <-paused; err != nil {
 			t.Error(err)

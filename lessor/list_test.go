@@ -40,6 +40,7 @@ func naiveKeys(ids []string, dir, after string) []string {
 		}
 		seen[rest] = true
 	}
+
 	var keys []string
 	for k := range seen {
 		if k > after {
@@ -60,6 +61,7 @@ func TestListOneLevel(t *testing.T) {
 		ids = append(ids, other+"/x")
 	}
 	ids = append(ids, w.Root().LeaseID)
+
 	for _, prefix := range []string{"", "m", "m/a", "m/a/sub", "m/a-b", "m/nothing", "n/x", "auth", "auth/token/root"} {
 		dir := strings.TrimSuffix(prefix, "/") + "/"
 		if prefix == "" {
@@ -68,17 +70,22 @@ func TestListOneLevel(t *testing.T) {
 		want := naiveKeys(ids, dir, "")
 		for _, asked := range []string{prefix, dir} {
 			got, more, err := w.Lessor.List("", asked, "", 0)
-			if err != nil || more || !slices.Equal(got, want) {
-				t.Errorf("list %q: got %q, %v, %v; want %q", asked, got, more, err, want)
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("list %q: got %q, %v; want %q", asked, got, err, want)
+			}
+			if more {
+				t.Errorf("list %q announces more keys, want none", asked)
 			}
 		}
 	}
+
 	if got, _, _ := w.Lessor.List("", "m/nothing", "", 0); got != nil {
 		t.Errorf("nothing: got %v, want nil", got)
 	}
 	if got, _, _ := w.Lessor.List("elsewhere", "m", "", 0); got != nil {
 		t.Errorf("another namespace: got %v, want nil", got)
 	}
+
 	_, _, err := w.Lessor.List("", "m/../n", "", 0)
 	lessortest.WantError(t, err, lease.Invalid, "relative paths not supported")
 }
@@ -100,6 +107,7 @@ func TestListPages(t *testing.T) {
 			}
 		}
 		put(t, w, m, ids...)
+
 		for _, dir := range []string{"m/", "m/a/", "m/a/a/"} {
 			for _, after := range append(naiveKeys(ids, dir, ""), "", "a/x", "a-", "0", "~", "a/a/a", "aaaa") {
 				want := naiveKeys(ids, dir, strings.TrimRight(firstKey(after), "\x00"))
@@ -126,9 +134,16 @@ func pages(t *testing.T, w *lessortest.World, dir, after string, limit int) []st
 	var all []string
 	for {
 		keys, more, err := w.Lessor.List("", dir, after, limit)
-		if err != nil || len(keys) > limit || (more && len(keys) != limit) {
-			t.Fatalf("list %q after %q: got %d keys, more %v, %v; limit %d", dir, after, len(keys), more, err, limit)
+		if err != nil {
+			t.Fatalf("list %q after %q by %d: %v", dir, after, limit, err)
 		}
+		if len(keys) > limit {
+			t.Fatalf("list %q after %q: got %d keys, want at most %d", dir, after, len(keys), limit)
+		}
+		if more && len(keys) != limit {
+			t.Fatalf("list %q after %q: got %d keys with more to come, want a full page of %d", dir, after, len(keys), limit)
+		}
+
 		all = append(all, keys...)
 		if !more {
 			return all
@@ -147,11 +162,13 @@ func TestListHidesIntents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for i := range 3000 { // more than one read lock covers
 		reserve(fmt.Sprintf("db/creds/only/%04d", i))
 	}
 	reserve("db/creds/some/0")
 	put(t, w, m, "db/creds/some/1", "db/creds/zz/1")
+
 	if got, _, err := w.Lessor.List("", "db/creds", "", 0); err != nil || !slices.Equal(got, []string{"some/", "zz/"}) {
 		t.Errorf("got %q, %v; want some/ and zz/", got, err)
 	}
@@ -170,15 +187,33 @@ func TestListCostsItsPage(t *testing.T) {
 		put(t, w, m, fmt.Sprintf("m/big/%06d", i))
 	}
 	put(t, w, m, "m/a", "m/z/1")
-	if got, more, err := w.Lessor.List("", "m", "", 0); err != nil || more || !slices.Equal(got, []string{"a", "big/", "z/"}) {
-		t.Errorf("got %q, %v, %v", got, more, err)
+
+	got, more, err := w.Lessor.List("", "m", "", 0)
+	if err != nil || !slices.Equal(got, []string{"a", "big/", "z/"}) {
+		t.Errorf("the top: got %q, %v; want a, big/ and z/", got, err)
 	}
-	if got, more, _ := w.Lessor.List("", "m/big", "019899", 100); len(got) != 100 || more || got[0] != "019900" {
-		t.Errorf("the last page: got %d keys from %q, more %v", len(got), got[0], more)
+	if more {
+		t.Error("the top announces more keys, want none")
 	}
-	if got, more, _ := w.Lessor.List("", "m/big", "", 0); len(got) != big || more {
-		t.Errorf("all: got %d keys, more %v; want %d", len(got), more, big)
+
+	got, more, _ = w.Lessor.List("", "m/big", "019899", 100)
+	switch {
+	case len(got) != 100:
+		t.Errorf("the last page has %d keys, want 100", len(got))
+	case more:
+		t.Error("the last page announces more keys, want none")
+	case got[0] != "019900":
+		t.Errorf("the last page starts at %q, want 019900", got[0])
 	}
+
+	got, more, _ = w.Lessor.List("", "m/big", "", 0)
+	if len(got) != big {
+		t.Errorf("all: got %d keys, want %d", len(got), big)
+	}
+	if more {
+		t.Error("all: more keys are announced, want none")
+	}
+
 	cost := func(dir string) float64 {
 		return testing.AllocsPerRun(10, func() {
 			if _, _, err := w.Lessor.List("", dir, "000500", 100); err != nil {

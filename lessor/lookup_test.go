@@ -17,6 +17,7 @@ func TestLookup(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Minute})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	fixed := w.Issue(m, "creds/ci", w.Root(), map[string]any{"renewable": false}).Lease.ID
+
 	tests := []struct {
 		name      string
 		id        string
@@ -32,22 +33,42 @@ func TestLookup(t *testing.T) {
 		{"past its end", id, seconds(90), lease.Revoking, -seconds(30), false},
 		{"the root token's never ends", w.Root().LeaseID, 1000 * time.Hour, lease.Active, 0, false},
 	}
+
 	for _, tt := range tests {
 		f, err := w.Lessor.Lookup("", tt.id, w.Clock.Now().Add(tt.at))
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
 			continue
 		}
-		if f.EffectiveStatus != tt.status || f.TTL != tt.ttl || f.Renewable != tt.renewable || f.Mount == nil || f.NamespacePath != "" {
-			t.Errorf("%s: got %+v; want %s, %s, renewable %v", tt.name, f, tt.status, tt.ttl, tt.renewable)
+
+		if f.EffectiveStatus != tt.status {
+			t.Errorf("%s: status = %s, want %s", tt.name, f.EffectiveStatus, tt.status)
+		}
+		if f.TTL != tt.ttl {
+			t.Errorf("%s: TTL = %s, want %s", tt.name, f.TTL, tt.ttl)
+		}
+		if f.Renewable != tt.renewable {
+			t.Errorf("%s: renewable = %v, want %v", tt.name, f.Renewable, tt.renewable)
+		}
+		if f.Mount == nil {
+			t.Errorf("%s: the mount is missing", tt.name)
+		}
+		if f.NamespacePath != "" {
+			t.Errorf("%s: namespace = %q, want the root", tt.name, f.NamespacePath)
 		}
 	}
+
 	// A lease that is revoked before its end also has no time left.
 	if _, err := w.RevokeLease(context.Background(), "", id, false); err != nil {
 		t.Fatal(err)
 	}
-	if f, err := w.Lessor.Lookup("", id, w.Clock.Now()); err != nil || f.TTL != 0 || f.Renewable {
-		t.Errorf("revoked: got %+v, %v; want a TTL of 0", f, err)
+	switch f, err := w.Lessor.Lookup("", id, w.Clock.Now()); {
+	case err != nil:
+		t.Errorf("revoked: %v", err)
+	case f.TTL != 0:
+		t.Errorf("revoked: TTL = %s, want 0", f.TTL)
+	case f.Renewable:
+		t.Error("revoked: the lease is renewable")
 	}
 }
 
@@ -84,14 +105,17 @@ func TestLookupInANamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	id := w.Issue(m, "x", w.Root(), nil).Lease.ID
 	if want := ".n1"; id[len(id)-len(want):] != want {
 		t.Errorf("got ID %q, want it to end in %q", id, want)
 	}
+
 	f, err := w.Lessor.Lookup("n1", id, w.Clock.Now())
 	if err != nil || f.NamespacePath != "team/" {
 		t.Errorf("got %+v, %v; want it in team/", f, err)
 	}
+
 	_, err = w.Lessor.Lookup("", id, w.Clock.Now())
 	lessortest.WantError(t, err, lease.Invalid, "invalid lease")
 }

@@ -18,10 +18,24 @@ func TestPreviewCountsDependents(t *testing.T) {
 	parent := w.NewToken(w.Root(), tokens.Request{Policies: []string{"root"}, DisplayName: "parent", TTL: time.Hour})
 	child := w.NewToken(parent.Token, tokens.Request{Policies: []string{"root"}, DisplayName: "child", TTL: time.Hour})
 	w.Issue(w.Enable("db", "fake", lease.MountConfig{}), "creds/ci", child.Token, nil)
+
 	p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Accessor: parent.Token.Accessor}, w.Clock.Now())
-	if err != nil || p.Leases != 3 || len(p.Owners) != 2 || len(p.Mounts) != 2 || len(p.Examples) != 3 {
-		t.Errorf("got %+v %v, want the leases of both tokens and that of the database", p, err)
+	if err != nil {
+		t.Fatalf("preview by accessor: %v", err)
 	}
+	if p.Leases != 3 {
+		t.Errorf("leases = %d, want 3: those of both tokens and that of the database", p.Leases)
+	}
+	if len(p.Owners) != 2 {
+		t.Errorf("owners = %+v, want 2", p.Owners)
+	}
+	if len(p.Mounts) != 2 {
+		t.Errorf("mounts = %+v, want 2", p.Mounts)
+	}
+	if len(p.Examples) != 3 {
+		t.Errorf("examples = %+v, want 3", p.Examples)
+	}
+
 	p, err = w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: "auth/token"}, w.Clock.Now())
 	if err != nil || p.Leases != 4 { // with the root token's
 		t.Errorf("got %+v %v, want each lease once", p, err)
@@ -35,10 +49,18 @@ func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
 	w.LeaseAt(t, db, "dead")
 	w.OpenBreaker(t, db, "another")
 	w.OpenBreaker(t, db, "dead")
+
 	for prefix, want := range map[string]int{"db/creds/well": 0, "db/creds/dead": 1, "db": 1} {
 		p, err := w.Lessor.Preview(t.Context(), "", lessor.Criteria{Prefix: prefix}, w.Clock.Now())
-		if err != nil || p.Leases == 0 || len(p.Waiting) != want || (want > 0 && p.Waiting[0].Down.Connection != "dead") {
-			t.Errorf("%s: got %+v %v, want %d mounts that wait for the dead server", prefix, p, err, want)
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", prefix, err)
+		case p.Leases == 0:
+			t.Errorf("%s: got no leases, want some", prefix)
+		case len(p.Waiting) != want:
+			t.Errorf("%s: mounts that wait = %+v, want %d", prefix, p.Waiting, want)
+		case want > 0 && p.Waiting[0].Down.Connection != "dead":
+			t.Errorf("%s: the mount waits for the connection %q, want dead", prefix, p.Waiting[0].Down.Connection)
 		}
 	}
 }
@@ -48,6 +70,7 @@ func TestPreviewWarnsOnlyOfConnectionsThatItConcerns(t *testing.T) {
 func TestPreviewByLogin(t *testing.T) {
 	w := lessortest.New(t)
 	db := w.Enable("db", "fake", lease.MountConfig{})
+
 	propose := func(cmd fsm.Command) {
 		t.Helper()
 		if _, err := w.Proposer.Propose(t.Context(), cmd); err != nil {
@@ -58,6 +81,7 @@ func TestPreviewByLogin(t *testing.T) {
 		propose(&command.Issue{Grant: &command.Grant{Id: "db/creds/ci/" + id, MountId: db.ID, Path: "db/creds/ci", Role: "ci", Owner: owner,
 			Address: []byte{10, 0, 0, address}, Ttl: int64(time.Hour)}})
 	}
+
 	const up = "00000000-0000-0000-0000-00000000000a"
 	propose(&command.EnableMount{Id: up, Path: "auth/up/", Type: "userpass", Accessor: "auth_up"})
 	for i, hash := range []string{"anna", "ben"} {
@@ -67,6 +91,7 @@ func TestPreviewByLogin(t *testing.T) {
 		issue(hash+"1", hash, byte(1+i))
 		issue(hash+"2", hash, 1)
 	}
+
 	for _, c := range []struct {
 		lessor.Criteria
 		want int

@@ -29,6 +29,7 @@ func BenchmarkPreview(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	const up = "00000000-0000-0000-0000-00000000000a"
 	propose(&command.EnableMount{Id: up, Path: "auth/up/", Type: "userpass", Accessor: "auth_up"})
 	for i := range previewLogins {
@@ -38,12 +39,14 @@ func BenchmarkPreview(b *testing.B) {
 				Hash: hash, Accessor: "acc-" + hash, DisplayName: fmt.Sprintf("up-account%d", i%2000), Role: fmt.Sprintf("role%d", i%50),
 				LeaseId: "auth/up/login/h" + hash, Path: "auth/up/login", Policies: []string{"default"}}})
 	}
+
 	for i := range previewSecrets {
 		role := fmt.Sprintf("role%d", i%50)
 		propose(&command.Issue{Grant: &command.Grant{Id: fmt.Sprintf("db/creds/%s/%08d", role, i), MountId: db.ID, Path: "db/creds/" + role,
 			Role: role, Address: []byte{10, 0, 0, 1}, Owner: fmt.Sprintf("t%d", i%100_000), Ttl: int64(time.Hour),
 			Labels: map[string]string{"team": fmt.Sprint(i % 7)}}})
 	}
+
 	for _, of := range []struct {
 		name string
 		lessor.Criteria

@@ -35,22 +35,34 @@ func TestRenewArithmetic(t *testing.T) {
 			`TTL of "2562047h47m16s" exceeded the effective max_ttl of "2h"; TTL value is capped accordingly`},
 		{"negative is nothing", -5, time.Minute, time.Hour, ""},
 	}
+
 	for _, mountType := range []string{"lease", "fake"} {
 		for _, tt := range tests {
 			t.Run(mountType+"/"+tt.name, func(t *testing.T) {
 				w := lessortest.New(t)
 				m := w.Enable("m", mountType, lease.MountConfig{MaxTTL: 2 * time.Hour})
 				id := w.Issue(m, "creds/ci", w.Root(), map[string]any{"ttl": "1h"}).Lease.ID
+
 				w.Clock.Advance(tt.after)
 				le, warnings, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, tt.increment)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got := le.Remaining(w.Clock.Now()); got != tt.want || le.LastRenewal != w.Clock.Now() || le.Generation != 1 {
-					t.Errorf("got %s, lease %+v; want %s", got, le, tt.want)
+
+				if got := le.Remaining(w.Clock.Now()); got != tt.want {
+					t.Errorf("time left = %s, want %s", got, tt.want)
 				}
-				if (tt.warning == "" && len(warnings) > 0) || (tt.warning != "" && (len(warnings) != 1 || warnings[0] != tt.warning)) {
-					t.Errorf("got warnings %q, want %q", warnings, tt.warning)
+				if le.LastRenewal != w.Clock.Now() {
+					t.Errorf("last renewal = %s, want now, %s", le.LastRenewal, w.Clock.Now())
+				}
+				if le.Generation != 1 {
+					t.Errorf("generation = %d, want 1", le.Generation)
+				}
+				if tt.warning == "" && len(warnings) > 0 {
+					t.Errorf("got warnings %q, want none", warnings)
+				}
+				if tt.warning != "" && (len(warnings) != 1 || warnings[0] != tt.warning) {
+					t.Errorf("got warnings %q, want only %q", warnings, tt.warning)
 				}
 				if mountType == "fake" {
 					checkLimit(t, w, id)
@@ -149,15 +161,31 @@ func TestRenewRaisesTheTargetBeforeAndLowersItAfter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(atCall) != 2 || atCall[0] != old || atCall[1] != lowered.ExpireTime {
-		t.Errorf("the lease's end at the calls: %v; want the old one %s, then the lowered one %s", atCall, old, lowered.ExpireTime)
+
+	switch {
+	case len(atCall) != 2:
+		t.Errorf("the lease's end at the calls: %v, want two calls", atCall)
+	case atCall[0] != old:
+		t.Errorf("the lease's end at the first call = %s, want the old one, %s", atCall[0], old)
+	case atCall[1] != lowered.ExpireTime:
+		t.Errorf("the lease's end at the second call = %s, want the lowered one, %s", atCall[1], lowered.ExpireTime)
 	}
+
 	calls := w.Fake.Calls(fake.Renew)
-	if len(calls) != 2 || calls[0].Generation != uint64(raised.Generation) || calls[1].Generation != uint64(lowered.Generation) {
-		t.Fatalf("got calls %+v; want generations %d and %d", calls, raised.Generation, lowered.Generation)
+	if len(calls) != 2 {
+		t.Fatalf("got calls %+v, want two", calls)
 	}
-	if calls[0].Fence != le.Fence || calls[1].Fence <= le.Fence || calls[1].Fence >= lowered.Fence {
-		t.Errorf("got fences %d, %d; want %d, then one between that and %d", calls[0].Fence, calls[1].Fence, le.Fence, lowered.Fence)
+	if calls[0].Generation != uint64(raised.Generation) {
+		t.Fatalf("generation of the first call = %d, want %d", calls[0].Generation, raised.Generation)
+	}
+	if calls[1].Generation != uint64(lowered.Generation) {
+		t.Fatalf("generation of the second call = %d, want %d", calls[1].Generation, lowered.Generation)
+	}
+	if calls[0].Fence != le.Fence {
+		t.Errorf("fence of the first call = %d, want %d", calls[0].Fence, le.Fence)
+	}
+	if calls[1].Fence <= le.Fence || calls[1].Fence >= lowered.Fence {
+		t.Errorf("fence of the second call = %d, want one between %d and %d", calls[1].Fence, le.Fence, lowered.Fence)
 	}
 	if want := lowered.ExpireTime.Std().Add(5 * time.Second); !calls[1].ExpireTime.Equal(want) {
 		t.Errorf("the target's limit: got %s, want 5s after the lease's end = %s", calls[1].ExpireTime, want)
@@ -202,6 +230,7 @@ func TestRenewTargetMayShorten(t *testing.T) {
 		{"when it is lowered", 100 * time.Minute, 0, 90 * time.Minute},
 		{"counted from the call", 2 * time.Hour, time.Minute, 89 * time.Minute},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
@@ -209,6 +238,7 @@ func TestRenewTargetMayShorten(t *testing.T) {
 			id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 			w.Fake.LimitTTL(90 * time.Minute)
 			w.Fake.Observe(func(fake.Call) { w.Clock.Advance(tt.took) })
+
 			le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, tt.increment)
 			if err != nil {
 				t.Fatal(err)
@@ -225,12 +255,20 @@ func TestRenewRefusedByTheTargetIsFinal(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 	w.Fake.Inject(fake.Fault{Action: fake.Renew, Err: fmt.Errorf("gone: %w", backend.ErrRefused)})
+
 	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
 	after := w.Lease(le.ID)
-	if after.Renewable || after.ExpireTime != le.ExpireTime || after.Status != lease.Active {
-		t.Errorf("got %+v; want it active to its old end, and not renewable", after)
+	if after.Renewable {
+		t.Error("the lease is still renewable")
 	}
+	if after.ExpireTime != le.ExpireTime {
+		t.Errorf("end = %s, want the old one, %s", after.ExpireTime, le.ExpireTime)
+	}
+	if after.Status != lease.Active {
+		t.Errorf("status = %s, want active", after.Status)
+	}
+
 	w.Fake.Heal()
 	_, _, err = w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
@@ -241,9 +279,16 @@ func TestRenewRefusedWhileShortening(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Fake.Inject(fake.Fault{Action: fake.Renew, Err: backend.ErrRefused})
+
 	le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, time.Minute)
-	if err != nil || le.Renewable || le.Remaining(w.Clock.Now()) != time.Minute {
-		t.Errorf("got %+v, %v; want a minute left and not renewable", le, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if le.Renewable {
+		t.Error("the lease is still renewable")
+	}
+	if le.Remaining(w.Clock.Now()) != time.Minute {
+		t.Errorf("time left = %s, want a minute", le.Remaining(w.Clock.Now()))
 	}
 }
 
@@ -252,11 +297,17 @@ func TestRenewFailingTarget(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	le := w.Issue(m, "creds/ci", w.Root(), nil).Lease
 	w.Fake.Inject(fake.Fault{Action: fake.Renew})
+
 	_, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, 2*time.Hour)
 	lessortest.WantError(t, err, lease.Invalid, "failed to renew entry: resp: (*logical.Response)(nil) err: fake: target is down")
-	if after := w.Lease(le.ID); after.Generation != 0 || after.ExpireTime != le.ExpireTime {
-		t.Errorf("the lease changed to %+v", after)
+	after := w.Lease(le.ID)
+	if after.Generation != 0 {
+		t.Errorf("generation after the failure = %d, want 0", after.Generation)
 	}
+	if after.ExpireTime != le.ExpireTime {
+		t.Errorf("end after the failure = %s, want the old one, %s", after.ExpireTime, le.ExpireTime)
+	}
+
 	// A lease that is shorter than its target's expiry is fine.
 	if le, _, err := w.Lessor.Renew(context.Background(), replica.Progress{}, "", le.ID, time.Minute); err != nil ||
 		le.Remaining(w.Clock.Now()) != time.Minute {
@@ -315,6 +366,7 @@ func TestRenewOneAtATime(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
+
 	var wait sync.WaitGroup
 	for i := range 50 {
 		wait.Go(func() {
@@ -324,6 +376,7 @@ func TestRenewOneAtATime(t *testing.T) {
 		})
 	}
 	wait.Wait()
+
 	if peak := w.Fake.Peak(""); peak != 1 {
 		t.Errorf("got %d calls to the target at once, want 1", peak)
 	}
@@ -337,6 +390,7 @@ func TestRenewWaitsNoLongerThanItsCaller(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
+
 	release := w.Fake.Hang(fake.Renew)
 	first := make(chan error, 1)
 	go func() {
@@ -346,10 +400,12 @@ func TestRenewWaitsNoLongerThanItsCaller(t *testing.T) {
 	if err := w.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return w.Fake.Running("") == 1 }); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, _, err := w.Lessor.Renew(ctx, replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Unavailable, "canceled")
+
 	release()
 	if err := <-first; err != nil {
 		t.Error(err)

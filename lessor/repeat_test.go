@@ -35,11 +35,20 @@ func TestS20_RepeatPlain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Clock.Advance(seconds(10))
 	again, err := w.Lessor.Issue(ctx, keyed(w, m, "x", params))
-	if err != nil || again.Lease.ID != first.Lease.ID || again.Data["a"] != "b" || again.Duration != seconds(50) {
-		t.Errorf("repeat: got %+v, %v; want %s with 50 s left", again, err, first.Lease.ID)
+	switch {
+	case err != nil:
+		t.Errorf("repeat: %v", err)
+	case again.Lease.ID != first.Lease.ID:
+		t.Errorf("repeat: lease = %s, want %s", again.Lease.ID, first.Lease.ID)
+	case again.Data["a"] != "b":
+		t.Errorf("repeat: data = %v, want a=b", again.Data)
+	case again.Duration != seconds(50):
+		t.Errorf("repeat: time left = %s, want 50s", again.Duration)
 	}
+
 	_, err = w.Lessor.Issue(ctx, keyed(w, m, "x", map[string]any{"ttl": json.Number("61")}))
 	lessortest.WantError(t, err, lease.Conflict, "used for another request")
 	_, err = w.Lessor.Issue(ctx, keyed(w, m, "y", params))
@@ -55,12 +64,12 @@ func TestIdempotencyKeyIsScoped(t *testing.T) {
 	}
 	other := keyed(w, n, "x", nil)
 	if got, err := w.Lessor.Issue(context.Background(), other); err != nil || got.Lease.ID == first.Lease.ID {
-		t.Errorf("another mount: got %+v, %v", got, err)
+		t.Errorf("another mount: got %+v, %v; want a new lease", got, err)
 	}
 	stranger := keyed(w, m, "x", nil)
 	stranger.Token = w.NewToken(w.Root(), tokens.Request{}).Token
 	if got, err := w.Lessor.Issue(context.Background(), stranger); err != nil || got.Lease.ID == first.Lease.ID {
-		t.Errorf("another token: got %+v, %v", got, err)
+		t.Errorf("another token: got %+v, %v; want a new lease", got, err)
 	}
 }
 
@@ -72,13 +81,23 @@ func TestS20_RepeatTargetMakesTheSecretAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Clock.Advance(time.Minute)
 	again, err := w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil))
-	if err != nil || again.Lease.ID != first.Lease.ID || again.Duration != 59*time.Minute {
-		t.Fatalf("repeat: got %+v, %v; want %s with 59 m left", again, err, first.Lease.ID)
+	if err != nil {
+		t.Fatalf("repeat: %v", err)
 	}
-	if again.Data["password"] == first.Data["password"] || again.Data["username"] != first.Data["username"] {
-		t.Errorf("got data %v after %v, want a new password of the same user", again.Data, first.Data)
+	if again.Lease.ID != first.Lease.ID {
+		t.Fatalf("repeat: lease = %s, want %s", again.Lease.ID, first.Lease.ID)
+	}
+	if again.Duration != 59*time.Minute {
+		t.Fatalf("repeat: time left = %s, want 59m", again.Duration)
+	}
+	if again.Data["password"] == first.Data["password"] {
+		t.Errorf("repeat: password = %v as before, want a new one", again.Data["password"])
+	}
+	if again.Data["username"] != first.Data["username"] {
+		t.Errorf("repeat: username = %v, want %v as before", again.Data["username"], first.Data["username"])
 	}
 	if living := w.Fake.Living(); len(living) != 1 {
 		t.Errorf("living: %v, want one", living)
@@ -111,11 +130,12 @@ func TestS20_RepeatCarriesOnAnOpenIntent(t *testing.T) {
 		if err != nil {
 			t.Fatalf("step %d: the retry: %v", step, err)
 		}
+
 		w.Clock.Advance(lessor.DefaultIntentDeadline)
 		w.Settle()
 		checkNoOrphans(t, w)
 		if living := w.Fake.Living(); len(living) != 1 || got.Data["username"] != living[0] {
-			t.Errorf("step %d: living %v, got %v", step, living, got.Data)
+			t.Errorf("step %d: living = %v, want only the user of %v", step, living, got.Data)
 		}
 	}
 }
@@ -162,6 +182,7 @@ func TestRepeatOvertakenByARevocation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Backends.Add(w.Fake.With(fenceless{w.Fake}))
 	w.Fake.Observe(func(c fake.Call) {
 		if c.Action != fake.Create {
@@ -172,6 +193,7 @@ func TestRepeatOvertakenByARevocation(t *testing.T) {
 		}
 		w.Settle()
 	})
+
 	_, err = w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil))
 	lessortest.WantError(t, err, lease.Conflict, "has ended")
 	if made := w.Fake.Calls(fake.Create); len(made) != 2 {
@@ -203,6 +225,7 @@ func TestRepeatFailureLeavesTheLeaseAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1})
 	_, err = w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil))
 	lessortest.WantError(t, err, lease.Upstream, "target is down")
@@ -210,6 +233,7 @@ func TestRepeatFailureLeavesTheLeaseAlone(t *testing.T) {
 	if le := w.Lease(first.Lease.ID); le == nil || le.Status != lease.Active {
 		t.Errorf("the lease is %+v, want active", le)
 	}
+
 	w.Proposer.FailOn(&command.Complete{}, lessortest.Refuse)
 	if _, err := w.Lessor.Issue(ctx, keyed(w, m, "creds/ci", nil)); err == nil {
 		t.Error("got success although nobody can tell whether the lease still lives")
@@ -221,6 +245,7 @@ func TestRepeatComesAfterTheFirstCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := lessortest.New(t)
 		m := w.Enable("db", "fake", lease.MountConfig{})
+
 		release := w.Fake.Hang(fake.Create)
 		ids := make(chan string, 2)
 		for range 2 {
@@ -235,9 +260,11 @@ func TestRepeatComesAfterTheFirstCall(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
+
 		if n := w.Fake.Running(""); n != 1 {
 			t.Errorf("got %d calls to the target at once, want 1", n)
 		}
+
 		release()
 		if a, b := <-ids, <-ids; a != b {
 			t.Errorf("got leases %s and %s, want one", a, b)
@@ -248,6 +275,7 @@ func TestRepeatComesAfterTheFirstCall(t *testing.T) {
 func TestS20_ConcurrentRepeatsMakeOneLease(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
+
 	var wait sync.WaitGroup
 	ids := make(chan string, 20)
 	for range 20 {
@@ -262,12 +290,16 @@ func TestS20_ConcurrentRepeatsMakeOneLease(t *testing.T) {
 	}
 	wait.Wait()
 	close(ids)
+
 	seen := make(map[string]bool)
 	for id := range ids {
 		seen[id] = true
 	}
-	if len(seen) != 1 || len(w.Fake.Living()) != 1 {
-		t.Errorf("got leases %v and %v living, want one of each", seen, w.Fake.Living())
+	if len(seen) != 1 {
+		t.Errorf("got leases %v, want one", seen)
+	}
+	if len(w.Fake.Living()) != 1 {
+		t.Errorf("living: %v, want one", w.Fake.Living())
 	}
 }
 
@@ -294,7 +326,7 @@ func TestARepeatDoesNotOutdateTheClaimOfItsLease(t *testing.T) {
 		}
 		res, err := propose(ctx, &command.Claim{Epoch: w.Proposer.Term(), Ids: []string{id}, Timeout: int64(time.Minute)})
 		if err != nil || len(res.Leases) != 1 {
-			t.Fatalf("claim: %v, %v", res.Leases, err)
+			t.Fatalf("claim: got %v, %v; want one lease", res.Leases, err)
 		}
 		claim = res.Leases[0].Ending.Claim
 	})

@@ -27,6 +27,7 @@ func TestARepeatDoesNotShareItsNameWithACallThatWasNotAnswered(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			release := target.Hang(fake.Create)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -34,6 +35,7 @@ func TestARepeatDoesNotShareItsNameWithACallThatWasNotAnswered(t *testing.T) {
 				t.Fatal("the call has not failed")
 			}
 			release()
+
 			if _, err := w.Lessor.Issue(t.Context(), request); err != nil {
 				t.Fatal(err)
 			}

@@ -49,12 +49,14 @@ func TestS20_ARepeatUsesTheDataOfItsLease(t *testing.T) {
 			e := &changingRole{Backend: fake.New(), rights: "old", exclusive: c.exclusive}
 			w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{&backend.Spec{Type: "changing", API: e, Target: e}}})
 			r := keyed(w, w.Enable("db", "changing", lease.MountConfig{}), "creds/ci", nil)
+
 			if c.pending {
 				w.Proposer.CrashAt(0, lessortest.LoseAfter)
 			}
 			if _, err := w.Lessor.Issue(t.Context(), r); (err != nil) != c.pending {
 				t.Fatalf("the first call: got the error %v, want one: %v", err, c.pending)
 			}
+
 			w.Proposer.Elect()
 			e.rights = "new"
 			if _, err := w.Lessor.Issue(t.Context(), r); err != nil {

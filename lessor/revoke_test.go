@@ -23,19 +23,35 @@ func TestRevokeQueued(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
+
 	job, err := w.RevokeLease(context.Background(), "", id, false)
 	if job != 0 || err != nil {
 		t.Errorf("got job %d, %v; want none", job, err)
 	}
+
 	f, err := w.Lessor.Lookup("", id, w.Clock.Now())
-	if err != nil || f.EffectiveStatus != lease.Revoking || f.Renewable || f.TTL > 0 || f.Lease.Ending.Cause != lease.CauseRevoked {
-		t.Errorf("got %+v, %v; want it revoking at once", f, err)
+	switch {
+	case err != nil:
+		t.Errorf("look-up: %v", err)
+	case f.EffectiveStatus != lease.Revoking:
+		t.Errorf("status = %s, want revoking at once", f.EffectiveStatus)
+	case f.Renewable:
+		t.Error("the revoked lease is renewable")
+	case f.TTL > 0:
+		t.Errorf("TTL = %s, want no time left", f.TTL)
+	case f.Lease.Ending.Cause != lease.CauseRevoked:
+		t.Errorf("cause = %v, want %v", f.Lease.Ending.Cause, lease.CauseRevoked)
 	}
+
 	_, _, err = w.Lessor.Renew(context.Background(), replica.Progress{}, "", id, 0)
 	lessortest.WantError(t, err, lease.Invalid, "lease expired")
+
 	w.Settle()
-	if w.Lease(id) != nil || len(w.Fake.Living()) != 0 {
-		t.Errorf("still there: %+v, living %v", w.Lease(id), w.Fake.Living())
+	if w.Lease(id) != nil {
+		t.Errorf("the lease is still there: %+v", w.Lease(id))
+	}
+	if len(w.Fake.Living()) != 0 {
+		t.Errorf("living: %v, want none", w.Fake.Living())
 	}
 }
 
@@ -43,6 +59,7 @@ func TestRevokeUnknown(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("locks", "lease", lease.MountConfig{})
 	id := w.Issue(m, "x", w.Root(), nil).Lease.ID
+
 	for _, unknown := range []string{"locks/x/nothing", "", "../x", "a//b", strings.Repeat("x", 1000)} {
 		for _, sync := range []bool{false, true} {
 			if job, err := w.RevokeLease(context.Background(), "", unknown, sync); job != 0 || err != nil {
@@ -50,8 +67,12 @@ func TestRevokeUnknown(t *testing.T) {
 			}
 		}
 	}
-	if _, err := w.RevokeLease(context.Background(), "elsewhere", id, true); err != nil || w.Lease(id) == nil {
-		t.Errorf("from another namespace: %v, the lease is %+v", err, w.Lease(id))
+
+	if _, err := w.RevokeLease(context.Background(), "elsewhere", id, true); err != nil {
+		t.Errorf("from another namespace: %v", err)
+	}
+	if w.Lease(id) == nil {
+		t.Error("the lease was revoked from another namespace")
 	}
 }
 
@@ -59,17 +80,25 @@ func TestS15_RevokeSyncRespondsWhenGone(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	locks := w.Enable("locks", "lease", lease.MountConfig{})
+
 	plain := w.Issue(locks, "x", w.Root(), nil).Lease.ID
-	if _, err := w.RevokeLease(lessortest.Patient(t), "", plain, true); err != nil || w.Lease(plain) != nil {
-		t.Errorf("a plain lease: %v, %+v", err, w.Lease(plain))
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", plain, true); err != nil {
+		t.Errorf("a plain lease: %v", err)
 	}
+	if w.Lease(plain) != nil {
+		t.Errorf("answered while the plain lease is there: %+v", w.Lease(plain))
+	}
+
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Lead()
 	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil {
 		t.Error(err)
 	}
-	if w.Lease(id) != nil || len(w.Fake.Living()) != 0 {
-		t.Errorf("answered while there: %+v, living %v", w.Lease(id), w.Fake.Living())
+	if w.Lease(id) != nil {
+		t.Errorf("answered while the lease is there: %+v", w.Lease(id))
+	}
+	if len(w.Fake.Living()) != 0 {
+		t.Errorf("answered while %v lives at the target", w.Fake.Living())
 	}
 }
 
@@ -78,16 +107,26 @@ func TestRevokeSyncFailure(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Lead()
+
 	for i := range 3 { // each call makes an attempt
 		w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1, Err: fmt.Errorf("down %d", i)})
 		_, err := w.RevokeLease(lessortest.Patient(t), "", id, true)
 		lessortest.WantError(t, err, lease.Invalid, fmt.Sprintf("failed to revoke entry: resp: (*logical.Response)(nil) err: down %d", i))
-		if le := w.Lease(id); le == nil || le.Status != lease.Revoking || le.Ending.Attempts != i+1 {
-			t.Fatalf("got %+v, want it revoking after %d attempts", le, i+1)
+		switch le := w.Lease(id); {
+		case le == nil:
+			t.Fatalf("the lease is gone after %d failed attempts", i+1)
+		case le.Status != lease.Revoking:
+			t.Fatalf("status after %d attempts = %s, want revoking", i+1, le.Status)
+		case le.Ending.Attempts != i+1:
+			t.Fatalf("attempts = %d, want %d", le.Ending.Attempts, i+1)
 		}
 	}
-	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
-		t.Errorf("after the target recovered: %v, %+v", err, w.Lease(id))
+
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil {
+		t.Errorf("after the target recovered: %v", err)
+	}
+	if w.Lease(id) != nil {
+		t.Errorf("after the target recovered the lease is %+v, want it gone", w.Lease(id))
 	}
 }
 
@@ -97,14 +136,19 @@ func TestRevokeSyncTriesAnIrrevocableLease(t *testing.T) {
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	makeIrrevocable(t, w, id)
 	w.Lead()
+
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
 	_, err := w.RevokeLease(lessortest.Patient(t), "", id, true)
 	lessortest.WantError(t, err, lease.Invalid, "err: fake: target is down")
 	if le := w.Lease(id); le.Status != lease.Irrevocable {
 		t.Errorf("got %s, want irrevocable still", le.Status)
 	}
-	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil || w.Lease(id) != nil {
-		t.Errorf("got %v, %+v; want it gone", err, w.Lease(id))
+
+	if _, err := w.RevokeLease(lessortest.Patient(t), "", id, true); err != nil {
+		t.Errorf("the second revocation: %v", err)
+	}
+	if w.Lease(id) != nil {
+		t.Errorf("the lease is %+v, want it gone", w.Lease(id))
 	}
 }
 
@@ -138,9 +182,13 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	if job == 0 {
 		t.Error("got no job")
 	}
-	if w.Token(parent.Bearer) != nil || w.Token(child.Bearer) != nil {
-		t.Error("the tokens are still there")
+	if w.Token(parent.Bearer) != nil {
+		t.Error("the parent token is still there")
 	}
+	if w.Token(child.Bearer) != nil {
+		t.Error("the child token is still there")
+	}
+
 	if _, err := w.RevokeLease(lessortest.Patient(t), "", held, true); err != nil {
 		t.Error(err)
 	}
@@ -149,9 +197,11 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	}
 
 	alone := w.NewToken(w.Root(), tokens.Request{})
-	if job, err := w.RevokeLease(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil ||
-		w.Token(alone.Bearer) != nil {
-		t.Errorf("a token on which nothing hangs: got job %d, %v", job, err)
+	if job, err := w.RevokeLease(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil {
+		t.Errorf("a token on which nothing hangs: got job %d, %v; want no job", job, err)
+	}
+	if w.Token(alone.Bearer) != nil {
+		t.Error("a token on which nothing hangs is still there")
 	}
 }
 
@@ -161,13 +211,17 @@ func TestRevokeOfARevokedTokensLease(t *testing.T) {
 	m := w.Enable("locks", "lease", lease.MountConfig{})
 	token := w.NewToken(w.Root(), tokens.Request{})
 	w.Issue(m, "x", token.Token, nil)
+
 	first, err := w.RevokeLease(context.Background(), "", token.Lease.ID, false)
 	if err != nil || first == 0 {
-		t.Fatalf("got job %d, %v", first, err)
+		t.Fatalf("got job %d, %v; want a job", first, err)
 	}
+
 	w.Lead()
-	if second, err := w.RevokeLease(lessortest.Patient(t), "", token.Lease.ID, true); err != nil || (second != first && second != 0) {
-		t.Errorf("got job %d, %v; want %d", second, err, first)
+	if second, err := w.RevokeLease(lessortest.Patient(t), "", token.Lease.ID, true); err != nil {
+		t.Errorf("the second revocation: %v", err)
+	} else if second != first && second != 0 {
+		t.Errorf("the second revocation: got job %d, want %d or none", second, first)
 	}
 	if w.Token(token.Bearer) != nil {
 		t.Error("the token is still there")
@@ -182,26 +236,38 @@ func TestRevokePrefix(t *testing.T) {
 		in = append(in, w.Issue(m, "creds/r", w.Root(), nil).Lease.ID, w.Issue(m, "creds/r/sub", w.Root(), nil).Lease.ID)
 		out = append(out, w.Issue(m, "creds/r2", w.Root(), nil).Lease.ID)
 	}
+
 	revoked, err := w.Lessor.RevokePrefix(context.Background(), "", "db/creds/r/", lessor.PrefixOptions{})
 	if err != nil || revoked.Job == 0 {
-		t.Fatalf("got job %d, %v", revoked.Job, err)
+		t.Fatalf("got job %d, %v; want a job", revoked.Job, err)
 	}
 	for _, id := range in {
 		if f, err := w.Lessor.Lookup("", id, w.Clock.Now()); err != nil || f.EffectiveStatus != lease.Revoking {
 			t.Errorf("%s: got %+v, %v; want it revoking at once", id, f, err)
 		}
 	}
+
 	w.Settle()
 	for _, id := range out {
 		if w.Lease(id) == nil || w.Lease(id).Status != lease.Active {
 			t.Errorf("%s is %+v, want it active", id, w.Lease(id))
 		}
 	}
+
 	j, err := w.Lessor.Job("", revoked.Job)
-	if err != nil || j.State != lease.JobFinished || j.Done != len(in) || j.Selector.Display != "db/creds/r" ||
-		j.Cause != lease.CausePrefix {
-		t.Errorf("got job %+v, %v; want %d done", j, err, len(in))
+	switch {
+	case err != nil:
+		t.Errorf("job %d: %v", revoked.Job, err)
+	case j.State != lease.JobFinished:
+		t.Errorf("the job's state = %v, want %v", j.State, lease.JobFinished)
+	case j.Done != len(in):
+		t.Errorf("the job has revoked %d, want %d", j.Done, len(in))
+	case j.Selector.Display != "db/creds/r":
+		t.Errorf("the job's selector = %q, want db/creds/r", j.Selector.Display)
+	case j.Cause != lease.CausePrefix:
+		t.Errorf("the job's cause = %v, want %v", j.Cause, lease.CausePrefix)
 	}
+
 	_, err = w.Lessor.Job("elsewhere", revoked.Job)
 	lessortest.WantError(t, err, lease.NotFound, "no revocation job")
 }
@@ -212,6 +278,7 @@ func TestRevokePrefixSync(t *testing.T) {
 	locks := w.Enable("locks", "lease", lease.MountConfig{})
 	w.Lead()
 	ctx := lessortest.Patient(t)
+
 	for range 5 {
 		w.Issue(locks, "a", w.Root(), nil)
 	}
@@ -221,6 +288,7 @@ func TestRevokePrefixSync(t *testing.T) {
 			t.Errorf("%s: %v", prefix, err)
 		}
 	}
+
 	id := w.Issue(m, "creds/ci", w.Root(), nil).Lease.ID
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
 	revoked, err := w.Lessor.RevokePrefix(ctx, "", id, sync)
@@ -229,8 +297,12 @@ func TestRevokePrefixSync(t *testing.T) {
 	if revoked.Job == 0 {
 		t.Error("got no job beside the failure")
 	}
-	if _, err := w.Lessor.RevokePrefix(ctx, "", id, sync); err != nil || w.Lease(id) != nil {
-		t.Errorf("again: %v, %+v", err, w.Lease(id))
+
+	if _, err := w.Lessor.RevokePrefix(ctx, "", id, sync); err != nil {
+		t.Errorf("again: %v", err)
+	}
+	if w.Lease(id) != nil {
+		t.Errorf("again: the lease is %+v, want it gone", w.Lease(id))
 	}
 }
 
@@ -244,19 +316,30 @@ func TestS15_ARepeatedPrefixIsTriedAtOnce(t *testing.T) {
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: stubborn.ExternalName(), Times: 2})
 	w.Lead()
 	sync := lessor.PrefixOptions{Sync: true}
+
 	first, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync)
 	lessortest.WantError(t, err, lease.Invalid, "(1 / 1)")
+
 	w.Issue(m, "creds/ci", w.Root(), nil)
 	again, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync)
 	lessortest.WantError(t, err, lease.Invalid, "failed to revoke \""+stubborn.ID)
-	if j, err := w.Lessor.Job("", first.Job); again.Job != first.Job || err != nil || j.State == lease.JobFinished {
-		t.Errorf("the repeat is job %d, and job %d is %+v, %v; want one that goes on", again.Job, first.Job, j, err)
+	if again.Job != first.Job {
+		t.Errorf("the repeat is job %d, want %d", again.Job, first.Job)
 	}
+	if j, err := w.Lessor.Job("", first.Job); err != nil || j.State == lease.JobFinished {
+		t.Errorf("job %d is %+v, %v; want one that goes on", first.Job, j, err)
+	}
+
 	if last, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync); last.Job != first.Job || err != nil {
-		t.Errorf("when the target works: job %d, %v", last.Job, err)
+		t.Errorf("when the target works: got job %d, %v; want %d", last.Job, err, first.Job)
 	}
-	if j, err := w.Lessor.Job("", first.Job); err != nil || j.State != lease.JobFinished || j.Done != 2 {
-		t.Errorf("got %+v, %v; want both leases gone", j, err)
+	switch j, err := w.Lessor.Job("", first.Job); {
+	case err != nil:
+		t.Errorf("job %d: %v", first.Job, err)
+	case j.State != lease.JobFinished:
+		t.Errorf("the job's state = %v, want %v", j.State, lease.JobFinished)
+	case j.Done != 2:
+		t.Errorf("the job has revoked %d, want both leases", j.Done)
 	}
 }
 
@@ -289,12 +372,19 @@ func TestRevokeForce(t *testing.T) {
 	before := len(w.Fake.Calls(fake.Destroy))
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(errors.New("no"))})
 	w.Lead()
+
 	revoked, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", lessor.PrefixOptions{Force: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if j, err := w.Lessor.Job("", revoked.Job); err != nil || j.State != lease.JobFinished || j.Cause != lease.CauseForce {
-		t.Errorf("got job %+v, %v; want it finished", j, err)
+
+	switch j, err := w.Lessor.Job("", revoked.Job); {
+	case err != nil:
+		t.Errorf("job %d: %v", revoked.Job, err)
+	case j.State != lease.JobFinished:
+		t.Errorf("the job's state = %v, want %v", j.State, lease.JobFinished)
+	case j.Cause != lease.CauseForce:
+		t.Errorf("the job's cause = %v, want %v", j.Cause, lease.CauseForce)
 	}
 	if keys, _, _ := w.Lessor.List("", "db", "", 0); keys != nil {
 		t.Errorf("leases are left: %v", keys)
@@ -334,6 +424,7 @@ func TestJobsNewestFirst(t *testing.T) {
 	if _, err := w.Lessor.RevokePrefix(context.Background(), "elsewhere", "d", lessor.PrefixOptions{}); err != nil {
 		t.Fatal(err)
 	}
+
 	for limit, n := range map[int]int{0: 3, 2: 2, 9: 3} {
 		jobs := w.Lessor.Jobs("", limit)
 		if len(jobs) != n {

@@ -100,8 +100,11 @@ func TestAMountsKeysAreListedInSteps(t *testing.T) {
 	}
 	for _, limit := range []int{beyondTwoSteps - 1, beyondTwoSteps} {
 		got, more, err := store.Level("role/", "", limit)
-		if err != nil || !slices.Equal(got, want[:limit]) || more != (limit < len(want)) {
-			t.Errorf("the first %d keys: got %d, more=%v, %v", limit, len(got), more, err)
+		if err != nil || !slices.Equal(got, want[:limit]) {
+			t.Errorf("the first %d keys: got %d, %v; want as many roles in order", limit, len(got), err)
+		}
+		if more != (limit < len(want)) {
+			t.Errorf("the first %d keys: more = %v, want %v", limit, more, limit < len(want))
 		}
 	}
 }

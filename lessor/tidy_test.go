@@ -57,14 +57,22 @@ func TestTidyRevokesWhatHasNoLivingOwner(t *testing.T) {
 		kept = append(kept, w.Issue(db, "creds/live", live.Token, nil).Lease.ID, w.Issue(locks, "live", w.Root(), nil).Lease.ID)
 	}
 	gone := append(orphan(t, w, db, 3), orphan(t, w, locks, 1700)...)
+
 	id, started, err := w.Lessor.Tidy(t.Context(), "")
 	if !started || err != nil {
 		t.Fatalf("got %v, %v; want it started", started, err)
 	}
+
 	sweepAlone(t, w, id)
-	if j, err := w.Lessor.Job("", id); err != nil || j.Total != len(gone) || j.Force {
-		t.Errorf("got job %+v, %v; want it to have found %d, by itself and without force", j, err, len(gone))
+	switch j, err := w.Lessor.Job("", id); {
+	case err != nil:
+		t.Errorf("the job after the sweep: %v", err)
+	case j.Total != len(gone):
+		t.Errorf("the job has found %d by itself, want %d", j.Total, len(gone))
+	case j.Force:
+		t.Error("the job uses force after the sweep")
 	}
+
 	w.Settle()
 	for _, id := range gone {
 		if w.Lease(id) != nil {
@@ -76,9 +84,22 @@ func TestTidyRevokesWhatHasNoLivingOwner(t *testing.T) {
 			t.Errorf("%s is %+v, want it active", id, le)
 		}
 	}
+
 	j, err := w.Lessor.Job("", id)
-	if err != nil || j.State != lease.JobFinished || j.Cause != lease.CauseTidy || j.Selector.Kind != lease.SelectOwnerless || j.Force {
-		t.Fatalf("got job %+v, %v; want a finished one of tidy that forces nothing", j, err)
+	if err != nil {
+		t.Fatalf("the job at the end: %v", err)
+	}
+	if j.State != lease.JobFinished {
+		t.Fatalf("the job's state = %v, want %v", j.State, lease.JobFinished)
+	}
+	if j.Cause != lease.CauseTidy {
+		t.Fatalf("the job's cause = %v, want %v", j.Cause, lease.CauseTidy)
+	}
+	if j.Selector.Kind != lease.SelectOwnerless {
+		t.Fatalf("the kind of the job's selector = %v, want %v", j.Selector.Kind, lease.SelectOwnerless)
+	}
+	if j.Force {
+		t.Fatal("the finished job has used force")
 	}
 }
 
@@ -105,26 +126,35 @@ func TestTidyOneAtATime(t *testing.T) {
 	log := new(logText)
 	w := lessortest.NewWith(t, lessortest.Options{Log: slog.New(slog.NewTextHandler(log, nil))})
 	orphan(t, w, w.Enable("locks", "lease", lease.MountConfig{}), 1)
+
 	first, started, err := w.Lessor.Tidy(t.Context(), "")
 	if !started || err != nil {
 		t.Fatalf("got %v, %v; want it started", started, err)
 	}
+
 	if _, err := w.Namespaces.Put(t.Context(), "", "team", nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, ns := range []string{"", w.NamespaceID("team")} {
 		second, again, err := w.Lessor.Tidy(t.Context(), ns)
-		if again || second != first || err != nil {
-			t.Errorf("namespace %q: got job %d, %t, %v; want the one under way, %d", ns, second, again, err, first)
+		if again {
+			t.Errorf("namespace %q: a second tidy was started", ns)
+		}
+		if second != first || err != nil {
+			t.Errorf("namespace %q: got job %d, %v; want the one under way, %d", ns, second, err, first)
 		}
 	}
 	if !strings.Contains(log.String(), "already in progress") {
 		t.Errorf("the log does not say that one is in progress:\n%s", log)
 	}
+
 	w.Settle()
 	next, started, err := w.Lessor.Tidy(t.Context(), "")
-	if !started || err != nil || next == first {
-		t.Errorf("after it was done: got job %d, %t, %v; want a new one", next, started, err)
+	if !started || err != nil {
+		t.Errorf("after it was done: got %t, %v; want it started", started, err)
+	}
+	if next == first {
+		t.Errorf("after it was done: got job %d again, want a new one", next)
 	}
 }
 
