@@ -116,13 +116,26 @@ func TestTheSealKeyIsReplaced(t *testing.T) {
 	}
 	w.Issue(w.Enable("later/", "lease", lease.MountConfig{}), "a", w.Root(),
 		map[string]any{"data": map[string]any{"x": "y"}, "keep_data": true})
+
 	status, err := w.SealKeyChange.Status(having(both.IDs()...))
-	if err != nil || status.Key != anew.ID() || status.State != barrier.SealKeySealing || status.Left != want ||
-		status.Change.Total != want {
-		t.Fatalf("got %+v, %v; want %d values to be resealed", status, err, want)
+	if err != nil {
+		t.Fatalf("status: %v", err)
+	}
+	if status.Key != anew.ID() {
+		t.Fatalf("key in use = %s, want the new one, %s", status.Key, anew.ID())
+	}
+	if status.State != barrier.SealKeySealing {
+		t.Fatalf("state = %v, want %v", status.State, barrier.SealKeySealing)
+	}
+	if status.Left != want {
+		t.Fatalf("values left to be resealed = %d, want %d", status.Left, want)
+	}
+	if status.Change.Total != want {
+		t.Fatalf("total of the change = %d, want %d", status.Change.Total, want)
 	}
 	lessortest.WantError(t, w.SealKeyChange.Finish(t.Context(), having(both.IDs()...)), lease.Conflict,
 		"303 of 303 values are still to be resealed")
+
 	resealed(t, w, w.Core)
 
 	var wrapped []byte
@@ -144,14 +157,23 @@ func TestTheSealKeyIsReplaced(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
+
 	if len(all) != want+1 {
 		t.Errorf("got %d sealed values, want %d", len(all), want+1)
 	}
-	if got := w.Token(lessortest.RootToken); got == nil || ring.HashToken(lessortest.RootToken) != got.Hash {
-		t.Errorf("the root token is not known any more: %v", got)
+	switch got := w.Token(lessortest.RootToken); {
+	case got == nil:
+		t.Error("the root token is not known any more")
+	case ring.HashToken(lessortest.RootToken) != got.Hash:
+		t.Errorf("the root token's hash = %v, want %v", got.Hash, ring.HashToken(lessortest.RootToken))
 	}
-	if value, ok, err := next.Barrier.Store(mountID).Get("config"); !ok || err != nil || !bytes.Equal(value, []byte("a password")) {
-		t.Errorf("the mount's value: %q, %v, %v", value, ok, err)
+	switch value, ok, err := next.Barrier.Store(mountID).Get("config"); {
+	case !ok:
+		t.Errorf("the mount's value is not found (error: %v)", err)
+	case err != nil:
+		t.Errorf("the mount's value: %v", err)
+	case !bytes.Equal(value, []byte("a password")):
+		t.Errorf("the mount's value = %q, want %q", value, "a password")
 	}
 }
 
@@ -167,6 +189,7 @@ func TestWhatCannotBeOpenedIsToldOfNowAndThen(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		var blob []byte
 		w.State.Read(func(v *fsm.View) { blob, _ = v.Entry(m.ID, "broken") })
 		blob = bytes.Clone(blob)
@@ -174,6 +197,7 @@ func TestWhatCannotBeOpenedIsToldOfNowAndThen(t *testing.T) {
 		if _, err := w.Proposer.Propose(t.Context(), &command.PutEntry{MountId: m.ID, Key: "broken", Value: blob}); err != nil {
 			t.Fatal(err)
 		}
+
 		both := seal.StaticKeys{w.SealKey, newSealKey(t)}
 		if err := w.Barrier.SetSealKeys(both); err != nil {
 			t.Fatal(err)
@@ -181,6 +205,7 @@ func TestWhatCannotBeOpenedIsToldOfNowAndThen(t *testing.T) {
 		if err := w.SealKeyChange.Use(t.Context(), both[1].ID(), having(both.IDs()...)); err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
 		defer stop()
 		stuck := make(chan error, 1)
@@ -188,13 +213,22 @@ func TestWhatCannotBeOpenedIsToldOfNowAndThen(t *testing.T) {
 		if err := w.Resealer.Run(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if during, after := <-stuck, w.Resealer.Stuck(); during == nil || after != nil {
-			t.Errorf("the problem is %v during the leadership and %v after it", during, after)
+
+		during, after := <-stuck, w.Resealer.Stuck()
+		if during == nil {
+			t.Error("no problem is reported during the leadership, want one")
 		}
+		if after != nil {
+			t.Errorf("problem after the leadership = %v, want none", after)
+		}
+
 		var left int
 		w.State.Read(func(v *fsm.View) { left = v.Outdated() })
-		if told := strings.Count(log.String(), "cannot be opened"); left != 1 || told < 5 || told > 20 {
-			t.Errorf("%d values are left, want the broken one, which was told of %d times within an hour", left, told)
+		if left != 1 {
+			t.Errorf("%d values are left, want only the broken one", left)
+		}
+		if told := strings.Count(log.String(), "cannot be opened"); told < 5 || told > 20 {
+			t.Errorf("the broken value was told of %d times within an hour, want 5 to 20", told)
 		}
 	})
 }
@@ -208,24 +242,29 @@ func TestTheSealKeyChangeWaitsForAll(t *testing.T) {
 		return w.SealKeyChange.Use(t.Context(), anew.ID(), members)
 	}
 	finish := func(members []barrier.SealKeyMember) error { return w.SealKeyChange.Finish(t.Context(), members) }
+
 	lessortest.WantError(t, finish(having(old)), lease.Conflict, "never changed")
+
 	members := having(old, anew.ID())
 	members[1].Keys = []string{old}
 	lessortest.WantError(t, use(members), lease.Conflict, "the key "+anew.ID()+" is not on n2: add it")
 	members[1] = barrier.SealKeyMember{ID: "n2"}
 	lessortest.WantError(t, use(members), lease.Unavailable, "n2 does not respond")
+
 	if err := w.Barrier.SetSealKeys(seal.StaticKeys{anew}); err == nil {
 		t.Error("a node forgot the key in use")
 	}
 	if err := w.Barrier.SetSealKeys(seal.StaticKeys{anew, w.SealKey}); err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 { // the second call has no effect
 		if err := use(having(old, anew.ID())); err != nil {
 			t.Fatal(err)
 		}
 	}
 	resealed(t, w, w.Core)
+
 	members = having(anew.ID())
 	var clear uint64
 	w.State.Read(func(v *fsm.View) { clear = v.Cluster().SealChange.Clear })
@@ -233,14 +272,20 @@ func TestTheSealKeyChangeWaitsForAll(t *testing.T) {
 	lessortest.WantError(t, finish(members), lease.Conflict, "n2 is still removing data sealed with the old key from its disk")
 	members[1].Answered = false
 	lessortest.WantError(t, finish(members), lease.Conflict, "n2 does not respond")
+
 	members[1].Answered, members[1].Cleared = true, clear
 	for range 2 {
 		if err := finish(members); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s, err := w.SealKeyChange.Status(members); err != nil || s.State != barrier.SealKeyFinished || s.Change.Finished == 0 {
-		t.Errorf("got %+v, %v; want it finished", s, err)
+	switch s, err := w.SealKeyChange.Status(members); {
+	case err != nil:
+		t.Errorf("status: %v", err)
+	case s.State != barrier.SealKeyFinished:
+		t.Errorf("state = %v, want %v", s.State, barrier.SealKeyFinished)
+	case s.Change.Finished == 0:
+		t.Errorf("the change %+v has no time at which it finished", s.Change)
 	}
 }
 
@@ -265,7 +310,9 @@ func TestAReplacedSealKeyMakesNoRootToken(t *testing.T) {
 		_, err = w.Tokens.GenerateRoot(t.Context(), request, netip.Addr{})
 		return err
 	}
+
 	lessortest.WantError(t, try(anew), lease.Denied, "not made with the seal key")
+
 	if err := w.SealKeyChange.Use(t.Context(), anew.ID(), having(both.IDs()...)); err != nil {
 		t.Fatal(err)
 	}
@@ -283,6 +330,7 @@ func TestASnapshotOfAnOldKeyIsPutUnderTheKeyInUse(t *testing.T) {
 	if err := w.State.Snapshot().Write(&saved); err != nil {
 		t.Fatal(err)
 	}
+
 	anew := newSealKey(t)
 	both := seal.StaticKeys{w.SealKey, anew}
 	if err := w.Barrier.SetSealKeys(both); err != nil {
@@ -291,22 +339,31 @@ func TestASnapshotOfAnOldKeyIsPutUnderTheKeyInUse(t *testing.T) {
 	if err := w.SealKeyChange.Use(t.Context(), anew.ID(), having(both.IDs()...)); err != nil {
 		t.Fatal(err)
 	}
+
 	state := fsm.New()
 	if err := state.Restore(&saved); err != nil {
 		t.Fatal(err)
 	}
+
 	taken := w.Clock.Now()
 	w.Clock.Advance(time.Hour)
 	if err := w.SealKeyChange.AdoptSnapshot(state); err != nil {
 		t.Fatal(err)
 	}
+
 	state.Read(func(v *fsm.View) {
 		if v.Now() > taken {
 			t.Error("the time of the snapshot has moved, so its leases would not get the lost time back")
 		}
 		ring, err := seal.Unwrap(anew, v.Cluster().Keyring)
-		if err != nil || ring.Version() != 2 || v.Outdated() != 303 {
-			t.Errorf("got %v, %v and %d values to be resealed; want data key 2 and 303", ring, err, v.Outdated())
+		switch {
+		case err != nil:
+			t.Errorf("opening the keyring with the new key: %v", err)
+		case ring.Version() != 2:
+			t.Errorf("data key = %d, want 2", ring.Version())
+		}
+		if v.Outdated() != 303 {
+			t.Errorf("values to be resealed = %d, want 303", v.Outdated())
 		}
 	})
 	if ids := w.Barrier.SealKeyIDs(); !slices.Equal(ids, both.IDs()) {
