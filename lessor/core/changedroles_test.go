@@ -120,8 +120,10 @@ func TestALeaseFollowsItsChangedRole(t *testing.T) {
 		eachLevel(t, c.name, func(w *roleWorld, upgrade func(), upgraded bool) {
 			w.write(w.hooks, "roles/r", c.before)
 			id := w.Issue(w.hooks, "creds/r", w.Root(), nil).Lease.ID
+
 			upgrade()
 			w.write(w.hooks, "roles/r", c.after)
+
 			le, _, err := w.Lessor.Renew(w.t.Context(), replica.Progress{}, "", id, c.increment)
 			c.check(w, upgraded, le, err)
 		})
@@ -157,8 +159,10 @@ func TestALoginFollowsItsChangedRole(t *testing.T) {
 		eachLevel(t, c.name, func(w *roleWorld, upgrade func(), upgraded bool) {
 			w.write(w.login, "role/r", c.before)
 			token := w.logIn()
+
 			upgrade()
 			w.write(w.login, "role/r", c.after)
+
 			_, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, token, c.increment)
 			c.check(w, upgraded, le, err)
 		})
@@ -179,14 +183,17 @@ func TestATokenFollowsThePeriodOfItsRole(t *testing.T) {
 					w.t.Fatal(err)
 				}
 			}
+
 			put(c.before)
 			made := w.NewToken(w.Root(), tokens.Request{Path: "auth/token/create/r", Role: "r", Period: c.asked, TTL: 3 * h})
 			upgrade()
 			put(c.after)
+
 			period := made.Token.Period
 			if upgraded {
 				period = c.want
 			}
+
 			token, le, _, err := w.Tokens.Renew(w.t.Context(), replica.Progress{}, made.Token, 0)
 			(&change{want: cmp.Or(period, 3*h)}).check(w, true, le, err)
 			if err == nil && (token.Period != period || w.Token(made.Bearer).Period != period) {
@@ -222,6 +229,7 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 				for _, req := range c.line {
 					owner = w.NewToken(owner, req).Token
 				}
+
 				want := func(what string, got []string, left string) {
 					var want []string
 					if c.left != 0 {
@@ -231,17 +239,31 @@ func TestALeaseThatOutlastsItsTokenIsWarnedOf(t *testing.T) {
 						t.Errorf("%s: got %q, want %q", what, got, want)
 					}
 				}
+
 				issued := w.Issue(w.Enable("m", engine, lease.MountConfig{}), "creds/ci", owner, params{"ttl": "1h"})
 				want("issue", withoutReminder(issued.Warnings), "3m")
+
 				w.Clock.Advance(m)
 				le, warnings, err := w.Lessor.Renew(t.Context(), replica.Progress{}, "", issued.Lease.ID, 0)
-				if err != nil || issued.Duration != h || le.Remaining(w.Clock.Now()) != h {
-					t.Fatalf("got %v, then %+v, %v; want 1h both times", issued.Duration, le, err)
+				if err != nil {
+					t.Fatalf("renewal: %v", err)
+				}
+				if issued.Duration != h {
+					t.Fatalf("duration at the issue = %v, want 1h", issued.Duration)
+				}
+				if le.Remaining(w.Clock.Now()) != h {
+					t.Fatalf("time left after the renewal = %v, want 1h", le.Remaining(w.Clock.Now()))
 				}
 				want("renewal", warnings, "2m")
+
 				found, err := w.Lessor.Lookup("", le.ID, w.Clock.Now())
-				if err != nil || (c.left == 0) != (found.TokenEnd == 0) || (c.left != 0 && found.TokenEnd != le.IssueTime.Add(c.left)) {
-					t.Errorf("look-up: got %+v, %v; want the token's end after %v", found, err, c.left)
+				switch {
+				case err != nil:
+					t.Errorf("look-up: %v", err)
+				case (c.left == 0) != (found.TokenEnd == 0):
+					t.Errorf("look-up: the token's end = %v; want one: %v", found.TokenEnd, c.left != 0)
+				case c.left != 0 && found.TokenEnd != le.IssueTime.Add(c.left):
+					t.Errorf("look-up: the token's end = %v, want %v after the issue at %v", found.TokenEnd, c.left, le.IssueTime)
 				}
 			})
 		}
@@ -254,9 +276,13 @@ func TestTheWarningFollowsTheRoleOfALogin(t *testing.T) {
 	token := w.logIn()
 	issued := w.Issue(w.hooks, "creds/r", token, params{"ttl": "1h"})
 	child := w.NewToken(token, tokens.Request{TTL: h})
-	if len(withoutReminder(issued.Warnings)) != 1 || len(child.Warnings) != 1 || !strings.Contains(child.Warnings[0], "parent token") {
-		t.Errorf("got %q for a lease and %q for a child, want a warning each", issued.Warnings, child.Warnings)
+	if len(withoutReminder(issued.Warnings)) != 1 {
+		t.Errorf("warnings for a lease = %q, want one", issued.Warnings)
 	}
+	if len(child.Warnings) != 1 || !strings.Contains(child.Warnings[0], "parent token") {
+		t.Errorf("warnings for a child = %q, want one about the parent token", child.Warnings)
+	}
+
 	w.write(w.login, "role/r", params{"token_max_ttl": "24h"})
 	if _, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, token, 0); err != nil {
 		t.Fatal(err)
