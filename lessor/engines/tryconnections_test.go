@@ -45,8 +45,16 @@ func TestConnectionsThatHangDoNotKeepAnotherMountFromBeingTested(t *testing.T) {
 		if err != nil || len(tried) != 101 {
 			t.Fatalf("got %d connections, %v; want 101", len(tried), err)
 		}
-		if last := tried[100]; last.Path != "b/config/works" || !last.Tested || last.Err != nil {
-			t.Errorf("got %+v, want that b/config/works works", last)
+
+		last := tried[100]
+		if last.Path != "b/config/works" {
+			t.Errorf("the last connection = %q, want b/config/works", last.Path)
+		}
+		if !last.Tested {
+			t.Errorf("%s was not tested", last.Path)
+		}
+		if last.Err != nil {
+			t.Errorf("%s: %v, want that it works", last.Path, last.Err)
 		}
 	})
 }
