@@ -29,6 +29,7 @@ func read(t *testing.T, f *events.Feed, p events.Position, ahead time.Duration) 
 		if b.Gap != nil {
 			lines = append(lines, fmt.Sprintf("gap %v %d", b.Gap.Replaced, b.Gap.Missing))
 		}
+
 		p, more = b.Next, b.More
 		for i, e := range b.Events {
 			kind := e.Kind.String()
@@ -45,6 +46,7 @@ func read(t *testing.T, f *events.Feed, p events.Position, ahead time.Duration) 
 			}
 		}
 	}
+
 	return lines, p
 }
 
@@ -101,6 +103,7 @@ func TestFilter(t *testing.T) {
 	r := &journal.Record{ID: "database/creds/app/x1", Mount: "database/", Role: "app",
 		From: lease.Origin{Address: netip.MustParseAddr("10.1.2.3"),
 			Requester: lease.Requester{Accessor: "a1", DisplayName: "bot", Login: lease.Login{Auth: "auth/kubernetes/", Role: "builds"}}}}
+
 	for _, c := range []struct {
 		f    events.Filter
 		want bool
@@ -129,7 +132,7 @@ func FuzzParsePosition(f *testing.F) {
 			return
 		}
 		if again, err := events.ParsePosition(p.String()); err != nil || again != p {
-			t.Errorf("%q became %v: %v", text, again, err)
+			t.Errorf("%q became %v, %v; want %v", text, again, err, p)
 		}
 	})
 }
@@ -157,7 +160,10 @@ func TestATimelineKeepsTheOrderOfTheEventsOfOneCommand(t *testing.T) {
 	for _, e := range history.Events[1:] {
 		got = append(got, e.Kind.String()+" "+e.ID)
 	}
-	if len(want) < 2 || !slices.Equal(got, want) {
-		t.Errorf("after the issuance: got %q, want the several events of the stream, %q", got, want)
+	if len(want) < 2 {
+		t.Errorf("the stream has %q for the lease, want several events", want)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("after the issuance: got %q, want the events of the stream, %q", got, want)
 	}
 }
