@@ -19,16 +19,19 @@ func TestLocksAreBoundedAndLeaveNothingBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var own *lease.Error
 	if _, err := locks.Lock(context.Background(), "db", "c"); !errors.As(err, &own) || own.Code != lease.Unavailable {
 		t.Errorf("beyond what one target may take: got %v, want Unavailable", err)
 	}
+
 	a()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := locks.Lock(ctx, "aws", "b"); !errors.As(err, &own) || own.Code != lease.Unavailable {
 		t.Errorf("a caller that left: got %v, want Unavailable", err)
 	}
+
 	b()
 	if left := locks.callers.Used(); left != 0 {
 		t.Errorf("left behind: %d callers", left)
