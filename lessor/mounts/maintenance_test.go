@@ -19,9 +19,11 @@ func TestFreezeKeepsTheTargetAndThawEndsIt(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	l := w.Issue(m, "creds/a", w.Root(), nil).Lease
+
 	if err := w.Mounts.Freeze(t.Context(), "", "db", "", time.Hour); err == nil || !strings.Contains(err.Error(), "reason") {
 		t.Errorf("without a reason: got %v, want a refusal that names it", err)
 	}
+
 	if err := w.Mounts.Freeze(t.Context(), "", "db/", "the database is being moved", time.Hour); err != nil {
 		t.Fatal(err)
 	}
@@ -32,15 +34,24 @@ func TestFreezeKeepsTheTargetAndThawEndsIt(t *testing.T) {
 	if !w.Lives(l.ExternalName()) {
 		t.Error("something was destroyed while the mount was frozen")
 	}
-	if f, err := w.Lessor.Lookup("", l.ID, w.Clock.Now()); err != nil || f.EffectiveStatus != lease.Revoking || f.Renewable {
-		t.Errorf("got %+v, %v; want the lease dead to its holder", f, err)
+	switch f, err := w.Lessor.Lookup("", l.ID, w.Clock.Now()); {
+	case err != nil:
+		t.Errorf("look-up while frozen: %v", err)
+	case f.EffectiveStatus != lease.Revoking:
+		t.Errorf("status while frozen = %v, want %v: the lease is dead to its holder", f.EffectiveStatus, lease.Revoking)
+	case f.Renewable:
+		t.Error("the revoked lease is renewable while the mount is frozen")
 	}
+
 	if err := w.Mounts.Thaw(t.Context(), "", "db"); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
-	if w.Lives(l.ExternalName()) || w.Lease(l.ID) != nil {
-		t.Error("after the thaw it is still there")
+	if w.Lives(l.ExternalName()) {
+		t.Error("after the thaw the credential still lives at the target")
+	}
+	if w.Lease(l.ID) != nil {
+		t.Error("after the thaw the lease is still there")
 	}
 }
 
@@ -85,10 +96,12 @@ func TestRetryIsForThoseThatAreMeant(t *testing.T) {
 			w := lessortest.New(t)
 			mine := failing(t, w, w.Enable("db", "fake", lease.MountConfig{}), "a", 3)
 			other := failing(t, w, w.Enable("db2", "fake", lease.MountConfig{}), "a", 1)[0]
+
 			n, _, err := w.Mounts.Retry(t.Context(), "", req)
 			if err != nil || n != 3 {
 				t.Fatalf("got %d, %v; want 3 to be tried", n, err)
 			}
+
 			w.Settle()
 			for _, l := range mine {
 				if w.Lease(l.ID) != nil {
@@ -118,8 +131,14 @@ func TestT4_ARetryByIDStaysInItsNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, warnings, err := w.Mounts.Retry(t.Context(), team.ID, mounts.RetryRequest{LeaseID: l.ID})
-	if n != 0 || warnings != nil || err != nil {
-		t.Errorf("at a frozen mount: got %d, %q, %v; want the same as for a lease that does not exist", n, warnings, err)
+	if n != 0 {
+		t.Errorf("at a frozen mount: %d tried, want none", n)
+	}
+	if warnings != nil {
+		t.Errorf("at a frozen mount: warnings = %q, want none, as for a lease that does not exist", warnings)
+	}
+	if err != nil {
+		t.Errorf("at a frozen mount: got %v, want no error, as for a lease that does not exist", err)
 	}
 }
 
@@ -127,13 +146,13 @@ func TestRetryByIDAndByError(t *testing.T) {
 	w := lessortest.New(t)
 	list := failing(t, w, w.Enable("db", "fake", lease.MountConfig{}), "a", 2)
 	if n, _, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{Error: "no such text"}); n != 0 || err != nil {
-		t.Errorf("another error: got %d, %v", n, err)
+		t.Errorf("another error: got %d, %v; want none tried", n, err)
 	}
 	if n, _, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{LeaseID: list[0].ID}); n != 1 || err != nil {
-		t.Errorf("one lease: got %d, %v", n, err)
+		t.Errorf("one lease: got %d, %v; want one tried", n, err)
 	}
 	if n, _, err := w.Mounts.Retry(t.Context(), "other", mounts.RetryRequest{LeaseID: list[1].ID}); n != 0 || err != nil {
-		t.Errorf("from another namespace: got %d, %v", n, err)
+		t.Errorf("from another namespace: got %d, %v; want none tried", n, err)
 	}
 	if _, _, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{}); err == nil {
 		t.Error("a retry of everything by accident was taken")
@@ -144,24 +163,38 @@ func TestMoveMount(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	l := w.Issue(m, "creds/a", w.Root(), nil).Lease
+
 	for from, to := range map[string]string{"nothing": "x", "db": "sys/x", "db/": "auth/x", "auth/token": "auth/x"} {
 		if _, err := w.Mounts.Move(t.Context(), "", from, to); err == nil {
 			t.Errorf("%s to %s: got no error", from, to)
 		}
 	}
+
 	job, err := w.Mounts.Move(t.Context(), "", "db", "data/base")
 	if err != nil || job == 0 {
-		t.Fatalf("got job %d, %v", job, err)
+		t.Fatalf("move: got job %d, %v; want a job", job, err)
 	}
+
 	w.Settle()
 	w.State.Read(func(v *fsm.View) {
 		moved := v.MountOf("", "data/base/")
-		if moved == nil || moved.ID != m.ID || moved.Tainted != 0 || v.MountOf("", "db/") != nil {
-			t.Errorf("got %+v, want the mount at its new path", moved)
+		switch {
+		case moved == nil:
+			t.Error("there is no mount at the new path")
+		case moved.ID != m.ID:
+			t.Errorf("mount at the new path = %s, want %s", moved.ID, m.ID)
+		case moved.Tainted != 0:
+			t.Errorf("the moved mount is still tainted: %v", moved.Tainted)
+		}
+		if v.MountOf("", "db/") != nil {
+			t.Error("there is still a mount at the old path")
 		}
 	})
-	if w.Lease(l.ID) != nil || w.Lives(l.ExternalName()) {
-		t.Error("what the mount had leased was not revoked")
+	if w.Lease(l.ID) != nil {
+		t.Error("the mount's lease is still there")
+	}
+	if w.Lives(l.ExternalName()) {
+		t.Error("what the mount had leased still lives at the target")
 	}
 }
 
@@ -196,6 +229,7 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 							t.Error(err)
 						}
 					}
+
 					done := make(chan error, 1)
 					if late {
 						go func() { done <- call(t, w, l.ID) }()
@@ -210,6 +244,7 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 						w.Lead()
 						done <- call(t, w, l.ID)
 					}
+
 					err := <-done
 					lessortest.WantError(t, err, lease.Conflict, "the disk is full")
 					if until := w.Clock.Now().Std().Year(); err != nil && !strings.Contains(err.Error(), fmt.Sprint("until ", until)) {
@@ -218,12 +253,16 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 					if !w.Lives(l.ExternalName()) {
 						t.Error("it was destroyed all the same")
 					}
+
 					if err := w.Mounts.Thaw(t.Context(), "", "db"); err != nil {
 						t.Fatal(err)
 					}
 					synctest.Wait()
-					if w.Lease(l.ID) != nil || w.Lives(l.ExternalName()) {
-						t.Error("after the thaw it is still there")
+					if w.Lease(l.ID) != nil {
+						t.Error("after the thaw the lease is still there")
+					}
+					if w.Lives(l.ExternalName()) {
+						t.Error("after the thaw the credential still lives at the target")
 					}
 				})
 			})
@@ -259,6 +298,7 @@ func TestRetryOfWhatIsFrozen(t *testing.T) {
 	if err := w.Mounts.Freeze(t.Context(), "", "db", "being repaired", time.Hour); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, req := range map[string]mounts.RetryRequest{
 		"lease": {LeaseID: held[0].ID}, "mount": {Mount: "db"}, "prefix": {Prefix: "db/creds"}, "error": {Error: " "},
 	} {
@@ -268,6 +308,7 @@ func TestRetryOfWhatIsFrozen(t *testing.T) {
 		}
 		lessortest.WantError(t, err, lease.Conflict, "being repaired")
 	}
+
 	fresh := w.Issue(w.Enable("db3", "fake", lease.MountConfig{}), "creds/a", w.Root(), nil).Lease
 	if err := w.Mounts.Freeze(t.Context(), "", "db3", "not tried yet", 0); err != nil {
 		t.Fatal(err)
@@ -277,9 +318,13 @@ func TestRetryOfWhatIsFrozen(t *testing.T) {
 	}
 	_, _, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{LeaseID: fresh.ID})
 	lessortest.WantError(t, err, lease.Conflict, "not tried yet")
+
 	failing(t, w, w.Enable("db2", "fake", lease.MountConfig{}), "a", 1)
 	n, warnings, err := w.Mounts.Retry(t.Context(), "", mounts.RetryRequest{Error: " "})
-	if err != nil || n != 1 || !strings.Contains(strings.Join(warnings, "\n"), "being repaired") {
-		t.Errorf("got %d, %v, %v; want one tried, and a warning of the others", n, warnings, err)
+	if err != nil || n != 1 {
+		t.Errorf("with one mount not frozen: got %d, %v; want one tried", n, err)
+	}
+	if !strings.Contains(strings.Join(warnings, "\n"), "being repaired") {
+		t.Errorf("warnings = %q, want one that the others are being repaired", warnings)
 	}
 }

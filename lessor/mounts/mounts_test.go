@@ -20,10 +20,16 @@ import (
 func TestEnableMount(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("team/locks", "lease", lease.MountConfig{MaxTTL: time.Hour})
-	if m.Path != "team/locks/" || !regexp.MustCompile(`^lease_[0-9a-f]{8}$`).MatchString(m.Accessor) ||
-		!regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(m.ID) {
-		t.Errorf("got %+v", m)
+	if m.Path != "team/locks/" {
+		t.Errorf("path = %q, want team/locks/", m.Path)
 	}
+	if !regexp.MustCompile(`^lease_[0-9a-f]{8}$`).MatchString(m.Accessor) {
+		t.Errorf("accessor = %q, want lease_ and 8 hex digits", m.Accessor)
+	}
+	if !regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(m.ID) {
+		t.Errorf("ID = %q, want a random UUID", m.ID)
+	}
+
 	tests := []struct {
 		path, mountType, text string
 	}{
@@ -45,11 +51,14 @@ func TestEnableMount(t *testing.T) {
 		{"cubbyhole/", "lease", `"cubbyhole/" is reserved`},
 		{"identity", "lease", `"identity/" is reserved`},
 	}
+
 	for _, tt := range tests {
 		_, err := w.Mounts.Enable(context.Background(), mounts.Request{Path: tt.path, Type: tt.mountType})
 		t.Run(tt.path+" "+tt.mountType, func(t *testing.T) { lessortest.WantError(t, err, lease.Invalid, tt.text) })
 	}
+
 	w.Enable("system", "lease", lease.MountConfig{}) // only starts with the letters of a reserved path
+
 	_, err := w.Mounts.Enable(context.Background(), mounts.Request{Path: "y", Type: "lease",
 		Config: lease.MountConfig{DefaultTTL: 10 * time.Hour, MaxTTL: time.Hour}})
 	lessortest.WantError(t, err, lease.Invalid, "backend max lease TTL of 3600 would be less than backend default lease TTL of 36000")
@@ -70,6 +79,7 @@ func TestTuneMountChangesWhatIsGiven(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text := "theirs"
 	tune := func(req mounts.TuneRequest) *lease.Mount {
 		t.Helper()
@@ -80,18 +90,36 @@ func TestTuneMountChangesWhatIsGiven(t *testing.T) {
 		w.State.Read(func(v *fsm.View) { now = v.Mount(m.ID) })
 		return now
 	}
+
 	got := tune(mounts.TuneRequest{Config: func(c *lease.MountConfig) { c.MaxTTL, c.RevokeConcurrency = 2*time.Hour, 7 }})
 	want := lease.MountConfig{DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour, RevokeAttempts: 3, RevokeConcurrency: 7}
-	if got.Config != want || got.Description != "ours" || got.Options["a"] != "b" || got.Accessor != m.Accessor {
-		t.Errorf("got %+v, want config %+v and the rest as it was", got, want)
+	if got.Config != want {
+		t.Errorf("first tuning: config = %+v, want %+v", got.Config, want)
 	}
+	if got.Description != "ours" {
+		t.Errorf("first tuning: description = %q, want ours as before", got.Description)
+	}
+	if got.Options["a"] != "b" {
+		t.Errorf("first tuning: options = %v, want a=b as before", got.Options)
+	}
+	if got.Accessor != m.Accessor {
+		t.Errorf("first tuning: accessor = %s, want %s as before", got.Accessor, m.Accessor)
+	}
+
 	got = tune(mounts.TuneRequest{
 		Config: func(c *lease.MountConfig) { c.DefaultTTL = 0 }, Description: &text, Options: map[string]string{},
 	})
 	want.DefaultTTL = 0
-	if got.Config != want || got.Description != "theirs" || len(got.Options) != 0 {
-		t.Errorf("got %+v, want config %+v", got, want)
+	if got.Config != want {
+		t.Errorf("second tuning: config = %+v, want %+v", got.Config, want)
 	}
+	if got.Description != "theirs" {
+		t.Errorf("second tuning: description = %q, want theirs", got.Description)
+	}
+	if len(got.Options) != 0 {
+		t.Errorf("second tuning: options = %v, want none", got.Options)
+	}
+
 	err = w.Mounts.Tune(ctx, "", "db/", mounts.TuneRequest{Config: func(c *lease.MountConfig) { c.DefaultTTL = 10 * time.Hour }})
 	lessortest.WantError(t, err, lease.Invalid, "backend max lease TTL of 7200 would be less than backend default lease TTL of 36000")
 	err = w.Mounts.Tune(ctx, "", "a", mounts.TuneRequest{})
@@ -147,8 +175,11 @@ func TestDisableMountWaitsNoLongerThanAMinute(t *testing.T) {
 		start := time.Now()
 		job, err := w.Mounts.Disable(t.Context(), "", "db")
 		lessortest.WantError(t, err, lease.Uncertain, "continues")
-		if took := time.Since(start); took != time.Minute || job == 0 {
-			t.Errorf("got job %d after %s, want one after a minute", job, took)
+		if took := time.Since(start); took != time.Minute {
+			t.Errorf("the call took %s, want a minute", took)
+		}
+		if job == 0 {
+			t.Error("got no job, want the one that continues")
 		}
 	})
 }
