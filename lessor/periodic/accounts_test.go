@@ -21,6 +21,7 @@ func TestEachAccountShowsItsOwnTrouble(t *testing.T) {
 			}
 			return nil
 		})
+
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			r.wait(d, time.Second)
@@ -33,6 +34,7 @@ func TestEachAccountShowsItsOwnTrouble(t *testing.T) {
 				t.Errorf("got %s and %v, want %s", got, err, want)
 			}
 		}
+
 		r.lead()
 		r.add("main/a", 2, 5*time.Second)
 		after(10*time.Second, `db/main/a0 "" false; db/main/a1 "refused" false; `)
@@ -40,6 +42,7 @@ func TestEachAccountShowsItsOwnTrouble(t *testing.T) {
 		if all, err := r.Periodic.Accounts("other"); len(all) != 0 || err != nil {
 			t.Errorf("another namespace has %v and %v, want nothing", all, err)
 		}
+
 		repaired.Store(true)
 		after(time.Minute, `db/main/a0 "" false; db/main/a1 "" false; `)
 	})

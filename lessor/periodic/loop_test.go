@@ -100,12 +100,18 @@ func TestAnIdleTaskRunsAfterAChangeOrARestore(t *testing.T) {
 		if n := r.pass(20); n != 1 {
 			t.Errorf("got %d rounds, want only the first", n)
 		}
+
 		for op, want := range map[backend.Operation]int32{backend.Read: 0, backend.Write: 1, backend.Delete: 1} {
 			_, err := r.Router.Handle(t.Context(), r.Request(r.mount, op, "config"))
-			if n := r.pass(0); err != nil || n != want {
-				t.Errorf("operation %d: got %d rounds and %v, want %d", op, n, err, want)
+			n := r.pass(0)
+			if err != nil {
+				t.Errorf("operation %d: %v", op, err)
+			}
+			if n != want {
+				t.Errorf("operation %d: got %d rounds, want %d", op, n, want)
 			}
 		}
+
 		r.RestoreElsewhere(t, false)
 		r.propose(&command.ReleaseHold{})
 		r.propose(&command.ResumeReconcile{MountId: r.mount.ID})
@@ -182,12 +188,18 @@ func TestNoRoundBeginsOrGoesOnAgainstAnObstacle(t *testing.T) {
 				})
 				r.lead()
 				r.pass(0)
+
 				end := begin(r)
 				close(proceed)
 				stops := name != "breaker" || !runsInOutage
-				if err, n := <-allowed, r.pass(10); (err != nil) != stops || (n == 0) != stops {
-					t.Errorf("%s, despite the breaker %v: the running round got %v, and %d more began", name, runsInOutage, err, n)
+				err, n := <-allowed, r.pass(10)
+				if (err != nil) != stops {
+					t.Errorf("%s, despite the breaker %v: the running round got %v; want an error: %v", name, runsInOutage, err, stops)
 				}
+				if (n == 0) != stops {
+					t.Errorf("%s, despite the breaker %v: %d more rounds began; want none: %v", name, runsInOutage, n, stops)
+				}
+
 				if end == nil {
 					return
 				}
@@ -232,10 +244,15 @@ func TestARepairGoesOnInAFreezeUnlessThereIsAnotherObstacle(t *testing.T) {
 			if end != nil {
 				obstacles["freeze"](r)
 			}
+
 			r.lead()
-			if n := r.pass(10); (n > 0) != (name == "freeze") || destructive.Load() > 0 {
-				t.Errorf("%s: %d rounds began, and %d could destroy", name, n, destructive.Load())
+			if n := r.pass(10); (n > 0) != (name == "freeze") {
+				t.Errorf("%s: %d rounds began, want some only in a mere freeze", name, n)
 			}
+			if destructive.Load() > 0 {
+				t.Errorf("%s: %d rounds could destroy, want none", name, destructive.Load())
+			}
+
 			if name != "freeze" {
 				return
 			}
@@ -290,6 +307,7 @@ func TestWorkThatFailsIsReportedWhileItDoes(t *testing.T) {
 			}
 			return everySecond(round)
 		})
+
 		want := func(when, text string) {
 			t.Helper()
 			r.pass(6)
@@ -297,15 +315,19 @@ func TestWorkThatFailsIsReportedWhileItDoes(t *testing.T) {
 				t.Errorf("%s: got %v, want %s", when, r.Periodic.Failing(), text)
 			}
 		}
+
 		r.lead()
 		for _, text := range []string{"one node is down", "another is"} {
 			failure.Store(text)
 			want("during a failure", "db/: work: "+text)
 		}
+
 		thaw := obstacles["freeze"](r)
 		want("during a freeze", "<nil>")
+
 		thaw()
 		want("after the thaw", "db/: work: another is")
+
 		failure.Store("")
 		want("after a success", "<nil>")
 	})
@@ -324,6 +346,7 @@ func TestARoundSeesTheLeasesOfAllMounts(t *testing.T) {
 			seen <- ids
 			return 0, nil
 		})
+
 		want := []string{
 			r.Issue(r.Enable("other", "fake", lease.MountConfig{}), "creds/a", r.Root(), nil).Lease.ID,
 			r.Issue(r.Enable("beside", "busy", lease.MountConfig{}), "creds/a", r.Root(), nil).Lease.ID,
@@ -332,6 +355,7 @@ func TestARoundSeesTheLeasesOfAllMounts(t *testing.T) {
 			want = append(want, r.Issue(r.mount, "creds/a", r.Root(), nil).Lease.ID)
 		}
 		slices.Sort(want)
+
 		r.lead()
 		if got := slices.Sorted(slices.Values(<-seen)); !slices.Equal(got, want) {
 			t.Errorf("got %d leases, want %d", len(got), len(want))

@@ -39,8 +39,11 @@ func TestProblemsAndLogLinesNameTheNamespace(t *testing.T) {
 
 		r.pass(70)
 		overdue := fmt.Sprint(r.Periodic.Overdue())
-		if !strings.HasPrefix(overdue, "shop/eu/db/roles/app was due at ") || !strings.HasSuffix(overdue, advice) {
-			t.Errorf("overdue: got %q, want the full path and %q", overdue, advice)
+		if !strings.HasPrefix(overdue, "shop/eu/db/roles/app was due at ") {
+			t.Errorf("overdue: got %q, want it to start with the full path", overdue)
+		}
+		if !strings.HasSuffix(overdue, advice) {
+			t.Errorf("overdue: got %q, want it to end in %q", overdue, advice)
 		}
 
 		for _, want := range []string{

@@ -50,12 +50,17 @@ func TestL16_ARotationThatFailsInAPauseIsRepeatedAndNoProblem(t *testing.T) {
 			r := newRotating(t, feature.Current, func(context.Context, string) error { return run() })
 			r.add("a/", 1, time.Hour)
 			r.Clock.Advance(time.Hour)
+
 			r.leadIn(awake.NewContext(t.Context(), awaketest.Clock(paused)))
 			time.Sleep(11 * time.Second) // log time stands still, so the retry waits
 			_, recorded := r.Calls.Last(r.mount.ID)
-			if err := r.Periodic.Failing(); (err == nil) != paused || recorded == paused {
-				t.Errorf("paused %v: got the problem %v, and a last call: %v", paused, err, recorded)
+			if err := r.Periodic.Failing(); (err == nil) != paused {
+				t.Errorf("paused %v: got the problem %v, want one only without a pause", paused, err)
 			}
+			if recorded == paused {
+				t.Errorf("paused %v: a last call is recorded: %v, want %v", paused, recorded, !paused)
+			}
+
 			r.wait(5*time.Second, time.Second)
 			if len(r.starts("a/")) != 2 {
 				t.Errorf("paused %v: got %d attempts, want 2", paused, len(r.starts("a/")))

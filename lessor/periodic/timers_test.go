@@ -40,6 +40,7 @@ type rotating struct {
 // newRotating returns a rig whose rotations call target.
 func newRotating(t *testing.T, level uint32, target func(ctx context.Context, path string) error) *rotating {
 	r := &rotating{rig: &rig{t: t}, schedules: make(map[string]*rotation.Schedule), begun: make(map[string][]lease.Time)}
+
 	engine := fake.New().Spec()
 	engine.Type = "busy"
 	engine.Rotators = []backend.Rotator{{Timeout: time.Hour,
@@ -64,6 +65,7 @@ func newRotating(t *testing.T, level uint32, target func(ctx context.Context, pa
 			round.ReportRotation(ctx, backend.Rotation{Path: path, Role: "app", Account: "login", Err: err})
 			return err
 		}}}
+
 	r.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}, FeatureLevel: level,
 		Audit: func(list ...audit.Event) { r.locked(func() { r.audited = append(r.audited, list...) }) }})
 	r.mount = r.Enable("db", "busy", lease.MountConfig{})
@@ -144,6 +146,7 @@ func TestNoRotationBeginsAgainstAnObstacle(t *testing.T) {
 			r := newRotating(t, 0, succeeds)
 			r.add("main/a", 1, 10*time.Second)
 			r.lead()
+
 			end := begin(r.rig)
 			r.pass(75)
 			stops := name != "breaker" && name != "another cluster"
@@ -153,13 +156,17 @@ func TestNoRotationBeginsAgainstAnObstacle(t *testing.T) {
 			if overdue := r.Periodic.Overdue(); (overdue != nil) != (name == "freeze" || name == "hold") {
 				t.Errorf("%s: overdue is %v", name, overdue)
 			}
+
 			if end == nil || !stops {
 				return
 			}
 			end()
 			r.pass(3)
-			if len(r.starts("")) != 1 || r.Periodic.Overdue() != nil {
-				t.Errorf("%s: got %d rotations after its end, want 1; overdue is %v", name, len(r.starts("")), r.Periodic.Overdue())
+			if len(r.starts("")) != 1 {
+				t.Errorf("%s: got %d rotations after its end, want 1", name, len(r.starts("")))
+			}
+			if r.Periodic.Overdue() != nil {
+				t.Errorf("%s: overdue after its end = %v, want nothing", name, r.Periodic.Overdue())
 			}
 		})
 	}
@@ -173,8 +180,12 @@ func TestAMoveThatDoesNotEndLeavesRotationsOverdue(t *testing.T) {
 		r.Issue(r.mount, "creds/a", r.Root(), nil) // holds up the move until it is destroyed
 		r.propose(&command.MoveMount{Id: r.mount.ID, Path: "other/"})
 		r.pass(75)
-		if len(r.starts("")) != 0 || !strings.Contains(fmt.Sprint(r.Periodic.Overdue()), "being moved") {
-			t.Errorf("got %d rotations, and overdue is %v", len(r.starts("")), r.Periodic.Overdue())
+
+		if len(r.starts("")) != 0 {
+			t.Errorf("got %d rotations during the move, want none", len(r.starts("")))
+		}
+		if !strings.Contains(fmt.Sprint(r.Periodic.Overdue()), "being moved") {
+			t.Errorf("overdue = %v, want it to say that the mount is being moved", r.Periodic.Overdue())
 		}
 	})
 }
@@ -200,8 +211,11 @@ func TestRotationsAreSpreadAfterAnOutage(t *testing.T) {
 		r.Clock.Advance(24 * time.Hour)
 		r.lead()
 		r.wait(5*time.Second, 20*time.Millisecond)
-		if times := r.starts(""); len(times) != 100 || len(slices.Compact(times)) != 100 {
-			t.Errorf("got %d rotations, want 100 at different times", len(times))
+
+		if times := r.starts(""); len(times) != 100 {
+			t.Errorf("got %d rotations, want 100", len(times))
+		} else if len(slices.Compact(times)) != 100 {
+			t.Error("some rotations began at the same time, want 100 different times")
 		}
 	})
 }
@@ -219,9 +233,13 @@ func TestAccountsThatHangDoNotDelayOthers(t *testing.T) {
 		r.add("main/quick", 1, 6*time.Second)
 		r.lead()
 		r.pass(30)
-		if hanging, quick := len(r.starts("dead/")), len(r.starts("main/quick")); hanging != periodic.MaxSlowPerServer || quick != 5 {
-			t.Errorf("got %d runs at the server that hangs and %d of the quick account, want %d and 5",
-				hanging, quick, periodic.MaxSlowPerServer)
+
+		hanging, quick := len(r.starts("dead/")), len(r.starts("main/quick"))
+		if hanging != periodic.MaxSlowPerServer {
+			t.Errorf("got %d runs at the server that hangs, want %d", hanging, periodic.MaxSlowPerServer)
+		}
+		if quick != 5 {
+			t.Errorf("got %d runs of the quick account, want 5", quick)
 		}
 	})
 }
@@ -240,31 +258,67 @@ func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 		r.add("main/a", 1, time.Hour)
 		r.lead()
 		r.Clock.Advance(time.Hour)
+
 		r.pass(30)
-		if fmt.Sprint(r.Periodic.Failing()) != "db/main/a0: refused" || r.Periodic.OverdueCount() != 0 {
-			t.Errorf("at first: failing is %v, overdue %v", r.Periodic.Failing(), r.Periodic.Overdue())
+		if fmt.Sprint(r.Periodic.Failing()) != "db/main/a0: refused" {
+			t.Errorf("at first: failing = %v, want db/main/a0: refused", r.Periodic.Failing())
 		}
+		if r.Periodic.OverdueCount() != 0 {
+			t.Errorf("at first: overdue = %v, want nothing", r.Periodic.Overdue())
+		}
+
 		r.pass(90)
-		if text := fmt.Sprint(r.Periodic.Overdue()); r.Periodic.OverdueCount() != 1 || !strings.HasPrefix(text, "db/main/a0 was due at ") ||
-			!strings.HasSuffix(text, ": refused") {
-			t.Errorf("later: overdue is %s", text)
+		text := fmt.Sprint(r.Periodic.Overdue())
+		if r.Periodic.OverdueCount() != 1 {
+			t.Errorf("later: %d are overdue, want 1: %s", r.Periodic.OverdueCount(), text)
 		}
+		if !strings.HasPrefix(text, "db/main/a0 was due at ") {
+			t.Errorf("later: overdue = %q, want it to start with when db/main/a0 was due", text)
+		}
+		if !strings.HasSuffix(text, ": refused") {
+			t.Errorf("later: overdue = %q, want it to end in the cause, refused", text)
+		}
+
 		close(repaired)
 		r.pass(31)
-		if r.Periodic.Overdue() != nil || r.Periodic.Failing() != nil {
-			t.Errorf("after the repair: failing is %v, overdue %v", r.Periodic.Failing(), r.Periodic.Overdue())
+		if r.Periodic.Overdue() != nil {
+			t.Errorf("after the repair: overdue = %v, want nothing", r.Periodic.Overdue())
 		}
+		if r.Periodic.Failing() != nil {
+			t.Errorf("after the repair: failing = %v, want nothing", r.Periodic.Failing())
+		}
+
 		want := []string{"rotate_failed db/main/a0 app scheduled refused", "rotated db/main/a0 app scheduled"}
 		if got := r.events(); !slices.Equal(got, want) {
 			t.Errorf("got the events %q, want %q", got, want)
 		}
+
 		n := len(r.starts(""))
-		if n < 8 || n > 14 || len(r.audited) != n {
-			t.Fatalf("got %d attempts and %d audit records, want about ten of both", n, len(r.audited))
+		if n < 8 || n > 14 {
+			t.Fatalf("got %d attempts, want 8 to 14", n)
 		}
-		if first, last := r.audited[0], r.audited[n-1]; first.Kind != audit.RotateFailed || first.Error != "refused" ||
-			last.Kind != audit.Rotated || last.Attempt != n || last.Path != "db/main/a0" || last.ExternalName != "login" {
-			t.Errorf("got the audit records %+v and %+v", first, last)
+		if len(r.audited) != n {
+			t.Fatalf("got %d audit records, want one for each of %d attempts", len(r.audited), n)
+		}
+
+		first, last := r.audited[0], r.audited[n-1]
+		if first.Kind != audit.RotateFailed {
+			t.Errorf("first audit record: kind = %v, want %v", first.Kind, audit.RotateFailed)
+		}
+		if first.Error != "refused" {
+			t.Errorf("first audit record: error = %q, want refused", first.Error)
+		}
+		if last.Kind != audit.Rotated {
+			t.Errorf("last audit record: kind = %v, want %v", last.Kind, audit.Rotated)
+		}
+		if last.Attempt != n {
+			t.Errorf("last audit record: attempt = %d, want %d", last.Attempt, n)
+		}
+		if last.Path != "db/main/a0" {
+			t.Errorf("last audit record: path = %q, want db/main/a0", last.Path)
+		}
+		if last.ExternalName != "login" {
+			t.Errorf("last audit record: external name = %q, want login", last.ExternalName)
 		}
 	})
 }
@@ -308,9 +362,13 @@ func TestTheEventOfARotationWaitsForItsLevel(t *testing.T) {
 		r.add("main/a", 1, 5*time.Second)
 		r.lead()
 		r.pass(6)
+
 		noted := slices.ContainsFunc(r.Proposer.Commands(), func(c fsm.Command) bool { _, is := c.(*command.NoteRotation); return is })
-		if noted || len(r.audited) != 1 {
-			t.Errorf("the command was proposed: %v; got %d audit records, want 1", noted, len(r.audited))
+		if noted {
+			t.Error("the command that notes a rotation was proposed below its level")
+		}
+		if len(r.audited) != 1 {
+			t.Errorf("got %d audit records, want 1", len(r.audited))
 		}
 	})
 }
