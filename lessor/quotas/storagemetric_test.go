@@ -39,8 +39,12 @@ func TestTheMetricOfStoredDataShowsTheLargestTenants(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if byLabel, _ := scrape(); len(byLabel) != 201 || byLabel["team249"] != 0 {
-		t.Fatalf("got %d series, and %g bytes for the last tenant; want 200 and one for the others", len(byLabel), byLabel["team249"])
+	byLabel, _ := scrape()
+	if len(byLabel) != 201 {
+		t.Fatalf("got %d series, want 200 and one for the others", len(byLabel))
+	}
+	if byLabel["team249"] != 0 {
+		t.Fatalf("got %g bytes for the last tenant, want no series of its own", byLabel["team249"])
 	}
 
 	// A tenant that had no series gets one when it grows.
@@ -51,8 +55,15 @@ func TestTheMetricOfStoredDataShowsTheLargestTenants(t *testing.T) {
 	for _, tenant := range w.State.TenantStorages() {
 		total += tenant.Total()
 	}
-	if byLabel, sum := scrape(); len(byLabel) != 201 || byLabel["team249"] < 50_000 || sum != float64(total) {
-		t.Errorf("got %d series with %g bytes, %g of them for the largest tenant; want 201 with %d",
-			len(byLabel), sum, byLabel["team249"], total)
+
+	byLabel, sum := scrape()
+	if len(byLabel) != 201 {
+		t.Errorf("after the growth: got %d series, want 201", len(byLabel))
+	}
+	if byLabel["team249"] < 50_000 {
+		t.Errorf("got %g bytes for the largest tenant, want at least 50000", byLabel["team249"])
+	}
+	if sum != float64(total) {
+		t.Errorf("sum of the series = %g bytes, want %d", sum, total)
 	}
 }
