@@ -89,15 +89,29 @@ func TestAPartialComparisonShowsTheRestAndChangesNothing(t *testing.T) {
 
 			r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
 			lessortest.WantError(t, err, lease.Upstream, "it is down")
-			if r == nil || len(r.Failures) != 1 || r.Failures[0].Path != "roles/b" {
-				t.Fatalf("got %+v, want a report that names roles/b", r)
+			if r == nil {
+				t.Fatal("got no report beside the error")
 			}
-			if !slices.Equal(r.Orphans, []string{orphan}) || !slices.Equal(r.Missing, []string{missing.ID}) || r.Unseen != 1 {
-				t.Errorf("got %+v, want the orphan and the missing lease of a, and the lease of b as unseen", r)
+			if len(r.Failures) != 1 || r.Failures[0].Path != "roles/b" {
+				t.Fatalf("failures = %+v, want only roles/b", r.Failures)
 			}
-			if r.Young != 0 || !w.Lives(orphan) {
-				t.Errorf("got %+v, want an old orphan that is left alone", r)
+
+			if !slices.Equal(r.Orphans, []string{orphan}) {
+				t.Errorf("orphans = %q, want that of a, %s", r.Orphans, orphan)
 			}
+			if !slices.Equal(r.Missing, []string{missing.ID}) {
+				t.Errorf("missing = %q, want the lease of a, %s", r.Missing, missing.ID)
+			}
+			if r.Unseen != 1 {
+				t.Errorf("unseen = %d, want 1, the lease of b", r.Unseen)
+			}
+			if r.Young != 0 {
+				t.Errorf("young orphans = %d, want none", r.Young)
+			}
+			if !w.Lives(orphan) {
+				t.Error("the orphan was destroyed, want it left alone")
+			}
+
 			w.State.Read(func(v *fsm.View) {
 				if !v.AwaitsReconcile(m.ID) {
 					t.Error("the scheduled comparisons were resumed")
@@ -123,8 +137,12 @@ func TestAPartialComparisonKeepsTheAgeOfOrphansThatItCannotSee(t *testing.T) {
 	}
 
 	target.set("a", nil)
-	if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || w.Lives(orphan) {
-		t.Errorf("got %+v, %v; want the orphan destroyed", r, err)
+	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+	if err != nil {
+		t.Errorf("comparison after the outage: %v", err)
+	}
+	if w.Lives(orphan) {
+		t.Errorf("the orphan lives, want it destroyed; the report is %+v", r)
 	}
 }
 
@@ -140,8 +158,13 @@ func TestPartsThatHangDelayAFailureOnlyBriefly(t *testing.T) {
 		began := time.Now()
 		r, err := w.Reconciler.Reconcile(t.Context(), "", "db", false)
 		lessortest.WantError(t, err, lease.Upstream, "it is down")
-		if r == nil || len(r.Failures) != 3 || !slices.Equal(r.Orphans, []string{orphan}) {
-			t.Errorf("got %+v, want three failures and the orphan", r)
+		switch {
+		case r == nil:
+			t.Error("got no report beside the error")
+		case len(r.Failures) != 3:
+			t.Errorf("failures = %+v, want three", r.Failures)
+		case !slices.Equal(r.Orphans, []string{orphan}):
+			t.Errorf("orphans = %q, want %s", r.Orphans, orphan)
 		}
 		if took := time.Since(began); took > 15*time.Second {
 			t.Errorf("it took %s, want at most 15s", took)
@@ -162,8 +185,15 @@ func TestAPartThatHangsUntilTheDeadlineHidesNothing(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 			defer cancel()
 			r, err := w.Reconciler.Reconcile(ctx, "", "db", false)
-			if r == nil || r.Items != 2 || !slices.Equal(r.Orphans, []string{orphan}) || len(r.Failures) != 1 {
-				t.Errorf("%q: got %+v, %v; want what is at a, and only b as a failure", order, r, err)
+			switch {
+			case r == nil:
+				t.Errorf("%q: got no report, and the error %v", order, err)
+			case r.Items != 2:
+				t.Errorf("%q: items = %d, want the 2 at a; the error is %v", order, r.Items, err)
+			case !slices.Equal(r.Orphans, []string{orphan}):
+				t.Errorf("%q: orphans = %q, want %s; the error is %v", order, r.Orphans, orphan, err)
+			case len(r.Failures) != 1:
+				t.Errorf("%q: failures = %+v, want only b", order, r.Failures)
 			}
 		})
 	}
@@ -188,8 +218,12 @@ func TestAnOrphanIsDestroyedThroughTheFirstPartThatHasIt(t *testing.T) {
 			return nil
 		}
 
-		if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || w.Lives(orphan) {
-			t.Errorf("got %+v, %v; want the orphan destroyed", r, err)
+		r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+		if err != nil {
+			t.Errorf("comparison: %v", err)
+		}
+		if w.Lives(orphan) {
+			t.Errorf("the orphan lives, want it destroyed; the report is %+v", r)
 		}
 	})
 }
@@ -230,7 +264,16 @@ func TestAPanicFailsOnlyItsPart(t *testing.T) {
 	divide(w, "b", "a").set("b", func(context.Context) error { panic("a bug") })
 
 	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", false)
-	if err == nil || r == nil || len(r.Failures) != 1 || !slices.Equal(r.Orphans, []string{orphan}) {
-		t.Errorf("got %+v, %v; want one failure and the orphan", r, err)
+	if err == nil {
+		t.Error("got no error, want that of the part that panicked")
+	}
+	if r == nil {
+		t.Fatalf("got no report, and the error %v", err)
+	}
+	if len(r.Failures) != 1 {
+		t.Errorf("failures = %+v, want one", r.Failures)
+	}
+	if !slices.Equal(r.Orphans, []string{orphan}) {
+		t.Errorf("orphans = %q, want %s", r.Orphans, orphan)
 	}
 }

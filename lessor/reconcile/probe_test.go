@@ -27,14 +27,22 @@ func TestProbeFindsThatAnIdleMountHasRecovered(t *testing.T) {
 	if job.Every(m) != 0 {
 		t.Error("a mount that is in use is probed")
 	}
+
 	w.Clock.Advance(time.Minute)
 	if job.Every(m) == 0 {
 		t.Fatal("an idle mount that is down is not probed")
 	}
+
 	_, err := job.Run(t.Context(), m, t.Context().Err)
 	w.Clock.Advance(time.Minute)
-	if down, _ := w.Calls.Down(m); err != nil || down != nil || job.Every(m) != 0 {
-		t.Errorf("after the probe: %v, down %+v, next in %v", err, down, job.Every(m))
+	if err != nil {
+		t.Errorf("probe: %v", err)
+	}
+	if down, _ := w.Calls.Down(m); down != nil {
+		t.Errorf("after the probe the mount is down: %+v", down)
+	}
+	if job.Every(m) != 0 {
+		t.Errorf("after the probe the next one is due in %v, want none", job.Every(m))
 	}
 }
 
@@ -52,13 +60,19 @@ func TestTheLeaderProbesAFrozenMountWhoseBreakerIsOpen(t *testing.T) {
 		if err = errors.Join(err, w.Mounts.Freeze(t.Context(), "", "idle/", "maintenance", 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		go func() { _ = w.Periodic.Run(t.Context()) }()
 		for range 3 {
 			w.Clock.Advance(time.Minute)
 			time.Sleep(time.Minute)
 		}
-		if last, _ := w.Calls.Last(m.ID); last.Kind != backend.CallCheck || last.Result != backend.CallOK {
-			t.Errorf("the last call is %+v, want a check that has succeeded", last)
+
+		last, _ := w.Calls.Last(m.ID)
+		if last.Kind != backend.CallCheck {
+			t.Errorf("the last call is %+v, want a check", last)
+		}
+		if last.Result != backend.CallOK {
+			t.Errorf("the last call is %+v, want one that has succeeded", last)
 		}
 	})
 }
@@ -71,8 +85,10 @@ func TestConnectionsThatStillFailDoNotHideOneThatHasRecovered(t *testing.T) {
 		backend.NoteContactAt(ctx, connection)
 		return map[string]error{"broken": unreachable}[connection]
 	}
+
 	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}})
 	m, job := w.Enable("idle/", "several", lease.MountConfig{}), w.Reconciler.ProbeJob()
+
 	for _, connection := range []string{"broken", "recovered", "in-use"} {
 		w.Clock.Advance(time.Minute)
 		if err := w.Barrier.Store(m.ID).Put(t.Context(), connection, []byte("{}")); err != nil {
@@ -85,11 +101,16 @@ func TestConnectionsThatStillFailDoNotHideOneThatHasRecovered(t *testing.T) {
 			})
 		}
 	}
+
 	if job.Every(m) == 0 {
 		t.Fatal("the idle connections are not probed")
 	}
+
 	_, err := job.Run(t.Context(), m, t.Context().Err)
-	if _, down := w.Calls.Down(m); err != nil || !slices.Equal(down, []string{"broken", "in-use"}) {
-		t.Errorf("got %v, and %v are down; want broken and in-use", err, down)
+	if err != nil {
+		t.Errorf("probe: %v", err)
+	}
+	if _, down := w.Calls.Down(m); !slices.Equal(down, []string{"broken", "in-use"}) {
+		t.Errorf("%v are down, want broken and in-use", down)
 	}
 }

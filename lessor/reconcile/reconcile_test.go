@@ -22,6 +22,7 @@ func TestReconcile(t *testing.T) {
 	kept := w.Issue(m, "creds/a", w.Root(), nil).Lease
 	gone := w.Issue(m, "creds/a", w.Root(), nil).Lease
 	lost := w.Issue(m, "creds/a", w.Root(), nil).Lease
+
 	// One lease is revoked by force although its target failed; the credential of another is deleted at the target.
 	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: lost.ExternalName(), Times: 1})
 	stop := w.Lead()
@@ -37,31 +38,76 @@ func TestReconcile(t *testing.T) {
 		&backend.Destruction{ExternalName: gone.ExternalName(), Mount: m, Fence: 1 << 40, Internal: internal}); err != nil {
 		t.Fatal(err)
 	}
-	if w.Lease(lost.ID) != nil || !w.Lives(lost.ExternalName()) {
-		t.Fatal("there is no orphan to be found")
+	if w.Lease(lost.ID) != nil {
+		t.Fatal("there is no orphan to be found: the lease is still there")
 	}
+	if !w.Lives(lost.ExternalName()) {
+		t.Fatal("there is no orphan to be found: the credential was destroyed")
+	}
+
 	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Items != 2 || r.Leases != 2 || r.Orphaned != 1 || r.Young != 1 || r.Destroyed != 0 || r.Missed != 0 || r.Unlisted != 1 {
-		t.Errorf("at once: got %+v, want one young orphan, left alone, and nothing missing yet", r)
+	if r.Items != 2 {
+		t.Errorf("at once: items = %d, want 2", r.Items)
 	}
+	if r.Leases != 2 {
+		t.Errorf("at once: leases = %d, want 2", r.Leases)
+	}
+	if r.Orphaned != 1 {
+		t.Errorf("at once: orphaned = %d, want 1", r.Orphaned)
+	}
+	if r.Young != 1 {
+		t.Errorf("at once: young = %d, want 1", r.Young)
+	}
+	if r.Destroyed != 0 {
+		t.Errorf("at once: destroyed = %d, want the young orphan left alone", r.Destroyed)
+	}
+	if r.Missed != 0 {
+		t.Errorf("at once: missed = %d, want none yet", r.Missed)
+	}
+	if r.Unlisted != 1 {
+		t.Errorf("at once: unlisted = %d, want 1", r.Unlisted)
+	}
+
 	w.Clock.Advance(10 * time.Minute)
 	r, err = w.Reconciler.Reconcile(t.Context(), "", "db", false)
-	if err != nil || r.Orphaned != 1 || r.Young != 0 || r.Destroyed != 0 || r.Missed != 1 || r.Missing[0] != gone.ID {
-		t.Errorf("later: got %+v, %v; want an orphan and a missing one", r, err)
+	if err != nil {
+		t.Fatalf("later: %v", err)
 	}
+	if r.Orphaned != 1 {
+		t.Errorf("later: orphaned = %d, want 1", r.Orphaned)
+	}
+	if r.Young != 0 {
+		t.Errorf("later: young = %d, want 0", r.Young)
+	}
+	if r.Destroyed != 0 {
+		t.Errorf("later: destroyed = %d, want none without fix", r.Destroyed)
+	}
+	if r.Missed != 1 || r.Missing[0] != gone.ID {
+		t.Errorf("later: %d missing, %q; want only %s", r.Missed, r.Missing, gone.ID)
+	}
+
 	r, err = w.Reconciler.Reconcile(t.Context(), "", "db", true)
-	if err != nil || r.Destroyed != 1 || w.Lives(lost.ExternalName()) || !w.Lives(kept.ExternalName()) {
-		t.Errorf("with fix: got %+v, %v; want the orphan destroyed and nothing else", r, err)
+	if err != nil || r.Destroyed != 1 {
+		t.Errorf("with fix: got %+v, %v; want one destroyed", r, err)
 	}
+	if w.Lives(lost.ExternalName()) {
+		t.Error("with fix: the orphan still lives")
+	}
+	if !w.Lives(kept.ExternalName()) {
+		t.Error("with fix: the credential of an active lease was destroyed")
+	}
+
 	if r, err = w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || r.Orphaned != 0 {
 		t.Errorf("again: got %+v, %v; want nothing left", r, err)
 	}
+
 	if _, err := w.Reconciler.Reconcile(t.Context(), "", "nothing", false); err == nil {
 		t.Error("a mount that is not there was compared")
 	}
+
 	w.Enable("locks", "lease", lease.MountConfig{})
 	if _, err := w.Reconciler.Reconcile(t.Context(), "", "locks", false); !errors.Is(err, reconcile.ErrNoInventory) {
 		t.Errorf("got %v, want %v", err, reconcile.ErrNoInventory)
@@ -77,9 +123,17 @@ func TestS11_AClockThatIsAheadMakesNoOrphanOld(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop()
+
 	w.Clock.Skew(time.Hour)
-	if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || r.Young != 1 || r.Destroyed != 0 {
-		t.Errorf("got %+v, %v; want one young orphan, left alone", r, err)
+	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Young != 1 {
+		t.Errorf("young orphans = %d, want 1", r.Young)
+	}
+	if r.Destroyed != 0 {
+		t.Errorf("destroyed = %d, want the young orphan left alone", r.Destroyed)
 	}
 }
 
@@ -102,8 +156,10 @@ func TestAFreezeStopsAComparisonThatIsDestroyingOrphans(t *testing.T) {
 
 	freezeAtFirstDestruction(t, w)
 	_, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
-	if lease.CodeOf(err) != lease.Conflict || !strings.Contains(err.Error(), "1 of 3 orphans") {
-		t.Errorf("got %v, want an error about the freeze that counts the destroyed orphans", err)
+	if lease.CodeOf(err) != lease.Conflict {
+		t.Errorf("got %v, want a conflict with the freeze", err)
+	} else if !strings.Contains(err.Error(), "1 of 3 orphans") {
+		t.Errorf("got %v, want it to count 1 of 3 orphans as destroyed", err)
 	}
 	if n := len(w.Fake.Living()); n != 2 {
 		t.Errorf("%d orphans are left, want 2", n)
@@ -176,7 +232,10 @@ func TestAFreezeLetsAnEngineGoOnWithItsChecks(t *testing.T) {
 	})
 	w.Enable("db", "fake", lease.MountConfig{})
 
-	if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || !onlyFrozen {
-		t.Errorf("got %v, and IsFrozen was %t; want a round that may check but not destroy", err, onlyFrozen)
+	if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil {
+		t.Errorf("comparison: %v", err)
+	}
+	if !onlyFrozen {
+		t.Error("IsFrozen was false, want a round that may check but not destroy")
 	}
 }

@@ -29,6 +29,7 @@ func TestAfterARestoreFromAnotherClusterOrphansWaitForAnOperator(t *testing.T) {
 		w.RestoreElsewhere(t, false)
 		release(t, w)
 		step := lead(t, w)
+
 		compareAndWait := func(fix bool) {
 			if _, err := w.Reconciler.Reconcile(t.Context(), "", "db/", fix); err != nil {
 				t.Fatal(err)
@@ -37,17 +38,22 @@ func TestAfterARestoreFromAnotherClusterOrphansWaitForAnOperator(t *testing.T) {
 				step(2 * time.Hour)
 			}
 		}
+
 		compareAndWait(false)
 		if !w.Lives(first) {
 			t.Fatal("an orphan was destroyed although the operator only looked")
 		}
+
 		compareAndWait(true)
 		later := orphanAt(t, w, m)
 		for range 3 {
 			step(2 * time.Hour)
 		}
-		if w.Lives(first) || w.Lives(later) {
-			t.Error("orphans are still kept after the operator's comparison")
+		if w.Lives(first) {
+			t.Error("the first orphan is still kept after the operator's comparison")
+		}
+		if w.Lives(later) {
+			t.Error("a later orphan is still kept after the operator's comparison")
 		}
 	})
 }
@@ -58,6 +64,7 @@ func TestADrillComparesNothing(t *testing.T) {
 		orphan := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{ReconcileInterval: time.Hour}))
 		w.RestoreElsewhere(t, true)
 		release(t, w)
+
 		step := lead(t, w)
 		for range 3 {
 			if _, err := w.Reconciler.Reconcile(t.Context(), "", "db/", true); !errors.Is(err, lease.ErrDrill) {
@@ -65,6 +72,7 @@ func TestADrillComparesNothing(t *testing.T) {
 			}
 			step(2 * time.Hour)
 		}
+
 		if !w.Lives(orphan) {
 			t.Error("a drill destroyed an orphan")
 		}
@@ -90,8 +98,11 @@ func TestMountsThatWaitForAnOperatorAreReportedUntilNoneIsLeft(t *testing.T) {
 			step(time.Second)
 			err := w.Reconciler.Unwatched()
 			missing := func(part string) bool { return !strings.Contains(fmt.Sprint(err), part) }
-			if (err != nil) != (len(parts) > 0) || slices.ContainsFunc(parts, missing) {
-				t.Errorf("%s: got %v, want %q", when, err, parts)
+			if (err != nil) != (len(parts) > 0) {
+				t.Errorf("%s: report = %v; want one: %v", when, err, len(parts) > 0)
+			}
+			if slices.ContainsFunc(parts, missing) {
+				t.Errorf("%s: report = %v, want each of %q in it", when, err, parts)
 			}
 		}
 		reconcile := func(namespaceID string, fix bool) {

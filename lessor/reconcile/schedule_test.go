@@ -64,11 +64,13 @@ func TestMountsAreComparedAtTheirInterval(t *testing.T) {
 		}
 		orphan := orphanAt(t, w, m)
 		w.Fake.SawFence(orphan, 1<<30) // from a history that a restore discarded: it is destroyed nevertheless (S14)
+
 		step := lead(t, w)
 		step(time.Hour - time.Minute)
 		if !w.Lives(orphan) {
 			t.Error("it was destroyed before the interval was over")
 		}
+
 		step(2 * time.Minute) // seen for the first time: it may be young
 		step(time.Hour + time.Minute)
 		if w.Lives(orphan) {
@@ -90,6 +92,7 @@ func TestANewLeaderComparesMountsWithOpenIntents(t *testing.T) {
 		if _, err := w.Reconciler.Reconcile(t.Context(), "", "db", false); err != nil { // from now on the item is known
 			t.Fatal(err)
 		}
+
 		w.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome { // the leader crashes before it can record the result
 			switch cmd.(type) {
 			case *command.Complete:
@@ -103,11 +106,13 @@ func TestANewLeaderComparesMountsWithOpenIntents(t *testing.T) {
 			t.Fatal("an issue that was never activated was acknowledged")
 		}
 		w.Proposer.Fault(nil)
+
 		step := lead(t, w)
 		step(time.Minute)
 		if !w.Lives(orphan) {
 			t.Error("it was destroyed before the deadline of intents")
 		}
+
 		step(2 * time.Minute)
 		if w.Lives(orphan) {
 			t.Error("the orphan is still there")
@@ -156,6 +161,7 @@ func TestComparisonsAreBounded(t *testing.T) {
 		for i := range periodic.MaxRuns + 5 {
 			hourly(t, w, fmt.Sprintf("m%02d", i))
 		}
+
 		release := w.Fake.Hang(fake.Inventory)
 		step := lead(t, w)
 		step(time.Hour + time.Minute)
@@ -163,6 +169,7 @@ func TestComparisonsAreBounded(t *testing.T) {
 		if n := len(w.Fake.Calls(fake.Inventory)); n != periodic.MaxRuns {
 			t.Errorf("%d comparisons at once, want %d", n, periodic.MaxRuns)
 		}
+
 		release()
 		synctest.Wait()
 		step(0)
@@ -185,6 +192,7 @@ func TestSightingsEndWithTheirMount(t *testing.T) {
 		if n := w.Reconciler.Sighted(); n != 2 {
 			t.Fatalf("of %d mounts it is known what was seen, want 2", n)
 		}
+
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)
 		go func() { done <- w.Periodic.Run(ctx) }()
@@ -198,9 +206,13 @@ func TestSightingsEndWithTheirMount(t *testing.T) {
 		if n := w.Reconciler.Sighted(); n != 1 {
 			t.Errorf("after one was disabled: of %d mounts, want 1", n)
 		}
+
 		cancel()
-		if err := <-done; err != nil || w.Reconciler.Sighted() != 0 {
-			t.Errorf("after the leadership: of %d mounts, %v; want none", w.Reconciler.Sighted(), err)
+		if err := <-done; err != nil {
+			t.Errorf("the end of the leadership: %v", err)
+		}
+		if w.Reconciler.Sighted() != 0 {
+			t.Errorf("after the leadership: of %d mounts, want none", w.Reconciler.Sighted())
 		}
 	})
 }
