@@ -22,6 +22,7 @@ func TestGlobsAreThoseOfARegularExpression(t *testing.T) {
 		}
 		return all
 	}
+
 	names := words("ab", 5)
 	for _, pattern := range words("ab*", 5) {
 		re := regexp.MustCompile("^" + strings.ReplaceAll(pattern, "*", ".*") + "$")

@@ -49,7 +49,9 @@ func TestALoginIsCheckedWhateverItsMethodAllows(t *testing.T) {
 		"the login would carry":                  {Policies: manyNames(5000)},
 		"meta":                                   {Meta: map[string]string{"key": strings.Repeat("x", 1<<20)}},
 	} {
-		if _, err := logInWith(t, plan); lease.CodeOf(err) != lease.Invalid || !strings.Contains(err.Error(), want) {
+		if _, err := logInWith(t, plan); lease.CodeOf(err) != lease.Invalid {
+			t.Errorf("%s: got %.200v, want it refused as invalid", want, err)
+		} else if !strings.Contains(err.Error(), want) {
 			t.Errorf("got %.200v, want %q", err, want)
 		}
 	}
@@ -57,8 +59,10 @@ func TestALoginIsCheckedWhateverItsMethodAllows(t *testing.T) {
 	// A name that cannot be stored gives templates no value.
 	for name, kept := range map[string]bool{"ann": true, "\xff": false, strings.Repeat("x", lease.MaxIdentityName+1): false} {
 		made, err := logInWith(t, backend.LoginPlan{Alias: backend.Alias{Name: name}})
-		if err != nil || (made.Token.Identity.Name() != "") != kept {
-			t.Errorf("the name %.20q: got %v, want a login that keeps it: %t", name, err, kept)
+		if err != nil {
+			t.Errorf("login with the name %.20q: %v", name, err)
+		} else if (made.Token.Identity.Name() != "") != kept {
+			t.Errorf("login with the name %.20q: the token has %.20q; want it kept: %t", name, made.Token.Identity.Name(), kept)
 		}
 	}
 }
@@ -96,8 +100,12 @@ func TestT20_ASpentTokenExpiresEvenIfItHadNoTTL(t *testing.T) {
 	if _, err := w.Tokens.Use(t.Context(), made.Token); err != nil {
 		t.Fatal(err)
 	}
-	if made.Lease.ExpireTime != 0 || w.Lease(made.Lease.ID).ExpireTime == 0 {
-		t.Errorf("it expired at %v before its use, and at %v afterwards", made.Lease.ExpireTime, w.Lease(made.Lease.ID).ExpireTime)
+
+	if made.Lease.ExpireTime != 0 {
+		t.Errorf("before its use it expired at %v, want no end", made.Lease.ExpireTime)
+	}
+	if w.Lease(made.Lease.ID).ExpireTime == 0 {
+		t.Error("after its last use it has no end, want one")
 	}
 }
 
@@ -127,9 +135,12 @@ func TestATokenNeedsNamesOfItsOwn(t *testing.T) {
 
 	// Only a login brings values for templates, and only those of its own mount.
 	err := create(func(t *lease.Token) { t.Identity = lease.NewIdentity("", "admin", nil, "") })
+	if err != nil {
+		t.Fatalf("a token that claims an identity: %v", err)
+	}
 	w.State.Read(func(v *fsm.View) {
-		if err != nil || v.Token("new").Identity != nil {
-			t.Errorf("got %v, want a token without the identity that it claimed", err)
+		if v.Token("new").Identity != nil {
+			t.Errorf("the token has the identity %v that it claimed, want none", v.Token("new").Identity)
 		}
 	})
 }

@@ -35,8 +35,9 @@ func TestTokenRolesAreKept(t *testing.T) {
 	w := lessortest.New(t)
 	ctx := t.Context()
 	if r, err := w.Roles.Get("", "none"); r != nil || err != nil {
-		t.Errorf("a role that is not there: got %+v, %v", r, err)
+		t.Errorf("a role that is not there: got %+v, %v; want nothing", r, err)
 	}
+
 	want := tokens.Role{
 		Name: "ci", AllowedPolicies: []string{"dev", "ops"}, DisallowedPolicies: []string{"root", "x"},
 		AllowedPoliciesGlob: []string{"dev-*"}, DisallowedPoliciesGlob: []string{"*-admin"}, Orphan: true, PathSuffix: "v1/a",
@@ -49,26 +50,42 @@ func TestTokenRolesAreKept(t *testing.T) {
 	if got, err := w.Roles.Get("", "ci"); err != nil || !reflect.DeepEqual(*got, want) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
 	}
+
 	putRole(t, w, "a.b-c_D", tokens.Role{})
 	putRole(t, w, "z", tokens.Role{})
-	if names, more, err := w.Roles.List("", "", 10); err != nil || more || !slices.Equal(names, []string{"a.b-c_D", "ci", "z"}) {
-		t.Errorf("got roles %q, more %v, %v", names, more, err)
+	names, more, err := w.Roles.List("", "", 10)
+	if err != nil || !slices.Equal(names, []string{"a.b-c_D", "ci", "z"}) {
+		t.Errorf("got roles %q, %v; want a.b-c_D, ci and z", names, err)
 	}
-	if names, more, err := w.Roles.List("", "a.b-c_D", 1); err != nil || !more || !slices.Equal(names, []string{"ci"}) {
-		t.Errorf("second page: got %q, more %v, %v", names, more, err)
+	if more {
+		t.Error("the whole list announces more roles")
 	}
+
+	names, more, err = w.Roles.List("", "a.b-c_D", 1)
+	if err != nil || !slices.Equal(names, []string{"ci"}) {
+		t.Errorf("second page: got %q, %v; want ci", names, err)
+	}
+	if !more {
+		t.Error("the second page announces no more roles, though z follows")
+	}
+
 	if err := w.Roles.Delete(ctx, "", "ci"); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := w.Roles.Get("", "ci"); r != nil || err != nil {
-		t.Errorf("a deleted role: got %+v, %v", r, err)
+		t.Errorf("a deleted role: got %+v, %v; want nothing", r, err)
 	}
 	if err := w.Roles.Delete(ctx, "", "ci"); err != nil {
 		t.Errorf("deleting it again: %v", err)
 	}
+
 	for _, cmd := range w.Proposer.Commands() {
-		if c, ok := cmd.(*command.SwapEntry); ok && (strings.Contains(string(c.Value), "dev") || !strings.HasPrefix(c.Key, "role/")) {
-			t.Errorf("a role is in the log in plain text, or elsewhere: %s", c)
+		c, ok := cmd.(*command.SwapEntry)
+		if ok && strings.Contains(string(c.Value), "dev") {
+			t.Errorf("a role is in the log in plain text: %s", c)
+		}
+		if ok && !strings.HasPrefix(c.Key, "role/") {
+			t.Errorf("a role is stored at %q, want it below role/", c.Key)
 		}
 	}
 }
@@ -79,6 +96,7 @@ func TestTokenRoleRefusals(t *testing.T) {
 		return func(r *tokens.Role) error { edit(r); return nil }
 	}
 	keep := set(func(*tokens.Role) {})
+
 	for _, tt := range []struct {
 		name, role string
 		change     func(*tokens.Role) error
@@ -112,6 +130,7 @@ func TestTokenRoleRefusals(t *testing.T) {
 			}
 		})
 	}
+
 	denied := lease.Errorf(lease.Denied, "no")
 	if err := w.Roles.Put(t.Context(), "", "r", func(*tokens.Role) error { return denied }); err != denied {
 		t.Errorf("got %v, want the refusal of the change", err)
@@ -200,6 +219,7 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 		{"what wrapping tokens carry", role{AllowedPoliciesGlob: []string{"*"}}, []string{"a"}, []string{"response-wrapping"}, false, nil,
 			"belongs to wrapping tokens"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
@@ -209,6 +229,7 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).
 					Token
 			}
+
 			got, err := w.Tokens.Create(t.Context(), caller, tokens.Request{
 				Path: "auth/token/create/r", Role: "r", Policies: tt.asked, NoDefaultPolicy: tt.noDefault,
 			})
@@ -216,8 +237,14 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 				lessortest.WantError(t, err, lease.Invalid, tt.text)
 				return
 			}
-			if err != nil || !slices.Equal(got.Token.Policies, tt.want) || got.Token.Role != "r" {
-				t.Errorf("got %+v, %v; want policies %v", got, err, tt.want)
+			if err != nil {
+				t.Fatalf("got %v, want a token with the policies %v", err, tt.want)
+			}
+			if !slices.Equal(got.Token.Policies, tt.want) {
+				t.Errorf("policies = %v, want %v", got.Token.Policies, tt.want)
+			}
+			if got.Token.Role != "r" {
+				t.Errorf("role = %q, want r", got.Token.Role)
 			}
 		})
 	}
@@ -240,11 +267,35 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 	}
 
 	got := by("full", tokens.Request{Type: "batch", Renewable: new(bool)})
-	if tok := got.Token; tok.Parent != "" || tok.Path != "auth/token/create/full/v1" || tok.Renewable || tok.Period != 30*time.Minute ||
-		tok.ExplicitMaxTTL != 2*time.Hour || tok.NumUses != 5 || !slices.Equal(tok.BoundCIDRs, []string{"10.0.0.0/8"}) ||
-		tok.TTL != 30*time.Minute || got.Lease.ID != "auth/token/create/full/v1/h"+tok.Hash {
-		t.Errorf("by role: got %+v, lease %s", tok, got.Lease.ID)
+	tok := got.Token
+	if tok.Parent != "" {
+		t.Errorf("by role: parent = %q, want none", tok.Parent)
 	}
+	if tok.Path != "auth/token/create/full/v1" {
+		t.Errorf("by role: path = %q, want auth/token/create/full/v1", tok.Path)
+	}
+	if tok.Renewable {
+		t.Error("by role: the token is renewable")
+	}
+	if tok.Period != 30*time.Minute {
+		t.Errorf("by role: period = %v, want 30m", tok.Period)
+	}
+	if tok.ExplicitMaxTTL != 2*time.Hour {
+		t.Errorf("by role: explicit max TTL = %v, want 2h", tok.ExplicitMaxTTL)
+	}
+	if tok.NumUses != 5 {
+		t.Errorf("by role: uses = %d, want 5", tok.NumUses)
+	}
+	if !slices.Equal(tok.BoundCIDRs, []string{"10.0.0.0/8"}) {
+		t.Errorf("by role: bound networks = %q, want 10.0.0.0/8", tok.BoundCIDRs)
+	}
+	if tok.TTL != 30*time.Minute {
+		t.Errorf("by role: TTL = %v, want 30m", tok.TTL)
+	}
+	if got.Lease.ID != "auth/token/create/full/v1/h"+tok.Hash {
+		t.Errorf("by role: lease = %s, want auth/token/create/full/v1/h%s", got.Lease.ID, tok.Hash)
+	}
+
 	tests := []struct {
 		name     string
 		req      tokens.Request
@@ -255,10 +306,14 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 		{"less is asked", tokens.Request{NumUses: 2, ExplicitMaxTTL: time.Hour}, 2, time.Hour, 1},
 		{"more is asked", tokens.Request{NumUses: 9, ExplicitMaxTTL: 3 * time.Hour}, 5, 2 * time.Hour, 1},
 	}
+
 	for _, tt := range tests {
 		got := by("full", tt.req)
-		if got.Token.NumUses != tt.uses || got.Token.ExplicitMaxTTL != tt.max {
-			t.Errorf("%s: got %d uses, at most %v", tt.name, got.Token.NumUses, got.Token.ExplicitMaxTTL)
+		if got.Token.NumUses != tt.uses {
+			t.Errorf("%s: uses = %d, want %d", tt.name, got.Token.NumUses, tt.uses)
+		}
+		if got.Token.ExplicitMaxTTL != tt.max {
+			t.Errorf("%s: explicit max TTL = %v, want %v", tt.name, got.Token.ExplicitMaxTTL, tt.max)
 		}
 		text := fmt.Sprintf("Explicit max TTL specified both during creation call and in role; using the lesser value of %d seconds",
 			int64(tt.max.Seconds()))
@@ -266,21 +321,37 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 			t.Errorf("%s: got warnings %q, want %q", tt.name, got.Warnings, text)
 		}
 	}
+
 	// Asking for a period requires sudo, and a role does not change that. The period of the role itself requires none.
 	_, err := w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/full", Role: "full", Period: time.Minute})
 	lessortest.WantError(t, err, lease.Invalid, "root or sudo privileges required to create periodic token")
 	got = by("full", tokens.Request{Sudo: true, Period: time.Hour})
 	want := "Period specified both during creation call and in role; using the lesser value of 1800 seconds"
-	if got.Token.Period != 30*time.Minute ||
-		!slices.Contains(got.Warnings, want) {
-		t.Errorf("got period %v, warnings %q", got.Token.Period, got.Warnings)
+	if got.Token.Period != 30*time.Minute {
+		t.Errorf("a longer period is asked: period = %v, want 30m", got.Token.Period)
+	}
+	if !slices.Contains(got.Warnings, want) {
+		t.Errorf("a longer period is asked: got warnings %q, want %q", got.Warnings, want)
 	}
 
 	got = by("empty", tokens.Request{NoParent: true, TTL: time.Hour, NumUses: 7})
-	if tok := got.Token; tok.Parent != plain.Hash || !tok.Renewable || tok.NumUses != 7 || tok.Period != 0 ||
-		tok.Path != "auth/token/create/empty" {
-		t.Errorf("by a role that says nothing: got %+v", tok)
+	tok = got.Token
+	if tok.Parent != plain.Hash {
+		t.Errorf("by a role that says nothing: parent = %q, want %q", tok.Parent, plain.Hash)
 	}
+	if !tok.Renewable {
+		t.Error("by a role that says nothing: the token is not renewable")
+	}
+	if tok.NumUses != 7 {
+		t.Errorf("by a role that says nothing: uses = %d, want 7", tok.NumUses)
+	}
+	if tok.Period != 0 {
+		t.Errorf("by a role that says nothing: period = %v, want none", tok.Period)
+	}
+	if tok.Path != "auth/token/create/empty" {
+		t.Errorf("by a role that says nothing: path = %q, want auth/token/create/empty", tok.Path)
+	}
+
 	_, err = w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/empty", Role: "empty", EntityAlias: "ann"})
 	lessortest.WantError(t, err, lease.Invalid, "invalid 'entity_alias' value")
 	_, err = w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/none", Role: "none"})
@@ -299,14 +370,17 @@ func TestBoundNetworksAreInherited(t *testing.T) {
 		req.Path, req.Role = "auth/token/create/"+role, role
 		return w.NewToken(caller, req).Token
 	}
+
 	bound := byRole(w.Root(), "bound", tokens.Request{Policies: []string{"root"}, TTL: time.Hour})
 	child := w.NewToken(bound, tokens.Request{Policies: []string{"a"}}).Token
 	orphan := w.NewToken(bound, tokens.Request{Policies: []string{"a"}, NoParent: true}).Token
+
 	for name, got := range map[string][]string{"made by the role": bound.BoundCIDRs, "its child": child.BoundCIDRs} {
 		if !slices.Equal(got, []string{"10.0.0.0/8"}) {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
+
 	for name, got := range map[string][]string{"an orphan": orphan.BoundCIDRs,
 		"by a role without":            byRole(bound, "free", tokens.Request{TTL: time.Minute}).BoundCIDRs,
 		"a root token that never ends": byRole(w.Root(), "bound", tokens.Request{}).BoundCIDRs} {
@@ -338,10 +412,12 @@ func TestTokenRolesOfNamespacesAreKeptApart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	putRole(t, w, "r", tokens.Role{AllowedPolicies: []string{"of-root"}})
 	if r, err := w.Roles.Get(team.ID, "r"); r != nil || err != nil {
-		t.Errorf("a role of the root in a child: got %+v, %v", r, err)
+		t.Errorf("a role of the root in a child: got %+v, %v; want nothing", r, err)
 	}
+
 	if err := w.Roles.Put(t.Context(), team.ID, "r", func(r *tokens.Role) error {
 		r.DisallowedPolicies = []string{"of-root"}
 		return nil
@@ -349,8 +425,9 @@ func TestTokenRolesOfNamespacesAreKeptApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r, err := w.Roles.Get("", "r"); err != nil || !slices.Equal(r.AllowedPolicies, []string{"of-root"}) {
-		t.Errorf("the root's role was changed from the child: got %+v, %v", r, err)
+		t.Errorf("the root's role after a change in the child: got %+v, %v; want it to allow of-root still", r, err)
 	}
+
 	admin := w.NewToken(w.Root(), tokens.Request{Policies: []string{"a", "b"}, TTL: time.Hour}).Token
 	ask := func(role string, sudo bool) (*tokens.Created, error) {
 		return w.Tokens.Create(t.Context(), admin, tokens.Request{Namespace: team.ID, Path: "auth/token/create", Role: role, Sudo: sudo})
@@ -359,13 +436,20 @@ func TestTokenRolesOfNamespacesAreKeptApart(t *testing.T) {
 	lessortest.WantError(t, err, lease.Invalid, "root or sudo privileges required to directly generate a token in a child namespace")
 	_, err = ask("r", false)
 	lessortest.WantError(t, err, lease.Invalid, "root or sudo privileges required to directly generate a token in a child namespace")
+
 	// The caller's policies belong to another namespace, where the same names mean other policies. So they are not inherited.
 	for _, role := range []string{"", "r"} {
 		got, err := ask(role, true)
-		if err != nil || !slices.Equal(got.Token.Policies, []string{"default"}) || got.Token.Parent != admin.Hash {
-			t.Errorf("role %q: got %+v, %v; want a child with the policy default alone", role, got, err)
+		switch {
+		case err != nil:
+			t.Errorf("role %q: %v", role, err)
+		case !slices.Equal(got.Token.Policies, []string{"default"}):
+			t.Errorf("role %q: policies = %q, want default alone", role, got.Token.Policies)
+		case got.Token.Parent != admin.Hash:
+			t.Errorf("role %q: parent = %q, want the caller, %q", role, got.Token.Parent, admin.Hash)
 		}
 	}
+
 	if got := w.NewToken(w.Root(), tokens.Request{Namespace: team.ID, Path: "auth/token/create", TTL: time.Hour}); got.Token.Root() {
 		t.Error("root handed its policy on to another namespace without being asked")
 	}
@@ -381,9 +465,14 @@ func TestTokenRolesOfANamespaceWithoutATokenMount(t *testing.T) {
 	if err := w.Roles.Put(t.Context(), "old1", "r", func(*tokens.Role) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
+
 	for ns, want := range map[string][]string{"": {"of-root"}, "old1": {"r"}, "old": nil} {
-		if names, more, err := w.Roles.List(ns, "", 10); err != nil || more || !slices.Equal(names, want) {
-			t.Errorf("namespace %q: got %q, more %v, %v; want %q", ns, names, more, err, want)
+		names, more, err := w.Roles.List(ns, "", 10)
+		if err != nil || !slices.Equal(names, want) {
+			t.Errorf("namespace %q: got %q, %v; want %q", ns, names, err, want)
+		}
+		if more {
+			t.Errorf("namespace %q: more roles are announced, want none", ns)
 		}
 	}
 }

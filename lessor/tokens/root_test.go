@@ -19,6 +19,7 @@ func TestT28_GenerateRoot(t *testing.T) {
 	if _, err := w.Tokens.Revoke(t.Context(), replica.Progress{}, w.Root().Hash, false); err != nil {
 		t.Fatal(err)
 	}
+
 	request, bearer, err := w.SealKey.NewRootRequest(rand.Reader, w.Clock.Wall())
 	if err != nil {
 		t.Fatal(err)
@@ -27,18 +28,27 @@ func TestT28_GenerateRoot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := w.Token(bearer.Reveal()); got == nil || got.Accessor != made.Accessor || !got.Root() || w.Lease(got.LeaseID).ExpireTime != 0 {
-		t.Errorf("the token behind %s: got %+v, want the root token with accessor %s, which does not end",
-			bearer.Reveal(), got, made.Accessor)
+	switch got := w.Token(bearer.Reveal()); {
+	case got == nil:
+		t.Errorf("there is no token behind %s", bearer.Reveal())
+	case got.Accessor != made.Accessor:
+		t.Errorf("the token's accessor = %s, want %s", got.Accessor, made.Accessor)
+	case !got.Root():
+		t.Errorf("the token's policies = %q, want root", got.Policies)
+	case w.Lease(got.LeaseID).ExpireTime != 0:
+		t.Errorf("the token ends at %v, want no end", w.Lease(got.LeaseID).ExpireTime)
 	}
+
 	if _, err := w.Tokens.Revoke(t.Context(), replica.Progress{}, made.Hash, false); err != nil {
 		t.Fatal(err)
 	}
+
 	// Someone who saw the request cannot use it to get a token again after it was revoked.
 	var refusal *lease.Error
 	if _, err := w.Tokens.GenerateRoot(t.Context(), request, netip.Addr{}); !errors.As(err, &refusal) || refusal.Code != lease.Conflict {
 		t.Errorf("the same request again: got %v, want a conflict", err)
 	}
+
 	other, err := seal.NewStaticKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -22,20 +22,51 @@ func TestCreateTokenShape(t *testing.T) {
 		Policies: []string{" Dev", "dev", ""}, TTL: time.Hour, DisplayName: "ci job/7.",
 		Meta: map[string]string{"team": "core"}, NumUses: 3,
 	})
+
 	if !regexp.MustCompile(`^lhs\.[0-9A-Za-z]{43}$`).MatchString(got.Bearer) {
 		t.Errorf("got bearer %q", got.Bearer)
 	}
 	tok := got.Token
-	if !regexp.MustCompile(`^[0-9A-Za-z]{24}$`).MatchString(tok.Accessor) || !regexp.MustCompile(`^[0-9a-f]{64}$`).MatchString(tok.Hash) {
-		t.Errorf("got accessor %q, hash %q", tok.Accessor, tok.Hash)
+	if !regexp.MustCompile(`^[0-9A-Za-z]{24}$`).MatchString(tok.Accessor) {
+		t.Errorf("accessor = %q, want 24 base62 characters", tok.Accessor)
 	}
-	if want := "auth/token/create/h" + tok.Hash; tok.LeaseID != want || got.Lease.ID != want || got.Lease.Kind != lease.OfToken {
-		t.Errorf("got lease %+v, want ID %s", got.Lease, want)
+	if !regexp.MustCompile(`^[0-9a-f]{64}$`).MatchString(tok.Hash) {
+		t.Errorf("hash = %q, want 64 hex digits", tok.Hash)
 	}
-	if !slices.Equal(tok.Policies, []string{"default", "dev"}) || tok.DisplayName != "token-ci-job-7" || tok.Meta["team"] != "core" ||
-		tok.NumUses != 3 || !tok.Renewable || tok.TTL != time.Hour || tok.Parent != w.Root().Hash {
-		t.Errorf("got %+v", tok)
+
+	want := "auth/token/create/h" + tok.Hash
+	if tok.LeaseID != want {
+		t.Errorf("the token's lease ID = %s, want %s", tok.LeaseID, want)
 	}
+	if got.Lease.ID != want {
+		t.Errorf("the lease's ID = %s, want %s", got.Lease.ID, want)
+	}
+	if got.Lease.Kind != lease.OfToken {
+		t.Errorf("the lease's kind = %v, want %v", got.Lease.Kind, lease.OfToken)
+	}
+
+	if !slices.Equal(tok.Policies, []string{"default", "dev"}) {
+		t.Errorf("policies = %q, want default and dev", tok.Policies)
+	}
+	if tok.DisplayName != "token-ci-job-7" {
+		t.Errorf("display name = %q, want token-ci-job-7", tok.DisplayName)
+	}
+	if tok.Meta["team"] != "core" {
+		t.Errorf("meta = %v, want team core", tok.Meta)
+	}
+	if tok.NumUses != 3 {
+		t.Errorf("uses = %d, want 3", tok.NumUses)
+	}
+	if !tok.Renewable {
+		t.Error("the token is not renewable")
+	}
+	if tok.TTL != time.Hour {
+		t.Errorf("TTL = %v, want 1h", tok.TTL)
+	}
+	if tok.Parent != w.Root().Hash {
+		t.Errorf("parent = %q, want the root token, %q", tok.Parent, w.Root().Hash)
+	}
+
 	if want := []string{`Policy "dev" does not exist`}; !slices.Equal(got.Warnings, want) {
 		t.Errorf("got warnings %q, want %q", got.Warnings, want)
 	}
@@ -75,6 +106,7 @@ func TestCreateTokenPolicies(t *testing.T) {
 		{"nor without sudo", []string{"a"}, false, []string{"root"}, false, nil, "child policies must be subset of parent"},
 		{"a name that cannot be printed", nil, false, []string{"a\x00b"}, false, nil, "cannot be printed"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
@@ -83,6 +115,7 @@ func TestCreateTokenPolicies(t *testing.T) {
 				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).
 					Token
 			}
+
 			got, err := w.Tokens.Create(context.Background(), caller, tokens.Request{
 				Path: "auth/token/create", Sudo: tt.sudo, Policies: tt.asked, NoDefaultPolicy: tt.noDefault,
 			})
@@ -103,6 +136,7 @@ func TestCreateTokenRefusals(t *testing.T) {
 	limited := w.NewToken(w.Root(), tokens.Request{NumUses: 2}).Token
 	mortal := w.NewToken(w.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour}).Token
 	long := strings.Repeat("x", 600)
+
 	tests := []struct {
 		name   string
 		caller *lease.Token
@@ -130,6 +164,7 @@ func TestCreateTokenRefusals(t *testing.T) {
 		{"meta too long", w.Root(), tokens.Request{Meta: map[string]string{"a": long}}, "at most 512"},
 		{"display name too long", w.Root(), tokens.Request{DisplayName: long}, "display_name is 600 bytes long"},
 	}
+
 	for _, tt := range tests {
 		tt.req.Path = "auth/token/create"
 		before := len(w.Proposer.Commands())
@@ -139,6 +174,7 @@ func TestCreateTokenRefusals(t *testing.T) {
 			t.Errorf("%s: %d commands reached the log", tt.name, proposed)
 		}
 	}
+
 	_, err := w.Tokens.Create(context.Background(), nil, tokens.Request{Path: "auth/token/create"})
 	lessortest.WantError(t, err, lease.Denied, "permission denied")
 }
@@ -166,14 +202,22 @@ func TestCreateTokenTimes(t *testing.T) {
 			`period of "800h" exceeded the effective max_ttl of "768h"; period value is capped accordingly`},
 		{"not renewable", tokens.Request{Policies: []string{"default"}, Renewable: &no}, 768 * time.Hour, false, ""},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
 			got := w.NewToken(w.Root(), tt.req)
-			if left := got.Lease.Remaining(w.Clock.Now()); left != tt.want || got.Lease.Renewable != tt.renewable {
-				t.Errorf("got %s, renewable %v; want %s, %v", left, got.Lease.Renewable, tt.want, tt.renewable)
+
+			if left := got.Lease.Remaining(w.Clock.Now()); left != tt.want {
+				t.Errorf("time left = %s, want %s", left, tt.want)
 			}
-			if (tt.warning == "" && len(got.Warnings) > 0) || !contains(append(got.Warnings, ""), tt.warning) {
+			if got.Lease.Renewable != tt.renewable {
+				t.Errorf("renewable = %v, want %v", got.Lease.Renewable, tt.renewable)
+			}
+			if tt.warning == "" && len(got.Warnings) > 0 {
+				t.Errorf("got warnings %q, want none", got.Warnings)
+			}
+			if !contains(append(got.Warnings, ""), tt.warning) {
 				t.Errorf("got warnings %q, want %q", got.Warnings, tt.warning)
 			}
 		})
@@ -184,11 +228,20 @@ func TestRenewToken(t *testing.T) {
 	w := lessortest.New(t)
 	ctx := context.Background()
 	got := w.NewToken(w.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour, ExplicitMaxTTL: 2 * time.Hour})
+
 	w.Clock.Advance(30 * time.Minute)
 	tok, le, warnings, err := w.Tokens.Renew(ctx, replica.Progress{}, got.Token, 3*time.Hour)
-	if err != nil || tok.Hash != got.Token.Hash || le.Remaining(w.Clock.Now()) != 90*time.Minute || len(warnings) != 1 {
-		t.Errorf("got %+v, %q, %v; want 90m and a warning", le, warnings, err)
+	switch {
+	case err != nil:
+		t.Errorf("renewal: %v", err)
+	case tok.Hash != got.Token.Hash:
+		t.Errorf("renewed token = %s, want %s", tok.Hash, got.Token.Hash)
+	case le.Remaining(w.Clock.Now()) != 90*time.Minute:
+		t.Errorf("time left = %s, want 90m", le.Remaining(w.Clock.Now()))
+	case len(warnings) != 1:
+		t.Errorf("got warnings %q, want one", warnings)
 	}
+
 	_, _, _, err = w.Tokens.Renew(ctx, replica.Progress{}, w.Root(), time.Hour)
 	lessortest.WantError(t, err, lease.Invalid, "lease is not renewable")
 	_, _, _, err = w.Tokens.Renew(ctx, replica.Progress{}, &lease.Token{Hash: "nothing"}, 0)
@@ -214,16 +267,21 @@ func TestRevokeToken(t *testing.T) {
 		child := w.NewToken(parent.Token, tokens.Request{})
 		orphan := w.NewToken(parent.Token, tokens.Request{Orphan: true})
 		own, below := w.Issue(m, "x", parent.Token, nil).Lease.ID, w.Issue(m, "x", child.Token, nil).Lease.ID
+
 		job, err := w.Tokens.Revoke(context.Background(), replica.Progress{}, parent.Token.Hash, spare)
 		if err != nil || job == 0 {
-			t.Fatalf("got job %d, %v", job, err)
+			t.Fatalf("got job %d, %v; want a job", job, err)
 		}
 		if f, err := w.Lessor.Lookup("", own, w.Clock.Now()); err != nil || f.EffectiveStatus != lease.Revoking {
 			t.Errorf("its lease: got %+v, %v; want it revoking at once", f, err)
 		}
+
 		w.Settle()
-		if w.Token(parent.Bearer) != nil || w.Lease(own) != nil {
-			t.Error("the token or its lease is still there")
+		if w.Token(parent.Bearer) != nil {
+			t.Errorf("spare children %v: the token is still there", spare)
+		}
+		if w.Lease(own) != nil {
+			t.Errorf("spare children %v: the token's lease is still there", spare)
 		}
 		if lives := w.Token(child.Bearer) != nil && w.Lease(below) != nil; lives != spare {
 			t.Errorf("spare children %v: the child lives: %v", spare, lives)
@@ -232,6 +290,7 @@ func TestRevokeToken(t *testing.T) {
 			t.Error("an orphan died with who made it")
 		}
 	}
+
 	w := lessortest.New(t)
 	if job, err := w.Tokens.Revoke(context.Background(), replica.Progress{}, "nothing", false); job != 0 || err != nil {
 		t.Errorf("unknown: got %d, %v; want nothing", job, err)
@@ -244,9 +303,13 @@ func TestT20_UseToken(t *testing.T) {
 	ctx := context.Background()
 	unlimited := w.NewToken(w.Root(), tokens.Request{}).Token
 	before := len(w.Proposer.Commands())
-	if got, err := w.Tokens.Use(ctx, unlimited); got != unlimited || err != nil || len(w.Proposer.Commands()) != before {
-		t.Errorf("unlimited: got %+v, %v; want it as it is and no entry", got, err)
+	if got, err := w.Tokens.Use(ctx, unlimited); got != unlimited || err != nil {
+		t.Errorf("unlimited: got %+v, %v; want it as it is", got, err)
 	}
+	if len(w.Proposer.Commands()) != before {
+		t.Errorf("unlimited: %d commands reached the log, want none", len(w.Proposer.Commands())-before)
+	}
+
 	limited := w.NewToken(w.Root(), tokens.Request{NumUses: 50})
 	var wait sync.WaitGroup
 	var mu sync.Mutex
@@ -267,11 +330,19 @@ func TestT20_UseToken(t *testing.T) {
 		})
 	}
 	wait.Wait()
-	if used != 50 || last != 1 {
-		t.Errorf("got %d uses, %d of them the last; want 50 and 1", used, last)
+
+	if used != 50 {
+		t.Errorf("got %d uses, want 50", used)
 	}
-	if err := w.Tokens.RevokeSpent(ctx, limited.Token.Hash); err != nil || w.Token(limited.Bearer) != nil {
-		t.Errorf("spent: %v, %+v; want it gone", err, w.Token(limited.Bearer))
+	if last != 1 {
+		t.Errorf("%d uses were the last, want 1", last)
+	}
+
+	if err := w.Tokens.RevokeSpent(ctx, limited.Token.Hash); err != nil {
+		t.Errorf("revoking the spent token: %v", err)
+	}
+	if w.Token(limited.Bearer) != nil {
+		t.Errorf("the spent token is %+v, want it gone", w.Token(limited.Bearer))
 	}
 	cmds := w.Proposer.Commands()
 	if r, ok := cmds[len(cmds)-1].(*command.RevokeToken); !ok || r.Cause != string(lease.CauseTokenSpent) {

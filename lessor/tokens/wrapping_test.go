@@ -27,14 +27,22 @@ func TestUnwrapOpensOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	look, err := w.Wrapping.Lookup("", made.Bearer, w.Clock.Now())
-	if err != nil || look.CreationPath != "kv/a" || look.Token.TTL != time.Minute {
-		t.Errorf("got %+v, %v", look, err)
+	switch {
+	case err != nil:
+		t.Errorf("look-up: %v", err)
+	case look.CreationPath != "kv/a":
+		t.Errorf("creation path = %q, want kv/a", look.CreationPath)
+	case look.Token.TTL != time.Minute:
+		t.Errorf("TTL = %v, want 1m", look.Token.TTL)
 	}
+
 	got, err := w.Wrapping.Unwrap(t.Context(), "", made.Bearer)
 	if err != nil || string(got.Payload) != `{"data":{"password":"canary"}}` {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("unwrap: got %+v, %v; want the payload that was wrapped", got, err)
 	}
+
 	if _, err := w.Wrapping.Unwrap(t.Context(), "", made.Bearer); !errors.Is(err, tokens.ErrBadWrapping) {
 		t.Errorf("again: got %v, want %v", err, tokens.ErrBadWrapping)
 	}
@@ -50,6 +58,7 @@ func TestUnwrapRaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var won atomic.Int32
 	var wg sync.WaitGroup
 	for i := range 50 {
@@ -68,6 +77,7 @@ func TestUnwrapRaces(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	if won.Load() != 1 {
 		t.Errorf("%d callers opened it, want one", won.Load())
 	}
@@ -88,10 +98,13 @@ func TestWrappingEnds(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", what, err, tokens.ErrBadWrapping)
 		}
 	}
+
 	if _, err := w.Wrapping.Wrap(t.Context(), wrapping(make([]byte, tokens.MaxWrapped+1))); err == nil {
 		t.Error("an answer of any size was wrapped")
-	} else if e := new(lease.Error); !errors.As(err, &e) || e.Code != lease.TooLarge || !strings.Contains(e.Message, "at most") {
+	} else if e := new(lease.Error); !errors.As(err, &e) || e.Code != lease.TooLarge {
 		t.Errorf("got %v, want that it is too large", err)
+	} else if !strings.Contains(e.Message, "at most") {
+		t.Errorf("message = %q, want it to name the limit", e.Message)
 	}
 }
 
@@ -102,10 +115,12 @@ func TestRewrapFailsSafely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.Proposer.FailOn(&command.UseToken{}, lessortest.Refuse)
 	if _, _, err := w.Wrapping.Rewrap(t.Context(), "", made.Bearer, netip.Addr{}); err == nil {
 		t.Fatal("a rewrap whose second step failed was reported as done")
 	}
+
 	w.Proposer.Fault(nil)
 	if got, err := w.Wrapping.Unwrap(t.Context(), "", made.Bearer); err != nil || string(got.Payload) != "x" {
 		t.Errorf("got %+v, %v; want the old token to open", got, err)
@@ -127,7 +142,7 @@ func TestUnwrapOpensOnceThoughTheTokenStays(t *testing.T) {
 	}
 	w.Proposer.FailOn(&command.RevokeToken{}, lessortest.Refuse)
 	if got, err := w.Wrapping.Unwrap(t.Context(), "", made.Bearer); err != nil || string(got.Payload) != "x" {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("unwrap: got %+v, %v; want the payload x", got, err)
 	}
 	if w.Token(made.Bearer) == nil {
 		t.Fatal("the token was removed all the same: this test shows nothing")
