@@ -79,6 +79,7 @@ func TestKeeperNeverHasAGap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		before, changes, read := first.Data["username"].(string), 0, make(chan struct{})
 		go func() {
 			defer close(read)
@@ -90,12 +91,14 @@ func TestKeeperNeverHasAGap(t *testing.T) {
 				before = secret.Data["username"].(string)
 			}
 		}()
+
 		for range 3 * 24 * 60 {
 			time.Sleep(time.Minute)
 			if !c.works(k) {
 				t.Fatal("the credential does not work")
 			}
 		}
+
 		stopped := k.Stop()
 		<-read
 		// 72 hours have six limits of 12 hours, and a few more if a token has expired first
@@ -107,6 +110,7 @@ func TestKeeperNeverHasAGap(t *testing.T) {
 			t.Error(stopped)
 		}
 		c.wantMade(changes+1, 0)
+
 		if _, err := k.Secret(t.Context()); err == nil {
 			t.Error("after Stop there is a credential still")
 		}
@@ -160,6 +164,7 @@ func TestKeeperReplacesWhatWasRevoked(t *testing.T) {
 				c.mu.Lock()
 				c.loses = test.lost
 				c.mu.Unlock()
+
 				start := time.Now()
 				if test.asked {
 					var users sync.WaitGroup
@@ -172,12 +177,21 @@ func TestKeeperReplacesWhatWasRevoked(t *testing.T) {
 				if took := time.Since(start); took > test.within {
 					t.Errorf("another credential came after %v, want %v at most", took, test.within)
 				}
-				if now, err := k.Secret(t.Context()); err != nil || now != secret || now.LeaseID == old.LeaseID {
-					t.Errorf("got %v (%v), want the new credential", now, err)
+				switch now, err := k.Secret(t.Context()); {
+				case err != nil:
+					t.Errorf("Secret after the change: %v", err)
+				case now != secret:
+					t.Errorf("Secret = %v, want the credential that Changes gave, %v", now, secret)
+				case now.LeaseID == old.LeaseID:
+					t.Errorf("lease after the change = %s, want another than the revoked one", now.LeaseID)
 				}
+
 				time.Sleep(time.Hour)
-				if more := len(k.Changes()); more > 0 || !c.works(k) {
-					t.Errorf("%d more changes, want none, and a credential that works", more)
+				if more := len(k.Changes()); more > 0 {
+					t.Errorf("%d more changes, want none", more)
+				}
+				if !c.works(k) {
+					t.Error("an hour later the credential does not work")
 				}
 				if living := c.Fake.Living(); len(living) != 1 {
 					t.Errorf("%d logins at the target, want 1", len(living))
@@ -195,8 +209,11 @@ func (c *cluster) wantOneKey() {
 	first, _, _ := strings.Cut(c.keys[0], " ")
 	key, _, _ := strings.Cut(c.keys[1], " ")
 	for i, got := range c.keys[1:] {
-		if want := fmt.Sprint(key, " ", i+1); got != want || key == first {
-			c.t.Errorf("attempt %d has the key %q, want %q, and not that of the first credential", i+1, got, want)
+		if want := fmt.Sprint(key, " ", i+1); got != want {
+			c.t.Errorf("attempt %d has the key %q, want %q", i+1, got, want)
+		}
+		if key == first {
+			c.t.Errorf("attempt %d has the key %q of the first credential, want another", i+1, key)
 		}
 	}
 }
@@ -218,6 +235,7 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 				c := newCluster(t, 10*time.Minute, 24*time.Hour)
 				login, failures := c.machine("30m", "24h"), new(atomic.Int32)
 				k := c.keep("", client.KeeperConfig{Login: login, OnError: func(error) { failures.Add(1) }})
+
 				time.Sleep(test.from)
 				c.set(true)
 				for start := time.Now(); time.Since(start) < test.until-test.from; time.Sleep(20 * time.Second) {
@@ -229,17 +247,20 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 					}
 					cancel()
 				}
+
 				c.set(false)
 				time.Sleep(31 * time.Second)
 				if !c.works(k) {
 					t.Error("half a minute after the outage the credential does not work")
 				}
+
 				time.Sleep(30 * time.Minute)
 				c.wantMade(test.made, 1)
 				c.wantLogins(test.logins)
 				if n := failures.Load(); n == 0 || n > 250 {
 					t.Errorf("OnError was called %d times, want some", n)
 				}
+
 				if err := k.Stop(); err != nil {
 					t.Error(err)
 				}
@@ -261,9 +282,13 @@ func TestKeeperSparesATargetThatFails(t *testing.T) {
 		if n := c.count("GET db/creds/app"); n < 100 || n > 3*250 { // the Client tries each call three times
 			t.Errorf("%d requests in an hour in which the target failed, want one in 15 to 30 s, and its repeats", n)
 		}
+
 		c.Fake.Heal()
 		time.Sleep(40 * time.Second)
-		if !c.works(k) || len(c.Fake.Living()) != 1 {
+		if !c.works(k) {
+			t.Error("after the failure the credential does not work")
+		}
+		if len(c.Fake.Living()) != 1 {
 			t.Errorf("after the failure the target has %v, want one login", c.Fake.Living())
 		}
 

@@ -25,8 +25,11 @@ func TestKeeperWithoutReplacement(t *testing.T) {
 		if err := k.Err(); !errors.Is(err, client.ErrEnding) {
 			t.Errorf("got %v, want ErrEnding", err)
 		}
-		if left := 3*time.Hour - time.Since(start); left < 5*time.Minute || left > 7*time.Minute || !c.works(k) {
-			t.Errorf("%v are left, want about 6m in which it works", left)
+		if left := 3*time.Hour - time.Since(start); left < 5*time.Minute || left > 7*time.Minute {
+			t.Errorf("%v are left, want about 6m", left)
+		}
+		if !c.works(k) {
+			t.Error("the credential does not work in the time that is left")
 		}
 		if err := k.Stop(); err != nil {
 			t.Error(err)
@@ -41,18 +44,26 @@ func TestKeeperWithoutReplacement(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			calls := 0
 			config.OnError = func(err error) { calls++ }
 			start = time.Now()
 			k = c.keep(made.Auth.ClientToken, config)
 			err = k.Err()
 			left := 2*time.Hour - time.Since(start)
-			if !errors.Is(err, client.ErrEnding) || left < 5*time.Minute || left > 7*time.Minute || !c.works(k) {
-				t.Errorf("%s: the token is ending: got %v with %v left, want ErrEnding with about 6m", name, err, left)
+			if !errors.Is(err, client.ErrEnding) {
+				t.Errorf("%s: the token is ending: got %v, want ErrEnding", name, err)
+			}
+			if left < 5*time.Minute || left > 7*time.Minute {
+				t.Errorf("%s: the token is ending: %v are left, want about 6m", name, left)
+			}
+			if !c.works(k) {
+				t.Errorf("%s: the token is ending: the credential does not work in the time that is left", name)
 			}
 			if calls != 1 {
 				t.Errorf("%s: OnError was called %d times, want once, about the token", name, calls)
 			}
+
 			if err := k.Stop(); err != nil {
 				t.Error(err)
 			}
@@ -114,6 +125,7 @@ func TestKeeperStopsInItsFunctions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 10*time.Minute, 30*time.Minute)
 		login := c.machine("2h", "24h")
+
 		for _, name := range []string{"OnError", "Fetch"} {
 			keeper := make(chan *client.Keeper, 1)
 			stop := func() {
@@ -125,6 +137,7 @@ func TestKeeperStopsInItsFunctions(t *testing.T) {
 					t.Errorf("%s: got %v, want nil", name, err)
 				}
 			}
+
 			config, fetches := client.KeeperConfig{Login: login}, 0
 			if name == "OnError" {
 				config.OnError = func(error) { stop() }
@@ -138,6 +151,7 @@ func TestKeeperStopsInItsFunctions(t *testing.T) {
 					return fetch(ctx, c)
 				}
 			}
+
 			k := c.keep("", config)
 			keeper <- k
 			<-k.Done()
@@ -158,6 +172,7 @@ func TestKeepFails(t *testing.T) {
 		reads := func(path string) func(context.Context, *client.Client) (*client.Secret, error) {
 			return func(ctx context.Context, c *client.Client) (*client.Secret, error) { return c.Read(ctx, path, nil) }
 		}
+
 		for want, config := range map[string]client.KeeperConfig{
 			"Fetch is missing":            {Login: login},
 			"permission denied":           {Login: login, Fetch: reads("db/creds/other")},
@@ -172,10 +187,14 @@ func TestKeepFails(t *testing.T) {
 			}, Fetch: fetch},
 		} {
 			k, err := c.client("").Keep(t.Context(), config)
-			if k != nil || err == nil || !strings.Contains(err.Error(), want) {
+			if k != nil {
+				t.Errorf("%s: got a Keeper, want none", want)
+			}
+			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
+
 		accessors, err := c.client(lessortest.RootToken).ListAccessors(t.Context(), client.Page{})
 		if err != nil || len(accessors.Data.Keys) != 1 {
 			t.Errorf("%v (%v) are left, want root's accessor alone", accessors, err)
@@ -229,6 +248,7 @@ func TestKeeperOfTokens(t *testing.T) {
 				return c.CreateToken(ctx, client.TokenCreateRequest{TTL: "1h", Policies: []string{"default"}})
 			},
 		})
+
 		token := func() string {
 			secret, err := k.Secret(t.Context())
 			if err != nil {
@@ -240,24 +260,36 @@ func TestKeeperOfTokens(t *testing.T) {
 			_, err := c.client(token).LookupSelf(t.Context())
 			return err == nil
 		}
+
 		first, old := token(), written.Load().(string)
 		time.Sleep(4 * time.Hour)
-		if token() != first || !alive(first) {
-			t.Error("after four hours the token is another, or dead")
+		if token() != first {
+			t.Error("after four hours the token is another, want the first")
 		}
+		if !alive(first) {
+			t.Error("after four hours the first token is dead, want it alive")
+		}
+
 		written.Store(file()) // the agent renews it in time
 		time.Sleep(2 * time.Hour)
 		second := token()
-		if second == first || !alive(second) {
-			t.Error("after six hours there is no new token, or it is dead")
+		if second == first {
+			t.Error("after six hours the token is still the first, want a new one")
 		}
+		if !alive(second) {
+			t.Error("after six hours the token is dead, want it alive")
+		}
+
 		c.must("auth/token/revoke", map[string]any{"token": second})
 		k.Check()
 		time.Sleep(5 * time.Second)
 		third := token()
-		if third == second || !alive(third) {
-			t.Error("after a revocation there is no new token, or it is dead")
+		if third == second {
+			t.Error("after a revocation the token is still the revoked one, want a new one")
+		} else if !alive(third) {
+			t.Error("after a revocation the new token is dead, want it alive")
 		}
+
 		if err := k.Stop(); err != nil {
 			t.Error(err)
 		}

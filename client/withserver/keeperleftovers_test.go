@@ -129,6 +129,7 @@ func TestKeepersWhoseRenewalsAreRefusedDoNotChangeOverTogether(t *testing.T) {
 				changed <- time.Since(start)
 			}()
 		}
+
 		var times []time.Duration
 		for range cap(changed) {
 			times = append(times, <-changed)

@@ -48,11 +48,13 @@ func TestAKeeperRevokesAnOrphanTokenThatItHasReplaced(t *testing.T) {
 		k := c.keep("", client.KeeperConfig{Login: login, Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			return c.Write(ctx, "auth/token/create/job", map[string]any{"ttl": "1h"})
 		}})
+
 		first, _ := k.Secret(t.Context())
 		all := []*client.Secret{first}
 		for range 5 {
 			all = append(all, <-k.Changes())
 		}
+
 		time.Sleep(time.Minute)
 		stopped := k.Stop()
 		for i, secret := range all {

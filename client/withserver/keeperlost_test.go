@@ -117,8 +117,11 @@ func TestACheckSpendsNoUseOfATokenOnTheTarget(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 
-		if renewals := len(c.Fake.Calls(fake.Renew)); renewals > 0 || !c.works(k) {
-			t.Errorf("got %d renewals and the error %v, want none and a credential that works", renewals, k.Err())
+		if renewals := len(c.Fake.Calls(fake.Renew)); renewals > 0 {
+			t.Errorf("got %d renewals, want none", renewals)
+		}
+		if !c.works(k) {
+			t.Errorf("the credential does not work; the Keeper's error: %v", k.Err())
 		}
 	})
 }

@@ -24,6 +24,7 @@ func TestTheOldCredentialWorksForTheWholeOverlap(t *testing.T) {
 		s := struct{ TTL, Max, TokenTTL, TokenMax, Overlap, Fetch time.Duration }{
 			seconds(60, 120), seconds(120, 400), seconds(15, 120), seconds(120, 400), seconds(1, 30), seconds(0, 3),
 		}
+
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, s.TTL, s.Max)
 			k := c.keep("", client.KeeperConfig{
@@ -34,6 +35,7 @@ func TestTheOldCredentialWorksForTheWholeOverlap(t *testing.T) {
 				},
 			})
 			defer k.Stop()
+
 			old, _ := k.Secret(t.Context())
 			results := make(chan error, 4)
 			for range cap(results) {
@@ -47,6 +49,7 @@ func TestTheOldCredentialWorksForTheWholeOverlap(t *testing.T) {
 					results <- err
 				})
 			}
+
 			for i := range cap(results) {
 				if err := <-results; err != nil {
 					t.Errorf("%+v: credential %d at the end of the overlap: %v", s, i+1, err)
@@ -68,12 +71,20 @@ func TestKeepersThatStartTogetherDoNotChangeOverTogether(t *testing.T) {
 				changed <- time.Since(start)
 			}()
 		}
+
 		var times []time.Duration
 		for range cap(changed) {
 			times = append(times, <-changed)
 		}
-		if first, last := slices.Min(times), slices.Max(times); last-first < 10*time.Second || first < 110*time.Second || last > 140*time.Second {
-			t.Errorf("got changes from %v to %v, want them spread between 110 and 140 s", first, last)
+		first, last := slices.Min(times), slices.Max(times)
+		if last-first < 10*time.Second {
+			t.Errorf("got changes from %v to %v, want them spread over at least 10 s", first, last)
+		}
+		if first < 110*time.Second {
+			t.Errorf("the first change came after %v, want at least 110 s", first)
+		}
+		if last > 140*time.Second {
+			t.Errorf("the last change came after %v, want at most 140 s", last)
 		}
 	})
 }
@@ -102,12 +113,14 @@ func TestAKeeperIgnoresACheckThatARenewalHasOvertaken(t *testing.T) {
 			}
 			return response, err
 		})
+
 		c := newClient(t, client.Config{Token: lessortest.RootToken, Transport: lateLookups})
 		k, err := c.Keep(t.Context(), client.KeeperConfig{Fetch: fetch, OnError: w.quiet})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer k.Stop()
+
 		time.Sleep(5 * time.Minute)
 		if got := w.count("PUT sys/leases/renew"); got > 11 {
 			t.Errorf("got %d renewals in five TTLs, want about 10", got)
@@ -155,9 +168,13 @@ func TestTheBatchesOfKeepersStayInTheirNamespaces(t *testing.T) {
 				defer k.Stop()
 			}
 		}
+
 		time.Sleep(3 * time.Minute)
-		if issued := w.count("POST blue/") + w.count("POST green/"); issued != 6 || w.count("PUT sys/leases/lookup") > 0 {
-			t.Errorf("got %d leases and %d single checks, want 6 and 0", issued, w.count("PUT sys/leases/lookup"))
+		if issued := w.count("POST blue/") + w.count("POST green/"); issued != 6 {
+			t.Errorf("got %d leases, want 6", issued)
+		}
+		if w.count("PUT sys/leases/lookup") > 0 {
+			t.Errorf("got %d single checks, want 0", w.count("PUT sys/leases/lookup"))
 		}
 	})
 }

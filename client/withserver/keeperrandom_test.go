@@ -56,6 +56,7 @@ func (s keeperStory) play(t *testing.T, rng *rand.Rand) {
 		}
 		return c.RoundTrip(r)
 	})
+
 	last, _ := k.Secret(t.Context())
 	follow := func(d time.Duration) {
 		time.Sleep(d)
@@ -64,6 +65,7 @@ func (s keeperStory) play(t *testing.T, rng *rand.Rand) {
 			last = <-k.Changes()
 		}
 	}
+
 	for _, name := range s.Events {
 		if event.Store(name); name == "revocation" && last.Auth != nil {
 			c.must("auth/token/revoke", map[string]any{"token": last.Auth.ClientToken})
@@ -72,6 +74,7 @@ func (s keeperStory) play(t *testing.T, rng *rand.Rand) {
 		}
 		follow(time.Duration(rng.Int64N(int64(2 * time.Minute))))
 	}
+
 	event.Store("calm")
 	if s.Heals && s.Token != "own" { // which may have been given up
 		follow(2 * time.Minute)
@@ -79,8 +82,12 @@ func (s keeperStory) play(t *testing.T, rng *rand.Rand) {
 			t.Errorf("%+v: the credential does not work two minutes later", s)
 		}
 	}
-	if err := k.Stop(); err != nil || c.lives(last) {
-		t.Errorf("%+v: Stop returned %v, and the credential lives: %t", s, err, c.lives(last))
+
+	if err := k.Stop(); err != nil {
+		t.Errorf("%+v: Stop: %v", s, err)
+	}
+	if c.lives(last) {
+		t.Errorf("%+v: the credential lives after Stop, want it revoked", s)
 	}
 }
 
@@ -91,6 +98,7 @@ func (s keeperStory) start(c *cluster, transport transportFunc) *client.Keeper {
 			return c.Write(ctx, "auth/token/create", map[string]any{"ttl": s.TTL.String(), "no_parent": s.Credential == "orphan token"})
 		}
 	}
+
 	shared := c.must("auth/token/create", map[string]any{"period": s.TokenTTL.String()})
 	keepWith(c.t, c.client(""), client.RenewerConfig{}, []*client.Secret{shared})
 	switch s.Token {
@@ -106,6 +114,7 @@ func (s keeperStory) start(c *cluster, transport transportFunc) *client.Keeper {
 			return c.WithToken(lessortest.RootToken).CreateToken(ctx, limits)
 		}
 	}
+
 	k, err := newClient(c.t, connection).Keep(c.t.Context(), config)
 	if err != nil {
 		c.t.Fatal(err)

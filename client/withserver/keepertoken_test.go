@@ -27,18 +27,30 @@ func TestKeeperPlansByTheEndOfTheToken(t *testing.T) {
 				}
 				token = made.Auth.ClientToken
 			}
+
 			k := c.keep(token, client.KeeperConfig{})
 			secret, _ := k.Secret(t.Context())
 			found, err := k.Client().LookupLease(t.Context(), secret.LeaseID)
-			if err != nil || secret.LeaseDuration != 3600 || found.Data.TokenTTL != 180 || len(found.Warnings) != 1 {
-				t.Errorf("%s: got %d s, and the look-up %+v, %v; want 3600 s, and 180 s with a warning",
-					name, secret.LeaseDuration, found, err)
+			switch {
+			case err != nil:
+				t.Errorf("%s: look up the lease: %v", name, err)
+			case secret.LeaseDuration != 3600:
+				t.Errorf("%s: lease duration = %d s, want 3600 s", name, secret.LeaseDuration)
+			case found.Data.TokenTTL != 180:
+				t.Errorf("%s: the look-up is %+v, want a TokenTTL of 180 s", name, found.Data)
+			case len(found.Warnings) != 1:
+				t.Errorf("%s: warnings of the look-up = %q, want one", name, found.Warnings)
 			}
+
 			err = k.Err()
 			left := 3*time.Minute - time.Since(start)
-			if !errors.Is(err, client.ErrEnding) || left < 15*time.Second || left > 20*time.Second {
-				t.Errorf("%s: got %v with %v left, want ErrEnding with about 18s", name, err, left)
+			if !errors.Is(err, client.ErrEnding) {
+				t.Errorf("%s: got %v, want ErrEnding", name, err)
 			}
+			if left < 15*time.Second || left > 20*time.Second {
+				t.Errorf("%s: got %v left, want about 18s", name, left)
+			}
+
 			c.wantMade(1, 1)
 			if err := k.Stop(); err != nil {
 				t.Error(err)
@@ -52,15 +64,18 @@ func TestKeeperReplacesTheTokenThatLimitsItsCredential(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, 3*time.Hour)
 		k := c.keep("", client.KeeperConfig{Login: c.machine("1m", "3m"), Overlap: time.Minute, OnError: c.quiet})
+
 		<-k.Changes()
 		time.Sleep(59 * time.Second)
 		c.wantMade(2, 2)
+
 		for range 600 {
 			time.Sleep(time.Second)
 			if !c.works(k) {
 				t.Fatal("the credential does not work")
 			}
 		}
+
 		if err := k.Stop(); err != nil {
 			t.Error(err)
 		}

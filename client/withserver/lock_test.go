@@ -22,18 +22,31 @@ func TestLockIsHandedOverInOrderAfterLongWaits(t *testing.T) {
 			waiters = append(waiters, queue(t, c.link().lock().Acquire))
 			time.Sleep(7 * time.Second)
 		}
+
 		time.Sleep(3 * time.Minute) // many times the TTL, the mount's maximum and the wait of one call
 		time.Sleep(time.Second / 2) // calls end on whole seconds, and a waiter is passed over between two
 		for i, waiter := range waiters {
-			if err := held.Err(); err != nil || len(waiter) > 0 {
-				t.Fatalf("waiter %d has the lock before its turn, or the holder has lost it: %v", i, err)
+			if err := held.Err(); err != nil {
+				t.Fatalf("before the turn of waiter %d the holder has lost the lock: %v", i, err)
 			}
+			if len(waiter) > 0 {
+				t.Fatalf("waiter %d has the lock before its turn", i)
+			}
+
 			begin, last := time.Now(), held.FencingToken()
-			if err := held.Release(); err != nil || !errors.Is(context.Cause(held.Context()), client.ErrLockReleased) {
-				t.Fatalf("Release: %v, and the context ends with %v", err, context.Cause(held.Context()))
+			if err := held.Release(); err != nil {
+				t.Fatalf("Release before waiter %d: %v", i, err)
 			}
-			if held = <-waiter; held.FencingToken() <= last || time.Since(begin) > 0 {
-				t.Errorf("waiter %d got the token %d after %v, want more than %d at once", i, held.FencingToken(), time.Since(begin), last)
+			if !errors.Is(context.Cause(held.Context()), client.ErrLockReleased) {
+				t.Fatalf("after Release the context ends with %v, want ErrLockReleased", context.Cause(held.Context()))
+			}
+
+			held = <-waiter
+			if held.FencingToken() <= last {
+				t.Errorf("waiter %d got the token %d, want more than %d", i, held.FencingToken(), last)
+			}
+			if time.Since(begin) > 0 {
+				t.Errorf("waiter %d got the lock after %v, want it at once", i, time.Since(begin))
 			}
 		}
 	})
@@ -45,6 +58,7 @@ func TestTryAcquireAdmitsNoMoreThanTheLimit(t *testing.T) {
 		semaphore := c.link().Semaphore(lockName, 3, client.LockConfig{})
 		var slots [3]atomic.Int32
 		var all sync.WaitGroup
+
 		for range 20 {
 			all.Go(func() {
 				if held, err := semaphore.TryAcquire(t.Context()); err == nil {
@@ -56,11 +70,13 @@ func TestTryAcquireAdmitsNoMoreThanTheLimit(t *testing.T) {
 			})
 		}
 		all.Wait()
+
 		for i := range slots {
 			if n := slots[i].Load(); n != 1 {
 				t.Errorf("slot %d has %d holders, want 1", i, n)
 			}
 		}
+
 		if _, err := c.link().lock().Acquire(t.Context()); client.CodeOf(err) != client.Invalid {
 			t.Errorf("another limit: got %v, want a refusal", err)
 		}
@@ -91,10 +107,15 @@ func TestALostResponseMakesNobodyWaitBehindItself(t *testing.T) {
 				l := c.link()
 				lock := l.Lock(lockName, client.LockConfig{TTL: time.Minute})
 				lose(t, l, lock)
+
 				begin := time.Now()
 				held := mustHold(t, lock.Acquire)
-				if took, left := time.Since(begin), time.Until(held.Deadline()); took > time.Second/2 || left < 55*time.Second {
-					t.Errorf("got the lock after %v for %v, want it at once and for its TTL", took, left)
+				took, left := time.Since(begin), time.Until(held.Deadline())
+				if took > time.Second/2 {
+					t.Errorf("got the lock after %v, want it at once", took)
+				}
+				if left < 55*time.Second {
+					t.Errorf("got the lock for %v, want it for its TTL, at least 55s", left)
 				}
 			})
 		})
@@ -127,15 +148,28 @@ func TestGivingUpLeavesNothingBehind(t *testing.T) {
 			_, err := l.lock().Acquire(ctx)
 			return err
 		}
-		if err := try(); !errors.Is(err, context.DeadlineExceeded) || len(c.lockState().Holders) > 0 {
-			t.Fatalf("got %v and %+v, want a timeout and no holder", err, c.lockState())
+
+		if err := try(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("a grant without a response: got %v, want a timeout", err)
 		}
+		if len(c.lockState().Holders) > 0 {
+			t.Fatalf("after giving up the state is %+v, want no holder", c.lockState())
+		}
+
 		held := mustHold(t, c.link().lock().Acquire)
-		if err := try(); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, client.ErrLockHeld) {
-			t.Errorf("got %v, want a timeout that says that the lock is held", err)
+		err := try()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a held lock: got %v, want a timeout", err)
 		}
-		if err := held.Release(); err != nil || len(c.lockState().Holders) > 0 {
-			t.Errorf("got %v and %+v, want no holder", err, c.lockState())
+		if !errors.Is(err, client.ErrLockHeld) {
+			t.Errorf("a held lock: got %v, want ErrLockHeld in it", err)
+		}
+
+		if err := held.Release(); err != nil {
+			t.Errorf("Release: %v", err)
+		}
+		if len(c.lockState().Holders) > 0 {
+			t.Errorf("after Release the state is %+v, want no holder", c.lockState())
 		}
 	})
 }
@@ -148,15 +182,24 @@ func TestResumeAfterARestart(t *testing.T) {
 		waiter := queue(t, c.link().lock().Acquire)
 		before.set(refusing)
 		time.Sleep(lockTTL / 2)
+
 		resume := func(ctx context.Context) (*client.HeldLock, error) { return c.link().lock().Resume(ctx, saved) }
 		held := mustHold(t, resume)
 		time.Sleep(3 * lockTTL)
-		if held.Err() != nil || held.FencingToken() != saved.FencingToken || len(waiter) > 0 {
-			t.Fatalf("after Resume: %v, the token %d, want the lock with the token %d", held.Err(), held.FencingToken(), saved.FencingToken)
+		if held.Err() != nil {
+			t.Fatalf("after Resume: got %v, want the lock held", held.Err())
 		}
+		if held.FencingToken() != saved.FencingToken {
+			t.Fatalf("after Resume: got the token %d, want %d", held.FencingToken(), saved.FencingToken)
+		}
+		if len(waiter) > 0 {
+			t.Fatal("after Resume: the waiter has the lock, want it to wait")
+		}
+
 		if _, err := c.link().Lock("locks/b", client.LockConfig{}).Resume(t.Context(), saved); err == nil {
 			t.Error("the lease of one name was resumed as the lock of another")
 		}
+
 		if err := held.Release(); err != nil {
 			t.Fatal(err)
 		}
@@ -177,9 +220,13 @@ func TestDo(t *testing.T) {
 			time.Sleep(2 * lockTTL) // work that is slow to stop is still protected
 			return held.Err()
 		})
-		if err != nil || len(c.lockState().Holders) > 0 {
-			t.Errorf("canceled work: got %v and %+v, want the lock held until the work returns, and then released", err, c.lockState())
+		if err != nil {
+			t.Errorf("canceled work: got %v, want the lock held until the work returns", err)
 		}
+		if len(c.lockState().Holders) > 0 {
+			t.Errorf("canceled work: the state is %+v, want the lock released", c.lockState())
+		}
+
 		err = l.lock().Do(t.Context(), func(ctx context.Context, _ *client.HeldLock) error {
 			if _, err := l.RevokePrefix(ctx, "locks", client.Waiting); err != nil {
 				t.Error(err)
@@ -242,9 +289,11 @@ func TestElectionIsObservedThroughAnOutage(t *testing.T) {
 		}
 		observer := c.link()
 		election := observer.Election(lockName, client.LockConfig{})
+
 		if _, err := election.Leader(t.Context()); !errors.Is(err, client.ErrNoLeader) {
 			t.Errorf("got %v, want ErrNoLeader", err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		result := make(chan string)
 		go func() {
@@ -262,6 +311,7 @@ func TestElectionIsObservedThroughAnOutage(t *testing.T) {
 			result <- strings.Join(seen, " ")
 		}()
 		synctest.Wait()
+
 		first, second := mustHold(t, candidate("one").Campaign), queue(t, candidate("two").Campaign)
 		observer.set(refusing)
 		time.Sleep(time.Minute)
@@ -271,6 +321,7 @@ func TestElectionIsObservedThroughAnOutage(t *testing.T) {
 		_ = (<-second).Release()
 		synctest.Wait()
 		cancel()
+
 		if got, want := <-result, "none one two none end"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

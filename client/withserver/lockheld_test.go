@@ -53,11 +53,19 @@ func TestTheContextEndsBeforeTheLeaseWhateverHappens(t *testing.T) {
 				stuck := func(error) { time.Sleep(2 * lockTTL) }
 				held := mustHold(t, l.Lock(lockName, client.LockConfig{OnError: stuck}).Acquire)
 				waiter, end := queue(t, c.link().lock().Acquire), time.Now().Add(lockTTL)
+
 				l.set(cut)
 				<-held.Context().Done()
-				if left := time.Until(end); left < lockTTL/10+lockTTL/50 || len(waiter) > 0 || !errors.Is(held.Err(), client.ErrLockLost) {
-					t.Errorf("the context ends %v before the lease with %v, want ErrLockLost, the grace and the margin", left, held.Err())
+				if left := time.Until(end); left < lockTTL/10+lockTTL/50 {
+					t.Errorf("the context ends %v before the lease, want at least the grace and the margin", left)
 				}
+				if len(waiter) > 0 {
+					t.Error("the waiter has the lock when the context ends, want it only later")
+				}
+				if !errors.Is(held.Err(), client.ErrLockLost) {
+					t.Errorf("got %v, want ErrLockLost", held.Err())
+				}
+
 				<-waiter
 				time.Sleep(4 * lockTTL) // for the goroutines that the test has held up
 			})
@@ -75,8 +83,11 @@ func TestALostLockIsNotRenewed(t *testing.T) {
 		l.set(nil)
 		renewals := c.count(renewalsOfLocks)
 		time.Sleep(lockTTL + 2*time.Second)
-		if more := c.count(renewalsOfLocks) - renewals; more > 0 || len(c.lockState().Holders) > 0 {
-			t.Errorf("%d more renewals and the state %+v, want none and no holder", more, c.lockState())
+		if more := c.count(renewalsOfLocks) - renewals; more > 0 {
+			t.Errorf("got %d more renewals, want none", more)
+		}
+		if len(c.lockState().Holders) > 0 {
+			t.Errorf("the state is %+v, want no holder", c.lockState())
 		}
 	})
 }
@@ -88,18 +99,22 @@ func TestTheDeadlineCountsFromTheRequest(t *testing.T) {
 			defer time.Sleep(3 * time.Second) // the response is slow
 			return pass.RoundTrip(r)
 		})
+
 		waiter := queue(t, l.lock().Acquire)
 		time.Sleep(12 * time.Second) // within its first call
 		_ = first.Release()
 		end := time.Now().Add(lockTTL)
 		held := <-waiter
+
 		if margin := end.Sub(held.Deadline()); margin < lockTTL/50 || margin > lockTTL/10 {
 			t.Errorf("the deadline is %v before the lease's end, want from 2 to 10 %% of the TTL", margin)
 		}
+
 		time.Sleep(4 * lockTTL)
 		if err := held.Err(); err != nil {
 			t.Errorf("with responses that take a fifth of the TTL: %v", err)
 		}
+
 		l.set(nil)
 		time.Sleep(lockTTL)
 	})

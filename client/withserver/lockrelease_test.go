@@ -28,6 +28,7 @@ func (l *link) holdBackReleases(other fault) (deliver func()) {
 		mu.Unlock()
 		return silent(r, pass)
 	})
+
 	return func() {
 		if len(held) == 0 {
 			l.c.t.Fatal("no release was sent")
@@ -89,10 +90,12 @@ func TestALeaseWhoseReleaseWasSentIsNotResumed(t *testing.T) {
 				t.Cleanup(func() { _ = resumed.Release() })
 			}
 		}
+
 		released := make(chan error)
 		go func() { released <- held.Release() }()
 		synctest.Wait()
 		refused("during the release")
+
 		if <-released == nil {
 			t.Fatal("Release reports no error")
 		}
@@ -107,8 +110,15 @@ func TestAReleaseThatReachesAHungNodeIsRepeated(t *testing.T) {
 		held := mustHold(t, l.lock().Acquire)
 		l.once(silent)
 		begin := time.Now()
-		if err, took := held.Release(), time.Since(begin); err != nil || took > lockTTL/3 || len(c.lockState().Holders) > 0 {
-			t.Errorf("got %v after %v and %+v, want the lock free within %v", err, took, c.lockState(), lockTTL/3)
+		err, took := held.Release(), time.Since(begin)
+		if err != nil {
+			t.Errorf("Release: %v", err)
+		}
+		if took > lockTTL/3 {
+			t.Errorf("Release took %v, want at most %v", took, lockTTL/3)
+		}
+		if len(c.lockState().Holders) > 0 {
+			t.Errorf("the state is %+v, want no holder", c.lockState())
 		}
 	})
 }
@@ -123,6 +133,7 @@ func TestAReleaseMovesOnAfterAttemptTimeout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		held := mustHold(t, cl.Lock(lockName, client.LockConfig{}).Acquire)
 		time.Sleep(4 * time.Second)
 		l.set(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
@@ -134,6 +145,7 @@ func TestAReleaseMovesOnAfterAttemptTimeout(t *testing.T) {
 			}
 			return pass.RoundTrip(r)
 		})
+
 		if err := held.Release(); err != nil {
 			t.Error(err)
 		}
@@ -171,8 +183,11 @@ func TestAKeeperRepeatsARevocationAtAHungNode(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		l.once(silent)
-		if err := k.Stop(); err != nil || len(c.lockState().Holders) > 0 {
-			t.Errorf("Stop: %v; holders: %d", err, len(c.lockState().Holders))
+		if err := k.Stop(); err != nil {
+			t.Errorf("Stop: %v", err)
+		}
+		if len(c.lockState().Holders) > 0 {
+			t.Errorf("got %d holders after Stop, want none", len(c.lockState().Holders))
 		}
 	})
 }

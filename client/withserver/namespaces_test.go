@@ -34,11 +34,17 @@ func TestACredentialWhosePathBeginsWithANamespace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(30 * time.Second)
 		secret, err := k.Secret(t.Context())
-		if stopped := k.Stop(); err != nil || stopped != nil {
-			t.Fatal(err, stopped)
+		stopped := k.Stop()
+		if err != nil {
+			t.Fatalf("below %q: Secret: %v", prefix, err)
 		}
+		if stopped != nil {
+			t.Fatalf("below %q: Stop: %v", prefix, stopped)
+		}
+
 		if _, err := c.WithNamespace("a/b").LookupLease(t.Context(), secret.LeaseID); client.CodeOf(err) != client.Invalid {
 			t.Errorf("below %q: the look-up after Stop gives %v, want no lease", prefix, err)
 		}
@@ -56,11 +62,17 @@ func TestAFetchThatChoosesItsNamespace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(30 * time.Second)
 		secret, err := k.Secret(t.Context())
-		if stopped := k.Stop(); err != nil || stopped != nil {
-			t.Fatal(err, stopped)
+		stopped := k.Stop()
+		if err != nil {
+			t.Fatalf("Secret: %v", err)
 		}
+		if stopped != nil {
+			t.Fatalf("Stop: %v", stopped)
+		}
+
 		if _, err := c.WithNamespace("a/b").LookupLease(t.Context(), secret.LeaseID); client.CodeOf(err) != client.Invalid {
 			t.Errorf("the look-up after Stop gives %v, want no lease", err)
 		}
@@ -91,8 +103,11 @@ func TestATokenFromAboveIsRenewedInItsOwnNamespace(t *testing.T) {
 		}
 
 		time.Sleep(5 * time.Hour)
-		if _, err := c.client(token).LookupSelf(t.Context()); err != nil || k.Remaining() == 0 {
-			t.Errorf("after five hours the token gets %v, and the credential has %v left", err, k.Remaining())
+		if _, err := c.client(token).LookupSelf(t.Context()); err != nil {
+			t.Errorf("after five hours the token gets %v, want it valid", err)
+		}
+		if k.Remaining() == 0 {
+			t.Error("after five hours the credential has no time left, want some")
 		}
 		if err := k.Stop(); err != nil {
 			t.Error(err)
@@ -122,8 +137,11 @@ func TestALoginFromAboveIsRenewedAndRevoked(t *testing.T) {
 			t.Errorf("after three hours the token gets %v", err)
 		}
 		stopped := k.Stop()
-		if _, err := token.LookupSelf(t.Context()); stopped != nil || client.CodeOf(err) != client.Denied {
-			t.Errorf("Stop returns %v, and then the token gets %v, want it revoked", stopped, err)
+		if stopped != nil {
+			t.Errorf("Stop: %v", stopped)
+		}
+		if _, err := token.LookupSelf(t.Context()); client.CodeOf(err) != client.Denied {
+			t.Errorf("after Stop the token gets %v, want it revoked", err)
 		}
 	})
 }
@@ -137,8 +155,11 @@ func TestA403InAnotherNamespaceDoesNotPreventTheRevocation(t *testing.T) {
 		}
 		secret, _ := k.Secret(t.Context()) // it has just been fetched
 
-		if err := k.Err(); client.CodeOf(err) != client.Denied || k.Remaining() < 29*time.Minute {
-			t.Errorf("got %v with %v left, want the refused renewal of a credential that still lasts", err, k.Remaining())
+		if err := k.Err(); client.CodeOf(err) != client.Denied {
+			t.Errorf("got %v, want the refused renewal", err)
+		}
+		if k.Remaining() < 29*time.Minute {
+			t.Errorf("the credential has %v left, want at least 29m", k.Remaining())
 		}
 		if err := k.Stop(); err != nil {
 			t.Error(err)

@@ -35,6 +35,7 @@ func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 		w, all := withLeases(t, "names/a", 40, 15*time.Second) // all are due within a second
 		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 16})
 		c := w.client(lessortest.RootToken)
+
 		var renewed atomic.Int64
 		for _, secret := range all {
 			r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{
@@ -46,6 +47,7 @@ func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 			}
 			defer r.Stop()
 		}
+
 		time.Sleep(13 * time.Second)
 		if renewed.Load() != int64(len(all)) {
 			t.Errorf("%d of %d leases were renewed", renewed.Load(), len(all))

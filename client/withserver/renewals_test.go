@@ -260,6 +260,7 @@ func TestNoRenewalIsSentAfterStop(t *testing.T) {
 			r.Body = io.NopCloser(strings.NewReader(string(body)))
 			return w.RoundTrip(r)
 		}, all)
+
 		time.Sleep(28500 * time.Millisecond) // some of them wait for others
 		for _, r := range renewers[:100] {
 			time.Sleep(10 * time.Millisecond)
@@ -307,6 +308,7 @@ func TestALeaseOutlastsAFreezeDuringARenewal(t *testing.T) {
 				}
 				return w.respondAfter(r, d)
 			}, all)
+
 			time.Sleep(ttl)
 			wantRunning(t, renewers)
 		})

@@ -33,14 +33,19 @@ func TestAKeeperReportsATokenThatMayNotRevokeItself(t *testing.T) {
 		k := c.keep("", config)
 		synctest.Wait()
 		stopping.Store(true)
-		if err := k.Stop(); err != nil || !slices.ContainsFunc(warnings, namesToken) {
-			t.Errorf("with the credential revoked: got %v and the warnings %v, want only a warning that names the token", err, warnings)
+		if err := k.Stop(); err != nil {
+			t.Errorf("with the credential revoked: Stop: %v", err)
+		}
+		if !slices.ContainsFunc(warnings, namesToken) {
+			t.Errorf("with the credential revoked: warnings = %v, want one that names the token", warnings)
 		}
 		stopping.Store(false)
 
 		c.must("sys/policies/acl/app", map[string]any{"policy": `path "db/creds/app" { capabilities = ["read"] }`})
-		if err := c.keep("", config).Stop(); client.CodeOf(err) != client.Denied || !namesToken(err.Error()) {
-			t.Errorf("with the credential left: got %v, want a denial that names the token", err)
+		if err := c.keep("", config).Stop(); client.CodeOf(err) != client.Denied {
+			t.Errorf("with the credential left: got %v, want a denial", err)
+		} else if !namesToken(err.Error()) {
+			t.Errorf("with the credential left: got %v, want it to name the token", err)
 		}
 	})
 }

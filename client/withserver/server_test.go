@@ -71,6 +71,7 @@ func newCluster(t *testing.T, ttl, limit time.Duration) *cluster {
 	c.handler = httpapi.New(httpapi.Config{Audit: log, Node: lead{c: c}, State: c.State, Core: c.Core, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler), Version: "1.2.3"}).Handler()
 	c.Enable("db/", "fake", lease.MountConfig{DefaultTTL: ttl, MaxTTL: limit})
+
 	ended, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -88,6 +89,7 @@ func newCluster(t *testing.T, ttl, limit time.Duration) *cluster {
 		<-stopped
 		log.Close()
 	})
+
 	return c
 }
 
@@ -116,6 +118,7 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if away {
 		return nil, errors.New("connect: connection refused")
 	}
+
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
@@ -127,6 +130,7 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	in.Header = r.Header.Clone()
 	recorder := httptest.NewRecorder()
 	c.handler.ServeHTTP(recorder, in)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if strings.HasSuffix(r.URL.Path, "db/creds/app") && c.loses > 0 {
