@@ -93,9 +93,17 @@ func TestAccessRequests(t *testing.T) {
 func TestPatchIsAMergePatch(t *testing.T) {
 	c := newServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if r.Method != "PATCH" || r.Header.Get("Content-Type") != "application/merge-patch+json" ||
-			string(body) != `{"data":null}` || err != nil {
-			t.Errorf("got %s %s, %v", r.Method, body, r.Header)
+		if r.Method != "PATCH" {
+			t.Errorf("method = %s, want PATCH", r.Method)
+		}
+		if r.Header.Get("Content-Type") != "application/merge-patch+json" {
+			t.Errorf("Content-Type = %q, want application/merge-patch+json", r.Header.Get("Content-Type"))
+		}
+		if string(body) != `{"data":null}` {
+			t.Errorf("body = %s, want an object whose data is null", body)
+		}
+		if err != nil {
+			t.Errorf("read the body: %v", err)
 		}
 		w.WriteHeader(http.StatusNoContent)
 	})
@@ -108,6 +116,7 @@ func TestPatchIsAMergePatch(t *testing.T) {
 func TestNamesAreNotEmpty(t *testing.T) {
 	ctx := context.Background()
 	c := newServer(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got %s, want no request", r.URL) })
+
 	for call, do := range map[string]func() error{
 		"KVGet":           func() error { _, err := c.KVGet(ctx, "kv", ""); return err },
 		"KVPut":           func() error { return c.KVPut(ctx, "kv", "/", nil) },
@@ -124,6 +133,7 @@ func TestNamesAreNotEmpty(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrPath", call, err)
 		}
 	}
+
 	if _, err := c.LoginUserpass(ctx, "userpass", "", "x"); err == nil {
 		t.Error("a login without a user was sent")
 	}
@@ -138,6 +148,7 @@ func TestLogin(t *testing.T) {
 	ctx := context.Background()
 	user := func(c *client.Client) (*client.Secret, error) { return c.LoginUserpass(ctx, "users/", "ann", "p<w") }
 	role := func(c *client.Client) (*client.Secret, error) { return c.LoginAppRole(ctx, "approle", "r", "s") }
+
 	for _, test := range []struct {
 		name, want, resp, err string
 		status                int
@@ -161,6 +172,7 @@ func TestLogin(t *testing.T) {
 			w.WriteHeader(test.status)
 			io.WriteString(w, test.resp)
 		})
+
 		secret, err := test.do(c)
 		switch {
 		case test.err != "" && (err == nil || !strings.Contains(err.Error(), test.err)):
@@ -183,8 +195,16 @@ func TestWrapping(t *testing.T) {
 	}{
 		{"Wrap", `POST /v1/sys/wrapping/wrap {"k":"v"}`, "1m30s", func(c *client.Client) error {
 			info, err := c.Wrap(ctx, map[string]any{"k": "v"}, 90*time.Second)
-			if err == nil && (info.Token != "hvs.wrap" || info.TTL != 90 || info.WrappedAccessor != "acc2") {
-				t.Errorf("Wrap: got %+v, want what was sent", info)
+			if err == nil {
+				if info.Token != "hvs.wrap" {
+					t.Errorf("Wrap: token = %q, want hvs.wrap", info.Token)
+				}
+				if info.TTL != 90 {
+					t.Errorf("Wrap: TTL = %d, want 90", info.TTL)
+				}
+				if info.WrappedAccessor != "acc2" {
+					t.Errorf("Wrap: wrapped accessor = %q, want acc2", info.WrappedAccessor)
+				}
 			}
 			return err
 		}},
@@ -222,6 +242,7 @@ func TestWrapping(t *testing.T) {
 			return err
 		}},
 	} {
+
 		c := newServer(t, func(w http.ResponseWriter, r *http.Request) {
 			if got := requestLine(r); got != test.want {
 				t.Errorf("%s: got request %s, want %s", test.name, got, test.want)
@@ -231,6 +252,7 @@ func TestWrapping(t *testing.T) {
 			}
 			io.WriteString(w, wrapResponse)
 		})
+
 		if err := test.do(c.WithWrapTTL(time.Hour)); err != nil {
 			t.Errorf("%s: %v", test.name, err)
 		}
@@ -273,17 +295,38 @@ func TestNamespaces(t *testing.T) {
 			t.Errorf("got %s in %q, which nobody wanted", r.URL, r.Header.Get("X-Vault-Namespace"))
 		}
 	})
+
 	ctx, blue := context.Background(), c.WithNamespace("teams/blue")
 	list, err := blue.Namespaces(ctx, client.Page{})
 	want := client.Namespace{ID: "Xy12", Path: "teams/blue/a/", CustomMetadata: map[string]string{"k": "v"}}
-	if err != nil || !reflect.DeepEqual(list.Data.KeyInfo["a/"], want) || len(list.Data.Keys) != 1 {
-		t.Errorf("got %+v, %v, want %+v", list, err, want)
+	if err != nil {
+		t.Fatalf("list the namespaces: %v", err)
 	}
-	if ended, err := blue.DeleteNamespace(ctx, "a"); err != nil || ended.Job() != "17" || ended.Data["status"] != "in-progress" {
-		t.Errorf("got %+v, %v, want job 17", ended, err)
+	if !reflect.DeepEqual(list.Data.KeyInfo["a/"], want) {
+		t.Errorf("namespace a/ = %+v, want %+v", list.Data.KeyInfo["a/"], want)
 	}
-	if ended, err := c.DeleteNamespace(ctx, "a"); err != nil || ended.Job() != "" || ended.Data != nil || len(ended.Warnings) != 1 {
-		t.Errorf("got %+v, %v, want a warning: there was none", ended, err)
+	if len(list.Data.Keys) != 1 {
+		t.Errorf("keys = %q, want one", list.Data.Keys)
+	}
+
+	switch ended, err := blue.DeleteNamespace(ctx, "a"); {
+	case err != nil:
+		t.Errorf("delete the namespace: %v", err)
+	case ended.Job() != "17":
+		t.Errorf("job of the deletion = %q, want 17", ended.Job())
+	case ended.Data["status"] != "in-progress":
+		t.Errorf("status of the deletion = %v, want in-progress", ended.Data["status"])
+	}
+
+	switch ended, err := c.DeleteNamespace(ctx, "a"); {
+	case err != nil:
+		t.Errorf("delete a missing namespace: %v", err)
+	case ended.Job() != "":
+		t.Errorf("job for a missing namespace = %q, want none", ended.Job())
+	case ended.Data != nil:
+		t.Errorf("data for a missing namespace = %v, want none", ended.Data)
+	case len(ended.Warnings) != 1:
+		t.Errorf("warnings for a missing namespace = %q, want one", ended.Warnings)
 	}
 }
 
@@ -306,10 +349,17 @@ func TestWaitJob(t *testing.T) {
 			io.WriteString(w, `{"data":{"id":"7","state":"`+states[min(asked, 2)]+`"}}`)
 			asked++
 		})
+
 		var seen []string
 		job, err := c.WaitJob(context.Background(), "7", func(j *client.Job) { seen = append(seen, j.State) })
-		if err != nil || job.State != client.JobFinished || !reflect.DeepEqual(seen, states) {
-			t.Errorf("got %+v, %v after %q, want the finished job after %q", job, err, seen, states)
+		if err != nil {
+			t.Fatalf("wait for the job: %v", err)
+		}
+		if job.State != client.JobFinished {
+			t.Errorf("state of the job = %q, want it finished", job.State)
+		}
+		if !reflect.DeepEqual(seen, states) {
+			t.Errorf("states seen = %q, want %q", seen, states)
 		}
 
 		c = newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -317,8 +367,11 @@ func TestWaitJob(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancel(context.Background())
 		job, err = c.WaitJob(ctx, "7", func(*client.Job) { cancel() })
-		if !errors.Is(err, context.Canceled) || job == nil || job.State != client.JobRevoking {
-			t.Errorf("got %+v, %v after the context's end, want the job as last seen", job, err)
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("error after the context's end = %v, want context.Canceled", err)
+		}
+		if job == nil || job.State != client.JobRevoking {
+			t.Errorf("job after the context's end = %+v, want it as last seen, revoking", job)
 		}
 	})
 }

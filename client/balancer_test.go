@@ -43,6 +43,7 @@ func holdThrough(t *testing.T, s scenario, rng *rand.Rand) {
 		config.Transport = b.wrappedTransport()
 	}
 	c := newClient(t, config)
+
 	for i := range leases {
 		r := keepLease(t, c, i)
 		defer func() {
@@ -51,6 +52,7 @@ func holdThrough(t *testing.T, s scenario, rng *rand.Rand) {
 			}
 		}()
 	}
+
 	for range locks {
 		held, err := c.Lock("locks/a", client.LockConfig{Grace: 5 * time.Second}).Acquire(t.Context())
 		if err != nil {
@@ -63,6 +65,7 @@ func holdThrough(t *testing.T, s scenario, rng *rand.Rand) {
 			_ = held.Release() // it may run out first
 		}()
 	}
+
 	time.Sleep(45 * time.Second)
 }
 
@@ -103,16 +106,24 @@ func TestLeavingAConnectionCutsNoCallAndLeaksNothing(t *testing.T) {
 			config := f.config()
 			config.MaxRetries = client.NoRetries
 			c := newClient(t, config)
+
 			go func() {
 				for range 4 {
 					time.Sleep(time.Second)
 					_, _ = c.Read(t.Context(), "fails", nil)
 				}
 			}()
+
 			_, err := c.Read(t.Context(), "slow", nil)
 			synctest.Wait()
-			if err != nil || f.dialed.Load() > 2 != test.leaves || (test.leaves && f.open.Load() > 0) {
-				t.Errorf("%+v: got %v, and %d connections of which %d are open", test, err, f.dialed.Load(), f.open.Load())
+			if err != nil {
+				t.Errorf("%+v: the slow call failed: %v", test, err)
+			}
+			if f.dialed.Load() > 2 != test.leaves {
+				t.Errorf("%+v: %d connections were made, want more than 2 only if the client leaves them", test, f.dialed.Load())
+			}
+			if test.leaves && f.open.Load() > 0 {
+				t.Errorf("%+v: %d connections are open, want none", test, f.open.Load())
 			}
 		})
 	}
@@ -130,8 +141,11 @@ func TestHedgesSpareASlowClusterAndLeakNothing(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		requests.Store(0)
 		time.Sleep(20 * time.Second)
-		if requests.Load() > 3 || f.open.Load() != 1 {
-			t.Errorf("got %d requests and %d open connections, want one for each half TTL, and 1", requests.Load(), f.open.Load())
+		if requests.Load() > 3 {
+			t.Errorf("got %d requests, want at most 3: one for each half TTL", requests.Load())
+		}
+		if f.open.Load() != 1 {
+			t.Errorf("got %d open connections, want 1", f.open.Load())
 		}
 	})
 }
@@ -147,6 +161,7 @@ func TestATokenWithLimitedUsesIsNotHedged(t *testing.T) {
 			requests.Add(1)
 			return hangs(r)
 		})})
+
 		keeper, err := c.Keep(t.Context(), client.KeeperConfig{
 			Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) { return c.Read(ctx, "a", nil) },
 		})
@@ -154,6 +169,7 @@ func TestATokenWithLimitedUsesIsNotHedged(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer keeper.Stop()
+
 		time.Sleep(13 * time.Second)
 		if requests.Load() != 2 {
 			t.Errorf("got %d renewals, want one of the lease and one of the token", requests.Load())
@@ -171,11 +187,19 @@ func TestAProxysErrorMayHaveHappened(t *testing.T) {
 				return respond(200, "{}"), nil
 			}}
 			c := newClient(t, client.Config{Address: "http://a,http://b", Transport: cluster})
-			if _, err := c.Unwrap(t.Context(), "w"); client.CodeOf(err) != client.Uncertain || len(cluster.hosts) != 1 {
-				t.Errorf("%d: got %v from %q, want one uncertain request", status, err, cluster.hosts)
+
+			if _, err := c.Unwrap(t.Context(), "w"); client.CodeOf(err) != client.Uncertain {
+				t.Errorf("%d: unwrap: got %v, want an uncertain error", status, err)
 			}
-			if _, err := c.RenewLease(t.Context(), "x", 0); err != nil || len(cluster.hosts) != 2 {
-				t.Errorf("%d: got %v, want a renewal at the other address", status, err)
+			if len(cluster.hosts) != 1 {
+				t.Errorf("%d: the unwrap asked %q, want one request", status, cluster.hosts)
+			}
+
+			if _, err := c.RenewLease(t.Context(), "x", 0); err != nil {
+				t.Errorf("%d: renew: %v", status, err)
+			}
+			if len(cluster.hosts) != 2 {
+				t.Errorf("%d: asked %q, want one renewal at the other address", status, cluster.hosts)
 			}
 		}
 	})
@@ -197,6 +221,7 @@ func TestARequestOnAConnectionThatBreaksIsNotReplayed(t *testing.T) {
 					panic(http.ErrAbortHandler)
 				}
 			})
+
 			_, _ = c.Read(t.Context(), "connect", nil)
 			var err error
 			if len(want) == 1 {
@@ -204,9 +229,13 @@ func TestARequestOnAConnectionThatBreaksIsNotReplayed(t *testing.T) {
 			} else {
 				_, err = c.Read(t.Context(), path, nil)
 			}
+
 			synctest.Wait()
-			if !slices.Equal(got, want) || (err == nil) != (len(want) == 2) {
-				t.Errorf("%s: got %v and the attempts %q, want %q", path, err, got, want)
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: attempts = %q, want %q", path, got, want)
+			}
+			if (err == nil) != (len(want) == 2) {
+				t.Errorf("%s: error = %v, want success only after a second attempt", path, err)
 			}
 		})
 	}
@@ -282,9 +311,11 @@ func TestARenewerLearnsOfLimitedUsesFromTheIssuance(t *testing.T) {
 			response.Header = http.Header{client.UseSpentHeader: {"true"}}
 			return response, nil
 		})})
+
 		if _, err := c.Read(t.Context(), "names/b", nil); err != nil {
 			t.Fatal(err)
 		}
+
 		defer keepLease(t, c, 0).Stop()
 		time.Sleep(13 * time.Second)
 		if renewals.Load() != 1 {
@@ -307,10 +338,13 @@ func TestACallWithoutRetriesGetsPastHandshakesThatHang(t *testing.T) {
 				f.silence(host)
 			}
 		}
+
 		config := f.config()
 		config.MaxRetries, config.Timeout = client.NoRetries, 4*time.Second
-		if _, err := newClient(t, config).Write(t.Context(), "a", nil); err != nil || calls.Load() != 1 {
-			t.Errorf("got %v after %d requests, want one that succeeds", err, calls.Load())
+		if _, err := newClient(t, config).Write(t.Context(), "a", nil); err != nil {
+			t.Errorf("write: %v", err)
+		} else if calls.Load() != 1 {
+			t.Errorf("got %d requests, want 1", calls.Load())
 		}
 	})
 }

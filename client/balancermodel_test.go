@@ -151,9 +151,11 @@ func (b *balanced) choosesFailing(call string) bool {
 func (b *balanced) serve(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	ip, _, _ := net.SplitHostPort(r.RemoteAddr)
+
 	b.mu.Lock()
 	failing := b.doomed[ip] != "" || (b.balancer != "tcp" && b.choosesFailing(string(body)))
 	b.mu.Unlock()
+
 	switch since := time.Since(b.failsAt); {
 	case since < 0:
 		grant(w, body)

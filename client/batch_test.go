@@ -33,12 +33,14 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	renewed := func(id any) string {
 		return fmt.Sprintf(`{"status":200,"lease_id":%q,"renewable":true,"lease_duration":600}`, id)
 	}
+
 	if !strings.HasSuffix(r.URL.Path, "/batch") {
 		s.single++
 		var in map[string]any
 		_ = json.Unmarshal(body, &in)
 		return respond(200, renewed(in["lease_id"])), nil
 	}
+
 	s.batches++
 	if s.old {
 		return respond(403, `{"errors":["permission denied"]}`), nil
@@ -46,11 +48,13 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.refusal != 0 && r.Header.Get("X-Vault-Token") == "t" {
 		return respond(s.refusal, `{"errors":["not this way"]}`), nil
 	}
+
 	var in struct{ Items []map[string]any }
 	_ = json.Unmarshal(body, &in)
 	if len(in.Items) == 900 {
 		return respond(413, `{"errors":["the body is larger than 4194304 bytes: send less"]}`), nil
 	}
+
 	results := make([]string, len(in.Items))
 	for i, item := range in.Items {
 		results[i] = renewed(item["lease_id"])
@@ -78,26 +82,58 @@ func TestBatch(t *testing.T) {
 		s := &batchServer{}
 		c := s.client(t)
 		items := client.BatchOfRenewals(time.Hour, "a", "gone", "b")
+
 		results, err := c.Batch(t.Context(), items)
-		if err != nil || len(results) != 3 || results[0].LeaseID != "a" ||
-			results[2].Err() != nil || !errors.Is(results[1].Err(), client.ErrLeaseNotFound) {
-			t.Fatalf("got %+v, %v", results, err)
+		if err != nil {
+			t.Fatalf("batch: %v", err)
 		}
-		if many, err := c.Batch(t.Context(), client.BatchOfRenewals(0, slices.Repeat([]string{"a"}, 900)...)); err != nil ||
-			len(many) != 900 || s.batches != 4 {
-			t.Errorf("too large for one request: got %d results with %d batches, %v", len(many), s.batches, err)
+		if len(results) != 3 {
+			t.Fatalf("results = %+v, want 3", results)
 		}
+		if results[0].LeaseID != "a" {
+			t.Fatalf("lease of the first result = %q, want a", results[0].LeaseID)
+		}
+		if results[2].Err() != nil {
+			t.Fatalf("error of the third result = %v, want none", results[2].Err())
+		}
+		if !errors.Is(results[1].Err(), client.ErrLeaseNotFound) {
+			t.Fatalf("error of the second result = %v, want ErrLeaseNotFound", results[1].Err())
+		}
+
+		switch many, err := c.Batch(t.Context(), client.BatchOfRenewals(0, slices.Repeat([]string{"a"}, 900)...)); {
+		case err != nil:
+			t.Errorf("too large for one request: %v", err)
+		case len(many) != 900:
+			t.Errorf("too large for one request: got %d results, want 900", len(many))
+		case s.batches != 4:
+			t.Errorf("too large for one request: got %d batches in all, want 4", s.batches)
+		}
+
 		s.batches, s.old = 0, true
 		for range 2 {
-			if results, err = c.Batch(t.Context(), items); err != nil || len(results) != 3 || results[2].LeaseID != "b" {
-				t.Fatalf("one by one: got %+v, %v", results, err)
+			results, err = c.Batch(t.Context(), items)
+			if err != nil {
+				t.Fatalf("one by one: %v", err)
+			}
+			if len(results) != 3 {
+				t.Fatalf("one by one: results = %+v, want 3", results)
+			}
+			if results[2].LeaseID != "b" {
+				t.Fatalf("one by one: lease of the third result = %q, want b", results[2].LeaseID)
 			}
 		}
+
 		s.old = false
 		time.Sleep(6 * time.Minute)
 		_, err = c.Batch(t.Context(), items)
-		if s.batches != 2 || s.single != 6 || err != nil {
-			t.Errorf("%d batches and %d single requests, want 2 and 6; %v", s.batches, s.single, err)
+		if s.batches != 2 {
+			t.Errorf("got %d batches, want 2", s.batches)
+		}
+		if s.single != 6 {
+			t.Errorf("got %d single requests, want 6", s.single)
+		}
+		if err != nil {
+			t.Errorf("batch after the server's upgrade: %v", err)
 		}
 	})
 }
@@ -106,14 +142,21 @@ func TestBatch(t *testing.T) {
 func TestBatchRepeatsItemsWithoutRoom(t *testing.T) {
 	s := &batchServer{capacity: 2, refusal: 403}
 	c, ids := s.client(t), []string{"a", "b", "c", "d", "e"}
+
 	for _, by := range []*client.Client{c, c.WithToken("other")} {
 		results, err := by.Batch(t.Context(), client.BatchOfRenewals(0, ids...))
-		if err != nil || !slices.EqualFunc(results, ids, func(r client.BatchResult, id string) bool { return r.LeaseID == id }) {
-			t.Errorf("got %+v, %v", results, err)
+		if err != nil {
+			t.Errorf("batch: %v", err)
+		} else if !slices.EqualFunc(results, ids, func(r client.BatchResult, id string) bool { return r.LeaseID == id }) {
+			t.Errorf("results = %+v, want those of %q", results, ids)
 		}
 	}
-	if s.batches != 1+3 || s.single != 5 {
-		t.Errorf("got %d batches and %d single requests, want 4 and 5", s.batches, s.single)
+
+	if s.batches != 1+3 {
+		t.Errorf("got %d batches, want 4", s.batches)
+	}
+	if s.single != 5 {
+		t.Errorf("got %d single requests, want 5", s.single)
 	}
 }
 
@@ -124,6 +167,7 @@ func TestRenewersWhoseBatchIsRefused(t *testing.T) {
 			s := &batchServer{refusal: status}
 			c := s.client(t)
 			var renewed atomic.Int64
+
 			for i := range 50 {
 				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: fmt.Sprint("lease/", i), Renewable: true, LeaseDuration: 600},
 					client.RenewerConfig{OnRenew: func(*client.Secret) { renewed.Add(1) }})
@@ -132,11 +176,15 @@ func TestRenewersWhoseBatchIsRefused(t *testing.T) {
 				}
 				defer r.Stop()
 			}
+
 			time.Sleep(500 * time.Second)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if renewed.Load() != 50 || s.batches == 0 {
-				t.Errorf("status %d: got %d of 50 leases renewed, after %d batches", status, renewed.Load(), s.batches)
+			if renewed.Load() != 50 {
+				t.Errorf("status %d: got %d leases renewed, want 50", status, renewed.Load())
+			}
+			if s.batches == 0 {
+				t.Errorf("status %d: got no batch, want at least one", status)
 			}
 		})
 	}
@@ -147,6 +195,7 @@ func TestRenewersJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &batchServer{}
 		c := s.client(t)
+
 		var renewed sync.Map
 		var renewers []*client.Renewer
 		for i := range 500 {
@@ -164,14 +213,19 @@ func TestRenewersJoin(t *testing.T) {
 			}
 			renewers = append(renewers, r)
 		}
+
 		time.Sleep(405 * time.Second)
 		count := 0
 		renewed.Range(func(any, any) bool { count++; return true })
 		s.mu.Lock()
-		if count != 500 || s.batches+s.single > 20 {
-			t.Errorf("%d of 500 leases renewed with %d requests, want at most 20", count, s.batches+s.single)
+		if count != 500 {
+			t.Errorf("got %d leases renewed, want 500", count)
+		}
+		if s.batches+s.single > 20 {
+			t.Errorf("got %d requests, want at most 20", s.batches+s.single)
 		}
 		s.mu.Unlock()
+
 		for _, r := range renewers {
 			r.Stop()
 		}

@@ -39,7 +39,7 @@ func TestAUsernameThatANodeIgnoresIsAnError(t *testing.T) {
 	_, historyErr := c.HistoryOfUser(t.Context(), "lh-0a1b2c3d-sRYM", client.LeaseFilter{}, client.Page{})
 	for _, err := range []error{searchErr, historyErr} {
 		if err == nil || !strings.Contains(err.Error(), "ignored the username") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want an error that says the username was ignored", err)
 		}
 	}
 }
@@ -132,9 +132,11 @@ func TestHeaders(t *testing.T) {
 		Address: server.URL, Token: "t", Namespace: "a/b", WrapTTL: "60s",
 		Header: http.Header{"x-other": {"1"}},
 	})
+
 	if _, err := c.WithToken("t2").Issue(context.Background(), "lease/x", client.IssueRequest{}); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]string{
 		"X-Vault-Request": "true", "X-Vault-Token": "t2", "X-Vault-Namespace": "a/b",
 		"X-Vault-Wrap-TTL": "60s", "X-Other": "1", "Content-Type": "",
@@ -157,10 +159,28 @@ func TestLookupDecodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	data := got.Data
-	if data.ID != "a/b" || data.TTL != -3 || data.ExpireTime != nil || data.LastRenewal == nil ||
-		data.Status != client.StatusIrrevocable || data.RevokeError != "no" || got.RequestID != "r" {
-		t.Errorf("got %+v, want what was sent", got)
+	if data.ID != "a/b" {
+		t.Errorf("ID = %q, want a/b", data.ID)
+	}
+	if data.TTL != -3 {
+		t.Errorf("TTL = %d, want -3", data.TTL)
+	}
+	if data.ExpireTime != nil {
+		t.Errorf("ExpireTime = %v, want nil", data.ExpireTime)
+	}
+	if data.LastRenewal == nil {
+		t.Error("LastRenewal = nil, want the time that was sent")
+	}
+	if data.Status != client.StatusIrrevocable {
+		t.Errorf("Status = %q, want irrevocable", data.Status)
+	}
+	if data.RevokeError != "no" {
+		t.Errorf("RevokeError = %q, want no", data.RevokeError)
+	}
+	if got.RequestID != "r" {
+		t.Errorf("RequestID = %q, want r", got.RequestID)
 	}
 	if !strings.Contains(string(got.Raw()), `"later":1`) {
 		t.Errorf("Raw: got %s, want the answer as sent", got.Raw())
@@ -179,14 +199,22 @@ func TestErrors(t *testing.T) {
 			w.WriteHeader(status)
 			io.WriteString(w, `{"errors":["one","two"]}`)
 		})
+
 		_, err := c.Read(context.Background(), "a", nil)
 		refused, ok := errors.AsType[*client.Error](err)
 		if !ok {
 			t.Errorf("%d: got %v, want an *Error", status, err)
 			continue
 		}
-		if refused.Code != want || refused.StatusCode != status || client.CodeOf(err) != want {
-			t.Errorf("%d: got code %v of %+v, want %v", status, refused.Code, refused, want)
+
+		if refused.Code != want {
+			t.Errorf("%d: Code = %v, want %v", status, refused.Code, want)
+		}
+		if refused.StatusCode != status {
+			t.Errorf("StatusCode = %d, want %d", refused.StatusCode, status)
+		}
+		if client.CodeOf(err) != want {
+			t.Errorf("%d: CodeOf = %v, want %v", status, client.CodeOf(err), want)
 		}
 		if want := []string{"one", "two"}; !reflect.DeepEqual(refused.Errors, want) {
 			t.Errorf("%d: got errors %q, want %q", status, refused.Errors, want)
@@ -206,12 +234,14 @@ func TestErrorReasons(t *testing.T) {
 			w.WriteHeader(http.StatusBadRequest)
 			io.WriteString(w, body)
 		})
+
 		_, err := c.Read(context.Background(), "a", nil)
 		refused, ok := errors.AsType[*client.Error](err)
 		if !ok || refused.Reason() != want {
 			t.Errorf("body %q: got %v, want reason %q", body, err, want)
 		}
 	}
+
 	if got := client.CodeOf(errors.New("other")); got != 0 {
 		t.Errorf("CodeOf of another error: got %v, want 0", got)
 	}
@@ -278,9 +308,16 @@ func TestHealth(t *testing.T) {
 			w.WriteHeader(test.status)
 			io.WriteString(w, test.body)
 		})
+
 		health, status, err := c.Health(context.Background())
-		if (err == nil) != test.ok || status != test.status || (health != nil) != test.ok {
-			t.Errorf("%d %s: got %+v, %d, %v, want ok %v", test.status, test.body, health, status, err, test.ok)
+		if (err == nil) != test.ok {
+			t.Errorf("%d %s: error = %v, want ok %v", test.status, test.body, err, test.ok)
+		}
+		if status != test.status {
+			t.Errorf("%d %s: status = %d, want the one that was sent", test.status, test.body, status)
+		}
+		if (health != nil) != test.ok {
+			t.Errorf("%d %s: health = %+v, want one: %v", test.status, test.body, health, test.ok)
 		}
 		if calls != 1 {
 			t.Errorf("%d: got %d calls, want 1", test.status, calls)

@@ -33,6 +33,7 @@ func TestConfigFromEnv(t *testing.T) {
 	if want := (client.Config{}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("without variables: got %+v, %v, want %+v", got, err, want)
 	}
+
 	for name, value := range map[string]string{
 		"VAULT_ADDR": "http://v:1", "BAO_ADDR": "http://b:1", "VAULT_TOKEN": "t", "VAULT_NAMESPACE": "ns",
 		"BAO_WRAP_TTL": "60s", "VAULT_CACERT": "ca", "VAULT_CAPATH": "dir", "VAULT_CLIENT_CERT": "cert",
@@ -49,13 +50,20 @@ func TestConfigFromEnv(t *testing.T) {
 	if got, err := client.ConfigFromEnv(); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
-	if value, variable := client.Env("ADDR"); value != "http://b:1" || variable != "BAO_ADDR" {
-		t.Errorf("Env: got %s from %s, want http://b:1 from BAO_ADDR", value, variable)
+
+	value, variable := client.Env("ADDR")
+	if value != "http://b:1" {
+		t.Errorf("Env: value = %s, want http://b:1", value)
 	}
+	if variable != "BAO_ADDR" {
+		t.Errorf("Env: variable = %s, want BAO_ADDR", variable)
+	}
+
 	t.Setenv("VAULT_MAX_RETRIES", "0")
 	if got, err := client.ConfigFromEnv(); err != nil || got.MaxRetries != client.NoRetries {
 		t.Errorf("no retries: got %d, %v, want %d", got.MaxRetries, err, client.NoRetries)
 	}
+
 	for name, value := range map[string]string{
 		"VAULT_SKIP_VERIFY": "maybe", "VAULT_CLIENT_TIMEOUT": "soon", "VAULT_MAX_RETRIES": "-1",
 	} {
@@ -102,12 +110,14 @@ func TestTLS(t *testing.T) {
 	}
 	server.StartTLS()
 	defer server.Close()
+
 	dir := t.TempDir()
 	authority := filepath.Join(dir, "ca.pem")
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	if err := os.WriteFile(authority, block, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, test := range map[string]struct {
 		tls client.TLSConfig
 		ok  bool

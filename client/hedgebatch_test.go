@@ -37,6 +37,7 @@ func (l *limitedTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body == nil || json.NewDecoder(r.Body).Decode(&in) != nil {
 		return respond(200, "{}"), nil
 	}
+
 	var results []string
 	for _, item := range in.Items {
 		_, result := l.renew(item.LeaseID)
@@ -46,6 +47,7 @@ func (l *limitedTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 	if in.Items == nil {
 		status, body = l.renew(in.LeaseID)
 	}
+
 	if strings.Contains(body, "lease_id") {
 		select {
 		case <-time.After(1500 * time.Millisecond):
@@ -69,6 +71,7 @@ func TestAHedgeWhoseItemsAreRefusedDoesNotCancelItsBatch(t *testing.T) {
 			defer r.Stop()
 			renewers = append(renewers, r)
 		}
+
 		time.Sleep(40 * time.Second)
 		for i, r := range renewers {
 			select {

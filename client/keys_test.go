@@ -25,6 +25,7 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 			"sys/mounts":   func(c *client.Client) error { _, err := c.Read(t.Context(), "sys/mounts", nil); return err },
 			"auth/x/login": func(c *client.Client) error { _, err := c.Write(t.Context(), "auth/x/login", nil); return err },
 		}
+
 		for path, call := range calls {
 			for _, own := range []string{"", "mine"} {
 				var keys, reported []string
@@ -41,18 +42,29 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 					config.Header = http.Header{"idempotency-key": {own}}
 				}
 				c := newClient(t, config)
+
 				for range 2 {
 					if err := call(c); err != nil {
 						t.Fatal(err)
 					}
 				}
+
 				want := []string{"1 10m", "2 10m", "3 10m", "4 10m", "1 10m"}
 				if (own != "" && path != "lease/a") || path[0] == 's' || path[:2] == "au" {
 					want = []string{" ", " ", " ", " ", " "}
 				}
 				made := want[0] != " "
-				if !reflect.DeepEqual(reported, want) || keys[0] != keys[3] || (keys[3] == keys[4]) == made || (!made && keys[0] != own) {
-					t.Errorf("%s, with the caller's key %q: got keys %q, %q, want %q", path, own, keys, reported, want)
+				if !reflect.DeepEqual(reported, want) {
+					t.Errorf("%s, with the caller's key %q: attempts and TTLs = %q, want %q", path, own, reported, want)
+				}
+				if keys[0] != keys[3] {
+					t.Errorf("%s, with the caller's key %q: keys = %q, want the same for all attempts of a call", path, own, keys)
+				}
+				if (keys[3] == keys[4]) == made {
+					t.Errorf("%s, with the caller's key %q: keys = %q, want another for the second call: %v", path, own, keys, made)
+				}
+				if !made && keys[0] != own {
+					t.Errorf("%s: key = %q, want the caller's %q", path, keys[0], own)
 				}
 			}
 		}

@@ -11,11 +11,18 @@ func TestWaitersDoNotRepeatTheirCallsTogether(t *testing.T) {
 	for range 1000 {
 		wait := spread(longPoll)
 		seen[wait] = true
-		if wait < longPoll/2 || wait > longPoll || wait%time.Second != 0 {
-			t.Fatalf("a wait of %v, want whole seconds between half of %v and all of it", wait, longPoll)
+		if wait < longPoll/2 || wait > longPoll {
+			t.Fatalf("a wait of %v, want between half of %v and all of it", wait, longPoll)
+		}
+		if wait%time.Second != 0 {
+			t.Fatalf("a wait of %v, want whole seconds", wait)
 		}
 	}
-	if len(seen) < 10 || spread(0) != 0 {
-		t.Errorf("%d different waits, and %v for no wait; want at least 10, and 0", len(seen), spread(0))
+
+	if len(seen) < 10 {
+		t.Errorf("got %d different waits, want at least 10", len(seen))
+	}
+	if spread(0) != 0 {
+		t.Errorf("spread(0) = %v, want 0", spread(0))
 	}
 }

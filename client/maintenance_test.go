@@ -66,13 +66,20 @@ func TestReconcileDecodes(t *testing.T) {
 		io.WriteString(w, `{"data":{"mount":"db/","items":9,"leases":8,"orphans":["a"],"orphan_count":7,"young":6,"destroyed":5,
 			"failed":4,"missing":["db/creds/x"],"missing_count":3,"error":"no"},"warnings":["cut"]}`)
 	})
+
 	got, err := c.Reconcile(context.Background(), client.ReconcileRequest{Mount: "db"})
 	want := client.Reconciliation{
 		Mount: "db/", Items: 9, Leases: 8, Orphans: []string{"a"}, OrphanCount: 7, Young: 6, Destroyed: 5,
 		Failed: 4, Missing: []string{"db/creds/x"}, MissingCount: 3, Error: "no",
 	}
-	if err != nil || !reflect.DeepEqual(got.Data, want) || len(got.Warnings) != 1 {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	if err != nil {
+		t.Fatalf("reconcile: %v", err)
+	}
+	if !reflect.DeepEqual(got.Data, want) {
+		t.Errorf("data = %+v, want %+v", got.Data, want)
+	}
+	if len(got.Warnings) != 1 {
+		t.Errorf("warnings = %q, want one", got.Warnings)
 	}
 
 	c = newServer(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -119,13 +126,18 @@ func TestWaitMigration(t *testing.T) {
 					`{"data":{"migration_id":"7","migration_info":{"source_mount":"db/","status":"`+test.statuses[asked]+`"}}}`)
 				asked++
 			})
+
 			var seen []string
 			got, err := c.WaitMigration(ctx, "7", func(m *client.Migration) { seen = append(seen, m.Info.Status) })
 			if (test.err == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), test.err)) {
 				t.Errorf("%s: got error %v, want %q", test.name, err, test.err)
 			}
-			if last := test.statuses[len(test.statuses)-1]; got.Data.Info.Status != last || !reflect.DeepEqual(seen, test.statuses) {
-				t.Errorf("%s: got %+v after %q, want %q after %q", test.name, got.Data, seen, last, test.statuses)
+			last := test.statuses[len(test.statuses)-1]
+			if got.Data.Info.Status != last {
+				t.Errorf("%s: status = %q, want %q", test.name, got.Data.Info.Status, last)
+			}
+			if !reflect.DeepEqual(seen, test.statuses) {
+				t.Errorf("%s: statuses seen = %q, want %q", test.name, seen, test.statuses)
 			}
 		}
 
@@ -134,8 +146,11 @@ func TestWaitMigration(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancel(ctx)
 		got, err := c.WaitMigration(ctx, "7", func(*client.Migration) { cancel() })
-		if !errors.Is(err, context.Canceled) || got == nil || got.Data.ID != "7" {
-			t.Errorf("got %+v, %v after the context's end, want the move as last seen", got, err)
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("error after the context's end = %v, want context.Canceled", err)
+		}
+		if got == nil || got.Data.ID != "7" {
+			t.Errorf("move after the context's end = %+v, want move 7 as last seen", got)
 		}
 	})
 }

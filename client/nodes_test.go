@@ -59,14 +59,19 @@ func TestAddresses(t *testing.T) {
 					got = append(got, strings.TrimSuffix(r.URL.String(), "/v1/x"))
 					return nil, syscall.ECONNREFUSED
 				})})
+
 			if first := c.Address(); first != test.want[0] {
 				t.Errorf("%q and %q: got the address %s, want %s", test.address, test.more, first, test.want[0])
 			}
-			if _, err := c.Read(t.Context(), "x", nil); err == nil || !reflect.DeepEqual(got, test.want) {
+			if _, err := c.Read(t.Context(), "x", nil); err == nil {
+				t.Errorf("%q and %q: the read succeeded, want an error", test.address, test.more)
+			}
+			if !reflect.DeepEqual(got, test.want) {
 				t.Errorf("%q and %q: got %q asked, want %q", test.address, test.more, got, test.want)
 			}
 		})
 	}
+
 	for address, want := range map[string]string{
 		"http://a:1,b:8200": `address "b:8200": want http://host:port or https://host:port`,
 		"https://::1:8200":  "goes in brackets, as in https://[::1]:8200",
@@ -97,14 +102,19 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 					return respond(200, `{}`), nil
 				}}
 				c := newClient(t, client.Config{Address: "http://a,http://b,http://c", MaxRetries: client.NoRetries, Transport: cluster})
+
 				begin := time.Now()
 				for _, c := range []*client.Client{c.WithToken("t"), c} {
 					if _, err := c.RenewLease(t.Context(), "x", 0); err != nil {
 						t.Error(err)
 					}
 				}
-				if want := []string{"a", "b", "b"}; !reflect.DeepEqual(cluster.hosts, want) || c.Address() != "http://b" {
-					t.Errorf("got %q asked, and now %s, want %q", cluster.hosts, c.Address(), want)
+
+				if want := []string{"a", "b", "b"}; !reflect.DeepEqual(cluster.hosts, want) {
+					t.Errorf("got %q asked, want %q", cluster.hosts, want)
+				}
+				if c.Address() != "http://b" {
+					t.Errorf("address = %s, want http://b", c.Address())
 				}
 				if took := time.Since(begin); took != 0 {
 					t.Errorf("got %v of waiting, want none", took)
@@ -138,6 +148,7 @@ func TestASilentNodeIsLeft(t *testing.T) {
 					case r.URL.Host != "a" || (test.alive && r.URL.Path == "/v1/sys/health"):
 						return respond(200, `{}`), nil
 					}
+
 					ctx, cancel := context.WithTimeout(r.Context(), test.takes)
 					defer cancel()
 					_, err := hangs(r.WithContext(ctx))
@@ -146,15 +157,20 @@ func TestASilentNodeIsLeft(t *testing.T) {
 					}
 					return respond(200, `{}`), nil
 				}}
+
 				c := newClient(t, client.Config{Address: "http://a,http://b,http://c", AttemptTimeout: test.limit, Transport: cluster})
 				ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
 				defer cancel()
+
 				begin := time.Now()
 				if _, err := c.RenewLease(ctx, "x", 0); err != nil {
 					t.Error(err)
 				}
-				if took := time.Since(begin); took > test.within || !reflect.DeepEqual(cluster.hosts, test.want) {
-					t.Errorf("got an answer after %v from the last of %q, want %q within %v", took, cluster.hosts, test.want, test.within)
+				if took := time.Since(begin); took > test.within {
+					t.Errorf("got an answer after %v, want it within %v", took, test.within)
+				}
+				if !reflect.DeepEqual(cluster.hosts, test.want) {
+					t.Errorf("got %q asked, want %q", cluster.hosts, test.want)
 				}
 			})
 		})
@@ -180,6 +196,7 @@ func TestWhatIsAnsweredOnceIsSentOnce(t *testing.T) {
 			"restore":          func(c *client.Client) error { return c.RestoreSnapshot(t.Context(), strings.NewReader("x"), false) },
 			"renew, any times": func(c *client.Client) error { _, err := c.RenewLease(t.Context(), "x", 0); return err },
 		}
+
 		for name, call := range calls {
 			for _, fault := range []struct {
 				err  error
@@ -191,15 +208,22 @@ func TestWhatIsAnsweredOnceIsSentOnce(t *testing.T) {
 			} {
 				cluster := &asked{node: func(*http.Request) (*http.Response, error) { return nil, fault.err }}
 				err := call(newClient(t, client.Config{Address: "http://a,http://b", Transport: cluster}))
-				if client.CodeOf(err) != fault.code || !errors.Is(err, fault.err) {
+				if client.CodeOf(err) != fault.code {
 					t.Errorf("%s, %v: got %v of code %v, want %v", name, fault.err, err, client.CodeOf(err), fault.code)
 				}
+				if !errors.Is(err, fault.err) {
+					t.Errorf("%s, %v: got %v, want it to wrap the fault", name, fault.err, err)
+				}
+
 				got := slices.Compact(slices.Clone(cluster.hosts[:min(2, len(cluster.hosts))]))
 				if name == "renew, any times" {
 					fault.want = []string{"a", "b"}
 				}
-				if !reflect.DeepEqual(got, fault.want) || (len(fault.want) == 1 && len(cluster.hosts) != 1) {
-					t.Errorf("%s, %v: got %q asked, want %q", name, fault.err, cluster.hosts, fault.want)
+				if !reflect.DeepEqual(got, fault.want) {
+					t.Errorf("%s, %v: got %q asked, want %q first", name, fault.err, cluster.hosts, fault.want)
+				}
+				if len(fault.want) == 1 && len(cluster.hosts) != 1 {
+					t.Errorf("%s, %v: got %q asked, want a single request", name, fault.err, cluster.hosts)
 				}
 			}
 		}
@@ -218,10 +242,14 @@ func TestDoubtStays(t *testing.T) {
 				}
 				return respond(503, `{"errors":["no leader"]}`), nil
 			})})
+
 			_, err := c.Write(t.Context(), "a", nil)
 			refused, ok := errors.AsType[*client.Error](err)
-			if client.CodeOf(err) != client.Uncertain || !ok || refused.StatusCode != 503 {
-				t.Errorf("%s: got %v of code %v, want the last answer, and uncertain", addresses, err, client.CodeOf(err))
+			if client.CodeOf(err) != client.Uncertain {
+				t.Errorf("%s: got %v of code %v, want uncertain", addresses, err, client.CodeOf(err))
+			}
+			if !ok || refused.StatusCode != 503 {
+				t.Errorf("%s: got %v, want the last answer, a 503", addresses, err)
 			}
 		}
 	})
@@ -230,9 +258,14 @@ func TestDoubtStays(t *testing.T) {
 // The code of an error shows whether the call was sent, over real connections too.
 func TestCodesOfConnections(t *testing.T) {
 	c := newClient(t, client.Config{Address: "http://" + refusingAddress(t), MaxRetries: client.NoRetries})
-	if _, err := c.Read(t.Context(), "a", nil); client.CodeOf(err) != client.Unavailable || !errors.Is(err, syscall.ECONNREFUSED) {
+	_, err := c.Read(t.Context(), "a", nil)
+	if client.CodeOf(err) != client.Unavailable {
 		t.Errorf("nobody listens: got %v of code %v, want unavailable", err, client.CodeOf(err))
 	}
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("nobody listens: got %v, want it to wrap ECONNREFUSED", err)
+	}
+
 	c = newServer(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	if _, err := c.Write(t.Context(), "sys/wrapping/unwrap", nil); client.CodeOf(err) != client.Uncertain {
 		t.Errorf("the connection broke: got %v of code %v, want uncertain", err, client.CodeOf(err))
@@ -244,8 +277,12 @@ func TestACallWithoutAResponseInTimeIsUncertain(t *testing.T) {
 		c := newServerInMemory(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if _, err := c.Read(ctx, "a", nil); client.CodeOf(err) != client.Uncertain || !errors.Is(err, context.DeadlineExceeded) {
+		_, err := c.Read(ctx, "a", nil)
+		if client.CodeOf(err) != client.Uncertain {
 			t.Errorf("no answer in time: got %v of code %v, want uncertain", err, client.CodeOf(err))
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("no answer in time: got %v, want it to wrap DeadlineExceeded", err)
 		}
 	})
 }

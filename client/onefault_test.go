@@ -45,6 +45,7 @@ func TestHoldersSurviveWhatWaitingOrAnotherConnectionWould(t *testing.T) {
 		if s.holder == "keeper with login" { // two calls share the time
 			s.delay /= 3
 		}
+
 		synctest.Test(t, func(t *testing.T) {
 			if err := s.hold(t, newClient(t, s.start(t).config())); err != nil {
 				t.Errorf("%+v: %v", s, err)
@@ -67,6 +68,7 @@ func (s oneFault) start(t *testing.T) *front {
 		} else if n >= s.from {
 			linger(r, s.delay)
 		}
+
 		if s.holder == "lock with limited uses" {
 			w.Header().Set(client.UseSpentHeader, "true")
 		}
@@ -79,6 +81,7 @@ func (s oneFault) start(t *testing.T) *front {
 			grant(w, body)
 		}
 	})
+
 	dialWith(t, func(ctx context.Context, network, address string) (net.Conn, error) {
 		if s.noDials && requests.Load() >= s.from {
 			return nil, &net.DNSError{Err: "no answer"}
@@ -119,12 +122,14 @@ func (s oneFault) keep(t *testing.T, c *client.Client) error {
 		}
 	}
 	config.Fetch = func(ctx context.Context, c *client.Client) (*client.Secret, error) { return c.Read(ctx, path, nil) }
+
 	ends := time.Now().Add(15 * time.Second)
 	keeper, err := c.Keep(t.Context(), config)
 	if err != nil {
 		return err
 	}
 	defer keeper.Stop()
+
 	for i := range 4 {
 		select {
 		case <-keeper.Changes():

@@ -27,6 +27,7 @@ func TestErrorsShowNoQuery(t *testing.T) {
 	fixed := func(status int, body string) wire {
 		return func(*http.Request) (*http.Response, error) { return respond(status, body), nil }
 	}
+
 	for name, callback := range map[string]wire{
 		"the server refuses":       fixed(503, `{"errors":["try again"]}`),
 		"the response is not JSON": fixed(200, "<html>"),
@@ -60,10 +61,12 @@ func TestErrorsShowNoQuery(t *testing.T) {
 					return callback(r)
 				})
 				c := newClient(t, client.Config{Address: "https://a.test", AttemptTimeout: time.Second, Transport: transport})
+
 				login, err := c.BeginBrowserLogin(t.Context(), "oidc", "", "http://localhost:8250/oidc/callback")
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				_, err = login.Finish(t.Context(), "SECRET2")
 				text := fmt.Sprint(err)
 				if e, ok := errors.AsType[*client.Error](err); ok {
@@ -72,9 +75,15 @@ func TestErrorsShowNoQuery(t *testing.T) {
 				if e, ok := errors.AsType[*url.Error](err); ok {
 					text += e.URL
 				}
-				if strings.Contains(text, "SECRET") || strings.Contains(text, login.Nonce) ||
-					!strings.Contains(text, "/v1/auth/oidc/oidc/callback") {
-					t.Errorf("got %q, want the path without the query", text)
+
+				if strings.Contains(text, "SECRET") {
+					t.Errorf("got %q, want neither the state nor the code in it", text)
+				}
+				if strings.Contains(text, login.Nonce) {
+					t.Errorf("got %q, want it without the nonce", text)
+				}
+				if !strings.Contains(text, "/v1/auth/oidc/oidc/callback") {
+					t.Errorf("got %q, want the path of the callback in it", text)
 				}
 			})
 		})

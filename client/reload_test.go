@@ -66,12 +66,14 @@ func TestNewCertificatesAreTakenUp(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		cert, key := selfSigned("one")
 		write("authorities/ca.crt", authority)
 		write("cert", cert)
 		write("key", key)
 		c := newClient(t, client.Config{Address: server.URL, MaxRetries: client.NoRetries, TLS: client.TLSConfig{
 			CAPath: volume, ClientCert: filepath.Join(dir, "cert"), ClientKey: filepath.Join(dir, "key")}})
+
 		connect := func() (any, error) {
 			secret, err := c.Read(t.Context(), "a", nil)
 			if err != nil {
@@ -86,6 +88,7 @@ func TestNewCertificatesAreTakenUp(t *testing.T) {
 				t.Fatalf("%s: got %v, %v", what, name, err)
 			}
 		}
+
 		if name, err := connect(); err != nil || name != "one" {
 			t.Fatalf("got %v, %v, want an answer to the first certificate", name, err)
 		}

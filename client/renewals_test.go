@@ -22,10 +22,12 @@ func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
 			t.Cleanup(r.Stop)
 			return r
 		}
+
 		for i := range 500 {
 			keep(fmt.Sprint("names/long/", i), 600)
 		}
 		time.Sleep(275 * time.Second) // from now on they become due
+
 		for i := range 5 {
 			short := keep(fmt.Sprint("names/short/", i), 6)
 			select {

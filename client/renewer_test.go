@@ -62,14 +62,19 @@ func TestRenewerRenewsAtHalfTheTTL(t *testing.T) {
 		r := server.keep(t, t.Context(), client.RenewerConfig{
 			Increment: 5 * time.Minute, OnRenew: func(*client.Secret) { reported++ },
 		})
+
 		time.Sleep(time.Hour)
 		r.Stop()
 		if err := r.Err(); err != nil {
 			t.Errorf("Err after Stop: got %v, want nil", err)
 		}
-		if n := len(server.renewals); n != 12 || reported != 12 {
-			t.Errorf("got %d renewals and %d calls in an hour, want 12 and 12", n, reported)
+		if n := len(server.renewals); n != 12 {
+			t.Errorf("got %d renewals in an hour, want 12", n)
 		}
+		if reported != 12 {
+			t.Errorf("got %d calls of OnRenew in an hour, want 12", reported)
+		}
+
 		last := time.Duration(0)
 		for i, at := range server.renewals {
 			if gap := at - last; gap < 270*time.Second || gap > 5*time.Minute {
@@ -77,6 +82,7 @@ func TestRenewerRenewsAtHalfTheTTL(t *testing.T) {
 			}
 			last = at
 		}
+
 		if want := `PUT /v1/sys/leases/renew {"increment":300,"lease_id":"a/b"}`; server.bodies[0] != want {
 			t.Errorf("got %s, want %s", server.bodies[0], want)
 		}
@@ -106,8 +112,12 @@ func TestRenewerOfWhatCannotBeRenewed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.Err(); !errors.Is(err, client.ErrEnding) || time.Since(start) != 9*time.Minute {
-			t.Errorf("got %v after %v, want ErrEnding after 9m", err, time.Since(start))
+
+		if err := r.Err(); !errors.Is(err, client.ErrEnding) {
+			t.Errorf("got %v, want ErrEnding", err)
+		}
+		if time.Since(start) != 9*time.Minute {
+			t.Errorf("the Renewer ended after %v, want 9m", time.Since(start))
 		}
 		if len(server.renewals) != 0 {
 			t.Errorf("got %d renewals, want none", len(server.renewals))
@@ -129,12 +139,14 @@ func TestRenewerOutlastsAnOutage(t *testing.T) {
 			return nil
 		}
 		r := server.keep(t, t.Context(), client.RenewerConfig{})
+
 		time.Sleep(12 * time.Minute)
 		select {
 		case <-r.Done():
 			t.Errorf("got the end (%v), want it to go on", r.Err())
 		default:
 		}
+
 		r.Stop()
 		if n := len(server.renewals); n < 10 || n > 40 {
 			t.Errorf("got %d attempts, want some dozens", n)
@@ -157,9 +169,13 @@ func TestRenewerGivesUp(t *testing.T) {
 				server := &leaseServer{ttl: 10 * time.Minute, max: time.Hour}
 				server.fail = func(int) *http.Response { return respond(test.status, test.body) }
 				r := server.keep(t, t.Context(), client.RenewerConfig{})
+
 				err := r.Err()
-				if err == nil || !strings.Contains(err.Error(), test.want) || errors.Is(err, client.ErrEnding) {
-					t.Errorf("got %v, want %q in it, and not ErrEnding", err, test.want)
+				if err == nil || !strings.Contains(err.Error(), test.want) {
+					t.Errorf("got %v, want %q in it", err, test.want)
+				}
+				if errors.Is(err, client.ErrEnding) {
+					t.Errorf("got %v, want another error than ErrEnding", err)
 				}
 				if n := len(server.renewals); n != 1 {
 					t.Errorf("got %d attempts, want 1", n)
@@ -187,6 +203,7 @@ func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newClient(t, client.Config{Transport: wire(fail), MaxRetries: client.NoRetries})
+
 				var reported []error
 				start := time.Now()
 				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: "a/b", Renewable: true, LeaseDuration: 600},
@@ -194,9 +211,13 @@ func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				err = r.Err()
-				if took := time.Since(start); took != 9*time.Minute || !errors.Is(err, client.ErrEnding) {
-					t.Errorf("got %v after %v, want ErrEnding after 9m", err, took)
+				if took := time.Since(start); took != 9*time.Minute {
+					t.Errorf("the Renewer ended after %v, want 9m", took)
+				}
+				if !errors.Is(err, client.ErrEnding) {
+					t.Errorf("got %v, want ErrEnding", err)
 				}
 				if n := len(reported); n < 2 || n > 40 {
 					t.Fatalf("OnError was called %d times, want some dozens at most, and more than one", n)
@@ -217,9 +238,14 @@ func TestRenewerOfWhatIsRenewedNoMore(t *testing.T) {
 			server := &leaseServer{ttl: 10 * time.Minute, max: time.Hour}
 			server.fail = func(int) *http.Response { return respond(400, `{"errors":["`+text+`"]}`) }
 			r := server.keep(t, t.Context(), client.RenewerConfig{})
-			if err := r.Err(); err != client.ErrEnding || time.Since(server.issued) != 9*time.Minute || len(server.renewals) != 1 {
-				t.Errorf("%s: got %v after %v and %d renewals, want ErrEnding after 9m and 1",
-					text, err, time.Since(server.issued), len(server.renewals))
+			if err := r.Err(); err != client.ErrEnding {
+				t.Errorf("%s: got %v, want ErrEnding", text, err)
+			}
+			if time.Since(server.issued) != 9*time.Minute {
+				t.Errorf("%s: the Renewer ended after %v, want 9m", text, time.Since(server.issued))
+			}
+			if len(server.renewals) != 1 {
+				t.Errorf("%s: got %d renewals, want 1", text, len(server.renewals))
 			}
 		})
 	}
@@ -278,8 +304,13 @@ func TestRenewerOfNothing(t *testing.T) {
 		"nil": nil, "neither a lease nor a token": {}, "wrapped": {WrapInfo: &client.WrapInfo{Token: "x"}},
 	} {
 		r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
-		if err == nil || r != nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v and %v, want no Renewer and %q", r, err, want)
+		switch {
+		case err == nil:
+			t.Errorf("got no error, want %q", want)
+		case r != nil:
+			t.Errorf("%s: got the Renewer %v, want none", want, r)
+		case !strings.Contains(err.Error(), want):
+			t.Errorf("got %v, want %q in it", err, want)
 		}
 	}
 }
@@ -313,9 +344,13 @@ func TestRenewerOfTokens(t *testing.T) {
 			t.Error("a token without an end: the renewer has ended, want it to wait")
 		default:
 		}
+
 		cancel()
-		if err := r.Err(); err != nil || len(server.paths) != 1 {
-			t.Errorf("got %v and %q, want nil and no more requests", err, server.paths)
+		if err := r.Err(); err != nil {
+			t.Errorf("Err after the context's end = %v, want nil", err)
+		}
+		if len(server.paths) != 1 {
+			t.Errorf("requests = %q, want only the first", server.paths)
 		}
 	})
 }

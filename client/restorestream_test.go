@@ -28,8 +28,12 @@ func TestARestoreThatANodeHasReadIsNotSentToTheNext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = c.Restore(t.Context(), strings.NewReader("a snapshot"), client.RestoreOptions{})
-	if client.CodeOf(err) != client.Unavailable || requests.Load() != 1 {
-		t.Errorf("got %v after %d requests, want 503 after one", err, requests.Load())
+	if client.CodeOf(err) != client.Unavailable {
+		t.Errorf("restore: got %v, want 503", err)
+	}
+	if requests.Load() != 1 {
+		t.Errorf("got %d requests, want 1", requests.Load())
 	}
 }

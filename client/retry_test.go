@@ -66,9 +66,13 @@ func TestRetries(t *testing.T) {
 					}
 					return respond(test.status, `{"errors":[]}`), nil
 				})})
+
 				_, err := c.Write(t.Context(), "a", map[string]any{"k": "v"})
-				if err == nil || calls != test.want {
-					t.Errorf("got %d calls and error %v, want %d and an error", calls, err, test.want)
+				if err == nil {
+					t.Error("the write succeeded, want an error")
+				}
+				if calls != test.want {
+					t.Errorf("got %d calls, want %d", calls, test.want)
 				}
 				if bodies[`{"k":"v"}`] != test.want {
 					t.Errorf("got bodies %v, want the same one each time", bodies)
@@ -94,6 +98,7 @@ func TestWaits(t *testing.T) {
 			c := newClient(t, client.Config{Timeout: time.Hour, Transport: wire(func(*http.Request) (*http.Response, error) {
 				return respond(503, `{"errors":["no leader"]}`, "Retry-After", test.after), nil
 			})})
+
 			start := time.Now()
 			if _, err := c.Read(t.Context(), "a", nil); client.CodeOf(err) != client.Unavailable {
 				t.Errorf("got %v, want unavailable", err)
@@ -131,8 +136,11 @@ func TestTimeout(t *testing.T) {
 		})
 		start := time.Now()
 		_, err := c.Read(t.Context(), "a", nil)
-		if !errors.Is(err, context.DeadlineExceeded) || client.CodeOf(err) != client.Unavailable {
-			t.Errorf("got %v, want the deadline and the server's answer", err)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want the deadline in it", err)
+		}
+		if client.CodeOf(err) != client.Unavailable {
+			t.Errorf("got %v of code %v, want the server's answer, unavailable", err, client.CodeOf(err))
 		}
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("got %v, want at most 3s", took)
@@ -151,13 +159,24 @@ func TestIssueKeepsItsKey(t *testing.T) {
 			}
 			return respond(200, `{}`), nil
 		})})
+
 		for range 2 {
 			if _, err := c.Issue(t.Context(), "lease/x", client.IssueRequest{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if len(keys) != 3 || keys[0] != keys[1] || keys[1] == keys[2] || keys[0] == "" {
-			t.Errorf("got keys %q, want the first two alike and the third another", keys)
+
+		if len(keys) != 3 {
+			t.Fatalf("keys = %q, want 3", keys)
+		}
+		if keys[0] != keys[1] {
+			t.Errorf("keys = %q, want the first two alike", keys)
+		}
+		if keys[1] == keys[2] {
+			t.Errorf("keys = %q, want another one for the second call", keys)
+		}
+		if keys[0] == "" {
+			t.Error("the first key is empty, want a random one")
 		}
 	})
 }
@@ -175,19 +194,30 @@ func TestRedirects(t *testing.T) {
 		io.WriteString(w, `{"lease_id":"x"}`)
 	}))
 	defer leader.Close()
+
 	for _, status := range []int{301, 302, 307} {
 		got = nil
 		c := newServer(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Location", leader.URL+r.URL.RequestURI())
 			w.WriteHeader(status)
 		})
+
 		secret, err := c.Write(context.Background(), "a", map[string]any{"k": "v"})
-		if want := `PUT /v1/a {"k":"v"} hvs.test`; err != nil || secret.LeaseID != "x" || len(got) != 1 || got[0] != want {
-			t.Errorf("%d: got %q, %v, want %q", status, got, err, want)
+		switch want := `PUT /v1/a {"k":"v"} hvs.test`; {
+		case err != nil:
+			t.Errorf("%d: write: %v", status, err)
+		case secret.LeaseID != "x":
+			t.Errorf("%d: lease ID = %q, want x", status, secret.LeaseID)
+		case len(got) != 1 || got[0] != want:
+			t.Errorf("%d: the leader got %q, want only %q", status, got, want)
 		}
+
 		got = nil
-		if _, err := c.Write(context.Background(), "again", nil); err == nil || len(got) != 1 {
-			t.Errorf("%d: got %q, %v, want an error after one redirect", status, got, err)
+		if _, err := c.Write(context.Background(), "again", nil); err == nil {
+			t.Errorf("%d: a second redirect was followed, want an error", status)
+		}
+		if len(got) != 1 {
+			t.Errorf("%d: the leader got %q, want one request", status, got)
 		}
 	}
 }

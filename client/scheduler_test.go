@@ -75,12 +75,14 @@ func TestAMountThatHangsDelaysNoOther(t *testing.T) {
 			grant(&text, body)
 			return respond(200, text.String()), nil
 		})})
+
 		var renewed atomic.Int32
 		for i := range 100 {
 			for _, mount := range []string{"hangs", "works"} {
 				keepFor(t, c, fmt.Sprint(mount, "/creds/a/", i), 15, client.RenewerConfig{OnRenew: func(*client.Secret) { renewed.Add(1) }})
 			}
 		}
+
 		time.Sleep(7501 * time.Millisecond)
 		if renewed.Load() != 100 {
 			t.Errorf("got %d renewals after half of the TTL, want 100", renewed.Load())
@@ -109,10 +111,15 @@ func TestARenewerReadsCodesAndFieldsBeforeTexts(t *testing.T) {
 				response.Header = http.Header{client.ErrorCodeHeader: {string(test.code)}}
 				return response, nil
 			})})
+
 			r := keepFor(t, c, "a/b", 600, client.RenewerConfig{})
 			time.Sleep(10 * time.Minute)
-			if r.Stop(); !errors.Is(r.Err(), client.ErrEnding) || requests.Load() > 1 != test.more {
-				t.Errorf("%s: got %v after %d requests", name, r.Err(), requests.Load())
+			r.Stop()
+			if !errors.Is(r.Err(), client.ErrEnding) {
+				t.Errorf("%s: got %v, want ErrEnding", name, r.Err())
+			}
+			if requests.Load() > 1 != test.more {
+				t.Errorf("%s: got %d requests, want more than one: %v", name, requests.Load(), test.more)
 			}
 		})
 	}
@@ -129,8 +136,11 @@ func TestMoreLeasesThanFitIntoABatch(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		server.mu.Lock()
 		defer server.mu.Unlock()
-		if int(renewed.Load()) != leases || server.batches > 10 {
-			t.Errorf("got %d renewals in %d batches, want %d in a few", renewed.Load(), server.batches, leases)
+		if int(renewed.Load()) != leases {
+			t.Errorf("got %d renewals, want %d", renewed.Load(), leases)
+		}
+		if server.batches > 10 {
+			t.Errorf("got %d batches, want at most 10", server.batches)
 		}
 	})
 }
@@ -143,9 +153,14 @@ func TestATokenWithLimitedUsesIsRenewedAfterTwoThirds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Hour)
-		if r.Stop(); r.Err() != nil || len(server.renewals) > 93 {
-			t.Errorf("got %v after %d uses in 60 TTLs, want 93 at most", r.Err(), len(server.renewals))
+		r.Stop()
+		if r.Err() != nil {
+			t.Errorf("Err after 60 TTLs = %v, want nil", r.Err())
+		}
+		if len(server.renewals) > 93 {
+			t.Errorf("got %d uses in 60 TTLs, want 93 at most", len(server.renewals))
 		}
 	})
 }

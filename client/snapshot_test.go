@@ -23,6 +23,7 @@ func archive(t *testing.T, sums string) []byte {
 			sums += fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(part[1])), part[0])
 		}
 	}
+
 	var out bytes.Buffer
 	zip := gzip.NewWriter(&out)
 	files := tar.NewWriter(zip)
@@ -37,6 +38,7 @@ func archive(t *testing.T, sums string) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	files.Close()
 	zip.Close()
 	return out.Bytes()
@@ -45,6 +47,7 @@ func archive(t *testing.T, sums string) []byte {
 func TestSnapshot(t *testing.T) {
 	whole := archive(t, "")
 	zero := strings.Repeat("0", 64)
+
 	for name, test := range map[string]struct {
 		body []byte
 		want string
@@ -68,6 +71,7 @@ func TestSnapshot(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %q", name, err, test.want)
 		}
 	}
+
 	c := newServer(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	if err := c.Snapshot(context.Background(), new(bytes.Buffer)); client.CodeOf(err) != client.Denied {
 		t.Errorf("denied: got %v, want an *Error that says so", err)

@@ -17,20 +17,26 @@ func TestSuspensionCounts(t *testing.T) {
 		c := newClient(t, client.Config{Transport: wire(responding(200, grant))})
 		hold := func(name string) *client.HeldLock {
 			held, err := c.Lock(name, client.LockConfig{}).Acquire(t.Context())
-			if err != nil || held.Err() != nil {
-				t.Fatalf("got %v, %v, want a lock that is held", held, err)
+			if err != nil {
+				t.Fatalf("acquire %s: %v", name, err)
+			}
+			if held.Err() != nil {
+				t.Fatalf("Err of %s = %v, want a lock that is held", name, held.Err())
 			}
 			t.Cleanup(func() { _ = held.Release() }) // it is lost by then
 			return held
 		}
+
 		asked, waiting := hold("locks/a"), hold("locks/b")
 		derived, cancel := context.WithCancel(waiting.Context())
 		defer cancel()
 		synctest.Wait()
+
 		client.Suspend(ttl)
 		if asked.Context().Err() == nil {
 			t.Error("the context is valid right after the machine has slept for a TTL")
 		}
+
 		begin := time.Now()
 		<-derived.Done()
 		if took := time.Since(begin); took > time.Second/4 {

@@ -89,8 +89,12 @@ func TestAHolderRenewsWhenItWakes(t *testing.T) {
 			s := new(awakeServer)
 			k := s.keep(t)
 			s.sleep(slept, false)
-			if left := k.Remaining(); isClosed(k.Done()) || left < 59*time.Minute {
-				t.Errorf("after %v, a Keeper has ended or has only %v left", slept, left)
+			left := k.Remaining()
+			if isClosed(k.Done()) {
+				t.Errorf("after %v, the Keeper has ended, want it to go on", slept)
+			}
+			if left < 59*time.Minute {
+				t.Errorf("after %v, the Keeper has %v left, want at least 59m", slept, left)
 			}
 		})
 
@@ -98,8 +102,11 @@ func TestAHolderRenewsWhenItWakes(t *testing.T) {
 			s := new(awakeServer)
 			r := keepFor(t, newClient(t, client.Config{Transport: s}), "a/b", 3600, client.RenewerConfig{})
 			s.sleep(slept, false)
-			if isClosed(r.Done()) || s.requests != 1 {
-				t.Errorf("after %v, a Renewer has ended, or has made %d requests", slept, s.requests)
+			if isClosed(r.Done()) {
+				t.Errorf("after %v, the Renewer has ended, want it to go on", slept)
+			}
+			if s.requests != 1 {
+				t.Errorf("after %v, the Renewer has made %d requests, want 1", slept, s.requests)
 			}
 		})
 	}
@@ -111,8 +118,14 @@ func TestAHolderThatWakesTooLateAsksAndEnds(t *testing.T) {
 			s := new(awakeServer)
 			k := s.keep(t)
 			s.sleep(2*time.Hour, withoutNetwork)
-			if !isClosed(k.Done()) || k.Remaining() != 0 || s.requests == 0 {
-				t.Errorf("without a network: %v: the Keeper goes on, has %v left, or has not asked", withoutNetwork, k.Remaining())
+			if !isClosed(k.Done()) {
+				t.Errorf("without a network: %v: the Keeper goes on, want it ended", withoutNetwork)
+			}
+			if k.Remaining() != 0 {
+				t.Errorf("without a network: %v: the Keeper has %v left, want 0", withoutNetwork, k.Remaining())
+			}
+			if s.requests == 0 {
+				t.Errorf("without a network: %v: the Keeper has made no request, want at least one", withoutNetwork)
 			}
 		})
 	}
@@ -126,8 +139,11 @@ func TestTheLastChanceLeavesTimeToStop(t *testing.T) {
 		if !isClosed(k.Done()) {
 			t.Fatal("the Keeper still tries after ten seconds")
 		}
-		if left := k.Remaining(); !errors.Is(k.Err(), client.ErrEnding) || left != 3*time.Minute-10*time.Second {
-			t.Errorf("got %v with %v left, want ErrEnding with the rest of the hour", k.Err(), left)
+		if !errors.Is(k.Err(), client.ErrEnding) {
+			t.Errorf("got %v, want ErrEnding", k.Err())
+		}
+		if left := k.Remaining(); left != 3*time.Minute-10*time.Second {
+			t.Errorf("got %v left, want the rest of the hour, 2m50s", left)
 		}
 
 		// The time that is left stays right after the Keeper's end.
@@ -154,17 +170,32 @@ func TestAPersonsKeeperWaitsForTheNetworkAfterASleep(t *testing.T) {
 		time.Sleep(k.Remaining() - 5*time.Second)
 		s.sleep(0, false)
 
-		if left := k.Remaining(); isClosed(k.Done()) || left < 59*time.Minute {
-			t.Fatalf("the Keeper has ended or has only %v left", left)
+		left := k.Remaining()
+		if isClosed(k.Done()) {
+			t.Fatal("the Keeper has ended, want it to go on")
 		}
-		if len(notices) != 2 || <-notices != attended.NotRenewed || <-notices != attended.None {
-			t.Error("want a notice of the end, and one that withdraws it")
+		if left < 59*time.Minute {
+			t.Fatalf("the Keeper has %v left, want at least 59m", left)
+		}
+		switch {
+		case len(notices) != 2:
+			t.Errorf("got %d notices, want 2", len(notices))
+		case <-notices != attended.NotRenewed:
+			t.Error("the first notice is not NotRenewed, want a notice of the end")
+		case <-notices != attended.None:
+			t.Error("the second notice is not None, want one that withdraws the first")
 		}
 
 		// After a sleep beyond the end, it neither waits nor gives a notice.
 		s.sleep(2*time.Hour, true)
-		if !isClosed(k.Done()) || k.Remaining() != 0 || len(notices) > 0 {
-			t.Errorf("the Keeper goes on, has %v left, or has given %d notices", k.Remaining(), len(notices))
+		if !isClosed(k.Done()) {
+			t.Error("after a sleep beyond the end the Keeper goes on, want it ended")
+		}
+		if k.Remaining() != 0 {
+			t.Errorf("after a sleep beyond the end the Keeper has %v left, want 0", k.Remaining())
+		}
+		if len(notices) > 0 {
+			t.Errorf("after a sleep beyond the end the Keeper has given %d notices, want none", len(notices))
 		}
 	})
 }
