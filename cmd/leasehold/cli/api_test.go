@@ -75,6 +75,7 @@ type api struct {
 func (s *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	got := strings.TrimSpace(r.Method + " " + r.URL.RequestURI() + " " + string(body))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fault := ""
@@ -93,11 +94,13 @@ func (s *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Header.Get("X-Vault-Token") == "" && !slices.Contains(s.left[0].without, "X-Vault-Token"):
 		fault = got + ": X-Vault-Token is missing"
 	}
+
 	if fault != "" {
 		s.faults = append(s.faults, fault)
 		http.Error(w, fault, http.StatusTeapot)
 		return
 	}
+
 	next := s.left[0]
 	s.left = s.left[1:]
 	w.Header().Set("Content-Type", "application/json")
@@ -143,9 +146,13 @@ func startAPI(ts *testscript.TestScript, neg bool, args []string) {
 
 func checkServed(ts *testscript.TestScript, neg bool, args []string) {
 	found, ok := running.LoadAndDelete(ts)
-	if neg || len(args) != 0 || !ok {
-		ts.Fatalf("usage: served, after api")
+	if neg || len(args) != 0 {
+		ts.Fatalf("usage: served")
 	}
+	if !ok {
+		ts.Fatalf("served: no api was started before it")
+	}
+
 	s := found.(*api)
 	s.mu.Lock()
 	defer s.mu.Unlock()

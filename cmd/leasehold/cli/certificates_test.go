@@ -50,12 +50,14 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("HOME", t.TempDir())
 			t.Setenv("VAULT_TOKEN", "hvs.test")
+
 			pair := selfSigned(time.Now().Add(test.end))
 			server := httptest.NewUnstartedServer(http.NotFoundHandler())
 			server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: test.clientAuth, MinVersion: tls.VersionTLS13}
 			server.Config.ErrorLog = log.New(&bytes.Buffer{}, "", 0)
 			server.StartTLS()
 			defer server.Close()
+
 			args := append([]string{"read", "-address=" + server.URL, "a"}, test.args...)
 			if test.trusted {
 				file := filepath.Join(t.TempDir(), "ca.pem")
@@ -65,12 +67,21 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 				}
 				args = append(args, "-ca-cert="+file)
 			}
+
 			var out, errs bytes.Buffer
 			code := cli.Run(t.Context(), args, cli.Options{Stdout: &out, Stderr: &errs, Version: "1.2.3"})
 			first, rest, _ := strings.Cut(errs.String(), "\n")
-			if code != 2 || !strings.HasSuffix(first, test.says) || !strings.Contains(first, server.URL+" (from the flag -address)") ||
-				!strings.Contains(rest, "\nTry: "+test.try) {
-				t.Errorf("exit code %d and\n%s\nwant 2, %q and %q", code, errs.String(), test.says, test.try)
+			if code != 2 {
+				t.Errorf("exit code = %d, want 2\n%s", code, errs.String())
+			}
+			if !strings.HasSuffix(first, test.says) {
+				t.Errorf("first line = %q, want it to end with %q", first, test.says)
+			}
+			if !strings.Contains(first, server.URL+" (from the flag -address)") {
+				t.Errorf("first line = %q, want the address %s and where it is from", first, server.URL)
+			}
+			if !strings.Contains(rest, "\nTry: "+test.try) {
+				t.Errorf("the other lines are\n%s\nwant the advice %q", rest, test.try)
 			}
 		})
 	}

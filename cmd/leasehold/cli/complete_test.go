@@ -18,9 +18,16 @@ func TestCompletionGivesUpOnASilentServer(t *testing.T) {
 	t.Setenv("VAULT_CLIENT_TIMEOUT", "1h")
 	ctx, cancel := context.WithTimeout(t.Context(), harness.WaitLimit)
 	defer cancel()
+
 	var out, errs bytes.Buffer
 	args := []string{"__complete", "lease", "lookup", "-address=" + server.URL, "-token=hvs.test", "jobs/"}
-	if code := cli.Run(ctx, args, cli.Options{Stdout: &out, Stderr: &errs}); code != 0 || out.String() != ":4\n" || ctx.Err() != nil {
-		t.Errorf("got exit code %d, %q and %q (%v), want 0 and no completions", code, &out, &errs, ctx.Err())
+	if code := cli.Run(ctx, args, cli.Options{Stdout: &out, Stderr: &errs}); code != 0 {
+		t.Errorf("exit code = %d, want 0: %q", code, &errs)
+	}
+	if out.String() != ":4\n" {
+		t.Errorf("output = %q, want no completions", &out)
+	}
+	if ctx.Err() != nil {
+		t.Errorf("the completion lasted until the test's limit: %v", ctx.Err())
 	}
 }

@@ -35,9 +35,16 @@ func TestHelpIsWhole(t *testing.T) {
 	seen := 0
 	eachCommand(func(path string, cmd *cobra.Command) {
 		seen++
-		if cmd.Short == "" || cmd.Long == "" || (!strings.Contains(cmd.Example, "leasehold "+path) && !cmd.HasSubCommands()) {
-			t.Errorf("%s: short text %q, long text %q, example %q: one is missing", path, cmd.Short, cmd.Long, cmd.Example)
+		if cmd.Short == "" {
+			t.Errorf("%s: the short text is missing", path)
 		}
+		if cmd.Long == "" {
+			t.Errorf("%s: the long text is missing", path)
+		}
+		if !strings.Contains(cmd.Example, "leasehold "+path) && !cmd.HasSubCommands() {
+			t.Errorf("%s: example = %q, want the command in it", path, cmd.Example)
+		}
+
 		for line := range strings.Lines(cmd.Long + "\n") {
 			if len(line) > 101 {
 				t.Errorf("%s: a line of its help has %d characters, at most 100 fit: %s", path, len(line)-1, line)
@@ -47,6 +54,7 @@ func TestHelpIsWhole(t *testing.T) {
 			t.Errorf("%s: the flag %s says nothing", path, strings.TrimSpace(flag))
 		}
 	})
+
 	if seen < 40 {
 		t.Errorf("%d commands were seen, want at least 40", seen)
 	}
@@ -64,9 +72,11 @@ func TestAbsentCommands(t *testing.T) {
 				t.Fatalf("%s: there is no group %s", path, word)
 			}
 		}
+
 		if kit.Subcommand(group, name) != nil {
 			t.Errorf("%s is there", path)
 		}
+
 		for _, quoted := range regexp.MustCompile(`"leasehold ([a-z -]+)`).FindAllStringSubmatch(hint, -1) {
 			if first, _, _ := strings.Cut(quoted[1], " "); first == "validate" || first == "tls" { // commands of the server's binary
 				continue

@@ -33,7 +33,10 @@ func TestReconcileWaitsForAServerWhoseConnectionsHang(t *testing.T) {
 	var said bytes.Buffer
 	args := []string{"lease", "reconcile", "-address=" + node.URL, "-token=hvs.test", "db"}
 	code := cli.Run(t.Context(), args, cli.Options{Stdout: &said, Stderr: &said})
-	if code == 0 || !strings.Contains(said.String(), "config/main does not respond") {
-		t.Errorf("got %q and exit code %d, want the server's error", said.String(), code)
+	if code == 0 {
+		t.Errorf("exit code = 0, want a failure: %q", said.String())
+	}
+	if !strings.Contains(said.String(), "config/main does not respond") {
+		t.Errorf("got %q, want the server's error", said.String())
 	}
 }

@@ -42,9 +42,11 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 				<-r.Context().Done()
 				return
 			}
+
 			w.WriteHeader(tt.status)
 			io.WriteString(w, tt.body)
 		}))
+
 		file := io.Reader(strings.NewReader("snapshot"))
 		if tt.early {
 			file = endlessFile{}
@@ -52,9 +54,14 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 		var said bytes.Buffer
 		args := []string{"operator", "raft", "snapshot", "restore", "-address=" + node.URL, "-token=hvs.test", "-"}
 		code := cli.Run(ctx, args, cli.Options{Stdin: file, Stdout: &said, Stderr: &said})
-		if !strings.Contains(said.String(), tt.want) || (code == 0) != (tt.status == 204) {
-			t.Errorf("%s: got %q and exit code %d, want %q", tt.name, said.String(), code, tt.want)
+
+		if !strings.Contains(said.String(), tt.want) {
+			t.Errorf("%s: got %q, want %q in it", tt.name, said.String(), tt.want)
 		}
+		if (code == 0) != (tt.status == 204) {
+			t.Errorf("%s: exit code = %d, want 0 only after the status 204: %q", tt.name, code, said.String())
+		}
+
 		interrupt()
 		node.Close()
 	}

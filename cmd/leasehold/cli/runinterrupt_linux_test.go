@@ -59,11 +59,15 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 					io.WriteString(w, grant)
 				}))
 				defer server.Close()
+
 				term := openTerminal(t)
 				term.shell = shell
 				shown, code := term.run(t, server.URL, "\x03", "-c", step+nextStep)
-				if code != -1 || strings.Contains(shown, "next step") {
-					t.Errorf("the script goes on, and exits with %d:\n%s", code, shown)
+				if code != -1 {
+					t.Errorf("the script exits with %d, want it ended by the signal:\n%s", code, shown)
+				}
+				if strings.Contains(shown, "next step") {
+					t.Errorf("the script goes on to its next step:\n%s", shown)
 				}
 				if shell == "bash" && !released.Load() {
 					t.Error("the script has ended before the release")
@@ -89,6 +93,7 @@ func TestCtrlCDuringTheReleaseStopsTheCallingScript(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 		}))
+
 		// The trap makes the test see how the command has ended, since a later Ctrl-C would end the script in any case.
 		shown, _ := term.run(t, server.URL, "", "-c", `trap : INT; stty noflsh; `+step+"true"+nextStep)
 		if !strings.Contains(shown, "after 130") {
@@ -131,8 +136,13 @@ func TestCtrlCDuringTheWaitStopsTheCallingScript(t *testing.T) {
 			io.WriteString(term.keyboard, "\x03")
 			<-r.Context().Done()
 		}))
-		if shown, code := term.run(t, server.URL, "", "-c", step+"true"+nextStep); code != -1 || strings.Contains(shown, "next step") {
-			t.Errorf("%s: the script goes on, and exits with %d:\n%s", step, code, shown)
+
+		shown, code := term.run(t, server.URL, "", "-c", step+"true"+nextStep)
+		if code != -1 {
+			t.Errorf("%s: the script exits with %d, want it ended by the signal:\n%s", step, code, shown)
+		}
+		if strings.Contains(shown, "next step") {
+			t.Errorf("%s: the script goes on to its next step:\n%s", step, shown)
 		}
 		server.Close()
 	}
@@ -162,6 +172,7 @@ func TestSIGINTWithoutATerminal(t *testing.T) {
 	interruptibleChildren(t)
 	const command = `sh -c 'echo running; ` + idle + `'`
 	server := grantingServer(t)
+
 	for script, want := range map[string]int{
 		underLock + command + nextStep: -1,
 		underRun + command + nextStep:  -1,
@@ -178,13 +189,18 @@ func TestSIGINTWithoutATerminal(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
+
 		lines := bufio.NewReader(output)
 		_, _ = lines.ReadString('\n')
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT)
 		rest, _ := io.ReadAll(lines)
 		_ = cmd.Wait()
-		if cmd.ProcessState.ExitCode() != want || len(rest) > 0 {
-			t.Errorf("%s: got %v and %q, want the exit code %d", script, cmd.ProcessState, rest, want)
+
+		if cmd.ProcessState.ExitCode() != want {
+			t.Errorf("%s: got %v, want the exit code %d", script, cmd.ProcessState, want)
+		}
+		if len(rest) > 0 {
+			t.Errorf("%s: output after the signal = %q, want none", script, rest)
 		}
 	}
 }

@@ -22,24 +22,28 @@ func TestOnLostAppliesWithoutAReplacement(t *testing.T) {
 		s.await("Lost: the lease a/1")
 		return s
 	}
+
 	t.Run("run gives up", func(t *testing.T) {
 		s := lose(t)
 		s.exitsWith(2)
 		s.await("The command was not restarted")
 		s.await("have a supervisor such as systemd start \"run\" again, or let it try for longer with wait=")
 	})
+
 	t.Run("a lease within the wait restarts the command", func(t *testing.T) {
 		s := lose(t, "wait=1h")
 		harness.Eventually(t, "the server ends", s.portIsFree)
 		s.refusing.Store(false)
 		s.await("serving a/2")
 	})
+
 	t.Run("a signal ends the wait", func(t *testing.T) {
 		s := lose(t, "wait=1h")
 		harness.Eventually(t, "the server ends", s.portIsFree)
 		_ = s.cmd.Process.Signal(syscall.SIGTERM)
 		s.exitsWith(143)
 	})
+
 	t.Run("ignore keeps the command until there is a lease", func(t *testing.T) {
 		s := lose(t, "-on-lost=ignore")
 		if s.portIsFree() {

@@ -116,14 +116,18 @@ func (s *service) exitsWith(want int) {
 	if got := s.cmd.ProcessState.ExitCode(); got != want {
 		s.t.Errorf("got the exit code %d, want %d", got, want)
 	}
-	if !s.portIsFree() || strings.Contains(s.output(), "port in use") {
-		s.t.Error("a server has outlived its lease")
+	if !s.portIsFree() {
+		s.t.Error("the port is still in use: a server has outlived its lease")
+	}
+	if strings.Contains(s.output(), "port in use") {
+		s.t.Error("a server found its port in use: the one before has outlived its lease")
 	}
 }
 
 func TestRunEndsAllProcessesOfItsCommand(t *testing.T) {
 	t.Parallel()
 	const orderly, stubborn = `sh server "sleep 0.2; echo cleaned up; exit"; exit 9`, `sh server ""; exit 9`
+
 	for _, test := range []struct {
 		name, script, flags string
 		then                func(*service)
@@ -163,6 +167,7 @@ func TestRunEndsAllProcessesOfItsCommand(t *testing.T) {
 				if atTerminal {
 					s.cmd.Stdin, s.cmd.SysProcAttr.Setctty = openTerminal(t).device, true
 				}
+
 				s.start()
 				s.await("serving a/1")
 				test.then(s)
@@ -193,8 +198,11 @@ func TestRunRemainsOneJobOfTheShell(t *testing.T) {
 		term := openTerminal(t)
 		term.shell = "bash"
 		shown, code := term.run(t, grantingServer(t).URL, test.typed, "-c", "set -m; "+test.script)
-		if code != 0 || !strings.Contains(shown, "got yes") {
-			t.Errorf("%s: got the exit code %d and\n%s\nwant 0 and the answer", name, code, shown)
+		if code != 0 {
+			t.Errorf("%s: exit code = %d, want 0\n%s", name, code, shown)
+		}
+		if !strings.Contains(shown, "got yes") {
+			t.Errorf("%s: got\n%s\nwant the answer, got yes", name, shown)
 		}
 	}
 }

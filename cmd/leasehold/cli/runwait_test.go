@@ -24,6 +24,7 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 		if wait := r.URL.Query().Get("wait"); wait != "25s" {
 			t.Errorf("one call waits for %s, want 25s", wait)
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		keys = append(keys, r.Header.Get("Idempotency-Key"))
@@ -37,6 +38,7 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -47,10 +49,17 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 	if shown, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, shown)
 	}
+
 	mu.Lock()
 	defer mu.Unlock()
-	if len(keys) != 3 || keys[0] == "" || len(slices.Compact(slices.Clone(keys))) != 1 {
-		t.Errorf("the calls have the keys %q, want the same three times", keys)
+	if len(keys) != 3 {
+		t.Fatalf("the calls have the keys %q, want three calls", keys)
+	}
+	if keys[0] == "" {
+		t.Error("the first call has no key, want one")
+	}
+	if len(slices.Compact(slices.Clone(keys))) != 1 {
+		t.Errorf("the calls have the keys %q, want the same each time", keys)
 	}
 }
 
@@ -59,6 +68,7 @@ func TestASecondLoginRemembersStandardInput(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, source := range []string{"-", "@/dev/stdin"} {
 		logins := make(chan string, 2)
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,6 +80,7 @@ func TestASecondLoginRemembersStandardInput(t *testing.T) {
 			logins <- string(body)
 			io.WriteString(w, `{"auth":{"client_token":"hvs.test","lease_duration":3600}}`)
 		}))
+
 		cmd := exec.Command(exe, "run", "-method=approle", "-login=role_id=r", "-login=secret_id="+source,
 			"-path=db/creds/m", "wait=10m", "--", "true")
 		cmd.Args[0], cmd.Stdin = "leasehold", strings.NewReader("piped\n")
@@ -77,8 +88,13 @@ func TestASecondLoginRemembersStandardInput(t *testing.T) {
 		shown, _ := cmd.CombinedOutput()
 		server.Close()
 		close(logins)
-		if first, second := <-logins, <-logins; !strings.Contains(first, `"piped"`) || second != first {
-			t.Errorf("%s: got the logins %s and %s, want the same twice:\n%s", source, first, second, shown)
+
+		first, second := <-logins, <-logins
+		if !strings.Contains(first, `"piped"`) {
+			t.Errorf("%s: first login = %s, want the piped secret ID in it:\n%s", source, first, shown)
+		}
+		if second != first {
+			t.Errorf("%s: second login = %s, want the same as the first, %s:\n%s", source, second, first, shown)
 		}
 	}
 }

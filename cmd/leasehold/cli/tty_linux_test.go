@@ -54,8 +54,11 @@ func ioctl(t *testing.T, file *os.File, verb uintptr, value unsafe.Pointer) {
 	err = raw.Control(func(fd uintptr) {
 		_, _, errno = syscall.Syscall(syscall.SYS_IOCTL, fd, verb, uintptr(value))
 	})
-	if err != nil || errno != 0 {
-		t.Fatalf("ioctl %#x: %v, %v", verb, err, errno)
+	if err != nil {
+		t.Fatalf("reach the file for ioctl %#x: %v", verb, err)
+	}
+	if errno != 0 {
+		t.Fatalf("ioctl %#x: %v", verb, errno)
 	}
 }
 
@@ -80,6 +83,7 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := &exec.Cmd{
 		Path: exe, Args: append([]string{"leasehold"}, args...),
 		Env: append(env, "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+address, "GORACE=atexit_sleep_ms=0",
@@ -97,9 +101,11 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 	if term.stdout != nil {
 		cmd.Stdout = term.stdout
 	}
+
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	var screen []byte
 	if err := term.keyboard.SetReadDeadline(time.Now().Add(harness.WaitLimit)); err != nil {
 		t.Fatal(err)
@@ -109,6 +115,7 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 		ended <- cmd.Wait()
 		io.WriteString(term.device, "\x00") // marks the end of the output
 	}()
+
 	for typed := false; !strings.HasSuffix(string(screen), "\x00"); {
 		screen = slices.Grow(screen, 4096)
 		n, err := term.keyboard.Read(screen[len(screen):cap(screen)])
@@ -125,6 +132,7 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 			io.WriteString(term.keyboard, text)
 		}
 	}
+
 	<-ended
 	return string(screen), cmd.ProcessState.ExitCode()
 }
@@ -138,6 +146,7 @@ func TestPromptIsNotShown(t *testing.T) {
 		io.WriteString(w, `{"auth":{"client_token":"hvs.ann"}}`)
 	}))
 	defer server.Close()
+
 	for _, test := range []struct {
 		name, typed, sent, shown string
 		code                     int
@@ -152,9 +161,15 @@ func TestPromptIsNotShown(t *testing.T) {
 			term := openTerminal(t)
 			sent.Store("")
 			shown, code := term.run(t, server.URL, test.typed, "login", "-method=userpass", "username=ann")
-			if sent.Load() != test.sent || code != test.code || !strings.Contains(shown, test.shown) {
-				t.Errorf("got exit code %d, sent %s, shown\n%s\nwant %d, %s and %q",
-					code, sent.Load(), shown, test.code, test.sent, test.shown)
+
+			if sent.Load() != test.sent {
+				t.Errorf("sent %s, want %s", sent.Load(), test.sent)
+			}
+			if code != test.code {
+				t.Errorf("exit code = %d, want %d\n%s", code, test.code, shown)
+			}
+			if !strings.Contains(shown, test.shown) {
+				t.Errorf("got\n%s\nwant %q in it", shown, test.shown)
 			}
 			if strings.Contains(shown, "correct") {
 				t.Errorf("the password was shown:\n%s", shown)
@@ -177,6 +192,7 @@ func TestProgressIsShown(t *testing.T) {
 		io.WriteString(w, `{"data":{"id":"7","state":"finished","total":3,"done":3}}`)
 	}))
 	defer server.Close()
+
 	const progress = "finished: 3 found, 3 done, 0 failed"
 	for _, test := range []struct {
 		args  []string
@@ -186,8 +202,11 @@ func TestProgressIsShown(t *testing.T) {
 		{[]string{"lease", "tidy", "-wait", "-format=json"}, false},
 	} {
 		shown, code := openTerminal(t).run(t, server.URL, "", test.args...)
-		if code != 0 || strings.Contains(shown, progress) != test.shown {
-			t.Errorf("%q: got exit code %d and\n%s\nwant 0, and the progress: %v", test.args, code, shown, test.shown)
+		if code != 0 {
+			t.Errorf("%q: exit code = %d, want 0\n%s", test.args, code, shown)
+		}
+		if strings.Contains(shown, progress) != test.shown {
+			t.Errorf("%q: got\n%s\nwant the progress: %v", test.args, shown, test.shown)
 		}
 	}
 }

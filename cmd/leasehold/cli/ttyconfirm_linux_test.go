@@ -15,6 +15,7 @@ func TestLargeActionsAsk(t *testing.T) {
 	if err := os.WriteFile(snapshot, []byte("snapshot"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	members := `200 {"data":{"config":{"servers":[{"node_id":"n1"},{"node_id":"n2"},{"node_id":"n3"}]}}}`
 	counts := `200 {"data":{"total":12345,"active":12000,"revoking":340,"irrevocable":5}}`
 	for _, test := range []struct {
@@ -42,13 +43,21 @@ func TestLargeActionsAsk(t *testing.T) {
 				}}
 				server := httptest.NewServer(api)
 				defer server.Close()
+
 				shown, code := openTerminal(t).run(t, server.URL, answer.typed, append(test.args, answer.flags...)...)
-				if did := api.wasAsked(test.does) || api.wasAsked(put); did != answer.does || (code == 0) != answer.does {
-					t.Errorf("done: got %t with exit code %d, want %t\n%s", did, code, answer.does, shown)
+				if did := api.wasAsked(test.does) || api.wasAsked(put); did != answer.does {
+					t.Errorf("done: got %t, want %t\n%s", did, answer.does, shown)
 				}
+				if (code == 0) != answer.does {
+					t.Errorf("exit code = %d, want success: %t\n%s", code, answer.does, shown)
+				}
+
 				asked := answer.flags == nil
-				if strings.Contains(shown, test.shown) != asked || strings.Contains(shown, "(yes/no)") != asked {
-					t.Errorf("asked: want %t, with %q, got\n%s", asked, test.shown, shown)
+				if strings.Contains(shown, test.shown) != asked {
+					t.Errorf("got\n%s\nwant %q in it: %t", shown, test.shown, asked)
+				}
+				if strings.Contains(shown, "(yes/no)") != asked {
+					t.Errorf("got\n%s\nwant a question: %t", shown, asked)
 				}
 			})
 		}

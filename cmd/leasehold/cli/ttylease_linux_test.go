@@ -46,6 +46,7 @@ func (s *recorder) wasAsked(what string) bool {
 func TestRevokingAPrefixAsks(t *testing.T) {
 	const revoke = "PUT sys/leases/revoke-prefix/hooks"
 	counts := `200 {"data":{"total":12345,"active":12000,"revoking":340,"irrevocable":5}}`
+
 	for _, test := range []struct {
 		name, typed, stats string
 		args               []string
@@ -67,10 +68,14 @@ func TestRevokingAPrefixAsks(t *testing.T) {
 			api := &recorder{responses: map[string]string{"GET sys/leases/stats": test.stats, revoke: "202 "}}
 			server := httptest.NewServer(api)
 			defer server.Close()
+
 			args := append([]string{"lease", "revoke", "-prefix", "hooks/"}, test.args...)
 			shown, code := openTerminal(t).run(t, server.URL, test.typed, args...)
-			if code != test.code || !strings.Contains(shown, test.shown) {
-				t.Errorf("got exit code %d and\n%s\nwant %d and %q", code, shown, test.code, test.shown)
+			if code != test.code {
+				t.Errorf("exit code = %d, want %d\n%s", code, test.code, shown)
+			}
+			if !strings.Contains(shown, test.shown) {
+				t.Errorf("got\n%s\nwant %q in it", shown, test.shown)
 			}
 			if got := strings.Contains(shown, "(yes/no)"); got != test.asks {
 				t.Errorf("asks: got %t, want %t\n%s", got, test.asks, shown)
@@ -100,10 +105,17 @@ func TestWaitingForAPrefixShowsItsJob(t *testing.T) {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer server.Close()
+
 	shown, code := openTerminal(t).run(t, server.URL, "", "lease", "revoke", "-prefix", "-sync", "-yes", "hooks")
 	const bar = "[######------------------]  25%  revoking: 200 found, 50 done, 3 failed and being retried"
-	if code != 0 || !strings.Contains(shown, bar) || strings.Contains(shown, "7 found") {
-		t.Errorf("got exit code %d and\n%q\nwant 0 and %q", code, shown, bar)
+	if code != 0 {
+		t.Errorf("exit code = %d, want 0\n%q", code, shown)
+	}
+	if !strings.Contains(shown, bar) {
+		t.Errorf("got\n%q\nwant %q in it", shown, bar)
+	}
+	if strings.Contains(shown, "7 found") {
+		t.Errorf("got\n%q\nwant nothing of the other prefix's job", shown)
 	}
 }
 
@@ -115,6 +127,7 @@ func TestDressIsForTerminals(t *testing.T) {
 		"GET sys/leases/lookup/hooks": `200 {"data":{"keys":["a"]}}`,
 	}})
 	defer server.Close()
+
 	for _, test := range []struct {
 		name    string
 		env     []string
@@ -129,17 +142,28 @@ func TestDressIsForTerminals(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			shown, code := openTerminal(t).runWith(t, test.env, server.URL, "", append([]string{"lease", "lookup", "a/b"}, test.args...)...)
-			if got := strings.Contains(shown, end+" (in 5h)"); code != 0 || got != test.dressed {
-				t.Errorf("lookup: exit code %d, in words: got %t, want %t\n%s", code, got, test.dressed, shown)
+			if code != 0 {
+				t.Errorf("lookup: exit code = %d, want 0\n%s", code, shown)
 			}
+			if got := strings.Contains(shown, end+" (in 5h)"); got != test.dressed {
+				t.Errorf("lookup: in words: got %t, want %t\n%s", got, test.dressed, shown)
+			}
+
 			shown, code = openTerminal(t).runWith(t, test.env, server.URL, "",
 				append([]string{"lease", "list", "-detailed", "hooks"}, test.args...)...)
-			if got := strings.Contains(shown, "\x1b[31mirrevocable\x1b[0m"); code != 0 || got != test.dressed {
-				t.Errorf("list: exit code %d, coloured: got %t, want %t\n%q", code, got, test.dressed, shown)
+			if code != 0 {
+				t.Errorf("list: exit code = %d, want 0\n%q", code, shown)
 			}
+			if got := strings.Contains(shown, "\x1b[31mirrevocable\x1b[0m"); got != test.dressed {
+				t.Errorf("list: coloured: got %t, want %t\n%q", got, test.dressed, shown)
+			}
+
 			shown, code = openTerminal(t).runWith(t, test.env, server.URL, "", append([]string{"lease", "renew", "a/b"}, test.args...)...)
-			if got := strings.Contains(shown, "\x1b["); code != 2 || got != test.dressed {
-				t.Errorf("an error: exit code %d, coloured: got %t, want %t\n%q", code, got, test.dressed, shown)
+			if code != 2 {
+				t.Errorf("an error: exit code = %d, want 2\n%q", code, shown)
+			}
+			if got := strings.Contains(shown, "\x1b["); got != test.dressed {
+				t.Errorf("an error: coloured: got %t, want %t\n%q", got, test.dressed, shown)
 			}
 		})
 	}
@@ -158,8 +182,14 @@ func TestAFieldDoesNotHideWarningsFromAPerson(t *testing.T) {
 		term.shell = "sh"
 		shown, code := term.run(t, server.URL, "", "-c", `value=$(leasehold `+command+` -field=token) && echo "got <$value>"`)
 
-		if code != 0 || !strings.Contains(shown, "got <a>") || strings.Count(shown, "the TTL is capped") != 1 {
-			t.Errorf("%s: got exit code %d, and on the screen %q", command, code, shown)
+		if code != 0 {
+			t.Errorf("%s: exit code = %d, want 0: %q", command, code, shown)
+		}
+		if !strings.Contains(shown, "got <a>") {
+			t.Errorf("%s: the screen shows %q, want got <a>", command, shown)
+		}
+		if strings.Count(shown, "the TTL is capped") != 1 {
+			t.Errorf("%s: the screen shows %q, want the warning once", command, shown)
 		}
 	}
 }
@@ -171,12 +201,16 @@ func TestRevokingNothingSaysSo(t *testing.T) {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer server.Close()
+
 	for _, command := range []string{"lease revoke abc", "lease revoke -yes -prefix db", "lease revoke -yes -prefix -at-most=5 db",
 		"lease revoke -yes -search -label=a:b", "token revoke hvs.other",
 		"token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
 		shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...)
-		if code != 0 || !strings.Contains(shown, "Nothing was revoked") {
-			t.Errorf("%s: got exit code %d and %q", command, code, shown)
+		if code != 0 {
+			t.Errorf("%s: exit code = %d, want 0: %q", command, code, shown)
+		}
+		if !strings.Contains(shown, "Nothing was revoked") {
+			t.Errorf("%s: got %q, want that nothing was revoked", command, shown)
 		}
 	}
 }
@@ -207,10 +241,14 @@ func TestAnInterruptedRevocationGoesOn(t *testing.T) {
 					selector, n, 200-n)
 			}))
 			defer server.Close()
+
 			shown, code := term.run(t, server.URL, "", strings.Fields(command)...)
+			if code != 1 {
+				t.Errorf("exit code = %d, want 1: %q", code, shown)
+			}
 			for _, want := range []string{"200 found", "/s, about ", "continues as job 8", "lease jobs -pause 8"} {
-				if code != 1 || !strings.Contains(shown, want) {
-					t.Errorf("got exit code %d and %q, want 1 and %q", code, shown, want)
+				if !strings.Contains(shown, want) {
+					t.Errorf("got %q, want %q in it", shown, want)
 				}
 			}
 		})
@@ -233,10 +271,17 @@ func TestARevocationThatTimesOutNamesItsJob(t *testing.T) {
 				}
 			}))
 			defer server.Close()
+
 			shown, code := openTerminal(t).runWith(t, []string{"VAULT_CLIENT_TIMEOUT=3"}, server.URL, "",
 				"lease", "revoke", "-yes", "-force", "-prefix", "db")
-			if code != 2 || !strings.Contains(shown, "lease jobs -follow 8") || strings.Contains(shown, "lost its leader") {
-				t.Errorf("got exit code %d and %q", code, shown)
+			if code != 2 {
+				t.Errorf("exit code = %d, want 2: %q", code, shown)
+			}
+			if !strings.Contains(shown, "lease jobs -follow 8") {
+				t.Errorf("got %q, want the advice to follow job 8", shown)
+			}
+			if strings.Contains(shown, "lost its leader") {
+				t.Errorf("got %q, want nothing about a lost leader", shown)
 			}
 		})
 	}

@@ -27,8 +27,11 @@ func TestLockGivesTheTerminalToItsCommand(t *testing.T) {
 	for typed, want := range map[string]int{"yes\n": 5, "\x1ayes\n": 5, "\x03": 130} {
 		shown, code := openTerminal(t).run(t, server.URL, typed,
 			"lock", "locks/a", "--", "sh", "-c", `printf "(yes/no): "; read answer; echo "got $answer"; exit 5`)
-		if code != want || strings.Contains(shown, "got yes") != (want == 5) {
+		if code != want {
 			t.Errorf("after %q: exit code %d, want %d:\n%s", typed, code, want, shown)
+		}
+		if strings.Contains(shown, "got yes") != (want == 5) {
+			t.Errorf("after %q: got\n%s\nwant the answer in it: %t", typed, shown, want == 5)
 		}
 	}
 }

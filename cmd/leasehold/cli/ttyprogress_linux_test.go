@@ -22,6 +22,7 @@ func snapshotOf(t *testing.T) []byte {
 	for i := range state {
 		state[i] = byte(i * i >> 3) // so that it does not compress well
 	}
+
 	var out bytes.Buffer
 	zipped := gzip.NewWriter(&out)
 	archive := tar.NewWriter(zipped)
@@ -42,6 +43,7 @@ func snapshotOf(t *testing.T) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	if err := archive.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -88,23 +90,38 @@ func TestSnapshotsShowTheirProgress(t *testing.T) {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer server.Close()
+
 	for _, who := range viewers {
 		t.Run(who.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "a.snap")
 			shown, code := openTerminal(t).runWith(t, who.env, server.URL, "",
 				append([]string{"operator", "raft", "snapshot", "save", file}, who.args...)...)
-			if got := lastLine(shown) == size+" saved"; code != 0 || got != who.shown || (!who.shown && shown != "\x00") {
-				t.Errorf("saving: exit code %d and %q, want 0, and %q: %v", code, shown, size+" saved", who.shown)
+			got := lastLine(shown) == size+" saved"
+			if code != 0 {
+				t.Errorf("saving: exit code = %d, want 0: %q", code, shown)
+			}
+			if got != who.shown {
+				t.Errorf("saving: got %q, want the last line %q: %v", shown, size+" saved", who.shown)
+			}
+			if !who.shown && shown != "\x00" {
+				t.Errorf("saving: got %q, want an empty screen", shown)
 			}
 			if draws := strings.Count(shown, "\x1b[K"); who.shown && draws < 2 {
 				t.Errorf("saving: the line was drawn %d times, want it while the work goes on and at its end", draws)
 			}
+
 			shown, code = openTerminal(t).runWith(t, who.env, server.URL, "",
 				append([]string{"operator", "raft", "snapshot", "restore", "-yes", file}, who.args...)...)
 			bar := "[########################] 100%  " + size + " sent"
-			got := strings.Contains(shown, "\r"+bar+"\x1b[K")
-			if code != 0 || got != who.shown || (!who.shown && strings.Contains(shown, "sent")) {
-				t.Errorf("restoring: exit code %d and %q, want 0, and %q: %v", code, shown, bar, who.shown)
+			got = strings.Contains(shown, "\r"+bar+"\x1b[K")
+			if code != 0 {
+				t.Errorf("restoring: exit code = %d, want 0: %q", code, shown)
+			}
+			if got != who.shown {
+				t.Errorf("restoring: got %q, want %q in it: %v", shown, bar, who.shown)
+			}
+			if !who.shown && strings.Contains(shown, "sent") {
+				t.Errorf("restoring: got %q, want no progress", shown)
 			}
 		})
 	}
@@ -120,6 +137,7 @@ func TestLongListsShowTheirProgress(t *testing.T) {
 		}
 		pages[i] = `{"data":{"keys":[` + strings.Join(keys, ",") + `],"next":"` + map[int]string{0: "0-0999"}[i] + `"}}`
 	}
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page := 0
 		if r.URL.Query().Get("after") == "0-0999" {
@@ -128,6 +146,7 @@ func TestLongListsShowTheirProgress(t *testing.T) {
 		io.WriteString(w, pages[page])
 	}))
 	defer server.Close()
+
 	for _, who := range viewers {
 		t.Run(who.name, func(t *testing.T) {
 			term := openTerminal(t)
@@ -137,20 +156,42 @@ func TestLongListsShowTheirProgress(t *testing.T) {
 			}
 			defer file.Close()
 			term.stdout = file
+
 			shown, code := term.runWith(t, who.env, server.URL, "", append([]string{"lease", "list", "hooks"}, who.args...)...)
-			if got := lastLine(shown) == "1,234 listed"; code != 0 || got != who.shown || (!who.shown && shown != "\x00") {
-				t.Errorf("exit code %d and %q, want 0, and \"1,234 listed\": %v", code, shown, who.shown)
+			got := lastLine(shown) == "1,234 listed"
+			if code != 0 {
+				t.Errorf("exit code = %d, want 0: %q", code, shown)
 			}
+			if got != who.shown {
+				t.Errorf("got %q, want the last line \"1,234 listed\": %v", shown, who.shown)
+			}
+			if !who.shown && shown != "\x00" {
+				t.Errorf("got %q, want an empty screen", shown)
+			}
+
 			listed, err := os.ReadFile(file.Name())
-			if err != nil || strings.Count(string(listed), "-0") != 1234 || strings.ContainsAny(string(listed), "\r\x1b") {
-				t.Errorf("the list has %d keys (%v)", strings.Count(string(listed), "-0"), err)
+			if err != nil {
+				t.Fatalf("read the list: %v", err)
+			}
+			if strings.Count(string(listed), "-0") != 1234 {
+				t.Errorf("the list has %d keys, want 1234", strings.Count(string(listed), "-0"))
+			}
+			if strings.ContainsAny(string(listed), "\r\x1b") {
+				t.Errorf("the list is %.200q, want no carriage return or escape in it", listed)
 			}
 		})
 	}
+
 	t.Run("the list itself is seen", func(t *testing.T) {
 		shown, code := openTerminal(t).run(t, server.URL, "", "lease", "list", "hooks")
-		if code != 0 || strings.Contains(shown, "listed") || !strings.Contains(shown, "hooks/1-0233") {
-			t.Errorf("exit code %d and %.200q", code, shown)
+		if code != 0 {
+			t.Errorf("exit code = %d, want 0: %.200q", code, shown)
+		}
+		if strings.Contains(shown, "listed") {
+			t.Errorf("got %.200q, want no progress", shown)
+		}
+		if !strings.Contains(shown, "hooks/1-0233") {
+			t.Errorf("got %.200q, want the list up to hooks/1-0233", shown)
 		}
 	})
 }

@@ -13,8 +13,12 @@ func TestADurationFlagTakesDaysWithOtherUnits(t *testing.T) {
 		"1d": 24 * time.Hour, "1d12h": 36 * time.Hour, "1d12": refused, "1d-12h": refused, "-1d12h": refused, "d12h": refused,
 	} {
 		var flag kit.Seconds
-		if err := flag.Set(text); flag.Duration() != want || (err != nil) != (want == refused) {
-			t.Errorf("%s: got %v and the error %v, want %v", text, flag.Duration(), err, want)
+		err := flag.Set(text)
+		if flag.Duration() != want {
+			t.Errorf("%s: duration = %v, want %v", text, flag.Duration(), want)
+		}
+		if (err != nil) != (want == refused) {
+			t.Errorf("%s: error = %v, want one: %t", text, err, want == refused)
 		}
 	}
 }

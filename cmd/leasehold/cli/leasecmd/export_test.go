@@ -33,7 +33,7 @@ func TestAFileThatFailsHalfwayIsSaidToBeIncomplete(t *testing.T) {
 
 	failure, ok := errors.AsType[*kit.Failure](err)
 	if !ok || !strings.HasPrefix(failure.Outcome, "The file is incomplete: it ends after 2 leases.") {
-		t.Errorf("got %+v", err)
+		t.Errorf("got %+v, want a failure that says the file ends after 2 leases", err)
 	}
 	if !strings.HasSuffix(file.String(), "\na\nb\n") {
 		t.Errorf("the file is %q", file.String())

@@ -44,8 +44,12 @@ func TestTheEndOfTheTokenNamesTheFlagThatHelps(t *testing.T) {
 		defer r.keeper.Stop()
 
 		r.lost(r.keeper.Err())
-		if got := printed.String(); !strings.Contains(got, "-method") || strings.Contains(got, "Keeper") {
-			t.Errorf("got %q, want the flag -method and no name from package client", got)
+		got := printed.String()
+		if !strings.Contains(got, "-method") {
+			t.Errorf("got %q, want the flag -method in it", got)
+		}
+		if strings.Contains(got, "Keeper") {
+			t.Errorf("got %q, want no name from package client", got)
 		}
 	})
 }

@@ -63,8 +63,11 @@ func TestARevocationThatOnlyWaitsForAReplicaIsAWarning(t *testing.T) {
 
 				err = r.stopKeeper()
 				warned := strings.Contains(printed.String(), "db2:5432")
-				if warned != test.wantWarning || (err == nil) != test.wantWarning {
-					t.Errorf("got the error %v and the output %q, want a warning instead of an error: %t", err, &printed, test.wantWarning)
+				if warned != test.wantWarning {
+					t.Errorf("output = %q, want a warning: %t", &printed, test.wantWarning)
+				}
+				if (err == nil) != test.wantWarning {
+					t.Errorf("error = %v, want none: %t", err, test.wantWarning)
 				}
 				if left := len(cluster.tokens); left > 0 && !cluster.tokenFails {
 					t.Errorf("got %d valid tokens, want none", left)

@@ -52,6 +52,7 @@ func (q *queue) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+
 	if r.URL.Path == "/v1/locks/a" && r.Body != nil && !q.denied {
 		var asked struct{ Wait string }
 		body, _ := io.ReadAll(r.Body)
@@ -66,6 +67,7 @@ func (q *queue) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, r.Context().Err()
 		}
 	}
+
 	return response(q.respond(r.URL.Path, r.Header.Get("X-Vault-Token")))
 }
 
@@ -75,10 +77,12 @@ func (q *queue) respond(path, token string) (int, string) {
 	if time.Now().Before(q.tokens[token]) {
 		q.uses = append(q.uses, path[strings.LastIndex(path, "/")+1:])
 	}
+
 	usesLeft := 0
 	if q.limited {
 		usesLeft = 9
 	}
+
 	if path == "/v1/auth/approle/login" {
 		q.logins++
 		if q.loginOnce && q.logins > 1 {
@@ -88,6 +92,7 @@ func (q *queue) respond(path, token string) (int, string) {
 	} else if time.Now().After(q.tokens[token]) || (path == "/v1/locks/a" && q.denied) {
 		return http.StatusForbidden, `{"errors":["permission denied"]}`
 	}
+
 	switch {
 	case path == "/v1/auth/approle/login", path == "/v1/auth/token/renew-self":
 		q.tokens[token] = time.Now().Add(time.Minute)
@@ -110,6 +115,7 @@ func waitIn(t *testing.T, q *queue, command, method string, wait kit.Seconds) (t
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	flags := holderFlags{method: method, login: []string{"role_id=r"}, wait: wait, data: map[string]any{}}
 	out := &kit.Output{Stdout: io.Discard, Stderr: io.Discard}
 	h := &holder{
@@ -121,6 +127,7 @@ func waitIn(t *testing.T, q *queue, command, method string, wait kit.Seconds) (t
 	if command == "lock" {
 		it = &locker{holder: h, flags: &lockFlags{holderFlags: flags, name: "locks/a", limit: 1}, watchdog: &supervise.Watchdog{}}
 	}
+
 	err = h.await(t.Context(), it, "waiting")
 	took := time.Since(begin)
 	if err == nil {
@@ -149,19 +156,30 @@ func TestAWaitOutlastsItsToken(t *testing.T) {
 		forBothCommands(t, test.name, func(t *testing.T, command string) {
 			q := &queue{free: time.Now().Add(5 * time.Minute), renewable: test.renewable}
 			took, err := waitIn(t, q, command, test.method, kit.Seconds(time.Hour))
-			if err != nil || took != 5*time.Minute || q.logins != test.logins {
-				t.Errorf("got %v after %v and %d logins, want the slot after 5m and %d", err, took, q.logins, test.logins)
+			if err != nil {
+				t.Errorf("wait for the slot: %v", err)
 			}
+			if took != 5*time.Minute {
+				t.Errorf("the wait took %v, want 5m", took)
+			}
+			if q.logins != test.logins {
+				t.Errorf("got %d logins, want %d", q.logins, test.logins)
+			}
+
 			delete(q.tokens, "own")
 			if len(q.tokens) > 0 {
 				t.Errorf("tokens were not revoked: %v", q.tokens)
 			}
 		})
 	}
+
 	forBothCommands(t, "does not begin anew with each login", func(t *testing.T, command string) {
 		took, err := waitIn(t, &queue{free: time.Now().Add(time.Hour)}, command, "approle", kit.Seconds(5*time.Minute))
-		if !errors.Is(err, client.ErrLockHeld) || took.Round(2*time.Second) != 5*time.Minute {
-			t.Errorf("got %v after %v, want \"lock is held\" after 5m", err, took)
+		if !errors.Is(err, client.ErrLockHeld) {
+			t.Errorf("got %v, want \"lock is held\"", err)
+		}
+		if took.Round(2*time.Second) != 5*time.Minute {
+			t.Errorf("the wait took %v, want 5m", took)
 		}
 	})
 }
@@ -174,10 +192,14 @@ func TestAWaitCoversItsFirstCalls(t *testing.T) {
 				return r.Context().Err()
 			}}
 			took, err := waitIn(t, q, command, method, kit.Seconds(8*time.Second))
-			if !errors.Is(err, context.DeadlineExceeded) || took != 8*time.Second {
-				t.Errorf("got %v after %v, want a timeout after 8s", err, took)
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want a timeout", err)
+			}
+			if took != 8*time.Second {
+				t.Errorf("the wait took %v, want 8s", took)
 			}
 		})
+
 		forBothCommands(t, "repeats each call that fails "+method, func(t *testing.T, command string) {
 			var seen sync.Map
 			q := &queue{fault: func(r *http.Request) error {
@@ -186,8 +208,11 @@ func TestAWaitCoversItsFirstCalls(t *testing.T) {
 				}
 				return syscall.ECONNREFUSED
 			}}
-			if _, err := waitIn(t, q, command, method, forever); err != nil || q.logins > 1 {
-				t.Errorf("got %v and %d logins, want the slot and at most one", err, q.logins)
+			if _, err := waitIn(t, q, command, method, forever); err != nil {
+				t.Errorf("wait for the slot: %v", err)
+			}
+			if q.logins > 1 {
+				t.Errorf("got %d logins, want at most one", q.logins)
 			}
 		})
 	}
@@ -198,14 +223,22 @@ func TestAWaitEndsWhereWaitingCannotHelp(t *testing.T) {
 		q := &queue{fault: func(*http.Request) error {
 			return &tls.CertificateVerificationError{Err: errors.New("unknown authority")}
 		}}
-		if took, err := waitIn(t, q, command, "", kit.Seconds(time.Hour)); err == nil || took != 0 {
-			t.Errorf("got %v after %v, want an error at once", err, took)
+		took, err := waitIn(t, q, command, "", kit.Seconds(time.Hour))
+		if err == nil {
+			t.Error("got the slot, want an error")
+		}
+		if took != 0 {
+			t.Errorf("the wait took %v, want it to end at once", took)
 		}
 	})
+
 	forBothCommands(t, "with a policy that denies", func(t *testing.T, command string) {
 		q := &queue{denied: true}
-		if _, err := waitIn(t, q, command, "approle", kit.Seconds(time.Hour)); !errors.Is(err, client.ErrDenied) || q.logins != 1 {
-			t.Errorf("got %v after %d logins, want a denial after 1", err, q.logins)
+		if _, err := waitIn(t, q, command, "approle", kit.Seconds(time.Hour)); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("got %v, want a denial", err)
+		}
+		if q.logins != 1 {
+			t.Errorf("got %d logins, want 1", q.logins)
 		}
 	})
 }
@@ -215,8 +248,11 @@ func TestAWaitWhoseTokenIsRevoked(t *testing.T) {
 		forBothCommands(t, fmt.Sprint("with a secret ID of one use: ", loginOnce), func(t *testing.T, command string) {
 			q := &queue{free: time.Now().Add(30 * time.Second), loginOnce: loginOnce}
 			time.AfterFunc(time.Second, func() { q.respond("/v1/auth/token/revoke-self", "login-1") })
-			if _, err := waitIn(t, q, command, "approle", forever); !errors.Is(err, want) || q.logins != 2 {
-				t.Errorf("got %v after %d logins, want %v after 2", err, q.logins, want)
+			if _, err := waitIn(t, q, command, "approle", forever); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+			if q.logins != 2 {
+				t.Errorf("got %d logins, want 2", q.logins)
 			}
 		})
 	}
@@ -236,9 +272,13 @@ func TestAWaitSpendsNoUseThatItCanSave(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := &queue{free: time.Now().Add(test.queued), renewable: true, limited: true}
+
 			_, err := waitIn(t, q, test.command, test.method, forever)
-			if got := strings.Join(q.uses, " "); err != nil || got != test.want {
-				t.Errorf("%+v: got %v and the requests %q", test, err, got)
+			if err != nil {
+				t.Errorf("%+v: wait for the slot: %v", test, err)
+			}
+			if got := strings.Join(q.uses, " "); got != test.want {
+				t.Errorf("%+v: requests = %q, want %q", test, got, test.want)
 			}
 		})
 	}
@@ -262,8 +302,12 @@ func TestRunFindsALeaseWhoseResponseWasLost(t *testing.T) {
 				}
 				return response(http.StatusOK, `{"lease_id":"locks/a/1","lease_duration":60}`)
 			}}
-			if _, err := waitIn(t, q, "run", "", kit.Seconds(20*time.Second)); err != nil || len(leases) != 1 {
-				t.Errorf("a call arrives after %v: got %v and the leases %v, want one lease", arrives, err, leases)
+
+			if _, err := waitIn(t, q, "run", "", kit.Seconds(20*time.Second)); err != nil {
+				t.Errorf("a call arrives after %v: wait for the slot: %v", arrives, err)
+			}
+			if len(leases) != 1 {
+				t.Errorf("a call arrives after %v: leases = %v, want one", arrives, leases)
 			}
 		})
 	}
@@ -287,13 +331,18 @@ func TestRunTellsAFrozenNodeFromASlowTarget(t *testing.T) {
 					}
 					return r.Context().Err()
 				}}
+
 				limit := max(freezes+healthPause+shortestCall, wait)
 				if method != "" {
 					limit += client.DefaultStopTimeout // for the token's revocation
 				}
+
 				took, err := waitIn(t, q, "run", method, kit.Seconds(wait))
-				if took < wait || took > limit || (err == nil) != (freezes == time.Hour) {
-					t.Errorf("method %q, the node freezes after %v: got %v after %v", method, freezes, err, took)
+				if took < wait || took > limit {
+					t.Errorf("method %q, the node freezes after %v: the wait took %v, want %v to %v", method, freezes, took, wait, limit)
+				}
+				if (err == nil) != (freezes == time.Hour) {
+					t.Errorf("method %q, the node freezes after %v: got %v, want success only if it does not freeze in time", method, freezes, err)
 				}
 			})
 		}
@@ -330,10 +379,17 @@ func TestARevocationThatReachesAHungNodeIsRepeated(t *testing.T) {
 			}
 			return r.Context().Err()
 		}}
+
 		begin := time.Now()
 		_, err := waitIn(t, q, command, "", kit.Seconds(time.Hour))
-		if err != nil || revocations.Load() != 2 || time.Since(begin) > 5*time.Second {
-			t.Errorf("got %v and %d revocations after %v, want 2 within 5s", err, revocations.Load(), time.Since(begin))
+		if err != nil {
+			t.Errorf("wait for the slot: %v", err)
+		}
+		if revocations.Load() != 2 {
+			t.Errorf("got %d revocations, want 2", revocations.Load())
+		}
+		if time.Since(begin) > 5*time.Second {
+			t.Errorf("the release was done after %v, want at most 5s", time.Since(begin))
 		}
 	})
 }
