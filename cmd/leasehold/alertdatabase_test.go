@@ -47,8 +47,12 @@ func differingDatabase(t *testing.T, w *seriesWatch) {
 	if err := json.Unmarshal([]byte(s.must("POST", "sys/leases/reconcile", `{"mount":"db","fix":true}`)), &fixed); err != nil {
 		t.Fatal(err)
 	}
-	if got := fixed.Data; got.Fixed != 1 || len(got.Differences) != 1 || got.Differences[0].LeaseID != issued.LeaseID {
-		t.Errorf("got %+v, want that the login of %s is fixed", got, issued.LeaseID)
+	got := fixed.Data
+	if got.Fixed != 1 {
+		t.Errorf("got %d fixed, want 1: %+v", got.Fixed, got)
+	}
+	if len(got.Differences) != 1 || got.Differences[0].LeaseID != issued.LeaseID {
+		t.Errorf("differences = %+v, want only that of %s", got.Differences, issued.LeaseID)
 	}
 	w.await(databaseSelectors[0], equal(0))
 	w.await(databaseSelectors[1], equal(0), `mount="db/"`, `kind="ended_login"`)

@@ -24,6 +24,7 @@ func fullDisk(t *testing.T, w *seriesWatch) {
 	harness.SmallDisk(t, data, "24m")
 	s := watchServer(t, w, http.DefaultClient, args...)
 	s.must("POST", "sys/mounts/kv", `{"type":"kv"}`)
+
 	value, scrape := `{"k":"`+strings.Repeat("x", 200<<10)+`"}`, w.scrape
 	w.scrape = func() string {
 		for range 5 {
@@ -32,13 +33,18 @@ func fullDisk(t *testing.T, w *seriesWatch) {
 		return scrape()
 	}
 	w.await(`vault_raft_boltdb_storeLogs{quantile="0.99"}`, above(0))
+
 	if err := os.WriteFile(filepath.Join(data, "filler"), make([]byte, 24<<20), 0o600); err == nil {
 		t.Fatal("the disk is larger than it should be")
 	}
 	w.await("leasehold_disk_full", equal(1))
+
 	status, text := s.try("GET", "sys/health?voter=true", "")
-	if status != http.StatusServiceUnavailable || !strings.Contains(text, `"disk_full"`) {
-		t.Errorf("the readiness of a node with a full disk: got %d %s", status, text)
+	if status != http.StatusServiceUnavailable {
+		t.Errorf("the readiness of a node with a full disk: status = %d, want 503: %s", status, text)
+	}
+	if !strings.Contains(text, `"disk_full"`) {
+		t.Errorf("the readiness of a node with a full disk: got %s, want disk_full in it", text)
 	}
 }
 

@@ -16,12 +16,14 @@ func TestAlertRules(t *testing.T) {
 	if err != nil {
 		t.Fatalf("promtool is missing: run scripts/deps.sh: %v", err)
 	}
+
 	const scenarios = "testdata/alerts_test.yml"
 	for _, args := range [][]string{{"check", "rules", "../../docs/alerts.yml"}, {"test", "rules", scenarios}} {
 		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
 	}
+
 	text, err := os.ReadFile(scenarios)
 	if err != nil {
 		t.Fatal(err)
@@ -34,14 +36,17 @@ func TestAlertRules(t *testing.T) {
 			quiet[m[1]] = true
 		}
 	}
+
 	rules := regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readPage(t, "alerts.yml"), -1)
 	if len(rules) < 20 {
 		t.Fatalf("docs/alerts.yml has %d rules: the test does not understand it", len(rules))
 	}
 	for _, rule := range rules {
-		if !fires[rule[1]] || !quiet[rule[1]] {
-			t.Errorf("%s needs a scenario in which %s fires (there: %v), and one in which it does not (%v)",
-				scenarios, rule[1], fires[rule[1]], quiet[rule[1]])
+		if !fires[rule[1]] {
+			t.Errorf("%s needs a scenario in which %s fires", scenarios, rule[1])
+		}
+		if !quiet[rule[1]] {
+			t.Errorf("%s needs a scenario in which %s does not fire", scenarios, rule[1])
 		}
 	}
 }

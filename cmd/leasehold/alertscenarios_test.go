@@ -295,6 +295,7 @@ func differingState(t *testing.T, w *seriesWatch) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := watchCluster(t, w, func(cfg *cluster.Config) {
 		cfg.CompareInterval = 200 * time.Millisecond
 		if cfg.NodeID != "n3" {
@@ -305,6 +306,7 @@ func differingState(t *testing.T, w *seriesWatch) {
 			t.Fatal(err)
 		}
 	})
+
 	scrape := w.scrape
 	w.scrape = func() string {
 		if leader := c.WaitLeader(); leader.ID() == "n3" {
@@ -327,6 +329,7 @@ func twoClusters(t *testing.T, w *seriesWatch) {
 		identity, _ := os.ReadFile(filepath.Join(first.DataDir, "identity.json"))
 		return strings.Contains(string(identity), "cluster_id")
 	})
+
 	c.Stop("n1")
 	peers := filepath.Join(first.DataDir, "raft", "peers.json")
 	list := fmt.Sprintf(`[{"id": "n1", "address": %q}]`, first.PeerBind)
@@ -334,6 +337,7 @@ func twoClusters(t *testing.T, w *seriesWatch) {
 		t.Fatal(err)
 	}
 	c.Restart("n1")
+
 	w.scrape = func() string { return scrapeRegistry(first.Metrics) }
 	w.await(`leasehold_problem{kind="two_clusters"}`, equal(1))
 }

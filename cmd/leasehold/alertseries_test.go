@@ -133,10 +133,12 @@ func (w *seriesWatch) await(selector string, wanted func(float64) bool, labels .
 func selectSeries(text, selector string, conditions []string) (values []float64) {
 	name := seriesName.FindString(selector)
 	matchers := labelMatcher.FindAllStringSubmatch(selector+","+strings.Join(conditions, ","), -1)
+
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, name+"{") && !strings.HasPrefix(line, name+" ") {
 			continue
 		}
+
 		labels := map[string]string{}
 		for _, m := range labelMatcher.FindAllStringSubmatch(line, -1) {
 			labels[m[1]] = m[3]
@@ -148,6 +150,7 @@ func selectSeries(text, selector string, conditions []string) (values []float64)
 			}
 			return matches == strings.HasPrefix(m[2], "!")
 		}
+
 		value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
 		if err == nil && !slices.ContainsFunc(matchers, fails) {
 			values = append(values, value)

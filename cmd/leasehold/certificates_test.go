@@ -33,8 +33,11 @@ func (p pki) client(own string) *http.Client {
 	p.t.Helper()
 	roots := x509.NewCertPool()
 	text, err := os.ReadFile(p.Path("ca.pem"))
-	if err != nil || !roots.AppendCertsFromPEM(text) {
-		p.t.Fatal(err)
+	if err != nil {
+		p.t.Fatalf("read the authority: %v", err)
+	}
+	if !roots.AppendCertsFromPEM(text) {
+		p.t.Fatalf("ca.pem holds no certificate: %q", text)
 	}
 	conf := &tls.Config{RootCAs: roots}
 	if own != "" {
@@ -88,34 +91,52 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 	if !strings.HasPrefix(url, "https://") {
 		t.Fatalf("address: got %s, want https", url)
 	}
+
 	c := p.client("")
 	resp, _, err := getHealth(c, url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if resp.TLS.Version != tls.VersionTLS13 || resp.Proto != "HTTP/2.0" {
-		t.Errorf("got TLS %x and %s, want 1.3 and HTTP/2.0", resp.TLS.Version, resp.Proto)
+	if resp.TLS.Version != tls.VersionTLS13 {
+		t.Errorf("TLS version = %x, want 1.3", resp.TLS.Version)
 	}
+	if resp.Proto != "HTTP/2.0" {
+		t.Errorf("protocol = %s, want HTTP/2.0", resp.Proto)
+	}
+
 	old := p.client("")
 	old.Transport.(*http.Transport).TLSClientConfig.MaxVersion = tls.VersionTLS12
 	if _, _, err := getHealth(old, url); err == nil {
 		t.Error("TLS 1.2 was spoken")
 	}
+
 	if _, _, err := getHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
+
 	plainStatus, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", "")
-	if plainStatus != 400 || strings.Contains(body, "initialized") {
+	if plainStatus != 400 {
 		t.Errorf("in plain http: got %d %s, want 400", plainStatus, body)
 	}
+	if strings.Contains(body, "initialized") {
+		t.Errorf("in plain http: got %s, want nothing of the node's health", body)
+	}
+
 	eventuallyServes(t, c, url)
 	status := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + p.Path("ca.pem")}, "status")
-	if code := status.awaitEnd(); code != 0 || !strings.Contains(status.output(), "Sealed") {
-		t.Errorf("leasehold status: got %d\n%s", code, status.output())
+	if code := status.awaitEnd(); code != 0 {
+		t.Errorf("leasehold status: exit code = %d, want 0\n%s", code, status.output())
 	}
+	if !strings.Contains(status.output(), "Sealed") {
+		t.Errorf("leasehold status: got\n%s\nwant Sealed in it", status.output())
+	}
+
 	bare := startTool(t, []string{"VAULT_ADDR=" + url}, "status")
-	if code := bare.awaitEnd(); code != 1 || !strings.Contains(bare.output(), "VAULT_CACERT") {
-		t.Errorf("leasehold status without the authority: got %d, want 1 and the remedy\n%s", code, bare.output())
+	if code := bare.awaitEnd(); code != 1 {
+		t.Errorf("leasehold status without the authority: exit code = %d, want 1\n%s", code, bare.output())
+	}
+	if !strings.Contains(bare.output(), "VAULT_CACERT") {
+		t.Errorf("leasehold status without the authority: got\n%s\nwant the remedy, VAULT_CACERT", bare.output())
 	}
 }
 
@@ -169,8 +190,13 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 	if second == first {
 		t.Error("after SIGHUP a new connection sees the old certificate")
 	}
-	if resp, reused, err := getHealth(kept, url); err != nil || !reused || resp.TLS.PeerCertificates[0].SerialNumber.String() != first {
-		t.Errorf("the connection of before: got %v, used again: %v", err, reused)
+	switch resp, reused, err := getHealth(kept, url); {
+	case err != nil:
+		t.Errorf("the connection of before: %v", err)
+	case !reused:
+		t.Error("the connection of before was not used again")
+	case resp.TLS.PeerCertificates[0].SerialNumber.String() != first:
+		t.Errorf("the connection of before has the certificate %s, want %s", resp.TLS.PeerCertificates[0].SerialNumber, first)
 	}
 
 	p.Write("n1", cert.Request{Node: "n1"})
@@ -195,17 +221,21 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("log_level = \"info\"\n")
 	s := startServer(t, append(p.secured(), "-config="+file)...)
 	url := s.awaitURL()
+
 	write("log_level = \"loud\"\n")
 	s.hangUp()
 	s.awaitMatch(`level=ERROR msg="the settings were not reloaded".*loud`)
+
 	write("log_level = \"debug\"\nmax_clock_skew = \"3s\"\nui = false\n")
 	s.hangUp()
 	s.awaitMatch(`msg=reloading.*log_level=debug was=INFO`)
 	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them"` +
 		`.* settings="max_clock_skew, ui"`)
+
 	if _, _, err := getHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
@@ -263,8 +293,10 @@ func TestMadeFilesArePrivate(t *testing.T) {
 	}
 	for name, want := range map[string]os.FileMode{"made": 0o700, "made/ca.pem": 0o600, "made/ca-key.pem": 0o600} {
 		info, err := os.Stat(filepath.Join(dir, name))
-		if err != nil || info.Mode().Perm() != want {
-			t.Errorf("%s: got %v, %v, want mode %o", name, info.Mode(), err, want)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		} else if info.Mode().Perm() != want {
+			t.Errorf("%s: got %v, want mode %o", name, info.Mode(), want)
 		}
 	}
 }

@@ -42,6 +42,7 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 		gossip = append(gossip, clustertest.FreeAddr(t))
 	}
 	c.WriteFile("gossip.key", []byte(base64.StdEncoding.EncodeToString([]byte("a gossip key of thirty-two bytes"))))
+
 	for i := range 3 {
 		id := fmt.Sprintf("n%d", i+1)
 		c.Write(id, cert.Request{Node: id})
@@ -56,6 +57,7 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 			"-gossip-retry-join="+strings.Join(gossip, ","))
 		c.nodes = append(c.nodes, startSteady(t, nil, args...))
 	}
+
 	for i, n := range c.nodes {
 		c.urls = append(c.urls, n.awaitURL())
 		harness.Eventually(t, fmt.Sprintf("node %d serves", i+1), func() bool {
@@ -91,9 +93,13 @@ func (p pki) asked(url string, sessions tls.ClientSessionCache) (asked, resumed 
 	p.t.Helper()
 	roots := x509.NewCertPool()
 	text, err := os.ReadFile(p.Path("ca.pem"))
-	if err != nil || !roots.AppendCertsFromPEM(text) {
-		p.t.Fatal(err)
+	if err != nil {
+		p.t.Fatalf("read the authority: %v", err)
 	}
+	if !roots.AppendCertsFromPEM(text) {
+		p.t.Fatalf("ca.pem holds no certificate: %q", text)
+	}
+
 	conn, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"), &tls.Config{RootCAs: roots, ClientSessionCache: sessions,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked = true
@@ -133,6 +139,7 @@ func TestLoginsByCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	root := c.vault(c.urls[0], "", "root-of-three")
 	sessions := tls.NewLRUClientSessionCache(8)
 	for range 2 {
@@ -140,6 +147,7 @@ func TestLoginsByCertificate(t *testing.T) {
 			t.Error("clients are asked for a certificate without an auth method for that")
 		}
 	}
+
 	if err := root.Sys().EnableAuthWithOptions("cert", &vault.EnableAuthOptions{Type: "cert"}); err != nil {
 		t.Fatal(err)
 	}
@@ -148,6 +156,7 @@ func TestLoginsByCertificate(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	var tokens []string
 	for i, url := range c.urls {
 		harness.Eventually(t, fmt.Sprintf("node %d asks for certificates", i+1), func() bool {
@@ -160,7 +169,9 @@ func TestLoginsByCertificate(t *testing.T) {
 		tokens = append(tokens, c.logsIn(url, "web")...)
 		c.refusesOthers(url, tokens[len(tokens)-1])
 	}
+
 	c.throughNginx(c.urls)
+
 	if err := c.vault(c.urls[1], "", "root-of-three").Sys().RevokePrefix("auth/cert/login"); err != nil {
 		t.Error(err)
 	}
@@ -169,6 +180,7 @@ func TestLoginsByCertificate(t *testing.T) {
 			t.Error("a token lives on after its prefix was revoked")
 		}
 	}
+
 	for i, n := range c.nodes {
 		for _, secret := range append(tokens, "BEGIN", "root-of-three") {
 			if strings.Contains(n.output(), secret) {
@@ -176,6 +188,7 @@ func TestLoginsByCertificate(t *testing.T) {
 			}
 		}
 	}
+
 	if err := root.Sys().DisableAuth("cert"); err != nil {
 		t.Error(err)
 	}
@@ -193,21 +206,40 @@ func (c *tlsNodes) logsIn(url, own string) (tokens []string) {
 		if err != nil {
 			t.Fatalf("%s: %v", url, err)
 		}
+
 		a := made.Auth
-		if a.LeaseDuration != 600 || !a.Renewable || a.Metadata["cert_name"] != "web" ||
-			a.Metadata["common_name"] != "web-1" || !strings.Contains(fmt.Sprint(a.Policies), "web") {
-			t.Errorf("got %+v", a)
+		if a.LeaseDuration != 600 {
+			t.Errorf("name %q: lease duration = %d, want 600", name, a.LeaseDuration)
 		}
+		if !a.Renewable {
+			t.Errorf("name %q: the token is not renewable, want it renewable", name)
+		}
+		if a.Metadata["cert_name"] != "web" {
+			t.Errorf("name %q: cert_name = %q, want web", name, a.Metadata["cert_name"])
+		}
+		if a.Metadata["common_name"] != "web-1" {
+			t.Errorf("name %q: common_name = %q, want web-1", name, a.Metadata["common_name"])
+		}
+		if !strings.Contains(fmt.Sprint(a.Policies), "web") {
+			t.Errorf("name %q: policies = %q, want web among them", name, a.Policies)
+		}
+
 		client.SetToken(a.ClientToken)
 		self, err := client.Auth().Token().LookupSelf()
-		if err != nil || self.Data["path"] != "auth/cert/login" || self.Data["display_name"] != "cert-web" {
-			t.Errorf("got %v, %v", self, err)
+		switch {
+		case err != nil:
+			t.Errorf("name %q: look up the token: %v", name, err)
+		case self.Data["path"] != "auth/cert/login":
+			t.Errorf("name %q: path = %v, want auth/cert/login", name, self.Data["path"])
+		case self.Data["display_name"] != "cert-web":
+			t.Errorf("name %q: display_name = %v, want cert-web", name, self.Data["display_name"])
 		}
 		if _, err := client.Auth().Token().RenewSelf(60); err != nil {
 			t.Errorf("renew: %v", err)
 		}
 		tokens = append(tokens, a.ClientToken)
 	}
+
 	tool := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + c.Path("ca.pem"), "HOME=" + t.TempDir()},
 		"login", "-method=cert", "-client-cert="+c.Path(own+".pem"),
 		"-client-key="+c.Path(own+"-key.pem"), "-name=web", "-token-only")
@@ -227,9 +259,11 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 		t.Fatal(err)
 	}
 	block, _ := pem.Decode(text)
+
 	bare := c.vault(at, "", token)
 	_, err = login(bare, "web")
 	wants(t, err, "no client certificate found", "presented none in the handshake")
+
 	for name, value := range map[string]string{
 		"X-Leasehold-Client-Cert": base64.StdEncoding.EncodeToString(block.Bytes), proxyHeader: url.PathEscape(string(text)),
 	} {
@@ -238,10 +272,12 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 		_, err := login(forged, "web")
 		wants(t, err, "no client certificate found", "presented none in the handshake")
 	}
+
 	_, err = bare.Auth().Token().RenewSelf(60)
 	wants(t, err, "no client certificate found")
 	_, err = c.vault(at, "other", token).Auth().Token().RenewSelf(60)
 	wants(t, err, "client identity during renewal not matching")
+
 	for _, name := range []string{"web", "unknown", ""} {
 		_, err := login(c.vault(at, "db", ""), name)
 		wants(t, err, "invalid certificate or no client certificate supplied",
@@ -276,6 +312,7 @@ proxy_set_header %[5]s $ssl_client_escaped_cert;
 }}}
 `, addr, c.Path("n1.pem"), c.Path("n1-key.pem"), proxyAddr, proxyHeader)
 	c.WriteFile("nginx.conf", []byte(conf))
+
 	nginx := exec.Command("/usr/sbin/nginx", "-p", dir, "-c", c.Path("nginx.conf"))
 	var log strings.Builder
 	nginx.Stdout, nginx.Stderr = &log, &log
@@ -289,19 +326,25 @@ proxy_set_header %[5]s $ssl_client_escaped_cert;
 			t.Logf("nginx: %v\n%s", err, log.String())
 		}
 	}()
+
 	at := "https://" + addr
 	harness.Eventually(t, "nginx serves", func() bool {
 		_, err := c.vault(at, "", "root-of-three").Auth().Token().LookupSelf()
 		return err == nil
 	})
+
 	for range nodes {
 		made, err := login(c.vault(at, "web", ""), "web")
-		if err != nil || made.Auth.Metadata["common_name"] != "web-1" {
-			t.Fatalf("got %v, %v", made, err)
+		if err != nil {
+			t.Fatalf("log in through nginx: %v", err)
+		}
+		if made.Auth.Metadata["common_name"] != "web-1" {
+			t.Fatalf("common_name through nginx = %q, want web-1", made.Auth.Metadata["common_name"])
 		}
 		if _, err := c.vault(at, "web", made.Auth.ClientToken).Auth().Token().RenewSelf(60); err != nil {
 			t.Errorf("renew: %v", err)
 		}
+
 		// nginx has its own certificate, which no role accepts.
 		forged := c.vault(at, "", "")
 		forged.AddHeader(proxyHeader, "x")

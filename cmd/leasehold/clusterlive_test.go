@@ -55,8 +55,11 @@ func (s *staleSite) start(args ...string) *process {
 func (s *staleSite) expect(code int, pattern string, args ...string) {
 	s.t.Helper()
 	p := s.start(args...)
-	if got := p.awaitEnd(); got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(p.output()) {
-		s.t.Fatalf("%q: got %d\n%s\nwant %d and %q", args, got, p.output(), code, pattern)
+	if got := p.awaitEnd(); got != code {
+		s.t.Fatalf("%q: exit code = %d, want %d\n%s", args, got, code, p.output())
+	}
+	if !regexp.MustCompile("(?s)" + pattern).MatchString(p.output()) {
+		s.t.Fatalf("%q: got\n%s\nwant a match of %q", args, p.output(), pattern)
 	}
 }
 

@@ -81,12 +81,14 @@ func TestTheReleasedInterfaceStays(t *testing.T) {
 	o.addCommands(commandTree(t))
 	o.addSettings()
 	o.addMetrics(readPage(t, "reference/metrics.md"))
+
 	if *recordInterface != "" {
 		if err := os.WriteFile(*recordInterface, []byte(o.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
+
 	text, err := os.ReadFile(releasedFile(t, "interface.txt"))
 	if err != nil {
 		t.Fatal(err)
@@ -96,6 +98,7 @@ func TestTheReleasedInterfaceStays(t *testing.T) {
 			t.Errorf("the recorded interface has %d lines of the kind %s: it was not recorded whole", n, kind)
 		}
 	}
+
 	for _, b := range o.breaks(parseOffer(string(text))) {
 		t.Error(b)
 	}
@@ -112,6 +115,7 @@ func TestBreaksAreFound(t *testing.T) {
 		"B": {"properties": {"y": {"type": "boolean"}, "config": {"properties": {"ttl": {}}}}}}}}`
 	was := offer{}
 	was.addRoutes(t, released)
+
 	for _, c := range []struct{ old, new, want string }{
 		{`"y": {`, `"z": {"type": "string"}, "y": {`, ""},
 		{`"put"`, `"post"`, "route PUT /a is gone"},

@@ -38,12 +38,14 @@ func (o offer) addOperation(subject string, op *openapi3.Operation, shared opena
 	if op.Extensions["x-vault-sudo"] == true {
 		o.add(subject+demands, "sudo")
 	}
+
 	engines, _ := op.Extensions["x-leasehold-mounts"].(map[string]any) // engines share paths, so one can lose what another keeps
 	for engine, methods := range engines {
 		for method := range methods.(map[string]any) {
 			o.add(subject, engine+":"+method)
 		}
 	}
+
 	for _, p := range slices.Concat(shared, op.Parameters) {
 		if p.Value.In == openapi3.ParameterInPath {
 			continue
@@ -54,6 +56,7 @@ func (o offer) addOperation(subject string, op *openapi3.Operation, shared opena
 			o.add(subject+demands, name)
 		}
 	}
+
 	if op.RequestBody != nil {
 		for _, body := range op.RequestBody.Value.Content {
 			o.add(subject, fieldsOf("body", body.Schema)...)
@@ -62,6 +65,7 @@ func (o offer) addOperation(subject string, op *openapi3.Operation, shared opena
 			})
 		}
 	}
+
 	for status, response := range op.Responses.Map() {
 		if !strings.HasPrefix(status, "2") {
 			continue
@@ -85,6 +89,7 @@ func fieldsOf(at string, ref *openapi3.SchemaRef) (fields []string) {
 	if ref.Ref != "" {
 		return []string{at + ":" + path.Base(ref.Ref)}
 	}
+
 	s := ref.Value
 	for _, kind := range s.Type.Slice() {
 		fields = append(fields, at+":"+kind)
@@ -94,6 +99,7 @@ func fieldsOf(at string, ref *openapi3.SchemaRef) (fields []string) {
 			fields = append(fields, strings.ReplaceAll(fmt.Sprintf("%s=%v", at, value), " ", "_"))
 		}
 	}
+
 	for name, field := range s.Properties {
 		fields = append(fields, at+"."+name)
 		fields = append(fields, fieldsOf(at+"."+name, field)...)
@@ -124,10 +130,12 @@ func eachObject(at string, ref *openapi3.SchemaRef, seen map[string]bool, fn fun
 	if ref.Ref != "" {
 		at, seen[ref.Ref] = path.Base(ref.Ref), true
 	}
+
 	s := ref.Value
 	if len(s.Properties) > 0 {
 		fn(at, s)
 	}
+
 	for name, field := range s.Properties {
 		eachObject(at+"."+name, field, seen, fn)
 	}

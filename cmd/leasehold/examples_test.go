@@ -43,17 +43,24 @@ var issuedID = regexp.MustCompile(`(?m)^lease_id +\S+/(\w+)$`)
 func runExamples(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(ts.Exec("leasehold", "-help"))
 	calls := examplesIn(ts.ReadFile("stdout"))
-	if len(calls) < 3 || !slices.Equal(calls[0], []string{"server", "-dev"}) {
-		ts.Fatalf("the examples are %q, want server -dev and what to do with it", calls)
+	if len(calls) < 3 {
+		ts.Fatalf("the examples are %q, want at least 3", calls)
 	}
+	if !slices.Equal(calls[0], []string{"server", "-dev"}) {
+		ts.Fatalf("the first example is %q, want server -dev", calls[0])
+	}
+
 	dev(ts, false, nil)
 	id := exampleID
 	for _, call := range calls[1:] {
 		for i := range call {
 			call[i] = strings.ReplaceAll(call[i], exampleID, id)
 		}
-		if err := ts.Exec("leasehold", call...); err != nil || ts.ReadFile("stdout") == "" {
+		if err := ts.Exec("leasehold", call...); err != nil {
 			ts.Fatalf("leasehold %s: %v\n%s", strings.Join(call, " "), err, ts.ReadFile("stderr"))
+		}
+		if ts.ReadFile("stdout") == "" {
+			ts.Fatalf("leasehold %s: got no output, want some\n%s", strings.Join(call, " "), ts.ReadFile("stderr"))
 		}
 		if found := issuedID.FindStringSubmatch(ts.ReadFile("stdout")); found != nil {
 			id = found[1]

@@ -24,21 +24,26 @@ func TestExamplesParse(t *testing.T) {
 		if full := strings.Contains(help, "--wrap-ttl duration"); full != (paths[0] == nil) {
 			t.Errorf("%q: want the global flags in full at the top only, got\n%s", paths[0], help)
 		}
+
 		for _, section := range commandsSection.FindAllStringSubmatch(help[strings.Index(help, "Usage:"):], -1) {
 			for line := range strings.Lines(section[1]) {
 				paths = append(paths, append(slices.Clone(paths[0]), strings.Fields(line)[0]))
 			}
 		}
+
 		for _, call := range examplesIn(help) {
 			seen++
 			text, code := helpOf(t, call)
 			// An unknown subcommand gets the help of its group. Only "lock" has both arguments and subcommands.
 			group := groupFooter.FindStringSubmatch(text)
-			if code != 0 || (group != nil && group[1] != "lock" && group[1] != strings.Join(call, " ")) {
-				t.Errorf("leasehold %s: exit code %d\n%s", strings.Join(call, " "), code, text)
+			if code != 0 {
+				t.Errorf("leasehold %s: exit code = %d, want 0\n%s", strings.Join(call, " "), code, text)
+			} else if group != nil && group[1] != "lock" && group[1] != strings.Join(call, " ") {
+				t.Errorf("leasehold %s: got the help of the group %q, want that of the command\n%s", strings.Join(call, " "), group[1], text)
 			}
 		}
 	}
+
 	if seen < 150 {
 		t.Errorf("%d examples were found, want at least 150", seen)
 	}

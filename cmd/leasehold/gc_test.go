@@ -21,6 +21,7 @@ func TestCollectorHeadroom(t *testing.T) {
 		{1024 * mib, 4 * mib, 19},  // 200 MiB, which last for 50 s
 		{1024 * mib, 500 * mib, headroomShare},
 	}
+
 	for _, tt := range tests {
 		if got := gcPercent(tt.live, tt.rate); got != tt.want {
 			t.Errorf("gcPercent(%d MiB, %.0f MiB a second): got %d, want %d", tt.live/mib, tt.rate/mib, got, tt.want)
@@ -47,6 +48,7 @@ func TestANodeBecomesIdleOnceAfterABurst(t *testing.T) {
 				got++
 			}
 		}
+
 		if got != tt.want {
 			t.Errorf("%.0f bytes a second for %v: became idle %d times, want %d", tt.rate, tt.lasts, got, tt.want)
 		}
@@ -66,11 +68,13 @@ func TestMuchMemoryIsNotReturnedAtOnce(t *testing.T) {
 			t.Errorf("%s, with %d MiB: got %t, want %t", when, free>>20, got, want)
 		}
 	}
+
 	want("before a burst", maxReturned, false)
 	becomeIdle()
 	want("when idle", 2<<30, false)
 	want("when the runtime has returned most of it", maxReturned, true)
 	want("once more", maxReturned, false)
+
 	becomeIdle()
 	load.observe(50 * idleRate)
 	want("in the next burst", maxReturned, false)

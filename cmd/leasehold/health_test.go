@@ -19,6 +19,7 @@ func TestAProblemIsShownWhileItLasts(t *testing.T) {
 	args, dir := single(t, key(1))
 	s := startServer(t, args...)
 	api := watchedServer{t, http.DefaultClient, "http://" + s.serves()}
+
 	member := func() *client.NodeHealth {
 		var status client.HAStatus
 		if err := json.Unmarshal([]byte(api.must("GET", "sys/ha-status", "")), &status); err != nil {
@@ -37,15 +38,21 @@ func TestAProblemIsShownWhileItLasts(t *testing.T) {
 		s.hangUp()
 		harness.Eventually(t, "the list of problems to follow", func() bool { return len(reloadProblems()) == problems })
 	}
+
 	reload("garbage\n", 1)
 	if got := reloadProblems()[0]; !strings.Contains(got.Detail, dir) {
 		t.Errorf("got %+v, want reload_failed with the name of the file", got)
 	}
 	for _, path := range []string{"sys/leader", "sys/health?voter=true"} {
-		if got := api.must("GET", path, ""); !strings.Contains(got, `"reload_failed"`) || strings.Contains(got, dir) {
-			t.Errorf("%s: got %s, want the problem without its details", path, got)
+		got := api.must("GET", path, "")
+		if !strings.Contains(got, `"reload_failed"`) {
+			t.Errorf("%s: got %s, want the problem reload_failed", path, got)
+		}
+		if strings.Contains(got, dir) {
+			t.Errorf("%s: got %s, want it without the details, which name %s", path, got, dir)
 		}
 	}
+
 	reload(key(1)+"\n", 0)
 
 	if got := member().LastBackup; !got.IsZero() {

@@ -40,10 +40,17 @@ func TestImportFromOpenBao(t *testing.T) {
 		sys/quotas/rate-limit/logins | new
 		identity/group/name/admins | operator would lose billing`)
 	plan.hides(hidden...)
+
 	text, _ := os.ReadFile(skeleton)
-	if info, err := os.Stat(skeleton); err != nil || info.Mode().Perm() != 0o600 || !strings.Contains(string(text), `"password": ""`) {
-		t.Fatalf("the skeleton: got %v, %v, %s", info, err, text)
+	switch info, err := os.Stat(skeleton); {
+	case err != nil:
+		t.Fatalf("the skeleton: %v", err)
+	case info.Mode().Perm() != 0o600:
+		t.Fatalf("the skeleton has the mode %v, want 600", info.Mode())
+	case !strings.Contains(string(text), `"password": ""`):
+		t.Fatalf("the skeleton is %s, want an empty password in it", text)
 	}
+
 	table := runImport(old.side, here.readOnly(), 0, "-format=table", "-secrets="+skeleton)
 	table.hides(hidden...)
 	if !strings.HasSuffix(table.stdout, "\n"+plan.Summary+"\n") {
@@ -74,8 +81,11 @@ func TestImportFromOpenBao(t *testing.T) {
 	user.has("secret/data/billing/api", "two")
 
 	drain := runImport(old.side, here.readOnly(), 0, "-drain", "-format=table")
-	if !strings.Contains(drain.stdout, "database/    1 ") || !strings.Contains(drain.stdout, "last one expires at 2026-12-25T23:40:32Z") {
-		t.Errorf("got\n%s\nwant one lease of database/, and its end", drain.stdout)
+	if !strings.Contains(drain.stdout, "database/    1 ") {
+		t.Errorf("got\n%s\nwant one lease of database/", drain.stdout)
+	}
+	if !strings.Contains(drain.stdout, "last one expires at 2026-12-25T23:40:32Z") {
+		t.Errorf("got\n%s\nwant the end of the last lease", drain.stdout)
 	}
 }
 
@@ -91,6 +101,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		sys/mounts/kv1 {"type":"database"}
 		sys/auth/jwt {"type":"jwt"}
 		auth/jwt/config {"jwks_url":"https://127.0.0.1:1/keys","skip_jwks_validation":true}`)
+
 	roles := map[string]string{"guarded": `["guarded"]`, "expiring": `["expiring"]`, "ghost": `["only-here"]`, "other": `["billing"]`,
 		"denied": `["wide"]`, "narrowed": `["wide"]`, "disabled": `["wide"]`, "loser": `["wide"]`, "plain": `["wide"]`,
 		"outer": `[]`, "bound": `[],"token_strictly_bind_ip":true`, "batch": `[],"token_type":"batch"`}
@@ -102,6 +113,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 			GET identity/entity/id/%[1]s {"id":"%[1]s","name":"%[1]s","disabled":%[3]t,`+
 			`"aliases":[{"name":"id-%[1]s","mount_accessor":"auth_approle_87e25bcc"}]}`, name, policies, name == "disabled"))
 	}
+
 	old.set(`LIST auth/approle/role {"keys":[` + strings.Join(names, ",") + `]}
 		LIST identity/entity/id {"keys":[` + strings.Join(names, ",") + `]}
 		LIST sys/policies/acl {"keys":["billing","default","guarded","expiring","wide","deny","narrow","more"]}
@@ -123,6 +135,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		GET auth/cert/certs/web {"certificate":"x","ocsp_enabled":true}
 		GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_audiences":["vault"]}
 		LIST kv1 {"keys":["creds/"]}`)
+
 	before := here.read("sys/policies/acl/default")
 	runImport(old.side, here, 0, "-apply").says(`sys/policies/acl/guarded | withheld | mfa_methods
 		sys/policies/acl/expiring | withheld | expiration
@@ -242,8 +255,14 @@ func TestImportFromLeasehold(t *testing.T) {
 	for _, m := range left.Mounts {
 		got += fmt.Sprint(m.Mount, m.Count, " ")
 	}
-	if !strings.HasPrefix(got, "a/auth/machines/1 ") || !strings.HasSuffix(got, "demo/2 ") || left.LastEnd.IsZero() {
-		t.Errorf("got the leases %s that end at %v, want a login and two of demo/", got, left.LastEnd)
+	if !strings.HasPrefix(got, "a/auth/machines/1 ") {
+		t.Errorf("got the leases %s, want first a login of a/auth/machines/", got)
+	}
+	if !strings.HasSuffix(got, "demo/2 ") {
+		t.Errorf("got the leases %s, want last two of demo/", got)
+	}
+	if left.LastEnd.IsZero() {
+		t.Error("the end of the last lease is zero, want a time")
 	}
 }
 
@@ -251,6 +270,7 @@ func TestImportFromLeasehold(t *testing.T) {
 func TestImportIsInterruptedAndRepeated(t *testing.T) {
 	old, here := startSide(t), startSide(t)
 	old.write(strings.Join(strings.Split(leaseholdWorld, "\n")[:12], "\n"))
+
 	for runs, code := 0, -1; code != 0; runs++ {
 		var writes atomic.Int32
 		var got *imported
@@ -267,6 +287,7 @@ func TestImportIsInterruptedAndRepeated(t *testing.T) {
 			t.Fatalf("the import does not come to an end:\n%s%s", got.stdout, got.stderr)
 		}
 	}
+
 	runImport(old, here.readOnly(), 0).settled()
 	here.has("a/b/deep/kv/data/x/y", `"n":12345678901234567890`, `"version":4`)
 	here.has("a/b/deep/kv/data/x/y?version=3", `"destroyed":true`)
@@ -278,6 +299,7 @@ func TestImportGoesOnAfterTrouble(t *testing.T) {
 	old.set(`LIST kv1 {"keys":["app"],"next":"app"}
 		LIST kv1?after=app {"keys":["next"]}
 		GET kv1/next {"page":2}`)
+
 	var limited, gone atomic.Int32
 	from := old.behind(func(w http.ResponseWriter, r *http.Request) bool {
 		switch path := strings.TrimPrefix(r.URL.Path, "/v1/"); {
@@ -295,6 +317,7 @@ func TestImportGoesOnAfterTrouble(t *testing.T) {
 		}
 		return refuse(w, r, "rabbitmq/", http.StatusForbidden)
 	})
+
 	to := here.behind(func(w http.ResponseWriter, r *http.Request) bool {
 		hit := r.URL.Path == "/v1/sys/policies/acl/billing"
 		if hit = hit && r.Method != http.MethodGet; hit {
@@ -302,6 +325,7 @@ func TestImportGoesOnAfterTrouble(t *testing.T) {
 		}
 		return hit
 	})
+
 	runImport(from, to, 2, "-apply", "-retry-for=5m").says(`rabbitmq/roles/ | failed | the old server: forbidden (403)
 		database/roles/ | failed | not among the server's addresses
 		sys/policies/acl/billing | (failed) | not among the server's addresses
@@ -330,6 +354,7 @@ func TestImportGoesOnAfterTrouble(t *testing.T) {
 func BenchmarkImport(b *testing.B) {
 	old := startSide(b)
 	old.write(`sys/mounts/secret {"type":"kv-v2"}` + "\n" + `sys/auth/approle {"type":"approle"}`)
+
 	var wg sync.WaitGroup
 	for folder := range 100 {
 		wg.Go(func() {
@@ -346,6 +371,7 @@ func BenchmarkImport(b *testing.B) {
 		})
 	}
 	wg.Wait()
+
 	for b.Loop() {
 		runImport(old, startSide(b), 0, "-apply").says("secret/ | (created) values: created 10000\nauth/approle/role/99-109 | (created)")
 	}

@@ -30,6 +30,7 @@ func TestCallersOfATreeThatDoesNotArrive(t *testing.T) {
 		old.setPolicies(map[string]string{"default": openBaoDefault, "app": rules("secret/data/billing/* read")})
 		return old, here
 	}
+
 	t.Run("withheld", func(t *testing.T) {
 		old, here := start(t)
 		old.set(`GET secret/config {"cas_required":false,"delete_version_after":"0s","max_versions":0,"metadata_cas_required":true}`)
@@ -38,12 +39,14 @@ func TestCallersOfATreeThatDoesNotArrive(t *testing.T) {
 		here.has("secret/data/billing/api", "null")
 		got.notYes("auth/approle/role/app")
 	})
+
 	t.Run("config is 403", func(t *testing.T) {
 		old, here := start(t)
 		got := runImport(refusingAt(old.side, "secret/config"), here, 2)
 		got.says("secret/ | kv tree: withheld")
 		got.notYes("auth/approle/role/app")
 	})
+
 	t.Run("write of config fails", func(t *testing.T) {
 		old, here := start(t)
 		old.set(`GET secret/config {"max_versions":20}`)

@@ -84,6 +84,7 @@ func (s *side) secretHistory(mount string) secretHistory {
 	if err := json.Unmarshal([]byte(s.read(mount+"metadata/app")), &metadata); err != nil {
 		s.t.Fatal(err)
 	}
+
 	h := secretHistory{metadata.Latest, map[int]bool{}, map[int]string{}}
 	for n, about := range metadata.Versions {
 		if about.Destroyed {
@@ -158,6 +159,7 @@ func TestImportOfRandomHistories(t *testing.T) {
 		}
 		old.write(versions(mounts[i]+"data/app", 1))
 	}
+
 	seen := map[importer.Status]int{}
 	for round := range 3 {
 		state := map[string]secretHistory{}
@@ -166,6 +168,7 @@ func TestImportOfRandomHistories(t *testing.T) {
 			here.changeAtRandom(r, mount, r.IntN(2)*r.IntN(6))
 			state[mount] = here.secretHistory(mount)
 		}
+
 		for _, overwrite := range []bool{false, true} {
 			flag := fmt.Sprint("-overwrite=", overwrite)
 			plan := runImport(old, here, 0, flag)
@@ -181,6 +184,7 @@ func TestImportOfRandomHistories(t *testing.T) {
 				case overwrite && source.readable[source.latest] != after.readable[after.latest]:
 					wrong = "the latest version differs"
 				}
+
 				if wrong != "" {
 					t.Errorf("round %d, %s, %s is %s: %s\nold %+v\nbefore %+v\nafter %+v",
 						round, flag, mount, tree.Status, wrong, source, before, after)
@@ -190,6 +194,7 @@ func TestImportOfRandomHistories(t *testing.T) {
 			}
 		}
 	}
+
 	if min(seen[importer.New], seen[importer.Same], seen[importer.Differs]) < 5 {
 		t.Errorf("got the statuses %v, want many of each", seen)
 	}

@@ -56,6 +56,7 @@ func TestPlanNamesObjectsThatDoNotFit(t *testing.T) {
 		GET team/cloud/roles/deploy {"credential_type":"iam_user","iam_groups":` + numbered(100) + `}
 		LIST secret/metadata {"keys":["noted"]}
 		GET secret/metadata/noted {"custom_metadata":{"note":"` + long(600) + `"}}`)
+
 	want := `database/config/long | unsupported | connection_url: 200
 		database/config/main | needs a secret
 		database/roles/long | unsupported | creation_statements | at most
@@ -82,8 +83,11 @@ func TestPlanNamesObjectsThatDoNotFit(t *testing.T) {
 	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
 	for _, item := range applied.Items {
 		foreseen := strings.Contains(item.Reason, "would be refused")
-		if foreseen != (item.Result == "failed") || item.Result == "skipped" {
+		if foreseen != (item.Result == "failed") {
 			t.Errorf("%.60s: got %q (%s), want exactly those to fail that the plan has named", item.Path, item.Result, item.Reason)
+		}
+		if item.Result == "skipped" {
+			t.Errorf("%.60s was skipped (%s), want nothing skipped", item.Path, item.Reason)
 		}
 	}
 }
@@ -127,6 +131,7 @@ func TestPlanRefusesNothingThatFits(t *testing.T) {
 		GET auth/token/roles/nomad {"token_period":31536000,"token_explicit_max_ttl":63072000}
 		LIST database/static-roles {"keys":["manual"]}
 		GET database/static-roles/manual {"db_name":"shop","username":"app"}`)
+
 	for _, item := range runImport(old.side, here.readOnly(), 0).Items {
 		if strings.Contains(item.Reason, "would be refused") {
 			t.Errorf("%s: got %q, want no refusal", item.Path, item.Reason)
@@ -151,11 +156,13 @@ func TestImportOfConnectionsWithFilesOfTheNodes(t *testing.T) {
 		ca:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}),
 		services: []byte("[shop]\ndbname=shop\n"),
 	}
+
 	const connection = `{"plugin_name":"postgresql-database-plugin","allowed_roles":["*"],"connection_details":` +
 		`{"username":"boss","connection_url":"postgresql://{{username}}:{{password}}@127.0.0.1:1/shop?`
 	old.set(`LIST database/config {"keys":["main","named"]}
 		GET database/config/main ` + connection + `sslmode=verify-full&sslrootcert=` + ca + `"}}
 		GET database/config/named ` + connection + `service=shop&servicefile=` + services + `"}}`)
+
 	nodes := here.behind(func(_ http.ResponseWriter, r *http.Request) bool {
 		if !reads(r) && r.URL.Path == "/v1/sys/mounts/database" {
 			for name, text := range files {
@@ -166,6 +173,7 @@ func TestImportOfConnectionsWithFilesOfTheNodes(t *testing.T) {
 		}
 		return false
 	})
+
 	const secret = `{"password":"p4ss","verify_connection":false}`
 	runImport(old.side, nodes, 0, "-apply", secretsFlag(t, `{"database/config/main":`+secret+`,"database/config/named":`+secret+`}`)).
 		says(`database/config/main | (created)
@@ -180,12 +188,14 @@ func TestPlanNamesEveryFieldThatIsTooLarge(t *testing.T) {
 	GET team/cloud/roles/x {"credential_type":"iam_user","policy_arns":["arn:aws:iam::aws:policy/A"],` +
 		`"iam_groups":[],"user_path":"/","policy_document":"","iam_tags":{}}`)
 	long := func(n int) string { return strings.Repeat("x", n) }
+
 	for _, path := range []string{"database/roles/app-shop", "auth/approle/role/billing", "auth/jwt/role/ci", "auth/kubernetes/role/pods",
 		"auth/cert/certs/web", "auth/token/roles/nomad", "rabbitmq/roles/app", "team/cloud/roles/x"} {
 		var answer struct{ Data map[string]json.RawMessage }
 		if err := json.Unmarshal(old.answers["GET "+path].Answer, &answer); err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
+
 		folder := path[:strings.LastIndex(path, "/")]
 		var names []string
 		add := func(name, field, value string) {
@@ -197,8 +207,10 @@ func TestPlanNamesEveryFieldThatIsTooLarge(t *testing.T) {
 			old.set("GET " + folder + "/" + name + " " + string(text))
 			names = append(names, name)
 		}
+
 		add(long(140), "", "")
 		add(long(300), "", "")
+
 		many := func(form string, n int, open, end string) string {
 			var all []string
 			for i := range n {
@@ -232,9 +244,11 @@ func TestPlanNamesEveryFieldThatIsTooLarge(t *testing.T) {
 				add(field+"-long", field, `["`+long(5000)+`"]`)
 			}
 		}
+
 		keys, _ := json.Marshal(names)
 		old.set("LIST " + folder + ` {"keys":` + string(keys) + `}`)
 	}
+
 	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
 	for _, item := range applied.Items {
 		if item.Result == "failed" && !strings.Contains(item.Reason, "would be refused") {

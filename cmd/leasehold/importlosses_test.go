@@ -121,9 +121,13 @@ func TestTablesSayWhoLosesWhatAndWhatYesMeans(t *testing.T) {
 	if !strings.Contains(out, `"yes" means that no loss was found`) {
 		t.Errorf("the plan does not say what yes means:\n%s", out)
 	}
+
 	out = runImport(old.side, here, 0, "-apply", "-format=table").stdout
-	if !strings.Contains(out, "not available here") || regexp.MustCompile(`(?m)^auth/\S+\s+yes`).MatchString(out) {
-		t.Errorf("after -apply: got\n%s\nwant only the callers that lose something", out)
+	if !strings.Contains(out, "not available here") {
+		t.Errorf("after -apply: got\n%s\nwant the callers that lose something", out)
+	}
+	if regexp.MustCompile(`(?m)^auth/\S+\s+yes`).MatchString(out) {
+		t.Errorf("after -apply: got\n%s\nwant no caller with yes", out)
 	}
 }
 

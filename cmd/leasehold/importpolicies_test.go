@@ -60,8 +60,11 @@ func (r *imported) warnsNotOf(policies ...string) {
 func documentedDrainPolicy(t *testing.T) string {
 	page, err := os.ReadFile("../../docs/operate/moving.md")
 	block := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindSubmatch(page)
-	if err != nil || block == nil {
-		t.Fatalf("got no policy from the manual: %v", err)
+	if err != nil {
+		t.Fatalf("read the manual: %v", err)
+	}
+	if block == nil {
+		t.Fatal("docs/operate/moving.md has no hcl block, want the policy")
 	}
 	return string(block[1])
 }
@@ -87,6 +90,7 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 		"no-list": rules("secret/* read list", "secret/data/shop read", "auth/* list"),
 	})
 	old.set(`GET auth/approle/role/reads {"token_policies":["reads","lists"]}`)
+
 	plan := runImport(old.side, here, 0, "-apply")
 	plan.says(`sys/policies/acl/folder | (created) | LIST of kv1/shop/
 		sys/policies/acl/plus | LIST of kv1/shop/

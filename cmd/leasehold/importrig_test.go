@@ -127,6 +127,7 @@ func startOpenBao(t *testing.T) *openBao {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b := &openBao{answers: map[string]recorded{}}
 	for line := range bytes.Lines(text) {
 		var r recorded
@@ -139,6 +140,7 @@ func startOpenBao(t *testing.T) *openBao {
 		LIST identity/entity/name {"keys":["operator"]}
 		LIST sys/leases/lookup/database {"keys":["creds/"]}
 		LIST sys/leases/lookup/database/creds {"keys":["app-shop/"]}`)
+
 	server := httptest.NewServer(b)
 	t.Cleanup(server.Close)
 	b.side = &side{t, server.URL, "s.of-the-old-server"}
@@ -166,12 +168,14 @@ func (b *openBao) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
+
 	if token := r.Header.Get("X-Vault-Token"); token != b.token && (token != "" || path != "sys/seal-status") {
 		b.t.Errorf("%s %s: got the token %q, want the old server's", method, path, token)
 	}
 	if !strings.HasPrefix(path, "sys/leases/lookup") && (method == http.MethodPost || strings.Contains(path, "/creds/")) {
 		b.t.Errorf("%s %s would change the old server", method, path)
 	}
+
 	b.mu.Lock()
 	answer, ok := b.answers[method+" "+path]
 	b.mu.Unlock()

@@ -72,9 +72,13 @@ func TestDrainCountsLeasesThatItCannotLookUp(t *testing.T) {
 		auth/token/create {"policies":["lists"]}`).Auth.ClientToken
 	var left importer.Remaining
 	json.Unmarshal([]byte(runImport(&side{t, old.address, token}, old, 2, "-drain").stdout), &left)
+
 	last := len(left.Mounts) - 1
-	if last < 0 || left.Mounts[last].Mount != "demo/" || !strings.Contains(strings.Join(left.Errors, ""), "needs update") {
-		t.Errorf("got %+v, want a lease of demo/, and why its end is not known", left)
+	if last < 0 || left.Mounts[last].Mount != "demo/" {
+		t.Errorf("mounts = %+v, want demo/ as the last", left.Mounts)
+	}
+	if !strings.Contains(strings.Join(left.Errors, ""), "needs update") {
+		t.Errorf("errors = %q, want why the lease's end is not known: needs update", left.Errors)
 	}
 }
 

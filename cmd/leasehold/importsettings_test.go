@@ -38,10 +38,14 @@ func TestImportNamesWhatItDoesNotCompare(t *testing.T) {
 	old, here := startOpenBao(t), startSide(t)
 	secrets := secretsFlag(t, openBaoSecrets)
 	runImport(old.side, here, 0, "-apply", secrets)
-	if got := runImport(old.side, here.readOnly(), 0, secrets, "-format=table").stderr; strings.Contains(got, "compared") ||
-		strings.Contains(got, "only the new server") {
-		t.Errorf("after an import: got the warnings\n%s", got)
+	got := runImport(old.side, here.readOnly(), 0, secrets, "-format=table").stderr
+	if strings.Contains(got, "compared") {
+		t.Errorf("after an import: got the warnings\n%s\nwant none about what is not compared", got)
 	}
+	if strings.Contains(got, "only the new server") {
+		t.Errorf("after an import: got the warnings\n%s\nwant none about what only the new server has", got)
+	}
+
 	here.write(`database/config/main {"max_open_connections":50,"verify_connection":false}
 		secret/config {"max_versions":3}`)
 	old.set(`GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub"}
@@ -87,8 +91,11 @@ func TestPlanExtendsTheFileOfSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := runImport(old.side, here.readOnly(), 0, flag)
-	if after, _ := os.ReadFile(name); string(after) != string(text) || !strings.Contains(got.stderr, "were not added") {
-		t.Errorf("a read-only file: got %s and the message %q", after, got.stderr)
+	if after, _ := os.ReadFile(name); string(after) != string(text) {
+		t.Errorf("a read-only file: got %s, want it unchanged", after)
+	}
+	if !strings.Contains(got.stderr, "were not added") {
+		t.Errorf("a read-only file: got the message %q, want that the entries were not added", got.stderr)
 	}
 }
 

@@ -20,6 +20,7 @@ func TestImportOfStaticRoles(t *testing.T) {
 	old.write(fmt.Sprintf(`sys/mounts/db {"type":"database"}
 		db/config/cache {"plugin_name":"redis-database-plugin","host":%q,"port":%s,"username":%q,"password":%q,"allowed_roles":"*",`+
 		`"rotation_period":"720h","skip_static_role_import_rotation":true}`, host, port, dbtest.RedisUser, dbtest.RedisPassword))
+
 	create := func(name string) {
 		redis.Do("ACL", "SETUSER", name, "on", ">first", "+@all")
 		old.write(fmt.Sprintf(`db/static-roles/%[1]s {"db_name":"cache","username":%[1]q,"rotation_period":"24h",`+
@@ -34,11 +35,13 @@ func TestImportOfStaticRoles(t *testing.T) {
 	letGo := func(name string) { old.write(fmt.Sprintf(`db/static-roles/%s {"paused":true}`, name)) }
 	check := func(name string, sameAsOld bool) {
 		t.Helper()
-		if got := password(here, name); !redis.Accepts(name, got) || (got == password(old, name)) != sameAsOld {
-			t.Errorf("%s: the password works: %t; want one that works, and is that of the old server: %t", name, redis.Accepts(name, got),
-				sameAsOld)
+		if got := password(here, name); !redis.Accepts(name, got) {
+			t.Errorf("%s: Redis refuses the password, want one that works", name)
+		} else if (got == password(old, name)) != sameAsOld {
+			t.Errorf("%s: the password is that of the old server: %t, want %t", name, !sameAsOld, sameAsOld)
 		}
 	}
+
 	create("read")
 	secrets := secretsFlag(t, fmt.Sprintf(`{"db/config/cache":{"password":%q}}`, dbtest.RedisPassword))
 	runImport(old, here, 0).says("db/static-roles/read | needs a secret")

@@ -52,8 +52,11 @@ func TestStatedLimitsCanBeReached(t *testing.T) {
 			}
 
 			status, text := s.put(l.write(l.limit + 1))
+			if status != 400 && status != 413 {
+				t.Errorf("%s, %d: got %d %.300s, want 400 or 413", l.what, l.limit+1, status, text)
+			}
 			for word := range strings.SplitSeq(l.refusal, ",") {
-				if (status != 400 && status != 413) || !strings.Contains(text, word) {
+				if !strings.Contains(text, word) {
 					t.Errorf("%s, %d: got %d %.300s, want a refusal with %q", l.what, l.limit+1, status, text, word)
 				}
 			}
@@ -102,6 +105,7 @@ func accessLimits() []statedLimit {
 
 func valueLimits() []statedLimit {
 	custom := func(metadata object) (string, object) { return "kv2/metadata/app", object{"custom_metadata": metadata} }
+
 	return []statedLimit{
 		{"a value of version 1 at the longest path", 255 << 10, "value,261120", func(n int) (string, object) {
 			return "kv1/" + letters(512), objectOfSize(n)
@@ -216,8 +220,11 @@ func TestAWriteThatIsTooLargeForTheLogNamesItsField(t *testing.T) {
 	}
 
 	status, text := s.put(policy(256 << 10))
-	if status != 413 || !strings.Contains(text, `at most 262144 are allowed","the largest field of the request is \"policy\"`) {
-		t.Errorf("256 KiB: got %d %s, want 413 with the limit and the field", status, text)
+	if status != 413 {
+		t.Errorf("256 KiB: got %d %s, want 413", status, text)
+	}
+	if !strings.Contains(text, `at most 262144 are allowed","the largest field of the request is \"policy\"`) {
+		t.Errorf("256 KiB: got %s, want the limit and the field in it", text)
 	}
 }
 
@@ -244,8 +251,14 @@ func TestARoleOf250KiBCanBeChanged(t *testing.T) {
 	s.write(`auth/jwt/role/staff {"token_ttl":"1h"}`)
 
 	status, text := s.put("auth/jwt/role/staff", object{"bound_claims": entries(10, 1000, "a")})
-	if status != 413 || !strings.Contains(text, "all that is stored at this path") || strings.Contains(text, "bound_claims") {
-		t.Errorf("got %d %s, want 413 that blames what is stored", status, text)
+	if status != 413 {
+		t.Errorf("got %d %s, want 413", status, text)
+	}
+	if !strings.Contains(text, "all that is stored at this path") {
+		t.Errorf("got %s, want it to blame what is stored", text)
+	}
+	if strings.Contains(text, "bound_claims") {
+		t.Errorf("got %s, want it not to blame bound_claims", text)
 	}
 }
 

@@ -50,6 +50,7 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 			if enable := startTool(t, env, "secrets", "enable", "-path=locks", "lock"); enable.awaitEnd() != 0 {
 				t.Fatal(enable.output())
 			}
+
 			// A holder gives up its lock if a renewal is late by about half of the TTL, so that must be longer than a stall.
 			holder := startTool(t, env, "lock", "-ttl=10s", "locks/a", "--", "sh", "-c", stubborn)
 			pids := holder.awaitMatch(`running (\d+) (\d+) (\d+)\n`)[1:]
@@ -62,11 +63,16 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 					killAll(pids)
 				}
 			})
+
 			next := startTool(t, env, append([]string{"lock", "locks/a", "--", "sh", "-c", successor, "sh"}, pids...)...)
 			hurt(t, holder, node, env)
-			if code := next.awaitEnd(); code != 0 || !strings.Contains(next.output(), "alone") {
-				t.Errorf("the next holder exits with %d:\n%s", code, next.output())
+			if code := next.awaitEnd(); code != 0 {
+				t.Errorf("the next holder exits with %d, want 0:\n%s", code, next.output())
 			}
+			if !strings.Contains(next.output(), "alone") {
+				t.Errorf("the next holder printed\n%s\nwant that it was alone", next.output())
+			}
+
 			if name == "leasehold is stopped" {
 				_ = holder.cmd.Process.Signal(syscall.SIGCONT)
 				wantLost(t, holder)
@@ -107,8 +113,11 @@ func killAll(pids []string) {
 
 func wantLost(t *testing.T, holder *process) {
 	t.Helper()
-	if code := holder.awaitEnd(); code != 2 || !strings.Contains(holder.output(), "the lock is lost") {
-		t.Errorf("the holder exits with %d, want 2 and the reason:\n%s", code, holder.output())
+	if code := holder.awaitEnd(); code != 2 {
+		t.Errorf("the holder exits with %d, want 2:\n%s", code, holder.output())
+	}
+	if !strings.Contains(holder.output(), "the lock is lost") {
+		t.Errorf("the holder printed\n%s\nwant that the lock is lost", holder.output())
 	}
 }
 

@@ -43,10 +43,17 @@ func TestAStalledLogDelaysNobodyAndCountsItsLosses(t *testing.T) {
 		if took := time.Since(begun); took != flushLimit {
 			t.Errorf("writing and flushing took %s, want %s", took, flushLimit)
 		}
+
 		close(reader.flows)
 		b.flush()
-		if written := len(strings.Fields(reader.text.String())); dropped == 0 || reported != dropped || written+dropped != lines {
-			t.Errorf("of %d lines, %d were written, %d dropped and %d reported", lines, written, dropped, reported)
+		if dropped == 0 {
+			t.Errorf("none of %d lines was dropped, want some", lines)
+		}
+		if reported != dropped {
+			t.Errorf("%d lines were reported as dropped, want %d", reported, dropped)
+		}
+		if written := len(strings.Fields(reader.text.String())); written+dropped != lines {
+			t.Errorf("%d lines were written and %d dropped, want %d in all", written, dropped, lines)
 		}
 	})
 }
@@ -59,6 +66,7 @@ func TestAServerOutlivesTheReaderOfItsLog(t *testing.T) {
 	}
 	r.Close()
 	defer w.Close()
+
 	banner := &process{t: t}
 	cmd := leaseholdCommand(nil, "server", "-dev", "-dev-listen-address=127.0.0.1:0", "-log-level=debug")
 	cmd.Stdout, cmd.Stderr = banner, w
@@ -66,12 +74,14 @@ func TestAServerOutlivesTheReaderOfItsLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cmd.Process.Kill()
+
 	found := banner.awaitMatch(`VAULT_ADDR=(\S+)\s+export VAULT_TOKEN=(\S+)\s`)
 	harness.Eventually(t, "dropped lines to be counted", func() bool {
 		_, text := get(found[1]+"/v1/sys/metrics?format=prometheus", found[2])
 		values := selectSeries(text, "leasehold_log_lines_dropped_total", nil)
 		return len(values) == 1 && values[0] > 0
 	})
+
 	if err := errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()); err != nil {
 		t.Errorf("stopping: %v", err)
 	}

@@ -42,6 +42,7 @@ func TestAServerRevokesAndStopsWhileItsLogIsNotRead(t *testing.T) {
 		fmt.Fprint(w, `{"data":{}}`)
 	}))
 	defer target.Close()
+
 	banner := &process{t: t}
 	cmd := leaseholdCommand(nil, "server", "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-root-token-id=root-of-s1", "-log-level=debug")
 	cmd.Stdout, cmd.Stderr = banner, fullPipe(t)
@@ -49,16 +50,19 @@ func TestAServerRevokesAndStopsWhileItsLogIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cmd.Process.Kill()
+
 	s := watchedServer{t, &http.Client{Timeout: harness.WaitLimit}, banner.awaitMatch(`VAULT_ADDR=(\S+)\s`)[1]}
 	s.must("POST", "sys/mounts/hooks", `{"type":"webhook"}`)
 	s.must("POST", "hooks/config", `{"allowed_hosts":["127.0.0.1"]}`)
 	s.must("POST", "hooks/roles/ci",
 		fmt.Sprintf(`{"issue_url":"%s/issue","revoke_url":"%[1]s/revoke","secret":"correct horse battery staple"}`, target.URL))
 	s.must("POST", "hooks/creds/ci", `{"ttl":"1h"}`)
+
 	harness.Eventually(t, "a second attempt to revoke", func() bool {
 		s.must("PUT", "sys/leases/revoke-prefix/hooks", `{"sync":false}`) // skips the pause between attempts
 		return revocations.Load() > 1
 	})
+
 	defer time.AfterFunc(harness.WaitLimit, func() { cmd.Process.Kill() }).Stop()
 	if err := errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()); err != nil {
 		t.Errorf("stopping: %v", err)

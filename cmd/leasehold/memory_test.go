@@ -43,6 +43,7 @@ func fullMemory(t *testing.T, w *seriesWatch) {
 	args, _ := single(t, key(1))
 	s := watchServer(t, w, http.DefaultClient, append(args, "-memory-limit=64MiB")...)
 	w.await("leasehold_memory_limit_bytes", equal(64<<20))
+
 	s.must("POST", "sys/mounts/kv", `{"type":"kv"}`)
 	value, scrape, stored := `{"k":"`+strings.Repeat("x", 250<<10)+`"}`, w.scrape, 0
 	w.scrape = func() string {
@@ -60,10 +61,15 @@ func fullMemory(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_memory_full", equal(1))
 	w.await("leasehold_memory_used_bytes", above(0.8*(64<<20)))
 	w.await("leasehold_problem", equal(1), `kind="memory_low"`)
+
 	status, text := s.try("POST", "sys/storage/raft/snapshot", s.must("GET", "sys/storage/raft/snapshot", ""))
-	if status != http.StatusRequestEntityTooLarge || !strings.Contains(text, "has too little memory") {
+	if status != http.StatusRequestEntityTooLarge {
 		t.Errorf("a restore without room for a second state: got %d %s, want 413", status, text)
 	}
+	if !strings.Contains(text, "has too little memory") {
+		t.Errorf("a restore without room for a second state: got %s, want that the node has too little memory", text)
+	}
+
 	s.must("DELETE", "sys/mounts/kv", "")
 	harness.Eventually(t, "growth to be taken again", func() bool {
 		status, _ := s.try("POST", "auth/token/create", "")

@@ -40,8 +40,11 @@ func fetch(t *testing.T, url string) string {
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s %s, %v", url, resp.Status, body, err)
+	if err != nil {
+		t.Fatalf("%s: read the body: %v", url, err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: got %s %s, want 200", url, resp.Status, body)
 	}
 	return string(body)
 }
@@ -61,6 +64,7 @@ func TestNodeExportsRaftMetrics(t *testing.T) {
 	t.Parallel()
 	addr, text := scrape(t)
 	has := seriesOf(text)
+
 	for _, name := range []string{
 		"vault_raft_apply", "vault_raft_commitTime", "vault_raft_fsm_apply", "vault_raft_leader_lastContact", "vault_raft_state_leader",
 		"vault_raft_boltdb_storeLogs", "vault_raft_boltdb_logsPerBatch", "vault_raft_snapshot_persist", "vault_raft_rpc_appendEntries",
@@ -74,6 +78,7 @@ func TestNodeExportsRaftMetrics(t *testing.T) {
 			t.Errorf("no series %s", name)
 		}
 	}
+
 	for _, pattern := range []string{
 		`vault_raft_commitTime_count [1-9]`, `vault_raft_fsm_apply_count [1-9]`, `vault_raft_boltdb_storeLogs_count [1-9]`,
 		`vault_raft_state_leader [1-9]`, `vault_core_active 1`, `leasehold_raft_applied_index [1-9]`,
@@ -82,6 +87,7 @@ func TestNodeExportsRaftMetrics(t *testing.T) {
 			t.Errorf("no line %s in:\n%s", pattern, text)
 		}
 	}
+
 	// The JSON form covers the last complete ten seconds, which may have ended before the node became the leader.
 	missing := []string{"vault.core.active", "vault.expire.num_leases", "vault.raft.apply", "vault.raft.commitTime", "leasehold_is_leader"}
 	harness.Poll(func() bool {

@@ -32,9 +32,13 @@ func TestSeriesThatAreNamedExist(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^([a-zA-Z_]\w*)[{ ]`).FindAllStringSubmatch(text, -1) {
 		samples[m[1]] = true
 	}
-	if len(families) < 100 || len(samples) < 100 {
-		t.Fatalf("the node exports %d families and %d series", len(families), len(samples))
+	if len(families) < 100 {
+		t.Fatalf("the node exports %d families, want at least 100", len(families))
 	}
+	if len(samples) < 100 {
+		t.Fatalf("the node exports %d series, want at least 100", len(samples))
+	}
+
 	for what, exprs := range map[string][]string{"docs/grafana/leasehold.json": dashboardExprs(t), "docs/alerts.yml": alertExprs(t)} {
 		named := 0
 		for _, e := range exprs {
@@ -86,6 +90,7 @@ func dashboardExprs(t *testing.T) (exprs []string) {
 	if err := json.Unmarshal([]byte(readPage(t, "grafana/leasehold.json")), &d); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, p := range d.Panels {
 		if p.Type != "row" && len(p.Targets) == 0 {
 			t.Errorf("the panel %q shows nothing", p.Title)
@@ -135,6 +140,7 @@ func compareMetricsPage(t *testing.T, families map[string]string) {
 			kinds[m[1]] = m[2]
 		}
 	}
+
 	for name, kind := range kinds {
 		if families[name] != kind {
 			t.Errorf("docs/reference/metrics.md has %s as a %s, the node as a %q", name, kind, families[name])
@@ -145,6 +151,7 @@ func compareMetricsPage(t *testing.T, families map[string]string) {
 			t.Errorf("docs/reference/metrics.md lacks %s", name)
 		}
 	}
+
 	for _, g := range groups {
 		if strings.HasPrefix("leasehold_", g) || strings.HasPrefix("vault_expire_", g) {
 			t.Errorf("docs/reference/metrics.md describes %s* as one", g)

@@ -79,6 +79,7 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		defer close(s.done)
 		err := cmd.Wait()
@@ -87,6 +88,7 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 			s.code = -1
 		}
 	}()
+
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have ended
 		<-s.done

@@ -16,6 +16,7 @@ func auditing(t *testing.T, file string) (*process, func(method, path, body stri
 	t.Helper()
 	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-root-token-id=root")
 	url := s.awaitMatch(`export VAULT_ADDR=(\S+)\n`)[1]
+
 	call := func(method, path, body string) int {
 		t.Helper()
 		req, err := http.NewRequest(method, url+"/v1/"+path, strings.NewReader(body))
@@ -31,6 +32,7 @@ func auditing(t *testing.T, file string) (*process, func(method, path, body stri
 		_, _ = io.Copy(io.Discard, resp.Body) // only the status is needed
 		return resp.StatusCode
 	}
+
 	if got := call("PUT", "sys/audit/file", fmt.Sprintf(`{"type":"file","options":{"file_path":%q}}`, file)); got != 204 {
 		t.Fatalf("enable: got %d, want 204", got)
 	}
@@ -44,6 +46,7 @@ func TestSIGHUPOpensAuditFilesAnew(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
 	s, call := auditing(t, file)
 	call("GET", "sys/mounts", "")
+
 	moved := file + ".1"
 	if err := os.Rename(file, moved); err != nil {
 		t.Fatal(err)
@@ -51,15 +54,21 @@ func TestSIGHUPOpensAuditFilesAnew(t *testing.T) {
 	s.hangUp()
 	s.awaitMatch(`msg="audit files were reopened"`)
 	before, err := os.ReadFile(moved)
-	if err != nil || !strings.Contains(string(before), `"path":"sys/mounts"`) {
-		t.Fatalf("what was moved away: %v\n%s", err, before)
+	if err != nil {
+		t.Fatalf("read what was moved away: %v", err)
 	}
+	if !strings.Contains(string(before), `"path":"sys/mounts"`) {
+		t.Fatalf("what was moved away is\n%s\nwant the call of sys/mounts in it", before)
+	}
+
 	if got := call("GET", "sys/policies/acl?list=true", ""); got != 200 {
 		t.Errorf("a call after it: got %d, want 200", got)
 	}
 	after, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(string(after), `"path":"sys/policies/acl"`) {
-		t.Errorf("the new file: %v\n%s", err, after)
+	if err != nil {
+		t.Errorf("read the new file: %v", err)
+	} else if !strings.Contains(string(after), `"path":"sys/policies/acl"`) {
+		t.Errorf("the new file is\n%s\nwant the call of sys/policies/acl in it", after)
 	}
 	if again, err := os.ReadFile(moved); err != nil || len(again) != len(before) {
 		t.Errorf("what was moved away has changed from %d to %d bytes (%v)", len(before), len(again), err)
@@ -103,8 +112,11 @@ func TestProfilesOfAServer(t *testing.T) {
 		url := s.awaitMatch(`export VAULT_ADDR=(\S+)\n`)[1]
 		for _, path := range []string{"/v1/sys/pprof/goroutine?debug=1", "/debug/pprof/goroutine?debug=1"} {
 			status, body := get(url+path, "root")
-			if status != want || strings.Contains(body, "goroutine profile") != (want == 200) {
+			if status != want {
 				t.Errorf("enable_pprof = %s: %s: got %d %.100s, want %d", enabled, path, status, body, want)
+			}
+			if strings.Contains(body, "goroutine profile") != (want == 200) {
+				t.Errorf("enable_pprof = %s: %s: got %.100s, want a profile: %t", enabled, path, body, want == 200)
 			}
 			if nobody, body := get(url+path, ""); nobody == 200 {
 				t.Errorf("%s without a token: got %d %.100s", path, nobody, body)

@@ -40,8 +40,11 @@ func (s *site) says(code int, pattern, command string) []string {
 	tool := startTool(s.t, []string{"VAULT_ADDR=http://" + s.addr, "VAULT_TOKEN=root-of-s1"}, strings.Fields(command)...)
 	got := tool.awaitEnd()
 	found := regexp.MustCompile(pattern).FindStringSubmatch(tool.output())
-	if got != code || found == nil {
-		s.t.Fatalf("leasehold %s: got %d and\n%s\nwant %d and %q", command, got, tool.output(), code, pattern)
+	if got != code {
+		s.t.Fatalf("leasehold %s: exit code = %d, want %d\n%s", command, got, code, tool.output())
+	}
+	if found == nil {
+		s.t.Fatalf("leasehold %s: got\n%s\nwant a match of %q", command, tool.output(), pattern)
 	}
 	return found
 }
@@ -76,10 +79,12 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	calls := production.withTarget()
 	id := production.says(0, `\S+`, "write -field=lease_id hooks/creds/ci ttl=1h")[0]
 	backup := production.backUp()
+
 	production.says(2, `(?s)own cluster.*Nothing was restored`, snapshotCommand+"restore -drill "+backup)
 	drill.says(0, "as a drill", snapshotCommand+"restore -drill "+backup)
 	drill.says(0, "still a drill", snapshotCommand+"restore "+backup)
 	drill.says(0, "Success.*nothing is destroyed", snapshotCommand+"release") // although production runs
+
 	drill.stop()
 	if err := os.RemoveAll(backups); err != nil { // so a snapshot is due
 		t.Fatal(err)
@@ -87,19 +92,25 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	drill.process = startServer(t, drill.args...)
 	drill.addr = drill.serves()
 	drill.awaitMatch("this cluster is a drill")
+
 	drill.says(0, `(?m)^Drill +\w`, "status")
 	drill.says(0, "revoke_url", "read hooks/roles/ci")
 	for _, command := range []string{"write hooks/creds/ci ttl=1h", "lease renew -increment=2h " + id, "lease revoke -sync " + id,
 		"lease reconcile -fix hooks", "write hooks/config allowed_hosts=localhost"} {
 		drill.says(2, "(?s)this cluster is a drill.*Try: the same command against the real cluster", command)
 	}
+
 	ofDrill := drill.backUp()
 	production.says(0, `(?m)^Drill +saved in a drill`, snapshotCommand+"inspect "+ofDrill)
 	production.says(0, `Leases +\d+\nSeal Key +\w{8}\s*$`, snapshotCommand+"inspect "+backup)
 	production.says(2, "is from a drill", snapshotCommand+"restore -force "+ofDrill)
 	production.says(1, `there is no \.snap or \.backup file`, snapshotCommand+"restore "+t.TempDir())
-	if saved, _ := os.ReadDir(backups); calls.Load() != 1 || len(saved) > 0 {
-		t.Errorf("the target had %d calls, want production's one; the drill has saved %v", calls.Load(), saved)
+
+	if calls.Load() != 1 {
+		t.Errorf("the target had %d calls, want production's one", calls.Load())
+	}
+	if saved, _ := os.ReadDir(backups); len(saved) > 0 {
+		t.Errorf("the drill has saved %v, want nothing", saved)
 	}
 }
 
@@ -110,6 +121,7 @@ func TestADrillSendsNothingToTheCollector(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer collector.Close()
+
 	production, drill := newSite(t), newSite(t)
 	production.says(0, "", "audit enable socket address="+collector.Addr().String())
 	backup := production.backUp()
@@ -117,6 +129,7 @@ func TestADrillSendsNothingToTheCollector(t *testing.T) {
 	if queuedConnections(t, collector) == 0 {
 		t.Fatal("production has not connected to the collector")
 	}
+
 	drill.says(0, "as a drill", snapshotCommand+"restore -drill "+backup)
 	drill.says(0, "", "secrets enable -path=before-restart kv")
 	drill.stop()
@@ -124,6 +137,7 @@ func TestADrillSendsNothingToTheCollector(t *testing.T) {
 	drill.addr = drill.serves()
 	drill.says(0, "", "secrets enable -path=after-restart kv")
 	drill.stop()
+
 	if n := queuedConnections(t, collector); n > 0 {
 		t.Errorf("the drill has connected to the collector %d times", n)
 	}
@@ -195,13 +209,16 @@ func TestARestoreChecksFirstAndCanBeUndone(t *testing.T) {
 	if err := os.RemoveAll(logs); err != nil {
 		t.Fatal(err)
 	}
+
 	next.says(0, "", "secrets enable -path=own lease")
 	next.says(2, `(?s)s1 cannot use the audit device file/.*audit\.log.*Nothing was restored`, snapshotCommand+"restore -force "+backup)
+
 	if err := os.Mkdir(logs, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	previous := next.says(0, `saved in (\S+) on s1`, snapshotCommand+"restore -force "+backup)[1]
 	next.says(0, "Previous State +"+regexp.QuoteMeta(previous), "status")
+
 	for range 3 { // further attempts do not displace it
 		next.says(0, "restored and held", snapshotCommand+"restore "+backup)
 	}

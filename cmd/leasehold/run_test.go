@@ -18,15 +18,21 @@ func TestASignalEndsTheWaitsOfRun(t *testing.T) {
 	t.Parallel()
 	run := runUntilItHangs(t, "", "slots/a")
 	_ = run.cmd.Process.Signal(syscall.SIGTERM)
-	if code := run.awaitEnd(); code != 143 || !strings.Contains(run.output(), "interrupted") {
+	if code := run.awaitEnd(); code != 143 {
 		t.Errorf("a signal while there is no lease: exit code %d, want 143:\n%s", code, run.output())
+	}
+	if !strings.Contains(run.output(), "interrupted") {
+		t.Errorf("a signal while there is no lease: got\n%s\nwant interrupted in it", run.output())
 	}
 
 	run = runUntilItHangs(t, `{"lease_id":"slots/a/1","lease_duration":3600,"renewable":true}`, "sys/leases/revoke/")
 	time.Sleep(time.Second) // an earlier signal counts as the one that has ended the command
 	_ = run.cmd.Process.Signal(syscall.SIGTERM)
-	if code := run.awaitEnd(); code != 2 || !strings.Contains(run.output(), "interrupted") {
+	if code := run.awaitEnd(); code != 2 {
 		t.Errorf("a signal while the lease is being revoked: exit code %d, want 2:\n%s", code, run.output())
+	}
+	if !strings.Contains(run.output(), "interrupted") {
+		t.Errorf("a signal while the lease is being revoked: got\n%s\nwant interrupted in it", run.output())
 	}
 }
 
@@ -50,6 +56,7 @@ func runUntilItHangs(t *testing.T, lease, prefix string) *process {
 		}
 	}))
 	t.Cleanup(api.Close)
+
 	run := startTool(t, []string{"VAULT_ADDR=" + api.URL, "VAULT_TOKEN=x", "HOME=" + t.TempDir()}, "run", "-path=slots/a", "--", "true")
 	if !harness.Poll(hangs.Load) {
 		t.Fatalf("%s was never asked for:\n%s", prefix, run.output())

@@ -35,6 +35,7 @@ func TestWrongSealKey(t *testing.T) {
 func TestUnusableKeyFiles(t *testing.T) {
 	args, dir := single(t, "")
 	file := filepath.Join(dir, "seal.key")
+
 	for text, want := range map[string]string{
 		"":                                    "is empty: expected 32 bytes in base64",
 		"c2hvcnQ=":                            "has 5 bytes: expected 32 bytes in base64",
@@ -46,10 +47,12 @@ func TestUnusableKeyFiles(t *testing.T) {
 		}
 		refused(t, args, "Error: seal.key_file: ", file, want)
 	}
+
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
 	refused(t, args, "seal.key_file: ", file, "does not exist", "seal-key generate")
+
 	if err := os.Mkdir(file, 0o700); err != nil {
 		t.Fatal(err)
 	}

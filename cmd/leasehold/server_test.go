@@ -26,6 +26,7 @@ func TestDevServes(t *testing.T) {
 	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-root-token-id=it-is-me")
 	addr := s.awaitMatch(`export VAULT_ADDR=(http://127\.0\.0\.1:\d+)\n`)[1]
 	s.awaitMatch(`export VAULT_TOKEN=it-is-me\n`)
+
 	req, err := http.NewRequest("POST", addr+"/v1/demo/first", strings.NewReader(`{"ttl":"10m"}`))
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestDevServes(t *testing.T) {
 		t.Fatalf("the server printed its address and does not serve there: %v", err)
 	}
 	defer resp.Body.Close()
+
 	var issued struct {
 		ID       string `json:"lease_id"`
 		Duration int    `json:"lease_duration"`
@@ -43,12 +45,21 @@ func TestDevServes(t *testing.T) {
 	if err := json.NewDecoder(resp.Body).Decode(&issued); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.HasPrefix(issued.ID, "demo/first/") || issued.Duration != 600 {
-		t.Errorf("got %+v, want a lease of demo/first for 600 s", issued)
+	if !strings.HasPrefix(issued.ID, "demo/first/") {
+		t.Errorf("lease ID = %q, want one of demo/first", issued.ID)
 	}
-	if status, body := get(addr+"/v1/sys/leader", "it-is-me"); status != 200 || !strings.Contains(body, `"leader_address":"`+addr) {
-		t.Errorf("sys/leader: got %d %s, want the address %s", status, body, addr)
+	if issued.Duration != 600 {
+		t.Errorf("lease duration = %d s, want 600 s", issued.Duration)
 	}
+
+	status, body := get(addr+"/v1/sys/leader", "it-is-me")
+	if status != 200 {
+		t.Errorf("sys/leader: got %d %s, want 200", status, body)
+	}
+	if !strings.Contains(body, `"leader_address":"`+addr) {
+		t.Errorf("sys/leader: got %s, want the address %s", body, addr)
+	}
+
 	if status, _ := get(addr+"/v1/auth/token/lookup-self", "it-is-not-me"); status != 403 {
 		t.Errorf("another token: got %d, want 403", status)
 	}
@@ -69,6 +80,7 @@ func TestStopIsLogged(t *testing.T) {
 	for _, signals := range [][]os.Signal{{syscall.SIGTERM}, {os.Interrupt}, {syscall.SIGTERM, syscall.SIGTERM}} {
 		s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0")
 		s.awaitMatch(`export VAULT_TOKEN`)
+
 		for _, sig := range signals {
 			if err := s.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				t.Fatal(err)
@@ -77,18 +89,25 @@ func TestStopIsLogged(t *testing.T) {
 		if code := s.awaitEnd(); code != 0 {
 			t.Errorf("%v: exit code: got %d, want 0:\n%s", signals, code, s.output())
 		}
+
 		out := s.output()
 		for _, want := range []string{"msg=stopping node=dev reason=", "signal received", "msg=stopped node=dev\n"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%v: got:\n%s\nwant in it:\n%s", signals, out, want)
 			}
 		}
-		if strings.Contains(out, "level=WARN") || strings.Contains(out, "level=ERROR") {
-			t.Errorf("%v: an ordinary start and stop warns:\n%s", signals, out)
+		if strings.Contains(out, "level=WARN") {
+			t.Errorf("%v: an ordinary start and stop logs a warning:\n%s", signals, out)
+		}
+		if strings.Contains(out, "level=ERROR") {
+			t.Errorf("%v: an ordinary start and stop logs an error:\n%s", signals, out)
 		}
 		for line := range strings.Lines(out) {
-			if strings.Count(line, "node=") > 1 || strings.Count(line, "component=") > 1 {
-				t.Errorf("an attribute twice: %s", line)
+			if strings.Count(line, "node=") > 1 {
+				t.Errorf("the attribute node twice: %s", line)
+			}
+			if strings.Count(line, "component=") > 1 {
+				t.Errorf("the attribute component twice: %s", line)
 			}
 		}
 	}
@@ -98,6 +117,7 @@ func TestStopIsLogged(t *testing.T) {
 func TestJSONLog(t *testing.T) {
 	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", "-log-format=json")
 	s.awaitMatch(`export VAULT_TOKEN`)
+
 	var served map[string]any
 	lines := bufio.NewScanner(strings.NewReader(s.output()))
 	for lines.Scan() {
@@ -112,6 +132,7 @@ func TestJSONLog(t *testing.T) {
 			served = fields
 		}
 	}
+
 	for _, name := range []string{"time", "level", "node", "version", "api", "data", "tls"} {
 		if _, ok := served[name]; !ok {
 			t.Errorf("the line \"serving\" lacks %q: %v", name, served)

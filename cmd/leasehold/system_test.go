@@ -24,10 +24,13 @@ func TestCommandsThatNeedLinuxSaySo(t *testing.T) {
 		var out strings.Builder
 		options := cliOptions()
 		options.Stdout, options.Stderr = &out, &out
+
 		code := cli.Run(t.Context(), strings.Fields(test.command), options)
-		if refused := strings.Contains(out.String(), "needs Linux"); code == 0 || refused != test.refused {
-			t.Errorf("%s on %s: got exit code %d and %q, want a failure that asks for Linux: %t",
-				test.command, test.system, code, &out, test.refused)
+		if code == 0 {
+			t.Errorf("%s on %s: exit code = 0, want a failure: %q", test.command, test.system, &out)
+		}
+		if refused := strings.Contains(out.String(), "needs Linux"); refused != test.refused {
+			t.Errorf("%s on %s: got %q, want it to ask for Linux: %t", test.command, test.system, &out, test.refused)
 		}
 	}
 }

@@ -39,6 +39,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 	for range 4 {
 		gossip = append(gossip, clustertest.FreeAddr(t))
 	}
+
 	run := func(of pki, i, expect int) *process {
 		id := fmt.Sprintf("n%d", i)
 		of.Write(id, cert.Request{Node: id})
@@ -52,10 +53,12 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 			"-gossip-retry-join="+strings.Join(gossip, ","))
 		return startSteady(t, nil, args...)
 	}
+
 	var nodes []*process
 	for i := range 3 {
 		nodes = append(nodes, run(p, i+1, 3))
 	}
+
 	var ids []string
 	for i, n := range nodes {
 		conf := vault.DefaultConfig()
@@ -68,6 +71,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.SetToken("root-of-three")
+
 		serves := func() bool {
 			_, err = c.Auth().Token().LookupSelf()
 			return err == nil
@@ -75,6 +79,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		if !harness.Poll(serves) {
 			t.Fatalf("node %d does not serve: %v\n%s", i+1, err, n.output())
 		}
+
 		if i == 0 {
 			if err := c.Sys().Mount("slots", &vault.MountInput{Type: "lease"}); err != nil {
 				t.Fatal(err)
@@ -88,19 +93,28 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		if _, err := c.Sys().Renew(ids[0], 600); err != nil {
 			t.Errorf("renew through node %d: %v", i+1, err)
 		}
+
 		tool := startTool(t, []string{"BAO_ADDR=" + conf.Address, "BAO_CACERT=" + p.Path("ca.pem"), "BAO_TOKEN=root-of-three"},
 			"operator", "raft", "list-peers")
-		if code := tool.awaitEnd(); code != 0 || strings.Count(tool.output(), "true") != 3 {
-			t.Errorf("list-peers through node %d: got %d\n%s", i+1, code, tool.output())
+		if code := tool.awaitEnd(); code != 0 {
+			t.Errorf("list-peers through node %d: exit code = %d, want 0\n%s", i+1, code, tool.output())
+		}
+		if strings.Count(tool.output(), "true") != 3 {
+			t.Errorf("list-peers through node %d: got\n%s\nwant three voters", i+1, tool.output())
 		}
 	}
+
 	stranger := run(other, 4, 0)
 	stranger.awaitMatch(`the node that responded was refused.*signed by an authority that this node does not know`)
 	tool := startTool(t, []string{"VAULT_ADDR=" + nodes[0].awaitURL(), "VAULT_TOKEN=root-of-three"},
 		"operator", "raft", "list-peers", "-ca-cert="+p.Path("ca.pem"))
-	if code := tool.awaitEnd(); code != 0 || strings.Contains(tool.output(), "n4") {
-		t.Errorf("members: got %d\n%s\nwant the three", code, tool.output())
+	if code := tool.awaitEnd(); code != 0 {
+		t.Errorf("members: exit code = %d, want 0\n%s", code, tool.output())
 	}
+	if strings.Contains(tool.output(), "n4") {
+		t.Errorf("members: got\n%s\nwant the three without n4", tool.output())
+	}
+
 	rotateGossipKey(t, p, nodes[1].awaitURL())
 }
 
@@ -120,6 +134,7 @@ func rotateGossipKey(t *testing.T, p pki, addr string) {
 		sum := sha256.Sum256(raw)
 		return hex.EncodeToString(sum[:4])
 	}
+
 	old, made := text("n1-gossip.key"), base64.StdEncoding.EncodeToString([]byte("a gossip key of thirty-two bytes"))
 	for _, step := range []struct{ name, key, shows string }{
 		{"install", made, fingerprint(made) + ` +3 of 3 +0 of 3`},
@@ -128,10 +143,14 @@ func rotateGossipKey(t *testing.T, p pki, addr string) {
 	} {
 		tool := startTool(t, []string{"VAULT_ADDR=" + addr, "VAULT_TOKEN=root-of-three"},
 			"operator", "gossip", step.name, "-ca-cert="+p.Path("ca.pem"), step.key)
-		if code := tool.awaitEnd(); code != 0 || !regexp.MustCompile(step.shows).MatchString(tool.output()) {
-			t.Fatalf("%s: got %d\n%s\nwant a line %q", step.name, code, tool.output(), step.shows)
+		if code := tool.awaitEnd(); code != 0 {
+			t.Fatalf("%s: exit code = %d, want 0\n%s", step.name, code, tool.output())
+		}
+		if !regexp.MustCompile(step.shows).MatchString(tool.output()) {
+			t.Fatalf("%s: got\n%s\nwant a line %q", step.name, tool.output(), step.shows)
 		}
 	}
+
 	for _, name := range []string{"n1-gossip.key", "n2-gossip.key", "n3-gossip.key"} {
 		if text(name) != made {
 			t.Errorf("%s does not hold the new key alone", name)

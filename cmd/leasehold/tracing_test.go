@@ -60,9 +60,16 @@ func newCollector(t *testing.T) *collector {
 		if err == nil {
 			err = json.Unmarshal(body, &got)
 		}
-		if err != nil || r.URL.Path != "/v1/traces" || r.Method != http.MethodPost {
-			t.Errorf("%s %s: %v", r.Method, r.URL.Path, err)
+		if err != nil {
+			t.Errorf("%s %s: read the spans: %v", r.Method, r.URL.Path, err)
 		}
+		if r.URL.Path != "/v1/traces" {
+			t.Errorf("path = %s, want /v1/traces", r.URL.Path)
+		}
+		if r.Method != http.MethodPost {
+			t.Errorf("method = %s, want POST", r.Method)
+		}
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.raw.Write(body)
@@ -78,6 +85,7 @@ func newCollector(t *testing.T) *collector {
 				}
 			}
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		io.WriteString(w, "{}")
 	}))
@@ -122,6 +130,7 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 		s := startSteady(t, env, args...)
 		addrs = append(addrs, "http://"+s.awaitMatch(`listening on (127\.0\.0\.1:\d+)`)[1])
 	}
+
 	follower, leader := awaitFollower(t, addrs)
 	call(t, "POST", follower+"/v1/sys/mounts/kvcanary", `{"type":"kv"}`, "")
 	const trace, parent = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
@@ -136,10 +145,12 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 	if !harness.Poll(whole) {
 		t.Fatalf("the trace has %d parts: %+v\nall that arrived: %s", len(parts), parts, c.text())
 	}
+
 	node := map[string]string{follower: "n1", leader: "n2"}
 	if follower == addrs[1] {
 		node = map[string]string{follower: "n2", leader: "n1"}
 	}
+
 	// Each span, with its node and its parent.
 	at, above := "", parent
 	for _, want := range []struct{ name, at string }{
@@ -153,21 +164,31 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 			t.Fatalf("no part %q of %s at %s in %+v", want.name, above, node[want.at], parts)
 		}
 		above = parts[i].SpanID
-		if want.name == "POST kv/*" &&
-			(parts[i].attribute("http.route") != "kv/*" || parts[i].attribute("leasehold.node") != node[want.at]) {
-			t.Errorf("the request's part says %+v", parts[i].Attributes)
+		if want.name == "POST kv/*" {
+			if parts[i].attribute("http.route") != "kv/*" {
+				t.Errorf("the request's part says %+v, want the route kv/*", parts[i].Attributes)
+			}
+			if parts[i].attribute("leasehold.node") != node[want.at] {
+				t.Errorf("the request's part says %+v, want the node %s", parts[i].Attributes, node[want.at])
+			}
 		}
 	}
+
 	for _, name := range []string{"queue", "commit", "apply"} {
 		if !slices.ContainsFunc(parts, func(s span) bool { return s.Name == name && s.ParentSpanID == above && s.node == node[at] }) {
 			t.Errorf("the proposal has no part %q: %+v", name, parts)
 		}
 	}
+
 	if strings.Contains(c.text(), "sys/health") {
 		t.Error("questions after the node's health are traced")
 	}
-	if text := c.text(); strings.Contains(text, "canary") || strings.Contains(text, "root-of-s1") {
-		t.Errorf("the traces hold what nobody may see:\n%s", text)
+	text := c.text()
+	if strings.Contains(text, "canary") {
+		t.Errorf("the traces hold a canary:\n%s", text)
+	}
+	if strings.Contains(text, "root-of-s1") {
+		t.Errorf("the traces hold the root token:\n%s", text)
 	}
 }
 

@@ -14,6 +14,7 @@ func TestTheCommitIsFoundInEachKindOfBuild(t *testing.T) {
 			{Key: "vcs.modified", Value: modified},
 		}
 	}
+
 	for _, test := range []struct {
 		name, module string
 		settings     []debug.BuildSetting

@@ -46,6 +46,7 @@ func TestAConnectionIsWrittenBackUnderARule(t *testing.T) {
 	const clientURL = `,"client_url":"postgresql://db.example/a"`
 	const redis = `"plugin_name":"redis-database-plugin","verify_connection":false,` +
 		`"host":"127.0.0.1","port":1,"username":"a","password":"b"`
+
 	for name, tt := range map[string]struct {
 		conn, rule string
 		flat       bool
@@ -61,6 +62,7 @@ func TestAConnectionIsWrittenBackUnderARule(t *testing.T) {
 			s := startSide(t)
 			s.write(`sys/mounts/db {"type":"database"}` + "\n" + `db/config/main {` + tt.conn + `}`)
 			team := teamWithRule(s, "db/config/*", tt.rule)
+
 			body := readObject(team, "db/config/main")
 			if tt.flat {
 				body = flattened(body)
@@ -126,6 +128,7 @@ func TestAnEmptyUsernameThatIsWrittenBackKeepsTheAccountInTheURL(t *testing.T) {
 
 func TestAnImportSeesAnAccountInAURL(t *testing.T) {
 	const mount = `sys/mounts/db {"type":"database"}` + "\n"
+
 	t.Run("the same write at Vault and here", func(t *testing.T) {
 		old, here := startSide(t), startSide(t)
 		old.write(mount + `db/config/main {` + withAccountInURL + "}\n" + `db/roles/a {` + plainRole + `}`)
@@ -138,11 +141,13 @@ func TestAnImportSeesAnAccountInAURL(t *testing.T) {
 				`"connection_details":{"connection_url":"postgresql://admin:xxxxx@127.0.0.1:1/a"}}}`)
 			return true
 		})
+
 		got, code := tryImport(t.Context(), vault, here, "-apply")
 		if here.read("db/roles/a") == "null" {
 			t.Errorf("the role is not imported: exit %d\n%s", code, got.Summary)
 		}
 	})
+
 	t.Run("its own account in the secrets file", func(t *testing.T) {
 		old, here := startSide(t), startSide(t)
 		old.write(mount + `db/config/main {` + withAccountInURL + `}`)
@@ -151,6 +156,7 @@ func TestAnImportSeesAnAccountInAURL(t *testing.T) {
 			t.Errorf("exit %d\n%s", code, got.Summary)
 		}
 	})
+
 	t.Run("the warning of a shared account", func(t *testing.T) {
 		old, here := startSide(t), startSide(t)
 		old.write(mount + `db/config/main {` + withAccountInURL + `}`)
@@ -159,6 +165,7 @@ func TestAnImportSeesAnAccountInAURL(t *testing.T) {
 			t.Errorf("got %s, want a warning of the shared account", got.stdout)
 		}
 	})
+
 	t.Run("the password is asked for", func(t *testing.T) {
 		old, here := startSide(t), startSide(t)
 		old.write(mount + `db/config/main {` + unverifiedPlugin + `,"connection_url":"postgresql://admin@127.0.0.1:1/a","password":"pw"}`)
@@ -181,6 +188,7 @@ func TestWritingBackOpensNoRoleOfANeighbourOrAnotherWriter(t *testing.T) {
 		n/auth/sso/role/b {` + role + `,` + groups + `}
 		auth/sso/role/b {` + role + `}`)
 	team := teamWithRule(s, "*", `denied_parameters = { "group_policies" = [] }`)
+
 	open := readObject(team, "n/auth/sso/role/a")
 	for path, want := range map[string]bool{
 		"n/auth/sso/role/a": true, "auth/sso/role/b": true,
@@ -190,6 +198,7 @@ func TestWritingBackOpensNoRoleOfANeighbourOrAnotherWriter(t *testing.T) {
 			t.Errorf("%s: %d %s", path, status, text)
 		}
 	}
+
 	for range 30 {
 		s.write(`auth/sso/role/b {"groups_claim":"","group_policies":{}}`)
 		var wg sync.WaitGroup
@@ -206,8 +215,11 @@ func TestAConnectionDoesNotLoseTheUsernameThatItsURLNeeds(t *testing.T) {
 	s.write(`sys/mounts/db {"type":"database"}` + "\n" + `db/config/main {` + withUsername + `}`)
 
 	status, text := s.put("db/config/main", object{"username": ""})
-	if status != http.StatusBadRequest || !strings.Contains(text, "username: connection_url has") {
-		t.Errorf("got %d %s, want a refusal that names the field", status, text)
+	if status != http.StatusBadRequest {
+		t.Errorf("got %d %s, want 400", status, text)
+	}
+	if !strings.Contains(text, "username: connection_url has") {
+		t.Errorf("got %s, want a refusal that names the field", text)
 	}
 	s.has("db/config/main", `"username":"admin"`)
 }

@@ -33,6 +33,7 @@ func TestLoadCountsResponses(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+
 	const clients, each = 5, 40
 	bodies := []string{"", "nothing", "refuse", "hang up"}
 	s, err := load(context.Background(), target{addresses: []string{server.URL}, header: "X-Vault-Token: t\r\n", timeout: time.Minute}, clients, work{
@@ -44,6 +45,7 @@ func TestLoadCountsResponses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := len(s.each), clients*each/2; got != want {
 		t.Errorf("%d responses counted as good, want %d", got, want)
 	}
@@ -53,6 +55,7 @@ func TestLoadCountsResponses(t *testing.T) {
 	if !strings.HasPrefix(s.first, "status 400") {
 		t.Errorf("the first failure is %q, want the refusal", s.first)
 	}
+
 	mu.Lock()
 	defer mu.Unlock()
 	if got, want := seen["t PUT /v1/x"], clients*each; got != want {
@@ -65,6 +68,7 @@ func TestLoadEndsWithItsContext(t *testing.T) {
 	defer server.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	s, err := load(ctx, target{addresses: []string{server.URL}, timeout: time.Minute}, 3, work{
 		next: func(int, int) (request, bool) { return request{"GET", "/", nil}, true },
 		check: func(_, status int, body []byte) error {
@@ -72,8 +76,14 @@ func TestLoadEndsWithItsContext(t *testing.T) {
 			return want(status, body, nil, 200)
 		},
 	})
-	if err != nil || len(s.each) == 0 || s.failed > 0 {
-		t.Fatalf("got %d good, %d failed, %v", len(s.each), s.failed, err)
+	if err != nil {
+		t.Fatalf("load: %v", err)
+	}
+	if len(s.each) == 0 {
+		t.Fatal("got no good response, want at least one")
+	}
+	if s.failed > 0 {
+		t.Fatalf("got %d failed responses, want none", s.failed)
 	}
 }
 
@@ -92,10 +102,18 @@ func TestParseResponse(t *testing.T) {
 		{in: "SSH-2.0-nothing of ours\r\n\r\n", bad: true},
 		{in: "HTTP/1.1 abc\r\n\r\n", bad: true},
 	}
+
 	for _, c := range cases {
 		status, body, whole, err := parseResponse([]byte(c.in))
-		if (err != nil) != c.bad || whole != c.whole || (c.whole && (status != c.status || string(body) != c.body)) {
-			t.Errorf("%q: got %d, %q, whole %v, %v", c.in, status, body, whole, err)
+		switch {
+		case (err != nil) != c.bad:
+			t.Errorf("%q: error = %v, want one: %v", c.in, err, c.bad)
+		case whole != c.whole:
+			t.Errorf("%q: whole = %v, want %v", c.in, whole, c.whole)
+		case c.whole && status != c.status:
+			t.Errorf("%q: status = %d, want %d", c.in, status, c.status)
+		case c.whole && string(body) != c.body:
+			t.Errorf("%q: body = %q, want %q", c.in, body, c.body)
 		}
 	}
 }

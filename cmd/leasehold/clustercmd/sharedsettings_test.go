@@ -43,12 +43,14 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 			t.Fatalf("%s is a %T", s.Key, p)
 		}
 	}
+
 	c := &newCluster{Name: "c", Dir: "/etc/c", Data: "/data"}
 	c.Shared, _ = settingsOf([]nodeFolder{old}, nil)
 	var text bytes.Buffer
 	if err := c.writeConfig(&text, member{"n4", "n4"}); err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join(t.TempDir(), "leasehold.hcl")
 	if err := os.WriteFile(file, text.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
@@ -57,6 +59,7 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, &text)
 	}
+
 	for _, s := range config.Settings {
 		got, theirs := config.PlainValue(&read, s), config.PlainValue(&old.config, s)
 		if want := sharingOf[s.Key] != notCopied; reflect.DeepEqual(got, theirs) != want {

@@ -22,6 +22,7 @@ func TestAccountsInSettings(t *testing.T) {
 		if u, err := url.Parse(written); err == nil {
 			shown = u.Redacted()
 		}
+
 		v := values{"connection_details": map[string]any{"connection_url": shown}}
 		decodeConnection(v)
 		flattenConnection(v)

@@ -48,6 +48,7 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 		if !p.resolve(m, false, nil) && !p.resolve(m, true, nil) {
 			t.Fatalf("there is no mount of type %s", name)
 		}
+
 		m.item.Status = Same
 		if name == "token" {
 			return m, []string{"m/create/x", "m/roles/x"}
@@ -57,6 +58,7 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 		}
 		return m, paths
 	}
+
 	for i := range kinds {
 		k := &kinds[i]
 		for _, mountType := range strings.Fields(k.in) {
@@ -70,10 +72,12 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 			}
 		}
 	}
+
 	for _, mountType := range []string{"kv", "kv-v2"} {
 		m, paths := mountOfType(mountType)
 		checkGaps(t, p, p.newItem(&m.location, "kv tree", "", valueStage), paths...)
 	}
+
 	for _, k := range slices.Concat(quotas, guardKinds, []kind{policies, passwordPolicies, roleGoverning, namespaces}) {
 		checkGaps(t, p, p.newItem(&location{}, k.name, k.path+"x", k.stage), k.path+"x/below")
 	}

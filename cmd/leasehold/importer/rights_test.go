@@ -19,6 +19,7 @@ func TestNarrowRulesOfGroups(t *testing.T) {
 		read, write = `capabilities = ["read"]`, `capabilities = ["read", "update"]`
 		bounded     = write + "\n" + `denied_parameters = { "ttl" = [] }`
 	)
+
 	for _, test := range []struct {
 		role, namespace, group, rule string
 		limits                       bool
@@ -50,10 +51,12 @@ func TestNarrowRulesOfGroups(t *testing.T) {
 	if lists.restriction(policyIn(t, "", "kv/shop/", read)) == "" {
 		t.Error("a folder that a final + matches: got no restriction")
 	}
+
 	hidden := &login{policies: []*aclPolicy{policyIn(t, "", "kv/*", write), policyIn(t, "", "kv/pay/+", write)}}
 	if hidden.restriction(policyIn(t, "", "kv/pay/*", read)) == "" {
 		t.Error("a glob that applies only below a +: got no restriction")
 	}
+
 	group := policyIn(t, "", "kv/pay/*", read)
 	group.rules.Rules = append(group.rules.Rules, policyIn(t, "", "kv/pay/+", write).rules.Rules...)
 	if l := (&login{policies: []*aclPolicy{policyIn(t, "", "kv/*", write)}}); l.restriction(group) == "" {

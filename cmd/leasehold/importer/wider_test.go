@@ -34,10 +34,13 @@ func TestListsThatVaultDecidesDifferently(t *testing.T) {
 	} {
 		a, b := policyIn(t, "", test.path, test.rule), policyIn(t, "", test.other, test.otherRule)
 		p := &Plan{namespaces: []*namespace{{}}, listings: map[string][]string{}}
+
 		lost, warned := strings.Join(p.compareListing([]*aclPolicy{a, b}), ""), strings.Join(a.item.Warnings, "")
-		if (warned == "") != (test.gains == "") || !strings.Contains(warned, test.gains) ||
-			(lost == "") != (test.loses == "") || !strings.Contains(lost, test.loses) {
-			t.Errorf("%+v: got the warning %q and the loss %q", test, warned, lost)
+		if (warned == "") != (test.gains == "") || !strings.Contains(warned, test.gains) {
+			t.Errorf("%+v: warning = %q, want one only of %q", test, warned, test.gains)
+		}
+		if (lost == "") != (test.loses == "") || !strings.Contains(lost, test.loses) {
+			t.Errorf("%+v: loss = %q, want one only of %q", test, lost, test.loses)
 		}
 	}
 }
@@ -91,6 +94,7 @@ func TestWarningsOfListsMatchBruteForce(t *testing.T) {
 			folders = append(folders, folders[i]+segment+"/")
 		}
 	}
+
 	compareWithBruteForce(t, func(r *rand.Rand) (*aclPolicy, string) {
 		return randomPolicy(t, r, []string{"a", "a", "+"}, `"read"`, `"list"`, `"deny"`, `"read","list"`)
 	}, func(a *aclPolicy) {
@@ -119,6 +123,7 @@ func TestWarningsOfWritesMatchBruteForce(t *testing.T) {
 		{"cert", []string{"certs", "crls"}, policy.Create, policy.Update},
 		{"rabbitmq", []string{"roles"}, policy.Create, policy.Update},
 	} {
+
 		m := &mount{location: location{path: "m/", mountType: test.mountType}, spec: rabbit}
 		var paths []string
 		if test.mountType == "rabbitmq" { // every write counts
@@ -135,6 +140,7 @@ func TestWarningsOfWritesMatchBruteForce(t *testing.T) {
 				paths = append(paths, folder+"/"+name)
 			}
 		}
+
 		first := append([]string{"+"}, test.folders...)
 		compareWithBruteForce(t, func(r *rand.Rand) (*aclPolicy, string) {
 			return randomPolicy(t, r, first, `"create"`, `"update"`, `"create","update"`, `"read"`, `"deny"`)
