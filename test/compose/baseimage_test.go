@@ -66,12 +66,14 @@ func (c *clone) dependencyFiles(buildCache, moduleCache string) (files []string)
 			}
 		}
 		c.must(list.Decode(&pkg))
+
 		if pkg.Export != "" {
 			files = append(append(files, pkg.Export), c.actionEntries(buildCache, pkg.BuildID)...)
 		}
 		if pkg.Module != nil && pkg.Module.Main {
 			continue
 		}
+
 		if pkg.Module != nil {
 			files = append(files, c.moduleFiles(moduleCache, pkg.Module.Dir)...)
 		}

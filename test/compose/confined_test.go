@@ -44,11 +44,13 @@ func TestContainersAreConfined(t *testing.T) {
 		mounts[n] = []string{n, n + "-audit", "backups", "./.compose/" + n + ":ro", "./.compose/seal.key:ro", "./.compose/gossip.key:ro",
 			"./.compose/root-token:ro"}
 	}
+
 	config := c.compose("--profile", "extra", "--profile", "cli", "config")
 	for name, want := range mounts {
 		if got := c.mounts(name); !slices.Equal(got, want) {
 			t.Errorf("%s mounts %q, want %q", name, got, want)
 		}
+
 		block := serviceBlock(t, config, name)
 		patterns := []string{`read_only: true`, `cap_drop:\n +- ALL`, `no-new-privileges:true`, `pull_policy: never`}
 		switch name {
@@ -63,6 +65,7 @@ func TestContainersAreConfined(t *testing.T) {
 				t.Errorf("%s has no %s:\n%s", name, pattern, block)
 			}
 		}
+
 		if name != "keys" && regexp.MustCompile(`(?m)^ +(user|network_mode|privileged|cap_add):`).MatchString(block) {
 			t.Errorf("%s has more than it needs:\n%s", name, block)
 		}
@@ -75,6 +78,7 @@ func TestContainersAreConfined(t *testing.T) {
 	if info.Mode().Perm() != 0o600 {
 		t.Errorf("the CA's key has the mode %v, want 600", info.Mode())
 	}
+
 	got := c.run("docker", "image", "inspect", "-f", "{{.Config.User}} {{.Config.Entrypoint}} {{.Config.Healthcheck.Test}}", c.image)
 	if want := "65532:65532 [/leasehold] [CMD /leasehold status]"; got != want {
 		t.Errorf("the image's user, entry point and health check: got %q, want %q", got, want)

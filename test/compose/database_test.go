@@ -43,8 +43,11 @@ func TestDatabaseProfile(t *testing.T) {
 	for _, m := range regexp.MustCompile(`_PASSWORD_FILE: /run/leasehold/(\S+)`).FindAllStringSubmatch(got, -1) {
 		name := ".compose/postgres/" + m[1]
 		password := c.read(name)
-		if !regexp.MustCompile(`^[0-9a-f]{36}$`).MatchString(password) || seen[password] {
-			t.Errorf("%s is not a password of its own, without a line break", name)
+		if !regexp.MustCompile(`^[0-9a-f]{36}$`).MatchString(password) {
+			t.Errorf("%s is not 36 hexadecimal digits without a line break", name)
+		}
+		if seen[password] {
+			t.Errorf("%s has the same password as another file, want its own", name)
 		}
 		seen[password] = true
 		if _, err := c.as(65532, "cat "+name); err != nil {

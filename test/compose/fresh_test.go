@@ -77,6 +77,7 @@ func (c *clone) startTerminal(command string, texts []string) (stop func() strin
 		c.must(err)
 		return string(text)
 	}
+
 	cmd := exec.Command("bash", "-c", "exec "+command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1") // compose 1 buffers its output unless that is a terminal
@@ -86,6 +87,7 @@ func (c *clone) startTerminal(command string, texts []string) (stop func() strin
 		cmd.Wait()
 		close(ended)
 	}()
+
 	stop = func() string {
 		cmd.Process.Kill() // the containers keep running
 		<-ended
@@ -97,6 +99,7 @@ func (c *clone) startTerminal(command string, texts []string) (stop func() strin
 			c.t.Logf("%s\n%s", command, out)
 		}
 	})
+
 	for _, text := range texts {
 		c.within(buildLimit, "the command prints "+text, func() bool {
 			select {

@@ -49,22 +49,26 @@ func setUp() (err error) {
 	if _, err := run(root, "docker", "info"); err != nil {
 		return fmt.Errorf("these tests need Docker: %w", err)
 	}
+
 	if scratch, err = os.MkdirTemp("", runName); err != nil {
 		return err
 	}
 	if err := os.Chmod(scratch, 0o755); err != nil {
 		return err
 	}
+
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); affectsTheStack(name) {
 			os.Unsetenv(name)
 		}
 	}
+
 	// The stand-in for the base image has the Go that images are built with, and all clones build the same binary.
 	if release, err = harness.ReleaseVersions(); err != nil {
 		return err
 	}
 	os.Setenv("GOTOOLCHAIN", release.Toolchain)
+
 	if _, err := exec.LookPath("docker-compose"); err == nil {
 		return nil
 	}

@@ -23,10 +23,12 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	c.removeStackAtEnd()
 	c.run("env", "GOTOOLCHAIN="+runtime.Version(), "make", "-s", "image", "VERSION=earlier") // other tests have compiled it with this Go
 	c.compose("up", "-d")
+
 	s := c.connect()
 	s.enableJobs()
 	s.issue(0)
 	keys := c.keyFiles()
+
 	upAndCheck := func(version string) {
 		t.Helper()
 		c.compose("up", "-d")
@@ -35,6 +37,7 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 		s.check(0, 1, 2)
 		s.awaitSnapshot()
 		c.wantKeyFiles(keys)
+
 		var out string
 		c.eventually("the command line finds a healthy node", func() bool { // none is during an election
 			var err error
@@ -60,8 +63,11 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	// The folder gains a .gitignore, and all other files must be as they were.
 	files := c.keyFiles()
 	added := regexp.MustCompile(`(?m)^\.compose/\.gitignore .*\n`).FindString(files)
-	if added == "" || strings.Replace(files, added, "", 1) != keys {
-		t.Errorf("got these files in .compose:\n%s\nwant a new .gitignore, and\n%s", files, keys)
+	if added == "" {
+		t.Errorf("got these files in .compose:\n%s\nwant a new .gitignore", files)
+	}
+	if strings.Replace(files, added, "", 1) != keys {
+		t.Errorf("got these files in .compose:\n%s\nwant besides the .gitignore\n%s", files, keys)
 	}
 	keys = files
 	upAndCheck(release.Product)

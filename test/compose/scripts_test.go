@@ -12,6 +12,7 @@ func TestMakeImageReadsThePortAsComposeDoes(t *testing.T) {
 	t.Parallel()
 	c := newClone(t)
 	c.addBinary()
+
 	for _, test := range []struct{ file, environment, want string }{
 		{"# N1_PORT=9001\nOLD_N1_PORT=9002\nN1_PORTS=9003\n", "", "8210"},
 		{"\uFEFFN1_PORT=9001\r\nN2_PORT=9002\r\n", "", "9001"},
@@ -31,6 +32,7 @@ func TestMakeImageReadsThePortAsComposeDoes(t *testing.T) {
 			t.Errorf(".env %q, environment %q: compose has\n%s\nwant the port %s", test.file, test.environment, got, test.want)
 		}
 	}
+
 	c.write(".env", "N1_PORT=eighty\n")
 	if _, err := c.as(ownerID, imageScript); err == nil || !strings.Contains(err.Error(), "N1_PORT is 'eighty'") {
 		t.Errorf("got %v, want the port refused", err)

@@ -136,8 +136,11 @@ func (s *stack) issue(through ...int) {
 		for range 5 {
 			status, body := s.call(node, "POST", "jobs/a", map[string]any{"ttl": "1h"})
 			id, _ := body["lease_id"].(string)
-			if status != http.StatusOK || id == "" {
-				s.t.Fatalf("issue through %s: got %d %v", service(node), status, body)
+			if status != http.StatusOK {
+				s.t.Fatalf("issue through %s: got %d %v, want 200", service(node), status, body)
+			}
+			if id == "" {
+				s.t.Fatalf("issue through %s: got %v, want a lease ID", service(node), body)
 			}
 			s.ids = append(s.ids, id)
 		}
@@ -150,8 +153,10 @@ func (s *stack) check(through ...int) {
 	for i, id := range s.ids {
 		node := through[i%len(through)]
 		status, body := s.call(node, "PUT", "sys/leases/lookup", map[string]any{"lease_id": id})
-		if data, _ := body["data"].(map[string]any); status != http.StatusOK || data["status"] != "active" {
-			s.t.Errorf("%s through %s: got %d %v, want it active", id, service(node), status, body)
+		if data, _ := body["data"].(map[string]any); status != http.StatusOK {
+			s.t.Errorf("%s through %s: got %d %v, want 200", id, service(node), status, body)
+		} else if data["status"] != "active" {
+			s.t.Errorf("%s through %s: got %v, want it active", id, service(node), body)
 		}
 	}
 }
