@@ -45,15 +45,18 @@ func BenchmarkPostgresLogins(b *testing.B) {
 	if b.N < clients*rounds {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	srv := dbtest.StartPostgresWith(b, production...)
 	e := startWith(b).engine("database", srv, nil)
 	e.role("app", time.Hour)
+
 	sides := make([]side, len(setups))
 	for range rounds {
 		for i, how := range setups {
 			sides[i].measure(b, e, how.connections, how.authentication, b.N/rounds)
 		}
 	}
+
 	b.ReportMetric(0, "ns/op") // the total time of both sides means nothing
 	for i, how := range setups {
 		s := &sides[i]
@@ -194,8 +197,10 @@ func BenchmarkExpiryToRefused(b *testing.B) {
 	if b.N < clients {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	e := startWith(b).engine("database", dbtest.StartPostgresWith(b, production...), nil)
 	e.role("app", time.Hour)
+
 	lags := make([]time.Duration, b.N)
 	var wg sync.WaitGroup
 	for i := range lags {
@@ -209,6 +214,7 @@ func BenchmarkExpiryToRefused(b *testing.B) {
 		time.Sleep(time.Second / 20)
 	}
 	wg.Wait()
+
 	slices.Sort(lags)
 	b.ReportMetric(0, "ns/op")
 	b.Logf("%d leases: their logins are refused a median of %s after the end, p99 %s, worst %s", b.N,

@@ -17,13 +17,21 @@ func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
 	srv := dbtest.StartPostgres(t)
 	srv.Exec(t, "CREATE ROLE keeper LOGIN PASSWORD 'of-the-keeper'")
 	e := start(t).engine("db", srv, nil)
+
 	run := func(code int, stdout, stderr string, args ...string) {
 		t.Helper()
 		out, errs, got := e.CLI(args...)
-		if got != code || !strings.Contains(out, stdout) || !strings.Contains(errs, stderr) {
-			t.Errorf("%v: got exit code %d with %q and %q, want %d with %q and %q", args, got, out, errs, code, stdout, stderr)
+		if got != code {
+			t.Errorf("%v: exit code = %d, want %d: %q, %q", args, got, code, out, errs)
+		}
+		if !strings.Contains(out, stdout) {
+			t.Errorf("%v: standard output = %q, want %q in it", args, out, stdout)
+		}
+		if !strings.Contains(errs, stderr) {
+			t.Errorf("%v: standard error = %q, want %q in it", args, errs, stderr)
 		}
 	}
+
 	run(0, "Success! Data written", mend, "write", "db/config/weak", "plugin_name=postgresql-database-plugin",
 		"connection_url="+srv.URL(srv.Addr), "username=keeper", "password=of-the-keeper")
 	for node := 1; node <= 3; node++ {
@@ -31,10 +39,12 @@ func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
 			t.Errorf("a write at node %d: got %v, want 204", node, r)
 		}
 	}
+
 	run(0, "Success! db/config/main", "", "database", "check", "db", "main")
 	run(2, "db/config/weak is not ready", mend, "database", "check", "db/config/weak")
 	run(2, `"ready": false`, "", "database", "check", "-format=json", "db")
 	run(2, "", "failed to find entry", "database", "check", "db", "none")
+
 	srv.Exec(t, mend)
 	run(0, "Success! db/config/weak", "", "database", "check")
 

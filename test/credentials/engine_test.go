@@ -103,20 +103,33 @@ func (e *engine) ask(ctx context.Context, node int, role string, ttl time.Durati
 	if ttl > 0 {
 		path += "?ttl=" + ttl.String()
 	}
+
 	sent := time.Now()
 	r := e.sendWithin(ctx, node, "GET", path, "")
 	if r.err != nil || r.status != http.StatusOK {
 		return nil, r
 	}
+
 	var got struct {
 		ID       string `json:"lease_id"`
 		Duration int64  `json:"lease_duration"`
 		Data     struct{ Username, Password string }
 	}
-	if err := json.Unmarshal([]byte(r.body), &got); err != nil || got.ID == "" || got.Data.Password == "" || got.Duration < 0 {
-		e.t.Errorf("node %d: GET %s: %v is no login (%v)", node, path, r, err)
+	switch err := json.Unmarshal([]byte(r.body), &got); {
+	case err != nil:
+		e.t.Errorf("node %d: GET %s: decode %v: %v", node, path, r, err)
+		return nil, r
+	case got.ID == "":
+		e.t.Errorf("node %d: GET %s: got %v, want a lease ID", node, path, r)
+		return nil, r
+	case got.Data.Password == "":
+		e.t.Errorf("node %d: GET %s: got %v, want a password", node, path, r)
+		return nil, r
+	case got.Duration < 0:
+		e.t.Errorf("node %d: GET %s: got %v, want a duration that is not negative", node, path, r)
 		return nil, r
 	}
+
 	return &credential{id: got.ID, username: got.Data.Username, password: got.Data.Password,
 		ttl: time.Duration(got.Duration) * time.Second, sent: sent, acked: time.Now()}, r
 }
@@ -260,6 +273,7 @@ func inParallel(t testing.TB, workers, n int, do func(i int) error) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards next and first
 	next, first := 0, error(nil)
+
 	for range min(workers, n) {
 		wg.Go(func() {
 			for {
@@ -271,6 +285,7 @@ func inParallel(t testing.TB, workers, n int, do func(i int) error) {
 				if i >= n || failed {
 					return
 				}
+
 				if err := do(i); err != nil {
 					mu.Lock()
 					first = errors.Join(first, err)
@@ -281,6 +296,7 @@ func inParallel(t testing.TB, workers, n int, do func(i int) error) {
 		})
 	}
 	wg.Wait()
+
 	if first != nil {
 		t.Fatal(first)
 	}

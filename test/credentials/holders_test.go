@@ -23,9 +23,14 @@ func TestOneHolderAtATime(t *testing.T) {
 
 	first := e.issue(t, 1, "migrate", 0)
 	last := e.open(t, first)
-	if _, r := e.ask(t.Context(), 2, "migrate", 0); r.status != http.StatusConflict || !strings.Contains(r.body, "max_holders=1") {
-		t.Fatalf("a second login: got %v, want 409 with the reason", r)
+	_, r := e.ask(t.Context(), 2, "migrate", 0)
+	if r.status != http.StatusConflict {
+		t.Fatalf("a second login: got %v, want 409", r)
 	}
+	if !strings.Contains(r.body, "max_holders=1") {
+		t.Fatalf("a second login: got %v, want the reason, max_holders=1", r)
+	}
+
 	const clients = 6
 	turns := make(chan *credential, clients)
 	var asking sync.WaitGroup
@@ -46,6 +51,7 @@ func TestOneHolderAtATime(t *testing.T) {
 			turns <- nil
 		})
 	}
+
 	for i, holder := 0, first; i < clients; i++ {
 		if i == 1 {
 			e.must(3, "PUT", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":1}`, holder.id))
@@ -55,6 +61,7 @@ func TestOneHolderAtATime(t *testing.T) {
 		if holder = <-turns; holder == nil {
 			t.FailNow()
 		}
+
 		wantEnded(t, last)
 		if logins := e.inventory(t, "migrate"); len(logins) != 1 {
 			t.Errorf("turn %d: the server has the logins %v, want one", i, logins)

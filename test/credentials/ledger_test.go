@@ -88,12 +88,14 @@ func (l *ledger) client(node int, chance *rand.Rand) {
 			return
 		case <-time.After(time.Duration(chance.IntN(200)) * time.Millisecond):
 		}
+
 		if len(mine) > 5 && chance.IntN(3) > 0 {
 			i := chance.IntN(len(mine))
 			l.revoke(node, mine[i])
 			mine = append(mine[:i], mine[i+1:]...)
 			continue
 		}
+
 		role, ttl := "long", time.Duration(0)
 		if chance.IntN(3) == 0 {
 			role, ttl = "short", time.Duration(2+chance.IntN(3))*time.Second
@@ -127,9 +129,11 @@ func killLeaders(t *testing.T, e *engine) {
 	l := &ledger{engine: e, stop: make(chan struct{})}
 	l.role("long", time.Hour)
 	l.role("short", 3*time.Second)
+
 	for w := range 6 {
 		l.wg.Go(func() { l.client(w%3+1, rand.New(rand.NewPCG(seed, uint64(w)))) })
 	}
+
 	chance := rand.New(rand.NewPCG(seed, 99))
 	// Whether a kill interrupts an issuance is a matter of chance, so the kills go on until enough have.
 	for n := 0; n < kills || !l.exercised(kills/4); n++ {
@@ -141,6 +145,7 @@ func killLeaders(t *testing.T, e *engine) {
 			t.Fatalf("after %d kills", n+1)
 		}
 	}
+
 	close(l.stop)
 	l.wg.Wait()
 	// The periodic comparison would destroy an orphan too, so audit checks that it has not.
@@ -197,6 +202,7 @@ func (l *ledger) audit() {
 	if diff := l.difference(); len(diff) > 0 {
 		t.Errorf("the server's logins are not those of the leases, in %d cases: %q", len(diff), diff[:min(5, len(diff))])
 	}
+
 	leases := l.leases(t, "long")
 	for r := range l.leases(t, "short") {
 		leases[r] = true
@@ -221,6 +227,7 @@ func (l *ledger) audit() {
 		}
 		return nil
 	})
+
 	abandoned, orphans := l.abandoned(), l.logged("an orphan was destroyed")
 	t.Logf("%d logins acknowledged, of which %d live and %d have ended; %d calls with unknown outcome; "+
 		"%d intents resolved by their deadline or their caller",

@@ -23,6 +23,7 @@ func TestCredentialsLogInWhileLeased(t *testing.T) {
 	}
 	retired := c.engine("retired", srv, nil)
 	retired.role("app", time.Hour)
+
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *engine)
@@ -33,6 +34,7 @@ func TestCredentialsLogInWhileLeased(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, test.of) })
 	}
+
 	for _, role := range []string{"renewed", "revoked", "expired", "tree", "app"} {
 		if left := e.inventory(t, role); len(left) > 0 {
 			t.Errorf("left at the server: %v", left)
@@ -79,8 +81,11 @@ func (e *engine) issueAndRenew(t *testing.T) *credential {
 		if r.status == http.StatusOK {
 			return c
 		}
-		if r.status != http.StatusBadRequest || time.Now().Before(c.earliest()) {
-			t.Fatalf("renew: got %v", r)
+		if r.status != http.StatusBadRequest {
+			t.Fatalf("renew: got %v, want 200, or 400 after the lease's end", r)
+		}
+		if time.Now().Before(c.earliest()) {
+			t.Fatalf("renew: got %v before the lease's earliest end %v, want 200", r, c.earliest())
 		}
 		e.awaitDropped(t, c)
 	}
@@ -127,6 +132,7 @@ func expired(t *testing.T, e *engine) {
 			return fmt.Errorf("a login: got %v", r)
 		}
 		logins[i] = c
+
 		time.Sleep(time.Until(c.earliest()) - 500*time.Millisecond)
 		session, err := e.srv.Login(t.Context(), c.username, c.password)
 		if err != nil && time.Now().Before(c.earliest()) {
@@ -135,6 +141,7 @@ func expired(t *testing.T, e *engine) {
 		sessions[i] = session // nil if a busy machine logged in too late
 		return nil
 	})
+
 	for i, c := range logins {
 		e.awaitDropped(t, c)
 		e.wantLogin(t, c, false)
@@ -154,10 +161,12 @@ func tree(t *testing.T, e *engine) {
 		t.Fatalf("%d logins at the server, want %d", got, n)
 	}
 	session := e.open(t, all[n/2])
+
 	e.must(2, "POST", "sys/leases/revoke-prefix/database/creds/tree", `{"sync":true}`)
 	if left := e.inventory(t, "tree"); len(left) > 0 {
 		t.Errorf("%d logins are left at the server after the call was answered", len(left))
 	}
+
 	var in atomic.Int32
 	inParallel(t, 8, n, func(i int) error {
 		got, err := e.canLogIn(t.Context(), all[i])
@@ -169,6 +178,7 @@ func tree(t *testing.T, e *engine) {
 	if in.Load() > 0 {
 		t.Errorf("%d logins are let in still", in.Load())
 	}
+
 	wantEnded(t, session)
 	e.wantLogin(t, beside, true)
 	e.must(1, "POST", "sys/leases/revoke", `{"lease_id":"`+beside.id+`","sync":true}`)

@@ -52,6 +52,7 @@ func startWith(t testing.TB, settings ...string) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &cluster{h, t}
 	contract := new(harness.Contract)
 	if _, measuring := t.(*testing.B); !measuring {
@@ -60,6 +61,7 @@ func startWith(t testing.TB, settings ...string) *cluster {
 			t.Fatal(err)
 		}
 	}
+
 	t.Cleanup(func() {
 		h.Untap()
 		for _, fault := range contract.Faults() {

@@ -80,6 +80,7 @@ func TestServersOfAMountFailAlone(t *testing.T) {
 		e.role(role, time.Hour)
 		e.fill(t, 100, role, func() time.Duration { return 0 })
 	}
+
 	revoke := func(role string) { c.must(1, "PUT", "sys/leases/revoke-prefix/db/creds/"+role, `{"sync":false}`) }
 	awaitDown := func(want ...string) {
 		harness.Eventually(t, fmt.Sprint("the connections that are down are ", want), func() bool {
@@ -94,12 +95,14 @@ func TestServersOfAMountFailAlone(t *testing.T) {
 			return slices.Equal(slices.Sorted(slices.Values(mount.Data.Target.Down)), want)
 		})
 	}
+
 	if err := errors.Join(dead.srv.Stop(), hung.srv.Pause()); err != nil {
 		t.Fatal(err)
 	}
 	revoke("dead")
 	revoke("hung")
 	awaitDown("config/dead", "config/hung")
+
 	revoke("app")
 	well.awaitGone(t, harness.WaitLimit)
 
@@ -130,6 +133,7 @@ func fillBefore(t *testing.T, n map[*engine]int) (fill map[*engine][]*credential
 		for _, count := range n {
 			end = end.Add(time.Duration(count) * pace)
 		}
+
 		left := func() time.Duration { return max(time.Second, time.Until(end).Truncate(time.Second)) }
 		for e, count := range n {
 			fill[e] = e.fill(t, count, "app", left)
@@ -139,6 +143,7 @@ func fillBefore(t *testing.T, n map[*engine]int) (fill map[*engine][]*credential
 			t.Logf("all logins issued %s before they end", d)
 			return fill, end
 		}
+
 		for e := range n {
 			e.awaitGone(t, harness.WaitLimit)
 		}

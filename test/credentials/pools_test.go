@@ -27,6 +27,7 @@ func TestPoolsFailNoQuery(t *testing.T) {
 	e.role("app", 30*time.Second)
 	var logins atomic.Int32
 	keeper := e.keepLogin(t, &logins)
+
 	dsn := func(s *client.Secret) string {
 		login := strings.NewReplacer("{{username}}", s.Data["username"].(string), "{{password}}", s.Data["password"].(string))
 		return login.Replace(e.srv.URL(e.srv.Addr))
@@ -57,8 +58,10 @@ func TestPoolsFailNoQuery(t *testing.T) {
 			}
 		})
 	}
+
 	current := currentLogin(t, keeper)
 	harness.Eventually(t, "the first login is replaced", func() bool { return currentLogin(t, keeper) != current })
+
 	e.strike(e.leader())
 	harness.Eventually(t, "the token is replaced", func() bool { return logins.Load() > 1 })
 	current = currentLogin(t, keeper)
@@ -110,6 +113,7 @@ func keptPool(t *testing.T, keeper *client.Keeper, dsn func(*client.Secret) stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	config.BeforeConnect = func(ctx context.Context, connection *pgx.ConnConfig) error {
 		secret, err := keeper.Secret(ctx)
 		if err == nil {
@@ -121,6 +125,7 @@ func keptPool(t *testing.T, keeper *client.Keeper, dsn func(*client.Secret) stri
 		secret, err := keeper.Secret(ctx)
 		return err == nil && connection.Config().User == secret.Data["username"], err
 	}
+
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

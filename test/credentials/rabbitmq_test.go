@@ -139,12 +139,14 @@ func (b *broker) orphan(t *testing.T) {
 func (b *broker) killedRotation(t *testing.T) {
 	c := b.issue(t, 1, "app", 0)
 	b.write("rabbitmq/config/rotate-root", nil)
+
 	lead, changed := b.leader(), make(chan struct{})
 	b.proxy.Plant(rabbittest.When(func(r *http.Request) bool { return r.Method == http.MethodPut },
 		rabbittest.After(func(_ http.ResponseWriter, r *http.Request, _ func(http.ResponseWriter)) {
 			close(changed)
 			<-r.Context().Done()
 		})))
+
 	responded := make(chan reply, 1)
 	go func() { responded <- b.send(lead, "POST", "rabbitmq/config/rotate-root", "") }()
 	select {
@@ -152,10 +154,12 @@ func (b *broker) killedRotation(t *testing.T) {
 	case r := <-responded:
 		t.Fatalf("the rotation: got %v", r)
 	}
+
 	b.proxy.Heal()
 	b.strike(lead)
 	b.script("start", strconv.Itoa(lead))
 	<-responded
+
 	harness.Eventually(t, "the next leader deletes a user", func() bool {
 		return b.send(1, "POST", "sys/leases/revoke", `{"lease_id":"`+c.id+`","sync":true}`).status == http.StatusNoContent
 	})

@@ -21,15 +21,18 @@ func BenchmarkRabbitMQLogins(b *testing.B) {
 	if b.N < clients*rounds {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	srv := rabbittest.Start(b)
 	e := startWith(b).broker(srv, srv.URL)
 	e.role("app", time.Hour)
+
 	var s side
 	for range rounds {
 		n := b.N / rounds
 		var all []*credential
 		s.issued.time(n, func() { all = e.fillAt(b, clients, n, "app") })
 		s.revoked.time(n, func() { e.revokeAll(b, all) })
+
 		names := make([]string, n)
 		s.made.time(n, func() {
 			inParallel(b, clients, n, func(i int) error {
@@ -41,6 +44,7 @@ func BenchmarkRabbitMQLogins(b *testing.B) {
 			inParallel(b, clients, n, func(i int) error { return srv.Call(b.Context(), http.MethodDelete, "users/"+names[i], nil, nil) })
 		})
 	}
+
 	b.ReportMetric(0, "ns/op") // the total time of both sides means nothing
 	b.Logf("%s issued a second, %.0f by the HTTP client alone", rateAndShare(s.issued, s.made), s.made.rate())
 	b.Logf("%s revoked a second, %.0f by the HTTP client alone", rateAndShare(s.revoked, s.dropped), s.dropped.rate())

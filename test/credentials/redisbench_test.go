@@ -19,11 +19,13 @@ func BenchmarkRedisLogins(b *testing.B) {
 	if b.N < clients*rounds {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	srv := dbtest.StartRedis(b)
 	e := startWith(b).redis("redis", map[string]any{"nodes": srv.Addr, "max_open_connections": clients})
 	e.write("sys/mounts/plain", map[string]any{"type": "lease"})
 	bare := dbtest.StartRedis(b).Client(dbtest.RedisUser, dbtest.RedisPassword)
 	defer bare.Close()
+
 	var issued, made, plain tally
 	n, lead := b.N/rounds, e.leader()
 	for range rounds {
@@ -46,6 +48,7 @@ func BenchmarkRedisLogins(b *testing.B) {
 			})
 		})
 	}
+
 	b.ReportMetric(0, "ns/op") // the total time of all sides means nothing
 	b.Logf("%s users issued a second, %.0f by a bare client; %.0f leases without a target",
 		rateAndShare(issued, made), made.rate(), plain.rate())

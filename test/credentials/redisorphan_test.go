@@ -23,6 +23,7 @@ func TestRedisNoOrphanAfterLeaderKills(t *testing.T) {
 	kills := envInt(t, "LEASEHOLD_KILLS", 100)
 	nodes := []*dbtest.Redis{dbtest.StartRedis(t), dbtest.StartRedis(t), dbtest.StartRedis(t)}
 	e := startWith(t, shortIntents).redis("redis", map[string]any{"nodes": dbtest.Addrs(nodes...)})
+
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -40,19 +41,23 @@ func TestRedisNoOrphanAfterLeaderKills(t *testing.T) {
 			}
 		})
 	}
+
 	// Whether a kill interrupts an issuance is a matter of chance, so the kills go on until enough have.
 	for n := 0; n < kills || e.abandoned() < kills/4; n++ {
 		if n == 20*max(kills, 10) {
 			t.Fatalf("%d kills left only %d intents to resolve", n, e.abandoned())
 		}
+
 		before := issued.Load()
 		harness.Eventually(t, "logins are issued", func() bool { return issued.Load() > before+20 })
 		lead := e.leader()
 		e.strike(lead)
 		e.script("start", strconv.Itoa(lead))
 	}
+
 	stop()
 	clients.Wait()
+
 	harness.Eventually(t, "each node has exactly the users of the leases", func() bool { return e.inLine(t, nodes) })
 	for _, n := range nodes {
 		c := n.Client("", "")
@@ -63,6 +68,7 @@ func TestRedisNoOrphanAfterLeaderKills(t *testing.T) {
 			}
 		}
 	}
+
 	if orphans := e.logged("an orphan was destroyed"); orphans > 0 {
 		t.Errorf("%d users were found in no lease and no intent", orphans)
 	}

@@ -25,10 +25,12 @@ func BenchmarkRotationDelay(b *testing.B) {
 	if b.N < clients {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	period := envDuration(b, "LEASEHOLD_PERIOD", time.Minute)
 	srv := dbtest.StartPostgresWith(b, production...)
 	srv.Exec(b, fmt.Sprintf(`DO $$ BEGIN FOR i IN 0..%d LOOP EXECUTE format('CREATE ROLE static_%%s LOGIN', i); END LOOP; END $$`, b.N-1))
 	e := startWith(b).engine("database", srv, nil)
+
 	lead, begun := e.leader(), time.Now()
 	inParallel(b, clients, b.N, func(i int) error {
 		time.Sleep(time.Until(begun.Add(period * time.Duration(i) / time.Duration(b.N))))
@@ -38,14 +40,19 @@ func BenchmarkRotationDelay(b *testing.B) {
 		}
 		return nil
 	})
+
 	var metrics string
 	for deadline := time.Now().Add(period + 5*time.Minute); sample(metrics, `leasehold_rotations_total{result="ok"}`) < float64(b.N); {
-		if time.Now().After(deadline) || e.leader() != lead {
-			b.Fatal("the rotations did not end under one leader")
+		if time.Now().After(deadline) {
+			b.Fatal("the rotations did not end within five minutes after their period")
+		}
+		if e.leader() != lead {
+			b.Fatalf("the leader changed from node %d before the rotations ended", lead)
 		}
 		time.Sleep(time.Second)
 		metrics = e.must(lead, "GET", "sys/metrics?format=prometheus", "").body
 	}
+
 	const delay = "leasehold_rotation_delay_seconds"
 	count, p99 := sample(metrics, delay+"_count"), math.Inf(1)
 	for _, m := range regexp.MustCompile(delay+`_bucket\{le="([\d.]+)"\}`).FindAllStringSubmatch(metrics, -1) {
@@ -54,6 +61,7 @@ func BenchmarkRotationDelay(b *testing.B) {
 			p99 = min(p99, bound)
 		}
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.Logf("%d roles, period %s: %.0f rotations began a mean of %.1f ms after their dates, p99 at most %g s; %.0f attempts failed",
 		b.N, period, count, 1000*sample(metrics, delay+"_sum")/count, p99, sample(metrics, `leasehold_rotations_total{result="failed"}`))
@@ -68,6 +76,7 @@ func BenchmarkSameDate(b *testing.B) {
 	if b.N < clients {
 		return // every benchmark first runs once with b.N = 1
 	}
+
 	const connections = 4 // the default of max_open_connections
 	srv := dbtest.StartPostgresWith(b, production...)
 	srv.Exec(b, fmt.Sprintf(`DO $$ BEGIN FOR i IN 0..%d LOOP EXECUTE format('CREATE ROLE static_%%s LOGIN', i); END LOOP; END $$`, b.N-1))
@@ -75,14 +84,17 @@ func BenchmarkSameDate(b *testing.B) {
 	e.connect(map[string]any{"max_open_connections": connections})
 	pool := barePool(b, srv, connections)
 	defer pool.Close()
+
 	var alone, proved tally
 	bare := func() {
 		alone.time(b.N/2, func() { setPasswords(b, pool, b.N/2, nil) })
 		proved.time(b.N/2, func() { setPasswords(b, pool, b.N/2, srv) })
 	}
+
 	bare()
 	took := e.rotateOnOneDate(b).Seconds()
 	bare()
+
 	b.ReportMetric(0, "ns/op")
 	b.Logf("%d roles were rotated %.1f s after their date; the statements take %.1f s alone, and %.1f s with a login each",
 		b.N, took, alone.took.Seconds(), proved.took.Seconds())
@@ -115,9 +127,11 @@ func (e *engine) rotateOnOneDate(b *testing.B) time.Duration {
 		}
 		return nil
 	})
+
 	if time.Now().After(date) {
 		b.Fatal("the roles were not created before their date")
 	}
+
 	time.Sleep(time.Until(date))
 	for sample(e.must(lead, "GET", "sys/metrics?format=prometheus", "").body, `leasehold_rotations_total{result="ok"}`) < float64(b.N) {
 		if time.Since(date) > 10*time.Minute {

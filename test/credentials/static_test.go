@@ -108,17 +108,20 @@ func TestStaticRolesAcrossLeaderKills(t *testing.T) {
 	}
 	kills, roles := max(1, rotations/10), min(max(2, rotations/9), 56)
 	chance := rand.New(rand.NewPCG(testseed.Get(t), 0))
+
 	c, srv := startWith(t), dbtest.StartMariaDB(t)
 	e := &engine{cluster: c}
 	e.mount("db", map[string]any{"type": "database"})
 	e.write("db/config/main", map[string]any{"plugin_name": "mysql-database-plugin", "connection_url": srv.URL(srv.Addr),
 		"username": srv.User, "password": srv.Password, "allowed_roles": "*"})
+
 	with := &staticClients{cluster: c, srv: srv, promised: period + overlap - time.Second}
 	without := &staticClients{cluster: c, srv: srv, promised: period - time.Second}
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
+
 	for i := range roles {
 		a, b, single := fmt.Sprint("a", i), fmt.Sprint("b", i), fmt.Sprint("single", i)
 		for _, name := range []string{a, b, single} {

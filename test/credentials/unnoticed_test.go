@@ -40,6 +40,7 @@ func TestUnnoticedFailover(t *testing.T) {
 		r.auditTokens()
 		r.auditSecretIDs()
 	})
+
 	t.Run("PostgreSQL", func(t *testing.T) {
 		r := startFaultRun(t)
 		e := r.engine("database", dbtest.StartPostgres(t), nil)
@@ -49,6 +50,7 @@ func TestUnnoticedFailover(t *testing.T) {
 		r.play(r.loginClients(e, time.Second))
 		r.auditLogins(e)
 	})
+
 	t.Run("slow webhook", func(t *testing.T) {
 		r := startFaultRun(t)
 		e := r.slowWebhook("hooks", 1500*time.Millisecond)
@@ -107,6 +109,7 @@ func startFaultRun(t *testing.T) *faultRun {
 // play strikes the leader while each client repeats its work.
 func (r *faultRun) play(clients []func()) {
 	r.awaitHealthy()
+
 	stop := make(chan struct{})
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -123,6 +126,7 @@ func (r *faultRun) play(clients []func()) {
 			}
 		})
 	}
+
 	chance := rand.New(rand.NewPCG(r.seed, 0))
 	// Whether a fault interrupts a call is a matter of chance, so the faults go on until one has.
 	for n := 0; n < r.faults || r.continuedCalls() == 0; n++ {
@@ -132,6 +136,7 @@ func (r *faultRun) play(clients []func()) {
 		for _, fault := range leaderFaults {
 			// A node that was just started leaves a silent leader to raft's time-outs, so both ways to an election occur.
 			time.Sleep(time.Second + time.Duration(chance.IntN(3000))*time.Millisecond)
+
 			leader := r.chooseLeader(fault.survives)
 			before := r.continued()
 			r.beginFault(fault.name)
@@ -140,6 +145,7 @@ func (r *faultRun) play(clients []func()) {
 			time.Sleep(500 * time.Millisecond) // for a thawed leader to learn that it was deposed
 			r.awaitHealthy()
 			r.entries.avoid(0)
+
 			continued := 0
 			for i, after := range r.continued() {
 				continued += max(after-before[i], 0) // a node that was killed counts from 0 again

@@ -64,6 +64,7 @@ func (r *faultRun) compare(kind string, existing []string, ofKind func(id string
 		if known {
 			continue
 		}
+
 		unheld++
 		from := origin(id)
 		if r.excuses[from]--; r.excuses[from] < 0 {
@@ -71,11 +72,13 @@ func (r *faultRun) compare(kind string, existing []string, ofKind func(id string
 			r.t.Errorf("%s: no client holds %s from %s, and no 504 accounts for it", kind, id, from)
 		}
 	}
+
 	for id, held := range r.held {
 		if held && ofKind(id) && !exists[id] {
 			r.t.Errorf("%s: %s was acknowledged, and is gone", kind, id)
 		}
 	}
+
 	r.found("%6d %s; no client holds %d; no 504 accounts for %d of these", len(existing), kind, unheld, unexplained)
 	return others
 }
@@ -107,10 +110,12 @@ func (r *faultRun) auditLogins(e *engine) {
 	for _, id := range r.auditLeases(e.path) {
 		r.must(1, "POST", "sys/leases/revoke", `{"lease_id":"`+id+`","sync":true}`)
 	}
+
 	held, names := slices.Collect(maps.Values(r.logins)), map[string]bool{}
 	for _, login := range held {
 		names[login.username] = true
 	}
+
 	var others []string
 	harness.Poll(func() bool {
 		others = slices.DeleteFunc(e.target.logins(r.t), func(name string) bool { return names[name] || !strings.Contains(name, "lh-") })
@@ -123,6 +128,7 @@ func (r *faultRun) auditLogins(e *engine) {
 	if n := r.logged("an orphan was destroyed"); n > 0 {
 		r.t.Errorf("%d logins were found in no lease and no intent", n)
 	}
+
 	inParallel(r.t, 4, len(held), func(i int) error {
 		if in, err := e.canLogIn(r.t.Context(), held[i]); err != nil || !in {
 			return fmt.Errorf("the password of %s does not work (%v)", held[i].username, err)

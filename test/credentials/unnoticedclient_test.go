@@ -70,8 +70,10 @@ func (c *plainClient) do(call plainCall) (result, bool) {
 	time.Sleep(time.Duration(c.chance.Int64N(int64(2 * c.pace))))
 	node, leave := c.entries.enter(c.number)
 	defer leave()
+
 	sent := time.Now()
 	got := c.exchange(node, call)
+
 	took, cause := time.Since(sent), ""
 	for _, part := range append([]result{got}, got.Data.Results...) {
 		if part.succeeded() {
@@ -88,6 +90,7 @@ func (c *plainClient) do(call plainCall) (result, bool) {
 		report("%s node %d: %s %s: after %v: %d %q",
 			sent.Format(time.StampMilli), node, call.kind, call.path, took, part.Status, part.Errors)
 	}
+
 	c.count(call.kind, cause, took)
 	return got, cause == ""
 }
@@ -134,8 +137,11 @@ func (c *plainClient) issued(path string, got result) bool {
 		c.excuse(path, got)
 		return false
 	}
-	if !strings.HasPrefix(got.LeaseID, path+"/") || got.TTL <= 0 {
-		c.t.Errorf("%s: got %+v, want a lease of that path", path, got)
+	if !strings.HasPrefix(got.LeaseID, path+"/") {
+		c.t.Errorf("%s: lease ID = %q, want a lease of that path", path, got.LeaseID)
+	}
+	if got.TTL <= 0 {
+		c.t.Errorf("%s: got %+v, want a positive TTL", path, got)
 	}
 	c.hold(got.LeaseID)
 	return true

@@ -134,10 +134,15 @@ func (c *plainClient) useToken() {
 
 func (c *plainClient) useSelf(created result) {
 	token, accessor := created.Auth.Token, created.Auth.Accessor
-	if token == "" || accessor == "" {
+	if token == "" {
 		c.t.Errorf("got %+v, want a token", created)
 		return
 	}
+	if accessor == "" {
+		c.t.Errorf("got %+v, want an accessor", created)
+		return
+	}
+
 	c.hold(accessor)
 	got, ok := c.do(plainCall{kind: "renew-self", path: "auth/token/renew-self", token: token})
 	if ok && got.Auth != created.Auth {
@@ -158,7 +163,7 @@ func (c *plainClient) newSecretID(uses int) *secretID {
 		uses, `{"origin":"`+s.origin+`"}`))
 	var got result
 	if err := json.Unmarshal([]byte(r.body), &got); err != nil || got.Data.SecretID == "" {
-		c.t.Errorf("create a secret ID: got %v", r)
+		c.t.Errorf("create a secret ID: got %v (%v), want a secret ID", r, err)
 		return nil
 	}
 	s.value = got.Data.SecretID
@@ -187,6 +192,7 @@ func (r *faultRun) loginClients(e *engine, pace time.Duration) (clients []func()
 	for i := range plainClients + keyedClients {
 		c, role := r.newClient(i, pace/2), fmt.Sprint("c", i)
 		e.role(role, 4*time.Hour)
+
 		var mine []*credential
 		var rounds []int
 		clients = append(clients, func() {
@@ -197,6 +203,7 @@ func (r *faultRun) loginClients(e *engine, pace time.Duration) (clients []func()
 				}
 				c.lookUpLease(login.id)
 			}
+
 			if len(mine) > 0 && rounds[0]+2 <= c.currentRound() {
 				trying <- struct{}{}
 				e.wantLogin(c.t, mine[0], true)

@@ -49,9 +49,11 @@ func (a *accounts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	if call.Action == "issue" {
 		time.Sleep(a.delay)
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if call.Fence < a.fences[call.Name] {
@@ -59,6 +61,7 @@ func (a *accounts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.fences[call.Name] = call.Fence
+
 	switch {
 	case call.Action == "issue":
 		a.passwords[call.Name] = rand.Text()
