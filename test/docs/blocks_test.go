@@ -124,8 +124,11 @@ func TestWebhookPage(t *testing.T) {
 	dir := t.TempDir()
 	vector := regexp.MustCompile(`(?m)^    (\{"action":"revoke".*\})$`).FindStringSubmatch(page.text)
 	header := regexp.MustCompile(`X-Leasehold-Signature: t=1800003600,v1=([0-9a-f]{64})`).FindStringSubmatch(page.text)
-	if vector == nil || header == nil {
-		t.Fatal("the page has no body or no header to check a signature against")
+	if vector == nil {
+		t.Fatal("the page has no body to check a signature against")
+	}
+	if header == nil {
+		t.Fatal("the page has no header with a signature")
 	}
 	if err := os.WriteFile(filepath.Join(dir, "body"), []byte(vector[1]), 0o600); err != nil {
 		t.Fatal(err)
@@ -145,8 +148,12 @@ func TestWebhookPage(t *testing.T) {
 			t.Errorf("docs/engines/webhook.md:%d prints no %q:\n%s", b.line, wants[i], out)
 		}
 	}
-	if service.seen["issue"] != 1 || service.seen["revoke"] != 1 {
-		t.Errorf("the service saw %v, want one issue and the revoke by hand", service.seen)
+
+	if service.seen["issue"] != 1 {
+		t.Errorf("the service saw %v, want one issue", service.seen)
+	}
+	if service.seen["revoke"] != 1 {
+		t.Errorf("the service saw %v, want one revoke, the one by hand", service.seen)
 	}
 	run(t, dir, prelude+"leasehold lease revoke -prefix -sync hooks && leasehold secrets disable hooks")
 }

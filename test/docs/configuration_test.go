@@ -21,6 +21,7 @@ func TestConfigurationPage(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("leasehold server --help: exit code %d", code)
 	}
+
 	help, _, _ = strings.Cut(help, "Global Flags:")
 	has := make(map[string]string)
 	for _, m := range regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z-]+)(?: string(?:\[="true"\])?)? {2,}(.+)$`).FindAllStringSubmatch(help,
@@ -33,6 +34,7 @@ func TestConfigurationPage(t *testing.T) {
 	if len(has) < 10 {
 		t.Fatalf("leasehold server --help shows %d settings:\n%s", len(has), help)
 	}
+
 	says := make(map[string]string)
 	for _, m := range setting.FindAllStringSubmatch(read(t, "docs/reference/configuration.md"), -1) {
 		flag := strings.NewReplacer(".", "-", "_", "-").Replace(m[1])
@@ -41,6 +43,7 @@ func TestConfigurationPage(t *testing.T) {
 			t.Errorf("%s has the variable %s on the page, want %s", m[1], m[2], want)
 		}
 	}
+
 	for flag, meaning := range has {
 		if says[flag] != meaning {
 			t.Errorf("-%s is %q to the server and %q on the page", flag, meaning, says[flag])

@@ -59,8 +59,11 @@ func TestALeakInACrowdedCluster(t *testing.T) {
 	c.chooseNamespace(page, team)
 	wantInOrder(t, c.run(block("lease stats")), `auth/kubernetes/builds`)
 	found := c.run(block("-address="))
-	if !strings.Contains(found, leaked[0].LeaseID) || strings.Contains(found, c.neighbours["postgresql"].LeaseID) {
-		t.Errorf("the search does not find the team's leases alone:\n%s", found)
+	if !strings.Contains(found, leaked[0].LeaseID) {
+		t.Errorf("the search does not find the team's lease %s:\n%s", leaked[0].LeaseID, found)
+	}
+	if strings.Contains(found, c.neighbours["postgresql"].LeaseID) {
+		t.Errorf("the search finds the neighbour's lease %s:\n%s", c.neighbours["postgresql"].LeaseID, found)
 	}
 	c.wantClean("before the revocation", checkOfLogin, false)
 
@@ -138,8 +141,11 @@ func TestARemovalInACrowdedCluster(t *testing.T) {
 				t.Fatalf("the check suggests no command:\n%s", printed)
 			}
 			left := c.run("VAULT_NAMESPACE= " + command[1])
-			if !strings.Contains(left, users[1].LeaseID) || !strings.Contains(left, users[2].LeaseID) {
-				t.Errorf("%s does not list the users that still work:\n%s", command[1], left)
+			if !strings.Contains(left, users[1].LeaseID) {
+				t.Errorf("%s does not list %s, whose user still works:\n%s", command[1], users[1].LeaseID, left)
+			}
+			if !strings.Contains(left, users[2].LeaseID) {
+				t.Errorf("%s does not list %s, whose user still works:\n%s", command[1], users[2].LeaseID, left)
 			}
 
 			letIn()
@@ -174,8 +180,11 @@ func TestPeopleInACrowdedCluster(t *testing.T) {
 	for person, token := range map[string]string{"oidc-carol": inTeam, "oidc-dave": above} {
 		for _, path := range []string{"shop/postgresql/creds/readonly", "-namespace=shop postgresql/creds/readonly"} {
 			printed := c.run("VAULT_TOKEN=" + token + " leasehold connect " + path + query)
-			if strings.Contains(printed, "WARNING") || strings.Contains(printed, "Note:") {
-				t.Errorf("%s with %s:\n%s", person, path, printed)
+			if strings.Contains(printed, "WARNING") {
+				t.Errorf("%s with %s: got\n%s\nwant no warning", person, path, printed)
+			}
+			if strings.Contains(printed, "Note:") {
+				t.Errorf("%s with %s: got\n%s\nwant no note", person, path, printed)
 			}
 
 			user := regexp.MustCompile(`(?m)^v-oidc-\S+`).FindString(printed)

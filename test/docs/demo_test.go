@@ -56,8 +56,11 @@ func successfulDemo(t testing.TB, own *harness.Cluster) (out string, lasted floa
 	t.Helper()
 	out, err := demo(own)
 	found := regexp.MustCompile(`([\d.]+) s after the renewal`).FindStringSubmatch(out)
-	if err != nil || found == nil {
+	if err != nil {
 		t.Fatalf("make demo: %v\n%s\n%s", err, out, own.Logs(15))
+	}
+	if found == nil {
+		t.Fatalf("make demo does not say how long the account lasted after the renewal:\n%s\n%s", out, own.Logs(15))
 	}
 
 	lasted, _ = strconv.ParseFloat(found[1], 64) // it is a number
@@ -84,7 +87,9 @@ func TestDemo(t *testing.T) {
 	_, excerpt, _ := strings.Cut(read(t, "README.md"), "From the output of `make demo`:\n\n```text\n")
 	excerpt, _, found := strings.Cut(excerpt, "```")
 	varying := regexp.MustCompile(`\bn\d\b|\d+\.\d s`)
-	if !found || !regexp.MustCompile(excerptPattern(varying.ReplaceAllString(excerpt, "…"))).MatchString(out) {
+	if !found {
+		t.Error("the README has no closed block with the output of make demo")
+	} else if !regexp.MustCompile(excerptPattern(varying.ReplaceAllString(excerpt, "…"))).MatchString(out) {
 		t.Errorf("the README shows\n%s\nbut the demo prints\n%s", excerpt, out)
 	}
 
@@ -134,8 +139,14 @@ func TestTheDemoFailsIfACheckFails(t *testing.T) {
 	}
 
 	out, err := demo(own, "LEASEHOLD_BIN="+saboteur, "REAL="+own.Bin)
-	if err == nil || !strings.Contains(out, "while its lease lasts: 401") || strings.Contains(out, "still works") {
-		t.Errorf("got the error %v, want a failure that names the refused credential:\n%s", err, out)
+	if err == nil {
+		t.Errorf("the demo succeeded, want a failure:\n%s", out)
+	}
+	if !strings.Contains(out, "while its lease lasts: 401") {
+		t.Errorf("got\n%s\nwant it to name the refused credential", out)
+	}
+	if strings.Contains(out, "still works") {
+		t.Errorf("got\n%s\nwant no claim that the credential still works", out)
 	}
 	if !strings.Contains(out, "scripts/cluster.sh wipe") {
 		t.Errorf("the demo does not say how to stop what it has started:\n%s", out)

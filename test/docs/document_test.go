@@ -33,6 +33,7 @@ func documents(t *testing.T) []document {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var list []document
 	for _, name := range names {
 		list = append(list, document{name, read(t, name)})

@@ -35,8 +35,10 @@ func TestErrorsPage(t *testing.T) {
 	literals := codeTexts(t)
 	for _, r := range rows {
 		cells := strings.Split(r[2], "|")
-		if len(cells) != 2 || slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) == "" }) {
-			t.Errorf("%q has not a reason and a remedy: %q", r[1], r[2])
+		if len(cells) != 2 {
+			t.Errorf("%q has %d cells, want a reason and a remedy: %q", r[1], len(cells), r[2])
+		} else if slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) == "" }) {
+			t.Errorf("%q has an empty cell, want a reason and a remedy: %q", r[1], r[2])
 		}
 		if !slices.ContainsFunc(literals, func(l string) bool { return strings.Contains(l, r[1]) }) {
 			t.Errorf("the page explains %q, which the code does not say", r[1])
@@ -57,6 +59,7 @@ func codeTexts(t *testing.T) (literals []string) {
 		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".pb.go") {
 			return nil
 		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err

@@ -31,6 +31,7 @@ func TestJWTPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	blocks := document{"docs/auth/jwt.md", read(t, "docs/auth/jwt.md")}.blocks(t)
 	if len(blocks) != 1 {
 		t.Fatalf("%d blocks, want only the one that ends the tokens", len(blocks))
@@ -38,18 +39,24 @@ func TestJWTPage(t *testing.T) {
 	for path := range jobs {
 		run(t, dir, prelude+here.Replace(step{page: "use/ci.md", block: "auth/" + path + "/config"}.find(t).text))
 	}
+
 	tokens := map[string]string{}
 	for path := range jobs {
 		tokens[path] = strings.TrimSpace(run(t, dir, "leasehold login -token-only -method=jwt -path="+path+" role=deploy jwt=@"+path))
 		out := run(t, dir, "leasehold token lookup", "VAULT_TOKEN="+tokens[path])
-		if !strings.Contains(out, path+"-acme/app") || !strings.Contains(out, "deploy") {
-			t.Errorf("%s: the token is\n%s", path, out)
+		if !strings.Contains(out, path+"-acme/app") {
+			t.Errorf("%s: the token is\n%s\nwant the name %[1]s-acme/app", path, out)
+		}
+		if !strings.Contains(out, "deploy") {
+			t.Errorf("%s: the token is\n%s\nwant deploy in it", path, out)
 		}
 	}
+
 	if out := run(t, dir, "leasehold login -explain -method=jwt -path=github role=deploy jwt=@gitlab"); !strings.Contains(out,
 		"it is not signed by any key of the issuer") {
 		t.Errorf("a token of another issuer is explained by\n%s", out)
 	}
+
 	run(t, dir, prelude+blocks[0].text)
 	run(t, dir, "! leasehold token lookup", "VAULT_TOKEN="+tokens["github"])
 	run(t, dir, prelude+"leasehold auth disable github && leasehold auth disable gitlab")

@@ -27,20 +27,23 @@ func TestTheLifeOfACluster(t *testing.T) {
 	first, released := testseed.Get(t), harness.LastRelease(t).Build(t, t.TempDir())
 	lives, err := strconv.Atoi(cmp.Or(os.Getenv("LEASEHOLD_LIVES"), "0"))
 	if err != nil || lives > maxLives {
-		t.Fatalf("LEASEHOLD_LIVES must be a number up to %d", maxLives)
+		t.Fatalf("LEASEHOLD_LIVES = %q, want a number up to %d", os.Getenv("LEASEHOLD_LIVES"), maxLives)
 	}
+
 	for i := range max(lives, 1) {
 		seed := first + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			l := &life{site: newSite(t, firstLife+i, quickStop), rng: rand.New(rand.NewPCG(seed, 0)), offsite: newOffsite(t)}
 			l.deploy(released)
+
 			for _, p := range l.plan(lives > 0) {
 				begin := time.Now()
 				p.run(l)
 				l.checkSettled()
 				t.Logf("== %s: %.0f s", p.name, time.Since(begin).Seconds())
 			}
+
 			l.loseEverything(newSite(t, firstLife+maxLives+i, quickStop))
 		})
 	}

@@ -46,6 +46,7 @@ listen leasehold
 		config += fmt.Sprintf("  server electing%d %s.%[1]d:8200 backup\n", i, l.net)
 	}
 	l.write("haproxy.cfg", config)
+
 	balancer := exec.CommandContext(l.t.Context(), "/usr/sbin/haproxy", "-db", "-f", filepath.Join(l.dir, "haproxy.cfg"))
 	check(l.t, balancer.Start())
 	l.t.Cleanup(func() { _ = balancer.Wait() }) // it is killed
@@ -122,8 +123,11 @@ func (d *load) checkAll() map[string]time.Time {
 	issued := make(map[string]time.Time)
 	for _, id := range append(d.held, d.issued...) {
 		found, err := d.client.LookupLease(d.t.Context(), id)
-		if err != nil || found.Data.TTL <= 0 {
+		if err != nil {
 			d.t.Fatalf("%s was lost: %v", id, err)
+		}
+		if found.Data.TTL <= 0 {
+			d.t.Fatalf("%s was lost: its TTL is %d, want more than 0", id, found.Data.TTL)
 		}
 		issued[id] = found.Data.IssueTime
 	}
@@ -138,13 +142,19 @@ func (d *load) checkRecovered(c *client.Client, issued map[string]time.Time, bac
 			d.t.Errorf("the renewal of %s after the recovery: %v", id, err)
 		}
 	}
+
 	// The writer waits for each lease, so only the last one before the backup's time may have been in flight.
 	recovered := 0
 	for ; recovered+1 < len(d.issued) && issued[d.issued[recovered+1]].Before(backup); recovered++ {
-		if found, err := c.LookupLease(d.t.Context(), d.issued[recovered]); err != nil || found.Data.TTL <= 0 {
+		found, err := c.LookupLease(d.t.Context(), d.issued[recovered])
+		if err != nil {
 			d.t.Fatalf("%s is older than the backup, but was not recovered: %v", d.issued[recovered], err)
 		}
+		if found.Data.TTL <= 0 {
+			d.t.Fatalf("%s is older than the backup, but its TTL is %d, want more than 0", d.issued[recovered], found.Data.TTL)
+		}
 	}
+
 	if recovered == 0 {
 		d.t.Error("no lease is older than the backup")
 	}

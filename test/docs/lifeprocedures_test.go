@@ -168,17 +168,21 @@ func (l *life) rotateKeyFile(old string) {
 		l.do(node, l.block("seal-key.md", "systemctl reload"))
 	}
 	l.sh(`eventually eval '[[ $(leasehold operator seal-key status | grep -c "%s, %s") == %d ]]'`, old, key, len(l.members))
+
 	l.do("", l.block("seal-key.md", "seal-key use", "4e5f6071", key))
 	l.pause()
+
 	l.do("", l.block("seal-key.md", "seal-key finish"))
 	for _, node := range l.members {
 		l.do(node, l.block("seal-key.md", "systemctl restart", "0a1b2c3d", old))
 		l.awaitMembers()
 	}
+
 	if node := pick(l, l.members); l.forgets() { // to update the directory, from which a node then gets its files again
 		l.sh("cp cluster/%s/seal.key %[1]s/etc/leasehold", node)
 		l.checkRestartFails(node, func() { l.sh("cp new.key %s/etc/leasehold/seal.key", node) })
 	}
+
 	l.pause()
 	l.do("", l.block("seal-key.md", "cluster/*/seal.key", "0a1b2c3d", old))
 	l.sh("rm new.key")

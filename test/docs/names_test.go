@@ -29,6 +29,7 @@ func TestLinks(t *testing.T) {
 			if strings.Contains(target, "://") {
 				continue
 			}
+
 			seen++
 			file := filepath.Join(filepath.Dir(d.name), target)
 			if target == "" {
@@ -38,11 +39,13 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s links to %s, which is not there", d.name, m[1])
 				continue
 			}
+
 			if anchor != "" && !slices.Contains(anchors(read(t, file)), anchor) {
 				t.Errorf("%s links to %s, and %s has no such heading", d.name, m[1], file)
 			}
 		}
 	}
+
 	if seen < 5 {
 		t.Errorf("%d links were found, want at least 5", seen)
 	}
@@ -68,6 +71,7 @@ func TestNamedFilesExist(t *testing.T) {
 		}
 		bases[filepath.Base(file)] = true // a page may name a file without its directory
 	}
+
 	makefile, seen := read(t, "Makefile"), 0
 	for _, d := range documents(t) {
 		for _, m := range span.FindAllStringSubmatch(d.text, -1) {
@@ -78,10 +82,12 @@ func TestNamedFilesExist(t *testing.T) {
 					t.Errorf("%s says %q, and the Makefile has no such target", d.name, word)
 				}
 			}
+
 			word, _, _ = strings.Cut(word, " ")
 			if !namesFile(word, top) || slices.Contains(made, word) {
 				continue
 			}
+
 			seen++
 			if _, err := os.Stat(filepath.Join(root, word)); err == nil {
 				continue
@@ -91,6 +97,7 @@ func TestNamedFilesExist(t *testing.T) {
 			}
 		}
 	}
+
 	if seen < 5 {
 		t.Errorf("%d names were found, want at least 5", seen)
 	}

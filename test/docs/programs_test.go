@@ -80,6 +80,7 @@ func newDatabase(t *testing.T, page string) *database {
 	policy, role, files := appRoleSteps(t)
 	access := policy + role + files + step{page: page, block: "export ROLE_ID"}.find(t).text
 	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "ACCESS=" + access}
+
 	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable postgresql; leasehold auth disable approle") })
 	ids := run(t, t.TempDir(), `set -e
 		{
@@ -92,6 +93,7 @@ func newDatabase(t *testing.T, page string) *database {
 			eval "$ACCESS"
 		} > log 2>&1 || { cat log; exit 1; }
 		echo $ROLE_ID $SECRET_ID`, env...)
+
 	roleID, secretID, _ := strings.Cut(strings.TrimSpace(ids), " ")
 	_, address, _ := strings.Cut(d.URL(d.Addr), "@")
 	d.env = append(cluster.Env(), "ROLE_ID="+roleID, "SECRET_ID="+secretID, "DATABASE_URL=postgresql://"+address, "LISTEN=127.0.0.1:8590")
@@ -127,6 +129,7 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 	before := d.created()
 	out, ended := d.start(t, cmd)
 	first := awaitOtherUser(t, "")
+
 	run(t, t.TempDir(), "leasehold lease revoke -prefix -sync postgresql/creds/readonly")
 	second := awaitOtherUser(t, first)
 	if got := d.logins(t); len(got) != 1 || got[0] != second {
@@ -135,6 +138,7 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 	if made := d.created() - before; made != 2 {
 		t.Errorf("%d logins were made, want 2: one revocation makes one", made)
 	}
+
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -177,8 +181,11 @@ func (d *database) loseUser(t *testing.T, cmd *exec.Cmd) {
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-ended; err != nil || !strings.Contains(out.String(), "is gone") {
-		t.Errorf("the service ended with %v, want a log that says that its user is gone:\n%s", err, out)
+	if err := <-ended; err != nil {
+		t.Errorf("the service ended with %v, want success:\n%s", err, out)
+	}
+	if !strings.Contains(out.String(), "is gone") {
+		t.Errorf("the service logged\n%s\nwant that its user is gone", out)
 	}
 	d.awaitNoLogins(t)
 }
@@ -194,8 +201,11 @@ func (d *database) awaitNoLogins(t *testing.T) {
 func (d *database) runJob(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	out, ended := d.start(t, cmd)
-	if err := <-ended; err != nil || !regexp.MustCompile(`^done by v-\S+\n$`).MatchString(out.String()) {
-		t.Errorf("got %v and %q, want who has done it", err, out)
+	if err := <-ended; err != nil {
+		t.Errorf("the job ended with %v, want success: %q", err, out)
+	}
+	if !regexp.MustCompile(`^done by v-\S+\n$`).MatchString(out.String()) {
+		t.Errorf("the job printed %q, want who has done it", out)
 	}
 	d.awaitNoLogins(t)
 }
@@ -211,6 +221,7 @@ func TestPrograms(t *testing.T) {
 		t.Run("service with Vault's client", func(t *testing.T) { d.runService(t, goExample(t, "service-vault-go")) })
 		t.Run("service with Vault's client whose user is lost", func(t *testing.T) { d.loseUser(t, goExample(t, "service-vault-go")) })
 	})
+
 	t.Run("Python", func(t *testing.T) {
 		wantExcerpts(t, "docs/use/python.md", "python", "job-python/job.py", "service-python/service.py", "service-python/service.py")
 		d := newDatabase(t, "use/python.md")

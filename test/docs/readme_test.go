@@ -43,8 +43,10 @@ func TestTheREADMEsFiguresAreThoseOfTheirSources(t *testing.T) {
 	for _, cells := range rows {
 		page, anchor, figure := cells[1], cells[2], cells[3]
 		source, known := headlineSources[figure]
-		if !known || !strings.Contains(section(t, page, anchor), source) {
-			t.Errorf("the README says %q: make it and headlineSources agree with %s#%s", figure, page, anchor)
+		if !known {
+			t.Errorf("the README says %q, which headlineSources lacks: add it from %s#%s", figure, page, anchor)
+		} else if !strings.Contains(section(t, page, anchor), source) {
+			t.Errorf("the README says %q, but %s#%s does not say %q: make them agree", figure, page, anchor, source)
 		}
 	}
 }

@@ -197,8 +197,11 @@ func (r *restore) check() {
 
 	// A lease as young as these counts in a warning if its login is missing.
 	out := r.follow("# lists nothing", `without a lease +0\n`)
-	if strings.Contains(out, "may have lost") || strings.Contains(out, "WARNING") {
-		r.t.Error("the check finds something")
+	if strings.Contains(out, "may have lost") {
+		r.t.Errorf("the check says that something may be lost:\n%s", out)
+	}
+	if strings.Contains(out, "WARNING") {
+		r.t.Errorf("the check warns:\n%s", out)
 	}
 	if strings.Contains(r.shell("leasehold lease search -field=id -limit=0 "+r.name), r.late.LeaseID) {
 		r.t.Error("the lease from after the recovery point is left")

@@ -115,8 +115,11 @@ func (s *site) repeat(where, machine, script string, refusals []string) {
 	const failed = "a command has failed"
 	out := s.must(where, machine, "set +eE; trap 'echo "+failed+"' ERR\n"+script+"\ntrue")
 	unsaid := slices.ContainsFunc(refusals, func(r string) bool { return !regexp.MustCompile(r).MatchString(out) })
-	if n := strings.Count(out, failed); n != len(refusals) || unsaid {
-		s.t.Errorf("%s, repeated: %d commands failed, want the refusals %q:\n%s", where, n, refusals, out)
+	if n := strings.Count(out, failed); n != len(refusals) {
+		s.t.Errorf("%s, repeated: %d commands failed, want %d:\n%s", where, n, len(refusals), out)
+	}
+	if unsaid {
+		s.t.Errorf("%s, repeated: got\n%s\nwant all of the refusals %q", where, out, refusals)
 	}
 }
 
