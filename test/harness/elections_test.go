@@ -15,6 +15,7 @@ func TestAcrossElectionsRepeatsOnlyWhatAnElectionExplains(t *testing.T) {
 		refused = `{"errors":["the cluster has no leader: nothing was done, try again"]}`
 		unknown = `{"errors":["the leader was lost while it served the request: it may have happened, check before you retry"]}`
 	)
+
 	for _, test := range []struct {
 		name     string
 		repeat   Repeat
@@ -34,6 +35,7 @@ func TestAcrossElectionsRepeatsOnlyWhatAnElectionExplains(t *testing.T) {
 			attempts++
 			return test.failures[attempts-1]
 		})
+
 		if attempts != test.attempts {
 			t.Errorf("%s: got %d attempts, want %d", test.name, attempts, test.attempts)
 		}
@@ -69,6 +71,7 @@ func TestTheMessagesOfElectionsAreThoseOfTheProduct(t *testing.T) {
 			source.Write(text)
 		}
 	}
+
 	for _, message := range slices.Concat(notDone, maybeDone) {
 		if !strings.Contains(source.String(), `"`+message) {
 			t.Errorf("no error of the product begins with %q", message)

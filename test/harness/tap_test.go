@@ -149,6 +149,7 @@ func TestContract(t *testing.T) {
 			"no such operation"},
 		{"nobody's", "GET", "nobody/roles/a", nodeResponse{200, envelope(role, "database"), nil}, "no such operation"},
 	}
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) { checkContract(t, c.method, c.path, c.response, c.fault) })
 	}
@@ -160,6 +161,7 @@ func checkContract(t *testing.T, method, path string, given nodeResponse, fault 
 	contract := newContract(t)
 	response := nodeResponse{204, "", nil}
 	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { response.write(w) })
+
 	ask(t, "POST", address+"/v1/sys/mounts/logins/deep", `{"type":"database"}`, nil)
 	ask(t, "POST", address+"/v1/sys/mounts/other", `{"type":"webhook"}`, http.Header{"X-Vault-Namespace": {"team/"}})
 	response = nodeResponse{
@@ -170,6 +172,7 @@ func checkContract(t *testing.T, method, path string, given nodeResponse, fault 
 	if faults := contract.Faults(); len(faults) > 0 {
 		t.Fatal(faults)
 	}
+
 	response = given
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	req, _ := http.NewRequest(method, address+"/v1/"+path, nil)
@@ -177,11 +180,16 @@ func checkContract(t *testing.T, method, path string, given nodeResponse, fault 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, _ := io.ReadAll(resp.Body)
 	resp.Body.Close()
-	if resp.StatusCode != given.status || string(text) != given.body {
-		t.Errorf("through the tap came %d %q, want %d %q", resp.StatusCode, text, given.status, given.body)
+	if resp.StatusCode != given.status {
+		t.Errorf("through the tap came the status %d, want %d", resp.StatusCode, given.status)
 	}
+	if string(text) != given.body {
+		t.Errorf("through the tap came the body %q, want %q", text, given.body)
+	}
+
 	faults := contract.Faults()
 	switch {
 	case fault == "" && len(faults) == 0:
@@ -198,6 +206,7 @@ func TestContractUnseen(t *testing.T) {
 	missing := func(exempt map[string]string) bool {
 		return strings.Contains(strings.Join(contract.Unseen(exempt), "\n"), "POST /sys/step-down")
 	}
+
 	ask(t, "PUT", address+"/v1/sys/step-down", "", nil)
 	if !missing(nil) {
 		t.Error("a refusal counts as success")
@@ -205,11 +214,13 @@ func TestContractUnseen(t *testing.T) {
 	if missing(map[string]string{"POST /sys/step-down": "a reason"}) {
 		t.Error("what is exempt is missed")
 	}
+
 	status, body = 204, ""
 	ask(t, "PUT", address+"/v1/sys/step-down", "", nil)
 	if missing(nil) {
 		t.Error("a success does not count")
 	}
+
 	if !strings.Contains(strings.Join(contract.Unseen(map[string]string{"POST /sys/nothing": "a reason"}), "\n"), "POST /sys/nothing") {
 		t.Error("what is exempt and not there is not told of")
 	}
@@ -270,6 +281,7 @@ func TestTapStreams(t *testing.T) {
 		<-step
 		_, _ = io.Copy(w, r.Body)
 	})
+
 	large := make([]byte, 8<<20)
 	_, _ = rand.Read(large)
 	req, err := http.NewRequest("GET", address+"/v1/sys/storage/raft/snapshot", bytes.NewReader(large))
@@ -281,10 +293,12 @@ func TestTapStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	first := make([]byte, 5)
 	if _, err := io.ReadFull(resp.Body, first); err != nil || string(first) != "first" {
-		t.Fatalf("got %q, %v before the rest was sent", first, err)
+		t.Fatalf("got %q, %v before the rest was sent, want first", first, err)
 	}
+
 	close(step)
 	rest, err := io.ReadAll(resp.Body)
 	if err != nil || !bytes.Equal(rest, large) {
