@@ -81,17 +81,28 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			h := sound()
 			c.plant(h)
+
 			found, _ := lockcheck.Check(h)
 			other := slices.ContainsFunc(found, func(v lockcheck.Violation) bool { return v.Rule != c.want })
-			if other || (c.want != "" && len(found) == 0) {
-				t.Errorf("found %v, want %q", found, c.want)
+			if other {
+				t.Errorf("found %v, want no violation of another rule than %q", found, c.want)
+			}
+			if c.want != "" && len(found) == 0 {
+				t.Errorf("found nothing, want a violation of %q", c.want)
 			}
 		})
 	}
 }
 
 func TestCheckCountsWhatItCouldJudge(t *testing.T) {
-	if _, got := lockcheck.Check(sound()); got.Held() != 3 || got.Ordered != 1 || got.Resumed != 1 {
-		t.Errorf("got %+v, want 3 grants, and one in order behind a waiter that has resumed", got)
+	_, got := lockcheck.Check(sound())
+	if got.Held() != 3 {
+		t.Errorf("got %d grants, want 3", got.Held())
+	}
+	if got.Ordered != 1 {
+		t.Errorf("got %d grants in order, want 1", got.Ordered)
+	}
+	if got.Resumed != 1 {
+		t.Errorf("got %d grants behind a waiter that has resumed, want 1", got.Resumed)
 	}
 }
