@@ -45,6 +45,7 @@ func buildImage(t *testing.T) (image, keys string) {
 	if err != nil {
 		t.Fatalf("run 'make build' first: %v", err)
 	}
+
 	key := make([]byte, 32)
 	rand.Read(key)
 	for name, content := range map[string][]byte{
@@ -58,6 +59,7 @@ func buildImage(t *testing.T) (image, keys string) {
 			t.Fatal(err)
 		}
 	}
+
 	image = "leasehold-memory-" + strings.ToLower(rand.Text()[:8])
 	docker(t, "build", "-q", "-t", image, "-f", "../../packaging/prebuilt.Dockerfile", dir)
 	t.Cleanup(func() { docker(t, "rmi", image) })
@@ -72,6 +74,7 @@ func start(t *testing.T, limits ...int) *cluster {
 	for range limits {
 		gossip = append(gossip, clustertest.FreeAddr(t))
 	}
+
 	for i, limit := range limits {
 		name, api, size := fmt.Sprintf("%s-n%d", image, i+1), clustertest.FreeAddr(t), fmt.Sprintf("%dm", limit)
 		docker(t, "run", "-d", "--name", name, "--network", "host", "--memory", size, "--memory-swap", size, "--no-healthcheck",
@@ -90,6 +93,7 @@ func start(t *testing.T, limits ...int) *cluster {
 		})
 		c.names, c.urls = append(c.names, name), append(c.urls, "http://"+api)
 	}
+
 	c.awaitAll()
 	return c
 }

@@ -84,6 +84,7 @@ func (c *cluster) fill(f filling, through ...int) (stored int, refused string) {
 		})
 	}
 	clients.Wait()
+
 	c.checkAlive()
 	if refused, _ = last.Load().(string); refused == "" {
 		c.t.Fatalf("%s: no refusal after %d items and %d failed requests", f.name, items.Load(), failures.Load())
@@ -175,15 +176,18 @@ func TestSmallestVoterDecides(t *testing.T) {
 		}
 		return status == http.StatusTooManyRequests, text
 	})
+
 	if _, refused := c.fill(largeBatches, 0, 1); !strings.Contains(refused, `\"n3\"`) {
 		t.Errorf("got %s, want n3 named", refused)
 	}
 	c.fillUp(leases, 0, 1)
 	c.must(2, "PUT", "sys/leases/lookup", kept)
+
 	docker(t, "stop", "-t", "30", c.names[2])
 	leases.free(c)
 	c.awaitRoom()
 	c.fillUp(smallValues, 0, 1)
+
 	for node := range 2 {
 		before := c.metric(node, snapshots)
 		c.await("the log to be cut", func() (bool, string) {
@@ -193,6 +197,7 @@ func TestSmallestVoterDecides(t *testing.T) {
 			return c.metric(node, snapshots) > before, "no snapshot"
 		})
 	}
+
 	docker(t, "start", c.names[2])
 	c.awaitAll()
 	c.checkServes(kept)
