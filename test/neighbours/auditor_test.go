@@ -127,8 +127,11 @@ func (c *cluster) timeCommand(lines int, args []string) (time.Duration, int) {
 	cmd.Stdout, cmd.Stderr = &printed, &stderr
 
 	begin := time.Now()
-	if err := cmd.Run(); err != nil || printed.lines < lines {
-		c.b.Fatalf("%q has printed %d lines, want %d: %v\n%s", args, printed.lines, lines, err, &stderr)
+	if err := cmd.Run(); err != nil {
+		c.b.Fatalf("%q has failed after %d lines: %v\n%s", args, printed.lines, err, &stderr)
+	}
+	if printed.lines < lines {
+		c.b.Fatalf("%q has printed %d lines, want %d\n%s", args, printed.lines, lines, &stderr)
 	}
 	return time.Since(begin), printed.mib
 }
