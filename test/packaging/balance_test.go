@@ -90,6 +90,7 @@ func (tr *traffic) end(t *testing.T, client *vault.Client) {
 func TestBalancers(t *testing.T) {
 	t.Parallel()                              // most of its time is waiting
 	c := startCluster(t, harness.Steady()...) // so that the only elections are those that the test causes
+
 	for _, kind := range []struct {
 		name  string
 		start func() balancer
@@ -103,6 +104,7 @@ func TestBalancers(t *testing.T) {
 			b := kind.start()
 			through := c.client(b.url, b.ca)
 			harness.Eventually(t, "answer", func() bool { _, err := through.Sys().Health(); return err == nil })
+
 			listThrough(t, b, through)
 			leaveThrough(t, b, through)
 			strike(t, c, b)
@@ -114,18 +116,21 @@ func TestBalancers(t *testing.T) {
 func strike(t *testing.T, c *cluster, b balancer) {
 	tr := begin(c, b, 3)
 	tr.awaitProgress(t, "before anything happened")
+
 	for _, who := range []string{"follower", "leader"} {
 		leader := c.leader()
 		victim := leader
 		if who == "follower" {
 			victim = (leader + 1) % 3
 		}
+
 		c.kill(victim)
 		tr.awaitProgress(t, "after the "+who+" was killed")
 		if b.admin != "" {
 			b.awaitStatus(t, "nodes", victim, "DOWN", -1)
 			b.awaitStatus(t, "leader", c.leader(), "UP", 1)
 		}
+
 		c.start(victim)
 		tr.awaitProgress(t, "after the "+who+" came back")
 		if b.admin != "" {
@@ -136,6 +141,7 @@ func strike(t *testing.T, c *cluster, b balancer) {
 			return err == nil
 		})
 	}
+
 	tr.end(t, c.client(b.url, b.ca))
 }
 
@@ -164,6 +170,7 @@ func listThrough(t *testing.T, b balancer, client *vault.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range []struct{ method, path string }{
 		{"LIST", "/v1/sys/leases/lookup/slots/listed"},
 		{"PUT", "/v1/sys/leases/renew/" + strings.ReplaceAll(secret.LeaseID, "/", "%2F")},
@@ -173,14 +180,18 @@ func listThrough(t *testing.T, b balancer, client *vault.Client) {
 			t.Fatal(err)
 		}
 		req.Header.Set("X-Vault-Token", rootToken)
+
 		resp, err := client.CloneConfig().HttpClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Errorf("%s %s: got %d %s (%v)", r.method, r.path, resp.StatusCode, body, err)
+		if err != nil {
+			t.Errorf("%s %s: read the body: %v", r.method, r.path, err)
+		}
+		if resp.StatusCode != http.StatusOK {
+			t.Errorf("%s %s: got %d %s, want 200", r.method, r.path, resp.StatusCode, body)
 		}
 	}
 }

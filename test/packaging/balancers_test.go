@@ -136,6 +136,7 @@ listen nodes
     server n2 %s
     server n3 %s
 `, admin, addr, c.ca(), c.nodes[0].addr, c.nodes[1].addr, c.nodes[2].addr))
+
 	daemon(t, "haproxy", "-db", "-f", file)
 	return balancer{url: "https://" + addr, ca: c.ca(), admin: admin}
 }

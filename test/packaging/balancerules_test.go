@@ -57,9 +57,11 @@ func (s *standIns) serve(i int, w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 		return
 	}
+
 	w.Header().Set("Node", strconv.Itoa(i))
 	w.Header().Set("Seen-Protocol", r.Proto)
 	w.Header()["Seen-For"] = r.Header["X-Forwarded-For"]
+
 	switch r.URL.Path {
 	case "/v1/sys/health":
 		if s.empty[i].Load() {
@@ -83,6 +85,7 @@ func (s *standIns) serve(i int, w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 		}
 	}
+
 	fmt.Fprint(w, "{}")
 }
 
@@ -163,7 +166,7 @@ func (s *standIns) checkStop(t *testing.T) {
 	s.awaitLeft(t, i)
 	close(s.finish)
 	if rest, err := io.ReadAll(stream); err != nil || string(rest) != "{}" {
-		t.Errorf("the end of the stream: got %q, %v", rest, err)
+		t.Errorf("the end of the stream: got %q, %v, want {}", rest, err)
 	}
 }
 

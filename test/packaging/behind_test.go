@@ -55,12 +55,14 @@ func TestBehindOneAddress(t *testing.T) {
 		rows = append(rows, r)
 		return r
 	}
+
 	calls := callRows{
 		restarts:  addRow("failed calls in %d rolling restarts", s.rounds),
 		stepDowns: addRow("failed calls in %d step-downs", s.rounds),
 		waiters:   addRow("failed waits of `client` and `lock` in both"),
 		others:    addRow("others' failed calls while one client only gets errors"),
 	}
+
 	var parts sync.WaitGroup
 	parts.Go(func() { t.Run("calls", func(t *testing.T) { s.playCalls(t, calls) }) })
 	for _, f := range nodeFaults {
@@ -69,6 +71,7 @@ func TestBehindOneAddress(t *testing.T) {
 		parts.Go(func() { t.Run(f.name, func(t *testing.T) { s.playFault(t, f, lost) }) })
 	}
 	parts.Wait()
+
 	fmt.Printf("\n| behind | %s |\n|---|%s\n", strings.Join(s.balancers, " | "), strings.Repeat("---|", len(s.balancers)))
 	for _, r := range rows {
 		r.print(s.balancers)

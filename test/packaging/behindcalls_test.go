@@ -32,15 +32,18 @@ func (s series) playCalls(t *testing.T, rows callRows) {
 	c.configure("sys/auth/approle", fields{"type": "approle"})
 	c.configure("auth/approle/role/app", fields{"role_id": "app", "secret_id_num_uses": 1, "token_ttl": "1m"})
 	login := mountBrokenLogin(c)
+
 	var callers []*caller
 	for _, b := range balancers {
 		callers = append(callers, newCallers(c, b)...)
 	}
+
 	whileCalling(callers, rows.others, func() {
 		for _, b := range balancers {
 			failOnly(c, b, login, s.rounds+1)
 		}
 	})
+
 	whileCalling(callers, rows.stepDowns, func() {
 		whileWaiting(c, balancers, rows.waiters, func() {
 			for round := range s.rounds {
@@ -50,6 +53,7 @@ func (s series) playCalls(t *testing.T, rows callRows) {
 			}
 		})
 	})
+
 	whileCalling(callers, rows.restarts, func() {
 		for round := range s.rounds {
 			t.Logf("rolling restart %d", round+1)
@@ -198,10 +202,12 @@ func whileWaiting(c *cluster, balancers []balancer, r *row, do func()) {
 	defer done.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	first, err := balancers[0].ownClient(t).Lock(name, client.LockConfig{TTL: time.Minute}).Acquire(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, b := range balancers {
 		lock, p := b.ownClient(t).Lock(name, client.LockConfig{}), startProcess(ctx, t, b.cli(t, "lock", name, "--", "true"))
 		done.Go(func() {
@@ -210,10 +216,12 @@ func whileWaiting(c *cluster, balancers []balancer, r *row, do func()) {
 		done.Go(func() { r.note(t, b, "a waiter of lock", p.wait()) })
 	}
 	harness.Eventually(t, "all wait", func() bool { return waiters(c.nodes[0].direct, name) == json.Number(fmt.Sprint(2*len(balancers))) })
+
 	do()
 	if err := errors.Join(first.Err(), first.Release()); err != nil {
 		t.Errorf("the holder before the waiters: %v", err)
 	}
+
 	defer time.AfterFunc(harness.WaitLimit, cancel).Stop()
 	done.Wait()
 }

@@ -64,6 +64,7 @@ func hvacSender(c *cluster, b balancer) sender {
 			c.t.Errorf("hvac, which scripts/deps.sh installs: %v", err)
 		}
 	})
+
 	requests, results := json.NewEncoder(in), json.NewDecoder(out)
 	return func(r request) (*vault.Secret, error) {
 		var result struct {

@@ -70,6 +70,7 @@ func holdByCommand(ctx context.Context, t *testing.T, cmd *exec.Cmd) func() erro
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, kill := context.WithCancel(ctx)
 	p := startProcess(ctx, t, cmd)
 	return func() error {
@@ -78,8 +79,11 @@ func holdByCommand(ctx context.Context, t *testing.T, cmd *exec.Cmd) func() erro
 		if err := p.wait(); err != nil {
 			return err
 		}
-		if out := p.output.String(); strings.Count(out, "BEGIN\n") != 1 || !strings.Contains(out, "END\n") {
-			return fmt.Errorf("the program was interrupted: %s", out)
+		switch out := p.output.String(); {
+		case strings.Count(out, "BEGIN\n") != 1:
+			return fmt.Errorf("the program began %d times, want once: %s", strings.Count(out, "BEGIN\n"), out)
+		case !strings.Contains(out, "END\n"):
+			return fmt.Errorf("the program was interrupted before its end: %s", out)
 		}
 		return nil
 	}

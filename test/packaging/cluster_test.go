@@ -79,6 +79,7 @@ func startCluster(t *testing.T, env ...string) *cluster {
 	harness.NeedRoot(t, err)
 	c.env, c.net = env, network
 	t.Cleanup(c.close)
+
 	run(t, c.dir, nil, "sh", "-c", "umask 077; head -c 32 /dev/urandom | base64 > seal.key; head -c 32 /dev/urandom | base64 > gossip.key")
 	addr := func(i, last int) string { return fmt.Sprintf("127.0.0.1:%s%d%d", ports, i+1, last) }
 	for i, n := range c.nodes {
@@ -110,6 +111,7 @@ seal "static" { key_file = "%[2]s/seal.key" }
 `, nodeID(i), c.dir, rootToken, n.addr, addr(i, 1), addr(i, 2), addr(0, 2), addr(1, 2), addr(2, 2)))
 		c.start(i)
 	}
+
 	c.awaitHealthy()
 	c.configure("sys/mounts/slots", fields{"type": "lease"})
 	c.configure("sys/mounts/locks", fields{"type": "lock"})

@@ -66,10 +66,12 @@ func publish(t *testing.T) string {
 		}
 		entry.Write(text)
 	}
+
 	proxy := t.TempDir()
 	if err := errors.Join(archive.Close(), os.MkdirAll(filepath.Join(proxy, module, "@v"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
+
 	info := `{"Version":"` + pseudoVersion + `"}`
 	for name, text := range map[string]string{
 		"@latest":                       info,

@@ -29,8 +29,11 @@ func TestImagesOfARelease(t *testing.T) {
 			image := "leasehold:" + version
 			restoreTagAtEnd(t, image)
 			out := run(t, dir, nil, "bash", "-ec", strings.ReplaceAll(commands, "amd64", arch))
-			if !strings.Contains(out, arch+".image.tar: OK\n") || !strings.Contains(out, "Loaded image: "+image+"\n") {
-				t.Fatalf("got\n%s\nwant a checked archive with the image %s", out, image)
+			if !strings.Contains(out, arch+".image.tar: OK\n") {
+				t.Fatalf("got\n%s\nwant the archive %s.image.tar checked", out, arch)
+			}
+			if !strings.Contains(out, "Loaded image: "+image+"\n") {
+				t.Fatalf("got\n%s\nwant the image %s loaded", out, image)
 			}
 			if got := docker(t, "image", "inspect", "-f", "{{.Os}}/{{.Architecture}}", image); got != "linux/"+arch {
 				t.Errorf("got an image for %s, want linux/%s", got, arch)

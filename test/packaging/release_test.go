@@ -20,12 +20,14 @@ import (
 func TestRelease(t *testing.T) {
 	t.Parallel()
 	versions, platform := releaseVersions(t), "linux/"+runtime.GOARCH
+
 	const yearEnd = "SOURCE_DATE_EPOCH=1767225599" // in Tokyo, every part of its date is different
 	first := release(t, []string{yearEnd, "TZ=UTC"}, platform)
 	sums := read(t, filepath.Join(first, "SHA256SUMS"))
 	if second := read(t, filepath.Join(release(t, []string{yearEnd, "TZ=Asia/Tokyo"}, platform), "SHA256SUMS")); second != sums {
 		t.Errorf("two builds differ:\n%s\n%s", sums, second)
 	}
+
 	run(t, first, nil, "sha256sum", "--check", "--strict", "SHA256SUMS")
 	name := "leasehold_" + versions.Product + "_linux_" + runtime.GOARCH
 	debian := strings.Replace(versions.Product, "-", "~", 1)
@@ -40,6 +42,7 @@ func TestRelease(t *testing.T) {
 			t.Errorf("no checksum of %s:\n%s", want, sums)
 		}
 	}
+
 	run(t, first, nil, "tar", "-xf", name+".tar.gz")
 	tool := filepath.Join(first, name, "leasehold")
 	commit := strings.TrimSpace(run(t, root, nil, "git", "rev-parse", "--short=12", "HEAD"))
@@ -50,6 +53,7 @@ func TestRelease(t *testing.T) {
 	if out, err := exec.Command("ldd", tool).CombinedOutput(); err == nil {
 		t.Errorf("the binary is not static:\n%s", out)
 	}
+
 	t.Run("bill of materials", func(t *testing.T) { checkBill(t, filepath.Join(first, name+".cdx.json"), tool) })
 	t.Run("package", func(t *testing.T) { install(t, first) })
 }
@@ -84,17 +88,34 @@ func checkBill(t *testing.T, file, tool string) {
 	if err := json.Unmarshal([]byte(read(t, file)), &got); err != nil {
 		t.Fatal(err)
 	}
-	if got.Format != "CycloneDX" || got.Spec != "1.5" || got.Metadata.Component.Name != "github.com/leasehold/leasehold" ||
-		got.Metadata.Component.Version != releaseVersions(t).Product || got.Metadata.Timestamp == "" {
-		t.Errorf("the head of the bill is %+v", got)
+
+	if got.Format != "CycloneDX" {
+		t.Errorf("format of the bill = %q, want CycloneDX", got.Format)
 	}
+	if got.Spec != "1.5" {
+		t.Errorf("version of the format = %q, want 1.5", got.Spec)
+	}
+	if got.Metadata.Component.Name != "github.com/leasehold/leasehold" {
+		t.Errorf("name in the bill = %q, want github.com/leasehold/leasehold", got.Metadata.Component.Name)
+	}
+	if got.Metadata.Component.Version != releaseVersions(t).Product {
+		t.Errorf("version in the bill = %q, want %q", got.Metadata.Component.Version, releaseVersions(t).Product)
+	}
+	if got.Metadata.Timestamp == "" {
+		t.Error("the bill has no timestamp, want one")
+	}
+
 	listed := make(map[string]bool)
 	for _, c := range got.Components {
 		listed[c.Name+" "+c.Version] = true
-		if c.Type != "library" || c.Purl != "pkg:golang/"+strings.ToLower(c.Name)+"@"+c.Version {
-			t.Errorf("component %+v", c)
+		if c.Type != "library" {
+			t.Errorf("type of the component %s = %q, want library", c.Name, c.Type)
+		}
+		if c.Purl != "pkg:golang/"+strings.ToLower(c.Name)+"@"+c.Version {
+			t.Errorf("purl of the component %s %s = %q, want pkg:golang/ with its name and version", c.Name, c.Version, c.Purl)
 		}
 	}
+
 	linked := regexp.MustCompile(`(?m)^\tdep\t(\S+)\t(\S+)`).FindAllStringSubmatch(run(t, root, nil, "go", "version", "-m", tool), -1)
 	if len(linked) < 20 {
 		t.Fatalf("%d modules are linked, want more", len(linked))
@@ -114,18 +135,23 @@ func install(t *testing.T, dir string) {
 	if out, err := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "true").CombinedOutput(); err != nil {
 		harness.NeedRoot(t, fmt.Errorf("the package is installed in namespaces of its own: unshare: %w: %s", err, out))
 	}
+
 	packages, err := filepath.Glob(filepath.Join(dir, "*.deb"))
 	if err != nil || len(packages) != 1 {
-		t.Fatalf("packages %v: %v", packages, err)
+		t.Fatalf("got the packages %v (%v), want one", packages, err)
 	}
 	script, err := filepath.Abs("testdata/install.sh")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out, err := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", script, packages[0], t.TempDir()).
 		CombinedOutput()
-	if err != nil || !strings.HasSuffix(string(out), "== done\n") {
-		t.Fatalf("%v\n%s", err, out)
+	if err != nil {
+		t.Fatalf("install.sh: %v\n%s", err, out)
+	}
+	if !strings.HasSuffix(string(out), "== done\n") {
+		t.Fatalf("install.sh printed\n%s\nwant it to end with \"== done\"", out)
 	}
 	for _, want := range []string{"of /etc/leasehold/leasehold.hcl, then: systemctl enable --now leasehold", "first lease demo/first/",
 		"first lease of three nodes demo/first/", "goes on with the old program until"} {
