@@ -105,8 +105,14 @@ func (c *cluster) issue(t *testing.T, n int, ttl string) {
 	t.Helper()
 	item := `{"operation":"issue","path":"slots/s","ttl":"` + ttl + `"}`
 	status, body, err := c.Do(0, "POST", "/v1/sys/leases/batch", `{"items":[`+strings.Repeat(item+",", n-1)+item+`]}`)
-	if err != nil || status != http.StatusOK || strings.Count(body, `"lease_id":"slots`) != n {
-		t.Fatalf("a batch of %d leases: got status %d, %v: %.300s", n, status, err, body)
+	if err != nil {
+		t.Fatalf("a batch of %d leases: %v", n, err)
+	}
+	if status != http.StatusOK {
+		t.Fatalf("a batch of %d leases: got status %d, want 200: %.300s", n, status, body)
+	}
+	if strings.Count(body, `"lease_id":"slots`) != n {
+		t.Fatalf("a batch of %d leases: got %d leases: %.300s", n, strings.Count(body, `"lease_id":"slots`), body)
 	}
 }
 
