@@ -22,6 +22,7 @@ func TestHostileRequests(t *testing.T) {
 	c := start(t, 3)
 	c.mount("slots")
 	id := c.issue(1, "slots/a", `{"ttl":"1h"}`)
+
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *cluster, string)
@@ -31,6 +32,7 @@ func TestHostileRequests(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			test.run(t, c, id)
+
 			for node := range c.Nodes {
 				if r := c.lookup(node+1, id); r.status != 200 {
 					t.Errorf("afterwards node %d answers a lookup with %v", node+1, r)
@@ -49,14 +51,19 @@ var requestID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
 func wrongTokens(t *testing.T, c *cluster, id string) {
 	revoked := c.must(200, 1, "POST", "auth/token/create", `{"ttl":"1h"}`).field("auth.client_token")
 	c.must(204, 1, "POST", "auth/token/revoke", `{"token":"`+revoked+`"}`)
+
 	var first string
 	for i, token := range []string{"lhs.none", revoked, strings.Repeat("x", 4000), "\u00e9"} {
 		for node := range c.Nodes {
 			r := c.send(node+1, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`, header("X-Vault-Token", token))
 			response := requestID.ReplaceAllString(r.body, "")
-			if r.status != 403 || !strings.Contains(response, "permission denied") {
-				t.Errorf("token %d at node %d: got %v, want 403 permission denied", i, node+1, r)
+			if r.status != 403 {
+				t.Errorf("token %d at node %d: got %v, want 403", i, node+1, r)
 			}
+			if !strings.Contains(response, "permission denied") {
+				t.Errorf("token %d at node %d: got %v, want permission denied", i, node+1, r)
+			}
+
 			if first == "" {
 				first = response
 			}
@@ -76,15 +83,23 @@ func forgedHeaders(t *testing.T, c *cluster, id string) {
 	body := `{"lease_id":"` + id + `"}`
 	for node := range c.Nodes {
 		r := c.send(node+1, "PUT", "sys/leases/lookup", body, forged...)
-		if r.status != 200 || strings.Contains(r.body, "forged") {
-			t.Errorf("node %d: got %v, want an answer with a request ID of its own", node+1, r)
+		if r.status != 200 {
+			t.Errorf("node %d: got %v, want 200", node+1, r)
 		}
+		if strings.Contains(r.body, "forged") {
+			t.Errorf("node %d: got %v, want a request ID of its own", node+1, r)
+		}
+
 		r = c.send(node+1, "PUT", "sys/leases/revoke", body, append(forged, header("X-Vault-Token", "none"))...)
 		if r.status != 403 {
 			t.Errorf("node %d, without a token: got %v, want 403", node+1, r)
 		}
-		if strings.Contains(c.log(node+1), "10.9.8.7") || strings.Contains(c.log(node+1), "forged") {
-			t.Errorf("the log of node %d believes a client's headers", node+1)
+
+		if strings.Contains(c.log(node+1), "10.9.8.7") {
+			t.Errorf("the log of node %d has the address from a client's headers", node+1)
+		}
+		if strings.Contains(c.log(node+1), "forged") {
+			t.Errorf("the log of node %d has the request ID from a client's headers", node+1)
 		}
 	}
 }
@@ -117,6 +132,7 @@ func hostileBytes(t *testing.T, c *cluster, _ string) {
 			}
 		}
 	}
+
 	// Texts that a caller stores may contain anything, and are escaped wherever they are shown.
 	for _, bad := range []string{"\x00", "\r\n", "\x1b[31m", "\u2028"} {
 		quoted := strings.Trim(object(t, bad), `"`)
@@ -131,10 +147,14 @@ func hostileBytes(t *testing.T, c *cluster, _ string) {
 			t.Errorf("display name with %q: got %v, want it refused or cleaned", bad, r)
 		}
 	}
+
 	for node := range c.Nodes {
 		log := c.log(node + 1)
-		if strings.ContainsAny(log, "\x00\x1b\r\u2028\u202e") || regexp.MustCompile(`(?m)^level=ERROR`).MatchString(log) {
-			t.Errorf("the log of node %d holds what a client sent:\n%q", node+1, log)
+		if strings.ContainsAny(log, "\x00\x1b\r\u2028\u202e") {
+			t.Errorf("the log of node %d holds a control character that a client sent:\n%q", node+1, log)
+		}
+		if regexp.MustCompile(`(?m)^level=ERROR`).MatchString(log) {
+			t.Errorf("the log of node %d holds a line that a client sent:\n%q", node+1, log)
 		}
 	}
 }
@@ -179,11 +199,13 @@ func hostileBodies(t *testing.T, c *cluster, _ string) {
 			}
 		}
 	}
+
 	// The header announces four gibibytes. The node reads none of it and reserves no memory.
 	response := sendRaw(t, c, 1, "POST /v1/slots/x HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+c.Token+"\r\nContent-Length: 4294967296\r\n\r\n")
 	if !strings.HasPrefix(response, "HTTP/1.1 413 ") {
 		t.Errorf("4 GiB announced: got %q, want 413", response)
 	}
+
 	response = sendRaw(t, c, 2, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 64<<10)+"\r\n\r\n")
 	if !strings.HasPrefix(response, "HTTP/1.1 431 ") {
 		t.Errorf("64 KiB of headers: got %.80q, want 431", response)
@@ -269,12 +291,14 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 		t.Fatal(err)
 	}
 	defer hanging.Close()
+
 	c.must(204, 1, "POST", "sys/mounts/hooks", `{"type":"webhook","config":{"revoke_timeout":"5m"}}`)
 	configure := func(timeout string) {
 		c.must(204, 1, "POST", "hooks/config",
 			object(t, map[string]any{"allowed_hosts": []string{addr, hanging.Addr().String()}, "timeout": timeout}))
 	}
 	configure("1s")
+
 	for role, host := range map[string]string{"dead": addr, "hangs": hanging.Addr().String()} {
 		url := "http://" + host + "/x"
 		c.must(204, 1, "POST", "hooks/roles/"+role,
@@ -284,6 +308,7 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 			t.Errorf("%s: got %v, want 502", role, r)
 		}
 	}
+
 	// Many leases of the hanging service end at once, and then one of another engine. No call to the service ends meanwhile.
 	configure("5m")
 	c.must(204, 1, "POST", "hooks/roles/ends",
@@ -293,11 +318,17 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 		last = c.issue(i%3+1, "hooks/creds/ends", `{"ttl":"1h"}`)
 		c.must(200, i%3+1, "PUT", "sys/leases/renew", `{"lease_id":"`+last+`","increment":1}`)
 	}
+
 	short := c.issue(1, "slots/short", `{"ttl":"2s"}`)
 	eventually(t, "another mount's lease ends", func() bool { return c.lookup(1, short).status == 400 })
-	if r := c.lookup(1, last); r.field("data.status") != "revoking" || r.field("data.revoke_error") != "" {
-		t.Errorf("a lease of the hanging service: got %v, want it still waiting", r)
+	r := c.lookup(1, last)
+	if r.field("data.status") != "revoking" {
+		t.Errorf("a lease of the hanging service: got %v, want the status revoking", r)
 	}
+	if r.field("data.revoke_error") != "" {
+		t.Errorf("a lease of the hanging service: got %v, want it still waiting, without an error", r)
+	}
+
 	hanging.Close()
 	c.must(204, 1, "PUT", "sys/leases/revoke-force/hooks", "")
 	if r := c.must(200, 1, "GET", "sys/mounts", ""); !strings.Contains(r.body, fmt.Sprintf("%q", "hooks/")) {

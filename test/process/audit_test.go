@@ -65,20 +65,27 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 	t.Cleanup(func() { _, _ = c.Script("down") }) // before the disk is unmounted
 	file := filepath.Join(disk, "audit.log")
 	c.must(204, 1, "PUT", "sys/audit/file", `{"type":"file","options":{"file_path":"`+file+`"}}`)
+
 	secrets := canaries{}
 	leader := c.leader()
 	entry := c.others(leader)[0]
 	byHand := c.must(200, entry, "POST", "slots/a", `{"ttl":"1h","data":{"password":"`+secrets.plant("data")+`"}}`)
 	byClock := c.must(200, entry, "POST", "slots/b", `{"ttl":"2s"}`).field("lease_id")
 	c.must(204, entry, "POST", "sys/leases/revoke", `{"sync":true,"lease_id":"`+byHand.field("lease_id")+`"}`)
+
 	list, _ := records(t, file)
 	found := 0
 	for _, r := range list {
 		if r.Request.ID == byHand.field("request_id") {
 			found++
-			if r.Leasehold.Node != fmt.Sprint("n", leader) || r.Leasehold.Via != fmt.Sprint("n", entry) ||
-				r.Request.Remote_Address != "127.0.0.1" {
-				t.Errorf("recorded %+v", r)
+			if r.Leasehold.Node != fmt.Sprint("n", leader) {
+				t.Errorf("recorded node = %q, want n%d", r.Leasehold.Node, leader)
+			}
+			if r.Leasehold.Via != fmt.Sprint("n", entry) {
+				t.Errorf("recorded entry node = %q, want n%d", r.Leasehold.Via, entry)
+			}
+			if r.Request.Remote_Address != "127.0.0.1" {
+				t.Errorf("recorded remote address = %q, want 127.0.0.1", r.Request.Remote_Address)
 			}
 		}
 	}
@@ -108,6 +115,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 		}
 		return true
 	})
+
 	c.must(200, leader, "GET", "sys/mounts", "")
 	c.script("kill", fmt.Sprint(leader))
 	leader = c.leader()
@@ -133,6 +141,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 		}
 	}
 	full.Close()
+
 	eventually(t, "a call is refused", func() bool {
 		r := c.send(leader, "POST", "slots/e", `{"ttl":"1h","data":{"x":"`+strings.Repeat("y", 1000)+`"}}`)
 		return r.status == 500 && strings.Contains(r.body, "internal error") && !strings.Contains(r.body, "lease_id")
@@ -140,6 +149,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 	if r := c.send(leader, "GET", "sys/health", ""); r.status != 200 {
 		t.Errorf("health: %v", r)
 	}
+
 	time.Sleep(time.Until(ended)) // the nodes cannot be asked
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
@@ -158,6 +168,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 		}
 		return false
 	})
+
 	_, text := records(t, rotated, file)
 	secrets["root token"] = c.Token
 	for name, secret := range secrets {

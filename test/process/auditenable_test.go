@@ -33,8 +33,13 @@ func TestAuditEnableTestsTheDeviceAtEveryMember(t *testing.T) {
 	provide(leader)
 	provide(entry)
 	refusal := fmt.Sprintf("n%d cannot use the audit device first/", lacking)
-	if out, err := enable("first"); err == nil || !strings.Contains(out, refusal) || strings.Count(out, "cannot use") != 1 {
-		t.Fatalf("a follower lacks the directory: got %q, %v, want only the error %q", out, err, refusal)
+	switch out, err := enable("first"); {
+	case err == nil:
+		t.Fatalf("a follower lacks the directory: got success with %q, want an error", out)
+	case !strings.Contains(out, refusal):
+		t.Fatalf("a follower lacks the directory: got %q, want the error %q", out, refusal)
+	case strings.Count(out, "cannot use") != 1:
+		t.Fatalf("a follower lacks the directory: got %q, want only one node named", out)
 	}
 	if list := c.must(200, lacking, "GET", "sys/audit", ""); strings.Contains(list.body, "first/") {
 		t.Fatalf("the refused device is enabled: %v", list)
@@ -47,8 +52,13 @@ func TestAuditEnableTestsTheDeviceAtEveryMember(t *testing.T) {
 
 	c.script("kill", strconv.Itoa(lacking))
 	warning := fmt.Sprintf("it is not known whether n%d can use the audit device second/", lacking)
-	if out, err := enable("second"); err != nil || !strings.Contains(out, warning) || strings.Count(out, "not known") != 1 {
-		t.Errorf("a follower is down: got %q, %v, want success with only the warning %q", out, err, warning)
+	switch out, err := enable("second"); {
+	case err != nil:
+		t.Errorf("a follower is down: got %q, %v, want success", out, err)
+	case !strings.Contains(out, warning):
+		t.Errorf("a follower is down: got %q, want the warning %q", out, warning)
+	case strings.Count(out, "not known") != 1:
+		t.Errorf("a follower is down: got %q, want only one warning", out)
 	}
 	if list := c.must(200, entry, "GET", "sys/audit", ""); !strings.Contains(list.body, "second/") {
 		t.Errorf("the device is not enabled after the warning: %v", list)
@@ -93,8 +103,10 @@ func TestAuditEnableRefusesTheFilesOfEveryMember(t *testing.T) {
 		if err == nil || !strings.Contains(out, "the node's own file") {
 			t.Errorf("%s: got %q, %v, want a refusal", file, out, err)
 		}
-		if after, err := os.Stat(file); err != nil || after.Mode() != before.Mode() {
-			t.Errorf("%s had the mode %v, and now has %v (%v)", file, before.Mode(), after.Mode(), err)
+		if after, err := os.Stat(file); err != nil {
+			t.Errorf("%s after the refusal: %v", file, err)
+		} else if after.Mode() != before.Mode() {
+			t.Errorf("%s has the mode %v, want %v as before", file, after.Mode(), before.Mode())
 		}
 	}
 }

@@ -57,6 +57,7 @@ func (c *cluster) plantDatabase(t *testing.T, secrets canaries) {
 		`CREATE FUNCTION repeat_login(text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'the login wants %', $1; END $$`,
 		`CREATE FUNCTION repeat_account(text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
 			RAISE EXCEPTION 'the account has % %', (SELECT password FROM rotated), $1; END $$`)
+
 	cert, key := keyPair()
 	secrets["database key's text"] = strings.Split(key, "\n")[1]
 	c.must(204, 1, "POST", "sys/mounts/db", `{"type":"database","config":{"revoke_attempts":1}}`)
@@ -67,11 +68,14 @@ func (c *cluster) plantDatabase(t *testing.T, secrets canaries) {
 		}})
 	c.connect(t, "two", map[string]any{"password_authentication": "scram-sha-256",
 		"connection_url": "postgresql://two:" + inURL + "@" + srv.Addr + "/" + srv.Database + "?sslmode=disable"})
+
 	for _, name := range []string{"one", "two"} {
 		secrets.find(t, "answer to a read of a connection", []byte(c.must(200, 2, "GET", "db/config/"+name, "").body))
 	}
+
 	c.must(204, 2, "POST", "db/rotate-root/one", "")
 	secrets.add(t, "rotated password", srv.Column(t, `SELECT password FROM rotated`)[0])
+
 	c.databaseLogins(t, secrets, srv)
 	c.databaseErrors(t, secrets, srv)
 }
@@ -103,6 +107,7 @@ func (c *cluster) databaseLogins(t *testing.T, secrets canaries, srv *dbtest.Ser
 		secrets.add(t, "login's password of "+connection, r.field("data.password"))
 		verifier := srv.Column(t, `SELECT rolpassword FROM pg_authid WHERE rolname = $1`, user)[0]
 		secrets.add(t, "login's verifier of "+connection, verifier)
+
 		c.must(200, 3, "PUT", "sys/leases/renew", `{"lease_id":"`+r.field("lease_id")+`","increment":7200}`)
 		session, err := srv.Login(t.Context(), user, r.field("data.password"))
 		if err != nil {
@@ -111,6 +116,7 @@ func (c *cluster) databaseLogins(t *testing.T, secrets canaries, srv *dbtest.Ser
 		if err := session.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		if i == 0 {
 			c.must(204, 1, "PUT", "sys/leases/revoke", `{"lease_id":"`+r.field("lease_id")+`","sync":true}`)
 		}
@@ -166,14 +172,17 @@ func (c *cluster) plantAWS(t *testing.T, secrets canaries) {
 	t.Cleanup(srv.Close)
 	srv.AddRole(awstest.Role{ARN: "arn:aws:iam::" + awstest.Account + ":role/audit"})
 	secrets.add(t, "operator's secret key", srv.Key.Secret)
+
 	c.must(204, 1, "POST", "sys/mounts/cloud", `{"type":"aws","config":{"revoke_attempts":1}}`)
 	c.must(204, 1, "POST", "cloud/config/root", object(t, map[string]any{"access_key": srv.Key.ID, "secret_key": srv.Key.Secret,
 		"iam_endpoint": srv.URL, "sts_endpoint": srv.URL, "max_retries": 0}))
 	secrets.find(t, "answer to a read of config/root", []byte(c.must(200, 2, "GET", "cloud/config/root", "").body))
+
 	c.must(200, 2, "POST", "cloud/config/rotate-root", "")
 	for _, key := range srv.OperatorKeys() {
 		secrets.add(t, "rotated secret key", key.Secret)
 	}
+
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 	roles := map[string]map[string]any{
 		"user":      {"credential_type": "iam_user", "policy_document": policy},
@@ -181,6 +190,7 @@ func (c *cluster) plantAWS(t *testing.T, secrets canaries) {
 		"federated": {"credential_type": "federation_token", "policy_document": policy},
 		"session":   {"credential_type": "session_token"},
 	}
+
 	ids := make(map[string]string)
 	for name, role := range roles {
 		c.must(204, 1, "POST", "cloud/roles/"+name, object(t, role))
@@ -191,6 +201,7 @@ func (c *cluster) plantAWS(t *testing.T, secrets canaries) {
 		}
 		ids[name] = r.field("lease_id")
 	}
+
 	c.must(204, 1, "PUT", "sys/leases/revoke",
 		`{"lease_id":"`+c.must(200, 1, "GET", "cloud/creds/user", "").field("lease_id")+`","sync":true}`)
 

@@ -43,6 +43,7 @@ func startVerbose(t *testing.T, secrets canaries) (*cluster, *outputs) {
 		out.traces = append(out.traces, body...)
 	}))
 	t.Cleanup(collector.Close)
+
 	keys := filepath.Join(t.TempDir(), "gossip.key")
 	if err := os.WriteFile(keys, []byte(secrets.plantKey(t, "gossip key")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -51,9 +52,11 @@ func startVerbose(t *testing.T, secrets canaries) (*cluster, *outputs) {
 		return append(harness.Steady(), "LEASEHOLD_LOG_LEVEL=debug", "LEASEHOLD_GOSSIP__KEY_FILE="+keys,
 			"LEASEHOLD_TELEMETRY__OTLP_ENDPOINT="+collector.URL, "LEASEHOLD_ENABLE_PPROF=true"), nil
 	}))
+
 	c.configure(2, "log_format = \"json\"\n")
 	c.script("stop", "2")
 	c.script("start", "2")
+
 	sealed, err := os.ReadFile(filepath.Join(c.Dir, "seal.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +78,7 @@ func (s canaries) keepKey(t *testing.T, name, text string) string {
 	t.Helper()
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(key) != 32 {
-		t.Fatalf("%s: %d bytes, %v", name, len(key), err)
+		t.Fatalf("%s: got %d bytes, %v, want 32", name, len(key), err)
 	}
 	s[name], s[name+", its bytes"] = strings.TrimRight(text, "="), string(key)
 	return text
@@ -106,6 +109,7 @@ func (o *outputs) scan(t *testing.T, c *cluster, secrets canaries) {
 			secrets.find(t, fmt.Sprintf("profile %s of node %d", profile, node+1), []byte(r.body))
 		}
 	}
+
 	archive := filepath.Join(t.TempDir(), "debug.tar.gz")
 	printed, failure := c.cli(1, "debug", "-output="+archive)
 	packed, err := os.ReadFile(archive)
@@ -117,12 +121,17 @@ func (o *outputs) scan(t *testing.T, c *cluster, secrets canaries) {
 		t.Error("the debug archive lacks what is not secret: this scan sees nothing")
 	}
 	secrets.find(t, "debug archive", report)
+
 	secrets.find(t, "diagnosis", []byte(c.must(200, 1, "GET", "sys/diagnose", "").body))
+
 	recorded, err := os.ReadFile(o.audit)
-	if err != nil || !strings.Contains(string(recorded), "hooks/creds/r") {
-		t.Errorf("the audit log lacks what is not secret: this scan sees nothing (%v)", err)
+	if err != nil {
+		t.Errorf("read the audit log: %v", err)
+	} else if !strings.Contains(string(recorded), "hooks/creds/r") {
+		t.Error("the audit log lacks what is not secret: this scan sees nothing")
 	}
 	secrets.find(t, "audit log", recorded)
+
 	sent := func() []byte {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -163,6 +172,7 @@ func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 		"/half":     func(w http.ResponseWriter) { w.WriteHeader(500); fmt.Fprintf(w, "%s was made, and then I fell", made) },
 		"/redirect": func(w http.ResponseWriter) { w.Header().Set("Location", "/"+made); w.WriteHeader(307) },
 	}
+
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if response := responses[r.URL.Path]; response != nil {
 			response(w)
@@ -176,6 +186,7 @@ func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 		fmt.Fprintf(w, "I know no %s", call.Internal["id"])
 	}))
 	t.Cleanup(service.Close)
+
 	c.must(204, 1, "POST", "sys/mounts/faults", `{"type":"webhook","config":{"revoke_attempts":1}}`)
 	c.must(204, 1, "POST", "faults/config", object(t, map[string]any{
 		"allowed_hosts": []string{strings.TrimPrefix(service.URL, "http://")}}))
@@ -185,15 +196,18 @@ func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 		c.must(204, 1, "POST", "faults/roles/"+name, object(t, map[string]any{"issue_url": service.URL + issue,
 			"renew_url": service.URL + "/repeat", "revoke_url": service.URL + "/repeat", "secret": key}))
 	}
+
 	for node, issue := range []string{"/cut", "/list", "/text", "/ttl", "/half", "/redirect"} {
 		role("r", issue)
 		c.wantFailure(t, secrets, node%3+1, "POST", "faults/creds/r", `{"ttl":"1h"}`)
 	}
+
 	role("r", "/issue")
 	id := c.must(200, 2, "POST", "faults/creds/r", `{"ttl":"1h"}`).field("lease_id")
 	c.wantFailure(t, secrets, 3, "PUT", "sys/leases/renew", `{"lease_id":"`+id+`","increment":7200}`)
 	c.wantFailure(t, secrets, 3, "PUT", "sys/leases/revoke", `{"lease_id":"`+id+`","sync":true}`)
 	c.wantLogged(t, "I know no [redacted]")
+
 	c.wantFailure(t, secrets, 1, "POST", "faults/roles/bad",
 		`{"secret":"`+secrets.plant("signing key beside a wrong URL")+`","issue_url":"ftp://x"}`)
 	c.wantFailure(t, secrets, 2, "POST", "faults/config",
@@ -206,6 +220,7 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 	form := func(r *http.Request) { r.Header.Set("Content-Type", "application/x-www-form-urlencoded") }
 	paths := []string{"auth/people/login/ann", "secret/ci/mistake", "auth/token/lookup", "sys/wrapping/unwrap", "db/config/one",
 		"cloud/config/root", "faults/roles/r", "auth/machines/login", "sys/storage/raft/gossip-keyring/install"}
+
 	for i, path := range paths {
 		for kind, body := range map[string]string{
 			"cut": `{"password":"%s`, "twice": `{"password":"a","password":"%s"}`, "behind": `{"password":"a"} {"password":"%s"}`,
@@ -217,14 +232,16 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 			text := fmt.Sprintf(body, secrets.plantOdd(t, kind+" at "+path))
 			r := c.send(i%3+1, "POST", path, text)
 			if r.status == 0 || (r.status >= 500 && r.status != 502) {
-				t.Errorf("%s at %s: got %v", kind, path, r)
+				t.Errorf("%s at %s: got %v, want a response below 500, or 502", kind, path, r)
 			}
 			secrets.find(t, "answer to POST "+path+", "+kind, []byte(r.body))
 		}
+
 		secret := secrets.plant("form at " + path)
 		r := c.send(i%3+1, "POST", path+"?password="+secret, "password="+secret+"&token=%zz"+secret, form)
 		secrets.find(t, "answer to a form at "+path, []byte(r.body))
 	}
+
 	for node := range c.Nodes {
 		bearer := secrets.plant(fmt.Sprintf("bearer at node %d", node+1))
 		for _, edit := range []func(*http.Request){
@@ -238,6 +255,7 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 			}
 			secrets.find(t, "answer to a token that is none", []byte(r.body))
 		}
+
 		big := secrets.plant(fmt.Sprintf("body that is too large at node %d", node+1))
 		if r := c.send(node+1, "POST", "secret/ci/big", `{"v":"`+strings.Repeat(big, 100_000)+`"}`); r.status != 413 {
 			t.Errorf("a large body: got %d, want 413", r.status)
@@ -256,22 +274,26 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 	}
 	c.wantFailure(t, secrets, 3, "POST", "sys/storage/raft/gossip-keyring/use",
 		`{"key":"`+secrets.plantKey(t, "gossip key that nobody has")+`"}`)
+
 	c.addNode(4)
 	file := filepath.Join(t.TempDir(), "join-token")
 	if err := os.WriteFile(file, []byte(secrets.plant("join token that is none")), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for node := range 3 {
 		c.configure(node+1, "require_join_token = true\n")
 		c.script("stop", fmt.Sprint(node+1))
 		c.script("start", fmt.Sprint(node+1))
 	}
 	c.stabilizeFor("1s")
+
 	c.configure(4, "join_token_file = \""+file+"\"\n")
 	c.script("start", "4")
 	eventually(t, "node 4 to say why it is not let in", func() bool {
 		return strings.Contains(c.log(4), "the cluster refuses to admit this node")
 	})
+
 	token := c.must(200, 2, "POST", "sys/storage/raft/join-token", `{"node_id":"n4"}`).field("data.token")
 	if err := os.WriteFile(file, []byte(secrets.add(t, "join token", token)), 0o600); err != nil {
 		t.Fatal(err)
@@ -287,6 +309,7 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 	c.must(204, 1, "PUT", "sys/policies/acl/nosy", object(t, map[string]string{"policy": rules}))
 	token := c.must(200, 1, "POST", "auth/token/create", `{"policies":["nosy"],"ttl":"1h"}`).field("auth.client_token")
 	nosy := func(r *http.Request) { r.Header.Set("X-Vault-Token", token) }
+
 	asked := []string{"hooks/config", "hooks/roles/r", "faults/config", "faults/roles/r", "db/config/one", "db/config/two",
 		"db/roles/on-one", "cloud/config/root", "cloud/roles/user", "auth/people/users/ann", "auth/machines/role/ci",
 		"sys/leases?type=irrevocable", "sys/policies/acl/default", "sys/mounts/db", "sys/mounts/db/tune", "sys/auth/people/tune"}
@@ -303,6 +326,7 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 			asked = append(asked, strings.TrimPrefix(path, "/"), strings.TrimPrefix(path, "/")+"?list=true")
 		}
 	}
+
 	served := 0
 	for node := range c.Nodes {
 		secrets.find(t, "events", c.streamed(node+1, nosy))
@@ -314,6 +338,7 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 			secrets.find(t, "answer to GET "+path, []byte(r.body))
 		}
 	}
+
 	var leases []string
 	for _, prefix := range []string{"", "slots/", "hooks/creds/r/", "db/creds/on-one/", "cloud/creds/user/", "auth/token/create/"} {
 		r := c.send(2, "GET", "sys/leases/lookup/"+prefix+"?list=true", "", nosy)
@@ -330,8 +355,12 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 		r := c.send(3, "GET", "sys/leases/lookup?lease_id="+id, "", nosy)
 		secrets.find(t, "lookup of "+id, []byte(r.body))
 	}
-	if served < 100 || len(leases) < 10 {
-		t.Errorf("%d answers and %d leases: this scan sees nothing", served, len(leases))
+
+	if served < 100 {
+		t.Errorf("got %d answers, want at least 100: this scan sees nothing", served)
+	}
+	if len(leases) < 10 {
+		t.Errorf("got %d leases, want at least 10: this scan sees nothing", len(leases))
 	}
 }
 
@@ -339,6 +368,7 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 func (c *cluster) streamed(node int, edit func(*http.Request)) []byte {
 	c.t.Helper()
 	last := c.issue(node, "slots/last", `{"ttl":"1h"}`)
+
 	req, err := http.NewRequest("GET", c.Nodes[node-1]+"/v1/sys/leases/events?types=all&since=1h", nil)
 	if err != nil {
 		c.t.Fatal(err)
@@ -349,6 +379,7 @@ func (c *cluster) streamed(node int, edit func(*http.Request)) []byte {
 		c.t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	var text []byte
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		text = append(append(text, lines.Bytes()...), '\n')

@@ -99,6 +99,7 @@ func (s canaries) search(data []byte) (found []string) {
 		form
 		name string
 	}
+
 	wanted := make(map[uint64][]named)
 	var buckets [1 << 18 / 64]uint64
 	for name, secret := range s {
@@ -108,6 +109,7 @@ func (s canaries) search(data []byte) (found []string) {
 			buckets[bucket(key)/64] |= 1 << (bucket(key) % 64)
 		}
 	}
+
 	seen := make(map[named]bool)
 	for at := 0; at+keyLength <= len(data); at++ {
 		key := binary.LittleEndian.Uint64(data[at:])

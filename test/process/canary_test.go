@@ -42,6 +42,7 @@ func TestT1_T10_T12_T13_T24_NoSecretGetsOut(t *testing.T) {
 	secrets := make(canaries)
 	c, out := startVerbose(t, secrets)
 	secrets["root token"] = c.Token
+
 	c.plantPaths(t, secrets)
 	out.record(t, c)
 	c.plantTokens(secrets)
@@ -54,6 +55,7 @@ func TestT1_T10_T12_T13_T24_NoSecretGetsOut(t *testing.T) {
 	c.plantKept(t, secrets)
 	c.plantMistakes(t, secrets)
 	c.plantNodes(t, secrets)
+
 	c.awaitSameState(1, 2, 3, 4)
 	c.scanResponses(t, secrets)
 	c.scan(t, secrets)
@@ -66,6 +68,7 @@ func TestT1_T10_T12_T13_T24_NoSecretGetsOut(t *testing.T) {
 		}
 		secrets.find(t, fmt.Sprintf("snapshot of node %d", node+1), state)
 	}
+
 	// The second scan includes what nodes write when they stop and start.
 	c.script("kill", fmt.Sprint(c.leader()))
 	c.script("down")
@@ -114,14 +117,18 @@ func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 	block, _ := pem.Decode([]byte(key))
 	secrets["client key"] = string(block.Bytes)
 	secrets["client key's text"] = strings.Split(key, "\n")[1]
+
 	returned := make(chan string, 8)
 	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var call struct {
 			Action   string
 			Internal map[string]string
 		}
-		if err := json.NewDecoder(r.Body).Decode(&call); err != nil || len(r.TLS.PeerCertificates) == 0 {
-			t.Errorf("a call of the engine: %v, %d certificates, want one", err, len(r.TLS.PeerCertificates))
+		if err := json.NewDecoder(r.Body).Decode(&call); err != nil {
+			t.Errorf("decode a call of the engine: %v", err)
+		}
+		if len(r.TLS.PeerCertificates) == 0 {
+			t.Error("a call of the engine has no certificate, want one")
 		}
 		if call.Action == "issue" {
 			fmt.Fprintf(w, `{"data":{"password":%q},"internal":{"id":%q}}`, password, internal)
@@ -133,11 +140,13 @@ func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 	service.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	service.StartTLS()
 	t.Cleanup(service.Close)
+
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: service.Certificate().Raw}))
 	address, err := url.Parse(service.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.must(204, 1, "POST", "sys/mounts/hooks", `{"type":"webhook"}`)
 	c.must(204, 1, "POST", "hooks/config", object(t, map[string]any{
 		"allowed_hosts": []string{address.Host}, "ca_cert": authority, "client_cert": cert, "client_key": key}))
@@ -145,6 +154,7 @@ func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 		"issue_url": service.URL + "/i", "renew_url": service.URL + "/r", "revoke_url": service.URL + "/d",
 		"secret": secrets.plant("signing key"), "params": map[string]string{"note": visible}}))
 	c.must(200, 3, "GET", "hooks/config", "")
+
 	var issued [2]string
 	for i := range issued {
 		r := c.must(200, i+1, "POST", "hooks/creds/r", `{"ttl":"1h"}`)
@@ -153,6 +163,7 @@ func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 		}
 		issued[i] = r.field("lease_id")
 	}
+
 	c.must(200, 3, "PUT", "sys/leases/renew", `{"lease_id":"`+issued[0]+`","increment":7200}`)
 	c.must(204, 1, "PUT", "sys/leases/revoke", `{"lease_id":"`+issued[0]+`","sync":true}`)
 	for range 2 { // the renewal and the revocation
@@ -170,6 +181,7 @@ func (c *cluster) scan(t *testing.T, secrets canaries) {
 		if err != nil || entry.IsDir() || entry.Name() == "seal.key" || entry.Name() == "root-token" {
 			return err
 		}
+
 		data, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // a temporary file that a node has just renamed
@@ -187,6 +199,7 @@ func (c *cluster) scan(t *testing.T, secrets canaries) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if seen["raft.db"] != len(c.Nodes) {
 		t.Errorf("raft.db of %d nodes holds what is not secret, want %d: this scan sees nothing", seen["raft.db"], len(c.Nodes))
 	}

@@ -46,9 +46,14 @@ func TestS2_AnOperatorConfirmsThatALongOutagePassed(t *testing.T) {
 	c.mount("slots")
 	short, long := c.issue(1, "slots/a", `{"ttl":"2h"}`), c.issue(2, "slots/a", `{"ttl":"500h"}`)
 	key := "-seal-key-file=" + filepath.Join(c.Dir, "seal.key")
-	if out, errs, code := c.CLI("operator", "clock", "confirm", key); code != 1 || !strings.Contains(errs, "There is nothing to confirm") {
-		t.Errorf("without an outage: exit code %d: %s%s", code, out, errs)
+
+	switch out, errs, code := c.CLI("operator", "clock", "confirm", key); {
+	case code != 1:
+		t.Errorf("without an outage: exit code = %d, want 1: %s%s", code, out, errs)
+	case !strings.Contains(errs, "There is nothing to confirm"):
+		t.Errorf("without an outage: got %s%s, want that there is nothing to confirm", out, errs)
 	}
+
 	c.script("down")
 	set("360h")
 	for _, node := range []string{"1", "2"} {
@@ -56,39 +61,62 @@ func TestS2_AnOperatorConfirmsThatALongOutagePassed(t *testing.T) {
 	}
 	eventually(t, "a leader", func() bool { return c.lookup(1, short).status == 200 })
 	since := c.issue(1, "slots/a", `{"ttl":"2h"}`)
+
 	out, errs, code := c.CLI("operator", "clock")
-	if code != 0 || !strings.Contains(out, "which would expire 2 leases and tokens") || !strings.Contains(out, "no answer") ||
-		!strings.Contains(errs, "leasehold operator clock confirm") {
-		t.Errorf("operator clock: exit code %d: %s%s", code, out, errs)
+	if code != 0 {
+		t.Errorf("operator clock: exit code = %d, want 0: %s%s", code, out, errs)
 	}
-	if out, errs, code := c.CLI("operator", "members"); code != 0 || !strings.Contains(errs, "leasehold operator clock") {
+	if !strings.Contains(out, "which would expire 2 leases and tokens") {
+		t.Errorf("operator clock: got %s, want that 2 leases and tokens would expire", out)
+	}
+	if !strings.Contains(out, "no answer") {
+		t.Errorf("operator clock: got %s, want no answer from the node that is down", out)
+	}
+	if !strings.Contains(errs, "leasehold operator clock confirm") {
+		t.Errorf("operator clock: standard error = %q, want the command that confirms", errs)
+	}
+
+	switch out, errs, code := c.CLI("operator", "members"); {
+	case code != 0:
+		t.Errorf("operator members: exit code = %d, want 0: %s%s", code, out, errs)
+	case !strings.Contains(errs, "leasehold operator clock"):
 		t.Errorf("members do not say that the time is to be confirmed: %s%s", out, errs)
 	}
+
 	foreign := filepath.Join(t.TempDir(), "seal.key")
 	if err := os.WriteFile(foreign, []byte(strings.Repeat("A", 43)+"="), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, errs, code := c.CLI("operator", "clock", "confirm", "-seal-key-file="+foreign); code != 2 ||
-		!strings.Contains(errs, "not made with the seal key") {
-		t.Errorf("a root token and another key: exit code %d: %s", code, errs)
+	switch _, errs, code := c.CLI("operator", "clock", "confirm", "-seal-key-file="+foreign); {
+	case code != 2:
+		t.Errorf("a root token and another key: exit code = %d, want 2: %s", code, errs)
+	case !strings.Contains(errs, "not made with the seal key"):
+		t.Errorf("a root token and another key: got %s, want that it was not made with the seal key", errs)
 	}
-	if _, errs, code := c.CLI("operator", "clock", "confirm", key, "-by=400h"); code != 2 ||
-		!strings.Contains(errs, "cannot advance by 400h") {
-		t.Errorf("more than the clocks show: exit code %d: %s", code, errs)
+
+	switch _, errs, code := c.CLI("operator", "clock", "confirm", key, "-by=400h"); {
+	case code != 2:
+		t.Errorf("more than the clocks show: exit code = %d, want 2: %s", code, errs)
+	case !strings.Contains(errs, "cannot advance by 400h"):
+		t.Errorf("more than the clocks show: got %s, want that it cannot advance by 400h", errs)
 	}
 	for _, id := range []string{short, long} {
 		if r := c.lookup(2, id); r.status != 200 {
 			t.Fatalf("a lease ended before the time was confirmed: %v", r)
 		}
 	}
-	if out, errs, code := c.CLI("operator", "clock", "confirm", key); code != 0 ||
-		!strings.Contains(errs, "issued or renewed since the restart") {
-		t.Fatalf("confirm: exit code %d: %s%s", code, out, errs)
+
+	switch out, errs, code := c.CLI("operator", "clock", "confirm", key); {
+	case code != 0:
+		t.Fatalf("confirm: exit code = %d, want 0: %s%s", code, out, errs)
+	case !strings.Contains(errs, "issued or renewed since the restart"):
+		t.Fatalf("confirm: got %s%s, want a note on what was issued or renewed since the restart", out, errs)
 	}
 	eventually(t, "the leases of two hours end", func() bool { return c.lookup(2, short).status == 400 && c.lookup(2, since).status == 400 })
 	if r := c.lookup(1, long); r.status != 200 {
 		t.Errorf("the lease of 500 hours: %v", r)
 	}
+
 	c.script("start", "3")
 	leader := c.leader()
 	c.script("kill", fmt.Sprint(leader))

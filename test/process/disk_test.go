@@ -41,6 +41,7 @@ func (c *cluster) fill(node int) (empty func()) {
 		c.t.Fatal(err)
 	}
 	defer f.Close()
+
 	for _, size := range []int{1 << 20, 4 << 10, 1} {
 		for block := make([]byte, size); err == nil; {
 			_, err = f.Write(block)
@@ -53,6 +54,7 @@ func (c *cluster) fill(node int) (empty func()) {
 	if _, err := f.Seek(0, io.SeekEnd); err != nil {
 		c.t.Fatal(err)
 	}
+
 	return func() {
 		if err := os.Remove(path); err != nil {
 			c.t.Fatal(err)
@@ -66,6 +68,7 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	c := startWithDefaults(t, 3)
 	c.mount("slots")
+
 	node := c.others(c.leader())[0]
 	c.script("stop", fmt.Sprint(node))
 	c.smallDisk(node)
@@ -77,6 +80,7 @@ func TestFullDisk(t *testing.T) {
 			return err == nil
 		})
 	}
+
 	var ids []string
 	// Each lease has several kilobytes, so that the log needs new pages.
 	body := `{"ttl":"1h","keep_data":true,"data":{"k":"` + strings.Repeat("x", 4000) + `"}}`
@@ -94,6 +98,7 @@ func TestFullDisk(t *testing.T) {
 			ids = append(ids, r.field("lease_id"))
 		}
 	}
+
 	empty := c.fill(node)
 	write(c.others(node)[0])
 	eventually(t, "the log says what is wrong", func() bool { return strings.Contains(c.log(node), "no space left on device") })
@@ -106,6 +111,7 @@ func TestFullDisk(t *testing.T) {
 	eventually(t, "another node leads than the one with the full disk", func() bool { return c.leader() != node })
 	empty()
 	c.awaitCaughtUp(node)
+
 	for i, id := range ids {
 		if r := c.lookup(i%3+1, id); r.status != 200 {
 			t.Fatalf("an acknowledged lease is lost: node %d says %v of %s", i%3+1, r, id)

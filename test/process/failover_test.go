@@ -82,12 +82,14 @@ func TestPausedLeader(t *testing.T) {
 	c.mount("slots")
 	revoked := c.issue(1, "slots/revoked", `{"ttl":"1h"}`)
 	renewed := c.issue(1, "slots/renewed", `{"ttl":"1h"}`)
+
 	old := c.leader()
 	next := c.others(old)[0]
 	c.script("pause", fmt.Sprint(old))
 	eventually(t, "another node leads", func() bool { return c.send(next, "POST", "slots/a", `{"ttl":"1h"}`).status == 200 })
 	c.must(204, next, "PUT", "sys/leases/revoke", `{"lease_id":"`+revoked+`","sync":true}`)
 	c.must(200, next, "PUT", "sys/leases/renew", `{"lease_id":"`+renewed+`","increment":7200}`)
+
 	// These requests wait in the old leader's sockets. It reads them when it resumes, while it still believes that it leads.
 	var sent atomic.Int32
 	queue := func(to chan reply, method, path, body string) {
@@ -101,12 +103,14 @@ func TestPausedLeader(t *testing.T) {
 	}
 	go queue(late, "POST", "slots/late", `{"ttl":"1h"}`)
 	eventually(t, "the requests are sent", func() bool { return int(sent.Load()) == cap(responses)+cap(late) })
+
 	c.script("resume", fmt.Sprint(old))
 	for range cap(responses) {
 		if r := <-responses; r.status == 200 {
 			t.Errorf("the old leader shows a lease that was revoked before it was asked: %v", r)
 		}
 	}
+
 	if r := c.lookup(old, renewed); r.status == 200 {
 		var ttl struct{ TTL int }
 		decode(t, r.body, &ttl)
@@ -114,12 +118,14 @@ func TestPausedLeader(t *testing.T) {
 			t.Errorf("the old leader shows a ttl of %d s of a lease that was renewed for 7200 s", ttl.TTL)
 		}
 	}
+
 	if r := <-late; r.status == 200 { // in this case it was forwarded to the new leader
 		id := r.field("lease_id")
 		for _, node := range c.others() {
 			eventually(t, "what the old leader acknowledged is there", func() bool { return c.lookup(node, id).status == 200 })
 		}
 	}
+
 	eventually(t, "the old leader serves again", func() bool { return c.lookup(old, renewed).status == 200 })
 	c.awaitSameState(c.others()...)
 }
@@ -130,12 +136,14 @@ func TestRestartOfAll(t *testing.T) {
 	t.Parallel()
 	c := startWithDefaults(t, 3)
 	c.mount("slots")
+
 	var long, short []string
 	for i := range 40 {
 		node := i%3 + 1
 		long = append(long, c.issue(node, "slots/long", `{"ttl":"1h"}`))
 		short = append(short, c.issue(node, "slots/short", `{"ttl":"3s"}`))
 	}
+
 	due := time.Now().Add(3 * time.Second)
 	for node := range c.Nodes {
 		c.script("kill", fmt.Sprint(node+1))
@@ -145,11 +153,15 @@ func TestRestartOfAll(t *testing.T) {
 		c.script("start", fmt.Sprint(node+1))
 	}
 	c.leader()
+
 	for i, id := range long {
-		if r := c.lookup(i%3+1, id); r.status != 200 || r.field("data.status") != "active" {
+		if r := c.lookup(i%3+1, id); r.status != 200 {
+			t.Errorf("%s: got %v, want 200", id, r)
+		} else if r.field("data.status") != "active" {
 			t.Errorf("%s: got %v, want it active", id, r)
 		}
 	}
+
 	for i, id := range short {
 		eventually(t, id+" ends", func() bool { return c.lookup(i%3+1, id).status == 400 })
 	}
@@ -162,21 +174,26 @@ func TestMinority(t *testing.T) {
 	c := startWithDefaults(t, 3)
 	c.mount("slots")
 	id := c.issue(1, "slots/a", `{"ttl":"1h"}`)
+
 	for _, choose := range []func() int{c.leader, func() int { return c.others(c.leader())[0] }} {
 		alone := choose()
 		c.isolate(alone)
+
 		var asked sync.WaitGroup
 		for _, q := range [][3]string{
 			{"POST", "slots/b", `{"ttl":"1h"}`}, {"PUT", "sys/leases/renew", `{"lease_id":"` + id + `"}`},
 			{"PUT", "sys/leases/lookup", `{"lease_id":"` + id + `"}`}, {"GET", "auth/token/lookup-self", ""},
 		} {
 			asked.Go(func() {
-				if r := c.send(alone, q[0], q[1], q[2]); r.status != 503 || r.header.Get("Retry-After") == "" {
-					t.Errorf("%s %s: got %v, Retry-After %q, want 503 and one", q[0], q[1], r, r.header.Get("Retry-After"))
+				if r := c.send(alone, q[0], q[1], q[2]); r.status != 503 {
+					t.Errorf("%s %s: got %v, want 503", q[0], q[1], r)
+				} else if r.header.Get("Retry-After") == "" {
+					t.Errorf("%s %s: got %v without Retry-After, want one", q[0], q[1], r)
 				}
 			})
 		}
 		asked.Wait()
+
 		for _, node := range c.others(alone) {
 			c.script("start", fmt.Sprint(node))
 		}

@@ -27,8 +27,10 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 		c.configureStorage(node+1, "snapshot_interval = \"200ms\"\nsnapshot_threshold = 20\ntrailing_logs = 1\n")
 	}
 	c.script("up")
+
 	away := c.others(c.leader())[0]
 	c.mount("slots")
+
 	// happens issues and revokes leases, and returns the events about that.
 	happens := func(n int) (events []string) {
 		for range n {
@@ -38,6 +40,7 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 		}
 		return events
 	}
+
 	before := happens(3)
 	got, seen := c.events(away, client.EventFilter{Since: time.Now().Add(-time.Hour)}, len(before))
 	if !slices.Equal(got, before) {
@@ -55,12 +58,14 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 			eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
 		}
 	}
+
 	c.script("start", fmt.Sprint(away))
 	c.stabilizeFor("1s")
 	c.addNode(4)
 	c.script("start", "4")
 	eventually(t, "node 4 votes", func() bool { _, voter := c.membership("n4"); return voter })
 	c.awaitSameState(1, 2, 3, 4)
+
 	for _, node := range []int{away, 4} {
 		if !strings.Contains(c.log(node), "Installed remote snapshot") {
 			t.Fatalf("node %d got no snapshot, so this tests nothing:\n%s", node, c.log(node))
@@ -68,12 +73,22 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 		if got, _ := c.events(node, client.EventFilter{After: seen}, len(after)); !slices.Equal(got, after) {
 			t.Errorf("node %d goes on with\n%s\nwant\n%s", node, strings.Join(got, "\n"), strings.Join(after, "\n"))
 		}
+
 		_, id, _ := strings.Cut(before[0], " ")
 		var known client.Envelope[client.LeaseHistory]
 		decode(t, c.must(200, node, "GET", "sys/leases/history/"+id, "").body, &known)
 		h := known.Data
-		if h.Living || h.Cause != "revoked" || len(h.Events) != 2 || h.Requester == nil || h.Requester.Address != "127.0.0.1" {
-			t.Errorf("node %d knows of %s: %+v", node, id, h)
+		if h.Living {
+			t.Errorf("node %d: %s is living, want it ended", node, id)
+		}
+		if h.Cause != "revoked" {
+			t.Errorf("node %d: cause of %s = %q, want revoked", node, id, h.Cause)
+		}
+		if len(h.Events) != 2 {
+			t.Errorf("node %d: events of %s = %+v, want 2", node, id, h.Events)
+		}
+		if h.Requester == nil || h.Requester.Address != "127.0.0.1" {
+			t.Errorf("node %d: requester of %s = %+v, want the address 127.0.0.1", node, id, h.Requester)
 		}
 	}
 

@@ -94,13 +94,25 @@ func TestWithoutMajority(t *testing.T) {
 func (c *cluster) checkMembersWithoutLeader(last, leader int) {
 	c.t.Helper()
 	out, words, code := c.CLI("operator", "members", "-address="+c.Nodes[last-1])
-	if code != 0 || strings.Count(out, "no answer") != 2 || strings.Contains(out, "leader") {
-		c.t.Errorf("operator members: got %d\n%s%s", code, out, words)
+	if code != 0 {
+		c.t.Errorf("operator members: exit code = %d, want 0\n%s%s", code, out, words)
 	}
+	if strings.Count(out, "no answer") != 2 {
+		c.t.Errorf("operator members: got\n%s%s\nwant no answer from two members", out, words)
+	}
+	if strings.Contains(out, "leader") {
+		c.t.Errorf("operator members: got\n%s%s\nwant no member shown as the leader", out, words)
+	}
+
 	said := regexp.MustCompile(fmt.Sprintf(`n%d does not respond\. .+ ago it was in term [1-9]\d* and had applied entry [1-9]`, leader))
-	if !said.MatchString(words) || !strings.Contains(words, "no leader") ||
-		!strings.Contains(words, "1 of 3 voters respond, and 2 are needed") {
-		c.t.Errorf("operator members explains: %s", words)
+	if !said.MatchString(words) {
+		c.t.Errorf("operator members explains: %s\nwant what was last heard from n%d", words, leader)
+	}
+	if !strings.Contains(words, "no leader") {
+		c.t.Errorf("operator members explains: %s\nwant that there is no leader", words)
+	}
+	if !strings.Contains(words, "1 of 3 voters respond, and 2 are needed") {
+		c.t.Errorf("operator members explains: %s\nwant that 1 of 3 voters respond, and 2 are needed", words)
 	}
 }
 
@@ -122,6 +134,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	if config == nil {
 		t.Fatal("docs/operate/monitor.md has no scrape_configs")
 	}
+
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -130,6 +143,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 		}
 		return path
 	}
+
 	text := config[1]
 	for _, local := range [][2]string{
 		{"scheme: https", "scheme: http"},
@@ -152,6 +166,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	}
 	p := prometheus{t, l.Addr().String()}
 	l.Close()
+
 	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address="+p.address)
 	var log strings.Builder

@@ -63,11 +63,13 @@ func TestWipedFollower(t *testing.T) {
 		ids = append(ids, c.issue(i%3+1, "slots/a", `{"ttl":"1h"}`))
 	}
 	c.stabilizeFor("1s")
+
 	wiped := c.others(c.leader())[0]
 	c.script("kill", fmt.Sprint(wiped))
 	if err := os.RemoveAll(c.file(wiped, "data")); err != nil {
 		t.Fatal(err)
 	}
+
 	c.script("start", fmt.Sprint(wiped))
 	c.awaitSameState(1, 2, 3)
 	for _, id := range ids {
@@ -75,6 +77,7 @@ func TestWipedFollower(t *testing.T) {
 			t.Fatalf("the wiped node says %v of %s", r, id)
 		}
 	}
+
 	eventually(t, "the wiped node votes again", func() bool { _, voter := c.membership(fmt.Sprintf("n%d", wiped)); return voter })
 	for _, node := range c.others(wiped, c.leader()) { // the wiped node counts towards the majority
 		c.script("kill", fmt.Sprint(node))

@@ -18,11 +18,13 @@ func (c *cluster) membership(id string) (member, voter bool) {
 			} `json:"config"`
 		} `json:"data"`
 	}
+
 	r := c.send(1, "GET", "sys/storage/raft/configuration", "")
 	if r.status != 200 {
 		return false, false
 	}
 	decode(c.t, r.body, &conf)
+
 	for _, s := range conf.Data.Config.Servers {
 		if s.ID == id {
 			return true, s.Voter
@@ -38,6 +40,7 @@ func (c *cluster) addNode(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	addresses := strings.NewReplacer(`"n1"`, fmt.Sprintf(`"n%d"`, i), "/n1/", fmt.Sprintf("/n%d/", i),
 		":"+c.Ports+"10", fmt.Sprintf(":%s%d0", c.Ports, i), ":"+c.Ports+"11", fmt.Sprintf(":%s%d1", c.Ports, i),
 		`address    = "127.0.0.1:`+c.Ports+`12"`, fmt.Sprintf(`address    = "127.0.0.1:%s%d2"`, c.Ports, i))
@@ -47,6 +50,7 @@ func (c *cluster) addNode(i int) {
 			lines = append(lines, line)
 		}
 	}
+
 	if err := os.MkdirAll(c.file(i, "data"), 0o700); err != nil {
 		c.t.Fatal(err)
 	}

@@ -32,12 +32,21 @@ func TestCommandsFailAtANodeThatCoversOneNamespace(t *testing.T) {
 		"stats -all-namespaces -by=role", "history -all-namespaces", "search -existed-at=-1s -mount=names",
 	} {
 		stdout, stderr, code := c.CLI(strings.Fields("lease " + command)...)
-		if code == 0 || !strings.Contains(stderr, "older than 0.9.0") || strings.Contains(stdout, "names/a") {
-			t.Errorf("lease %s: got exit code %d, want a failure that names the release, and no lease:\n%s%s", command, code, stdout, stderr)
+		if code == 0 {
+			t.Errorf("lease %s: exit code = 0, want a failure:\n%s%s", command, stdout, stderr)
+		}
+		if !strings.Contains(stderr, "older than 0.9.0") {
+			t.Errorf("lease %s: standard error = %q, want it to name the release", command, stderr)
+		}
+		if strings.Contains(stdout, "names/a") {
+			t.Errorf("lease %s: standard output = %q, want no lease", command, stdout)
 		}
 	}
 
-	if stdout, stderr, code := c.CLI("lease", "search"); code != 0 || !strings.Contains(stdout, "names/a") {
-		t.Errorf("a search in one namespace: got exit code %d:\n%s%s", code, stdout, stderr)
+	switch stdout, stderr, code := c.CLI("lease", "search"); {
+	case code != 0:
+		t.Errorf("a search in one namespace: exit code = %d, want 0:\n%s%s", code, stdout, stderr)
+	case !strings.Contains(stdout, "names/a"):
+		t.Errorf("a search in one namespace: got\n%s%s\nwant the lease of names/a", stdout, stderr)
 	}
 }

@@ -229,6 +229,7 @@ func (c *cluster) awaitSameState(nodes ...int) {
 			}
 			states = append(states, strings.TrimSpace(r.body))
 		}
+
 		for _, s := range states {
 			if s != states[0] {
 				return false
@@ -236,6 +237,7 @@ func (c *cluster) awaitSameState(nodes ...int) {
 		}
 		return true
 	}
+
 	if !harness.Poll(same) {
 		c.t.Fatalf("states of nodes %v: got %q, want them alike", nodes, states)
 	}

@@ -22,6 +22,7 @@ func (c *cluster) renewNode(node int, by int) {
 	if err := os.WriteFile(token, []byte(made), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
+
 	text, err := os.ReadFile(c.file(node, "config.hcl"))
 	if err != nil {
 		c.t.Fatal(err)
@@ -36,6 +37,7 @@ func (c *cluster) renewNode(node int, by int) {
 	if err := os.WriteFile(c.file(node, "config.hcl"), []byte(lines.String()), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
+
 	c.script("start", fmt.Sprint(node))
 }
 
@@ -50,6 +52,7 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 		c.configure(node+1, "require_join_token = true\n")
 	}
 	c.script("up")
+
 	c.mount("slots")
 	var ids, tokens []string
 	for i := range 30 {
@@ -93,6 +96,7 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 	if done, _ := filepath.Glob(peers + ".*.done"); len(done) != 1 {
 		t.Errorf("peers.json was renamed to %v, want one file", done)
 	}
+
 	intact := func(node int) {
 		t.Helper()
 		for _, id := range ids[1:] {
@@ -115,8 +119,9 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 	// Step 5: check the members and let new nodes join.
 	// One node has two addresses in the list.
 	if members, err := c.cli(left, "operator", "members"); err != nil || strings.Count(members, "127.0.0.1:"+c.Ports) != 2 {
-		t.Errorf("members: %v: %s", err, members)
+		t.Errorf("members: got %v and\n%s\nwant only the node that is left", err, members)
 	}
+
 	c.stabilizeFor("1s")
 	for _, node := range lost {
 		c.renewNode(node, left)
@@ -131,6 +136,7 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 	for node := range 3 {
 		intact(node + 1)
 	}
+
 	c.script("kill", fmt.Sprint(left)) // the new nodes now have the data that only this node had
 	eventually(t, "the new nodes make leases", func() bool { return c.send(lost[0], "POST", "slots/c", `{"ttl":"1h"}`).status == 200 })
 	intact(lost[1])

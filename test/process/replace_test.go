@@ -21,11 +21,13 @@ func TestReplaceDeadMachines(t *testing.T) {
 	}
 	c.script("up")
 	c.stabilizeFor("1s")
+
 	c.mount("slots")
 	var ids []string
 	for i := range 30 {
 		ids = append(ids, c.issue(i%3+1, "slots/a", `{"ttl":"1h"}`))
 	}
+
 	// n1 stays. In each step, dead is lost with its disk and next replaces it. well is healthy and must not be removable.
 	for _, m := range []struct{ dead, next, well int }{{3, 3, 2}, {2, 4, 3}} {
 		c.script("kill", fmt.Sprint(m.dead))
@@ -33,11 +35,15 @@ func TestReplaceDeadMachines(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "a leader of two", func() bool { return c.send(1, "POST", "slots/b", `{"ttl":"1h"}`).status == 200 })
+
 		wrong, err := c.cli(1, "operator", "raft", "remove-peer", fmt.Sprintf("n%d", m.well))
-		if err == nil || !strings.Contains(wrong,
+		if err == nil {
+			t.Errorf("remove-peer of the wrong machine n%d succeeded, want a refusal: %s", m.well, wrong)
+		} else if !strings.Contains(wrong,
 			fmt.Sprintf("Start n%d again, or first remove the members that are permanently lost", m.dead)) {
-			t.Errorf("remove-peer of the wrong machine: got %v: %s", err, wrong)
+			t.Errorf("remove-peer of the wrong machine: got %s, want the advice to start n%d again", wrong, m.dead)
 		}
+
 		if out, err := c.cli(1, "operator", "raft", "remove-peer", fmt.Sprintf("n%d", m.dead)); err != nil {
 			t.Fatalf("remove-peer of the dead one: %v: %s", err, out)
 		}
@@ -48,12 +54,14 @@ func TestReplaceDeadMachines(t *testing.T) {
 		name := fmt.Sprintf("n%d", m.next)
 		eventually(t, name+" votes", func() bool { _, voter := c.membership(name); return voter })
 	}
+
 	c.awaitSameState(1, 3, 4)
 	for _, id := range ids {
 		if r := c.lookup(4, id); r.status != 200 {
 			t.Fatalf("the new machine says %v of %s", r, id)
 		}
 	}
+
 	c.script("kill", "3")
 	eventually(t, "two of three serve", func() bool { return c.send(4, "POST", "slots/b", `{"ttl":"1h"}`).status == 200 })
 }

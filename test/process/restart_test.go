@@ -17,6 +17,7 @@ func TestTheLastReleaseStartsFromTheSnapshotOfAStop(t *testing.T) {
 	old := harness.LastRelease(t).Build(t, t.TempDir())
 	c := started(t)(harness.StartBinary(old, 3, takePorts(t)))
 	l := c.startLoad(1)
+
 	eventually(t, "the mount exists", func() bool {
 		r := c.send(1, "POST", "sys/mounts/many", `{"type":"lease"}`)
 		return r.status == 204 || strings.Contains(r.body, "already in use")
@@ -28,6 +29,7 @@ func TestTheLastReleaseStartsFromTheSnapshotOfAStop(t *testing.T) {
 			return r.status == 200 && !strings.Contains(r.body, `"errors":`)
 		})
 	}
+
 	snapshots := filepath.Join(c.Dir, "n1", "data", "snapshots", "*", "state.bin")
 	eventually(t, "a stop of this build leaves a snapshot", func() bool { // on a machine that stalls, it is left out
 		c.roll(l, cmp.Or(os.Getenv("LEASEHOLD_BIN"), filepath.Join(c.Root, "bin/leasehold")), 1)
@@ -35,6 +37,7 @@ func TestTheLastReleaseStartsFromTheSnapshotOfAStop(t *testing.T) {
 		found, _ := filepath.Glob(snapshots)
 		return len(found) > 0
 	})
+
 	c.roll(l, old, 1)
 	c.moveLeadership(1)
 	l.awaitMore(t)

@@ -23,11 +23,13 @@ func TestRotateRootAndRestore(t *testing.T) {
 	for _, prefix := range []string{"sys/mounts/db", "sys/mounts/reports", "team/sys/mounts/db"} {
 		c.must(204, 1, "POST", prefix, `{"type":"database"}`)
 	}
+
 	connect := func(mount, addr string) {
 		c.must(204, 1, "POST", mount+"/config/main",
 			object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
 				"connection_url": srv.URL(addr), "username": "keeper", "password": "first-password", "verify_connection": false}))
 	}
+
 	connect("db", harness.Refused(t))
 	c.must(204, 1, "POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE {{name}} LOGIN PASSWORD {{password}}"}`)
 	if r := c.send(1, "GET", "db/creds/app", ""); r.status == http.StatusOK {
@@ -36,6 +38,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 	for _, mount := range []string{"db", "reports", "team/db"} {
 		connect(mount, srv.Addr) // the failed issue does not block the correction
 	}
+
 	run := func(args ...string) string {
 		out, err := c.cli(1, args...)
 		if err != nil {
@@ -57,6 +60,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 			t.Errorf("the status lacks %q:\n%s", want, out)
 		}
 	}
+
 	before := filepath.Join(t.TempDir(), "before.snap")
 	run("operator", "raft", "snapshot", "save", before)
 	if got := c.must(204, 1, "POST", "db/rotate-root/main", "").header.Get(client.WarningHeader); !strings.Contains(got, "snapshot save") {
@@ -71,6 +75,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 	if got != "" && !strings.Contains(got, "still being saved") {
 		t.Errorf("with a schedule: got the warning %q", got)
 	}
+
 	var saved []string
 	eventually(t, "a snapshot follows the rotation", func() bool {
 		saved, _ = filepath.Glob(filepath.Join(dir, "*.snap"))
@@ -79,6 +84,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 	if len(saved) == 0 {
 		t.Fatal("no snapshot was saved")
 	}
+
 	wantFailing(saved[len(saved)-1], "team/db") // another namespace never gets the password
 	wantFailing(before, "db", "reports", "team/db")
 }

@@ -22,6 +22,7 @@ func TestScheduledSnapshots(t *testing.T) {
 		c.configureStorage(node, fmt.Sprintf("snapshot_dir = %q\nsnapshot_every = \"1s\"\nsnapshot_keep = 3\n", dir(node)))
 	}
 	c.script("up")
+
 	saved := func(node int) []string {
 		files, err := filepath.Glob(filepath.Join(dir(node), "*.snap"))
 		if err != nil {
@@ -29,6 +30,7 @@ func TestScheduledSnapshots(t *testing.T) {
 		}
 		return files
 	}
+
 	c.mount("slots")
 	id := c.issue(1, "slots/a", `{"ttl":"1h"}`)
 	leader := c.leader()
@@ -40,12 +42,14 @@ func TestScheduledSnapshots(t *testing.T) {
 			t.Errorf("node %d, which does not lead, has %q", node, files)
 		}
 	}
+
 	c.script("kill", fmt.Sprint(leader))
 	next := leader
 	eventually(t, "the next leader saves", func() bool {
 		next = c.leader()
 		return next != leader && len(saved(next)) > 0
 	})
+
 	files := saved(next)
 	slices.Sort(files)
 	newest := files[len(files)-1]
@@ -57,9 +61,14 @@ func TestScheduledSnapshots(t *testing.T) {
 	if err := os.WriteFile(backup, text, 0o600); err != nil { // before the schedule deletes the original
 		t.Fatal(err)
 	}
-	if out, err := c.cli(next, "operator", "raft", "snapshot", "inspect", backup); err != nil || !strings.Contains(out, "Cluster ID") {
+	out, err := c.cli(next, "operator", "raft", "snapshot", "inspect", backup)
+	if err != nil {
 		t.Fatalf("inspect: %v: %s", err, out)
 	}
+	if !strings.Contains(out, "Cluster ID") {
+		t.Fatalf("inspect: got %s, want the Cluster ID", out)
+	}
+
 	c.must(204, next, "PUT", "sys/leases/revoke", `{"lease_id":"`+id+`","sync":true}`)
 	if out, err := c.cli(next, "operator", "raft", "snapshot", "restore", backup); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
@@ -67,10 +76,13 @@ func TestScheduledSnapshots(t *testing.T) {
 	c.script("start", fmt.Sprint(leader))
 	c.awaitSameState(1, 2, 3)
 	for _, node := range c.others() {
-		if r := c.lookup(node, id); r.status != 200 || !strings.Contains(r.body, "a snapshot was restored") {
-			t.Errorf("node %d: the lease of the snapshot is %v, want it there and held", node, r)
+		if r := c.lookup(node, id); r.status != 200 {
+			t.Errorf("node %d: the lease of the snapshot is %v, want 200", node, r)
+		} else if !strings.Contains(r.body, "a snapshot was restored") {
+			t.Errorf("node %d: the lease of the snapshot is %v, want it held", node, r)
 		}
 	}
+
 	c.must(204, next, "DELETE", "sys/storage/raft/hold", "")
 }
 
@@ -83,7 +95,11 @@ func TestScheduledSnapshotsNeedADirectory(t *testing.T) {
 	if out, err := c.Script("start", "1"); err == nil {
 		t.Fatalf("the node starts: %s", out)
 	}
-	if log := c.log(1); !strings.Contains(log, "storage.snapshot_dir: ") || !strings.Contains(log, "may write to") {
-		t.Errorf("its log ends with %q", log[max(0, len(log)-300):])
+	log := c.log(1)
+	if !strings.Contains(log, "storage.snapshot_dir: ") {
+		t.Errorf("its log ends with %q, want it to name storage.snapshot_dir", log[max(0, len(log)-300):])
+	}
+	if !strings.Contains(log, "may write to") {
+		t.Errorf("its log ends with %q, want the advice on a directory that it may write to", log[max(0, len(log)-300):])
 	}
 }

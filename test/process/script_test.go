@@ -20,6 +20,7 @@ func TestScript(t *testing.T) {
 	c := start(t, 3)
 	c.mount("slots")
 	id := c.issue(1, "slots/a", `{"ttl":"1h"}`)
+
 	t.Run("up", func(t *testing.T) { c.up(t) })
 	t.Run("kill and start", func(t *testing.T) { c.endAndStart(t, "kill") })
 	t.Run("stop and start", func(t *testing.T) { c.endAndStart(t, "stop") })
@@ -31,6 +32,7 @@ func TestScript(t *testing.T) {
 		if got, want := c.script("status"), "n1  down\nn2  down\nn3  down\n"; got != want {
 			t.Errorf("status: got %q, want %q", got, want)
 		}
+
 		out := c.script("up")
 		if !strings.Contains(out, "export VAULT_TOKEN="+c.Token+"\n") {
 			t.Errorf("up after down: got %q, want the token of before", out)
@@ -56,12 +58,19 @@ func (c *cluster) up(t *testing.T) {
 	if strings.Contains(c.log(1), "environment variable") {
 		t.Errorf("a node warns of the script's own variables:\n%s", c.log(1))
 	}
+
 	lines := strings.Split(c.script("status"), "\n")
 	leaders, followers := 0, 0
 	for i, line := range lines[:3] {
 		address, pid := c.Nodes[i], fmt.Sprintf("pid %d", c.pid(i+1))
-		if !strings.HasPrefix(line, fmt.Sprintf("n%d  ", i+1)) || !strings.Contains(line, address) || !strings.HasSuffix(line, pid) {
-			t.Errorf("status: got %q, want node %d at %s with %s", line, i+1, address, pid)
+		if !strings.HasPrefix(line, fmt.Sprintf("n%d  ", i+1)) {
+			t.Errorf("status: got %q, want node %d", line, i+1)
+		}
+		if !strings.Contains(line, address) {
+			t.Errorf("status: got %q, want the address %s", line, address)
+		}
+		if !strings.HasSuffix(line, pid) {
+			t.Errorf("status: got %q, want it to end with %s", line, pid)
 		}
 		if strings.Contains(line, "  leader  ") {
 			leaders++
@@ -70,8 +79,12 @@ func (c *cluster) up(t *testing.T) {
 			followers++
 		}
 	}
-	if leaders != 1 || followers != 2 {
-		t.Errorf("status: got %d leaders and %d followers, want 1 and 2:\n%s", leaders, followers, strings.Join(lines, "\n"))
+
+	if leaders != 1 {
+		t.Errorf("status: got %d leaders, want 1:\n%s", leaders, strings.Join(lines, "\n"))
+	}
+	if followers != 2 {
+		t.Errorf("status: got %d followers, want 2:\n%s", followers, strings.Join(lines, "\n"))
 	}
 }
 
@@ -81,6 +94,7 @@ func (c *cluster) endAndStart(t *testing.T, verb string) {
 	if pid := c.pid(2); pid != 0 {
 		t.Errorf("%s returned and the process %d is there", verb, pid)
 	}
+
 	c.script(verb, "2")
 	if !strings.Contains(c.script("status"), "n2  down\n") {
 		t.Errorf("status after %s: got %q, want node 2 down", verb, c.script("status"))
@@ -89,14 +103,21 @@ func (c *cluster) endAndStart(t *testing.T, verb string) {
 	if want := verb == "stop"; ended != want {
 		t.Errorf("after %s: the log ends with an orderly stop: got %t, want %t", verb, ended, want)
 	}
+
 	c.script("start", "2")
 	if r := c.send(2, "GET", "sys/health", ""); r.status == 0 {
 		t.Errorf("start returned and the node does not answer: %v", r)
 	}
+
 	first := c.pid(2)
 	c.script("start", "2")
-	if got := c.pid(2); got != first || got == 0 || got == before {
-		t.Errorf("start twice: pids %d, %d, %d: want the last two alike and new", before, first, got)
+	switch got := c.pid(2); {
+	case got != first:
+		t.Errorf("start twice: pid = %d, want %d as after the first start", got, first)
+	case got == 0:
+		t.Error("start twice: pid = 0, want a process")
+	case got == before:
+		t.Errorf("start twice: pid = %d as before the %s, want a new one", got, verb)
 	}
 }
 
@@ -144,15 +165,19 @@ func (c *cluster) wipe(t *testing.T) {
 	if err := os.WriteFile(own, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	c.script("wipe")
 	c.script("wipe")
 	c.script("down")
 	if got, want := c.script("status"), "no cluster in "+c.Dir+"\n"; got != want {
 		t.Errorf("status: got %q, want %q", got, want)
 	}
-	if left, err := os.ReadDir(c.Dir); err != nil || len(left) != 1 || left[0].Name() != "notes" {
-		t.Errorf("left after wipe: got %v, %v, want the file that was not the script's", left, err)
+	if left, err := os.ReadDir(c.Dir); err != nil {
+		t.Errorf("read the directory after wipe: %v", err)
+	} else if len(left) != 1 || left[0].Name() != "notes" {
+		t.Errorf("left after wipe: got %v, want only notes, the file that was not the script's", left)
 	}
+
 	if err := os.Remove(own); err != nil {
 		t.Fatal(err)
 	}
@@ -160,14 +185,21 @@ func (c *cluster) wipe(t *testing.T) {
 	if _, err := os.Stat(c.Dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("wipe leaves an empty directory: %v", err)
 	}
+
 	taken, err := net.Listen("tcp", "127.0.0.1:"+c.Ports+"10")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer taken.Close()
 	out, err := c.Script("up", "1")
-	if err == nil || !strings.Contains(out, "ended as soon as it was started") || !strings.Contains(out, "address already in use") {
-		t.Errorf("up on a port that is taken: got %q, %v, want that the node ended, and why", out, err)
+	if err == nil {
+		t.Errorf("up on a port that is taken: got success with %q, want a failure", out)
+	}
+	if !strings.Contains(out, "ended as soon as it was started") {
+		t.Errorf("up on a port that is taken: got %q, want that the node ended", out)
+	}
+	if !strings.Contains(out, "address already in use") {
+		t.Errorf("up on a port that is taken: got %q, want that the address is in use", out)
 	}
 	c.script("wipe")
 }
@@ -181,6 +213,7 @@ func TestSizes(t *testing.T) {
 			c.mount("slots")
 			id := c.issue(n, "slots/a", `{"ttl":"1h"}`)
 			c.awaitSameState(c.others()...)
+
 			var conf struct {
 				Data struct {
 					Config struct {
@@ -190,6 +223,7 @@ func TestSizes(t *testing.T) {
 					} `json:"config"`
 				} `json:"data"`
 			}
+
 			body := c.must(200, 1, "GET", "sys/storage/raft/configuration", "").body
 			if err := json.Unmarshal([]byte(body), &conf); err != nil {
 				t.Fatal(err)
@@ -202,6 +236,7 @@ func TestSizes(t *testing.T) {
 					t.Errorf("member %d does not vote", i)
 				}
 			}
+
 			c.script("down")
 			c.script("up")
 			eventually(t, "the lease is there", func() bool { return c.lookup(1, id).status == 200 })

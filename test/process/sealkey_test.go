@@ -54,8 +54,11 @@ func TestTheSealKeyIsReplaced(t *testing.T) {
 	eventually(t, "the change is ready", func() bool { return c.status().State == "ready" })
 	c.startWithOneKey()
 	c.loseLeader()
-	if stdout, stderr, code := c.CLI("operator", "seal-key", "finish"); code != 0 || !strings.Contains(stdout, "finished") {
-		t.Fatalf("finish: exit code %d: %s%s", code, stdout, stderr)
+	switch stdout, stderr, code := c.CLI("operator", "seal-key", "finish"); {
+	case code != 0:
+		t.Fatalf("finish: exit code = %d, want 0: %s%s", code, stdout, stderr)
+	case !strings.Contains(stdout, "finished"):
+		t.Fatalf("finish: got %s%s, want that it is finished", stdout, stderr)
 	}
 	c.loseLeader()
 	c.distributeKeys(c.anew)
@@ -205,9 +208,14 @@ func (c *sealKeyChange) snapshots(before, after string) {
 			}
 		}
 	}
-	if _, stderr, code := c.CLI("operator", "raft", "snapshot", "restore", before); code == 0 || !strings.Contains(stderr, c.old.ID()) {
-		c.t.Errorf("an old snapshot without its key: exit code %d, %s", code, stderr)
+
+	switch _, stderr, code := c.CLI("operator", "raft", "snapshot", "restore", before); {
+	case code == 0:
+		c.t.Errorf("an old snapshot without its key: exit code = 0, want a failure: %s", stderr)
+	case !strings.Contains(stderr, c.old.ID()):
+		c.t.Errorf("an old snapshot without its key: got %s, want it to name the key %s", stderr, c.old.ID())
 	}
+
 	c.distributeKeys(c.anew, c.old)
 	if _, stderr, code := c.CLI("operator", "raft", "snapshot", "restore", before); code != 0 {
 		c.t.Fatal(stderr)
@@ -226,6 +234,7 @@ func (c *sealKeyChange) checkNoOldKeyring(node int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	wrapped, found := append([]byte("LHKR\x01"), id...), 0
 	look := func(where string, data []byte) {
 		found += bytes.Count(data, []byte("LHKR\x01"))
@@ -233,6 +242,7 @@ func (c *sealKeyChange) checkNoOldKeyring(node int) {
 			c.t.Errorf("node %d: %s has a keyring that the old key opens", node, where)
 		}
 	}
+
 	data := c.file(node, "data")
 	err = filepath.WalkDir(filepath.Join(data, "snapshots"), func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -242,14 +252,18 @@ func (c *sealKeyChange) checkNoOldKeyring(node int) {
 		look(path, text)
 		return err
 	})
-	if err != nil || found == 0 {
-		c.t.Errorf("node %d: %d keyrings in its snapshots, %v", node, found, err)
+	if err != nil {
+		c.t.Errorf("node %d: read its snapshots: %v", node, err)
+	} else if found == 0 {
+		c.t.Errorf("node %d: no keyring in its snapshots, want at least one", node)
 	}
+
 	file, err := os.ReadFile(filepath.Join(data, "raft.db"))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	look("the file of its log", file)
+
 	store, err := raftboltdb.NewBoltStore(filepath.Join(data, "raft.db"))
 	if err != nil {
 		c.t.Fatal(err)

@@ -72,8 +72,10 @@ func TestTheLastReleaseRestoresASnapshotOfThisBuild(t *testing.T) {
 	c.roll(l, cmp.Or(os.Getenv("LEASEHOLD_BIN"), filepath.Join(c.Root, "bin/leasehold")), 1)
 	l.end(t)
 	archive := c.must(200, 1, "GET", "sys/storage/raft/snapshot", "").body
-	if info, err := client.ReadSnapshot(strings.NewReader(archive)); err != nil || info.SealKey == nil {
-		t.Fatalf("the snapshot is not one of this build: %+v, %v", info, err)
+	if info, err := client.ReadSnapshot(strings.NewReader(archive)); err != nil {
+		t.Fatalf("read the snapshot: %v", err)
+	} else if info.SealKey == nil {
+		t.Fatalf("the snapshot %+v has no seal key, want one of this build", info)
 	}
 	eventually(t, "a node of the last release restores it", func() bool {
 		c.moveLeadership(3)
