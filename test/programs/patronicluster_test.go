@@ -127,8 +127,11 @@ func (c *patroniCluster) switchOver(t *testing.T) {
 	cmd := exec.Command("/usr/bin/patronictl", "-c", c.configFile(c.primary), "switchover", "--candidate", c.standby.name, "--force")
 	cmd.Env = environment(t, c.dir)
 	out, err := cmd.CombinedOutput()
-	if err != nil || strings.Contains(string(out), "failed") {
+	if err != nil {
 		t.Fatalf("patronictl switchover: %v\n%s", err, out)
+	}
+	if strings.Contains(string(out), "failed") {
+		t.Fatalf("patronictl switchover reports a failure:\n%s", out)
 	}
 
 	c.awaitPromotion(t)
