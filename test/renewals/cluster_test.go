@@ -76,6 +76,7 @@ func newWorld(s scenario) *world {
 	for range s.Targets {
 		w.workers = append(w.workers, make(chan struct{}, s.Capacity))
 	}
+
 	for i := range s.Leases {
 		at := s.IssuedOver * time.Duration(i) / time.Duration(s.Leases)
 		l := &lease{id: fmt.Sprint("names/a/", i), number: i, target: -1, ttl: s.TTL, issued: at, renewed: at, lock: make(chan struct{}, 1)}
@@ -88,6 +89,7 @@ func newWorld(s scenario) *world {
 		}
 		w.leases[l.id] = l
 	}
+
 	if s.TokenTTL > 0 {
 		w.leases[""] = &lease{target: -1, ttl: s.TokenTTL}
 	}
@@ -138,6 +140,7 @@ func (w *world) serve(ctx context.Context, node int, in item) response {
 			w.locked(func() { w.renewals++ })
 		}
 	}
+
 	switch {
 	case in.Operation == "health" && (w.has(cutOff, node) || w.has(leaderless, 0)):
 		return noLeader
@@ -186,6 +189,7 @@ func (w *world) serveBatch(ctx context.Context, items []item) response {
 		}
 	}
 	close(queue)
+
 	atOnce := len(queue)
 	if w.Targets > 0 {
 		atOnce = min(atOnce, callsPerBatch)
@@ -199,6 +203,7 @@ func (w *world) serveBatch(ctx context.Context, items []item) response {
 		})
 	}
 	workers.Wait()
+
 	return response{Status: http.StatusOK, Data: map[string]any{"results": results}}
 }
 
@@ -206,6 +211,7 @@ func (w *world) serveItem(ctx context.Context, it item) response {
 	if w.LimitedUses {
 		w.locked(func() { w.uses++ })
 	}
+
 	l := w.lease(it.LeaseID)
 	switch left := w.left(l); {
 	case left <= 0:
@@ -222,6 +228,7 @@ func (w *world) serveItem(ctx context.Context, it item) response {
 	case w.left(l) <= 0:
 		return notFound
 	}
+
 	w.locked(func() { l.renewed = w.now() })
 	granted := response{Status: http.StatusOK, LeaseID: l.id, Seconds: int(l.ttl / time.Second), Renewable: true}
 	if l.id == "" {

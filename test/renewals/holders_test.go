@@ -56,23 +56,27 @@ func vaultsHolder(t *testing.T, w *world) holder {
 	if w.Balancer == "" { // it takes only one address
 		w.Balancer = "http"
 	}
+
 	config := vault.DefaultConfig()
 	config.Address, config.HttpClient = "http://lb", &http.Client{Transport: w}
 	c, err := vault.NewClient(config)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return func(ctx context.Context, l *lease, renewed func()) {
 		secret := &vault.Secret{LeaseID: l.id, LeaseDuration: int(l.ttl / time.Second), Renewable: true}
 		if l.id == "" {
 			secret.Auth = &vault.SecretAuth{ClientToken: token, LeaseDuration: secret.LeaseDuration, Renewable: true}
 		}
+
 		// Its own seed is the time, which is the same for all in a bubble.
 		watcher, err := c.NewLifetimeWatcher(&vault.LifetimeWatcherInput{Secret: secret, Rand: rand.New(rand.NewSource(rand.Int63()))})
 		if err != nil {
 			t.Error(err)
 			return
 		}
+
 		go watcher.Start()
 		context.AfterFunc(ctx, watcher.Stop)
 		for {

@@ -78,6 +78,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		sleep(r.Context(), 2*w.Network)
 		return nil, syscall.ECONNREFUSED
 	}
+
 	reset := w.Length + time.Millisecond
 	if f := w.during(w.now(), reset, node, dead); f != nil {
 		reset = f.From
@@ -87,6 +88,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(r.Context(), reset-w.now(), syscall.ECONNRESET)
 	defer cancel()
+
 	in := item{Operation: operationOf(r)}
 	if r.Body != nil {
 		_ = json.NewDecoder(r.Body).Decode(&in) // some requests have no body
@@ -98,6 +100,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !w.travel(ctx, c, node) {
 		return nil, context.Cause(ctx)
 	}
+
 	body, err := json.Marshal(out)
 	header := http.Header{"X-Leasehold-Error-Code": {out.Code}}
 	if out.Status == http.StatusTooManyRequests || out.Status == http.StatusServiceUnavailable {

@@ -61,6 +61,7 @@ func TestTheOracle(t *testing.T) {
 	until := func(kind faultKind, of int, seconds time.Duration) []fault {
 		return []fault{{kind, of, 0, seconds * time.Second}}
 	}
+
 	for name, test := range map[string]struct {
 		scenario
 		want bool

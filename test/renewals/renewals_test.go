@@ -43,6 +43,7 @@ func TestNoLeaseIsLostThatCouldBeKept(t *testing.T) {
 	if *useVault {
 		newHolder = vaultsHolder
 	}
+
 	var all, calm tally
 	byFamily := make([]tally, len(families))
 	for seed := *firstSeed; seed < *firstSeed+uint64(count); seed++ {
@@ -57,6 +58,7 @@ func TestNoLeaseIsLostThatCouldBeKept(t *testing.T) {
 			calm.add(got)
 		}
 	}
+
 	for i, sum := range byFamily {
 		t.Logf("%-20s %+v", families[i].name, sum)
 	}
@@ -64,12 +66,22 @@ func TestNoLeaseIsLostThatCouldBeKept(t *testing.T) {
 		fmt.Printf("| %d | %d | %d | %d | %d |\n", all.avoidable, calm.renewals, all.renewals-calm.renewals, all.requests, all.uses)
 		return
 	}
+
 	// The limits leave room for the jitter, which is not seeded.
-	if all.avoidable > 2+count/100 || all.unwarned > 0 || calm.lost > 0 {
-		t.Errorf("got %+v, and %d lost leases without faults", all, calm.lost)
+	if all.avoidable > 2+count/100 {
+		t.Errorf("got %d avoidable losses, want at most %d: %+v", all.avoidable, 2+count/100, all)
 	}
-	if float64(calm.renewals) > 2.2*calm.terms || float64(all.renewals) > 4*all.terms {
-		t.Errorf("too many renewals: got %+v, of which calm %+v", all, calm)
+	if all.unwarned > 0 {
+		t.Errorf("got %d losses without a warning, want none: %+v", all.unwarned, all)
+	}
+	if calm.lost > 0 {
+		t.Errorf("got %d lost leases without faults, want none", calm.lost)
+	}
+	if float64(calm.renewals) > 2.2*calm.terms {
+		t.Errorf("without faults: got %d renewals in %.0f terms, want at most 2.2 a term", calm.renewals, calm.terms)
+	}
+	if float64(all.renewals) > 4*all.terms {
+		t.Errorf("in all: got %d renewals in %.0f terms, want at most 4 a term", all.renewals, all.terms)
 	}
 }
 
@@ -78,8 +90,11 @@ func TestAHolderThatDoesNothingIsFoundOut(t *testing.T) {
 	got := play(t, s, func(*testing.T, *world) holder {
 		return func(ctx context.Context, _ *lease, _ func()) { <-ctx.Done() }
 	})
-	if got.avoidable != 1 || got.unwarned != s.Leases {
-		t.Errorf("got %+v, want an avoidable loss of %d leases without a warning", got, s.Leases)
+	if got.avoidable != 1 {
+		t.Errorf("got %d avoidable losses, want 1: %+v", got.avoidable, got)
+	}
+	if got.unwarned != s.Leases {
+		t.Errorf("got %d leases lost without a warning, want %d: %+v", got.unwarned, s.Leases, got)
 	}
 }
 
