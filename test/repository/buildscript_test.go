@@ -20,6 +20,7 @@ func onAMac(t *testing.T, build string, command ...string) (string, error) {
 			}
 		}
 	}
+
 	packages := "echo '" + strings.Repeat("a/b\n", 199) + "a/b'"
 	for name, script := range map[string]string{
 		"uname": "echo Darwin",
@@ -29,6 +30,7 @@ func onAMac(t *testing.T, build string, command ...string) (string, error) {
 			t.Fatal(err)
 		}
 	}
+
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = []string{"PATH=" + dir}
 	out, err := cmd.CombinedOutput()
@@ -37,23 +39,38 @@ func onAMac(t *testing.T, build string, command ...string) (string, error) {
 
 func TestTheFirstBuildNeedsNoGNUTools(t *testing.T) {
 	out, err := onAMac(t, "true", "scripts/build.sh")
-	if err != nil || !strings.Contains(out, "200 of 200 packages") || strings.Contains(out, "not found") {
-		t.Errorf("got the error %v, want a build that shows its progress:\n%s", err, out)
+	if err != nil {
+		t.Errorf("the build failed: %v\n%s", err, out)
+	}
+	if !strings.Contains(out, "200 of 200 packages") {
+		t.Errorf("got\n%s\nwant the progress up to 200 of 200 packages", out)
+	}
+	if strings.Contains(out, "not found") {
+		t.Errorf("got\n%s\nwant no tool to be missing", out)
 	}
 }
 
 func TestAFirstBuildThatFailsSaysWhy(t *testing.T) {
 	out, err := onAMac(t, "echo 'a.go:1: syntax error' >&2; exit 1", "scripts/build.sh")
-	if err == nil || !strings.Contains(out, "syntax error") {
-		t.Errorf("got the error %v, want a failure with the compiler's message:\n%s", err, out)
+	if err == nil {
+		t.Errorf("the build succeeded, want a failure:\n%s", out)
+	}
+	if !strings.Contains(out, "syntax error") {
+		t.Errorf("got\n%s\nwant the compiler's message", out)
 	}
 }
 
 func TestAnotherSystemIsPointedToCompose(t *testing.T) {
 	for _, target := range []string{"demo", "test"} {
 		out, err := onAMac(t, "true", "make", target)
-		if err == nil || !strings.Contains(out, "docker compose up") || strings.Contains(out, "Building") {
-			t.Errorf("make %s: got the error %v, want a refusal before the build:\n%s", target, err, out)
+		if err == nil {
+			t.Errorf("make %s succeeded, want a refusal:\n%s", target, out)
+		}
+		if !strings.Contains(out, "docker compose up") {
+			t.Errorf("make %s: got\n%s\nwant the advice to use docker compose up", target, out)
+		}
+		if strings.Contains(out, "Building") {
+			t.Errorf("make %s: got\n%s\nwant the refusal before the build", target, out)
 		}
 	}
 }

@@ -35,6 +35,7 @@ func TestOneCommandRunsEachTest(t *testing.T) {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}
+
 		code, err := os.ReadFile(path)
 		first, _, _ := strings.Cut(string(code), "\n")
 		if err != nil || !constraint.IsGoBuild(first) || first == releaseLine || !hasTests.Match(code) {
@@ -44,6 +45,7 @@ func TestOneCommandRunsEachTest(t *testing.T) {
 		if err != nil || builtWith(line, "") {
 			return err
 		}
+
 		tagged++
 		tags := slices.DeleteFunc(slices.Clone(testTags), func(tag string) bool { return !builtWith(line, tag) })
 		if len(tags) != 1 {
@@ -54,6 +56,7 @@ func TestOneCommandRunsEachTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if tagged == 0 {
 		t.Error("no tagged test was found")
 	}

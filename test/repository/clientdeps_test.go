@@ -26,10 +26,12 @@ func TestImportingTheClientAddsNoOtherModule(t *testing.T) {
 			return
 		}
 		seen[v] = true
+
 		files, err := filepath.Glob(filepath.Join(v.dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%sno Go files in %s: %v", chain, v.dir, err)
 		}
+
 		for _, file := range files {
 			isTest := strings.HasSuffix(file, "_test.go")
 			if isTest && !v.withTests {
@@ -45,6 +47,7 @@ func TestImportingTheClientAddsNoOtherModule(t *testing.T) {
 			}
 		}
 	}
+
 	follow(visit{dir: "client", withTests: true}, "")
 }
 
@@ -71,7 +74,7 @@ func TestHeavyModulesOfTestsAreNotRequired(t *testing.T) {
 		Replace, Exclude []any
 	}
 	if err := json.Unmarshal(goOutput(t, "mod", "edit", "-json"), &file); err != nil || len(file.Require) == 0 {
-		t.Fatalf("go.mod has %d requirements: %v", len(file.Require), err)
+		t.Fatalf("go.mod has %d requirements (%v), want some", len(file.Require), err)
 	}
 	for _, m := range file.Require {
 		if !m.Indirect && !slices.Contains(linked, m.Path) && !slices.Contains(lightTestModules, m.Path) {

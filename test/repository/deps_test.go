@@ -240,11 +240,13 @@ func TestImportsPointDownwards(t *testing.T) {
 		if pkg == p.ImportPath {
 			continue // the root package holds no code
 		}
+
 		name, allowed := rule(pkg)
 		if name == "" {
 			t.Errorf("package %s has no rule: say in test/repository/deps_test.go what it may import", pkg)
 			continue
 		}
+
 		for _, imp := range p.Imports {
 			dep := strings.TrimPrefix(imp, module)
 			if of, _ := rule(dep); dep == imp || of == name || slices.Contains(importedByAll, dep) {
@@ -266,8 +268,13 @@ func TestTablesStandAlone(t *testing.T) {
 			continue
 		}
 		for _, imp := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-			if imp == module+"fsm" || imp == module+"internal/feature" || (strings.HasPrefix(imp, tables) && imp != p.ImportPath) {
-				t.Errorf("%s imports %s", p.ImportPath, imp)
+			switch {
+			case imp == module+"fsm":
+				t.Errorf("%s imports %s, want a table independent of the state machine", p.ImportPath, imp)
+			case imp == module+"internal/feature":
+				t.Errorf("%s imports %s, want a table independent of features", p.ImportPath, imp)
+			case strings.HasPrefix(imp, tables) && imp != p.ImportPath:
+				t.Errorf("%s imports %s, want a table independent of other tables", p.ImportPath, imp)
 			}
 		}
 	}
@@ -403,6 +410,7 @@ func TestPinnedVersions(t *testing.T) {
 		"github.com/go-sql-driver/mysql":      "v1.10.2",
 		"github.com/aws/aws-sdk-go-v2":        "v1.48.1",
 	}
+
 	for mod, version := range want {
 		out, err := exec.Command("go", "list", "-m", "-f", "{{.Version}}", mod).Output()
 		if err != nil {

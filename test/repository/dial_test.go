@@ -42,6 +42,7 @@ func TestTheServerConnectsOnlyThroughItsDialer(t *testing.T) {
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
+
 	var found []string
 	for importPath := range strings.FieldsSeq(string(out)) {
 		pkg, ours := strings.CutPrefix(importPath, module)
@@ -58,6 +59,7 @@ func TestTheServerConnectsOnlyThroughItsDialer(t *testing.T) {
 			}
 		}
 	}
+
 	if want := []string{"cmd/leasehold/serve.go: " + module + "internal/dial.System"}; !slices.Equal(found, want) {
 		t.Errorf("got %q, want only %q: use the node's dial.Dialer", found, want)
 	}
@@ -83,6 +85,7 @@ func ownConnections(t *testing.T, name string, source any) (found []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	imports := importPathsOf(file)
 	needsField := func(typ ast.Expr, fields []ast.Expr) {
 		pkg, typeName := imports.resolve(typ)
@@ -90,6 +93,7 @@ func ownConnections(t *testing.T, name string, source any) (found []string) {
 			found = append(found, name+": "+pkg+"."+typeName+" without "+field)
 		}
 	}
+
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.SelectorExpr:

@@ -20,7 +20,7 @@ func TestNoPolicyIsEvaluatedUnderTheStatesLock(t *testing.T) {
 	for _, dir := range []string{"httpapi", "lessor/engines", "lessor/mounts", "lessor/tokens"} {
 		names, err := filepath.Glob(dir + "/*.go")
 		if err != nil || len(names) == 0 {
-			t.Fatalf("%s: got the files %q, %v", dir, names, err)
+			t.Fatalf("%s: got the files %q, %v, want some", dir, names, err)
 		}
 
 		sources := map[string]any{}

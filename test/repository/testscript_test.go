@@ -65,6 +65,7 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	files := maps.Clone(tinyModule)
 	maps.Copy(files, other)
 	files["scripts/test.sh"] = strings.Replace(string(script), "\nlogs=", emptiedSteps+"logs=", 1)
@@ -78,9 +79,11 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 			t.Fatal(err)
 		}
 	}
+
 	cmd := exec.Command("bash", filepath.Join(dir, "scripts/test.sh"), mode)
 	cmd.Env = append(os.Environ(), "RAN="+records, "TMPDIR="+t.TempDir(), "CI="+ci, "RELEASE_GO=", "BAO_ADDR=http://127.0.0.1:1")
 	out, err := cmd.CombinedOutput()
+
 	entries, _ := os.ReadDir(records)
 	for _, entry := range entries {
 		ran = append(ran, entry.Name())
@@ -126,8 +129,11 @@ func TestMakeTestReportsAFailure(t *testing.T) {
 	for mode, buildLine := range map[string]string{"short": "", "integration": "//go:build integration"} {
 		for _, file := range []string{"test/b/b_test.go", "test/interop/c/plain_test.go"} {
 			_, out, err := makeTest(t, mode, "", map[string]string{file: tinyTest(buildLine, "TestBad", `t.Error("the reason")`)})
-			if _, summary, _ := strings.Cut(out, "== done"); err == nil || !strings.Contains(summary, "the reason") {
-				t.Errorf("%s, %s: got the error %v, want a failure with its reason at the end:\n%s", mode, file, err, out)
+			if err == nil {
+				t.Errorf("%s, %s: got success, want a failure:\n%s", mode, file, out)
+			}
+			if _, summary, _ := strings.Cut(out, "== done"); !strings.Contains(summary, "the reason") {
+				t.Errorf("%s, %s: got\n%s\nwant the failure's reason at the end", mode, file, out)
 			}
 		}
 	}
@@ -167,8 +173,11 @@ func TestTheLongerCommandsRunAndReportEachOfTheirTests(t *testing.T) {
 		{"release", "", []string{"TestCompose", "TestOlder", "TestPackage"}},
 	} {
 		ran, out, err := makeTest(t, test.mode, "true", systemFiles())
-		if err == nil || !slices.Equal(ran, test.want) {
-			t.Errorf("%s: got %v and the error %v, want %v and a failure:\n%s", test.mode, ran, err, test.want, out)
+		if err == nil {
+			t.Errorf("%s: got success, want a failure:\n%s", test.mode, out)
+		}
+		if !slices.Equal(ran, test.want) {
+			t.Errorf("%s: ran %v, want %v:\n%s", test.mode, ran, test.want, out)
 		}
 
 		_, summary, _ := strings.Cut(out, "== done")
@@ -187,12 +196,19 @@ func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
 	cannotInstall := map[string]string{"scripts/deps.sh": "#!/bin/sh\n[ $1 = -missing ] && echo redis-server\n"}
 	for ci, fails := range map[string]bool{"": false, "true": true} {
 		ran, out, err := makeTest(t, "integration", ci, cannotInstall)
-		if want := []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}; !slices.Equal(ran, want) || (err != nil) != fails {
-			t.Errorf("CI=%s: got %v and the error %v, want %v and a failure: %t", ci, ran, err, want, fails)
+		if want := []string{"TestNoRace", "TestPlain", "TestRace", "TestSized"}; !slices.Equal(ran, want) {
+			t.Errorf("CI=%s: ran %v, want %v:\n%s", ci, ran, want, out)
 		}
+		if (err != nil) != fails {
+			t.Errorf("CI=%s: got the error %v, want a failure: %t\n%s", ci, err, fails, out)
+		}
+
 		_, summary, _ := strings.Cut(out, "== done")
-		if !strings.Contains(summary, "redis-server") || !strings.Contains(summary, "./test/b") {
-			t.Errorf("CI=%s: the end does not name the missing package and the tests that need it:\n%s", ci, out)
+		if !strings.Contains(summary, "redis-server") {
+			t.Errorf("CI=%s: the end does not name the missing package:\n%s", ci, out)
+		}
+		if !strings.Contains(summary, "./test/b") {
+			t.Errorf("CI=%s: the end does not name the tests that need the package:\n%s", ci, out)
 		}
 	}
 }
