@@ -117,15 +117,21 @@ func TestDiagnoseAndDebugWhileTheMajorityIsFrozen(t *testing.T) {
 	c.initialize()
 	c.succeeds("secrets", "enable", "lease")
 	c.diagnoses(0, "verified")
+
 	for _, n := range c.nodes[1:] {
 		must(t, n.process.Process.Signal(syscall.SIGSTOP))
 	}
 	c.diagnoses(2, "the cluster has no leader")
 	c.diagnoses(2, "Could it be recovered from the newest backup? yes")
+
 	said := c.succeeds("debug", "-output="+filepath.Join(c.dir, "debug.tar.gz"))
-	if !strings.Contains(said, "n2/goroutines.txt") || strings.Contains(said, "n1/") {
-		t.Errorf("want only the files of the frozen nodes to be missing:\n%s", said)
+	if !strings.Contains(said, "n2/goroutines.txt") {
+		t.Errorf("got\n%s\nwant n2/goroutines.txt of a frozen node to be missing", said)
 	}
+	if strings.Contains(said, "n1/") {
+		t.Errorf("got\n%s\nwant no file of n1 to be missing", said)
+	}
+
 	for _, n := range c.nodes[1:] {
 		must(t, n.process.Process.Signal(syscall.SIGCONT))
 	}
@@ -159,6 +165,7 @@ func TestTheDebugArchiveHasNoSecretOfTheSettings(t *testing.T) {
 		archive = string(content)
 		return strings.Contains(archive, `"kind": "seal_source_fails"`)
 	})
+
 	for _, want := range []string{
 		"/members.json", "/n2/status.json", "/n2/settings.json", "/n2/metrics.txt", "/n1/goroutines.txt", "n3/goroutines.txt: ",
 		`"seal.transit.key_name": "leasehold"`, "leasehold_build_info", "hashicorp/raft",
@@ -175,6 +182,7 @@ func TestTheDebugArchiveHasNoSecretOfTheSettings(t *testing.T) {
 			t.Errorf("the archive contains %q", secret)
 		}
 	}
+
 	output := "-output=" + filepath.Join(c.dir, "debug.tar.gz")
 	c.succeeds("debug", output)
 	c.fails("exists", "debug", output)

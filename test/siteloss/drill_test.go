@@ -95,9 +95,16 @@ func drill(t *testing.T, kmsGone bool) {
 			session.Close()
 		}
 	}
+
 	t.Logf("ended early: %d of %d; orphans: %d before the comparison, %d after", early, len(long)+len(short), found, len(left))
-	if early > 0 || found == 0 || len(left) > 0 {
-		t.Error("want none that ended early, and orphans only before the comparison")
+	if early > 0 {
+		t.Errorf("%d ended early, want none", early)
+	}
+	if found == 0 {
+		t.Error("found no orphan before the comparison, want some")
+	}
+	if len(left) > 0 {
+		t.Errorf("orphans after the comparison = %v, want none", left)
 	}
 }
 
@@ -171,11 +178,13 @@ func load(t *testing.T, api *client.Client, renewed []string) (stop func()) {
 			}
 		})
 	}
+
 	renew := func() {
 		for part := range slices.Chunk(renewed, batchSize) {
 			_, _ = api.Batch(ctx, batchOf(client.BatchRenew, part))
 		}
 	}
+
 	renew() // before any backup that has all leases
 	repeat(time.Second, renew)
 	repeat(20*time.Millisecond, func() { _, _ = issueLogin(ctx, api) })

@@ -62,8 +62,14 @@ func TestFromAKeyFileToTheLossOfEverything(t *testing.T) {
 	wantIn(t, c.succeeds("operator", "seal-key", "replace"), "now has the hash")
 	now := c.keyStatus()
 	for _, m := range now.Members {
-		if now.Hash == old.Hash || len(m.Keys) != 1 || m.Keys[0] != now.Key || !m.Wrapped {
-			t.Fatalf("after the replacement of %s: got %+v", old.Key, now)
+		if now.Hash == old.Hash {
+			t.Fatalf("after the replacement of %s: the hash is still %s, want another", old.Key, now.Hash)
+		}
+		if len(m.Keys) != 1 || m.Keys[0] != now.Key {
+			t.Fatalf("after the replacement of %s: a member has the keys %v, want only %s: %+v", old.Key, m.Keys, now.Key, now)
+		}
+		if !m.Wrapped {
+			t.Fatalf("after the replacement of %s: a member's key is not wrapped: %+v", old.Key, now)
 		}
 	}
 	c.awaitBackup(func(b listed) bool { return b.SealKey == now.Key })
@@ -157,16 +163,19 @@ func TestARecoveryKeepsTheKeyOfTheBackup(t *testing.T) {
 	c.configure(c.kmsBlock)
 	c.start(c.nodes...)
 	c.initialize()
+
 	c.succeeds("secrets", "enable", "lease")
 	first := c.awaitBackup(func(listed) bool { return true })
 	c.storeSecret()
 	c.succeeds("write", "lease/after-the-secret", "ttl=1h") // a list shows only how many leases a backup has
 	c.awaitBackup(func(b listed) bool { return b.Leases > first.Leases })
 	hash := c.keyStatus().Hash
+
 	c.lose()
 	c.start(c.nodes...)
 	c.initialize()
 	c.prepare("-hash=" + hash)
+
 	c.nodes[0].kill()
 	c.start(c.nodes...)
 	c.awaitServing()
@@ -199,19 +208,23 @@ func TestABackupThatDoesNotFitIsRefusedWithItsSize(t *testing.T) {
 	c.configure(c.kmsBlock)
 	c.start(c.nodes...)
 	c.initialize()
+
 	c.succeeds("secrets", "enable", "kv")
 	for i := range 200 {
 		_, err := c.client(c.nodes[0]).Write(t.Context(), "kv/"+strings.Repeat("k", i+1), map[string]string{"v": strings.Repeat("x", 200<<10)})
 		must(t, err)
 	}
+
 	file := filepath.Join(c.dir, "backup.snap")
 	c.succeeds(snapshot("save", file)...)
 	hash := c.keyStatus().Hash
+
 	c.lose()
 	c.more = `memory_limit = "128MiB"`
 	c.configure(c.kmsBlock)
 	c.prepare(file, "-hash="+hash)
 	c.start(c.nodes...)
 	c.awaitFormed()
+
 	c.fails("this needs about 97 MiB more", snapshot("recover", file, "-config="+c.nodes[0].config())...)
 }

@@ -45,13 +45,22 @@ func TestInitShowsTheHashAndANodeWithoutTheKeyIsNotReady(t *testing.T) {
 		_, all, err := c.run(n, "status")
 		return err != nil && strings.Contains(all, "lacks the seal key") && !strings.Contains(all, "too old")
 	})
+
 	response, err := http.Get("http://" + n.api + "/v1/sys/health?standbyok=true")
 	must(t, err)
 	response.Body.Close()
 	health, _, err := c.client(n).Health(t.Context())
-	if err != nil || response.StatusCode != http.StatusServiceUnavailable || !health.Sealed || health.Health.Healthy {
-		t.Errorf("got %d, %+v, %v", response.StatusCode, health, err)
+	switch {
+	case err != nil:
+		t.Errorf("ask for the node's health: %v", err)
+	case response.StatusCode != http.StatusServiceUnavailable:
+		t.Errorf("status of the health check = %d, want 503", response.StatusCode)
+	case !health.Sealed:
+		t.Errorf("health = %+v, want it sealed", health)
+	case health.Health.Healthy:
+		t.Errorf("health = %+v, want it not healthy", health.Health)
 	}
+
 	// The first message comes when a node that only waits for others would count as started.
 	if got := manager.await(t, "lacks the seal key"); strings.Contains(got, "READY=1") {
 		t.Errorf("systemd was told that the node is ready:\n%s", got)

@@ -104,6 +104,7 @@ func (o *outside) machines(count int) *cluster {
 	t := o.t
 	c, pki, gossipKey := &cluster{outside: o, every: "1h", env: harness.Steady()}, certtest.New(t), make([]byte, 32)
 	rand.Read(gossipKey)
+
 	for i := range count {
 		id := fmt.Sprint("n", i+1)
 		n := &node{dir: filepath.Join(t.TempDir(), id),
@@ -114,6 +115,7 @@ func (o *outside) machines(count int) *cluster {
 		n.files = block("cluster_tls", "ca_file", pki.Path("ca.pem"), "cert_file", pki.Path(id+".pem"), "key_file", pki.Path(id+"-key.pem"))
 		c.nodes = append(c.nodes, n)
 	}
+
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			if n.kill(); t.Failed() {
@@ -218,8 +220,11 @@ func (c *cluster) fails(text string, args ...string) {
 func (c *cluster) decode(into any, args ...string) {
 	c.t.Helper()
 	stdout, all, err := c.run(c.nodes[len(c.nodes)-1], append(args, "-format=json")...)
-	if err != nil || json.Unmarshal([]byte(stdout), into) != nil {
+	if err != nil {
 		c.t.Fatalf("%v: %v\n%s", args, err, all)
+	}
+	if err := json.Unmarshal([]byte(stdout), into); err != nil {
+		c.t.Fatalf("%v: decode the output: %v\n%s", args, err, all)
 	}
 }
 
