@@ -62,8 +62,11 @@ func TestTheExampleWithTheRealProvider(t *testing.T) {
 	w.call("PUT", "sys/leases/renew", `{"lease_id":"`+user.text("lease_id")+`"}`).want(200)
 
 	// A connection is needed to end its leases, so those go first.
-	if out, code := w.run("destroy", "-auto-approve"); code == 0 || !strings.Contains(out, "is needed to end") {
-		t.Fatalf("a destroy with leases has ended with %d:\n%s", code, out)
+	switch out, code := w.run("destroy", "-auto-approve"); {
+	case code == 0:
+		t.Fatalf("a destroy with leases: exit code = 0, want a failure:\n%s", out)
+	case !strings.Contains(out, "is needed to end"):
+		t.Fatalf("a destroy with leases: got\n%s\nwant that the connection is needed to end them", out)
 	}
 	w.call("PUT", "sys/leases/revoke-prefix/postgresql", `{"sync":true}`).want(204)
 	w.apply()
@@ -138,8 +141,12 @@ func (w *workspace) importAll() {
 	}
 	w.t.Setenv("TERRAFORM_VAULT_NAMESPACE_IMPORT", "")
 
-	if out := w.apply(); !strings.Contains(out, "Resources: 0 added") || !strings.Contains(out, " 0 destroyed.") {
-		w.t.Errorf("the apply after the import has replaced something:\n%s", out)
+	out := w.apply()
+	if !strings.Contains(out, "Resources: 0 added") {
+		w.t.Errorf("the apply after the import has added something:\n%s", out)
+	}
+	if !strings.Contains(out, " 0 destroyed.") {
+		w.t.Errorf("the apply after the import has destroyed something:\n%s", out)
 	}
 	w.wantEmptyPlan()
 	w.call("GET", "postgresql/creds/readonly", "").want(200)
@@ -152,8 +159,11 @@ func (w *workspace) changeHost() {
 
 	proxy := dbtest.StartProxy(w.t, w.servers.postgres.Addr)
 	w.variables["database"] = proxy.Addr + "/" + w.servers.postgres.Database
-	if out, code := w.run("apply", "-auto-approve"); code == 0 || !strings.Contains(out, "force=true") {
-		w.t.Fatalf("the change has ended with %d:\n%s", code, out)
+	switch out, code := w.run("apply", "-auto-approve"); {
+	case code == 0:
+		w.t.Fatalf("the change of the host: exit code = 0, want a refusal:\n%s", out)
+	case !strings.Contains(out, "force=true"):
+		w.t.Fatalf("the change of the host: got\n%s\nwant the advice force=true", out)
 	}
 	w.run("apply", "-auto-approve")
 	if got := w.call("GET", "postgresql/config/main", "").body; strings.Contains(got, proxy.Addr) {
