@@ -58,6 +58,7 @@ func TestAccessibilityTree(t *testing.T) {
 	s.hooks(t, "accesshooks", "ci")
 	s.irrevocable(t, "accesshooks", "ci", 1, refusal{403, "no"})
 	ask(t, 202, "PUT", "sys/leases/revoke-prefix/access/none", "")
+
 	named := []string{"button", "link", "textbox", "searchbox", "image", "img", "table", "dialog", "navigation", "region", "group",
 		"progressbar", "columnheader", "rowheader"}
 	frame := []string{"link Skip to the content", "navigation Main", "link Overview", "link Leases", "link Cluster", "group Theme",
@@ -77,6 +78,7 @@ func TestAccessibilityTree(t *testing.T) {
 				t.Errorf("%s: a %s has no name", what, x.role)
 			}
 		}
+
 		for _, w := range want {
 			if !slices.ContainsFunc(lines, func(line string) bool {
 				return line == w || (strings.HasSuffix(w, "*") && strings.HasPrefix(line, strings.TrimSuffix(w, "*")))
@@ -87,6 +89,7 @@ func TestAccessibilityTree(t *testing.T) {
 					}), "\n"))
 			}
 		}
+
 		if counts["main"] != 1 {
 			t.Errorf("%s has %d main parts, want one", what, counts["main"])
 		}
@@ -94,41 +97,56 @@ func TestAccessibilityTree(t *testing.T) {
 			t.Errorf("%s has %d titles of the first order, want one", what, n)
 		}
 	}
+
 	check("the log-in", "heading Log in", "textbox Token", "textbox Namespace if not the root", "button Show", "button Log in")
+
 	p.logIn(cluster.Token)
 	p.sees("What expires next")
 	check("the overview",
 		append(frame, "heading Overview", "region Irrevocable leases", "link Look at them", "region What expires next", "heading Rates",
 			"image Active leases by time until they expire. *", "table Leases per second", "image Issued since this page was opened",
 			"region Cluster", "region By prefix", "link access/")...)
+
 	p.goTo("leases/access")
 	p.sees("1 lease")
 	check("a prefix", append(frame, "navigation Prefix", "heading access/", "searchbox Search leases", "button Export",
 		"button Namespace root: switch", "table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
+
 	p.press("main", "Revoke all …")
 	p.sees("To continue, type the prefix:")
 	p.until("the dialog alone", `document.querySelector("dialog").open`)
-	if lines := fmt.Sprint(p.accessibilityTree()); !strings.Contains(lines, "dialog Revoke a prefix") ||
-		!strings.Contains(lines, "textbox To continue, type the prefix:") || strings.Contains(lines, "navigation Main") {
-		t.Errorf("the dialog is told as %s", lines)
+	told := fmt.Sprint(p.accessibilityTree())
+	if !strings.Contains(told, "dialog Revoke a prefix") {
+		t.Errorf("the dialog is told as %s, want its title", told)
+	}
+	if !strings.Contains(told, "textbox To continue, type the prefix:") {
+		t.Errorf("the dialog is told as %s, want its field", told)
+	}
+	if strings.Contains(told, "navigation Main") {
+		t.Errorf("the dialog is told as %s, want nothing of the navigation behind it", told)
 	}
 	p.press("dialog", "Cancel")
+
 	p.goTo("lease/" + id)
 	p.sees("Facts")
 	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now",
 		"button Renew", "group Common times", "button Revoke …", "heading root: one at access")...)
+
 	p.goTo("irrevocable")
 	p.sees("1 lease at accesshooks/")
 	check("the irrevocable",
 		append(frame, "heading Irrevocable", "button Try all again", "heading 1 lease at accesshooks/", "button Give up …")...)
+
 	p.goTo("jobs")
 	p.sees("Finished")
 	check("the jobs",
 		append(frame, "heading Jobs", "region In progress", "region Finished", "table Finished jobs", "columnheader Failed")...)
+
 	p.goTo("cluster")
 	p.sees("Members")
 	check("the cluster", append(frame, "heading Cluster", "region Members", "table Members of the cluster", "columnheader Last contact",
 		"rowheader n1 *")...)
+
 	p.goTo("engines")
 	p.sees("Last call: ")
 	check("the engines", append(frame, "heading Engines", "region accesshooks/", "button Freeze …", "button Rate …")...)
@@ -170,6 +188,7 @@ func TestKeysAlone(t *testing.T) {
 	for range 3 {
 		issue(t, "alone/creds/app", "1h")
 	}
+
 	p := newTab(t, cluster.Nodes[1])
 	p.expect("status of 404") // the list is empty in the end
 	p.until("the focus in the field", `document.activeElement.id === "token"`)
@@ -184,6 +203,7 @@ func TestKeysAlone(t *testing.T) {
 	want := js[int](p,
 		`[...document.querySelectorAll("a[href], button, input, select, summary, [tabindex='0']")]
 			.filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
+
 	p.keys(kb.Tab)
 	var stops []focus
 	for range want + 5 {
@@ -197,6 +217,7 @@ func TestKeysAlone(t *testing.T) {
 		}
 		p.keys(kb.Tab)
 	}
+
 	var names []string
 	for _, f := range stops {
 		names = append(names, f.Text)
@@ -204,6 +225,7 @@ func TestKeysAlone(t *testing.T) {
 	if len(stops) != want {
 		t.Errorf("%d stops of the focus, want the %d things that can be used: %q", len(stops), want, names)
 	}
+
 	order := []string{"Skip to the content", "Leasehold", "Namespace root: switch", "Overview", "Cluster", "Light theme", "Log out",
 		"Leases", "alone/", "creds/", "Export", "Search leases", "More filters", "Revoke all …"}
 	at := -1
@@ -229,6 +251,7 @@ func TestKeysAlone(t *testing.T) {
 		}
 	}
 	back()
+
 	p.keys(kb.Enter)
 	p.until("the focus in the dialog's field", `document.activeElement.matches("dialog input")`)
 	seen := map[string]bool{}
@@ -240,12 +263,17 @@ func TestKeysAlone(t *testing.T) {
 		}
 		seen[f.Text] = true
 	}
-	if !seen["Cancel"] || !seen["Revoke 3 leases"] {
-		t.Errorf("in the dialog the focus went to %v", seen)
+	if !seen["Cancel"] {
+		t.Errorf("in the dialog the focus went to %v, want Cancel among them", seen)
 	}
+	if !seen["Revoke 3 leases"] {
+		t.Errorf("in the dialog the focus went to %v, want Revoke 3 leases among them", seen)
+	}
+
 	p.keys(kb.Escape)
 	p.until("no dialog", `!document.querySelector("dialog")`)
 	back()
+
 	p.keys(kb.Enter)
 	p.until("the focus in the dialog's field", `document.activeElement.matches("dialog input")`)
 	p.keys("alone/creds/app/")
@@ -254,6 +282,7 @@ func TestKeysAlone(t *testing.T) {
 	if f := p.focus(); !f.Within {
 		t.Errorf("after the work the focus is on %q, outside of the dialog", f.Text)
 	}
+
 	p.keys(kb.Tab)
 	p.until("the focus on Close", `document.activeElement.textContent === "Close"`)
 	p.keys(kb.Enter)
@@ -273,9 +302,11 @@ func TestReducedMotion(t *testing.T) {
 			return found.join(", ");
 		})()`)
 	}
+
 	if got := moves(); got != "pulse 0s, none 0.3s" {
 		t.Errorf("without reduced motion: %s, want a pulse and a transition", got)
 	}
+
 	p.run(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
 		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia,
 			emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}})
@@ -284,6 +315,7 @@ func TestReducedMotion(t *testing.T) {
 	if got := moves(); got != "none 0s, none 0s" {
 		t.Errorf("with reduced motion: %s, want nothing that moves", got)
 	}
+
 	p.logIn(cluster.Token)
 	p.sees("What expires next")
 	if n := js[int](p, "document.getAnimations().length"); n != 0 {

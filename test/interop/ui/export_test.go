@@ -60,8 +60,11 @@ func TestExportSavesTheFileOfTheCommandLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	written, stderr, code := cluster.CLI("lease", "search", "-namespace=audited", "-all-namespaces", "-format=csv")
-	if code != 0 || !strings.Contains(written, ",'oct-2026,") {
-		t.Fatalf("the command has ended with %d, %s and %.1000s", code, stderr, written)
+	if code != 0 {
+		t.Fatalf("the command has ended with %d, %s and %.1000s, want 0", code, stderr, written)
+	}
+	if !strings.Contains(written, ",'oct-2026,") {
+		t.Fatalf("the command has written %.1000s and said %s, want a field 'oct-2026", written, stderr)
 	}
 	if saved != written {
 		t.Errorf("the page has saved\n%.2000s\nand the command has written\n%.2000s", saved, written)

@@ -25,13 +25,16 @@ func TestProblemsOfAMember(t *testing.T) {
 		}
 	}
 	t.Cleanup(remove)
+
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
 	p.sees("What expires next", "n2: a damaged snapshot was set aside", "snapshot.damaged")
+
 	p.goTo("cluster")
 	p.sees("n2: a damaged snapshot was set aside", "1 problem")
 	p.until("the disk of each member", `[...document.querySelectorAll('[data-resources] [data-label="Disk free"]')]
 		.filter((cell) => /iB of .*iB$/.test(cell.textContent)).length === 3`)
+
 	remove()
 	p.until("the end of the problem",
 		`!document.querySelector("[data-problem]") && document.querySelectorAll("[data-node] .badge.good").length === 3`)
@@ -59,11 +62,13 @@ func TestUploadAndSealSourceFail(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(own.Wipe)
+
 	p := newTab(t, own.Nodes[0])
 	p.logIn(own.Token)
 	problems := []string{"n1: a source of the seal key does not work", "n1: backups do not reach the store"}
 	p.sees(problems...)
 	p.sees("Last backup: none known, and new ones fail")
+
 	p.goTo("cluster")
 	p.sees("Resources")
 	p.sees(problems...)

@@ -20,6 +20,7 @@ func TestHeldAfterRestore(t *testing.T) {
 	command(t, "write", "helddb/config/main", "plugin_name=postgresql-database-plugin", "verify_connection=false",
 		"connection_url=postgresql://leasehold@"+harness.Refused(t)+"/app")
 	newAccounts(t, "", "heldcache").role("web", "web", `"rotation_period":"24h"`)
+
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 503", "status of 412", "status of 429") // while the state is replaced
 	p.logIn(cluster.Token)
@@ -27,20 +28,24 @@ func TestHeldAfterRestore(t *testing.T) {
 	if js[bool](p, `document.body.innerText.includes("Nothing is destroyed")`) {
 		t.Error("a hold is told of that is not there")
 	}
+
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	command(t, "operator", "raft", "snapshot", "save", file)
 	command(t, "operator", "raft", "snapshot", "restore", file)
 	t.Cleanup(func() { cluster.CLI("operator", "raft", "snapshot", "release") }) // for the other tests, if this one fails
 	p.sees("Nothing is destroyed: a restored snapshot is held (restored from the snapshot of ", "). Release it with")
 	p.sees("The connection helddb/config/main does not work.")
+
 	named := js[string](p, `document.querySelector(".notice.warn code").textContent`)
 	args, ok := strings.CutPrefix(named, "leasehold ")
 	if !ok {
 		t.Fatalf("the page names %q, which is no command of this program", named)
 	}
+
 	p.goTo("rotations")
 	p.cannotRotate("heldcache/static-roles/web", "releases the hold")
 	p.canRotate("heldcache/config/main") // the server allows it, since the snapshot is of this cluster
+
 	command(t, strings.Fields(args)...)
 	p.canRotate("heldcache/static-roles/web")
 	p.goTo("overview")
@@ -60,6 +65,7 @@ func TestADrillSaysSoOnEveryView(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
+
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	own.CLI("operator", "raft", "snapshot", "save", file)
 	must(own.Script("down"))
@@ -68,10 +74,12 @@ func TestADrillSaysSoOnEveryView(t *testing.T) {
 	if _, errs, code := own.CLI("operator", "raft", "snapshot", "restore", "-drill", file); code != 0 {
 		t.Fatal(errs)
 	}
+
 	p := newTab(t, own.Nodes[0])
 	p.expect("/v1/sys/quotas/rate-limit") // an empty list is a 404
 	p.logIn(own.Token)
 	p.sees("This cluster is a drill.")
+
 	js[bool](p, `(document.querySelector(".nav li:last-child a").click(), true)`)
 	p.until("the notice on another view",
 		`document.querySelector(".nav li:last-child [aria-current]") && document.querySelector(".banner")`)

@@ -24,9 +24,11 @@ func TestHostileNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mount(t, "evil", "lease", "{}")
 	path := "evil/a.b:c@d=e+f-g_h/script=1"
 	id, _ := ask(t, 200, "POST", path, string(text))["lease_id"].(string)
+
 	s := newTarget(t)
 	s.hooks(t, "eviltarget", "ci")
 	said := evil + ` "double" 'single' 100% ünïcödé %2F ${globalThis.owned=1}`
@@ -40,11 +42,13 @@ func TestHostileNames(t *testing.T) {
 	for key, value := range labels {
 		p.sees(key + "=" + value)
 	}
+
 	p.goTo("leases/" + path)
 	p.until("the lease", `document.querySelectorAll(".leases tbody tr").length === 1`)
 	p.press("main", "Revoke all …")
 	p.sees("1 lease below "+path+"/", "To continue, type the prefix:")
 	p.press("dialog", "Cancel")
+
 	p.goTo("irrevocable")
 	p.sees(said)
 	p.goTo("lease/" + broken[0])
@@ -78,6 +82,7 @@ func TestHostileNames(t *testing.T) {
 		[...document.querySelectorAll("img")].some((i) => !i.src.endsWith("/icon.svg"))`) {
 		t.Error("a name became an element")
 	}
+
 	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts",
 		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage", "sys/rotations", "sys/internal/ui/namespaces"}
 	for _, r := range p.requests() {

@@ -32,11 +32,13 @@ func TestLocks(t *testing.T) {
 		}
 		return c.Lock(name, client.LockConfig{TTL: time.Minute, Data: map[string]any{"host": "<b>" + who + "</b>"}})
 	}
+
 	first, err := lockOf("turns-ann").Acquire(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Release()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	second, ended := lockOf("turns-bob"), make(chan error, 1)
 	go func() {
@@ -45,12 +47,14 @@ func TestLocks(t *testing.T) {
 	p.until("holder and waiter",
 		`/held\s+token-turns-ann.*host=<b>turns-ann<\/b>.*token-turns-bob/s.test(document.querySelector("[data-lock]")?.innerText)`)
 	p.until("since when and from where", `/Began to wait (now|.* ago), from 127\./.test(document.querySelector("[data-waiter]")?.innerText)`)
+
 	p.typeInto("#filter", "turns/night")
 	p.until("the filtered list", `location.hash.endsWith("night") && document.querySelector('main[aria-busy="false"] [data-lock]')`)
 	p.keys("<i>")
 	p.sees("No lock in use begins with “turns/night<i>”")
 	p.press(".nav", "Locks")
 	p.until("no filter", `document.querySelector("[data-lock]") && document.querySelector("#filter").value === ""`)
+
 	for _, size := range []int64{360, 1280} {
 		p.run(chromedp.EmulateViewport(size, 800))
 		inside(p, "the locks", size)
@@ -58,11 +62,13 @@ func TestLocks(t *testing.T) {
 
 	ask(t, 204, "PUT", "sys/leases/revoke/"+first.Lease().ID, `{"sync":true}`)
 	p.sees("its holder may still be running")
+
 	p.press("[data-lock]", "Break …")
 	p.looksDestructive("[data-lock] button", "color")
 	p.looksDestructive("dialog [type=submit]", "backgroundColor")
 	p.press("dialog", "Break the lock")
 	p.sees("The lock is broken.", "host=<b>turns-bob</b>")
+
 	cancel()
 	if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
 		t.Error(err)

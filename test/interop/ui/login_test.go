@@ -64,23 +64,33 @@ func TestLogInAtAnIdentityProvider(t *testing.T) {
 		p := newTab(t, node)
 		p.expect("a request to another host: " + provider.URL)
 		p.until("one button, and no form", `document.querySelector(".providers button") && !document.querySelector("details").open`)
+
 		p.press(".providers", "Log in with Acme <b>staff</b> (acme/sso)")
 		p.until("the provider", `document.querySelector("#sign-in")`)
 		js[bool](p, "history.back() ?? true")
 		p.until("the form again, ready", `document.querySelector("form button[type=submit]")?.textContent === "Log in"`)
 		p.press("form", "Log in")
 		p.until("the provider again", `document.querySelector("#sign-in")`)
+
 		p.run(chromedp.Reload())
 		js[bool](p, `document.querySelector("#sign-in").click() ?? true`)
 		p.sees("What expires next", "acme-sso-ann@example.com")
 		at := js[string](p, "location.href + JSON.stringify(localStorage)")
-		if strings.Contains(at, "code") || strings.Contains(at, "state") || strings.Contains(at, "lhs.") {
-			t.Errorf("left behind is %s", at)
+		if strings.Contains(at, "code") {
+			t.Errorf("%s: left behind is %s, want no code", node, at)
 		}
+		if strings.Contains(at, "state") {
+			t.Errorf("%s: left behind is %s, want no state", node, at)
+		}
+		if strings.Contains(at, "lhs.") {
+			t.Errorf("%s: left behind is %s, want no token", node, at)
+		}
+
 		js[bool](p, "history.back() ?? true")
 		p.until("the provider after a step back", `document.querySelector("#sign-in")`)
 		js[bool](p, `document.querySelector("#sign-in").click() ?? true`)
 		p.sees("What expires next")
+
 		p.press(".foot", "Log out")
 		p.until("the way that was used last", `document.querySelector("#method").selectedOptions[0]?.textContent.includes("acme/sso")`)
 	}
@@ -108,6 +118,7 @@ func TestLogInByPassword(t *testing.T) {
 	ask(t, 200, "POST", "sys/namespaces/crew", "{}")
 	ask(t, 204, "POST", "crew/sys/auth/people", `{"type":"userpass"}`)
 	ask(t, 204, "POST", "crew/auth/people/users/ann", `{"password":"correct horse","token_ttl":"1h"}`)
+
 	p := newTab(t, cluster.Nodes[1])
 	p.expect("status of 40")
 	p.run(chromedp.EmulateViewport(360, 740))
@@ -115,6 +126,7 @@ func TestLogInByPassword(t *testing.T) {
 	if wide := js[int](p, "document.documentElement.scrollWidth"); wide > 360 {
 		t.Errorf("the form is %d wide", wide)
 	}
+
 	p.typeInto("#username", "ann")
 	p.keys(kb.Tab)
 	p.keys("wrong")
@@ -124,12 +136,14 @@ func TestLogInByPassword(t *testing.T) {
 	p.keys("crew")
 	p.keys(kb.Enter)
 	p.until("a refusal", `document.querySelector("#login-said [role=alert]")`)
+
 	js[bool](p, `(document.querySelector("#password").value = "", true)`)
 	p.typeInto("#password", "correct horse")
 	p.keys(kb.Enter)
 	p.until("the page", `document.querySelector(".nav")`)
 	p.run(chromedp.EmulateViewport(1280, 800)) // a narrow page does not show who is logged in
 	p.sees("logged in at crew", "people-ann")
+
 	if kept := js[string](p, "JSON.stringify(localStorage) + JSON.stringify(sessionStorage)"); strings.Contains(kept, "horse") {
 		t.Errorf("the password is kept: %s", kept)
 	}

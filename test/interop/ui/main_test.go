@@ -33,6 +33,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+
 	if os.Getenv(measureVar) == "" {
 		if cluster, err = harness.StartPrepared(3, "84", steady); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -40,6 +41,7 @@ func run(m *testing.M) int {
 		}
 		defer cluster.Wipe()
 	}
+
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.WindowSize(1280, 800),
 		chromedp.Flag("lang", "en-US"), chromedp.Flag("font-render-hinting", "none"), chromedp.Flag("force-color-profile", "srgb"))
 	if os.Geteuid() == 0 {
@@ -47,6 +49,7 @@ func run(m *testing.M) int {
 	}
 	allocator, end := chromedp.NewExecAllocator(context.Background(), options...)
 	defer end()
+
 	var stop context.CancelFunc
 	browser, stop = chromedp.NewContext(allocator)
 	defer stop()
@@ -54,6 +57,7 @@ func run(m *testing.M) int {
 		fmt.Fprintf(os.Stderr, "%s does not start: %v\n", program, err)
 		return 1
 	}
+
 	code := m.Run()
 	if code != 0 && cluster != nil {
 		fmt.Fprintln(os.Stderr, cluster.Logs(15))

@@ -36,6 +36,7 @@ func TestMeasure(t *testing.T) {
 	if len(addresses) == 0 {
 		t.Fatalf("%s is not set: see docs/internals/benchmarks.md", measureVar)
 	}
+
 	for _, place := range []string{"overview", "leases/bench", "leases/bench/fill", "leases?display_name=root&sort=expire_time"} {
 		fresh, again := make([][]view, len(addresses)), make([][]view, len(addresses))
 		for range rounds {
@@ -47,6 +48,7 @@ func TestMeasure(t *testing.T) {
 				end()
 			}
 		}
+
 		for i, address := range addresses {
 			report(fmt.Sprintf("%s %s, new", address, place), fresh[i])
 			report(fmt.Sprintf("%s %s, again", address, place), again[i])
@@ -75,6 +77,7 @@ func watching(t *testing.T, token string) (context.Context, context.CancelFunc) 
 			if (rows && document.querySelector("main")?.getAttribute("aria-busy") === "false") (me.disconnect(), note("whole"));
 		}).observe(document, { childList: true, subtree: true, attributes: true, attributeFilter: ["aria-busy"] }));
 	}`
+
 	ctx, end := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
 	err := chromedp.Do(ctx, chromedp.EmulateViewport(1280, 800), chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
 		_, err := cdp.Call(ctx, at, page.AddScriptToEvaluateOnNewDocument,

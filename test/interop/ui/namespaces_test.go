@@ -193,8 +193,11 @@ func TestAPreviewInOneTeamNeverRevokesInAnother(t *testing.T) {
 func lives(t *testing.T, namespace, id string) bool {
 	t.Helper()
 	status, text, err := cluster.Do(0, "PUT", "/v1/"+namespace+"/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))
-	if err != nil || (status != 200 && status != 400) {
-		t.Fatalf("a lookup: %d %s %v", status, text, err)
+	if err != nil {
+		t.Fatalf("the lookup of %s: %v", id, err)
+	}
+	if status != 200 && status != 400 {
+		t.Fatalf("the lookup of %s: %d %s, want 200 or 400", id, status, text)
 	}
 	return strings.Contains(text, `"status":"active"`)
 }

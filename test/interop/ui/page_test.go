@@ -16,12 +16,14 @@ import (
 func TestLogIn(t *testing.T) {
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 403")
+
 	p.typeInto("#token", "wrong")
 	p.keys(kb.Enter)
 	p.sees("Permission denied")
 	if kept := js[int](p, "sessionStorage.length"); kept != 0 {
 		t.Errorf("%d things are kept of a log-in that failed", kept)
 	}
+
 	js[bool](p, `(document.querySelector("#token").value = "", true)`)
 	p.logIn(cluster.Token)
 	p.sees("What expires next", "Rates", "Cluster")
@@ -30,8 +32,10 @@ func TestLogIn(t *testing.T) {
 			"document.cookie !== ''", cluster.Token)) {
 		t.Error("the token is somewhere beside the tab's session storage")
 	}
+
 	p.run(chromedp.Reload())
 	p.until("the page after a reload, without a log-in", `document.querySelector(".figures")`)
+
 	p.press(".foot", "Log out")
 	p.sees("You are logged out.")
 	if kept := js[int](p, "sessionStorage.length"); kept != 0 {
@@ -84,8 +88,10 @@ func TestRenewAndRevoke(t *testing.T) {
 	p := newTab(t, cluster.Nodes[2])
 	p.logIn(cluster.Token)
 	p.goTo("lease/" + id)
+
 	p.typeInto("#increment", "5 parsecs")
 	p.sees("Write a duration")
+
 	js[bool](p, `(document.querySelector("#increment").value = "", true)`)
 	p.typeInto("#increment", "3h")
 	p.keys(kb.Enter)
@@ -93,6 +99,7 @@ func TestRenewAndRevoke(t *testing.T) {
 	if left := ttlOf(t, id); left < 10000 || left > 10800 {
 		t.Errorf("%d s are left, want three hours", left)
 	}
+
 	p.press("main", "Revoke …")
 	p.sees("Revoke this lease?")
 	p.keys(kb.Escape)
@@ -100,6 +107,7 @@ func TestRenewAndRevoke(t *testing.T) {
 	if ttlOf(t, id) == 0 {
 		t.Fatal("Escape revoked the lease")
 	}
+
 	p.expect("status of 400")
 	p.press("main", "Revoke …")
 	p.press("dialog", "Revoke")
@@ -113,8 +121,11 @@ func TestRenewAndRevoke(t *testing.T) {
 func ttlOf(t *testing.T, id string) int {
 	t.Helper()
 	status, text, err := cluster.Do(0, "PUT", "/v1/sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, id))
-	if err != nil || (status != 200 && status != 400) {
-		t.Fatalf("%d %s %v", status, text, err)
+	if err != nil {
+		t.Fatalf("the lookup of %s: %v", id, err)
+	}
+	if status != 200 && status != 400 {
+		t.Fatalf("the lookup of %s: %d %s, want 200 or 400", id, status, text)
 	}
 	if status == 400 {
 		return 0
@@ -131,21 +142,25 @@ func TestRevokePrefix(t *testing.T) {
 		issue(t, "many/of/them", "1h")
 	}
 	other := issue(t, "many/other", "1h")
+
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 404")
 	p.logIn(cluster.Token)
 	p.goTo("leases/many/of")
+
 	p.press("main", "Revoke all …")
 	p.until("the count", `document.querySelector("dialog [data-count]")?.textContent === "23 leases"`)
 	refused := `document.querySelector("dialog .button.danger").getAttribute("aria-disabled") === "true"`
 	if !js[bool](p, refused) {
 		t.Error("the button works before anything is typed")
 	}
+
 	p.until("the focus in the field", `document.activeElement?.matches("dialog input")`)
 	p.keys("many/o")
 	if !js[bool](p, refused) {
 		t.Error("the button works with half the prefix")
 	}
+
 	p.keys("f") // the slash at the end may be left out
 	p.press("dialog", "Revoke 23 leases")
 	p.until("the result", `document.querySelector("dialog [data-done]")`)
@@ -155,6 +170,7 @@ func TestRevokePrefix(t *testing.T) {
 	if ttlOf(t, other) == 0 {
 		t.Error("a lease beside the prefix is gone")
 	}
+
 	p.goTo("jobs")
 	p.until("the job among the finished",
 		`[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("many/of") && r.textContent.includes("23"))`)
@@ -165,31 +181,37 @@ func TestIrrevocable(t *testing.T) {
 	s := newTarget(t)
 	s.hooks(t, "hooks", "ci")
 	ids := s.irrevocable(t, "hooks", "ci", 3, refusal{403, `role "NAME" is owned by somebody`})
+
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
 	p.sees("3 leases could not be revoked.")
 	p.press("main", "Look at them")
 	p.sees("3 leases at hooks/", `role "…" is owned by somebody`, ids[0]) // one group, although each error has another name in it
+
 	p.press(".group .rows", "Give up …")
 	p.sees("stays alive at the target")
 	p.typeInto("dialog input", "forc")
 	if !js[bool](p, `document.querySelector("dialog .button.danger").getAttribute("aria-disabled") === "true"`) {
 		t.Error("the button works before the word is whole")
 	}
+
 	p.keys("e")
 	p.press("dialog", "Give up on 1 lease")
 	p.sees("Gave up on 1 lease.")
 	p.press("dialog", "Close")
 	p.sees("2 leases at hooks/")
+
 	s.refuses.Store(nil)
 	p.press(".group-head", "Try again")
 	p.sees("2 leases are tried again now.", "Nothing is irrevocable")
+
 	two, three := newTarget(t), newTarget(t)
 	two.hooks(t, "hooks2", "ci")
 	three.hooks(t, "hooks3", "ci")
 	two.irrevocable(t, "hooks2", "ci", 2, refusal{500, "it broke"})
 	three.irrevocable(t, "hooks3", "ci", 3, refusal{409, "it is in use"})
 	p.sees("2 leases at hooks2/", "3 leases at hooks3/", "5 leases, by the target's error")
+
 	two.refuses.Store(nil)
 	three.refuses.Store(nil)
 	p.press(".head", "Try all again")
@@ -205,22 +227,27 @@ func TestNoPermission(t *testing.T) {
 path "sys/leases/lookup/*" { capabilities = ["list", "sudo"] }
 path "sys/leases/revoke" { capabilities = ["deny"] }
 path "sys/leases/stats" { capabilities = ["read", "sudo"] }`)
+
 	p := newTab(t, cluster.Nodes[2])
 	p.expect("status of 403")
 	p.logIn(reader)
 	p.sees("What expires next", "Its members are shown to tokens with read on sys/ha-status.")
+
 	p.goTo("leases/poor")
 	p.sees("This token lacks update and sudo on sys/leases/revoke-prefix/poor.")
+
 	p.goTo("lease/" + id)
 	p.sees("Facts", "This token lacks update on sys/leases/revoke.")
 	js[bool](p, `[...document.querySelectorAll("main button")].find((b) => b.textContent === "Revoke …").click() ?? true`)
 	if js[bool](p, `document.querySelector("dialog") !== null`) {
 		t.Error("a button that is disabled does something")
 	}
+
 	for _, place := range []string{"irrevocable", "jobs"} {
 		p.goTo(place)
 		p.sees("No permission")
 	}
+
 	poor := newTab(t, cluster.Nodes[2])
 	poor.expect("status of 403")
 	poor.logIn(token(t, "poor", ""))
@@ -228,6 +255,7 @@ path "sys/leases/stats" { capabilities = ["read", "sudo"] }`)
 	if offered := js[string](poor, `document.querySelector(".nav").innerText`); offered != "My access" {
 		t.Errorf("the navigation offers %q", offered)
 	}
+
 	poor.goTo("overview")
 	poor.sees("No permission", "read and sudo on sys/leases/stats")
 	for _, place := range []string{"leases", "irrevocable", "jobs", "cluster", "engines", "quotas", "locks", "rotations"} {
@@ -235,6 +263,7 @@ path "sys/leases/stats" { capabilities = ["read", "sudo"] }`)
 		poor.sees("No permission")
 		poor.until("nothing that is still loading", `!document.querySelector("main").innerText.includes("Loading")`)
 	}
+
 	poor.expect("status of 400")
 	poor.goTo("lease/" + id) // the same response as for a lease that does not exist, so that nobody learns of the leases of others
 	poor.sees("There is no such lease", "or this token may not see it")
@@ -247,11 +276,13 @@ func TestKeyboard(t *testing.T) {
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
 	p.sees("What expires next")
+
 	js[bool](p, "document.activeElement.blur() ?? true")
 	p.keys(kb.Tab)
 	p.until("the skip link", `document.activeElement.textContent === "Skip to the content"`)
 	p.keys(kb.Enter)
 	p.until("the content", `document.activeElement.id === "main"`)
+
 	var order []string
 	js[bool](p, `(document.querySelector(".brand").focus(), true)`)
 	p.keys(kb.Tab)
@@ -266,9 +297,11 @@ func TestKeyboard(t *testing.T) {
 	if got := strings.Join(order, " "); got != "Overview Leases Irrevocable Jobs Cluster Engines" {
 		t.Errorf("the focus went through %s", got)
 	}
+
 	p.keys(kb.Enter)
 	p.until("the engines", `location.hash === "#/engines?namespace=root" && document.querySelector(".engine")`)
 	p.until("the focus on the new title", `document.activeElement.id === "title"`)
+
 	p.keys("2")
 	p.until("the leases", `location.hash === "#/leases?namespace=root" && document.querySelector(".leases")`)
 	p.pressSlash()
@@ -277,6 +310,7 @@ func TestKeyboard(t *testing.T) {
 	p.until("the first of the other filters", `document.activeElement.id === "filter"`)
 	p.keys("keys")
 	p.until("one row", `document.querySelectorAll(".leases tbody tr").length === 1`)
+
 	p.keys(kb.Tab)
 	p.until("the focus on something", `document.activeElement !== document.body`)
 	for range 12 { // on the way are the other filters, the time of the next end, the buttons, and the titles that sort
@@ -285,10 +319,12 @@ func TestKeyboard(t *testing.T) {
 		}
 		p.keys(kb.Tab)
 	}
+
 	asked := js[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length`)
 	p.until("the page has asked anew",
 		fmt.Sprintf(`performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length > %d`, asked+1))
 	p.until("the focus still in the row", `document.activeElement.closest(".leases tbody")`)
+
 	p.keys(kb.Enter)
 	p.until("the prefix", `location.hash === "#/leases/keys?namespace=root"`)
 }
@@ -298,6 +334,7 @@ func TestThemeAndWidth(t *testing.T) {
 	p := newTab(t, cluster.Nodes[0])
 	p.run(chromedp.EmulateViewport(360, 740))
 	p.logIn(cluster.Token)
+
 	ground := `getComputedStyle(document.body).backgroundColor`
 	grounds := map[string]string{}
 	for _, theme := range []string{"system", "light", "dark"} {
@@ -308,18 +345,24 @@ func TestThemeAndWidth(t *testing.T) {
 			t.Errorf("the button that is pressed says %q, the theme is %s", got, theme)
 		}
 	}
-	if grounds["dark"] == grounds["light"] || grounds["system"] != grounds["light"] {
-		t.Errorf("the themes are drawn on %v: want two grounds, the system's the light one", grounds)
+	if grounds["dark"] == grounds["light"] {
+		t.Errorf("the dark and the light theme are both drawn on %s, want two grounds", grounds["dark"])
 	}
+	if grounds["system"] != grounds["light"] {
+		t.Errorf("the system's theme is drawn on %s, want the light theme's %s", grounds["system"], grounds["light"])
+	}
+
 	p.run(chromedp.Reload())
 	p.until("the page after a reload", `document.querySelector(".themes")`)
 	if got := js[string](p, ground); got != grounds["dark"] {
 		t.Errorf("after a reload the ground is %s, want the dark theme's %s", got, grounds["dark"])
 	}
+
 	js[bool](p, `document.querySelector('[data-theme-button="system"]').click() ?? true`)
 	if kept := js[int](p, "localStorage.length"); kept != 0 {
 		t.Errorf("%d things are kept of a theme that is the system's", kept)
 	}
+
 	for _, place := range []string{"overview", "leases", "leases/auth", "irrevocable", "jobs", "cluster", "engines"} {
 		p.goTo(place)
 		p.until("the data of "+place, `document.querySelector("main").getAttribute("aria-busy") === "false"`)
@@ -344,9 +387,11 @@ func TestReadsAreRepeated(t *testing.T) {
 		};
 		return true;
 	})()`)
+
 	p.logIn(cluster.Token)
 	p.goTo("cluster")
 	p.until("three members", `document.querySelectorAll("[data-node] .badge.good").length === 3`)
+
 	if lost := js[int](p, "window.lost"); lost == 0 {
 		t.Error("no request was lost")
 	}

@@ -17,6 +17,7 @@ func small(picture []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	box := from.Bounds()
 	counts := make(map[color.RGBA]int)
 	at := func(x, y int) color.RGBA { return color.RGBAModel.Convert(from.At(x, y)).(color.RGBA) }
@@ -25,12 +26,14 @@ func small(picture []byte) ([]byte, error) {
 			counts[at(x, y)]++
 		}
 	}
+
 	all := make([]color.RGBA, 0, len(counts))
 	for c := range counts {
 		all = append(all, c)
 	}
 	slices.SortFunc(all, func(a, b color.RGBA) int { return counts[b] - counts[a] })
 	palette := paletteOf(all)
+
 	index := make(map[color.RGBA]uint8, len(all))
 	for _, c := range all {
 		index[c] = uint8(palette.Index(c))
@@ -41,6 +44,7 @@ func small(picture []byte) ([]byte, error) {
 			to.SetColorIndex(x, y, index[at(x, y)])
 		}
 	}
+
 	var out bytes.Buffer
 	encoder := png.Encoder{CompressionLevel: png.BestCompression}
 	if err := encoder.Encode(&out, to); err != nil {

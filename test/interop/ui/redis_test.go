@@ -34,7 +34,7 @@ func newAccounts(t testing.TB, namespace, path string) accounts {
 func (a accounts) write(path, body string) {
 	a.t.Helper()
 	if status, text, err := cluster.Do(0, "POST", "/v1/"+a.path+"/"+path, body); err != nil || status/100 != 2 {
-		a.t.Fatalf("POST %s: %d %s %v", path, status, text, err)
+		a.t.Fatalf("POST %s: %d %s %v, want 2xx", path, status, text, err)
 	}
 }
 

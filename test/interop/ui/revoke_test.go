@@ -38,6 +38,7 @@ func TestPreview(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
+
 	late := lease()
 	p.keys("ahead")
 	p.press("dialog", "Revoke 2 leases")
@@ -46,18 +47,21 @@ func TestPreview(t *testing.T) {
 	if ttlOf(t, id) == 0 {
 		t.Fatal("leases were revoked although there were more than was shown")
 	}
+
 	p.keys(kb.Enter) // what was typed is still there
 	p.press("dialog", "Pause")
 	p.sees("Paused: nothing more is destroyed")
 	if ttlOf(t, late) > 0 {
 		t.Error("a lease lives although its revocation has begun")
 	}
+
 	p.press("dialog", "See all jobs")
 	p.until("the job, paused", `document.querySelector(".jobs [data-job] .badge")?.textContent === "paused"`)
 	p.press(".jobs", "Rate …")
 	p.typeInto("dialog input", "500")
 	p.press("dialog", "Set")
 	p.sees("at most 500 per second")
+
 	release()
 	p.press(".jobs", "Resume")
 	p.until("its end", `[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("ahead"))`)

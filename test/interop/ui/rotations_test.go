@@ -95,13 +95,19 @@ func TestRotations(t *testing.T) {
 	p.seesAccount(web, "in overlap", "The old password stops working in", "Last rotated")
 	p.rotate(own, "Only Leasehold will know it")
 	p.press("dialog", "Close") // the warning about snapshots
-	if a.password("web") == "first-password" || a.Accepts(dbtest.RedisUser, dbtest.RedisPassword) {
-		t.Error("a password is unchanged")
+	if a.password("web") == "first-password" {
+		t.Error("the password of web is unchanged")
+	}
+	if a.Accepts(dbtest.RedisUser, dbtest.RedisPassword) {
+		t.Errorf("the password of %s is unchanged", dbtest.RedisUser)
 	}
 
 	list := fmt.Sprint(ask(t, 200, "GET", "shop/sys/rotations", ""))
-	if strings.Contains(list, a.password("web")) || strings.Contains(list, "first-password") {
-		t.Errorf("the list has a password: %s", list)
+	if strings.Contains(list, a.password("web")) {
+		t.Errorf("the list has the current password: %s", list)
+	}
+	if strings.Contains(list, "first-password") {
+		t.Errorf("the list has the previous password: %s", list)
 	}
 	harmless := regexp.MustCompile(`/v1/(sys/|auth/token/lookup-self|cache/rotate-)`)
 	for _, r := range p.requests() {

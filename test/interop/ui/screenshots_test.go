@@ -214,6 +214,7 @@ func fillCluster(t testing.TB) (lived string) {
 	for _, m := range []string{"database", "aws", "rabbitmq", "mysql", "webhook"} { // named after engines, but without targets, which fill much faster
 		mount(t, m, "lease", "{}")
 	}
+
 	ttls := []string{"5m", "12m", "40m", "50m", "1h", "3h", "5h", "8h", "20h", "72h", "200h"}
 	roles := []struct {
 		path string
@@ -223,6 +224,7 @@ func fillCluster(t testing.TB) (lived string) {
 		{"aws/creds/deploy", 128}, {"aws/creds/backup", 19}, {"aws/sts/build", 367}, {"mysql/creds/ingest", 1460},
 		{"mysql/creds/billing", 233}, {"rabbitmq/creds/worker", 402}, {"webhook/creds/ops", 16},
 	}
+
 	lived = issue(t, "database/creds/app", "20m")
 	for _, r := range roles {
 		sendMany(t, r.n, func(i int) (string, string) {
@@ -233,6 +235,7 @@ func fillCluster(t testing.TB) (lived string) {
 		return "auth/token/create", fmt.Sprintf(`{"policies":["default"],"display_name":"ci-%d","ttl":"12h"}`, i)
 	})
 	limited(t)
+
 	ask(t, 200, "PUT", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"20m"}`, lived))
 	renewed, spent := leasesBelow(t, "database/creds/readonly")[0], leasesBelow(t, "mysql/creds/ingest")
 	go func() { // so that the pictures show rates above zero

@@ -68,9 +68,13 @@ func TestSearch(t *testing.T) {
 	p.until("the result", `document.querySelector("dialog [data-done]")`)
 	p.press("dialog", "Close")
 	p.sees("No match")
-	if ttlOf(t, other) == 0 || ttlOf(t, long) != 0 {
-		t.Error("the wrong leases were revoked")
+	if ttlOf(t, other) == 0 {
+		t.Errorf("%s was revoked although it was not found", other)
 	}
+	if ttlOf(t, long) != 0 {
+		t.Errorf("%s lives although it was found", long)
+	}
+
 	p.expect("status of 400")
 	p.goTo("leases?status=sleeping")
 	p.sees("sleeping")

@@ -51,8 +51,11 @@ func TestAPersonIsFoundByTheirShortNameAndRevokedInEachNamespace(t *testing.T) {
 	if lives(t, "staff/shop", ofSam) {
 		t.Error("the person's lease lives")
 	}
-	if !lives(t, "staff/shop", ofSamira) || !lives(t, "staff/bank", ofNamesake) {
-		t.Error("the lease of somebody else was revoked")
+	if !lives(t, "staff/shop", ofSamira) {
+		t.Error("the lease of Samira was revoked")
+	}
+	if !lives(t, "staff/bank", ofNamesake) {
+		t.Error("the lease of the namesake in staff/bank was revoked")
 	}
 }
 
@@ -209,8 +212,12 @@ func TestANameIsNotReplacedByThatOfAnotherPerson(t *testing.T) {
 	p.search("ann")
 
 	p.sees("Who do you mean?", "userpass-mary-ann")
-	if shown := p.shown(); strings.Contains(shown, "Revoke") || !strings.Contains(shown, "display_name=ann&") {
-		t.Errorf("the page has chosen somebody:\n%s", shown)
+	shown := p.shown()
+	if strings.Contains(shown, "Revoke") {
+		t.Errorf("the page offers to revoke although nobody is chosen:\n%s", shown)
+	}
+	if !strings.Contains(shown, "display_name=ann&") {
+		t.Errorf("the page does not search for the name as it was typed, display_name=ann:\n%s", shown)
 	}
 }
 

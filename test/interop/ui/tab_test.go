@@ -48,11 +48,13 @@ func newTab(t testing.TB, address string) *tab {
 	if err := errors.Join(chromedp.Do(ctx), chromedp.Listen(ctx, p.watch)); err != nil {
 		t.Fatal(err)
 	}
+
 	p.run(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
 		_, watching := cdp.Call(ctx, at, network.Enable, network.EnableParams{})
 		_, logging := cdp.Call(ctx, at, log.Enable, cdp.Empty{})
 		return errors.Join(watching, logging)
 	}), chromedp.EmulateViewport(1280, 800), chromedp.Navigate(address+"/ui/"))
+
 	t.Cleanup(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -85,6 +87,7 @@ func (p *tab) watch(event any) {
 		p.mu.Lock()
 		p.sent = append(p.sent, e.Request)
 		p.mu.Unlock()
+
 		to, err := url.Parse(e.Request.URL)
 		if err != nil || (to.Scheme != "data" && to.Scheme != "blob" && "http://"+to.Host != p.at) {
 			p.fault("a request to another host: %s", e.Request.URL)

@@ -84,16 +84,21 @@ func issueAs(t testing.TB, token, path, ttl string) string {
 		t.Fatal(err)
 	}
 	r.Header.Set("X-Vault-Token", token)
+
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	var made struct {
 		ID string `json:"lease_id"`
 	}
-	if err := json.NewDecoder(response.Body).Decode(&made); err != nil || made.ID == "" {
-		t.Fatalf("%s: %s and no lease, %v", path, response.Status, err)
+	if err := json.NewDecoder(response.Body).Decode(&made); err != nil {
+		t.Fatalf("%s: %s: %v", path, response.Status, err)
+	}
+	if made.ID == "" {
+		t.Fatalf("%s: %s and no lease", path, response.Status)
 	}
 	return made.ID
 }
@@ -141,21 +146,25 @@ func (s *target) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	if r.URL.Path != "/revoke" {
 		fmt.Fprint(w, `{"data":{"login":"app-7f3a"},"internal":{}}`)
 		return
 	}
+
 	if s.pause != nil {
 		s.mu.Lock()
 		n := s.revoked
 		s.mu.Unlock()
 		s.pause(n)
 	}
+
 	if no := s.refuses.Load(); no != nil {
 		w.WriteHeader(no.status)
 		fmt.Fprint(w, strings.ReplaceAll(no.text, "NAME", asked.Name))
 		return
 	}
+
 	s.mu.Lock()
 	s.revoked++
 	s.mu.Unlock()
@@ -223,16 +232,18 @@ func sendMany(t testing.TB, n int, what func(i int) (path, body string)) {
 			for i := range next {
 				path, body := what(i)
 				if status, text, err := cluster.Do(i%3, "POST", "/v1/"+path, body); err != nil || status != 200 {
-					faults <- fmt.Errorf("POST %s: %d %s %w", path, status, text, err)
+					faults <- fmt.Errorf("POST %s: %d %s %w, want 200", path, status, text, err)
 				}
 			}
 		})
 	}
+
 	for i := range n {
 		next <- i
 	}
 	close(next)
 	all.Wait()
+
 	close(faults)
 	for err := range faults {
 		t.Fatal(err)

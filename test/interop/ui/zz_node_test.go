@@ -17,6 +17,7 @@ func TestNodeDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	other := (leader + 1) % len(cluster.Nodes)
 	p, lost := newTab(t, cluster.Nodes[other]), newTab(t, cluster.Nodes[leader])
 	expected := []string{"status of 503", "ERR_CONNECTION_REFUSED", "ERR_CONNECTION_RESET", "ERR_EMPTY_RESPONSE", "status of 504"}
@@ -24,10 +25,12 @@ func TestNodeDies(t *testing.T) {
 	lost.expect(expected...)
 	p.logIn(cluster.Token)
 	lost.logIn(cluster.Token)
+
 	p.goTo("cluster")
 	p.until("three members",
 		`document.querySelectorAll("[data-node]").length === 3 && document.querySelectorAll("[data-node] .badge.good").length === 3`)
 	lost.sees("What expires next")
+
 	if _, err := cluster.Script("kill", fmt.Sprint(leader+1)); err != nil {
 		t.Fatal(err)
 	}
@@ -36,12 +39,15 @@ func TestNodeDies(t *testing.T) {
 	p.until("another leader", `[...document.querySelectorAll("[data-node]")].some((r) => r.dataset.node !== "`+fmt.Sprintf("n%d",
 		leader+1)+`" && r.textContent.includes("leader"))`)
 	p.sees("2 of 3")
+
 	p.goTo("overview")
 	p.sees("What expires next", "not answering", fmt.Sprintf("Node n%d is down", leader+1),
 		"2 of 3 voters work: one more failure stops the cluster.", "(of the nodes that answer)")
+
 	// The page of the dead node keeps its data and shows how old it is.
 	lost.sees("Reconnecting", "What expires next")
 	lost.until("the age of the data", `/What you see is \d+[sm]/.test(document.querySelector(".banner")?.textContent)`)
+
 	if _, err := cluster.Script("start", fmt.Sprint(leader+1)); err != nil {
 		t.Fatal(err)
 	}
@@ -60,6 +66,7 @@ func TestNoLeader(t *testing.T) {
 	}
 	open.logIn(cluster.Token)
 	open.sees("What expires next")
+
 	for _, node := range []string{"2", "3"} {
 		if _, err := cluster.Script("kill", node); err != nil {
 			t.Fatal(err)
@@ -70,6 +77,7 @@ func TestNoLeader(t *testing.T) {
 	open.until("what a dead member said last",
 		`/[1-9]/.test(document.querySelector('[data-node="n2"] [data-label="Applied"]')?.textContent)`)
 	open.sees("What expires next") // the last data is still there
+
 	late.run(chromedp.Reload())
 	late.sees("nobody can log in by name")
 	late.typeInto("#token", cluster.Token)
@@ -77,6 +85,7 @@ func TestNoLeader(t *testing.T) {
 	late.sees("No leader", "Start the others with their data: n2, n3.")
 	late.goTo("cluster")
 	late.sees("1 of 3")
+
 	for _, node := range []string{"2", "3"} {
 		if _, err := cluster.Script("start", node); err != nil {
 			t.Fatal(err)

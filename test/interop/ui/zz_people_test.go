@@ -55,9 +55,14 @@ func TestTwoPeople(t *testing.T) {
 	findPerson(operator, "carlo", "oidc-carol")
 	findUser(operator, carol.user, "active", "oidc-carol")
 	removal := removalCommands(t)
-	if preview := o.run(removal[0]); !strings.Contains(preview, "This would end 4 leases") || strings.Contains(preview, "dave") {
-		t.Errorf("the preview says\n%s", preview)
+	announced := o.run(removal[0])
+	if !strings.Contains(announced, "This would end 4 leases") {
+		t.Errorf("the preview says\n%s\nwant 4 leases", announced)
 	}
+	if strings.Contains(announced, "dave") {
+		t.Errorf("the preview says\n%s\nwant nothing of dave", announced)
+	}
+
 	o.run(removal[1])
 	if preview := o.run(removal[0]); !strings.Contains(preview, "This would end 0 leases") {
 		t.Errorf("afterwards the preview says\n%s", preview)
@@ -67,8 +72,12 @@ func TestTwoPeople(t *testing.T) {
 	carol.sees("terminating connection due to administrator command")
 	carol.page.sees("Your token has ended")
 	dave.query("after the removal")
-	if users := o.users(); len(users) != 2 || strings.Contains(fmt.Sprint(users), "readonly") {
-		t.Errorf("the database has the users %q, want only dave's two", users)
+	remaining := o.users()
+	if len(remaining) != 2 {
+		t.Errorf("the database has the users %q, want only dave's two", remaining)
+	}
+	if strings.Contains(fmt.Sprint(remaining), "readonly") {
+		t.Errorf("the database has the users %q, want none of carol's role readonly", remaining)
 	}
 	if history := o.run("leasehold lease history -prefix=postgresql"); !strings.Contains(history, "oidc-carol") {
 		t.Errorf("the history says\n%s", history)
@@ -165,8 +174,12 @@ func findUser(p *tab, user, status, person string) {
 	// The page keeps the results of the previous search until the new ones arrive, and those contain this lease too.
 	p.until("a single lease", `document.querySelectorAll("[data-lease]").length === 1`)
 	p.sees("carol: readonly at postgresql", status, person)
-	if shown := p.shown(); strings.Contains(shown, "dave") || strings.Contains(shown, "Revoke") {
-		p.t.Errorf("the search for %s shows\n%s", user, shown)
+	shown := p.shown()
+	if strings.Contains(shown, "dave") {
+		p.t.Errorf("the search for %s shows\n%s\nwant nothing of dave", user, shown)
+	}
+	if strings.Contains(shown, "Revoke") {
+		p.t.Errorf("the search for %s shows\n%s\nwant no offer to revoke", user, shown)
 	}
 
 	p.openLease(js[string](p, `document.querySelector("[data-lease]").dataset.lease`))
@@ -212,8 +225,15 @@ func (o *office) arrive(name, group, role, other string) *person {
 	p.page.expect("a request to another host: "+o.provider.URL, "status of 403", "status of 503", "status of 504", "status of 412")
 	p.page.press(".providers", "Log in with single sign-on")
 	p.page.sees("postgresql/creds/"+role, "PostgreSQL · "+o.database.Database+" on "+o.database.Addr+" · lasts 1h", "No leases")
-	if shown := p.page.shown(); strings.Contains(shown, other) || strings.Contains(shown, "Overview") || len(o.users()) != before {
-		o.t.Errorf("%s's first page has created a user, or shows too much:\n%s", name, shown)
+	firstPage := p.page.shown()
+	if strings.Contains(firstPage, other) {
+		o.t.Errorf("%s's first page shows %s:\n%s", name, other, firstPage)
+	}
+	if strings.Contains(firstPage, "Overview") {
+		o.t.Errorf("%s's first page offers the Overview:\n%s", name, firstPage)
+	}
+	if users := o.users(); len(users) != before {
+		o.t.Errorf("after %s's first page the database has the users %q, want %d as before", name, users, before)
 	}
 
 	p.page.press("[data-offer]", "Take a credential")

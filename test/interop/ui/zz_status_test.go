@@ -16,9 +16,11 @@ func TestStatusWithoutLeader(t *testing.T) {
 		t.Helper()
 		p.until("the status "+want, fmt.Sprintf(`document.querySelector(".link")?.textContent.startsWith(%q)`, want))
 	}
+
 	p.logIn(cluster.Token)
 	p.goTo("cluster")
 	status("Live")
+
 	t.Cleanup(func() { _, _ = cluster.Script("up") })
 	for _, node := range []string{"2", "3"} {
 		if _, err := cluster.Script("kill", node); err != nil {
@@ -27,9 +29,11 @@ func TestStatusWithoutLeader(t *testing.T) {
 	}
 	p.sees("The cluster has no leader.", "Version here")
 	status("No leader")
+
 	p.goTo("leases")
 	p.sees("Nothing is issued, renewed, revoked or destroyed until there is one.")
 	status("No leader")
+
 	for _, node := range []string{"2", "3"} {
 		if _, err := cluster.Script("start", node); err != nil {
 			t.Fatal(err)
