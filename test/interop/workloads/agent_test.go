@@ -20,6 +20,7 @@ func TestTheAgentsProgramFollowsItsLogin(t *testing.T) {
 		out, err := exec.Command(command[0], command[1], here.Replace(command[2])).CombinedOutput()
 		return strings.TrimSpace(string(out)), err
 	}
+
 	for i, user := range []string{"first", "second"} {
 		if err := os.WriteFile(filepath.Join(leased, "database.env"), []byte("PGUSER="+user+"\nPGPASSWORD=x\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -27,6 +28,7 @@ func TestTheAgentsProgramFollowsItsLogin(t *testing.T) {
 		if _, err := run(program.LivenessProbe.Exec.Command); i > 0 && err == nil {
 			t.Error("the probe passes although the program has the previous login")
 		}
+
 		if got, err := run(program.Command); got != user || err != nil {
 			t.Errorf("the program runs as %q (%v), want %s", got, err, user)
 		}

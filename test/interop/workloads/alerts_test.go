@@ -17,6 +17,7 @@ func TestChartAlerts(t *testing.T) {
 	const second, third = `up{job="leasehold",instance="leasehold-1"}`, `up{job="leasehold",instance="leasehold-2"}`
 	const campaigns, started = "vault_raft_state_candidate" + own, "process_start_time_seconds" + own
 	const gone = "1 1 stale"
+
 	for name, c := range map[string]struct {
 		values string
 		series map[string]string
@@ -33,9 +34,11 @@ func TestChartAlerts(t *testing.T) {
 		"other prefix": {"settings: {telemetry: {metrics_prefix: lh}}",
 			map[string]string{"lh_raft_peers" + own: "5x20", "leasehold_failure_tolerance" + own: "0x20"}, true},
 	} {
+
 		t.Run(name, func(t *testing.T) {
 			type object = map[string]any
 			rule := find[monitoringv1.PrometheusRule](t, newRelease(t, block(t, manual, "serviceMonitor:"), c.values).objects(t))
+
 			for _, healthy := range []string{"up" + own, second, third, "leasehold_is_leader" + own} {
 				if c.series[healthy] == "" {
 					c.series[healthy] = "1x20"
@@ -45,10 +48,12 @@ func TestChartAlerts(t *testing.T) {
 			for series, values := range c.series {
 				input = append(input, object{"series": series, "values": values})
 			}
+
 			check := object{"expr": `ALERTS{alertstate="firing"}`, "eval_time": "15m"}
 			if c.fires {
 				check["expr"] = `absent(ALERTS{alertstate="firing"})`
 			}
+
 			dir := t.TempDir()
 			for file, content := range map[string]any{"rules.yml": rule.Spec, "test.yml": object{
 				"rule_files": []string{"rules.yml"},
@@ -58,6 +63,7 @@ func TestChartAlerts(t *testing.T) {
 				must(t, err)
 				must(t, os.WriteFile(dir+"/"+file, text, 0o600))
 			}
+
 			if out, err := exec.Command("promtool", "test", "rules", dir+"/test.yml").CombinedOutput(); err != nil {
 				t.Errorf("want an alert: %v; %s", c.fires, strings.Join(strings.Fields(string(out)), " "))
 			}

@@ -27,6 +27,7 @@ const (
 func TestPodsWithAnAPICertificate(t *testing.T) {
 	o := newOperator(t, newCluster(t))
 	o.values = []string{block(t, manual, "serviceMonitor:")}
+
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)

@@ -38,8 +38,11 @@ func TestChartTellsItsClientsOfTheAPICertificate(t *testing.T) {
 		if secret := monitor.CA.Secret; secret != nil {
 			ca = secret.Name + "/" + secret.Key
 		}
-		if *monitor.ServerName != want.name || ca != want.monitorCA {
-			t.Errorf("%s: Prometheus expects %s of %q, want %s of %q", values, *monitor.ServerName, ca, want.name, want.monitorCA)
+		if *monitor.ServerName != want.name {
+			t.Errorf("%s: Prometheus expects the name %s, want %s", values, *monitor.ServerName, want.name)
+		}
+		if ca != want.monitorCA {
+			t.Errorf("%s: Prometheus trusts the CA %q, want %q", values, ca, want.monitorCA)
 		}
 	}
 }

@@ -31,6 +31,7 @@ func TestChart(t *testing.T) {
 	restricted := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
 	others := []string{"", string(read(t, "testdata/values.yaml")), "serviceAccount: {create: false}", "rbac: {create: false}",
 		"networkPolicy: {enabled: false}", string(read(t, auditValues))}
+
 	for i, values := range append(others, blocks(t, manual, "yaml")...) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Log(values)
@@ -40,19 +41,25 @@ func TestChart(t *testing.T) {
 					t.Error(message)
 				}
 			}
+
 			objects := r.objects(t)
 			if !reflect.DeepEqual(objects, r.objects(t)) {
 				t.Error("a second rendering differs")
 			}
+
 			set := find[appsv1.StatefulSet](t, objects)
 			pod := set.Spec.Template
 			if result := policy.AggregateCheckResults(admission.EvaluatePod(restricted, &pod.ObjectMeta, &pod.Spec)); !result.Allowed {
 				t.Error(result.ForbiddenDetail())
 			}
-			if set.Spec.PersistentVolumeClaimRetentionPolicy != nil || findAll[corev1.PersistentVolumeClaim](objects) != nil {
-				t.Error("uninstalling may delete volumes")
+			if set.Spec.PersistentVolumeClaimRetentionPolicy != nil {
+				t.Error("the stateful set has a retention policy, so uninstalling may delete volumes")
+			}
+			if findAll[corev1.PersistentVolumeClaim](objects) != nil {
+				t.Error("the chart has claims of its own, so uninstalling may delete volumes")
 			}
 			nodeSettings(t, set)
+
 			text, err := json.Marshal(objects)
 			must(t, err)
 			for _, marker := range regexp.MustCompile(`marker-\w+`).FindAllString(values, -1) {
@@ -73,8 +80,11 @@ func nodeSettings(t *testing.T, set *appsv1.StatefulSet) (settings map[string]se
 	cmd := exec.Command(root+"/bin/leasehold", "config", "-format=json")
 	cmd.Env, cmd.Stderr = environment(t, set, "leasehold-0", "127.0.0.1"), &warnings
 	out, err := cmd.Output()
-	if err != nil || warnings.Len() > 0 {
+	if err != nil {
 		t.Fatalf("leasehold config: %v\n%s", err, &warnings)
+	}
+	if warnings.Len() > 0 {
+		t.Fatalf("leasehold config warns:\n%s", &warnings)
 	}
 	must(t, json.Unmarshal(out, &settings))
 	return settings
@@ -172,8 +182,12 @@ func TestChartMonitorsOnlyPodsThatAllowIt(t *testing.T) {
 
 func TestChartForATrial(t *testing.T) {
 	set := find[appsv1.StatefulSet](t, newRelease(t, "singleMachine: true", `persistence: {storageClass: "-"}`).objects(t)).Spec
-	if affinity, class := set.Template.Spec.Affinity, *set.VolumeClaimTemplates[0].Spec.StorageClassName; affinity != nil || class != "" {
-		t.Errorf("got the affinity %v and the class %q, want none", affinity, class)
+	affinity, class := set.Template.Spec.Affinity, *set.VolumeClaimTemplates[0].Spec.StorageClassName
+	if affinity != nil {
+		t.Errorf("got the affinity %v, want none", affinity)
+	}
+	if class != "" {
+		t.Errorf("got the storage class %q, want none", class)
 	}
 }
 
@@ -187,8 +201,11 @@ func TestChartSetsTheTrafficPolicyOnlyForClientsOutside(t *testing.T) {
 	} {
 		services := findAll[corev1.Service](newRelease(t, values).objects(t))
 		clients, nodes := services[0].Spec.ExternalTrafficPolicy, services[1].Spec.ExternalTrafficPolicy
-		if clients != want || nodes != "" {
-			t.Errorf("%s: got %q for clients and %q for the nodes, want %q and none", values, clients, nodes, want)
+		if clients != want {
+			t.Errorf("%s: got the policy %q for clients, want %q", values, clients, want)
+		}
+		if nodes != "" {
+			t.Errorf("%s: got the policy %q for the nodes, want none", values, nodes)
 		}
 	}
 }
@@ -210,8 +227,12 @@ func TestChartUsesLocalStorageOnlyIfNeeded(t *testing.T) {
 				got += v.Name
 			}
 		}
-		if got != want || !strings.Contains(pod.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], want) {
-			t.Errorf("%s: got the volumes %q and %v, want %q", values, got, pod.Annotations, want)
+
+		if got != want {
+			t.Errorf("%s: got the volumes %q, want %q", values, got, want)
+		}
+		if !strings.Contains(pod.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"], want) {
+			t.Errorf("%s: got the annotations %v, want %q safe to evict", values, pod.Annotations, want)
 		}
 	}
 }
@@ -221,13 +242,22 @@ func TestChartKeepsInstallationsApart(t *testing.T) {
 		r := newRelease(t, block(t, manual, "serviceMonitor:"))
 		r.namespace = namespace
 		objects := r.objects(t)
-		if b := find[rbacv1.ClusterRoleBinding](t, objects); b.Name != name+"-token-review" || b.Subjects[0].Namespace != namespace {
-			t.Errorf("%s: the binding is %v", namespace, b)
+
+		b := find[rbacv1.ClusterRoleBinding](t, objects)
+		if b.Name != name+"-token-review" {
+			t.Errorf("%s: the binding is named %s, want %s-token-review", namespace, b.Name, name)
 		}
+		if b.Subjects[0].Namespace != namespace {
+			t.Errorf("the binding's subject is in %q, want %q", b.Subjects[0].Namespace, namespace)
+		}
+
 		job := *find[monitoringv1.ServiceMonitor](t, objects).Spec.Endpoints[0].RelabelConfigs[0].Replacement
 		rule := find[monitoringv1.PrometheusRule](t, objects).Spec.Groups[0].Rules[0].Expr.StrVal
-		if job != name || !strings.Contains(rule, fmt.Sprintf("job=%q", name)) {
-			t.Errorf("got the job %s and the rule %s, want %s in both", job, rule, name)
+		if job != name {
+			t.Errorf("got the job %s, want %s", job, name)
+		}
+		if !strings.Contains(rule, fmt.Sprintf("job=%q", name)) {
+			t.Errorf("got the rule %s, want the job %s in it", rule, name)
 		}
 	}
 }
@@ -238,8 +268,12 @@ settings: {storage: {snapshot_upload: {aws_s3_bucket: backups}}}
 extraContainers: [{name: shipper}]
 extraVolumes: [{name: audit, emptyDir: {sizeLimit: 5Gi}}, {name: mine, emptyDir: {}}]
 extraVolumeMounts: [{name: audit, mountPath: /var/log/leasehold}, {name: mine, mountPath: /var/backups/leasehold}]`).Spec
-	if mounts := pod.Containers[0].VolumeMounts; len(mounts) != 4 || len(pod.Volumes) != 3 {
-		t.Errorf("got %v of %v, want only data, keys and the two of the values", mounts, pod.Volumes)
+
+	if mounts := pod.Containers[0].VolumeMounts; len(mounts) != 4 {
+		t.Errorf("got the mounts %v, want only data, keys and the two of the values", mounts)
+	}
+	if len(pod.Volumes) != 3 {
+		t.Errorf("got the volumes %v, want only keys and the two of the values", pod.Volumes)
 	}
 }
 

@@ -41,6 +41,7 @@ func (j *job) step(script string) error {
 	if err := cmd.Start(); err != nil {
 		j.t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		for ctx.Err() == nil {
@@ -51,6 +52,7 @@ func (j *job) step(script string) error {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}()
+
 	err := cmd.Wait()
 	stop()
 	_ = os.Remove(filepath.Join(j.dir, "cancel"))
@@ -103,7 +105,7 @@ func (j *job) ended() {
 	j.t.Helper()
 	user, err := os.ReadFile(filepath.Join(j.dir, "user"))
 	if err != nil || !strings.HasPrefix(string(user), "v-") {
-		j.t.Fatalf("the job was %q in the database (%v)", user, err)
+		j.t.Fatalf("the job was %q in the database (%v), want a name that begins with v-", user, err)
 	}
 	j.w.gone(j.t)
 }
@@ -117,6 +119,7 @@ func runGitHub(t *testing.T, w *world, issuer *jwttest.Issuer, migration string)
 	if err := yaml.Unmarshal(read(t, root+"/packaging/ci/github.yml"), &workflow); err != nil {
 		t.Fatal(err)
 	}
+
 	proofs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "bearer of-the-job" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -127,9 +130,11 @@ func runGitHub(t *testing.T, w *world, issuer *jwttest.Issuer, migration string)
 		})
 	}))
 	defer proofs.Close()
+
 	j := newJob(t, w, migration)
 	variables := filepath.Join(t.TempDir(), "env")
 	j.env = append(j.env, "GITHUB_ENV="+variables, "ACTIONS_ID_TOKEN_REQUEST_TOKEN=of-the-job", "ACTIONS_ID_TOKEN_REQUEST_URL="+proofs.URL)
+
 	var failed error
 	for _, step := range workflow.Jobs["migrate"].Steps {
 		if step.Run == "" || (failed != nil && step.If != "always()") {
@@ -145,6 +150,7 @@ func runGitHub(t *testing.T, w *world, issuer *jwttest.Issuer, migration string)
 			t.Errorf("%s: %v", step.Name, err)
 		}
 	}
+
 	if wanted := strings.Contains(migration, "cancel"); wanted != (failed != nil) {
 		t.Errorf("the job ended with %v", failed)
 	}

@@ -59,6 +59,7 @@ func (o *operator) unnoticed(step func(*testing.T)) func(*testing.T) {
 			defer mu.Unlock()
 			o.leases = append(o.leases, lease.LeaseID)
 		}
+
 		defer wg.Wait()
 		defer done.Store(true)
 		for _, kind := range []string{"HTTP/1", "HTTP/2", "new connections"} {
@@ -73,6 +74,7 @@ func (o *operator) unnoticed(step func(*testing.T)) func(*testing.T) {
 				})
 			}
 		}
+
 		step(t)
 		o.awaitReady(t)
 	}
@@ -135,12 +137,14 @@ func (o *operator) scrape(t *testing.T) {
 			t.Errorf("the monitor selects %s: got %v, want %v", s.Name, got, want)
 		}
 	}
+
 	e := monitor.Endpoints[0]
 	ca := o.publicCAs
 	if named := e.TLSConfig.CA.Secret; named != nil {
 		ca = o.secrets[named.Name][named.Key]
 	}
 	prometheus := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust(ca, *e.TLSConfig.ServerName)}}
+
 	for _, p := range o.list() {
 		resp, err := prometheus.Get(string(*e.Scheme) + "://" + p.address() + e.Path + "?" + url.Values(e.Params).Encode())
 		must(t, err)

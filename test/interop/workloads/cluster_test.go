@@ -52,6 +52,7 @@ func newCluster(t *testing.T) *cluster {
 	must(t, os.Mkdir(filepath.Join(build, "data"), 0o755))
 	command(t, nil, "cp", root+"/bin/leasehold", build)
 	command(t, nil, "docker", "build", "-q", "-t", image, "-f", root+"/packaging/prebuilt.Dockerfile", build)
+
 	t.Cleanup(func() {
 		for _, p := range c.list() {
 			c.remove(t, p)
@@ -59,6 +60,7 @@ func newCluster(t *testing.T) *cluster {
 		removeNetwork()
 		_, _ = try(nil, "docker", "rmi", "-f", image)
 	})
+
 	removeNetwork() // a killed run may have left it behind
 	command(t, nil, "docker", "network", "create", network)
 	// A pod is told its address, and Docker lets the caller choose one only in a subnet that the caller has named.
@@ -67,6 +69,7 @@ func newCluster(t *testing.T) *cluster {
 	command(t, nil, "docker", "network", "create", "--subnet", subnet, network)
 	c.gateway = netip.MustParsePrefix(subnet).Addr().Next()
 	c.last = c.gateway
+
 	serveDNS(t, c.gateway, &c.dnsStalled, c.resolve)
 	const resolver = "nameserver %s\nsearch leasehold.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
 	must(t, os.WriteFile(c.dir+"/resolv.conf", fmt.Appendf(nil, resolver, c.gateway), 0o644))

@@ -25,6 +25,7 @@ func serveDNS(t *testing.T, ip netip.Addr, stalled *atomic.Bool, resolve func(na
 		conn.Close()
 		wg.Wait()
 	})
+
 	wg.Go(func() {
 		cached, resolved := map[string]netip.Addr{}, map[string]time.Time{}
 		packet := make([]byte, 1500)
@@ -33,10 +34,12 @@ func serveDNS(t *testing.T, ip netip.Addr, stalled *atomic.Bool, resolve func(na
 			if err != nil {
 				return
 			}
+
 			var query dnsmessage.Message
 			if stalled.Load() || query.Unpack(packet[:n]) != nil || len(query.Questions) != 1 {
 				continue
 			}
+
 			name := query.Questions[0].Name.String()
 			if time.Since(resolved[name]) > dnsCacheTime {
 				cached[name], resolved[name] = resolve(name), time.Now()

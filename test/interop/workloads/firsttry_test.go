@@ -65,17 +65,25 @@ func TestRollOutScriptWithPodsThatAreNotReady(t *testing.T) {
 		"a node that loads gets the time of its probe": {
 			threeServed, loading, "evict 0", "Gave up waiting for the new leasehold-0", 32 * time.Minute},
 	} {
+
 		t.Run(name, func(t *testing.T) {
 			api := &podAPI{pods: c.pods, successor: c.successor}
 			out, err := converse(t, root+"/packaging/helm/roll-out.sh leasehold", api.answer)
+
 			if got := strings.Join(api.done, " "); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
-			if (err == nil) != (c.says == "") || !strings.Contains(out, c.says) {
-				t.Errorf("got %v after\n%s\nwant %q", err, out, c.says)
+			if (err == nil) != (c.says == "") {
+				t.Errorf("the script ends with %v after\n%s\nwant success: %t", err, out, c.says == "")
 			}
-			if api.waited > c.within || (c.successor == loading && api.waited < startupLimit(t)) {
-				t.Errorf("the script ends after %v, want it within %v, but not before a startup probe", api.waited, c.within)
+			if !strings.Contains(out, c.says) {
+				t.Errorf("the script says\n%s\nwant %q", out, c.says)
+			}
+			if api.waited > c.within {
+				t.Errorf("the script ends after %v, want it within %v", api.waited, c.within)
+			}
+			if c.successor == loading && api.waited < startupLimit(t) {
+				t.Errorf("the script ends after %v, want it to wait as long as the startup probe", api.waited)
 			}
 		})
 	}

@@ -147,6 +147,7 @@ func (p *pod) passes(probe *corev1.Probe) bool {
 func (c *cluster) stop(t *testing.T, pods ...*pod) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	for _, p := range pods {
 		p.stopProbes()
 		var endpoint sync.WaitGroup
@@ -154,6 +155,7 @@ func (c *cluster) stop(t *testing.T, pods ...*pod) {
 			time.Sleep(serviceLag)
 			p.ready.Store(false)
 		})
+
 		wg.Go(func() {
 			preStop := p.spec.Containers[0].Lifecycle.PreStop.Sleep.Seconds
 			time.Sleep(time.Duration(preStop) * time.Second)
@@ -163,6 +165,7 @@ func (c *cluster) stop(t *testing.T, pods ...*pod) {
 			} else if code, err := try(nil, "docker", "wait", p.container()); string(code) != "0\n" {
 				t.Errorf("%s exits with %s (%v)", p.name, code, err)
 			}
+
 			endpoint.Wait()
 			c.remove(t, p)
 		})

@@ -22,6 +22,7 @@ const fingerprint = `\b([0-9a-f]{8})\b`
 func TestMaintenanceOfPods(t *testing.T) {
 	o := newOperator(t, newCluster(t))
 	o.values = []string{string(read(t, auditValues))}
+
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -101,6 +102,7 @@ func (o *operator) awaitTrust(t *testing.T, count int) {
 	if err != nil || len(cas) != count {
 		t.Fatalf("got %d CAs (%v), want %d", len(cas), err, count)
 	}
+
 	differs := func(member any) bool {
 		health, _ := member.(map[string]any)["health"].(map[string]any)
 		certificates, _ := health["certificates"].(map[string]any)
@@ -112,6 +114,7 @@ func (o *operator) awaitTrust(t *testing.T, count int) {
 		}
 		return len(trusted) != count
 	}
+
 	c := o.client(t, &http.Transport{})
 	harness.Eventually(t, "all members have read the CAs", func() bool {
 		status, err := c.Logical().Read("sys/ha-status")

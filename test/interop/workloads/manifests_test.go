@@ -27,6 +27,7 @@ func TestManifests(t *testing.T) {
 	set := find[appsv1.StatefulSet](t, objects)
 	labels := set.Spec.Template.Labels
 	budget, network := find[policyv1.PodDisruptionBudget](t, objects), find[networkingv1.NetworkPolicy](t, objects)
+
 	for name, selector := range map[string]map[string]string{
 		"the stateful set": set.Spec.Selector.MatchLabels, "the disruption budget": budget.Spec.Selector.MatchLabels,
 		"the network policy": network.Spec.PodSelector.MatchLabels,
@@ -35,15 +36,20 @@ func TestManifests(t *testing.T) {
 			t.Errorf("%s selects %v, and the pods are %v", name, selector, labels)
 		}
 	}
+
 	services := map[string]bool{}
 	for _, object := range objects {
 		if service, ok := object.(*corev1.Service); ok {
 			services[service.Name] = matches(service.Spec.Selector, labels)
 		}
 	}
-	if !services["leasehold"] || !services[set.Spec.ServiceName] {
-		t.Errorf("the services are %v, want leasehold and %s, which select the pods", services, set.Spec.ServiceName)
+	if !services["leasehold"] {
+		t.Errorf("the services are %v, want leasehold, which selects the pods", services)
 	}
+	if !services[set.Spec.ServiceName] {
+		t.Errorf("the services are %v, want the stateful set's %s, which selects the pods", services, set.Spec.ServiceName)
+	}
+
 	examples, err := filepath.Glob(manifests + "/examples/*.yaml")
 	if err != nil || len(examples) != 3 {
 		t.Fatalf("%v %v, want three examples", examples, err)

@@ -125,6 +125,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 	case is("kubectl wait --for=delete"):
 	case is(`kubectl wait --for=jsonpath={.status.readyReplicas}=`):
 		o.awaitReady(t)
+
 	case is("kubectl create -f"):
 		if namespace, rest, both := bytes.Cut(input, []byte("\n---\n")); both {
 			must(t, yaml.UnmarshalStrict(namespace, new(corev1.Namespace)))
@@ -146,6 +147,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 			return 1, "the secret is for another namespace"
 		}
 		o.putSecret(t, secret.Name, secret.Data)
+
 	case is("kubectl exec"):
 		i := slices.Index(args, "--")
 		output = string(command(t, input, "docker", append([]string{"exec", "-i", o.pod(args[i-1]).container()}, args[i+1:]...)...))
@@ -157,6 +159,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 		output = o.getSecret(t, format)
 	case is("kubectl patch secret/leasehold-keys --type=merge"):
 		return o.aroundPatch(func() int { return o.patchSecret(t, input) }), ""
+
 	case is("kubectl get pod/"): // its UID, for which the address stands, and whether it has started
 		output = o.pod(strings.TrimPrefix(args[2], "pod/")).ip.String() + " true"
 	case is("kubectl get statefulsets,pods"):
@@ -171,6 +174,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 		output = find[policyv1.PodDisruptionBudget](t, o.objects).Spec.MaxUnavailable.String()
 	case is("kubectl get statefulset/leasehold -o jsonpath={.spec.replicas}"):
 		output = fmt.Sprint(*o.set.Spec.Replicas)
+
 	case is("kubectl create --raw"):
 		var eviction policyv1.Eviction
 		must(t, yaml.UnmarshalStrict(input, &eviction))
@@ -180,6 +184,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 		o.checkBudget(t)
 		o.stop(t, o.pod(eviction.Name))
 		o.reconcile(t)
+
 	case is("cmctl renew --all"):
 		o.issueCertificates(t)
 	case is("kubectl delete secret "):
@@ -193,6 +198,7 @@ func (o *operator) answer(t *testing.T, line string, input []byte) (status int, 
 			}
 		}
 		o.reconcile(t)
+
 	default:
 		t.Fatalf("there is no stand-in for %q", line)
 	}

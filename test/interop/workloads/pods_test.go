@@ -25,6 +25,7 @@ import (
 func TestPods(t *testing.T) {
 	o := newOperator(t, newCluster(t))
 	site := newOffsite(t, o)
+
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -193,9 +194,14 @@ extraEnv:
   - {name: SSL_CERT_FILE, value: /etc/leasehold/kms-ca.pem}
   - {name: LEASEHOLD_SEAL__AWSKMS__SECRET_KEY, value: unchecked}`, site.kms.Endpoint, site.kms.AccessKey))
 	o.install(t)
-	if ids := o.set.Spec.Template.Spec.SecurityContext; ids.RunAsUser != nil || ids.FSGroup != nil {
-		t.Errorf("OpenShift would refuse %v", ids)
+	ids := o.set.Spec.Template.Spec.SecurityContext
+	if ids.RunAsUser != nil {
+		t.Errorf("the pods run as the user %d, which OpenShift would refuse", *ids.RunAsUser)
 	}
+	if ids.FSGroup != nil {
+		t.Errorf("the volumes belong to the group %d, which OpenShift would refuse", *ids.FSGroup)
+	}
+
 	o.shell(t, block(t, recoveryManual, "for i in 0 1 2"))
 	o.awaitReady(t)
 	o.recoverBackup(t)

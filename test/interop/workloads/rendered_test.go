@@ -58,9 +58,14 @@ func TestChartHasTheVersionOfTheProduct(t *testing.T) {
 	chart, err := loader.Load(chartDir)
 	must(t, err)
 	image := find[appsv1.StatefulSet](t, newRelease(t).objects(t)).Spec.Template.Spec.Containers[0].Image
-	if chart.Metadata.Version != want || image != "leasehold:"+want {
-		t.Errorf("Chart.yaml gives the version %s and the image %s, want %s", chart.Metadata.Version, image, want)
+
+	if chart.Metadata.Version != want {
+		t.Errorf("Chart.yaml gives the version %s, want %s", chart.Metadata.Version, want)
 	}
+	if image != "leasehold:"+want {
+		t.Errorf("Chart.yaml gives the image %s, want leasehold:%s", image, want)
+	}
+
 	if !strings.Contains(string(read(t, root+"/docs/"+manual)), "your-registry/"+image) {
 		t.Errorf("docs/%s does not tag the image as %s", manual, image)
 	}
@@ -91,6 +96,7 @@ func TestManifestsKeepTheReleasedNamesAndImmutableFields(t *testing.T) {
 		object.(metav1.Object).SetNamespace("")
 		return append(fields, object)
 	}
+
 	current := rendered(t)
 	for _, old := range released {
 		if !slices.ContainsFunc(current, func(o any) bool { return reflect.DeepEqual(identity(o), identity(old)) }) {

@@ -55,6 +55,7 @@ func TestRollOutScript(t *testing.T) {
 		"the API fails for a while":             {`((round > 1)) || return 1; ((round > 3)) || refusal=InternalError`, all},
 		"a missing permission is not repeated":  {`((round > 0)) || refusal=Forbidden`, "failed"},
 	} {
+
 		cmd := exec.CommandContext(t.Context(), "bash", "-c", recordingKubectl, root+"/packaging/helm/roll-out.sh", t.TempDir())
 		cmd.Env = append(os.Environ(), "CASE="+c.behavior)
 		out, err := cmd.Output()

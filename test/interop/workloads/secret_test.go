@@ -70,6 +70,7 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 		name := fmt.Sprint("token-", random.Uint32())
 		o.secrets[keysSecret][name], ever[name] = []byte(name), name
 	}
+
 	var dir string
 	o.aroundPatch = func(patch func() int) int {
 		fault := random.IntN(6)
@@ -79,6 +80,7 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 		case 1:
 			addByKubectl()
 		}
+
 		before := o.secretVersion()
 		if patch() != 0 {
 			return 1
@@ -86,6 +88,7 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 		if before != seen[dir] && before != o.secretVersion() {
 			t.Fatalf("%s replaced a version that it never had", dir)
 		}
+
 		seen[dir] = o.secretVersion()
 		for name, value := range o.secrets[keysSecret] {
 			ever[string(value)] = name
@@ -95,6 +98,7 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 		}
 		return 0
 	}
+
 	for step := range 20 {
 		if step%3 == 0 {
 			dir = string("abc"[random.IntN(3)])
@@ -102,6 +106,7 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 		if random.IntN(8) == 0 {
 			addByKubectl()
 		}
+
 		changes := []string{"echo s$n >>$d/seal.key", "echo s$n >$d/seal.key", "rm -f $d/seal.key $d/token-*", "echo g$n >$d/gossip.key"}
 		change := changes[random.IntN(len(changes))]
 		out := o.shell(t, fmt.Sprintf("d=%s n=%d; %s; %s leasehold $d/ || true", dir, step, change, updateSecret))
@@ -112,12 +117,14 @@ func updateAtRandom(t *testing.T, random *rand.Rand) {
 			o.shell(t, printed(t, out, `  (mv .*)`))
 			seen[dir] = o.secretVersion()
 		}
+
 		for value, name := range ever {
 			if !o.hasCopy(t, name, []byte(value)) {
 				t.Fatalf("step %d: %q of %s is lost: %s", step, value, name, out)
 			}
 		}
 	}
+
 	if o.annotations == nil {
 		t.Error("no update succeeded")
 	}

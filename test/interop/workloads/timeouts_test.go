@@ -12,12 +12,16 @@ func TestTokensOutliveTheJobs(t *testing.T) {
 		timeout := regexp.MustCompile(`timeout(?:-minutes)?: (\d+)`).FindSubmatch(read(t, root+"/packaging/ci/"+platform+".yml"))
 		ttl := regexp.MustCompile(`(?s)auth/` + platform + `/role/deploy .*?"token_ttl": "(\w+)"`).
 			FindSubmatch(read(t, root+"/docs/use/ci.md"))
-		if timeout == nil || ttl == nil {
-			t.Fatalf("%s: found the timeout %q and the token_ttl %q", platform, timeout, ttl)
+		if timeout == nil {
+			t.Fatalf("%s: the job has no timeout", platform)
 		}
+		if ttl == nil {
+			t.Fatalf("%s: docs/use/ci.md gives the role no token_ttl", platform)
+		}
+
 		job, _ := time.ParseDuration(string(timeout[1]) + "m")
 		if token, err := time.ParseDuration(string(ttl[1])); err != nil || token <= job {
-			t.Errorf("%s: the token lives for %s (%v), the job for %v", platform, ttl[1], err, job)
+			t.Errorf("%s: the token lives for %s (%v), want longer than the job's %v", platform, ttl[1], err, job)
 		}
 	}
 }
