@@ -14,6 +14,7 @@ func TestAccessErrors(t *testing.T) {
 	person(t, people, "ann", nil)
 	plain := newToken(t, map[string]any{"ttl": "1h", "policies": []string{"default"}}).text("auth.client_token")
 	batch := map[string]any{"type": "batch"}
+
 	for _, c := range []struct {
 		says         string
 		method, path string
@@ -68,6 +69,7 @@ func TestAccessErrors(t *testing.T) {
 		{"a namespace of two segments", "POST", "sys/namespaces/a/b", nil, "", nil, 400, "~segments"},
 		{"a namespace with a name of the system's", "POST", "sys/namespaces/sys", nil, "", nil, 400, "~reserved"},
 	} {
+
 		t.Run(strings.ReplaceAll(c.says, " ", "-"), func(t *testing.T) {
 			onEachNode(t, func(t *testing.T, node int) {
 				r := send(t, request{node: node, method: c.method, path: "/v1/" + c.path, body: c.body, token: c.token, header: c.header})
@@ -87,33 +89,47 @@ func TestAccessResponses(t *testing.T) {
 		ask := func(method, path string, body any, header map[string]string) *reply {
 			return send(t, request{node: node, method: method, path: "/v1/" + path, body: body, header: header})
 		}
+
 		ask("DELETE", "sys/auth/none", nil, nil).want(204)
 		ask("DELETE", "auth/token/roles/none", nil, nil).want(204)
 		ask("PUT", "auth/token/revoke", `{"token":"none"}`, nil).want(204)
+
 		r := ask("POST", "auth/token/revoke-accessor", `{"accessor":"none"}`, nil).want(200)
 		if w := r.strings("warnings"); len(w) != 1 || w[0] != "No token found with this accessor" {
-			t.Errorf("%s: warnings are %q", r.asked, w)
+			t.Errorf("%s: warnings are %q, want only that no token has this accessor", r.asked, w)
 		}
+
 		for _, header := range []string{"X-Vault-MFA", "X-Vault-Policy-Override"} {
 			ask("GET", "sys/mounts", nil, map[string]string{header: "true"}).want(200)
 		}
+
 		for form, seconds := range map[string]int{"60": 60, "60s": 60, "5m": 300} {
 			r := ask("GET", "sys/leases/count?type=irrevocable", nil, map[string]string{"X-Vault-Wrap-TTL": form}).want(200)
 			r.wantGet("wrap_info.ttl", seconds).wantGet("wrap_info.creation_path", "sys/leases/count").wantGet("data", nil).
 				wantGet("request_id", "")
 		}
+
 		name := unique("echo")
 		ask("POST", "sys/namespaces/"+name, nil, nil).want(200)
 		r = ask("GET", "sys/mounts", nil, map[string]string{"X-Vault-Namespace": name}).want(200)
 		if got := strings.Trim(r.header.Get("X-Vault-Namespace"), "/"); got != name {
 			t.Errorf("%s: the namespace comes back as %q, want %s", r.asked, got, name)
 		}
+
 		lease := ask("POST", name+"/auth/token/create", `{"ttl":"1h"}`, nil).want(200)
 		id := ask("LIST", name+"/sys/leases/lookup/auth/token/create", nil, nil).want(200).strings("data.keys")
 		nsID := ask("GET", "sys/namespaces/"+name, nil, nil).want(200).text("data.id")
-		if len(id) != 1 || len(id[0]) != 1+64+1+len(nsID) || id[0][0] != 'h' || !strings.HasSuffix(id[0], "."+nsID) {
-			t.Errorf("the lease of %s in %s has the key %q, want h, 64 digits and .%s", lease.text("auth.accessor"), name, id, nsID)
+		switch accessor := lease.get("auth.accessor"); {
+		case len(id) != 1:
+			t.Errorf("the lease of %v in %s has the keys %q, want one", accessor, name, id)
+		case len(id[0]) != 1+64+1+len(nsID):
+			t.Errorf("the lease of %v in %s has the key %q, want the length of h, 64 digits and .%s", accessor, name, id[0], nsID)
+		case id[0][0] != 'h':
+			t.Errorf("the lease of %v in %s has the key %q, want h at its beginning", accessor, name, id[0])
+		case !strings.HasSuffix(id[0], "."+nsID):
+			t.Errorf("the lease of %v in %s has the key %q, want .%s at its end", accessor, name, id[0], nsID)
 		}
+
 		ask("DELETE", "sys/namespaces/"+name, nil, nil).want(202)
 	})
 }
@@ -125,6 +141,7 @@ func TestTheDefaultPolicy(t *testing.T) {
 		ask := func(method, path string, body any) *reply {
 			return send(t, request{node: node, method: method, path: "/v1/" + path, body: body, token: token})
 		}
+
 		ask("GET", "auth/token/lookup-self", nil).want(200)
 		ask("PUT", "auth/token/renew-self", nil).want(200)
 		ask("POST", "sys/capabilities-self", `{"path":"sys/mounts"}`).want(200).wantGet("data.capabilities", "[deny]")
@@ -134,11 +151,13 @@ func TestTheDefaultPolicy(t *testing.T) {
 				"so this lease has either ended or belongs to another token, and may still be valid")
 		ask("GET", "sys/leases/own", nil).want(200).wantGet("data.leases", "[]")
 		ask("GET", "sys/internal/ui/credentials", nil).want(200).wantGet("data.credentials", "[]")
+
 		wrapped := send(t, request{node: node, method: "PUT", path: "/v1/sys/wrapping/wrap", body: `{"a":1}`, token: token,
 			header: map[string]string{"X-Vault-Wrap-TTL": "60"}}).want(200).text("wrap_info.token")
 		body := fmt.Sprintf(`{"token":%q}`, wrapped)
 		ask("PUT", "sys/wrapping/lookup", body).want(200)
 		ask("PUT", "sys/wrapping/unwrap", body).want(200).wantGet("data.a", 1)
+
 		for _, denied := range [][2]string{
 			{"GET", "sys/mounts"}, {"GET", "sys/auth"}, {"LIST", "sys/namespaces"}, {"LIST", "sys/policies/acl"},
 			{"POST", "sys/capabilities"}, {"POST", "auth/token/create"}, {"POST", "auth/token/lookup"},
@@ -147,6 +166,7 @@ func TestTheDefaultPolicy(t *testing.T) {
 		} {
 			ask(denied[0], denied[1], nil).wantErrorWith(403, "permission denied")
 		}
+
 		ask("PUT", "auth/token/revoke-self", nil).want(204)
 		ask("GET", "auth/token/lookup-self", nil).wantError(403, badToken)
 	})

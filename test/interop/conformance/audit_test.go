@@ -31,6 +31,7 @@ func auditOf(c sdk) auditSDK {
 			},
 			func() (any, error) { return sys.ListAudit() }, sys.DisableAudit, sys.AuditHash,
 		}
+
 	case *baoClient:
 		sys := c.c.Sys()
 		return auditSDK{
@@ -41,6 +42,7 @@ func auditOf(c sdk) auditSDK {
 			func() (any, error) { return sys.ListAudit() }, sys.DisableAudit, sys.AuditHash,
 		}
 	}
+
 	panic(fmt.Sprintf("%T is not known", c))
 }
 
@@ -57,18 +59,24 @@ func TestClientsAudit(t *testing.T) {
 				t.Errorf("listed %s, want %s in it", listed, want)
 			}
 		}
+
 		refused(t, at(3), auditOf(at(3)).enable(path, map[string]string{"file_path": "discard"}), 400)
 		refused(t, at(3), auditOf(at(3)).enable(path+"2", map[string]string{"file_path": "/none/at/all"}), 400)
+
 		first := must[string](t)(auditOf(at(1)).hash(path, "hvs.x"))
+		if !strings.HasPrefix(first, "hmac-sha256:") {
+			t.Errorf("the hash is %s, want hmac-sha256: at its beginning", first)
+		}
 		for node := 2; node <= 3; node++ {
 			again := must[string](t)(auditOf(at(node)).hash(path, "hvs.x"))
-			if again != first || !strings.HasPrefix(first, "hmac-sha256:") {
+			if again != first {
 				t.Errorf("node %d says %s, node 1 %s", node, again, first)
 			}
 		}
 		if other := must[string](t)(auditOf(at(1)).hash(path, "hvs.y")); other == first {
 			t.Error("another value has the same hash")
 		}
+
 		ok(t, auditOf(at(2)).disable(path))
 		_, err = auditOf(at(1)).hash(path, "hvs.x")
 		refused(t, at(1), err, 400)

@@ -95,6 +95,7 @@ func TestCurlSamples(t *testing.T) {
 				if err := os.WriteFile(dir+"/payload.json", []byte(fill.Replace(s.payload)), 0o600); err != nil {
 					t.Fatal(err)
 				}
+
 				cmd := exec.Command("bash", "-c", fill.Replace(s.command)+` --silent --show-error --write-out '\n%{http_code}'`)
 				cmd.Dir = dir
 				var out, errs bytes.Buffer
@@ -102,6 +103,7 @@ func TestCurlSamples(t *testing.T) {
 				if err := cmd.Run(); err != nil {
 					t.Fatalf("%v: %s", err, errs.String())
 				}
+
 				lines := strings.Split(strings.TrimRight(out.String(), "\n"), "\n")
 				if got := lines[len(lines)-1]; got != s.status {
 					t.Fatalf("status %s, want %s: %s", got, s.status, out.String())

@@ -44,6 +44,7 @@ func TestConsulTemplate(t *testing.T) {
 	role(t, s, engine, "brief", map[string]any{"default_ttl": watchedTTL.String(), "max_ttl": "1h"})
 	call(t, "PUT", values+"/app", map[string]any{"password": "first"}).want(204)
 	call(t, "PUT", versions+"/data/app", map[string]any{"data": map[string]any{"password": "second"}}).want(200)
+
 	rules := policy(t, fmt.Sprintf(`path %q { capabilities = ["read"] }
 path %q { capabilities = ["read"] }
 path %q { capabilities = ["read"] }`, values+"/*", versions+"/*", engine+"/creds/*"))
@@ -75,6 +76,7 @@ END
 			t.Fatal(err)
 		}
 	}
+
 	var said strings.Builder
 	run := exec.Command(program, "-config", filepath.Join(dir, "config.hcl"))
 	run.Env, run.Stdout, run.Stderr = append(os.Environ(), "VAULT_TOKEN=", "HOME="+dir), &said, &said
@@ -88,14 +90,18 @@ END
 			t.Logf("consul-template: %v\n%s", err, said.String())
 		}
 	}()
+
 	eventually(t, "the template is written", func() bool {
 		out, _ := os.ReadFile(written)
 		text = string(out)
 		return strings.HasPrefix(text, "first second lh-")
 	})
+
 	eventually(t, "its lease is renewed", func() bool { return len(s.of("renew", engine+"/creds/brief")) > 1 })
-	if out, err := os.ReadFile(written); err != nil || string(out) != text {
-		t.Errorf("the login was replaced instead of renewed: %q became %q (%v)", text, out, err)
+	if out, err := os.ReadFile(written); err != nil {
+		t.Errorf("read what was written: %v", err)
+	} else if string(out) != text {
+		t.Errorf("the login was replaced instead of renewed: %q became %q", text, out)
 	}
 }
 

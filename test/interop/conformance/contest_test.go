@@ -43,9 +43,11 @@ func (q contest) race(at func(int) sdk, try func(c sdk) error) (won int, odd err
 			responses <- err
 		})
 	}
+
 	close(begin)
 	all.Wait()
 	close(responses)
+
 	for err := range responses {
 		switch err {
 		case nil:

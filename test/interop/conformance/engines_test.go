@@ -41,6 +41,7 @@ func runSteps(t *testing.T, at func(int) sdk, steps []step) {
 				err = fmt.Errorf("there is nothing")
 			}
 		}
+
 		if err != nil {
 			t.Errorf("%s %s: %v", s.verb, s.path, err)
 		}
@@ -57,6 +58,7 @@ func TestEveryPathOfDatabase(t *testing.T) {
 			"username": outcomes, "password": "first", "allowed_roles": "*"}
 		role := map[string]any{"db_name": "one", "default_ttl": "1h",
 			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`}
+
 		runSteps(t, at, []step{
 			{"w", db + "/config/one", config}, {"r", db + "/config/one", nil}, {"l", db + "/config", nil}, {"w", db + "/reset/one", nil},
 			{"w", db + "/check/one", nil},
@@ -175,6 +177,7 @@ func TestEveryPathOfAppRole(t *testing.T) {
 			{"w", role, map[string]any{"policies": "default", "period": "1h", "secret_id_num_uses": 5}}, {"r", role, nil},
 			{"l", path + "/role", nil}, {"r", role + "/role-id", nil}, {"w", role + "/role-id", map[string]any{"role_id": unique("who")}},
 		})
+
 		made, err := at(0).Write(role+"/secret-id", map[string]any{"metadata": `{"a":"b"}`, "ttl": "1h"})
 		ok(t, err)
 		id := map[string]any{"secret_id": made.Data["secret_id"]}
@@ -185,6 +188,7 @@ func TestEveryPathOfAppRole(t *testing.T) {
 			{"w", role + "/secret-id/destroy", id}, {"w", role + "/secret-id/lookup", id},
 			{"w", role + "/custom-secret-id", map[string]any{"secret_id": "my own"}},
 		}
+
 		for property, value := range map[string]any{"policies": map[string]any{"token_policies": "default"},
 			"period": map[string]any{"token_period": 60}, "token-ttl": map[string]any{"token_ttl": 60},
 			"token-max-ttl": map[string]any{"token_max_ttl": 90}, "token-num-uses": map[string]any{"token_num_uses": 3},
@@ -196,11 +200,13 @@ func TestEveryPathOfAppRole(t *testing.T) {
 			steps = append(steps, step{"w", at, value.(map[string]any)}, step{"r", at, nil}, step{"d", at, nil})
 		}
 		runSteps(t, at, append(steps, step{"w", path + "/tidy/secret-id", nil}, step{"w", role + "/secret-id", nil}))
+
 		made, err = at(0).Write(role+"/secret-id", nil)
 		ok(t, err)
 		runSteps(t, at, []step{
 			{"w", role + "/secret-id-accessor/destroy", map[string]any{"secret_id_accessor": made.Data["secret_id_accessor"]}},
 		})
+
 		// A DELETE has its parameters in the query, which neither client's Delete method sends.
 		for _, by := range []string{"secret_id", "secret_id_accessor"} {
 			made, err = at(0).Write(role+"/secret-id", nil)
@@ -208,6 +214,7 @@ func TestEveryPathOfAppRole(t *testing.T) {
 			kind := map[string]string{"secret_id": "secret-id", "secret_id_accessor": "secret-id-accessor"}[by]
 			call(t, "DELETE", fmt.Sprintf("%s/%s/destroy?%s=%s", role, kind, by, made.Data[by]), nil).want(204)
 		}
+
 		runSteps(t, at, []step{{"d", role, nil}})
 	})
 }
@@ -222,6 +229,7 @@ func TestEveryPathOfSystem(t *testing.T) {
 			{"r", "sys/internal/specs/openapi", nil}, {"r", "sys/metrics", nil}, {"r", "sys/storage/raft/gossip-keyring", nil},
 			{"r", "sys/seal-key", nil}, {"r", "sys/diagnose", nil}, {"r", "sys/debug", nil}, {"d", device, nil},
 		})
+
 		c := at(0)
 		c.Wrap("auth/token/lookup-self", "1m")
 		wrapped, err := c.Read("auth/token/lookup-self")
@@ -229,9 +237,10 @@ func TestEveryPathOfSystem(t *testing.T) {
 		c = at(0)
 		c.SetToken(wrapped.WrapInfo.Token)
 		if told, err := c.Read("sys/wrapping/lookup"); err != nil || told == nil {
-			t.Errorf("looked up %v, %v", told, err)
+			t.Errorf("looked up %v, %v, want the facts of the wrapping token", told, err)
 		}
 	})
+
 	send(t, request{method: "GET", path: "/v1/sys/metrics?format=prometheus"}).want(200)
 	send(t, request{method: "HEAD", path: "/v1/sys/health?standbyok=true"}).want(200)
 }

@@ -36,8 +36,11 @@ func TestListOfRotations(t *testing.T) {
 	call(t, "POST", path, map[string]any{"access_key": "AKIAEXAMPLE", "secret_key": "not-shown",
 		"iam_endpoint": "http://" + harness.Refused(t), "sts_endpoint": "http://" + harness.Refused(t)}).want(204)
 	list := call(t, "GET", "sys/rotations?contains="+path, nil).want(200)
-	if !strings.Contains(list.body, path) || strings.Contains(list.body, "not-shown") {
-		t.Errorf("sys/rotations shows %s, want %s without its key", list.body, path)
+	if !strings.Contains(list.body, path) {
+		t.Errorf("sys/rotations shows %s, want %s in it", list.body, path)
+	}
+	if strings.Contains(list.body, "not-shown") {
+		t.Errorf("sys/rotations shows %s, want no secret key", list.body)
 	}
 }
 
@@ -65,8 +68,13 @@ func TestSearchAndHistory(t *testing.T) {
 	c := must[*client.Client](t)(client.New(client.Config{Address: cluster.Nodes[0], Token: cluster.Token}))
 	for e, err := range c.Events(t.Context(),
 		client.EventFilter{LeaseFilter: client.LeaseFilter{Prefix: path}, Since: begin.Add(-time.Second)}) {
-		if err != nil || e.Type != client.EventIssued || e.LeaseID != id {
-			t.Errorf("the first event is %+v, %v; want the issue of %s", e, err, id)
+		switch {
+		case err != nil:
+			t.Errorf("the first event: %v", err)
+		case e.Type != client.EventIssued:
+			t.Errorf("the first event is %+v, want an issue", e)
+		case e.LeaseID != id:
+			t.Errorf("the first event is of %s, want %s", e.LeaseID, id)
 		}
 		break
 	}

@@ -114,6 +114,7 @@ func TestFact69_ListIsSortedByExpiryThenID(t *testing.T) {
 	want := makeIrrevocable(t, 10, 10, 10)
 	expiry := make(map[string]string)
 	var first []listed
+
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "GET", path: "/v1/sys/leases?type=irrevocable"}).want(200).wantGet("warnings", nil)
 		list := irrevocables(r)
@@ -127,6 +128,7 @@ func TestFact69_ListIsSortedByExpiryThenID(t *testing.T) {
 			t.Errorf("node %d lists\n%v\nwant the same as node 1:\n%v", node, list, first)
 		}
 	})
+
 	for _, l := range first {
 		if want[l.mount] == 0 {
 			t.Errorf("%s has the mount_id %s, which is none of %v", l.id, l.mount, want)
@@ -201,11 +203,13 @@ func inParallel(t testing.TB, workers, n int, work func(i int) error) {
 			}
 		})
 	}
+
 	for i := range n {
 		jobs <- i
 	}
 	close(jobs)
 	wg.Wait()
+
 	select {
 	case err := <-failures:
 		t.Fatal(err)
@@ -228,6 +232,7 @@ func TestMoreIrrevocableThanAListShows(t *testing.T) {
 			t.Errorf("warnings are %q, want the one that begins with %q", w, warning)
 		}
 	}
+
 	whole := func(t *testing.T, query string) {
 		r := call(t, "GET", "sys/leases?type=irrevocable"+query, nil).want(200)
 		r.wantGet("data.lease_count", many).wantGet("warnings", nil)
@@ -235,12 +240,14 @@ func TestMoreIrrevocableThanAListShows(t *testing.T) {
 			t.Errorf("%d entries, want %d", len(list), many)
 		}
 	}
+
 	t.Run("TestFact08_WithoutLimitOneWarning", func(t *testing.T) { cut(t, "", 10000) })
 	t.Run("TestFact09_LimitNoneShowsAll", func(t *testing.T) { whole(t, "&limit=none"); whole(t, "&limit=NONE") })
 	t.Run("TestFact70_TenThousandAndTheWarningOrAll", func(t *testing.T) {
 		cut(t, "", 10000)
 		whole(t, "&limit=20000")
 	})
+
 	t.Run("first by expiry", func(t *testing.T) {
 		all := irrevocables(call(t, "GET", "sys/leases?type=irrevocable&limit=none", nil).want(200))
 		few := irrevocables(call(t, "GET", "sys/leases?type=irrevocable&limit=3", nil).want(200))

@@ -49,23 +49,28 @@ func TestFact43_ARenewalAsksTheLoginMethod(t *testing.T) {
 	renew := func() *reply {
 		return send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", token: token})
 	}
+
 	renew().want(200).wantGet("auth.lease_duration", 3600)
+
 	call(t, "POST", user, map[string]any{"token_ttl": "20m", "token_max_ttl": "40m"}).want(204)
 	renew().want(200).wantGet("auth.lease_duration", 1200)
 	r := send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", token: token, body: map[string]any{"increment": "2h"}}).want(200)
 	if d := r.number("auth.lease_duration"); d > 2400 || d < 2300 {
 		t.Errorf("renewed to %d s, want what is left of the user's 2400", d)
 	}
+
 	call(t, "POST", user, map[string]any{"token_policies": "b"}).want(204)
 	renew().wantErrorWith(400, "policies have changed")
 	call(t, "POST", user, map[string]any{"token_policies": "a"}).want(204)
 	renew().want(200)
+
 	call(t, "DELETE", user, nil).want(204)
 	renew().wantErrorWith(400, "does not exist any more")
+
 	// The token itself stays valid until its end.
 	ttl := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).number("data.ttl")
 	if ttl > 2400 || ttl < 1000 {
-		t.Errorf("the token lasts %d s after renewals that were refused", ttl)
+		t.Errorf("the token lasts %d s after renewals that were refused, want 1000 to 2400", ttl)
 	}
 }
 
@@ -80,8 +85,11 @@ func TestFact47_ThePeriodBeatsTheMaximumAtALogin(t *testing.T) {
 		asked := logTime(t)
 		send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", token: token}).want(200).wantGet("auth.lease_duration", 5)
 		end := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).time("data.expire_time")
-		if left := end.Sub(asked); left < 5*time.Second || end.After(logTime(t).Add(5*time.Second)) {
+		if left := end.Sub(asked); left < 5*time.Second {
 			t.Fatalf("after a renewal the token lasts %v, want its period of 5s", left)
+		}
+		if end.After(logTime(t).Add(5 * time.Second)) {
+			t.Fatalf("after a renewal the token lasts %v, want no more than its period of 5s", end.Sub(asked))
 		}
 		return asked.After(maximum)
 	})

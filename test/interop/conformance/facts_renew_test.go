@@ -52,8 +52,11 @@ func TestFact40_AfterARenewalTheExpiryRevokes(t *testing.T) {
 	id := issue(t, path+"/creds/ci", map[string]any{"ttl": "1h"})
 	renew(t, id, 1).want(200).wantGet("lease_duration", 1)
 	eventually(t, "the lease is gone", func() bool { return gone(t, id) })
-	if n, m := len(s.of("renew", id)), len(s.of("revoke", id)); n != 1 || m != 1 {
-		t.Errorf("%d renew and %d revoke calls, want one each", n, m)
+	if n := len(s.of("renew", id)); n != 1 {
+		t.Errorf("%d renew calls, want one", n)
+	}
+	if m := len(s.of("revoke", id)); m != 1 {
+		t.Errorf("%d revoke calls, want one", m)
 	}
 }
 
@@ -64,6 +67,7 @@ func TestFact41_TheLastSecondBeforeMaxTTL(t *testing.T) {
 	earliest := logTime(t).Add(2 * time.Second)
 	id := issue(t, path+"/a", map[string]any{"ttl": "2s", "max_ttl": "2s"})
 	latest := logTime(t).Add(2 * time.Second)
+
 	eventually(t, "a renewal is refused", func() bool {
 		asked := logTime(t)
 		r := renew(t, id, 3600)
@@ -71,6 +75,7 @@ func TestFact41_TheLastSecondBeforeMaxTTL(t *testing.T) {
 			r.wantErrorWith(400, "lease")
 			return true
 		}
+
 		if d := r.want(200).number("lease_duration"); d < 1 || d > 2 {
 			t.Fatalf("a renewal answers a lease_duration of %d, want 1 or 2", d)
 		}
@@ -82,6 +87,7 @@ func TestFact41_TheLastSecondBeforeMaxTTL(t *testing.T) {
 		}
 		return false
 	})
+
 	if early := earliest.Sub(logTime(t)); early > 0 {
 		t.Errorf("the lease ended %v before its maximum", early)
 	}
@@ -93,14 +99,22 @@ func TestFact42_TheServiceGetsWhatItAskedToKeep(t *testing.T) {
 	path := hooks(t, s, nil)
 	id := issue(t, path+"/creds/ci", nil)
 	s.set(func(c hook) (int, string) { return 200, `{"ttl": 600}` })
+
 	begin := logTime(t)
 	d := renew(t, id, 1800).want(200).number("lease_duration")
 	if took := logTime(t).Sub(begin); d < 599-int64(took.Seconds()) || d > 600 { // counted from the time of the call
 		t.Errorf("lease_duration is %d, want the 600 that the service allows", d)
 	}
+
 	c := s.of("renew", id)[0]
-	if c.Internal["id"] != c.ExternalName || c.TTL != 1800 || c.Params["scope"] != "read" {
-		t.Errorf("the renew call was %+v, want its internal id, ttl 1800 and the role's params", c)
+	if c.Internal["id"] != c.ExternalName {
+		t.Errorf("the renew call has the internal id %v, want %s", c.Internal["id"], c.ExternalName)
+	}
+	if c.TTL != 1800 {
+		t.Errorf("the renew call has the ttl %v, want 1800", c.TTL)
+	}
+	if c.Params["scope"] != "read" {
+		t.Errorf("the renew call has the params %v, want the role's scope read", c.Params)
 	}
 }
 
@@ -218,6 +232,7 @@ func TestFact46_ThePeriodBeatsTheMaximum(t *testing.T) {
 	self := func(token string) *reply {
 		return send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", body: map[string]any{"increment": 3600}, token: token})
 	}
+
 	eventually(t, "the token with a maximum ends", func() bool {
 		self(free).want(200).wantGet("auth.lease_duration", period)
 		asked := logTime(t)
@@ -227,6 +242,7 @@ func TestFact46_ThePeriodBeatsTheMaximum(t *testing.T) {
 		}
 		return ended
 	})
+
 	if age := logTime(t).Sub(begin); age < maximum {
 		t.Errorf("the token with an explicit maximum of %v ended after %v", maximum, age)
 	}

@@ -106,14 +106,17 @@ func TestFact32_ATokensEndDoesNotWaitForTheService(t *testing.T) {
 		}
 		return healthy(c)
 	})
+
 	path := hooks(t, s, nil)
 	token := newToken(t, map[string]any{"ttl": "1h"}).text("auth.client_token")
 	for range 3 {
 		send(t, request{method: "GET", path: "/v1/" + path + "/creds/ci", token: token}).want(200)
 	}
+
 	// This returns although no call to the target can complete.
 	call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
 	eventually(t, "three calls at once", func() bool { return most.Load() == 3 })
+
 	close(release)
 	eventually(t, "nothing is left", func() bool {
 		return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404
@@ -147,12 +150,16 @@ func TestFact35_RevokingATokensLeaseEndsTheToken(t *testing.T) {
 	path := mount(t, "lease", nil)
 	owned := send(t, request{method: "POST", path: "/v1/" + path + "/a", token: token}).want(200).text("lease_id")
 	other := issue(t, path+"/a", nil)
+
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id, "sync": true}).want(204)
 	onEachNode(t, func(t *testing.T, node int) {
 		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: token}).wantError(403, badToken)
 	})
-	if !gone(t, id) || !gone(t, owned) {
-		t.Error("the token's lease or what was leased with it is still there")
+	if !gone(t, id) {
+		t.Error("the token's lease is still there")
+	}
+	if !gone(t, owned) {
+		t.Error("what was leased with the token is still there")
 	}
 	lookup(t, other).want(200).wantGet("data.status", "active")
 }
@@ -162,9 +169,22 @@ func TestFact37_RevokeHandsBackWhatWasKept(t *testing.T) {
 	path := hooks(t, s, nil)
 	id := issue(t, path+"/creds/ci", map[string]any{"params": map[string]any{"more": "yes"}})
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id, "sync": true}).want(204)
+
 	c := s.of("revoke", id)[0]
-	if c.Internal["id"] != c.ExternalName || c.Role != "ci" || c.Attempt != 1 || c.Params["scope"] != "read" || c.Params["more"] != "yes" {
-		t.Errorf("the revoke call was %+v, want internal, role, the first attempt and all params", c)
+	if c.Internal["id"] != c.ExternalName {
+		t.Errorf("the revoke call has the internal id %v, want %s", c.Internal["id"], c.ExternalName)
+	}
+	if c.Role != "ci" {
+		t.Errorf("the revoke call has the role %q, want ci", c.Role)
+	}
+	if c.Attempt != 1 {
+		t.Errorf("the revoke call is attempt %d, want 1", c.Attempt)
+	}
+	if c.Params["scope"] != "read" {
+		t.Errorf("the revoke call has the params %v, want the role's scope read", c.Params)
+	}
+	if c.Params["more"] != "yes" {
+		t.Errorf("the revoke call has the params %v, want the request's more=yes", c.Params)
 	}
 }
 

@@ -123,6 +123,7 @@ func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := make(map[string]bool)
 	const root = "../../.."
+
 	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -133,6 +134,7 @@ func testNames(t *testing.T) map[string]bool {
 		if !strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
+
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err

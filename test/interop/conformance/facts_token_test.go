@@ -52,7 +52,7 @@ func TestFact56_TwoTidiesAtOnce(t *testing.T) {
 	for range 2 {
 		r := call(t, "PUT", "sys/leases/tidy", nil).want(202)
 		if w := r.strings("warnings"); len(w) != 1 || !strings.HasPrefix(w[0], "Tidy operation successfully started.") {
-			t.Errorf("warnings are %q", w)
+			t.Errorf("warnings are %q, want only that the tidy operation has started", w)
 		}
 	}
 }

@@ -124,13 +124,16 @@ func oldParameterNames(t *testing.T, ask asker) {
 	path := unique("forms")
 	ask("POST", "sys/auth/"+path, "", map[string]any{"type": "approle"}, nil).want(204)
 	defer ask("DELETE", "sys/auth/"+path, "", nil, nil)
+
 	ask("POST", "auth/"+path+"/role/ci", "", map[string]any{"bound_cidr_list": "10.1.2.3/32"}, nil).want(204)
 	ask("GET", "auth/"+path+"/role/ci", "", nil, nil).want(200).wantGet("data.secret_id_bound_cidrs", []any{"10.1.2.3/32"})
 	ask("GET", "auth/"+path+"/role/ci/local-secret-ids", "", nil, nil).want(200).wantGet("data.local_secret_ids", false)
+
 	list := "auth/" + path + "/role/ci/bound-cidr-list"
 	ask("POST", list, "", map[string]any{"bound_cidr_list": "10.1.2.4/32"}, nil).want(204)
 	ask("GET", list, "", nil, nil).want(200).wantGet("data.bound_cidr_list", []any{"10.1.2.4/32"})
 	ask("DELETE", list, "", nil, nil).want(204)
+
 	ask("POST", "auth/token/tidy", "", nil, nil).want(202)
 	for _, role := range []string{"auth/" + path + "/role/ci", "auth/token/roles/" + path} {
 		r := ask("POST", role, "", map[string]any{"allowed_policy": "dev"}, nil).want(200)
@@ -138,6 +141,7 @@ func oldParameterNames(t *testing.T, ask asker) {
 			t.Errorf("%s: got %s, want a warning of allowed_policy", role, r.body)
 		}
 	}
+
 	ask("POST", "auth/token/roles/"+path, "", map[string]any{"token_bound_cidrs": "127.0.0.0/8"}, nil).want(204)
 	token := ask("POST", "auth/token/create/"+path, "", map[string]any{"policies": []string{"default"}}, nil).want(200).
 		text("auth.client_token")

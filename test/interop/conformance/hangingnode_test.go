@@ -21,6 +21,7 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 	s := newService(t, healthy)
 	path := hooks(t, s, nil)
 	slots := mount(t, "lease", nil)
+
 	onEachNode(t, func(t *testing.T, node int) {
 		at := node - 1
 		c, err := client.New(client.Config{Addresses: slices.Concat(cluster.Own[at:], cluster.Own[:at]), Token: cluster.Token})
@@ -31,6 +32,7 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		before := len(s.of("issue", path+"/"))
 		script(t, "pause", strconv.Itoa(node))
 		resumed := false
@@ -41,6 +43,7 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 			}
 		}
 		defer resume()
+
 		ctx, cancel := context.WithTimeout(t.Context(), harness.WaitLimit)
 		defer cancel()
 		login, err := c.WithToken(cluster.Token).Read(ctx, path+"/creds/ci", nil)
@@ -50,14 +53,21 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 		if _, err := c.RenewLease(ctx, held.LeaseID, time.Minute); err != nil {
 			t.Errorf("a renewal while node %d hangs: %v", node, err)
 		}
+
 		resume()
 		waitAll(t)
 		script(t, "stop", strconv.Itoa(node)) // it finishes the calls that it has received
 		script(t, "start", strconv.Itoa(node))
 		waitAll(t)
+
 		made := s.of("issue", path+"/")[before:]
-		if len(made) != 1 || made[0].LeaseID != login.LeaseID || login.Data["login"] != made[0].ExternalName {
-			t.Errorf("the service was asked for %+v, want one login, which is %v of %s", made, login.Data, login.LeaseID)
+		switch {
+		case len(made) != 1:
+			t.Errorf("the service was asked for %+v, want one login", made)
+		case made[0].LeaseID != login.LeaseID:
+			t.Errorf("the service was asked for the lease %s, want %s", made[0].LeaseID, login.LeaseID)
+		case login.Data["login"] != made[0].ExternalName:
+			t.Errorf("the client got the login %v, want the service's %s", login.Data["login"], made[0].ExternalName)
 		}
 	})
 }

@@ -47,6 +47,7 @@ func TestTheJudgeFindsPlantedBugs(t *testing.T) {
 	maybeRevoked := record{ttl: time.Hour, revoking: true}
 	maybeRenewed := record{ttl: time.Hour, maybe: []time.Duration{2 * time.Hour}}
 	active := func(ttl time.Duration) seen { return seen{alive: true, ttl: ttl} }
+
 	cases := []struct {
 		says string
 		r    record
@@ -67,13 +68,21 @@ func TestTheJudgeFindsPlantedBugs(t *testing.T) {
 		{"one that did not", maybeRenewed, active(time.Hour), ""},
 		{"a lost renewal before it", maybeRenewed, active(time.Minute), "its TTL is 1m"},
 	}
+
 	for _, c := range cases {
 		got := judge(c.r, c.s)
-		if (c.want == "" && got != "") || !strings.HasPrefix(got, c.want) {
+		if c.want == "" && got != "" {
+			t.Errorf("%s: the verdict is %q, want none", c.says, got)
+		}
+		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: the verdict is %q, want %q", c.says, got, c.want)
 		}
 	}
-	if same := []string{"a", "a", "b"}; diverged([]string{"a", "a", "a"}) || !diverged(same) {
+
+	if diverged([]string{"a", "a", "a"}) {
+		t.Error("replicas that agree are seen as diverged")
+	}
+	if !diverged([]string{"a", "a", "b"}) {
 		t.Error("a replica that differs is not seen")
 	}
 }

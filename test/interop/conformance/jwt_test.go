@@ -40,33 +40,52 @@ func TestClientsLogInWithAPlatformsToken(t *testing.T) {
 	t.Parallel() // the leader fetches keys only every five seconds
 	issuer := jwttest.New(t)
 	rules := policy(t, `path "auth/token/create" { capabilities = ["update"] }`)
+
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := platform(t, issuer, map[string]any{"token_policies": rules})
 		login := func(node int, token string) (*secret, error) {
 			return loginData{"auth/" + path + "/login", map[string]any{"role": "ci", "jwt": token}}.by(at(node))
 		}
+
 		var tokens []string
 		for node := 1; node <= 3; node++ {
 			made := must[*secret](t)(login(node, issuer.Token(t, workload)))
 			a := made.Auth
-			if a == nil || a.LeaseDuration != 600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) ||
-				a.Metadata["role"] != "ci" || a.Metadata["run"] != "29" {
-				t.Fatalf("node %d: got %+v", node, a)
+			switch {
+			case a == nil:
+				t.Fatalf("node %d: the login gives no token", node)
+			case a.LeaseDuration != 600:
+				t.Fatalf("node %d: the token lasts %d s, want 600", node, a.LeaseDuration)
+			case !a.Renewable:
+				t.Fatalf("node %d: the token is not renewable", node)
+			case !strings.Contains(fmt.Sprint(a.Policies), rules):
+				t.Fatalf("node %d: the token has the policies %v, want %s among them", node, a.Policies, rules)
+			case a.Metadata["role"] != "ci":
+				t.Fatalf("node %d: the token has the metadata %v, want the role ci", node, a.Metadata)
+			case a.Metadata["run"] != "29":
+				t.Fatalf("node %d: the token has the metadata %v, want the run 29", node, a.Metadata)
 			}
+
 			self := must[*secret](t)(as(at, a.ClientToken).LookupSelf())
-			if self.Data["path"] != "auth/"+path+"/login" || self.Data["display_name"] != path+"-acme/app" {
-				t.Errorf("the token is %v", self.Data)
+			if self.Data["path"] != "auth/"+path+"/login" {
+				t.Errorf("node %d: the token's path is %v, want auth/%s/login", node, self.Data["path"], path)
 			}
+			if self.Data["display_name"] != path+"-acme/app" {
+				t.Errorf("node %d: the token's display_name is %v, want %s-acme/app", node, self.Data["display_name"], path)
+			}
+
 			ok(t, second(as(at, a.ClientToken).RenewSelf(60)))
 			tokens = append(tokens, a.ClientToken)
 			issuer.Rotate()
 		}
+
 		dev := jwttest.Claims{"sub": "s", "aud": "https://github.com/acme", "repository": "acme/app", "ref": "refs/heads/dev"}
 		_, err := login(2, issuer.Token(t, dev))
 		refused(t, at(2), err, 400)
 		if strings.Contains(err.Error(), "refs/heads") {
 			t.Errorf("the caller is told what the role asks for: %v", err)
 		}
+
 		for node := 1; node <= 3; node++ { // every node shows the reason to an operator
 			why := send(t, request{node: node, method: "POST", path: "/v1/auth/" + path + "/explain",
 				body: map[string]any{"role": "ci", "jwt": issuer.Token(t, dev)}}).want(200)
@@ -74,6 +93,7 @@ func TestClientsLogInWithAPlatformsToken(t *testing.T) {
 				t.Errorf("node %d explains: %s", node, why.body)
 			}
 		}
+
 		ok(t, at(1).RevokePrefix("auth/"+path+"/login"))
 		for _, token := range tokens {
 			wantRevoked(t, at, token)
@@ -99,6 +119,7 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 				})
 			}
 			login(1).want(200)
+
 			issuer.Silence(true)
 			if away == "gone" {
 				issuer.Stop()
@@ -110,12 +131,14 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 			if n := issuer.Asked() - asked; n > 0 {
 				t.Errorf("logins with a known key waited for the issuer %d times", n)
 			}
+
 			// Writing the configuration again removes the known keys.
 			call(t, "POST", "auth/"+path+"/config",
 				map[string]any{"jwks_url": issuer.URL + "/keys", "default_role": "ci", "skip_jwks_validation": true}).want(200)
 			if r := login(2).want(503); r.header.Get("Retry-After") == "" {
 				t.Errorf("%s: without Retry-After", r.body)
 			}
+
 			issuer.Silence(false)
 			if away == "gone" {
 				issuer.Restart(t)
@@ -132,7 +155,7 @@ func TestHvacLogsInByJWT(t *testing.T) {
 	cmd.Env = append(cluster.Env(), "NODES="+strings.Join(cluster.Nodes, " "), "ISSUER="+issuer.URL, "JWT="+issuer.Token(t, workload),
 		"PATH="+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "ok 3") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the script ends with %v, want ok 3:\n%s", err, out)
 	}
 }
 
@@ -156,6 +179,7 @@ func BenchmarkLoginsByJWT(b *testing.B) {
 	for i := range tokens {
 		tokens[i] = issuer.Token(b, workload)
 	}
+
 	var turn atomic.Uint64
 	b.SetParallelism(max(1, 64/runtime.GOMAXPROCS(0)))
 	b.ResetTimer()
@@ -165,10 +189,11 @@ func BenchmarkLoginsByJWT(b *testing.B) {
 			login := request{node: int(n%3) + 1, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous,
 				body: map[string]any{"jwt": tokens[n%256]}}
 			if r, err := login.do(); err != nil || r.status != 200 {
-				b.Errorf("got %v, %v", r, err)
+				b.Errorf("a login: got %v, %v, want 200", r, err)
 				return
 			}
 		}
 	})
+
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "logins/s")
 }

@@ -22,13 +22,20 @@ func TestPodsLogIn(t *testing.T) {
 			{"w", path + "/role/shop", map[string]any{"bound_service_account_names": "web-*", "bound_service_account_namespaces": "shop",
 				"audience": "leasehold", "token_ttl": "10m"}},
 			{"r", path + "/role/shop", nil}, {"l", path + "/role", nil}})
+
 		for node := 1; node <= 3; node++ {
 			token := server.Pod("shop", "web-1", "leasehold")
 			login := loginData{path + "/login", map[string]any{"role": "shop", "jwt": token}}
 			made := must[*secret](t)(login.by(at(node)))
-			if made.Auth == nil || made.Auth.LeaseDuration != 600 || made.Auth.Metadata["service_account_name"] != "web-1" {
-				t.Fatalf("node %d: got %+v", node, made.Auth)
+			switch {
+			case made.Auth == nil:
+				t.Fatalf("node %d: the login gives no token", node)
+			case made.Auth.LeaseDuration != 600:
+				t.Fatalf("node %d: the token lasts %d s, want 600", node, made.Auth.LeaseDuration)
+			case made.Auth.Metadata["service_account_name"] != "web-1":
+				t.Fatalf("node %d: the token has the metadata %v, want the service account web-1", node, made.Auth.Metadata)
 			}
+
 			server.Remove(token)
 			c := at(node)
 			_, err := login.by(c)
@@ -37,6 +44,7 @@ func TestPodsLogIn(t *testing.T) {
 				t.Errorf("the caller is told what the API server says: %v", err)
 			}
 		}
+
 		runSteps(t, at, []step{{"d", path + "/role/shop", nil}})
 	})
 }

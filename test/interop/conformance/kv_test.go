@@ -27,23 +27,27 @@ func TestClientsKV(t *testing.T) {
 				}
 			}
 		}
+
 		ok(t, at(1).KVPut(path, dir+"/b/c", map[string]any{"big": json.Number("12345678901234567890"), "exact": json.Number("1.50")}))
 		got := must[map[string]any](t)(at(2).KVGet(path, dir+"/b/c"))
 		if fmt.Sprintf("%v %v", got["big"], got["exact"]) != "12345678901234567890 1.50" {
 			t.Errorf("numbers come back as %v, want every digit", got)
 		}
+
 		for node := 1; node <= 3; node++ {
 			if keys := must[*secret](t)(at(node).List(path + "/" + dir)).Data["keys"]; fmt.Sprint(keys) != "[a b/]" {
 				t.Errorf("node %d lists %v, want [a b/]", node, keys)
 			}
 		}
+
 		ok(t, at(2).KVDelete(path, dir+"/a"))
 		ok(t, at(3).KVDelete(path, dir+"/a")) // a second time: no error
 		for node := 1; node <= 3; node++ {
 			if got, err := at(node).KVGet(path, dir+"/a"); err == nil || !strings.Contains(err.Error(), "secret not found") {
-				t.Errorf("node %d reads %v, %v after the value was deleted", node, got, err)
+				t.Errorf("node %d reads %v, %v after the value was deleted, want secret not found", node, got, err)
 			}
 		}
+
 		refused(t, at(1), at(1).KVPut(path, dir+"/empty", nil), 400)
 	})
 }
@@ -56,12 +60,14 @@ func TestKVMakesNoLeases(t *testing.T) {
 	})
 	token := writer.text("auth.client_token")
 	before := leaseKeys(t)
+
 	for _, body := range []string{`{"a":1}`, `{"a":1,"ttl":"90s"}`} {
 		r := send(t, request{method: "PUT", path: "/v1/" + path + "/x", body: body, token: token}).want(204)
 		if r.body != "" {
 			t.Errorf("%s: the body is %q, want none", r.asked, r.body)
 		}
 	}
+
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "GET", path: "/v1/" + path + "/x"}).want(200)
 		r.wantGet("lease_id", "").wantGet("renewable", false).wantGet("lease_duration", 90).wantGet("data.ttl", "90s")
@@ -72,8 +78,10 @@ func TestKVMakesNoLeases(t *testing.T) {
 			t.Errorf("there is a new lease %s", id)
 		}
 	}
+
 	call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
 	call(t, "GET", path+"/x", nil).want(200).wantGet("data.a", 1)
+
 	call(t, "PUT", path+"/plain", `{"a":1}`).want(204)
 	call(t, "GET", path+"/plain", nil).want(200).wantGet("lease_duration", 600)
 }

@@ -154,26 +154,36 @@ func TestClientsKVVersions(t *testing.T) {
 		is := func(want string, number int) func(map[string]any, int, error) {
 			return func(data map[string]any, got int, err error) {
 				t.Helper()
-				if err != nil || got != number || (want != "" && fmt.Sprint(data) != want) {
-					t.Errorf("got version %d, %v, %v; want version %d, %s", got, data, err, number, want)
+				switch {
+				case err != nil:
+					t.Errorf("got %v, want version %d, %s", err, number, want)
+				case got != number:
+					t.Errorf("got version %d with %v, want version %d", got, data, number)
+				case want != "" && fmt.Sprint(data) != want:
+					t.Errorf("version %d has %v, want %s", got, data, want)
 				}
 			}
 		}
 		gone := func(_ map[string]any, number int, err error) {
 			t.Helper()
-			if err == nil || (!strings.Contains(err.Error(), "secret not found") && !strings.Contains(err.Error(), "deleted")) {
-				t.Errorf("got version %d, %v; want none", number, err)
+			if err == nil {
+				t.Errorf("got version %d, want none", number)
+			} else if !strings.Contains(err.Error(), "secret not found") && !strings.Contains(err.Error(), "deleted") {
+				t.Errorf("got %v, want that the secret is not found or deleted", err)
 			}
 		}
+
 		gone(next().Get(key, 0))
 		is("", 1)(next().Put(key, map[string]any{"a": "1", "b": "2"}, 0))
 		_, _, err := next().Put(key, map[string]any{"a": "x"}, 0)
 		refused(t, at(0), err, 400)
+
 		is("", 2)(next().Put(key, map[string]any{"a": "2", "b": "2"}, 1))
 		is("", 3)(next().Patch(key, map[string]any{"b": nil, "c": "3"}, "patch"))
 		is("", 4)(next().Patch(key, map[string]any{"d": "4"}, "rw"))
 		is("map[a:2 c:3 d:4]", 4)(next().Get(key, 0))
 		is("map[a:1 b:2]", 1)(next().Get(key, 1))
+
 		is("", 5)(next().Rollback(key, 1))
 		is("map[a:1 b:2]", 5)(next().Get(key, 0))
 
@@ -181,10 +191,12 @@ func TestClientsKVVersions(t *testing.T) {
 		if data, number, err := next().Get(key, 0); err == nil && (data != nil || number != 5) {
 			t.Errorf("got version %d, %v after it was deleted", number, data)
 		}
+
 		ok(t, next().DeleteVersions(key, 1, 2))
 		ok(t, next().Undelete(key, 5, 1))
 		is("map[a:1 b:2]", 5)(next().Get(key, 0))
 		is("map[a:1 b:2]", 1)(next().Get(key, 1))
+
 		ok(t, next().Destroy(key, 1))
 		if data, _, err := next().Get(key, 1); err == nil && data != nil {
 			t.Errorf("got %v after it was destroyed", data)
@@ -198,10 +210,12 @@ func TestClientsKVVersions(t *testing.T) {
 		if text != "6 5 2 map[owner:ops tier:1]" {
 			t.Errorf("got metadata %s of %v", text, told)
 		}
+
 		if keys := must[*secret](t)(at(0).List(path + "/metadata/" + strings.TrimSuffix(key, "/deploy"))).
 			Data["keys"]; fmt.Sprint(keys) != "[deploy]" {
 			t.Errorf("listed: %v", keys)
 		}
+
 		ok(t, next().DeleteAll(key))
 		gone(next().Get(key, 0))
 	})
@@ -222,17 +236,26 @@ func TestOneWriterOfAVersionWins(t *testing.T) {
 				var refusal *vault.ResponseError
 				switch {
 				case err == nil && number == round+1 && won.CompareAndSwap(0, int64(w+1)):
-				case !errors.As(err, &refusal) || refusal.StatusCode != 400 ||
-					!strings.Contains(err.Error(), "check-and-set parameter did not match"):
-					t.Errorf("round %d: writer %d got version %d, %v", round, w+1, number, err)
+				case !errors.As(err, &refusal):
+					t.Errorf("round %d: writer %d got version %d, %v, want to be the only winner or refused", round, w+1, number, err)
+				case refusal.StatusCode != 400:
+					t.Errorf("round %d: writer %d got %v, want 400", round, w+1, err)
+				case !strings.Contains(err.Error(), "check-and-set parameter did not match"):
+					t.Errorf("round %d: writer %d got %v, want a refusal by check-and-set", round, w+1, err)
 				}
 			})
 		}
 		wg.Wait()
+
 		onEachNode(t, func(t *testing.T, node int) {
 			data, number, err := versionsOf(openVault(t, node), path).Get("shared", 0)
-			if err != nil || number != round+1 || fmt.Sprint(data["by"]) != fmt.Sprint(won.Load()) {
-				t.Errorf("round %d: got version %d, %v, %v; want that of writer %d", round, number, data, err, won.Load())
+			switch {
+			case err != nil:
+				t.Errorf("round %d: %v", round, err)
+			case number != round+1:
+				t.Errorf("round %d: got version %d, want %d", round, number, round+1)
+			case fmt.Sprint(data["by"]) != fmt.Sprint(won.Load()):
+				t.Errorf("round %d: got %v, want that of writer %d", round, data, won.Load())
 			}
 		})
 	}
@@ -267,6 +290,7 @@ func TestPoliciesOfKVVersions(t *testing.T) {
 	token := newToken(t, map[string]any{"ttl": "1h", "policies": []string{policy(t, fmt.Sprintf(
 		"path \"%[1]s/data/*\" { capabilities = [\"create\", \"read\"] }\n"+
 			"path \"%[1]s/data/open\" { capabilities = [\"patch\", \"update\"] }", path))}}).text("auth.client_token")
+
 	onEachNode(t, func(t *testing.T, node int) {
 		as := func(method, at, body string) *reply {
 			q := request{node: node, method: method, path: "/v1/" + path + "/" + at, body: body, token: token}
@@ -275,6 +299,7 @@ func TestPoliciesOfKVVersions(t *testing.T) {
 			}
 			return send(t, q)
 		}
+
 		name := unique("new")
 		as("PUT", "data/"+name, `{"data":{}}`).want(200)
 		as("PUT", "data/"+name, `{"data":{}}`).want(403)
@@ -284,6 +309,7 @@ func TestPoliciesOfKVVersions(t *testing.T) {
 		as("GET", "metadata/old", "").want(403)
 		as("PUT", "destroy/old", `{"versions":[1]}`).want(403)
 	})
+
 	call(t, "PUT", path+"/data/open", `{"data":{"a":1}}`).want(200)
 	send(t, request{method: "PATCH", path: "/v1/" + path + "/data/open", body: `{"data":{"b":2}}`, token: token,
 		header: map[string]string{"Content-Type": "application/merge-patch+json"}}).want(200).wantGet("data.version", 2)

@@ -36,6 +36,7 @@ func (r *limitedUse) call(node int) {
 	sent := time.Now()
 	response, err := q.by(briefClient)
 	back := time.Now()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -108,6 +109,7 @@ func (k *limitedUses) make(kind string, node int) *limitedUse {
 		}
 		return r
 	}
+
 	switch kind {
 	case "login":
 		r := post("auth/"+k.method+"/role/ci/secret-id", nil, nil)
@@ -125,6 +127,7 @@ func (k *limitedUses) make(kind string, node int) *limitedUse {
 		return &limitedUse{kind: kind, uses: 3, refusal: 403, check: anything,
 			ask: request{method: "GET", path: "/v1/auth/token/lookup-self", token: fmt.Sprint(r.get("auth.client_token"))}}
 	}
+
 	name := unique("wrapped")
 	r := post("sys/wrapping/wrap", map[string]any{"name": name}, map[string]string{"X-Vault-Wrap-TTL": "10m"})
 	if r == nil {
@@ -200,6 +203,7 @@ func TestFailoverOfUses(t *testing.T) {
 	useDefaultTimeouts(t)
 	k := &limitedUses{method: authMethod(t, "approle", nil)}
 	k.roleID = fmt.Sprint(machine(t, k.method, "ci", map[string]any{"secret_id_num_uses": 3, "token_ttl": "1h"}).params["role_id"])
+
 	var old []*limitedUse // created under the first leader, and used after it was killed
 	for i := range 30 {
 		var r *limitedUse
@@ -210,6 +214,7 @@ func TestFailoverOfUses(t *testing.T) {
 		old = append(old, r)
 	}
 	k.served = append(k.served, old...)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	stop := func() {
@@ -221,12 +226,14 @@ func TestFailoverOfUses(t *testing.T) {
 		load.Go(func() { k.compete(ctx, w) })
 	}
 	k.awaitMore(t, 3, 0)
+
 	lead := leader(t)
 	script(t, "kill", strconv.Itoa(lead))
 	for _, r := range old {
 		load.Go(r.race)
 	}
 	k.awaitMore(t, 0, 10) // with a node down, too few calls of a race arrive for a refusal
+
 	script(t, "start", strconv.Itoa(lead))
 	for range 3 { // also without a kill: the new leader may finish calls that the old one has begun
 		if r := send(t, request{node: lead%3 + 1, method: "PUT", path: "/v1/sys/step-down"}); r.status != 204 && r.status != 503 {
@@ -234,6 +241,7 @@ func TestFailoverOfUses(t *testing.T) {
 		}
 		k.awaitMore(t, 3, 0)
 	}
+
 	stop()
 	waitAll(t)
 	auditLimitedUses(t, k.served)
@@ -249,6 +257,7 @@ func auditLimitedUses(t *testing.T, all []*limitedUse) {
 	for _, r := range all {
 		tokens = append(tokens, r.tokens...)
 	}
+
 	inParallel(t, 12, len(all), func(i int) error {
 		r := all[i]
 		harness.Poll(func() bool {
@@ -262,6 +271,7 @@ func auditLimitedUses(t *testing.T, all []*limitedUse) {
 		}
 		return nil
 	})
+
 	inParallel(t, 12, min(len(tokens), 150), func(i int) error {
 		token := tokens[len(tokens)-1-i]
 		r, err := request{node: i%3 + 1, method: "GET", path: "/v1/auth/token/lookup-self", token: token}.acrossElections()

@@ -81,28 +81,47 @@ func TestClientsAuthMethods(t *testing.T) {
 				ok(t, at(1).EnableAuth(path, method, "for the tests", "10m"))
 				refused(t, at(2), at(2).EnableAuth(path, method, "", ""), 400)
 				refused(t, at(3), at(3).EnableAuth(unique("other"), "ldap", "", ""), 400)
+
 				entry, _ := must[map[string]any](t)(at(3).ListAuth())[path+"/"].(map[string]any)
-				if entry["type"] != method || entry["description"] != "for the tests" || entry["accessor"] == "" || entry["uuid"] == "" {
-					t.Errorf("listed as %v", entry)
+				if entry["type"] != method {
+					t.Errorf("listed as %v, want the type %s", entry, method)
+				}
+				if entry["description"] != "for the tests" {
+					t.Errorf("listed as %v, want the description that was given", entry)
+				}
+				if entry["accessor"] == "" {
+					t.Errorf("listed as %v, want an accessor", entry)
+				}
+				if entry["uuid"] == "" {
+					t.Errorf("listed as %v, want a uuid", entry)
 				}
 				if cfg, _ := entry["config"].(map[string]any); fmt.Sprint(cfg["default_lease_ttl"]) != "600" {
 					t.Errorf("listed with the configuration %v, want a default TTL of 600 s", cfg)
 				}
+
 				ok(t, at(2).TuneMount("auth/"+path, "20m", "40m"))
 				cfg := must[map[string]any](t)(at(3).MountConfig("auth/" + path))
 				if fmt.Sprint(cfg["default_lease_ttl"], cfg["max_lease_ttl"]) != "1200 2400" {
 					t.Errorf("tuned to %v, want 1200 and 2400", cfg)
 				}
+
 				fields := map[string]any{"token_policies": rules}
 				p := map[string]func() loginData{
 					"userpass": func() loginData { return person(t, path, "ann", fields) },
 					"approle":  func() loginData { return machine(t, path, "ci", fields) },
 				}[method]()
 				made := must[*secret](t)(p.by(at(1)))
-				if made.Auth.LeaseDuration != 1200 || !made.Auth.Renewable || !made.Auth.Orphan {
-					t.Errorf("logged in as %+v, want a renewable token without a parent for the method's 1200 s", made.Auth)
+				if made.Auth.LeaseDuration != 1200 {
+					t.Errorf("the login's token lasts %d s, want the method's 1200", made.Auth.LeaseDuration)
+				}
+				if !made.Auth.Renewable {
+					t.Error("the login's token is not renewable")
+				}
+				if !made.Auth.Orphan {
+					t.Error("the login's token has a parent")
 				}
 				child := must[*secret](t)(as(at, made.Auth.ClientToken).CreateToken(tokenRequest{TTL: "1h"})).Auth
+
 				ok(t, at(2).DisableAuth(path))
 				wantRevoked(t, at, made.Auth.ClientToken)
 				wantRevoked(t, at, child.ClientToken)
@@ -114,6 +133,7 @@ func TestClientsAuthMethods(t *testing.T) {
 				if _, there := must[map[string]any](t)(at(1).ListAuth())[path+"/"]; there {
 					t.Error("still listed after it was disabled")
 				}
+
 				ok(t, at(3).DisableAuth(path)) // a second time: no error
 			})
 		}
@@ -131,23 +151,43 @@ func TestClientsUserpass(t *testing.T) {
 		var tokens []string
 		for node := 1; node <= 3; node++ {
 			made := s(ann.by(at(node))).Auth
-			if made.LeaseDuration != 3600 || made.Metadata["username"] != "ann" ||
-				fmt.Sprint(made.Policies) != fmt.Sprint([]string{"default", rules}) {
-				t.Errorf("node %d: logged in as %+v", node, made)
+			if made.LeaseDuration != 3600 {
+				t.Errorf("node %d: the token lasts %d s, want 3600", node, made.LeaseDuration)
+			}
+			if made.Metadata["username"] != "ann" {
+				t.Errorf("node %d: the token has the metadata %v, want the username ann", node, made.Metadata)
+			}
+			if fmt.Sprint(made.Policies) != fmt.Sprint([]string{"default", rules}) {
+				t.Errorf("node %d: the token has the policies %v, want default and %s", node, made.Policies, rules)
 			}
 			tokens = append(tokens, made.ClientToken)
 		}
+
 		d := s(as(at, tokens[0]).LookupSelf()).Data
-		if d["path"] != "auth/"+path+"/login/ann" || d["display_name"] != path+"-ann" || fmt.Sprint(d["meta"]) != "map[username:ann]" ||
-			d["orphan"] != true {
-			t.Errorf("lookup-self after a login: %v", d)
+		if d["path"] != "auth/"+path+"/login/ann" {
+			t.Errorf("lookup-self: path = %v, want auth/%s/login/ann", d["path"], path)
 		}
-		if r := s(as(at, tokens[1]).RenewSelf(600)).Auth; r.LeaseDuration != 600 || r.ClientToken != tokens[1] {
-			t.Errorf("renewed to %+v, want the same token with 600 s", r)
+		if d["display_name"] != path+"-ann" {
+			t.Errorf("lookup-self: display_name = %v, want %s-ann", d["display_name"], path)
+		}
+		if fmt.Sprint(d["meta"]) != "map[username:ann]" {
+			t.Errorf("lookup-self: meta = %v, want map[username:ann]", d["meta"])
+		}
+		if d["orphan"] != true {
+			t.Errorf("lookup-self: orphan = %v, want true", d["orphan"])
+		}
+
+		renewed := s(as(at, tokens[1]).RenewSelf(600)).Auth
+		if renewed.LeaseDuration != 600 {
+			t.Errorf("renewed to %d s, want 600", renewed.LeaseDuration)
+		}
+		if renewed.ClientToken != tokens[1] {
+			t.Errorf("the renewal gives the token %s, want %s", renewed.ClientToken, tokens[1])
 		}
 		if r := s(as(at, tokens[1]).RenewSelf(24 * 3600)).Auth; r.LeaseDuration > 7200 || r.LeaseDuration < 7100 {
 			t.Errorf("renewed to %d s, want what is left of the user's 2h", r.LeaseDuration)
 		}
+
 		if keys := s(at(2).List("sys/leases/lookup/auth/" + path + "/login/ann")).Data["keys"].([]any); len(keys) != 3 {
 			t.Errorf("three logins leased %v", keys)
 		}
@@ -168,6 +208,7 @@ func TestClientsWrongLogins(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path, roles := authMethod(t, "userpass", map[string]string{"lockout_disable": "true"}), authMethod(t, "approle", nil)
 		ann := person(t, path, "ann", nil)
+
 		texts := make(map[string]bool)
 		for node, p := range []loginData{
 			1: {ann.path, map[string]any{"password": "close sesame"}},
@@ -185,6 +226,7 @@ func TestClientsWrongLogins(t *testing.T) {
 		if len(texts) != 1 || !texts["* invalid username or password"] {
 			t.Errorf("wrong passwords and users are refused with %v, want one text for all", texts)
 		}
+
 		ci := machine(t, roles, "ci", nil)
 		for _, wrong := range []map[string]any{
 			{"role_id": ci.params["role_id"], "secret_id": "x"}, {"role_id": "x", "secret_id": ci.params["secret_id"]},
@@ -197,6 +239,7 @@ func TestClientsWrongLogins(t *testing.T) {
 				t.Errorf("the role and secret ID %v are refused with %v", wrong, err)
 			}
 		}
+
 		call(t, "POST", "auth/"+path+"/users/ann/password", map[string]any{"password": "new"}).want(204)
 		for node := 1; node <= 3; node++ {
 			c := at(node)
@@ -219,6 +262,7 @@ func TestClientsLockOut(t *testing.T) {
 		path := authMethod(t, "userpass", map[string]string{"lockout_threshold": "4"})
 		ann, bob := person(t, path, "ann", nil), person(t, path, "bob", nil)
 		wrong := loginData{ann.path, map[string]any{"password": "close sesame"}}
+
 		for try := range 4 {
 			c := at(try%3 + 1)
 			_, err := wrong.by(c)
@@ -227,12 +271,14 @@ func TestClientsLockOut(t *testing.T) {
 				must[*secret](t)(bob.by(at(3)))
 			}
 		}
+
 		for node := 1; node <= 3; node++ {
 			c := at(node)
 			_, err := ann.by(c)
 			refused(t, c, err, 403)
 			must[*secret](t)(bob.by(at(node)))
 		}
+
 		must[*secret](t)(at(2).Write("auth/"+path+"/users/ann/unlock", nil))
 		must[*secret](t)(ann.by(at(3)))
 	})
@@ -244,6 +290,7 @@ func TestLockOutUnderARace(t *testing.T) {
 	const threshold = 5
 	path := authMethod(t, "userpass", map[string]string{"lockout_threshold": fmt.Sprint(threshold), "lockout_duration": "1h"})
 	ann := person(t, path, "ann", nil)
+
 	statuses := make([]int, 15)
 	var all sync.WaitGroup
 	begin := make(chan struct{})
@@ -261,11 +308,13 @@ func TestLockOutUnderARace(t *testing.T) {
 	}
 	close(begin)
 	all.Wait()
+
 	slices.Sort(statuses)
 	want := append(slices.Repeat([]int{400}, threshold), slices.Repeat([]int{403}, len(statuses)-threshold)...)
 	if !slices.Equal(statuses, want) {
 		t.Errorf("the guesses were answered %v, want %v", statuses, want)
 	}
+
 	right := request{method: "POST", path: "/v1/" + ann.path, token: anonymous, body: ann.params}
 	send(t, right).wantError(403, "permission denied")
 }
@@ -304,15 +353,28 @@ func TestClientsAppRole(t *testing.T) {
 
 		made := s(at(1).Write(role+"/secret-id", map[string]any{"metadata": `{"host":"ci-7"}`})).Data
 		look := s(at(2).Write(role+"/secret-id-accessor/lookup", map[string]any{"secret_id_accessor": made["secret_id_accessor"]})).Data
-		if fmt.Sprint(look["secret_id_num_uses"], look["metadata"]) != "3 map[host:ci-7]" || look["secret_id"] != nil {
-			t.Errorf("looked up by its accessor the secret_id is %v", look)
+		if fmt.Sprint(look["secret_id_num_uses"], look["metadata"]) != "3 map[host:ci-7]" {
+			t.Errorf("looked up by its accessor the secret_id is %v, want 3 uses and the host ci-7", look)
 		}
+		if look["secret_id"] != nil {
+			t.Errorf("a lookup by the accessor shows the secret_id %v, want none", look["secret_id"])
+		}
+
 		ci.params["secret_id"] = made["secret_id"]
 		auth := s(ci.by(at(3))).Auth
-		if auth.LeaseDuration != 1800 || auth.Metadata["role_name"] != "ci" || auth.Metadata["host"] != "ci-7" ||
-			fmt.Sprint(auth.Policies) != "[default ops]" {
-			t.Errorf("logged in as %+v", auth)
+		if auth.LeaseDuration != 1800 {
+			t.Errorf("the login's token lasts %d s, want 1800", auth.LeaseDuration)
 		}
+		if auth.Metadata["role_name"] != "ci" {
+			t.Errorf("the login's token has the metadata %v, want the role_name ci", auth.Metadata)
+		}
+		if auth.Metadata["host"] != "ci-7" {
+			t.Errorf("the login's token has the metadata %v, want the host ci-7", auth.Metadata)
+		}
+		if fmt.Sprint(auth.Policies) != "[default ops]" {
+			t.Errorf("the login's token has the policies %v, want [default ops]", auth.Policies)
+		}
+
 		if a := s(as(at, auth.ClientToken).RenewSelf(0)).Auth; a.LeaseDuration != 1800 {
 			t.Errorf("renewed to %d s, want the role's 1800", a.LeaseDuration)
 		}
@@ -333,9 +395,15 @@ func TestClientsWrappedSecretID(t *testing.T) {
 		operator := at(1)
 		operator.Wrap("auth/"+path+"/role/ci/secret-id", "2m")
 		wrapped := must[*secret](t)(operator.Write("auth/"+path+"/role/ci/secret-id", nil))
-		if wrapped.WrapInfo == nil || wrapped.WrapInfo.TTL != 120 || wrapped.Data != nil {
-			t.Fatalf("a wrapped secret_id is answered as %+v", wrapped)
+		switch {
+		case wrapped.WrapInfo == nil:
+			t.Fatalf("a wrapped secret_id is answered as %+v, want wrap_info", wrapped)
+		case wrapped.WrapInfo.TTL != 120:
+			t.Fatalf("the secret_id is wrapped for %d s, want 120", wrapped.WrapInfo.TTL)
+		case wrapped.Data != nil:
+			t.Fatalf("a wrapped secret_id comes with the data %v, want none", wrapped.Data)
 		}
+
 		c := at(2)
 		c.ClearToken()
 		opened := must[*secret](t)(c.Unwrap(wrapped.WrapInfo.Token))

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "32"); err != nil {
 		panic(err)
 	}
+
 	settings := func(string) ([]string, error) { return append(harness.Steady(), proxied()...), nil }
 	var err error
 	if cluster, err = harness.StartPrepared(3, "83", settings); err != nil {
@@ -43,6 +44,7 @@ func TestMain(m *testing.M) {
 		cluster.Wipe()
 		os.Exit(1)
 	}
+
 	code := max(m.Run(), judgeContract())
 	if code != 0 {
 		fmt.Fprintln(os.Stderr, cluster.Logs(15))
@@ -117,6 +119,7 @@ func (q request) by(client *http.Client) (*reply, error) {
 	if q.node == 0 {
 		node = nextNode()
 	}
+
 	var body io.Reader
 	switch b := q.body.(type) {
 	case nil:
@@ -129,6 +132,7 @@ func (q request) by(client *http.Client) (*reply, error) {
 		}
 		body = bytes.NewReader(text)
 	}
+
 	req, err := http.NewRequest(q.method, cluster.Nodes[node]+q.path, body)
 	if err != nil {
 		return nil, err
@@ -143,6 +147,7 @@ func (q request) by(client *http.Client) (*reply, error) {
 	for name, value := range q.header {
 		req.Header.Set(name, value)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
@@ -152,6 +157,7 @@ func (q request) by(client *http.Client) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &reply{
 		asked: fmt.Sprintf("node %d: %s %s", node+1, q.method, q.path), status: resp.StatusCode, header: resp.Header, body: string(text),
 	}

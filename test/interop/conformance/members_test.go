@@ -47,9 +47,11 @@ func TestVaultAutopilot(t *testing.T) {
 		if err != nil || *got != want {
 			t.Errorf("read through another node: got %+v, %v; want %+v", got, err, want)
 		}
+
 		bad := want
 		bad.MinQuorum = 2
 		refused(t, openVault(t, node), vaultSys(t, node).PutRaftAutopilotConfiguration(&bad), 400)
+
 		c := openVault(t, node)
 		// The client's type lacks this field.
 		_, err = c.Write("sys/storage/raft/autopilot/configuration", map[string]any{"disable_upgrade_migration": true})
@@ -100,23 +102,62 @@ func TestClientsAutopilotState(t *testing.T) {
 			o = must[*openbao.AutopilotState](t)(baoSys(t, node).RaftAutopilotState())
 			return v.Healthy && o.Healthy
 		})
+
 		slices.Sort(v.Voters)
 		slices.Sort(o.Voters)
 		want := []string{"n1", "n2", "n3"}
-		if !slices.Equal(v.Voters, want) || !slices.Equal(o.Voters, want) || v.FailureTolerance != 1 || o.FailureTolerance != 1 ||
-			v.Leader == "" || v.Leader != o.Leader || len(v.NonVoters)+len(o.NonVoters) != 0 {
-			t.Fatalf("got %+v and %+v", v, o)
+		switch {
+		case !slices.Equal(v.Voters, want):
+			t.Fatalf("HashiCorp's client: voters = %v, want %v", v.Voters, want)
+		case !slices.Equal(o.Voters, want):
+			t.Fatalf("OpenBao's client: voters = %v, want %v", o.Voters, want)
+		case v.FailureTolerance != 1:
+			t.Fatalf("HashiCorp's client: failure tolerance = %d, want 1", v.FailureTolerance)
+		case o.FailureTolerance != 1:
+			t.Fatalf("OpenBao's client: failure tolerance = %d, want 1", o.FailureTolerance)
+		case v.Leader == "":
+			t.Fatalf("HashiCorp's client: got %+v, want a leader", v)
+		case v.Leader != o.Leader:
+			t.Fatalf("the leader is %q for HashiCorp's client and %q for OpenBao's", v.Leader, o.Leader)
+		case len(v.NonVoters)+len(o.NonVoters) != 0:
+			t.Fatalf("the non-voters are %v and %v, want none", v.NonVoters, o.NonVoters)
 		}
+
 		for _, id := range v.Voters {
 			s, b := v.Servers[id], o.Servers[id]
-			if s == nil || b == nil {
-				t.Fatalf("%s is missing in %v or %v", id, v.Servers, o.Servers)
+			if s == nil {
+				t.Fatalf("HashiCorp's client: %s is missing in %v", id, v.Servers)
 			}
+			if b == nil {
+				t.Fatalf("OpenBao's client: %s is missing in %v", id, o.Servers)
+			}
+
 			role := map[bool]string{true: "leader", false: "voter"}[id == v.Leader]
-			if s.ID != id || s.Status != role || b.Status != role || s.Address == "" || s.NodeStatus != "alive" || s.LastIndex == 0 ||
-				s.LastTerm == 0 || s.Version == "" {
-				t.Errorf("%s: got %+v and %+v, want a healthy %s", id, s, b, role)
+			if s.ID != id {
+				t.Errorf("%s has the ID %q", id, s.ID)
 			}
+			if s.Status != role {
+				t.Errorf("%s: HashiCorp's client: status = %q, want %s", id, s.Status, role)
+			}
+			if b.Status != role {
+				t.Errorf("%s: OpenBao's client: status = %q, want %s", id, b.Status, role)
+			}
+			if s.Address == "" {
+				t.Errorf("%s has no address", id)
+			}
+			if s.NodeStatus != "alive" {
+				t.Errorf("%s: node status = %q, want alive", id, s.NodeStatus)
+			}
+			if s.LastIndex == 0 {
+				t.Errorf("%s has no last index", id)
+			}
+			if s.LastTerm == 0 {
+				t.Errorf("%s has no last term", id)
+			}
+			if s.Version == "" {
+				t.Errorf("%s has no version", id)
+			}
+
 			if _, err := time.ParseDuration(s.LastContact); err != nil {
 				t.Errorf("%s: last contact: %v", id, err)
 			}
@@ -139,23 +180,46 @@ func TestClientsHAStatus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(v.Nodes) != 3 || len(o.Nodes) != 3 {
-			t.Fatalf("got %+v and %+v, want three members", v, o)
+		if len(v.Nodes) != 3 {
+			t.Fatalf("HashiCorp's client: got %+v, want three members", v)
 		}
+		if len(o.Nodes) != 3 {
+			t.Fatalf("OpenBao's client: got %+v, want three members", o)
+		}
+
 		active := 0
 		for i, n := range v.Nodes {
-			if n.Hostname == "" || n.ClusterAddress == "" || n.Version == "" || !slices.Contains(cluster.Own, n.APIAddress) {
-				t.Errorf("got %+v", n)
+			if n.Hostname == "" {
+				t.Errorf("got %+v, want a hostname", n)
 			}
-			if b := o.Nodes[i]; b.Hostname != n.Hostname || b.APIAddress != n.APIAddress || b.ActiveNode != n.ActiveNode {
-				t.Errorf("OpenBao's client has %+v, want %+v", b, n)
+			if n.ClusterAddress == "" {
+				t.Errorf("got %+v, want a cluster address", n)
 			}
+			if n.Version == "" {
+				t.Errorf("got %+v, want a version", n)
+			}
+			if !slices.Contains(cluster.Own, n.APIAddress) {
+				t.Errorf("%s has the API address %q, want one of %v", n.Hostname, n.APIAddress, cluster.Own)
+			}
+
+			b := o.Nodes[i]
+			if b.Hostname != n.Hostname {
+				t.Errorf("OpenBao's client: member %d has the hostname %q, want %q", i, b.Hostname, n.Hostname)
+			}
+			if b.APIAddress != n.APIAddress {
+				t.Errorf("OpenBao's client: member %d has the API address %q, want %q", i, b.APIAddress, n.APIAddress)
+			}
+			if b.ActiveNode != n.ActiveNode {
+				t.Errorf("OpenBao's client: member %d is active: %t, want %t", i, b.ActiveNode, n.ActiveNode)
+			}
+
 			if n.ActiveNode {
 				active++
 			} else if n.LastEcho == nil || time.Since(*n.LastEcho) > time.Minute {
-				t.Errorf("%s was last heard at %v", n.Hostname, n.LastEcho)
+				t.Errorf("%s was last heard at %v, want within a minute", n.Hostname, n.LastEcho)
 			}
 		}
+
 		if active != 1 {
 			t.Errorf("%d active members, want 1", active)
 		}
@@ -176,14 +240,20 @@ func TestClientsRaftJoin(t *testing.T) {
 			t.Errorf("OpenBao's client: got %+v, %v; want it joined", o, err)
 		}
 	})
+
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		c := at(0)
 		made := must[*secret](t)(c.Write("sys/storage/raft/join-token", map[string]any{"node_id": "n9", "ttl": "1m"}))
-		if token, _ := made.Data["token"].(string); token == "" || made.Data["node_id"] != "n9" {
-			t.Errorf("got %v, want a token for n9", made.Data)
+		if token, _ := made.Data["token"].(string); token == "" {
+			t.Errorf("got %v, want a token", made.Data)
 		}
+		if made.Data["node_id"] != "n9" {
+			t.Errorf("the token is for %v, want n9", made.Data["node_id"])
+		}
+
 		_, err := c.Write("sys/storage/raft/join-token", map[string]any{"node_id": "n1"})
 		refused(t, c, err, 409)
+
 		c.ClearToken()
 		_, err = c.Write("sys/storage/raft/join-token", map[string]any{"node_id": "n9"})
 		refused(t, c, err, 403)

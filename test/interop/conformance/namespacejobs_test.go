@@ -56,9 +56,13 @@ func TestChildrensIrrevocableLeases(t *testing.T) {
 		} {
 			count(node, c.ns, c.query).wantGet("data.lease_count", c.want)
 		}
+
 		list := send(t, request{node: node, method: "GET", path: "/v1/" + name + "/sys/leases?type=irrevocable" + below}).want(200)
-		if !strings.Contains(list.body, `"lease_id":"`+id+`"`) || list.number("data.lease_count") != 1 {
+		if !strings.Contains(list.body, `"lease_id":"`+id+`"`) {
 			t.Errorf("%s: got %s, want the lease %s", list.asked, list.body, id)
+		}
+		if n := list.number("data.lease_count"); n != 1 {
+			t.Errorf("%s: lease_count = %d, want 1", list.asked, n)
 		}
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/sys/leases?type=irrevocable"}).want(200).wantGet("data.leases",
 			"[]")
@@ -75,6 +79,7 @@ func TestDeletingANamespace(t *testing.T) {
 		}
 		return healthy(c)
 	})
+
 	name := unique("retired")
 	call(t, "POST", "sys/namespaces/"+name, nil).want(200)
 	hooksIn(t, s, name, nil)
@@ -99,6 +104,7 @@ func TestDeletingANamespace(t *testing.T) {
 		if state := r.text("data.state"); state != "sweeping" && state != "revoking" {
 			t.Errorf("%s: the state is %s while the service holds its answers back", r.asked, state)
 		}
+
 		// The job belongs to the parent namespace.
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + path[len("/v1"):]}).want(404)
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/auth/token/lookup-self", token: token}).wantError(403,
@@ -110,6 +116,7 @@ func TestDeletingANamespace(t *testing.T) {
 		}
 		send(t, request{node: node, method: "GET", path: "/v1/sys/namespaces/" + name}).want(200).wantGet("data.tainted", true)
 	})
+
 	close(release)
 	eventually(t, "the job is finished", func() bool {
 		return send(t, request{method: "GET", path: path}).want(200).text("data.state") == "finished"
@@ -117,13 +124,18 @@ func TestDeletingANamespace(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "GET", path: path}).want(200).wantGet("data.left", 0).wantGet("data.failed", 0)
 		// At least 36 leases and that of the token.
-		if total := r.number("data.total"); total < 37 || r.number("data.done") != total {
-			t.Errorf("%s: %s, want all of 37 or more done", r.asked, r.body)
+		total := r.number("data.total")
+		if total < 37 {
+			t.Errorf("%s: total = %d, want 37 or more", r.asked, total)
+		}
+		if done := r.number("data.done"); done != total {
+			t.Errorf("%s: done = %d, want all %d", r.asked, done, total)
 		}
 	})
 	if n := len(s.of("revoke", "hooks/")); n != 5 {
 		t.Errorf("the service was called for %d leases, want 5", n)
 	}
+
 	eventually(t, "the namespace is gone", func() bool { return call(t, "GET", "sys/namespaces/"+name, nil).status == 404 })
 	call(t, "GET", name+"/values/a", nil).want(404)
 	call(t, "POST", "sys/mounts/"+name, map[string]any{"type": "lease"}).want(204) // the name is free
@@ -135,16 +147,36 @@ func TestOpenBaoNamespaces(t *testing.T) {
 	name := unique("bao")
 	at := func(node int) *api.Sys { return openBao(t, node).(*baoClient).c.Sys() }
 	made, err := at(1).CreateNamespace(name, &api.CreateNamespaceInput{CustomMetadata: map[string]string{"team": "core"}})
-	if err != nil || made.Path != name+"/" || made.ID == "" || made.Tainted {
-		t.Fatalf("made %+v, %v", made, err)
+	switch {
+	case err != nil:
+		t.Fatalf("create: %v", err)
+	case made.Path != name+"/":
+		t.Fatalf("made %+v, want the path %s/", made, name)
+	case made.ID == "":
+		t.Fatalf("made %+v, want an ID", made)
+	case made.Tainted:
+		t.Fatalf("made %+v, want it not tainted", made)
 	}
+
 	read, err := at(2).ReadNamespace(name)
-	if err != nil || read.ID != made.ID || fmt.Sprint(read.CustomMetadata) != "map[team:core]" {
-		t.Errorf("read %+v, %v", read, err)
+	switch {
+	case err != nil:
+		t.Errorf("read: %v", err)
+	case read.ID != made.ID:
+		t.Errorf("read the ID %s, want %s", read.ID, made.ID)
+	case fmt.Sprint(read.CustomMetadata) != "map[team:core]":
+		t.Errorf("read the metadata %v, want map[team:core]", read.CustomMetadata)
 	}
-	if list, err := at(3).ListNamespaces(); err != nil || list[name+"/"] == nil || list[name+"/"].ID != made.ID {
-		t.Errorf("listed %v, %v", list, err)
+
+	switch list, err := at(3).ListNamespaces(); {
+	case err != nil:
+		t.Errorf("list: %v", err)
+	case list[name+"/"] == nil:
+		t.Errorf("listed %v, want %s/ in it", list, name)
+	case list[name+"/"].ID != made.ID:
+		t.Errorf("listed with the ID %s, want %s", list[name+"/"].ID, made.ID)
 	}
+
 	deleted, err := at(2).DeleteNamespace(name)
 	if err != nil || deleted.Status != "in-progress" {
 		t.Fatalf("deleted: %+v, %v; want that it is in progress", deleted, err)
@@ -153,6 +185,7 @@ func TestOpenBaoNamespaces(t *testing.T) {
 		read, err := at(1).ReadNamespace(name)
 		return err == nil && read == nil
 	})
+
 	if _, err := at(3).DeleteNamespace(name); err != nil {
 		t.Errorf("deleting what is not there: %v", err)
 	}

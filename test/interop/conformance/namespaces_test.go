@@ -17,8 +17,13 @@ func namespace(t *testing.T, c sdk, below, name string) (path, id string) {
 	path, _ = d["path"].(string)
 	id, _ = d["id"].(string)
 	want := strings.TrimPrefix(below+"/"+name+"/", "/")
-	if path != want || id == "" || fmt.Sprint(d["custom_metadata"]) != "map[team:core]" {
-		t.Fatalf("the namespace %s is made as %v", want, d)
+	switch {
+	case path != want:
+		t.Fatalf("the namespace is made with the path %q, want %q", path, want)
+	case id == "":
+		t.Fatalf("the namespace %s is made as %v, want an ID", want, d)
+	case fmt.Sprint(d["custom_metadata"]) != "map[team:core]":
+		t.Fatalf("the namespace %s has the metadata %v, want map[team:core]", want, d["custom_metadata"])
 	}
 	return strings.TrimSuffix(path, "/"), id
 }
@@ -48,10 +53,13 @@ func TestClientsNamespaces(t *testing.T) {
 		t.Cleanup(func() { removeNamespace(t, "", name) })
 		t.Cleanup(func() { removeNamespace(t, team, "sub") })
 		in := func(ns string) sdk { return at(0).WithNamespace(ns) }
+
 		for node := 1; node <= 3; node++ {
 			d := s(at(node).WithNamespace(team).List("sys/namespaces")).Data
-			if fmt.Sprint(d["keys"]) != "[sub/]" || d["key_info"].(map[string]any)["sub/"].(map[string]any)["id"] != subID {
-				t.Errorf("node %d lists %v, want sub/ alone with its ID", node, d)
+			if fmt.Sprint(d["keys"]) != "[sub/]" {
+				t.Errorf("node %d lists %v, want sub/ alone", node, d["keys"])
+			} else if d["key_info"].(map[string]any)["sub/"].(map[string]any)["id"] != subID {
+				t.Errorf("node %d lists %v, want the ID %s", node, d["key_info"], subID)
 			}
 			if s(at(node).Read("sys/namespaces/" + name)).Data["id"] != id {
 				t.Errorf("node %d reads another ID than %s", node, id)
@@ -68,16 +76,21 @@ func TestClientsNamespaces(t *testing.T) {
 			s(header.Write("locks/a", map[string]any{"ttl": "1h"})), s(at(2).Write(team+"/locks/a", map[string]any{"ttl": "1h"})),
 			s(at(3).WithNamespace(team).Write("locks/a", map[string]any{"ttl": "1h"})),
 		} {
-			if !strings.HasPrefix(made.LeaseID, "locks/a/") || !strings.HasSuffix(made.LeaseID, "."+id) {
-				t.Errorf("leased %s, want one of locks/a that ends in the namespace's ID %s", made.LeaseID, id)
+			if !strings.HasPrefix(made.LeaseID, "locks/a/") {
+				t.Errorf("leased %s, want one of locks/a", made.LeaseID)
+			}
+			if !strings.HasSuffix(made.LeaseID, "."+id) {
+				t.Errorf("leased %s, want one that ends in the namespace's ID %s", made.LeaseID, id)
 			}
 			leases = append(leases, made.LeaseID)
 		}
+
 		// Here the header has one part of the namespace, and the path the other.
 		below := s(at(1).WithNamespace(team).Write("sub/locks/a", map[string]any{"ttl": "1h"})).LeaseID
 		if !strings.HasSuffix(below, "."+subID) {
 			t.Errorf("leased %s in %s, want an ID that ends in %s", below, sub, subID)
 		}
+
 		if keys := s(in(team).List("sys/leases/lookup/locks/a")).Data["keys"]; len(keys.([]any)) != 3 {
 			t.Errorf("%s lists the leases %v, want its own three", team, keys)
 		}
@@ -86,6 +99,7 @@ func TestClientsNamespaces(t *testing.T) {
 		if none := s(at(0).List("sys/leases/lookup/locks")); none != nil {
 			t.Errorf("the root namespace lists %v", none.Data)
 		}
+
 		c := in(unique("never"))
 		_, err := c.ListMounts()
 		refused(t, c, err, 404)
@@ -106,10 +120,14 @@ func unknownInOthers(t *testing.T, at func(int) sdk, home, lease string, elsewhe
 			ok(t, revoke(lease)) // the same response as for a lease that does not exist
 		}
 	}
+
 	for node := 1; node <= 3; node++ {
 		d := must[*secret](t)(at(node).WithNamespace(home).Lookup(lease)).Data
-		if d["status"] != "active" || d["namespace_path"] != home+"/" {
-			t.Errorf("after that node %d shows the lease as %v, want it alive in %s/", node, d, home)
+		if d["status"] != "active" {
+			t.Errorf("after that node %d shows the lease as %v, want active", node, d["status"])
+		}
+		if d["namespace_path"] != home+"/" {
+			t.Errorf("after that node %d shows the lease in %v, want %s/", node, d["namespace_path"], home)
 		}
 	}
 }
@@ -125,6 +143,7 @@ func TestClientsTenants(t *testing.T) {
 			ok(t, at(0).WithNamespace(name).PutPolicy("admin",
 				`path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`))
 		}
+
 		root := at(1).WithNamespace(one)
 		admin := s(root.CreateToken(tokenRequest{TTL: "1h", Policies: []string{"admin"}})).Auth
 		in := func(ns, token string) sdk { c := at(0).WithNamespace(ns); c.SetToken(token); return c }
@@ -134,11 +153,13 @@ func TestClientsTenants(t *testing.T) {
 		if d := s(in(one, admin.ClientToken).LookupSelf()).Data; d["namespace_path"] != one+"/" {
 			t.Errorf("a token of %s looks itself up as %v", one, d)
 		}
+
 		for ns, status := range map[string]int{"": 403, two: 403, two + "/none": 403, "none": 403, one + "/none": 404} {
 			c := in(ns, admin.ClientToken) // a token can find out only which namespaces exist below its own
 			_, err := c.ListMounts()
 			refused(t, c, err, status)
 		}
+
 		for _, ns := range []string{"", two} { // not even with full permissions
 			c := at(0).WithNamespace(ns)
 			_, err := c.LookupAccessor(admin.Accessor)
@@ -158,6 +179,7 @@ func TestClientsTenants(t *testing.T) {
 		ann := loginData{"auth/people/login/ann", map[string]any{"password": "open sesame"}}
 		token := s(ann.by(at(2).WithNamespace(one))).Auth.ClientToken
 		s(in(one, token).Read("sys/mounts"))
+
 		for _, ns := range []string{"", two} {
 			c := at(0).WithNamespace(ns)
 			_, err := ann.by(c)
@@ -166,6 +188,7 @@ func TestClientsTenants(t *testing.T) {
 			_, err = c.Read("sys/mounts")
 			refused(t, c, err, 403)
 		}
+
 		// Paths of the cluster do not exist in its namespace, whatever its policies say.
 		if got := s(in(one, token).Read("sys/storage/raft/configuration")); got != nil {
 			t.Errorf("a tenant reads of the cluster %v", got.Data)

@@ -58,6 +58,7 @@ func endLogin(c sdk, path string, back *url.URL) (*secret, error) {
 func TestPeopleLogInByTheirBrowser(t *testing.T) {
 	provider := jwttest.NewProvider(t)
 	rules := policy(t, `path "auth/token/create" { capabilities = ["update"] }`)
+
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		for _, kind := range []string{"oidc", "jwt"} {
 			path := staff(t, kind, provider, map[string]any{"token_policies": rules})
@@ -66,20 +67,35 @@ func TestPeopleLogInByTheirBrowser(t *testing.T) {
 				if got, _, _ := strings.Cut(back.String(), "?"); got != commandRedirect {
 					t.Fatalf("the browser is sent to %s", back)
 				}
+
 				made := must[*secret](t)(endLogin(at(node%3+1), path, back))
 				a := made.Auth
-				if a == nil || a.LeaseDuration != 3600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) ||
-					a.Metadata["role"] != "staff" {
-					t.Fatalf("node %d: got %+v", node, a)
+				switch {
+				case a == nil:
+					t.Fatalf("%s, node %d: the login gives no token", kind, node)
+				case a.LeaseDuration != 3600:
+					t.Fatalf("%s, node %d: the token lasts %d s, want 3600", kind, node, a.LeaseDuration)
+				case !a.Renewable:
+					t.Fatalf("%s, node %d: the token is not renewable", kind, node)
+				case !strings.Contains(fmt.Sprint(a.Policies), rules):
+					t.Fatalf("%s, node %d: the token has the policies %v, want %s among them", kind, node, a.Policies, rules)
+				case a.Metadata["role"] != "staff":
+					t.Fatalf("%s, node %d: the token has the metadata %v, want the role staff", kind, node, a.Metadata)
 				}
+
 				self := must[*secret](t)(as(at, a.ClientToken).LookupSelf())
-				if self.Data["path"] != "auth/"+path+"/oidc/callback" || self.Data["display_name"] != path+"-ann@example.com" {
-					t.Errorf("the token is %v", self.Data)
+				if self.Data["path"] != "auth/"+path+"/oidc/callback" {
+					t.Errorf("node %d: the token's path is %v, want auth/%s/oidc/callback", node, self.Data["path"], path)
 				}
+				if self.Data["display_name"] != path+"-ann@example.com" {
+					t.Errorf("node %d: the token's display_name is %v, want %s-ann@example.com", node, self.Data["display_name"], path)
+				}
+
 				ok(t, second(as(at, a.ClientToken).RenewSelf(60)))
 				_, err := endLogin(at(node), path, back)
 				refused(t, at(node), err, 400)
 			}
+
 			if address, err := beginLogin(at(0), path, "nobody"); err != nil || address != "" {
 				t.Errorf("without a role the address is %q, %v: want none, as in Vault", address, err)
 			}
@@ -94,16 +110,19 @@ func TestALeaderDiesWhileSomebodyLogsIn(t *testing.T) {
 	path := staff(t, "oidc", provider, nil)
 	at := func(node int) sdk { return clients[0].open(t, node) }
 	lead := leader(t)
+
 	var backs []*url.URL
 	for node := 1; node <= 3; node++ {
 		backs = append(backs, provider.Browse(t, must[string](t)(beginLogin(at(node), path, "staff"))))
 	}
+
 	script(t, "kill", strconv.Itoa(lead))
 	defer func() {
 		script(t, "start", strconv.Itoa(lead))
 		waitAll(t)
 	}()
 	awaitWrite(t, lead%3+1)
+
 	for i, back := range backs {
 		other := (lead+i%2)%3 + 1 // one of the two remaining nodes
 		if made := must[*secret](t)(endLogin(at(other), path, back)); made.Auth == nil {
@@ -138,6 +157,7 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 	}
 	_, port, _ := net.SplitHostPort(free.Addr().String())
 	free.Close()
+
 	login := func(args ...string) string {
 		cmd := exec.Command(cluster.Bin, append([]string{"login", "-no-store", "-method=oidc", "-path=" + path}, args...)...)
 		cmd.Env = append(cluster.Env(), "BROWSER=curl --silent --location --output /dev/null", "PATH="+os.Getenv("PATH"),
@@ -145,6 +165,7 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		return fmt.Sprintf("%s%v", out, err)
 	}
+
 	for what, c := range map[string]struct {
 		args []string
 		want string
@@ -162,8 +183,13 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 			t.Errorf("%s: got %s, want %q in it", what, out, c.want)
 		}
 	}
+
 	provider.Change(func(w *jwttest.World) { w.Refusal = "access_denied" })
-	if out := login("-port=" + port); !strings.Contains(out, "access_denied") || !strings.Contains(out, "exit status") {
-		t.Errorf("a refusal of the provider: got %s", out)
+	out := login("-port=" + port)
+	if !strings.Contains(out, "access_denied") {
+		t.Errorf("a refusal of the provider: got %s, want access_denied in it", out)
+	}
+	if !strings.Contains(out, "exit status") {
+		t.Errorf("a refusal of the provider: got %s, want the command to fail", out)
 	}
 }

@@ -175,10 +175,12 @@ func (b *baoClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 	if s.Auth != nil {
 		b.c.SetToken(s.Auth.ClientToken)
 	}
+
 	w, err := b.c.NewLifetimeWatcher(&api.LifetimeWatcherInput{Secret: s.original.(*api.Secret)})
 	if err != nil {
 		return nil, err
 	}
+
 	begin, out := time.Now(), new(watched)
 	go w.Start()
 	defer w.Stop()
@@ -217,6 +219,7 @@ func TestOpenBaoPages(t *testing.T) {
 		issue(t, path+"/a", nil)
 	}
 	b := openBao(t, nextNode()+1).(*baoClient)
+
 	var got []string
 	for after := ""; ; {
 		page, err := b.c.Logical().ListPage("sys/leases/lookup/"+path+"/a", after, 2)
@@ -226,6 +229,7 @@ func TestOpenBaoPages(t *testing.T) {
 		if page == nil {
 			break
 		}
+
 		for _, key := range page.Data["keys"].([]any) {
 			after = key.(string)
 			got = append(got, after)
@@ -234,7 +238,11 @@ func TestOpenBaoPages(t *testing.T) {
 			break
 		}
 	}
-	if len(got) != 5 || !slices.IsSorted(got) {
-		t.Errorf("the pages hold %v, want five keys, sorted", got)
+
+	if len(got) != 5 {
+		t.Errorf("the pages hold %v, want five keys", got)
+	}
+	if !slices.IsSorted(got) {
+		t.Errorf("the pages hold %v, want them sorted", got)
 	}
 }

@@ -39,6 +39,7 @@ func (a outcomes) verdict(uses int) string {
 // TestVerdictsOnRations gives verdict the outcomes of each fault that the failover test must find, and some that are correct.
 func TestVerdictsOnRations(t *testing.T) {
 	now := time.Unix(1800000000, 0)
+
 	for _, c := range []struct {
 		says string
 		a    outcomes
@@ -55,7 +56,10 @@ func TestVerdictsOnRations(t *testing.T) {
 		{"somebody else's answer", outcomes{had: 3, ended: now, wrong: "another"}, "another"},
 	} {
 		got := c.a.verdict(3)
-		if (c.want == "" && got != "") || !strings.Contains(got, c.want) {
+		if c.want == "" && got != "" {
+			t.Errorf("%s: the verdict is %q, want none", c.says, got)
+		}
+		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: the verdict is %q, want %q", c.says, got, c.want)
 		}
 	}

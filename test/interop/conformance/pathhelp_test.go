@@ -14,6 +14,7 @@ func TestPathHelp(t *testing.T) {
 	leases, values, hook := mount(t, "lease", nil), mount(t, "kv", nil), hooks(t, s, nil)
 	logins, cloud := mount(t, "database", nil), mount(t, "aws", nil)
 	people, machines := authMethod(t, "userpass", nil), authMethod(t, "approle", nil)
+
 	cases := map[string][]string{ // texts that the help contains, by path
 		leases:                                 {"type lease", "{path}", "POST"},
 		leases + "/any/name":                   {"type lease", "keep_data"},
@@ -39,6 +40,7 @@ func TestPathHelp(t *testing.T) {
 		"sys/audit/file":                       {"DELETE"},
 		"sys/health":                           {"status"},
 	}
+
 	stock := map[string]string{"X-Vault-Request": "true"}
 	plainToken := newToken(t, map[string]any{"policies": []string{"default"}, "ttl": "10m"}).text("auth.client_token")
 	onEachNode(t, func(t *testing.T, node int) {
@@ -53,9 +55,11 @@ func TestPathHelp(t *testing.T) {
 				t.Errorf("%s: got %s, and with GET %s", again.asked, again.body, r.body)
 			}
 		}
+
 		for _, path := range []string{hook + "/nothing", logins + "/creds/a/b", "sys/nothing", "no-such-mount/x"} {
 			send(t, request{node: node, method: "GET", path: "/v1/" + path + "?help=1", header: stock}).want(404)
 		}
+
 		// As in Vault, every token may ask for help on paths that every cluster has. Help on the paths of a mount requires some
 		// permission there, because it shows what is mounted.
 		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/renew?help=1", header: stock, token: anonymous}).want(403)
@@ -63,6 +67,7 @@ func TestPathHelp(t *testing.T) {
 		send(t, request{node: node, method: "GET", path: "/v1/" + leases + "/x?help=1", header: stock, token: plainToken}).want(403)
 		send(t, request{node: node, method: "GET", path: "/v1/no-such-mount/x?help=1", header: stock, token: plainToken}).want(403)
 	})
+
 	before := len(s.of("issue", hook))
 	send(t, request{method: "GET", path: "/v1/" + hook + "/creds/ci?help=1", header: stock}).want(200)
 	if len(s.of("issue", hook)) != before {

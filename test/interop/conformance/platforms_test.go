@@ -83,11 +83,13 @@ func TestPlatformClients(t *testing.T) {
 	values, versions, engine := mount(t, "kv", nil), mount(t, "kv-v2", nil), hooks(t, s, nil)
 	call(t, "PUT", values+"/app", map[string]any{"password": "p"}).want(204)
 	call(t, "PUT", versions+"/data/app", map[string]any{"data": map[string]any{"password": "p"}}).want(200)
+
 	rules := policy(t, `path "`+values+`/*" { capabilities = ["read"] }
 path "`+versions+`/data/app*" { capabilities = ["read"] }
 path "`+versions+`/+/pushed/*" { capabilities = ["create", "read", "update", "delete", "list"] }
 path "`+engine+`/creds/*" { capabilities = ["read"] }
 path "auth/token/create" { capabilities = ["update"] }`)
+
 	pods := authMethod(t, "kubernetes", nil)
 	call(t, "PUT", "auth/"+pods+"/config",
 		map[string]any{"kubernetes_host": api.URL, "kubernetes_ca_cert": api.CA(), "token_reviewer_jwt": "reviewer"}).want(204)
@@ -95,8 +97,10 @@ path "auth/token/create" { capabilities = ["update"] }`)
 		map[string]any{"bound_service_account_names": "web", "bound_service_account_namespaces": "shop",
 			"audience": "leasehold", "token_policies": rules, "token_ttl": "1h"}).want(204)
 	jobs := platform(t, issuer, map[string]any{"token_policies": rules})
+
 	fill := strings.NewReplacer("VALUES", values, "VERSIONS", versions, "HOOKS", engine, "PODS", pods, "JOBS", jobs,
 		"POD", api.Pod("shop", "web", "leasehold"), "JOB", issuer.Token(t, workload))
+
 	for _, r := range platformClients {
 		t.Run(r.command, func(t *testing.T) {
 			onEachNode(t, func(t *testing.T, node int) {
@@ -107,6 +111,7 @@ path "auth/token/create" { capabilities = ["update"] }`)
 					if s.body != "" {
 						q.body = strings.ReplaceAll(fill.Replace(s.body), "LAST", last)
 					}
+
 					got := send(t, q)
 					if s.status != 0 { // that of sys/health depends on the node
 						got.want(s.status)
@@ -114,6 +119,7 @@ path "auth/token/create" { capabilities = ["update"] }`)
 					for _, need := range strings.Fields(s.needs) {
 						checkField(t, got, need)
 					}
+
 					if id, _ := got.get("lease_id").(string); id != "" {
 						last = id
 					}

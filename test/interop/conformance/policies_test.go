@@ -29,6 +29,7 @@ func TestClientsDenials(t *testing.T) {
 			}
 			path "sys/leases/revoke-prefix/*" { capabilities = ["update"] }`, "BASE", base))
 		token := must[*secret](t)(at(0).CreateToken(tokenRequest{TTL: "1h", Policies: []string{name}})).Auth.ClientToken
+
 		value := map[string]any{"a": 1}
 		for _, c := range []struct {
 			path, missing string
@@ -53,19 +54,26 @@ func TestClientsDenials(t *testing.T) {
 				_, err := self.Write(c.path, c.data)
 				refused(t, self, err, 403)
 				want := "* " + strings.ReplaceAll(c.missing, "BASE", base)
-				if lastLine(err) != want || !strings.Contains(err.Error(), "* permission denied") {
+				if lastLine(err) != want {
 					t.Errorf("writing %s at node %d is refused with\n%v\nwant %q", c.path, node, err, want)
+				}
+				if !strings.Contains(err.Error(), "* permission denied") {
+					t.Errorf("writing %s at node %d is refused with\n%v\nwant permission denied", c.path, node, err)
 				}
 			}
 		}
+
 		must[*secret](t)(as(at, token).Write(base+"/few/x", map[string]any{"size": "m"}))
 		for _, nobody := range []string{"lhs.unknown", ""} {
 			c := at(0)
 			c.SetToken(nobody)
 			_, err := c.Write(base+"/x", value)
 			refused(t, c, err, 403)
-			if lastLine(err) != "* permission denied* invalid token" || strings.Contains(err.Error(), base+`"`) {
-				t.Errorf("without a token: %v, want nothing but that the token is invalid", err)
+			if lastLine(err) != "* permission denied* invalid token" {
+				t.Errorf("with the token %q: %v, want nothing but that the token is invalid", nobody, err)
+			}
+			if strings.Contains(err.Error(), base+`"`) {
+				t.Errorf("with the token %q: %v, want no rule for %s named", nobody, err, base)
 			}
 		}
 	})
@@ -97,6 +105,7 @@ func TestClientsOwnLeases(t *testing.T) {
 				s(self.Lookup(id))
 				s(self.Renew(id, 600))
 			}
+
 			verbs := map[string]func(id string) error{
 				"lookup": func(id string) error { _, err := self.Lookup(id); return err },
 				"renew":  func(id string) error { _, err := self.Renew(id, 60); return err },
@@ -110,14 +119,17 @@ func TestClientsOwnLeases(t *testing.T) {
 					t.Errorf("%s at node %d tells a lease of somebody else (%v) from none (%v)", name, node, there, not)
 				}
 			}
+
 			kid := at(node)
 			kid.SetToken(child)
 			_, err := kid.Lookup(own) // a parent's lease is not the child's own
 			refused(t, kid, err, 400)
 		}
+
 		if d := s(as(at, sibling).Lookup(others)).Data; fmt.Sprint(d["ttl"]) == "60" {
 			t.Error("a renewal that was refused happened")
 		}
+
 		ok(t, as(at, parent).RevokeWith(below, false, false, true))
 		ok(t, as(at, parent).RevokeWith(own, false, false, true))
 		_, err := at(0).Lookup(below)
@@ -139,6 +151,7 @@ func TestClientsChangedPolicies(t *testing.T) {
 			}
 			return err == nil
 		}
+
 		for round := range 6 {
 			granted := round%2 == 0
 			writer := at(round%3 + 1)
@@ -149,16 +162,19 @@ func TestClientsChangedPolicies(t *testing.T) {
 			} else {
 				ok(t, writer.PutPolicy(name, `path "elsewhere" { capabilities = ["read"] }`))
 			}
+
 			for node := 1; node <= 3; node++ {
 				if may(node) != granted {
 					t.Errorf("round %d: node %d goes by a policy of before", round, node)
 				}
 			}
 		}
+
 		ok(t, at(1).DeletePolicy(name))
 		if all := must[[]string](t)(at(2).ListPolicies()); slices.Contains(all, name) {
 			t.Errorf("a deleted policy is listed: %v", all)
 		}
+
 		for _, bad := range []string{
 			`path "a" { capabilities = ["fly"] }`, `path "a" {`, `path "{{identity.entity.id}}" { capabilities = ["read"] }`,
 		} {

@@ -56,38 +56,47 @@ func TestLeaseQuotaByAStockClient(t *testing.T) {
 	if _, err := operator(t, 1).Write(quota, map[string]any{"path": path, "max_leases": 2}); err != nil {
 		t.Fatal(err)
 	}
+
 	for node := 1; node <= 2; node++ {
 		if _, err := callerOf(t, node, path).Logical().Write(path+"/a", map[string]any{"ttl": "1h"}); err != nil {
 			t.Fatalf("lease %d of 2: %v", node, err)
 		}
 	}
+
 	refused, header := leaseOnce(t, callerOf(t, 3, path), path+"/a")
-	if refused == nil || refused.StatusCode != 429 ||
-		!strings.Contains(refused.Error(), fmt.Sprintf("request path %q: lease count quota exceeded", path+"/a")) ||
-		!strings.Contains(refused.Error(), quota) {
-		t.Errorf("the third lease: got %v, want 429 that names the quota", refused)
+	switch {
+	case refused == nil:
+		t.Error("the third lease is issued, want 429")
+	case refused.StatusCode != 429:
+		t.Errorf("the third lease: got %v, want 429", refused)
+	case !strings.Contains(refused.Error(), fmt.Sprintf("request path %q: lease count quota exceeded", path+"/a")):
+		t.Errorf("the third lease: got %v, want that the quota is exceeded at %s/a", refused, path)
+	case !strings.Contains(refused.Error(), quota):
+		t.Errorf("the third lease: got %v, want it to name %s", refused, quota)
 	}
 	if seconds, err := strconv.Atoi(header.Get("Retry-After")); err != nil || seconds < 1 {
-		t.Errorf("the refusal says Retry-After: %q", header.Get("Retry-After"))
+		t.Errorf("the refusal says Retry-After: %q, want a second or more", header.Get("Retry-After"))
 	}
+
 	for node := 1; node <= 3; node++ {
 		got, err := operator(t, node).Read(quota)
 		if err != nil || fmt.Sprintln(got.Data["type"], got.Data["counter"], got.Data["max_leases"]) != "lease-count 2 2\n" {
-			t.Errorf("node %d says %+v %v of the quota", node, got, err)
+			t.Errorf("node %d says %+v %v of the quota, want a lease-count with 2 of 2", node, got, err)
 		}
 		if list, err := operator(t, node).List("sys/quotas/lease-count"); err != nil ||
 			!slices.Contains(list.Data["keys"].([]any), any(name)) {
-			t.Errorf("node %d lists %+v %v", node, list, err)
+			t.Errorf("node %d lists %+v %v, want %s in it", node, list, err, name)
 		}
 		if _, err := operator(t, node).Read("sys/quotas/usage"); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if _, err := operator(t, 2).Delete(quota); err != nil {
 		t.Error(err)
 	}
 	if got, err := operator(t, 3).Read(quota); got != nil || err != nil {
-		t.Errorf("after its deletion the quota is %+v %v", got, err)
+		t.Errorf("after its deletion the quota is %+v %v, want none", got, err)
 	}
 	if refused, _ := leaseOnce(t, callerOf(t, 3, path), path+"/a"); refused != nil {
 		t.Errorf("without the quota: %v", refused)
@@ -105,25 +114,33 @@ func TestRateByAStockClient(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": true})
 	t.Cleanup(func() { write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": false}) })
 	conf, err := operator(t, 2).Read("sys/quotas/config")
-	if err != nil || conf.Data["enable_rate_limit_response_headers"] != true ||
-		!slices.Contains(conf.Data["rate_limit_exempt_paths"].([]any), any("sys/health")) {
-		t.Errorf("one setting was changed, and all are %+v %v", conf, err)
+	switch {
+	case err != nil:
+		t.Errorf("read the settings: %v", err)
+	case conf.Data["enable_rate_limit_response_headers"] != true:
+		t.Errorf("the settings are %v, want the response headers enabled", conf.Data)
+	case !slices.Contains(conf.Data["rate_limit_exempt_paths"].([]any), any("sys/health")):
+		t.Errorf("the settings are %v, want sys/health still exempt", conf.Data)
 	}
+
 	write(rule, map[string]any{"path": path, "rate": rate, "interval": "1h", "group_by": "none", "cluster": true})
 	t.Cleanup(func() {
 		if _, err := operator(t, 1).Delete(rule); err != nil {
 			t.Error(err)
 		}
 	})
+
 	var allowed [3]int
 	for node := 1; node <= 3; node++ {
 		got, err := operator(t, node).Read(rule)
 		if err != nil || fmt.Sprintln(got.Data["rate"], got.Data["interval"], got.Data["cluster"]) != "100 3600 true\n" {
-			t.Fatalf("node %d says %+v %v of the rule", node, got, err)
+			t.Fatalf("node %d says %+v %v of the rule, want 100 in 3600 s for the cluster", node, got, err)
 		}
+
 		c := callerOf(t, node, path)
 		for ; ; allowed[node-1]++ {
 			refused, header := leaseOnce(t, c, path+"/a")
@@ -137,18 +154,29 @@ func TestRateByAStockClient(t *testing.T) {
 				}
 				continue
 			}
+
 			seconds, err := strconv.Atoi(header.Get("Retry-After"))
-			if refused.StatusCode != 429 || err != nil || seconds < 3000 || seconds > 3600 {
-				t.Errorf("node %d refuses with %v and %v", node, refused, header)
+			if refused.StatusCode != 429 {
+				t.Errorf("node %d refuses with %v, want 429", node, refused)
+			}
+			if err != nil {
+				t.Errorf("node %d refuses with %v: Retry-After: %v", node, header, err)
+			} else if seconds < 3000 || seconds > 3600 {
+				t.Errorf("node %d refuses with Retry-After: %d, want 3000 to 3600", node, seconds)
 			}
 			break
 		}
 	}
-	if allowed[0] != rate || allowed[1]+allowed[2] > rate/2 {
-		t.Errorf("the nodes allowed %d requests, want %d at the first, and as good as none at the others", allowed, rate)
+
+	if allowed[0] != rate {
+		t.Errorf("the nodes allowed %d requests, want %d at the first", allowed, rate)
 	}
+	if allowed[1]+allowed[2] > rate/2 {
+		t.Errorf("the nodes allowed %d requests, want as good as none after the first", allowed)
+	}
+
 	if list, err := operator(t, 1).List("sys/quotas/rate-limit"); err != nil || len(list.Data["keys"].([]any)) == 0 {
-		t.Errorf("the list of rules is %+v %v", list, err)
+		t.Errorf("the list of rules is %+v %v, want at least one", list, err)
 	}
 
 	write(rule, map[string]any{"path": path, "rate": 1, "interval": "3s"})
@@ -225,7 +253,11 @@ func TestAPausedJobStaysPaused(t *testing.T) {
 	eventually(t, "the resumed job finishes", func() bool {
 		return call(t, "GET", "sys/leases/jobs/"+id, nil).want(200).text("data.state") == "finished"
 	})
-	if took := time.Since(begin); len(s.of("revoke", path+"/creds/ci/")) != leases || took < leases/10*time.Second/2 {
-		t.Errorf("%d of %d credentials were destroyed in %v, want all, ten a second", len(s.of("revoke", path+"/creds/ci/")), leases, took)
+	took := time.Since(begin)
+	if n := len(s.of("revoke", path+"/creds/ci/")); n != leases {
+		t.Errorf("%d credentials were destroyed, want all %d", n, leases)
+	}
+	if took < leases/10*time.Second/2 {
+		t.Errorf("the job took %v for %d credentials, want ten a second", took, leases)
 	}
 }

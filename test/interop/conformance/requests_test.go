@@ -255,6 +255,7 @@ func replay(t *testing.T, node int, r row, path, engine string, service *strings
 		"WRAPPED",
 		send(t, request{method: "PUT", path: "/v1/sys/wrapping/wrap", body: `{"a":1}`,
 			header: map[string]string{"X-Vault-Wrap-TTL": "5m"}}).want(200).text("wrap_info.token"))
+
 	migration := ""
 	for _, s := range r.requests {
 		path := strings.ReplaceAll(service.Replace(fill.Replace(s.path)), "MIGRATION", migration)
@@ -268,6 +269,7 @@ func replay(t *testing.T, node int, r row, path, engine string, service *strings
 		if s.body != "" {
 			q.body = service.Replace(fill.Replace(s.body))
 		}
+
 		got := send(t, q).want(s.status)
 		if s.needs == "" {
 			if s.status >= 202 && got.body != "" {
@@ -275,6 +277,7 @@ func replay(t *testing.T, node int, r row, path, engine string, service *strings
 			}
 			continue
 		}
+
 		for _, need := range strings.Fields(fill.Replace(s.needs)) {
 			checkField(t, got, need)
 		}
@@ -294,6 +297,7 @@ func checkField(t *testing.T, r *reply, need string) {
 		parent, _ = r.get(path[:dot]).(map[string]any)
 		key = path[dot+1:]
 	}
+
 	v, there := parent[key]
 	kind := "?"
 	switch v.(type) {
@@ -310,8 +314,11 @@ func checkField(t *testing.T, r *reply, need string) {
 	case nil:
 		kind = "0"
 	}
-	if !there || (want != "*" && kind != want) {
-		t.Errorf("%s: %s is %v (there: %v), want type %s; the answer is %s", r.asked, path, fmt.Sprint(v), there, want, r.body)
+
+	if !there {
+		t.Errorf("%s: %s is missing, want type %s; the answer is %s", r.asked, path, want, r.body)
+	} else if want != "*" && kind != want {
+		t.Errorf("%s: %s is %v, want type %s; the answer is %s", r.asked, path, fmt.Sprint(v), want, r.body)
 	}
 }
 

@@ -110,16 +110,20 @@ func TestFact36_ARejectedRevokeIsTriedAgainAfterARestart(t *testing.T) {
 	s := newService(t, refusing(500, "not now"))
 	path := hooks(t, s, map[string]any{"revoke_backoff": "2s", "revoke_backoff_max": "2s"})
 	id := issue(t, path+"/creds/ci", nil)
+
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id}).want(202)
 	eventually(t, "a first revoke call", func() bool { return len(s.of("revoke", id)) > 0 })
+
 	node := strconv.Itoa(leader(t))
 	script(t, "kill", node)
 	t.Cleanup(func() { waitAll(t) })
 	t.Cleanup(func() { script(t, "start", node) })
+
 	calls := func() []hook { return s.of("revoke", id) }
 	before := len(calls())
 	s.set(healthy)
 	eventually(t, "another leader's call", func() bool { return len(calls()) > before })
+
 	// The call comes from another leader, so its fencing index is higher. The service checks that the index never decreases.
 	if c := calls(); c[len(c)-1].Fence <= c[0].Fence {
 		t.Errorf("the fencing index went from %d to %d, want it higher", c[0].Fence, c[len(c)-1].Fence)
@@ -148,12 +152,18 @@ func TestRemovePeer(t *testing.T) {
 		return fmt.Sprint(send(t, request{node: other(node), method: "GET", path: "/v1/sys/storage/raft/configuration"}).want(200).
 			get("data.config.servers"))
 	}
+
 	script(t, "kill", node)
 	send(t, request{node: other(node), method: "PUT", path: "/v1/sys/storage/raft/remove-peer",
 		body: map[string]any{"server_id": "n" + node}}).want(204)
-	if got := members(); strings.Count(got, "node_id:") != 2 || strings.Contains(got, "node_id:n"+node) {
-		t.Errorf("the members are %s, want the two others", got)
+	got := members()
+	if strings.Count(got, "node_id:") != 2 {
+		t.Errorf("the members are %s, want two", got)
 	}
+	if strings.Contains(got, "node_id:n"+node) {
+		t.Errorf("the members are %s, want n%s removed", got, node)
+	}
+
 	if err := os.RemoveAll(filepath.Join(cluster.Dir, "n"+node, "data")); err != nil {
 		t.Fatal(err)
 	}

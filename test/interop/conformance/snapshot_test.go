@@ -20,6 +20,7 @@ func unpack(t *testing.T, archive string) map[string]string {
 	if err != nil {
 		t.Fatalf("the archive of %d bytes is not gzip: %v", len(archive), err)
 	}
+
 	files, sums := make(map[string]string), make(map[string]string)
 	for in := tar.NewReader(plain); ; {
 		h, err := in.Next()
@@ -29,6 +30,7 @@ func unpack(t *testing.T, archive string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		text, err := io.ReadAll(in)
 		if err != nil {
 			t.Fatal(err)
@@ -37,6 +39,7 @@ func unpack(t *testing.T, archive string) map[string]string {
 		sum := sha256.Sum256(text)
 		sums[h.Name] = hex.EncodeToString(sum[:])
 	}
+
 	lines := 0
 	for _, line := range strings.Split(strings.TrimSpace(files["SHA256SUMS"]), "\n") {
 		sum, name, _ := strings.Cut(line, "  ")

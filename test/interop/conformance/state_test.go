@@ -17,12 +17,14 @@ func TestExpiryAtItsSecondOnEveryNode(t *testing.T) {
 	earliest := logTime(t).Add(2 * time.Second)
 	id := issue(t, path+"/a", map[string]any{"ttl": "2s"})
 	latest := logTime(t).Add(2 * time.Second)
+
 	eventually(t, "the lease is gone on every node", func() bool {
 		all := true
 		for node := 1; node <= 3; node++ {
 			asked := logTime(t)
 			r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: map[string]any{"lease_id": id}})
 			responded := logTime(t)
+
 			active := r.status != 400 && r.want(200).get("data.status") == "active"
 			if active && asked.After(latest) {
 				t.Fatalf("node %d: still active %v after its end", node, asked.Sub(latest))
@@ -43,11 +45,16 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 	ids := issueMany(t, n, func(i int) map[string]any {
 		return map[string]any{"path": fmt.Sprintf("%s/jobs/%d", path, i%10), "ttl": "1h"}
 	})
+
 	r := call(t, "PUT", "sys/leases/revoke-prefix/"+path+"/jobs", nil).want(202)
 	job := r.header.Get("X-Leasehold-Job")
-	if job == "" || r.body != "" {
-		t.Fatalf("no X-Leasehold-Job, or a body: %v %q", r.header, r.body)
+	if job == "" {
+		t.Fatalf("no X-Leasehold-Job in %v", r.header)
 	}
+	if r.body != "" {
+		t.Fatalf("the body is %q, want none", r.body)
+	}
+
 	for node := 1; node <= 3; node++ { // at once: this does not depend on the revocation job
 		for _, id := range []string{ids[0], ids[n/2], ids[n-1]} {
 			send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": id}}).want(400)
@@ -57,11 +64,15 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 			}
 		}
 	}
+
 	eventually(t, "the job is finished", func() bool {
 		r := call(t, "GET", "sys/leases/jobs/"+job, nil).want(200)
 		done, left := r.number("data.done"), r.number("data.left")
-		if done > n || left > n || done < 0 || left < 0 {
-			t.Fatalf("the job's figures are wrong: %s", r.body)
+		if done > n || done < 0 {
+			t.Fatalf("the job has done %d, want 0 to %d: %s", done, n, r.body)
+		}
+		if left > n || left < 0 {
+			t.Fatalf("the job has %d left, want 0 to %d: %s", left, n, r.body)
 		}
 		return r.get("data.finished") != nil
 	})
@@ -98,10 +109,12 @@ func TestATreeOfTokens(t *testing.T) {
 		}
 		tokens, level = append(tokens, next...), next
 	}
+
 	var ids []string
 	for _, token := range tokens {
 		ids = append(ids, send(t, request{method: "POST", path: "/v1/" + path + "/of/tree", token: token}).want(200).text("lease_id"))
 	}
+
 	r := call(t, "PUT", "auth/token/revoke", map[string]any{"token": root}).want(204)
 	if r.header.Get("X-Leasehold-Job") == "" {
 		t.Error("no X-Leasehold-Job")
@@ -113,6 +126,7 @@ func TestATreeOfTokens(t *testing.T) {
 			send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": ids[i]}}).want(400)
 		}
 	}
+
 	eventually(t, "all leases are gone", func() bool { return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404 })
 }
 
@@ -142,12 +156,14 @@ func TestOwnLeasesOnly(t *testing.T) {
 	token := newToken(t, map[string]any{"ttl": "1h", "policies": []string{user}}).text("auth.client_token")
 	own := send(t, request{method: "POST", path: "/v1/" + path + "/a", token: token}).want(200).text("lease_id")
 	others := issue(t, path+"/a", nil)
+
 	onEachNode(t, func(t *testing.T, node int) {
 		put := func(verb, id string) *reply {
 			return send(t, request{
 				node: node, method: "PUT", path: "/v1/sys/leases/" + verb, body: map[string]any{"lease_id": id}, token: token,
 			})
 		}
+
 		put("lookup", own).want(200)
 		put("renew", own).want(200)
 		for _, verb := range []string{"lookup", "renew", "revoke"} {
@@ -168,21 +184,27 @@ func TestWhatAWriteDidIsSeenEverywhere(t *testing.T) {
 	for i := range ids {
 		ids[i] = issue(t, path+"/a", map[string]any{"ttl": "24h"})
 	}
+
 	inParallel(t, clients, clients, func(c int) error {
 		for i := range rounds {
 			at, from := (c+i)%3+1, (c+i+1+i/3%2)%3+1
 			increment := 3600 + 60*(i%600)
 			body := map[string]any{"lease_id": ids[c], "increment": increment}
 			if r, err := (request{node: at, method: "PUT", path: "/v1/sys/leases/renew", body: body}).do(); err != nil || r.status != 200 {
-				return fmt.Errorf("renew: %v %+v", err, r)
+				return fmt.Errorf("renew: %v %+v, want 200", err, r)
 			}
+
 			r, err := request{node: from, method: "PUT", path: "/v1/sys/leases/lookup", body: body}.do()
 			if err != nil || r.status != 200 {
-				return fmt.Errorf("lookup: %v %+v", err, r)
+				return fmt.Errorf("lookup: %v %+v, want 200", err, r)
 			}
+
 			ttl, _ := r.get("data.ttl").(json.Number)
-			// the renewal before was 60 s shorter
-			if n, err := ttl.Int64(); err != nil || n > int64(increment) || n <= int64(increment)-60 {
+			n, err := ttl.Int64()
+			if err != nil {
+				return fmt.Errorf("round %d: node %d shows the ttl %q: %w", i, from, ttl, err)
+			}
+			if n > int64(increment) || n <= int64(increment)-60 { // the renewal before was 60 s shorter
 				return fmt.Errorf("round %d: renewed by %d s at node %d, node %d shows %s s", i, increment, at, from, ttl)
 			}
 		}
@@ -216,6 +238,7 @@ func TestListsByPages(t *testing.T) {
 		want = append(want, id[strings.LastIndex(id, "/")+1:])
 	}
 	slices.Sort(want)
+
 	var got []string
 	after := ""
 	for {
@@ -223,6 +246,7 @@ func TestListsByPages(t *testing.T) {
 		if r.status == 404 {
 			break
 		}
+
 		keys := r.want(200).strings("data.keys")
 		if len(keys) > 10 {
 			t.Fatalf("a page has %d keys, want at most 10", len(keys))
@@ -233,6 +257,7 @@ func TestListsByPages(t *testing.T) {
 			r.wantGet("data.next", after)
 		}
 	}
+
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("the pages hold %v, want %v", got, want)
 	}
@@ -280,10 +305,14 @@ func stateHashes(t testing.TB) []string {
 			if err != nil || r.status != 200 {
 				return false
 			}
+
 			index, _ := r.get("applied_index").(json.Number)
 			hash, _ := r.get("hash").(string)
-			if index == "" || hash == "" {
-				t.Fatalf("state-hash answers %s", r.body)
+			if index == "" {
+				t.Fatalf("node %d: state-hash answers %s, want an applied_index", node, r.body)
+			}
+			if hash == "" {
+				t.Fatalf("node %d: state-hash answers %s, want a hash", node, r.body)
 			}
 			indexes[index], hashes = true, append(hashes, hash)
 		}

@@ -35,6 +35,7 @@ func wantStats(t *testing.T, node int, prefix string, total int, byChild map[str
 		data, err = statsOf(t, node, prefix)
 		return err == nil
 	})
+
 	got := make(map[string]int)
 	children, _ := data["children"].([]any)
 	for _, v := range children {
@@ -42,8 +43,12 @@ func wantStats(t *testing.T, node int, prefix string, total int, byChild map[str
 		n, _ := strconv.Atoi(fmt.Sprint(child["active"]))
 		got[fmt.Sprint(child["key"])] = n
 	}
-	if fmt.Sprint(data["total"]) != strconv.Itoa(total) || !maps.Equal(got, byChild) {
-		t.Errorf("node %d counts %v in all and %v, want %d and %v", node, data["total"], got, total, byChild)
+
+	if fmt.Sprint(data["total"]) != strconv.Itoa(total) {
+		t.Errorf("node %d counts %v in all, want %d", node, data["total"], total)
+	}
+	if !maps.Equal(got, byChild) {
+		t.Errorf("node %d counts %v by child, want %v", node, got, byChild)
 	}
 	return data
 }

@@ -13,9 +13,13 @@ import (
 func tidy(t testing.TB, node int) string {
 	t.Helper()
 	r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/tidy"}).want(202)
-	if w := r.strings("warnings"); len(w) != 1 || !strings.HasPrefix(w[0], "Tidy operation successfully started.") || r.get("data") != nil {
-		t.Errorf("%s: got %s, want Vault's warning and no data", r.asked, r.body)
+	if w := r.strings("warnings"); len(w) != 1 || !strings.HasPrefix(w[0], "Tidy operation successfully started.") {
+		t.Errorf("%s: got %s, want Vault's warning", r.asked, r.body)
 	}
+	if r.get("data") != nil {
+		t.Errorf("%s: got %s, want no data", r.asked, r.body)
+	}
+
 	job := r.header.Get("X-Leasehold-Job")
 	if job == "" {
 		t.Fatalf("%s: no job is named in %v", r.asked, r.header)
@@ -31,6 +35,7 @@ func TestTidyIsAJob(t *testing.T) {
 	for range 20 {
 		ids = append(ids, send(t, request{method: "POST", path: "/v1/" + path + "/a", token: token}).want(200).text("lease_id"))
 	}
+
 	for node := 1; node <= 3; node++ {
 		job := "/v1/sys/leases/jobs/" + tidy(t, node)
 		eventually(t, "the job is finished, as another node shows", func() bool {
@@ -41,9 +46,11 @@ func TestTidyIsAJob(t *testing.T) {
 		last := send(t, request{node: (node+1)%3 + 1, method: "GET", path: job}).want(200)
 		last.wantGet("data.left", 0).wantGet("data.total", 0) // every lease here has an owner
 	}
+
 	for _, id := range ids {
 		lookup(t, id).want(200).wantGet("data.status", "active")
 	}
+
 	call(t, "GET", "sys/leases/tidy", nil).want(405)
 	rules := policy(t, `path "sys/leases/tidy" { capabilities = ["update"] }`)
 	may := newToken(t, map[string]any{"ttl": "1h", "policies": []string{rules}, "no_default_policy": true}).text("auth.client_token")
@@ -57,6 +64,7 @@ func TestOneTidyAtATime(t *testing.T) {
 	issueMany(t, leases, func(i int) map[string]any {
 		return map[string]any{"path": fmt.Sprintf("%s/%d", path, i%7), "ttl": "1h"}
 	})
+
 	together := 0
 	for round := 0; round < 8 || (together == 0 && round < 200); round++ {
 		jobs := make([]string, callers)
@@ -76,12 +84,14 @@ func TestOneTidyAtATime(t *testing.T) {
 				}
 			})
 		}
+
 		close(begin)
 		marking := tidying(t)
 		all.Wait()
 		if marking > 1 {
 			t.Fatalf("%d jobs tidy at once", marking)
 		}
+
 		distinct := make(map[string]int)
 		for _, job := range jobs {
 			distinct[job]++
@@ -93,6 +103,7 @@ func TestOneTidyAtATime(t *testing.T) {
 		}
 		eventually(t, "nobody tidies any more", func() bool { return tidying(t) == 0 })
 	}
+
 	if together == 0 {
 		t.Error("no call met a job that was under way, though 6 came at once 200 times: they start one each")
 	}

@@ -16,11 +16,27 @@ func TestClientsTokenRoles(t *testing.T) {
 		path := "auth/token/roles/" + role
 		s(at(1).Write(path, map[string]any{"allowed_policies": []string{"deploy", "build"}, "disallowed_policies_glob": "*-admin",
 			"orphan": true, "token_period": "30m", "token_explicit_max_ttl": "2h", "path_suffix": "nightly"}))
+
 		d := s(at(2).Read(path)).Data
-		if d["name"] != role || fmt.Sprint(d["allowed_policies"]) != "[build deploy]" || d["orphan"] != true || d["renewable"] != true ||
-			fmt.Sprint(d["token_period"], d["token_explicit_max_ttl"]) != "1800 7200" || d["path_suffix"] != "nightly" {
-			t.Errorf("the role reads %v", d)
+		if d["name"] != role {
+			t.Errorf("the role's name = %v, want %s", d["name"], role)
 		}
+		if fmt.Sprint(d["allowed_policies"]) != "[build deploy]" {
+			t.Errorf("the role's allowed_policies = %v, want [build deploy]", d["allowed_policies"])
+		}
+		if d["orphan"] != true {
+			t.Errorf("the role's orphan = %v, want true", d["orphan"])
+		}
+		if d["renewable"] != true {
+			t.Errorf("the role's renewable = %v, want true", d["renewable"])
+		}
+		if fmt.Sprint(d["token_period"], d["token_explicit_max_ttl"]) != "1800 7200" {
+			t.Errorf("the role's period and maximum are %v and %v, want 1800 and 7200", d["token_period"], d["token_explicit_max_ttl"])
+		}
+		if d["path_suffix"] != "nightly" {
+			t.Errorf("the role's path_suffix = %v, want nightly", d["path_suffix"])
+		}
+
 		if keys := s(at(3).List("auth/token/roles")).Data["keys"]; !slices.Contains(keys.([]any), any(role)) {
 			t.Errorf("the roles are %v, want %s among them", keys, role)
 		}
@@ -29,17 +45,30 @@ func TestClientsTokenRoles(t *testing.T) {
 		rules := policy(t, fmt.Sprintf(`path "auth/token/create/%s" { capabilities = ["update"] }`, role))
 		ci := s(at(0).CreateToken(tokenRequest{TTL: "1h", Policies: []string{rules}})).Auth.ClientToken
 		made := s(as(at, ci).CreateWithRole(tokenRequest{Policies: []string{"deploy"}}, role)).Auth
-		if fmt.Sprint(made.Policies) != "[default deploy]" || !made.Orphan || made.LeaseDuration != 1800 {
-			t.Errorf("made by the role: %+v", made)
+		if fmt.Sprint(made.Policies) != "[default deploy]" {
+			t.Errorf("a token of the role has the policies %v, want [default deploy]", made.Policies)
+		}
+		if !made.Orphan {
+			t.Error("a token of the role has a parent")
+		}
+		if made.LeaseDuration != 1800 {
+			t.Errorf("a token of the role lasts %d s, want 1800", made.LeaseDuration)
 		}
 		if all := s(as(at, ci).CreateWithRole(tokenRequest{}, role)).Auth.Policies; fmt.Sprint(all) != "[build default deploy]" {
 			t.Errorf("a token of the role without a choice has %v, want all that it allows", all)
 		}
+
 		look := s(at(1).LookupToken(made.ClientToken)).Data
-		if look["role"] != role || look["path"] != "auth/token/create/"+role+"/nightly" ||
-			fmt.Sprint(look["explicit_max_ttl"], look["period"]) != "7200 1800" {
-			t.Errorf("a token of the role looks up as %v", look)
+		if look["role"] != role {
+			t.Errorf("lookup: role = %v, want %s", look["role"], role)
 		}
+		if look["path"] != "auth/token/create/"+role+"/nightly" {
+			t.Errorf("lookup: path = %v, want auth/token/create/%s/nightly", look["path"], role)
+		}
+		if fmt.Sprint(look["explicit_max_ttl"], look["period"]) != "7200 1800" {
+			t.Errorf("lookup: maximum and period are %v and %v, want 7200 and 1800", look["explicit_max_ttl"], look["period"])
+		}
+
 		for _, denied := range []string{"root", "ops", "x-admin"} {
 			c := as(at, ci)
 			_, err := c.CreateWithRole(tokenRequest{Policies: []string{denied}}, role)
@@ -75,17 +104,33 @@ func TestClientsAccessors(t *testing.T) {
 		made := s(at(1).CreateToken(tokenRequest{TTL: "1h", Policies: []string{"default"}})).Auth
 		child := s(at(2).CreateToken(tokenRequest{TTL: "1h"})).Auth
 		listed := func(node int) []any { return s(at(node).List("auth/token/accessors")).Data["keys"].([]any) }
+
 		for node := 1; node <= 3; node++ {
-			if keys := listed(node); !slices.Contains(keys, any(made.Accessor)) || !slices.Contains(keys, any(child.Accessor)) {
-				t.Errorf("node %d lists %d accessors and not the new ones", node, len(keys))
+			keys := listed(node)
+			if !slices.Contains(keys, any(made.Accessor)) {
+				t.Errorf("node %d lists %d accessors and not that of the first new token", node, len(keys))
+			}
+			if !slices.Contains(keys, any(child.Accessor)) {
+				t.Errorf("node %d lists %d accessors and not that of the second new token", node, len(keys))
 			}
 		}
-		if d := s(at(3).LookupAccessor(made.Accessor)).Data; d["id"] != "" || fmt.Sprint(d["policies"]) != "[default]" {
-			t.Errorf("looked up by its accessor the token is %v", d)
+
+		found := s(at(3).LookupAccessor(made.Accessor)).Data
+		if found["id"] != "" {
+			t.Errorf("lookup by the accessor: id = %v, want none", found["id"])
 		}
-		if a := s(at(1).RenewAccessor(made.Accessor, 600)).Auth; a.LeaseDuration != 600 || a.ClientToken != "" {
-			t.Errorf("renewed by its accessor: %+v, want 600 s and no token", a)
+		if fmt.Sprint(found["policies"]) != "[default]" {
+			t.Errorf("lookup by the accessor: policies = %v, want [default]", found["policies"])
 		}
+
+		renewed := s(at(1).RenewAccessor(made.Accessor, 600)).Auth
+		if renewed.LeaseDuration != 600 {
+			t.Errorf("renewed by its accessor for %d s, want 600", renewed.LeaseDuration)
+		}
+		if renewed.ClientToken != "" {
+			t.Errorf("a renewal by the accessor gives the token %s, want none", renewed.ClientToken)
+		}
+
 		self := as(at, made.ClientToken) // an accessor grants no permissions
 		_, err := self.LookupAccessor(child.Accessor)
 		refused(t, self, err, 403)
@@ -118,6 +163,7 @@ func TestClientsCapabilities(t *testing.T) {
 			path "BASE/+/own"    { capabilities = ["create", "update", "delete", "sudo"] }
 			path "BASE/secret/*" { capabilities = ["deny"] }`, "BASE", base))
 		made := must[*secret](t)(at(0).CreateToken(tokenRequest{TTL: "1h", Policies: []string{name}})).Auth
+
 		for path, want := range map[string]string{
 			base + "/a": "[list read]", base + "/a/own": "[create delete sudo update]", base + "/secret/a": "[deny]", "elsewhere": "[deny]",
 		} {
@@ -135,18 +181,25 @@ func TestClientsCapabilities(t *testing.T) {
 				}
 			}
 		}
+
 		if got := must[[]string](t)(at(0).CapabilitiesSelf("sys/mounts")); fmt.Sprint(got) != "[root]" {
 			t.Errorf("the root token's capabilities are %v", got)
 		}
+
 		self := as(at, made.ClientToken) // querying another token requires a permission
 		_, err := self.Capabilities(cluster.Token, base)
 		refused(t, self, err, 403)
 		_, err = self.CapabilitiesAccessor(made.Accessor, base)
 		refused(t, self, err, 403)
+
 		acl := must[*secret](t)(as(at, made.ClientToken).Read("sys/internal/ui/resultant-acl")).Data
-		if globs, _ := acl["glob_paths"].(map[string]any); acl["root"] != false || globs[base+"/"] == nil {
+		if acl["root"] != false {
+			t.Errorf("the rules in force have root = %v, want false", acl["root"])
+		}
+		if globs, _ := acl["glob_paths"].(map[string]any); globs[base+"/"] == nil {
 			t.Errorf("the rules in force are %v, want one for %s/", acl, base)
 		}
+
 		for _, unknown := range []string{"lhs.unknown", made.Accessor} {
 			c := at(0)
 			if _, err := c.Capabilities(unknown, base); err == nil {

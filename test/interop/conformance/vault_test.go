@@ -168,10 +168,12 @@ func (v *vaultClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 	if s.Auth != nil {
 		v.c.SetToken(s.Auth.ClientToken)
 	}
+
 	w, err := v.c.NewLifetimeWatcher(&api.LifetimeWatcherInput{Secret: s.original.(*api.Secret)})
 	if err != nil {
 		return nil, err
 	}
+
 	begin, out := time.Now(), new(watched)
 	go w.Start()
 	defer w.Stop()
@@ -208,8 +210,13 @@ func TestVaultGetAuth(t *testing.T) {
 	path := authMethod(t, "approle", nil)
 	onEachNode(t, func(t *testing.T, node int) {
 		got, err := openVault(t, node).(*vaultClient).c.Sys().GetAuth(path)
-		if err != nil || got.Type != "approle" || got.Accessor == "" {
-			t.Errorf("got %+v, %v; want the approle method", got, err)
+		switch {
+		case err != nil:
+			t.Errorf("read %s: %v", path, err)
+		case got.Type != "approle":
+			t.Errorf("got the type %q, want approle", got.Type)
+		case got.Accessor == "":
+			t.Errorf("got %+v, want an accessor", got)
 		}
 	})
 }

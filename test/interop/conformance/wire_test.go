@@ -14,6 +14,7 @@ func TestEnvelope(t *testing.T) {
 	path := mount(t, "lease", nil)
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "POST", path: "/v1/" + path + "/a", body: map[string]any{"ttl": "1h"}}).want(200)
+
 		at := 0
 		for _, key := range []string{
 			"request_id", "lease_id", "renewable", "lease_duration", "data", "wrap_info", "warnings", "auth", "mount_type",
@@ -24,9 +25,14 @@ func TestEnvelope(t *testing.T) {
 			}
 			at = next
 		}
-		if !strings.HasSuffix(r.body, "}\n") || strings.Count(r.body, "\n") != 1 {
+
+		if !strings.HasSuffix(r.body, "}\n") {
+			t.Errorf("the body is %q, want a newline after the object", r.body)
+		}
+		if strings.Count(r.body, "\n") != 1 {
 			t.Errorf("the body is %q, want one line", r.body)
 		}
+
 		for name, want := range map[string]string{"Content-Type": "application/json", "Cache-Control": "no-store",
 			"Strict-Transport-Security": "max-age=31536000; includeSubDomains"} {
 			if got := r.header.Get(name); got != want {
@@ -36,6 +42,7 @@ func TestEnvelope(t *testing.T) {
 		if r.header.Get("X-Vault-Index") == "" {
 			t.Error("no X-Vault-Index")
 		}
+
 		lookup(t, r.text("lease_id")).want(200).wantGet("lease_id", "").wantGet("lease_duration", 0)
 	})
 }
@@ -59,6 +66,7 @@ func TestLookupShowsFieldsTwice(t *testing.T) {
 func TestErrors(t *testing.T) {
 	path := mount(t, "lease", nil)
 	token := newToken(t, map[string]any{"ttl": "1h", "policies": []string{"default"}}).text("auth.client_token")
+
 	cases := []struct {
 		says         string
 		method, path string
@@ -127,6 +135,7 @@ func TestErrors(t *testing.T) {
 		{"init again", "PUT", "sys/init", `{"secret_shares":1}`, anonymous, 400, "Vault is already initialized"},
 		{"OPTIONS", "OPTIONS", "sys/leases/lookup", nil, "", 400, "cannot handle internal-only request operation"},
 	}
+
 	ofToken := tokenLease(t, map[string]any{"ttl": "1h", "policies": []string{"default"}})
 	for _, c := range cases {
 		if c.token == "TOKENLEASE" {
@@ -157,6 +166,7 @@ func TestPathsOutsideV1(t *testing.T) {
 func TestLeniency(t *testing.T) {
 	path := mount(t, "lease", nil)
 	id := issue(t, path+"/a", map[string]any{"ttl": "48h"})
+
 	increments := []struct {
 		given any
 		want  string
@@ -164,11 +174,13 @@ func TestLeniency(t *testing.T) {
 		{600, "600"}, {"600", "600"}, {"30m", "1800"}, {"1h30m", "5400"}, {"2500ms", "2"}, {"1d", "86400"},
 		{"", "172800"}, {nil, "172800"}, {0, "172800"},
 	}
+
 	for _, c := range increments {
 		t.Run(fmt.Sprintf("increment %v", c.given), func(t *testing.T) {
 			renew(t, id, c.given).want(200).wantGet("lease_duration", c.want)
 		})
 	}
+
 	for _, sync := range []any{true, "true", "1", "t", 1} {
 		t.Run(fmt.Sprintf("sync %v (%T)", sync, sync), func(t *testing.T) {
 			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": "no/such", "sync": sync}).want(204)
@@ -202,11 +214,11 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 	id := issue(t, mount(t, "lease", nil)+"/a", map[string]any{"ttl": "1h"})
 	r := call(t, "PUT", "sys/leases/lookup", map[string]any{"lease_id": id, "zeta": 1, "alpha": 2}).want(200)
 	if w := r.strings("warnings"); len(w) != 1 || w[0] != "Endpoint ignored these unrecognized parameters: [alpha zeta]" {
-		t.Errorf("warnings are %q", w)
+		t.Errorf("warnings are %q, want one that names alpha and zeta", w)
 	}
 	r = call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id, "sync": true, "zeta": 1}).want(200)
 	if w := r.strings("warnings"); len(w) != 1 || w[0] != "Endpoint ignored these unrecognized parameters: [zeta]" {
-		t.Errorf("warnings of a revocation are %q", w)
+		t.Errorf("warnings of a revocation are %q, want one that names zeta", w)
 	}
 }
 
@@ -234,15 +246,18 @@ func TestOldPaths(t *testing.T) {
 		put := func(path string, body any) *reply {
 			return send(t, request{node: node, method: "PUT", path: "/v1/sys/" + path, body: body})
 		}
+
 		id := issue(t, path+"/a", map[string]any{"ttl": "1h"})
 		put("renew", map[string]any{"lease_id": id, "increment": 60}).want(200).wantGet("lease_duration", 60)
 		put("renew/"+id, nil).want(200).wantGet("lease_duration", 3600)
 		put("revoke/"+id, map[string]any{"sync": true}).want(204)
 		put("revoke", map[string]any{"lease_id": "no/such"}).want(202)
+
 		prefixed := issue(t, path+"/b", nil)
 		put("revoke-prefix/"+path+"/b", map[string]any{"sync": true}).want(204)
 		forced := issue(t, path+"/c", nil)
 		put("revoke-force/"+path+"/c", nil).want(204)
+
 		for _, id := range []string{id, prefixed, forced} {
 			if !gone(t, id) {
 				t.Errorf("%s is still there", id)
@@ -262,8 +277,11 @@ func TestNoForwarding(t *testing.T) {
 			return
 		}
 		r.want(307)
-		if got, want := r.header.Get("Location"), cluster.Own[lead-1]+"/v1/sys/leases/renew?x=1"; got != want || r.body != "" {
-			t.Errorf("leads to %q with the body %q, want %q and none", got, r.body, want)
+		if got, want := r.header.Get("Location"), cluster.Own[lead-1]+"/v1/sys/leases/renew?x=1"; got != want {
+			t.Errorf("leads to %q, want %q", got, want)
+		}
+		if r.body != "" {
+			t.Errorf("the redirect has the body %q, want none", r.body)
 		}
 	})
 }

@@ -141,6 +141,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.checkSignature(r.Header.Get("X-Leasehold-Signature"), body)
+
 	var c hook
 	if err := json.Unmarshal(body, &c); err != nil {
 		s.t.Errorf("a webhook's body is %q: %v", body, err)
@@ -149,6 +150,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if got, want := r.Header.Get("X-Leasehold-Fencing"), fmt.Sprint(c.Fence); got != want {
 		s.t.Errorf("the fencing header of a webhook is %s, want %s as in the body", got, want)
 	}
+
 	s.mu.Lock()
 	if c.Fence < s.fences[c.LeaseID] {
 		s.t.Errorf("the fencing index of %s went from %d back to %d", c.LeaseID, s.fences[c.LeaseID], c.Fence)
@@ -157,6 +159,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.calls = append(s.calls, c)
 	response := s.response
 	s.mu.Unlock()
+
 	status, text := response(c)
 	w.WriteHeader(status)
 	io.WriteString(w, text)

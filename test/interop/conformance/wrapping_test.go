@@ -14,8 +14,17 @@ func wrap(t *testing.T, c sdk, path, ttl string, data map[string]any) (*secret, 
 	t.Helper()
 	c.Wrap(path, ttl)
 	s := must[*secret](t)(c.Write(path, data))
-	if s.WrapInfo == nil || s.WrapInfo.Token == "" || s.Data != nil || s.Auth != nil || s.LeaseID != "" {
-		t.Fatalf("%s is answered as %+v, want a wrapping token and nothing else", path, s)
+	switch {
+	case s.WrapInfo == nil:
+		t.Fatalf("%s is answered as %+v, want wrap_info", path, s)
+	case s.WrapInfo.Token == "":
+		t.Fatalf("%s is wrapped as %+v, want a wrapping token", path, s.WrapInfo)
+	case s.Data != nil:
+		t.Fatalf("%s is wrapped and has the data %v, want none", path, s.Data)
+	case s.Auth != nil:
+		t.Fatalf("%s is wrapped and has the auth %+v, want none", path, s.Auth)
+	case s.LeaseID != "":
+		t.Fatalf("%s is wrapped and has the lease %s, want none", path, s.LeaseID)
 	}
 	return s, s.WrapInfo.Token
 }
@@ -41,27 +50,61 @@ func TestClientsWrapping(t *testing.T) {
 		s := must[*secret](t)
 		base := path + "/" + unique("jobs")
 		wrapped, token := wrap(t, at(1), base, "90s", map[string]any{"ttl": "1h", "data": map[string]any{"host": "ci-7"}})
-		if i := wrapped.WrapInfo; i.TTL != 90 || i.CreationPath != base || i.Accessor == "" || time.Since(i.CreationTime) > time.Minute {
-			t.Errorf("wrap_info is %+v", i)
+		info := wrapped.WrapInfo
+		if info.TTL != 90 {
+			t.Errorf("wrapped for %d s, want 90", info.TTL)
 		}
+		if info.CreationPath != base {
+			t.Errorf("wrapped at the path %s, want %s", info.CreationPath, base)
+		}
+		if info.Accessor == "" {
+			t.Errorf("wrap_info is %+v, want an accessor", info)
+		}
+		if time.Since(info.CreationTime) > time.Minute {
+			t.Errorf("wrapped at %v, want within the last minute", info.CreationTime)
+		}
+
 		for node := 1; node <= 3; node++ { // a lookup needs no token and takes no use
 			c := at(node)
 			c.ClearToken()
 			d := s(c.Write("sys/wrapping/lookup", map[string]any{"token": token})).Data
-			if d["creation_path"] != base || fmt.Sprint(d["creation_ttl"]) != "90" || d["creation_time"] == nil {
-				t.Errorf("node %d: sys/wrapping/lookup answers %v", node, d)
+			if d["creation_path"] != base {
+				t.Errorf("node %d: lookup: creation_path = %v, want %s", node, d["creation_path"], base)
+			}
+			if fmt.Sprint(d["creation_ttl"]) != "90" {
+				t.Errorf("node %d: lookup: creation_ttl = %v, want 90", node, d["creation_ttl"])
+			}
+			if d["creation_time"] == nil {
+				t.Errorf("node %d: lookup answers %v, want a creation_time", node, d)
 			}
 		}
+
 		next := s(at(3).Write("sys/wrapping/rewrap", map[string]any{"token": token})).WrapInfo
-		if next.Token == token || next.TTL != 90 || next.CreationPath != base {
-			t.Errorf("rewrapped as %+v", next)
+		if next.Token == token {
+			t.Error("rewrapped with the same token, want a new one")
+		}
+		if next.TTL != 90 {
+			t.Errorf("rewrapped for %d s, want 90", next.TTL)
+		}
+		if next.CreationPath != base {
+			t.Errorf("rewrapped at the path %s, want %s", next.CreationPath, base)
 		}
 		wantUnusable(t, at, token)
+
 		opened := s(at(2).Unwrap(next.Token))
-		if !strings.HasPrefix(opened.LeaseID, base+"/") || opened.LeaseDuration != 3600 || !opened.Renewable ||
-			opened.Data["host"] != "ci-7" {
-			t.Errorf("unwrapped %+v, want the lease as it was issued", opened)
+		if !strings.HasPrefix(opened.LeaseID, base+"/") {
+			t.Errorf("unwrapped the lease %q, want one below %s/", opened.LeaseID, base)
 		}
+		if opened.LeaseDuration != 3600 {
+			t.Errorf("the unwrapped lease lasts %d s, want 3600", opened.LeaseDuration)
+		}
+		if !opened.Renewable {
+			t.Error("the unwrapped lease is not renewable")
+		}
+		if opened.Data["host"] != "ci-7" {
+			t.Errorf("the unwrapped lease has the data %v, want the host ci-7", opened.Data)
+		}
+
 		s(at(1).Renew(opened.LeaseID, 60))
 		wantUnusable(t, at, next.Token)
 
@@ -86,8 +129,13 @@ func TestClientsWrapEverything(t *testing.T) {
 		self := at(2) // a client that has only the wrapping token can use it as its own token
 		self.SetToken(token)
 		auth := s(self.Unwrap("")).Auth
-		if auth == nil || auth.Accessor != made.WrapInfo.WrappedAccessor || auth.LeaseDuration != 3600 {
-			t.Errorf("unwrapped the token %+v, want the one with the accessor %s", auth, made.WrapInfo.WrappedAccessor)
+		switch {
+		case auth == nil:
+			t.Error("unwrapped no token")
+		case auth.Accessor != made.WrapInfo.WrappedAccessor:
+			t.Errorf("the unwrapped token has the accessor %s, want %s", auth.Accessor, made.WrapInfo.WrappedAccessor)
+		case auth.LeaseDuration != 3600:
+			t.Errorf("the unwrapped token lasts %d s, want 3600", auth.LeaseDuration)
 		}
 		s(as(at, auth.ClientToken).LookupSelf())
 		wantUnusable(t, at, token)
@@ -97,6 +145,7 @@ func TestClientsWrapEverything(t *testing.T) {
 		if fmt.Sprint(own) != "map[n:7 password:s3cret]" {
 			t.Errorf("unwrapped %v, want the values that were wrapped", own)
 		}
+
 		// By default, the clients ask for a wrapping TTL of five minutes.
 		if i := s(at(2).Write("sys/wrapping/wrap", map[string]any{"a": 1})).WrapInfo; i == nil || i.TTL != 300 {
 			t.Errorf("wrapped as %+v, want a time of 300 s", i)
@@ -137,6 +186,7 @@ func TestClientsRacingUnwraps(t *testing.T) {
 				for i := range 12 {
 					turn <- round%2 == 1 && i%4 == 0
 				}
+
 				return func(c sdk) error {
 					if <-turn {
 						_, err := c.Write("sys/wrapping/rewrap", map[string]any{"token": token})
