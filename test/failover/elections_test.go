@@ -39,12 +39,14 @@ func BenchmarkElections(b *testing.B) {
 		{name: "starved", begin: (*envNodes).starve},
 		{name: "snapshots", settings: []string{"LEASEHOLD_STORAGE__SNAPSHOT_INTERVAL=10s", "LEASEHOLD_STORAGE__SNAPSHOT_THRESHOLD=100"}},
 	} {
+
 		b.Run(condition.name, func(b *testing.B) {
 			c := envStart(b, faults.Options{Binary: *electionsBinary, Ports: *electionsPorts, DiskSize: 4 << 30}, condition.settings...)
 			if condition.name == "snapshots" {
 				c.fill(1_000_000)
 			}
 			time.Sleep(5 * time.Second) // a condition that begins on a quiet cluster is the harder case: nothing was learned before
+
 			term, early, snapshots := c.term(), c.logged("finds the leader silent"), c.logged("snapshot complete")
 			writers := c.keepWriting()
 			if condition.begin != nil {
@@ -52,6 +54,7 @@ func BenchmarkElections(b *testing.B) {
 			}
 			time.Sleep(*electionsFor)
 			ids, gap := writers.end()
+
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(c.term()-term), "elections")
 			b.ReportMetric(float64(c.logged("finds the leader silent")-early), "early")

@@ -21,6 +21,7 @@ func BenchmarkNextWrite(b *testing.B) {
 			if _, err := c.Script("down"); err != nil {
 				b.Fatal(err)
 			}
+
 			var starting sync.WaitGroup
 			defer starting.Wait()
 			for _, node := range c.others() {
@@ -30,6 +31,7 @@ func BenchmarkNextWrite(b *testing.B) {
 					}
 				})
 			}
+
 			for _, node := range c.others() {
 				for c.Pid(node) == 0 && !b.Failed() {
 					time.Sleep(time.Millisecond)
@@ -38,6 +40,7 @@ func BenchmarkNextWrite(b *testing.B) {
 			return c.nextWrite(c.others())
 		})
 	})
+
 	b.Run("hanging disk of the leader", func(b *testing.B) {
 		measureRounds(b, func(c *envNodes) time.Duration {
 			time.Sleep(4 * time.Second) // disks that hang again and again get no leadership

@@ -16,16 +16,19 @@ import (
 func TestS11_Clocks(t *testing.T) {
 	c := envStart(t, faults.Options{Clocks: true})
 	const ttl, slack = 4 * time.Second, 2 * time.Second
+
 	for node := 1; node <= 3; node++ {
 		for _, way := range []string{"ahead", "behind"} {
 			kind := "a follower"
 			if c.leader() == node {
 				kind = "the leader"
 			}
+
 			begin := time.Now()
 			before := c.write(1, fmt.Sprintf(`{"ttl":%q}`, ttl))
 			heal := c.strike(fmt.Sprintf("clock of %s an hour %s", kind, way), node)
 			after := c.write(2, fmt.Sprintf(`{"ttl":%q}`, ttl))
+
 			for _, id := range []string{before, after} {
 				for time.Since(begin) < ttl-slack {
 					if r := c.lookup(node, id); r.status != http.StatusOK && time.Since(begin) < ttl-slack {
@@ -34,12 +37,14 @@ func TestS11_Clocks(t *testing.T) {
 					time.Sleep(100 * time.Millisecond)
 				}
 			}
+
 			c.eventually("the leases end", func() bool {
 				return c.lookup(node, before).status != http.StatusOK && c.lookup(node, after).status != http.StatusOK
 			})
 			heal()
 		}
 	}
+
 	// The nodes do use this clock: when all of them start with a wrong one, nothing corrects it.
 	if _, err := c.Script("down"); err != nil {
 		t.Fatal(err)
@@ -51,6 +56,7 @@ func TestS11_Clocks(t *testing.T) {
 	if _, err := c.Script("up"); err != nil {
 		t.Fatal(err)
 	}
+
 	id := c.write(1, envHour)
 	end, err := time.Parse(time.RFC3339Nano, c.lookup(1, id).field("expire_time"))
 	if err != nil {
@@ -59,6 +65,7 @@ func TestS11_Clocks(t *testing.T) {
 	if left := time.Until(end); left < 110*time.Minute || left > 130*time.Minute {
 		t.Errorf("three clocks an hour ahead from the start: a lease of an hour ends in %v, want two hours", left)
 	}
+
 	for _, heal := range heals {
 		heal()
 	}

@@ -88,6 +88,7 @@ func TestL11_FullDisks(t *testing.T) {
 		}
 		return refused >= 10 && told
 	})
+
 	for node := 1; node <= 3; node++ {
 		if c.Pid(node) == 0 {
 			t.Errorf("node %d ended", node)
@@ -97,6 +98,7 @@ func TestL11_FullDisks(t *testing.T) {
 			return c.send(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`).status == http.StatusOK
 		})
 	}
+
 	heal()
 	ids = append(ids, c.write(1, envLarge))
 	c.holds(ids)
@@ -136,9 +138,11 @@ func TestS21_PowerCuts(t *testing.T) {
 				}
 			}
 		}()
+
 		for range 30 {
 			ids = append(ids, <-got)
 		}
+
 		healed := make(chan struct{})
 		go func() {
 			defer close(healed)
@@ -156,10 +160,12 @@ func TestS21_PowerCuts(t *testing.T) {
 				more = false
 			}
 		}
+
 		close(stop)
 		for id := range got {
 			ids = append(ids, id)
 		}
+
 		c.leader()
 		c.holds(ids)
 		t.Logf("%s: %d leases", struck, len(ids))

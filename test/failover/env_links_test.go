@@ -33,6 +33,7 @@ func TestL10_BadLinks(t *testing.T) {
 		{"loss of 30 % of the packets", "all"},
 		{"delay of 200 ms", "all"},
 	} {
+
 		t.Run(link.name, func(t *testing.T) {
 			node := c.leader()
 			switch link.aim {
@@ -41,23 +42,29 @@ func TestL10_BadLinks(t *testing.T) {
 			case "all":
 				node = 0
 			}
+
 			c.write(1, envHour) // the cluster is healthy before
 			before := len(c.leaders())
 			writers := c.keepWriting()
+
 			heal := c.strike(link.name, node)
 			time.Sleep(linkWindow)
 			leaders := c.leaders()
 			changes := changesOf(leaders[before-1:])
 			written := writers.count()
 			c.eventually("writes go on during the fault", func() bool { return writers.count() > written })
+
 			heal()
 			ids, gap := writers.end()
 			t.Logf("led by %v: %d changes of leader in %v, %d writes acknowledged, at most %v between two",
 				leaders[before-1:], changes, linkWindow, len(ids), gap.Round(time.Millisecond))
-			if changes > 1 || len(leaders)-before > 2 {
-				t.Errorf("the leader changed %d times in %v and led %d times anew, want one change",
-					changes, linkWindow, len(leaders)-before)
+			if changes > 1 {
+				t.Errorf("the leader changed %d times in %v, want at most once", changes, linkWindow)
 			}
+			if len(leaders)-before > 2 {
+				t.Errorf("a node began to lead %d times in %v, want at most twice", len(leaders)-before, linkWindow)
+			}
+
 			c.holds(ids)
 		})
 	}

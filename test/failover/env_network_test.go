@@ -22,20 +22,26 @@ func TestL14_Minority(t *testing.T) {
 		if strings.HasSuffix(name, "follower") {
 			cut = c.others(cut)[0]
 		}
+
 		heal := c.strike(name, cut)
 		ids = append(ids, c.write(c.others(cut)[0], envHour))
 		c.eventually("the node that is cut off says that nobody leads", func() bool {
 			return c.health(cut) == http.StatusServiceUnavailable
 		})
+
 		for range 5 {
 			r := c.send(cut, "POST", "slots/a", envHour)
-			if r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "errors") {
-				t.Errorf("%s: write: got %v, want 503 and an error", name, r)
+			if r.status != http.StatusServiceUnavailable {
+				t.Errorf("%s: write: got %v, want 503", name, r)
+			}
+			if !strings.Contains(r.body, "errors") {
+				t.Errorf("%s: write: got %v, want an error in the body", name, r)
 			}
 		}
 		if r := c.send(cut, "PUT", "sys/leases/lookup", `{"lease_id":"`+ids[0]+`"}`); r.status != http.StatusServiceUnavailable {
 			t.Errorf("%s: read: got %v, want 503", name, r)
 		}
+
 		heal()
 		c.holds(ids)
 	}
@@ -49,6 +55,7 @@ func TestL9_ReturnedLeader(t *testing.T) {
 	for range 3 {
 		ids := []string{c.write(1, envHour)}
 		old := c.leader()
+
 		var mu sync.Mutex
 		var writers sync.WaitGroup
 		acked := func(r envReply) {
@@ -58,6 +65,7 @@ func TestL9_ReturnedLeader(t *testing.T) {
 				mu.Unlock()
 			}
 		}
+
 		stop := make(chan struct{})
 		for range 32 { // these write to the old leader, also while it is cut off
 			writers.Go(func() {
@@ -80,6 +88,7 @@ func TestL9_ReturnedLeader(t *testing.T) {
 			defer mu.Unlock()
 			return len(ids) > 100
 		})
+
 		heal := c.strike("symmetric partition of the leader", old)
 		before := len(snapshots(c.log(c.others(old)[0])))
 		c.eventually("another node leads", func() bool { return c.leads(old) != 0 })
@@ -89,6 +98,7 @@ func TestL9_ReturnedLeader(t *testing.T) {
 			}
 			return len(snapshots(c.log(c.others(old)[0]))) >= before+2
 		})
+
 		close(stop)
 		writers.Wait()
 		heal()

@@ -38,6 +38,7 @@ func envStart(t testing.TB, o faults.Options, settings ...string) *envNodes {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.Root, o.Ports = root, cmp.Or(o.Ports, envPorts)
 	c := &envNodes{t: t, env: faults.NewProcesses(o)}
 	t.Cleanup(func() {
@@ -45,6 +46,7 @@ func envStart(t testing.TB, o faults.Options, settings ...string) *envNodes {
 			t.Error(err)
 		}
 	})
+
 	c.Cluster, err = harness.StartPrepared(3, o.Ports, func(dir string) ([]string, error) {
 		env, err := c.env.Prepare(t.Context(), dir, 3)
 		return append(env, settings...), err
@@ -58,6 +60,7 @@ func envStart(t testing.TB, o faults.Options, settings ...string) *envNodes {
 		}
 		c.Wipe()
 	})
+
 	r := c.repeat(1, "POST", "sys/mounts/slots", `{"type":"lease"}`)
 	if r.status != http.StatusNoContent && !strings.Contains(r.body, "path is already in use") {
 		t.Fatalf("mount: got %v", r)
@@ -152,10 +155,12 @@ func (c *envNodes) strike(name string, node int) (heal func()) {
 		if f.Name != name {
 			continue
 		}
+
 		undo, err := f.Strike(c.t.Context(), node)
 		if err != nil {
 			c.t.Fatalf("%s: %v", name, err)
 		}
+
 		done := false
 		heal = func() {
 			c.t.Helper()
@@ -170,6 +175,7 @@ func (c *envNodes) strike(name string, node int) (heal func()) {
 		c.t.Cleanup(heal)
 		return heal
 	}
+
 	c.t.Fatalf("there is no fault %q", name)
 	return nil
 }

@@ -23,6 +23,7 @@ func TestEveryFault(t *testing.T) {
 		Command: os.Getenv("LEASEHOLD_COMMAND"),
 		Measure: true,
 	}
+
 	switch {
 	case o.Compose:
 		c, env := startContainers(t)

@@ -54,14 +54,17 @@ func TestALostRenewalIsFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !strings.Contains(strings.Join(report.Violations, "\n"), "S5") {
 		t.Errorf("renewals were lost, and the run found %q", report.Violations)
 	}
+
 	for _, name := range []string{"seed", "n1/log", "n2/data", "n3/config.hcl"} {
 		if _, err := os.Stat(filepath.Join(report.Dir, name)); err != nil {
 			t.Errorf("a run that found something leaves nothing to look into: %v", err)
 		}
 	}
+
 	file, err := os.Open(filepath.Join(report.Dir, "history.jsonl"))
 	if err != nil {
 		t.Fatal(err)

@@ -61,6 +61,7 @@ func TestPlantedSlipsAreFound(t *testing.T) {
 			o := Options{Others: 1, Only: p.fault, Seed: 1, Dir: t.TempDir(), Log: t.Logf}
 			c, env := startInEnvironment(t)
 			data := func(node int) string { return filepath.Join(c.Dir(node), "data") }
+
 			o.plant = func(r *Run, f faults.Fault) faults.Fault {
 				strike := f.Strike
 				f.Strike = func(ctx context.Context, struck int) (func() error, error) {
@@ -71,10 +72,12 @@ func TestPlantedSlipsAreFound(t *testing.T) {
 					if err != nil {
 						return nil, err
 					}
+
 					heal, err := strike(ctx, struck)
 					if err != nil {
 						return nil, err
 					}
+
 					for node := 1; node <= c.Size(); node++ {
 						err = errors.Join(err, p.spoil(data(node), node == struck))
 					}
@@ -88,6 +91,7 @@ func TestPlantedSlipsAreFound(t *testing.T) {
 				}
 				return f
 			}
+
 			report, err := Play(t.Context(), o, c, env)
 			if err != nil {
 				t.Fatal(err)

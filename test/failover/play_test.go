@@ -69,6 +69,7 @@ func play(t *testing.T, o Options, c Cluster, env faults.Environment) {
 	o.Dir, o.Seed, o.Log = dir, testseed.Get(t), t.Logf
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	report, err := Play(ctx, o, c, env)
 	for _, v := range report.Violations[:min(20, len(report.Violations))] {
 		t.Error(v)
@@ -78,10 +79,12 @@ func play(t *testing.T, o Options, c Cluster, env faults.Environment) {
 	} else if report.Void != "" {
 		t.Errorf("after %d more strikes than planned, the run has seen too little: %s", extraStrikes, report.Void)
 	}
+
 	t.Logf("%d calls checked, %d violations; the target refused %d stale calls and was asked %d times to destroy what was gone",
 		report.Checked, len(report.Violations), report.Stale, report.Again)
 	t.Logf("%d locks held; %d grants in a known order, %d of them behind a waiter that had lost a call",
 		report.Locks.Held(), report.Locks.Ordered, report.Locks.Resumed)
+
 	if t.Failed() {
 		t.Logf("seed, history, logs and data are in %s; check the history again with", o.Dir)
 		t.Logf("LEASEHOLD_HISTORY=%s/history.jsonl go test -tags=manual -count=1 -run TestStoredHistory -v ./test/failover", o.Dir)

@@ -74,6 +74,7 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 	r.http.Timeout = harness.WaitLimit // no node hangs here
 	names, creds := &contested{path: "names/race", quota: "names"}, &contested{path: "creds/creds/race", quota: "creds"}
 	r.places = []*contested{names, creds}
+
 	var err error
 	creds.target, err = startTarget(c.Host(), r.now, func(e history.Event) {
 		if e.Verb == history.Made {
@@ -84,6 +85,7 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 		t.Fatal(err)
 	}
 	t.Cleanup(creds.target.close)
+
 	url := creds.target.url
 	for _, q := range [][2]string{
 		{"sys/mounts/names", `{"type":"lease"}`}, {"sys/mounts/creds", `{"type":"webhook"}`},
@@ -97,6 +99,7 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 	} {
 		r.want(http.MethodPost, q[0], q[1])
 	}
+
 	var login struct {
 		Auth struct {
 			Token string `json:"client_token"`
@@ -126,6 +129,7 @@ func (r *quotaRace) run() (killed int) {
 	var callers sync.WaitGroup
 	var acked atomic.Int64
 	halfway := make(chan struct{})
+
 	for i := range quotaCallers {
 		callers.Go(func() {
 			for at := range r.places {
@@ -140,11 +144,13 @@ func (r *quotaRace) run() (killed int) {
 			}
 		})
 	}
+
 	select {
 	case <-halfway:
 	case <-time.After(recoveryLimit):
 		r.t.Errorf("only %d leases were issued within %v", acked.Load(), recoveryLimit)
 	}
+
 	ctx, cancel := context.WithTimeout(r.ctx, 2*recoveryLimit)
 	defer cancel()
 	killed, err := r.c.Leader(ctx)
@@ -158,6 +164,7 @@ func (r *quotaRace) run() (killed int) {
 	if err == nil {
 		err = awaitHealthy(ctx, r.c)
 	}
+
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -172,10 +179,15 @@ func (r *quotaRace) issue(p *contested, node int, acked func()) bool {
 		var got struct {
 			ID string `json:"lease_id"`
 		}
-		if err := a.decode(&got); err != nil || len(got.ID) <= len(p.path) {
-			r.t.Errorf("a caller got %s", a.body)
+		if err := a.decode(&got); err != nil {
+			r.t.Errorf("a caller of %s got %s: %v", p.path, a.body, err)
 			return false
 		}
+		if len(got.ID) <= len(p.path) {
+			r.t.Errorf("a caller got %s, want a lease below %s", a.body, p.path)
+			return false
+		}
+
 		p.mu.Lock()
 		p.acked = append(p.acked, got.ID[len(p.path)+1:])
 		p.mu.Unlock()
@@ -203,6 +215,7 @@ func (r *quotaRace) settle(p *contested) {
 		r.t.Errorf("%s: the target made %d credentials for %d leases and %d calls without an answer",
 			p.quota, made, len(p.acked), p.unknown.Load())
 	}
+
 	for end := time.Now().Add(tidy + recoveryLimit); ; sleep.For(r.ctx, 100*time.Millisecond) {
 		for r.issue(p, 1, func() {}) {
 		}
@@ -215,6 +228,7 @@ func (r *quotaRace) settle(p *contested) {
 				r.t.Fatalf("%s: the lease %s was acknowledged and is not there", p.quota, key)
 			}
 		}
+
 		if len(active) == quotaLimit && (p.target == nil || len(p.target.held()) == quotaLimit) {
 			break
 		}
@@ -222,12 +236,15 @@ func (r *quotaRace) settle(p *contested) {
 			r.t.Fatalf("%s: %d leases exist and no more can be had, want %d", p.quota, len(active), quotaLimit)
 		}
 	}
+
 	for node := 1; node <= r.c.Size(); node++ {
 		var quota struct {
 			Data struct{ Counter int }
 		}
 		a := r.setUp(r.ctx, node, http.MethodGet, "sys/quotas/lease-count/"+p.quota, "")
-		if err := a.decode(&quota); err != nil || quota.Data.Counter != quotaLimit {
+		if err := a.decode(&quota); err != nil {
+			r.t.Errorf("%s: node %d responds with %s: %v", p.quota, node, a.body, err)
+		} else if quota.Data.Counter != quotaLimit {
 			r.t.Errorf("%s: node %d counts %s, want %d leases", p.quota, node, a.body, quotaLimit)
 		}
 	}
@@ -241,6 +258,7 @@ func (r *quotaRace) active(p *contested) map[string]bool {
 			Next string
 		}
 	}
+
 	keys := map[string]bool{}
 	for first := true; first || list.Data.Next != ""; first = false {
 		a := r.want(http.MethodGet, "sys/leases/lookup/"+p.path+"?list=true&details=true&limit=500&after="+list.Data.Next, "")

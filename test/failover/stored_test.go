@@ -20,6 +20,7 @@ func TestStoredHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	c := history.NewChecker()
 	err = history.Read(file, func(e history.Event) {
 		for _, v := range c.Add(e) {
@@ -32,5 +33,6 @@ func TestStoredHistory(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+
 	t.Logf("%d calls checked, %d leases expired by themselves, %d undecided", c.Checked, c.Expired, c.Undecided)
 }

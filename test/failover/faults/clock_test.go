@@ -16,6 +16,7 @@ func TestT27_NoReleaseHasTheFaultClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		tags string
 		want bool
@@ -26,6 +27,7 @@ func TestT27_NoReleaseHasTheFaultClock(t *testing.T) {
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
+
 		symbols, err := exec.Command("go", "tool", "nm", bin).Output()
 		if err != nil {
 			t.Fatal(err)
@@ -33,6 +35,7 @@ func TestT27_NoReleaseHasTheFaultClock(t *testing.T) {
 		if !strings.Contains(string(symbols), "main.run") {
 			t.Fatal("go tool nm shows nothing of package main")
 		}
+
 		if got := strings.Contains(string(symbols), "main.faultClock"); got != test.want {
 			t.Errorf("tags %q: main.faultClock… among the symbols: got %t, want %t", test.tags, got, test.want)
 		}

@@ -84,15 +84,19 @@ func TestL11_FullDisk(t *testing.T) {
 			os.Remove(filepath.Join(r.p.disks[i].data(), "more"))
 		}
 	}
+
 	heal := s.strike("full disk of a follower", 1)
 	expect("one is full", syscall.ENOSPC, nil)
+
 	heal()
 	expect("one was full", nil, nil)
+
 	heal = s.strike("full disks of all", 0)
 	expect("all are full", syscall.ENOSPC, syscall.ENOSPC)
 	if len(s.started) > 0 {
 		t.Errorf("started: %v", s.started)
 	}
+
 	if err := s.Kill(t.Context(), 2); err != nil { // a node may also exit by itself
 		t.Fatal(err)
 	}
@@ -128,6 +132,7 @@ func TestS21_PowerCut(t *testing.T) {
 		text, _ := os.ReadFile(filepath.Join(r.p.disks[node-1].data(), name))
 		return string(text)
 	}
+
 	heal := s.strike("power cut of a follower", 1)
 	if pid := s.Pid(1); pid != 0 {
 		t.Errorf("process %d of the node without power is there", pid)
@@ -140,10 +145,12 @@ func TestS21_PowerCut(t *testing.T) {
 			t.Errorf("node %d: got %q, want %q", node, got, want)
 		}
 	}
+
 	heal()
 	if len(s.started) != 1 || s.started[0] != 1 {
 		t.Errorf("started: got %v, want node 1", s.started)
 	}
+
 	// A node that does not run cannot lose its power. The strike fails and changes nothing.
 	for _, f := range r.p.Faults(s) {
 		if f.Name == "power cut of all" {
@@ -172,20 +179,28 @@ func TestSyncs(t *testing.T) {
 	}
 	expect := func(when string, least, most time.Duration, want string) {
 		t.Helper()
-		if took, got := sync(); got != want || took < least || took > most {
-			t.Errorf("%s: got %q after %v, want %q after %v to %v", when, got, took, want, least, most)
+		took, got := sync()
+		if got != want {
+			t.Errorf("%s: the sync gives %q, want %q", when, got, want)
+		}
+		if took < least || took > most {
+			t.Errorf("%s: the sync takes %v, want %v to %v", when, took, least, most)
 		}
 	}
 	const fast = 250 * time.Millisecond
+
 	expect("before", 0, fast, "")
+
 	heal := s.strike("slow sync at the leader", 1)
 	expect("slow", slowSync, time.Hour, "")
 	heal()
 	expect("after slow", 0, fast, "")
+
 	heal = s.strike("failing sync at a follower", 1)
 	expect("failing", 0, time.Hour, "sync "+file+": input/output error")
 	heal()
 	expect("after failing", 0, fast, "")
+
 	heal = s.strike("hanging disk of the leader", 1)
 	done := make(chan string, 1)
 	go func() { _, got := sync(); done <- got }()
@@ -198,12 +213,14 @@ func TestSyncs(t *testing.T) {
 	if got := <-done; got != "" {
 		t.Errorf("after hanging: got %q, want the sync to be done", got)
 	}
+
 	heal = s.strike("slow sync at a follower", 1)
 	heal()
 	tracers, _ := os.ReadFile("/proc/" + strconv.Itoa(s.Pid(1)) + "/status")
 	if !bytes.Contains(tracers, []byte("TracerPid:\t0\n")) {
 		t.Errorf("strace is there still:\n%s", tracers)
 	}
+
 	// A node that exits while its sync hangs is started again when the fault is healed.
 	heal = s.strike("hanging disk of the leader", 1)
 	go sync()
@@ -215,5 +232,6 @@ func TestSyncs(t *testing.T) {
 	if len(s.started) != 1 {
 		t.Errorf("started: got %v, want node 1", s.started)
 	}
+
 	s.strike("hanging disk of the leader", 1) // Close also heals this one
 }

@@ -61,6 +61,7 @@ func beNode(node string) {
 			os.Exit(1)
 		}
 	}
+
 	s := &standInNode{kept: map[string]net.Conn{}}
 	for _, digit := range []int{1, 2} {
 		l, err := net.Listen("tcp", port(node, digit))
@@ -73,6 +74,7 @@ func beNode(node string) {
 			}
 		}()
 	}
+
 	var err error
 	s.datagrams, err = net.ListenPacket("udp", port(node, 2))
 	must(err)
@@ -84,6 +86,7 @@ func beNode(node string) {
 			count.(*atomic.Int64).Add(1)
 		}
 	}()
+
 	must(http.ListenAndServe(port(node, 0), http.HandlerFunc(s.serve)))
 }
 
@@ -97,6 +100,7 @@ func beNode(node string) {
 func (s *standInNode) serve(w http.ResponseWriter, r *http.Request) {
 	words := append(strings.Split(strings.Trim(r.URL.Path, "/"), "/"), "")
 	to := words[1]
+
 	switch words[0] {
 	case "new", "kept":
 		if err := s.call(to, words[0] == "kept"); err != nil {
@@ -152,11 +156,13 @@ func (s *standInNode) call(to string, keep bool) error {
 			defer c.Close()
 		}
 	}
+
 	_ = c.SetDeadline(time.Now().Add(patience))
 	s.said++
 	if _, err := c.Write([]byte{s.said}); err != nil {
 		return err
 	}
+
 	for heard := make([]byte, 1); heard[0] != s.said; { // late echoes of earlier bytes come first
 		if _, err := io.ReadFull(c, heard); err != nil {
 			return err
@@ -174,6 +180,7 @@ type rig struct {
 func newRig(t *testing.T, nodes int) *rig {
 	t.Helper()
 	needRoot(t)
+
 	p := NewProcesses(Options{Ports: ports, Binary: os.Args[0], DiskSize: 64 << 20})
 	dir := t.TempDir()
 	env, err := p.Prepare(t.Context(), dir, nodes)
@@ -186,6 +193,7 @@ func newRig(t *testing.T, nodes int) *rig {
 		}
 		nothingLeft(t)
 	})
+
 	r := &rig{t, p}
 	for i := range nodes {
 		node := strconv.Itoa(i + 1)
@@ -198,6 +206,7 @@ func newRig(t *testing.T, nodes int) *rig {
 		}
 		go cmd.Wait() // Close kills it
 	}
+
 	for i := range nodes {
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 			if _, err := r.ask(i+1, "got/1"); err == nil {
@@ -255,20 +264,28 @@ func nothingLeft(t *testing.T) {
 	if pids := inGroups(ports); len(pids) > 0 {
 		t.Errorf("processes are left: %v", pids)
 	}
+
 	mounts, err := os.ReadFile("/proc/self/mounts")
-	if err != nil || strings.Contains(string(mounts), "leasehold-faults-"+ports) {
-		t.Errorf("mounts are left (%v):\n%s", err, mounts)
+	if err != nil {
+		t.Errorf("read the mounts: %v", err)
+	} else if strings.Contains(string(mounts), "leasehold-faults-"+ports) {
+		t.Errorf("mounts are left:\n%s", mounts)
 	}
+
 	loops, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	for _, l := range loops {
 		if text, err := os.ReadFile(l); err == nil && strings.Contains(string(text), "leasehold-faults-"+ports) {
 			t.Errorf("a loop device is left: %s of %s", l, text)
 		}
 	}
+
 	tables, err := exec.CommandContext(context.Background(), "nft", "list", "tables").Output()
-	if err != nil || strings.Contains(string(tables), tableName(ports)) {
-		t.Errorf("a table is left (%v):\n%s", err, tables)
+	if err != nil {
+		t.Errorf("list the tables: %v", err)
+	} else if strings.Contains(string(tables), tableName(ports)) {
+		t.Errorf("a table is left:\n%s", tables)
 	}
+
 	dirs, _ := filepath.Glob(filepath.Join(os.TempDir(), "leasehold-faults-"+ports+"-*"))
 	for _, d := range dirs {
 		if !strings.HasSuffix(d, "lock") {

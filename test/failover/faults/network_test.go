@@ -20,6 +20,7 @@ func (r *rig) talks(how string) map[link]bool {
 	result := map[link]bool{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
+
 	for _, i := range r.p.net.all() {
 		all.Go(func() { // a stand-in makes one call at a time
 			for _, j := range r.p.net.others(i) {
@@ -31,12 +32,14 @@ func (r *rig) talks(how string) map[link]bool {
 					_, err := r.ask(i, fmt.Sprintf("%s/%d", how, j))
 					ok = err == nil
 				}
+
 				mu.Lock()
 				result[w] = ok
 				mu.Unlock()
 			}
 		})
 	}
+
 	all.Wait()
 	return result
 }
@@ -139,10 +142,12 @@ func TestBridgeOfFive(t *testing.T) {
 func TestFlap(t *testing.T) {
 	r := newRig(t, 2)
 	r.recovers()
+
 	heal, err := r.p.net.flap(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	seen := ""
 	for deadline := time.Now().Add(4500 * time.Millisecond); time.Now().Before(deadline); {
 		now := "-"
@@ -153,6 +158,7 @@ func TestFlap(t *testing.T) {
 			seen += now
 		}
 	}
+
 	if err := heal(); err != nil {
 		t.Fatal(err)
 	}
@@ -183,14 +189,17 @@ func TestLoss(t *testing.T) {
 func TestDelay(t *testing.T) {
 	r := newRig(t, 2)
 	r.recovers()
+
 	heal, err := r.p.net.late(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, w := range r.p.net.around(0) {
 		if _, err := r.ask(w.from, fmt.Sprintf("kept/%d", w.to)); err == nil || !strings.Contains(err.Error(), "reset") {
 			t.Errorf("%v: a connection of before: got %v, want a reset", w, err)
 		}
+
 		begin := time.Now()
 		if _, err := r.ask(w.from, fmt.Sprintf("new/%d", w.to)); err != nil {
 			t.Error(err)
@@ -198,6 +207,7 @@ func TestDelay(t *testing.T) {
 		if took := time.Since(begin); took < 2*linkDelay {
 			t.Errorf("%v: an answer takes %v, want at least %v", w, took, 2*linkDelay)
 		}
+
 		before := r.got(w.to, w.from)
 		if _, err := r.ask(w.from, fmt.Sprintf("send/%d/100", w.to)); err != nil {
 			t.Error(err)
@@ -210,6 +220,7 @@ func TestDelay(t *testing.T) {
 			t.Errorf("%v: %d datagrams came, want 110: every tenth comes twice", w, now)
 		}
 	}
+
 	if err := heal(); err != nil {
 		t.Fatal(err)
 	}
@@ -228,10 +239,12 @@ func TestSweep(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = heal }() // nobody heals after a crash
+
 	other := NewProcesses(Options{Ports: ports, Binary: os.Args[0], DiskSize: 64 << 20})
 	if _, err := other.Prepare(t.Context(), t.TempDir(), 1); err == nil || !strings.Contains(err.Error(), "another run") {
 		t.Fatalf("prepare while another runs: got %v, want a refusal", err)
 	}
+
 	work := r.p.work
 	if err := r.p.lock.Close(); err != nil { // the kernel does this for a killed process
 		t.Fatal(err)
@@ -240,6 +253,7 @@ func TestSweep(t *testing.T) {
 	if pids := inGroups(ports); len(pids) != 2 {
 		t.Fatalf("stand-ins: got %v, want two", pids)
 	}
+
 	if _, err := other.Prepare(t.Context(), t.TempDir(), 1); err != nil {
 		t.Fatal(err)
 	}
@@ -250,9 +264,12 @@ func TestSweep(t *testing.T) {
 		t.Errorf("processes are left: %v", pids)
 	}
 	rules, err := exec.Command("nft", "list", "table", "inet", tableName(ports)).Output()
-	if err != nil || strings.Contains(string(rules), "drop") {
-		t.Errorf("rules are left (%v):\n%s", err, rules)
+	if err != nil {
+		t.Errorf("list the rules: %v", err)
+	} else if strings.Contains(string(rules), "drop") {
+		t.Errorf("rules are left:\n%s", rules)
 	}
+
 	if err := other.Close(); err != nil {
 		t.Error(err)
 	}

@@ -82,6 +82,7 @@ func (l *buggyStore) issue(group string) {
 		ttl = time.Duration(3+l.rng.IntN(3)) * time.Second
 	}
 	h.end = l.now + ttl
+
 	e := history.Event{Verb: history.Issue, Outcome: history.OK, Lease: h.id, Group: group, Span: ttl, Key: fmt.Sprint("key-", l.n)}
 	if strings.HasPrefix(group, "hooks/") {
 		h.name = fmt.Sprint("cred-", l.n)
@@ -97,6 +98,7 @@ func (l *buggyStore) issue(group string) {
 			h.alone = true
 		}
 	}
+
 	l.leases = append(l.leases, h)
 	l.call(e)
 	if l.bugShows(twice) {
@@ -128,6 +130,7 @@ func (l *buggyStore) renew(h *held) {
 	inc := time.Duration(600+l.rng.IntN(100000)) * time.Second
 	e := history.Event{Verb: history.Renew, Lease: h.id, Span: inc, Outcome: history.OK}
 	late := !l.live(h) && l.now > h.end+history.Epsilon+20*time.Millisecond && l.bugShows(lateRenew)
+
 	switch {
 	case late:
 		h.gone, h.end, h.renewed = false, l.now+inc, l.now
@@ -144,6 +147,7 @@ func (l *buggyStore) renew(h *held) {
 	default:
 		h.oldEnd, h.end, h.renewed = h.end, l.now+inc, l.now
 	}
+
 	l.call(e)
 }
 
@@ -227,10 +231,12 @@ func (l *buggyStore) audit() {
 			listed = append(listed, h.id)
 		}
 	}
+
 	hashes := []string{"7 abc", "7 abc", "7 abc"}
 	if l.bugShows(diverged) {
 		hashes[2] = "7 abd"
 	}
+
 	l.now += 20 * time.Millisecond
 	copied := map[string]string{}
 	for name, id := range l.held {
@@ -251,11 +257,13 @@ func simulate(b bug, seed uint64) *buggyStore {
 				l.issue(groups[l.rng.IntN(3)])
 				continue
 			}
+
 			h := l.leases[l.rng.IntN(len(l.leases))]
 			if h.alone {
 				l.lookup(h)
 				continue
 			}
+
 			switch l.rng.IntN(12) {
 			case 0, 1:
 				l.issue(groups[l.rng.IntN(3)])
@@ -269,6 +277,7 @@ func simulate(b bug, seed uint64) *buggyStore {
 				l.lookup(h)
 			}
 		}
+
 		l.now += 50 * time.Millisecond // so that no other call overlaps the next one
 		l.prefix(groups[round%3], []history.Outcome{history.OK, history.Unknown}[round/3])
 		l.audit()
@@ -300,9 +309,14 @@ func TestNothingIsFoundWhereNothingIs(t *testing.T) {
 		for _, v := range found {
 			t.Errorf("seed %d: %v\n%+v", seed, v, v.Events)
 		}
-		if c.Checked < 1000 || c.Expired < 5 || c.Undecided > 0 {
-			t.Errorf("seed %d: %d calls judged, %d leases expired, %d undecided: the run shows nothing",
-				seed, c.Checked, c.Expired, c.Undecided)
+		if c.Checked < 1000 {
+			t.Errorf("seed %d: %d calls judged, want at least 1000", seed, c.Checked)
+		}
+		if c.Expired < 5 {
+			t.Errorf("seed %d: %d leases expired, want at least 5", seed, c.Expired)
+		}
+		if c.Undecided > 0 {
+			t.Errorf("seed %d: %d undecided, want none", seed, c.Undecided)
 		}
 	}
 }
@@ -314,6 +328,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		leaked: {"S12", "S15"}, unleased: {"S12"}, twice: {"S20"}, halfPrefix: {"S8", "S7"}, diverged: {"S18"},
 		tooEarly: {"S2"}, noTarget: {"S1 S15"}, hasty: {"S15"},
 	} {
+
 		t.Run(string(b), func(t *testing.T) {
 			planted := 0
 			for seed := uint64(0); seed < 12 && planted < testsize.Pick(3, 12); seed++ {
@@ -322,6 +337,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					continue
 				}
 				planted++
+
 				_, found := check(t, l.events)
 				if !slices.ContainsFunc(found, func(v history.Violation) bool {
 					return slices.ContainsFunc(rules, func(r string) bool { return strings.Contains(v.Rule, r) })
@@ -329,6 +345,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					t.Errorf("seed %d: got %v, want one of %v", seed, found, rules)
 				}
 			}
+
 			if planted < 3 {
 				t.Errorf("the bug showed in %d of 12 runs, want 3 or more", planted)
 			}

@@ -18,9 +18,11 @@ func TestVoidRuns(t *testing.T) {
 		locks := lockcheck.Tally{Endings: map[lockcheck.Ending]int{lockcheck.Released: 3}, Ordered: 1}
 		return history.Tally{Acked: acked, Unknown: 10, Expired: 10, Kills: 3, Locks: locks}
 	}
+
 	if why := enough().Void(); why != "" {
 		t.Errorf("a run that saw enough is void: %s", why)
 	}
+
 	for want, less := range map[string]func(*history.Tally){
 		"kind issue":               func(y *history.Tally) { y.Acked[history.Issue] = 19 },
 		"kind renew":               func(y *history.Tally) { y.Acked[history.Renew] = 19 },
@@ -34,10 +36,15 @@ func TestVoidRuns(t *testing.T) {
 		"0 granted in":             func(y *history.Tally) { y.Locks.Ordered = 0 },
 		"put in order":             func(y *history.Tally) { y.Undecided = 1 },
 	} {
+
 		tally := enough()
 		less(&tally)
-		if why := tally.Void(); !strings.Contains(why, want) || strings.Contains(why, ";") {
-			t.Errorf("void for %q, want %q alone", why, want)
+		why := tally.Void()
+		if !strings.Contains(why, want) {
+			t.Errorf("void for %q, want %q", why, want)
+		}
+		if strings.Contains(why, ";") {
+			t.Errorf("void for %q, want no other reason than %q", why, want)
 		}
 	}
 }
