@@ -112,13 +112,18 @@ func (b *broker) callAs(user, password, request, body string, status int, text s
 	hosttest.Must(b.T, err)
 	req.SetBasicAuth(user, password)
 	req.Header.Set("Content-Type", "application/json")
+
 	resp, err := (&http.Transport{DialContext: dial.Func(b.dialer, dial.Options{}), DisableKeepAlives: true}).RoundTrip(req)
 	hosttest.Must(b.T, err)
 	defer resp.Body.Close()
 	got, err := io.ReadAll(resp.Body)
 	hosttest.Must(b.T, err)
-	if resp.StatusCode != status || !strings.Contains(string(got), text) {
-		b.Errorf("%s as %s: got %d %s, want %d with %q", request, user, resp.StatusCode, got, status, text)
+
+	if resp.StatusCode != status {
+		b.Errorf("%s as %s: got %d %s, want %d", request, user, resp.StatusCode, got, status)
+	}
+	if !strings.Contains(string(got), text) {
+		b.Errorf("%s as %s: got %s, want %q in it", request, user, got, text)
 	}
 }
 

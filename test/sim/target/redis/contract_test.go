@@ -74,6 +74,7 @@ func testPasswords(t *testing.T, start servers) {
 func testCanonicalRules(t *testing.T, start servers) {
 	c := start.node(t, redis.ConfigFile).admin()
 	shortens := strings.Contains(c.do("INFO server"), "redis_version:7.0")
+
 	for rules, want := range map[string]string{
 		"-@all":                           "resetchannels -@all",
 		"~app:* +@read":                   "~app:* resetchannels -@all +@read",
@@ -94,11 +95,16 @@ func testCanonicalRules(t *testing.T, start servers) {
 		"+acl|save +acl":                  "resetchannels -@all +acl",
 	} {
 		c.want("ACL SETUSER zz reset resetchannels on #"+target.Hash("a")+" "+rules, "OK")
+
 		// From 7.2 on, servers list rules as they were written. The model shortens them as 7.0 does, to compare rights.
 		_, listed, _ := strings.Cut(strings.TrimSuffix(c.do("ACL LIST"), "]"), target.Hash("a")+" ")
-		if got, err := redis.Rights(listed); got != want || err != nil || (shortens && listed != want) {
-			t.Errorf("%s: the server lists %q (%v), want the rights %q", rules, listed, err, want)
+		if got, err := redis.Rights(listed); got != want || err != nil {
+			t.Errorf("%s: the server lists %q, which gives the rights %q (%v), want %q", rules, listed, got, err, want)
 		}
+		if shortens && listed != want {
+			t.Errorf("%s: the server lists %q, want them shortened to %q", rules, listed, want)
+		}
+
 		if got, err := redis.Rights(rules); got != want || err != nil {
 			t.Errorf("Rights(%q) = %q, %v, want %q", rules, got, err, want)
 		}
@@ -129,6 +135,7 @@ func testRights(t *testing.T, start servers) {
 	node := start.node(t, redis.ConfigFile)
 	c := node.admin()
 	c.want("ACL SETUSER app on >a ~app:* &news +@read +publish +acl|whoami", "OK")
+
 	for command, want := range map[string]string{
 		"app GET app:a/b":      "OK",
 		"app GET other":        "… has no permissions to access the 'other' key",
@@ -141,10 +148,12 @@ func testRights(t *testing.T, start servers) {
 	} {
 		c.want("ACL DRYRUN "+command, want)
 	}
+
 	app := node.logIn("app", "a")
 	app.want("ACL WHOAMI", "app")
 	app.want("ACL USERS", "-NOPERM … has no permissions to run the 'acl|users' command")
 	app.want("GET other", "-NOPERM … permissions to access … key…")
+
 	c.want("ACL SETUSER app -acl|whoami +@admin", "OK")
 	app.want("ACL WHOAMI", "-NOPERM …")
 	app.want("INFO server", "-NOPERM …")

@@ -43,8 +43,12 @@ func useEngine(t *testing.T, options redis.Options) {
 	rights, err := redis.Rights(rules)
 	must(t, err)
 	for _, node := range m.model.Nodes() {
-		if got := m.account(node, user); got.Rights != rights || got.Sessions != 1 {
-			t.Errorf("the ledger has %+v at %s, want one session and the rights %q", got, node, rights)
+		got := m.account(node, user)
+		if got.Rights != rights {
+			t.Errorf("the ledger has the rights %q at %s, want %q", got.Rights, node, rights)
+		}
+		if got.Sessions != 1 {
+			t.Errorf("the ledger has %d sessions at %s, want one", got.Sessions, node)
 		}
 	}
 
@@ -68,8 +72,14 @@ func useEngine(t *testing.T, options redis.Options) {
 	m.wantLogin(user, password, false)
 	for _, change := range slices.Backward(m.env.Ledger.Changes()) {
 		if change.Name == user {
-			if !change.Gone || change.Sessions > 0 || change.By.From != m.env.Net.Host("leasehold").IP().String() {
-				t.Errorf("the user's last change is %+v, want its deletion by Leasehold", change)
+			if !change.Gone {
+				t.Errorf("the user's last change is %+v, want its deletion", change)
+			}
+			if change.Sessions > 0 {
+				t.Errorf("the user's last change leaves %d sessions, want none", change.Sessions)
+			}
+			if change.By.From != m.env.Net.Host("leasehold").IP().String() {
+				t.Errorf("the user's last change came from %q, want Leasehold's address", change.By.From)
 			}
 			break
 		}

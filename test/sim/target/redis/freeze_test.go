@@ -127,10 +127,12 @@ func TestAPausedRoleIsReportedAndNotRepairedInAFreeze(t *testing.T) {
 				m.createStatic()
 				m.handle(backend.Write, "static-roles/shop", map[string]any{"paused": true})
 				m.pass(before)
+
 				m.freeze()
 				m.pass(15)
 				node.restart()
 				m.pass(3)
+
 				shown, err := m.Router.Handle(t.Context(), m.Request(m.mount, backend.Read, "static-creds/shop"))
 				must(t, err)
 				m.wantLogin(shown.Data["username"].(string), shown.Data["password"].(string), false)
@@ -153,6 +155,7 @@ func TestAnOldPasswordFromAFileEndsWithTheThawDuringAnOverlap(t *testing.T) {
 				m.pass(15)
 				m.handle(backend.Write, "static-roles/shop", map[string]any{"rotation_period": "720h", "overlap": "24h"})
 				m.handle(backend.Write, "rotate-role/shop", nil)
+
 				thaw := func() {}
 				if frozen {
 					thaw = m.freeze()
@@ -161,6 +164,7 @@ func TestAnOldPasswordFromAFileEndsWithTheThawDuringAnOverlap(t *testing.T) {
 				m.pass(3)
 				thaw()
 				m.pass(120)
+
 				m.wantLogin("a", "first", false)
 				m.wantLogin("b", "first", false)
 			})

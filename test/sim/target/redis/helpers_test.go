@@ -140,6 +140,7 @@ func (c *session) pipeline(commands ...string) (replies []string) {
 		sent = append(sent, pipe.Do(c.t.Context(), args...))
 	}
 	_, _ = pipe.Exec(c.t.Context())
+
 	for _, cmd := range sent {
 		_, isReply := errors.AsType[goredis.Error](cmd.Err())
 		switch {

@@ -72,9 +72,16 @@ func TestANodeThatHasMissedAFailoverIsReconfiguredLater(t *testing.T) {
 		s := simulate(t, redis.Options{Nodes: 2, Sentinels: 1, File: redis.ConfigFile})
 		former := s.server("redis-1")
 		former.stop()
-		if !s.model.FailOver() || s.model.FailOver() || s.model.Primary() != "redis-2" {
-			t.Fatalf("the primary is %s, want exactly one failover, to redis-2", s.model.Primary())
+		if !s.model.FailOver() {
+			t.Fatal("there is no failover although the primary is stopped")
 		}
+		if s.model.FailOver() {
+			t.Fatal("there is a second failover, want exactly one")
+		}
+		if s.model.Primary() != "redis-2" {
+			t.Fatalf("the primary is %s, want redis-2", s.model.Primary())
+		}
+
 		former.start()
 		c := former.admin()
 		c.want("ACL SETUSER app on >a", "OK")
@@ -115,8 +122,14 @@ func TestTheLedgerHasEveryChange(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if outages := s.env.Ledger.Outages(); len(outages) != 2 || outages[0].Until.IsZero() || !outages[1].Until.IsZero() {
-			t.Errorf("the outages are %v, want one that has ended and one that lasts", outages)
+
+		switch outages := s.env.Ledger.Outages(); {
+		case len(outages) != 2:
+			t.Errorf("the outages are %v, want two", outages)
+		case outages[0].Until.IsZero():
+			t.Errorf("the outages are %v, want the first to have ended", outages)
+		case !outages[1].Until.IsZero():
+			t.Errorf("the outages are %v, want the second to last", outages)
 		}
 	})
 }

@@ -72,6 +72,7 @@ func startWithoutFile(t *testing.T) *server {
 	dir, err := os.MkdirTemp("", "redis") // the path of t.TempDir may be too long for a socket
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
+
 	s := &server{t: t, dial: dialer(t, "unix", filepath.Join(dir, "s"))}
 	var cmd *exec.Cmd
 	s.start = func() {
@@ -88,6 +89,7 @@ func startWithoutFile(t *testing.T) *server {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
+
 	s.start()
 	t.Cleanup(s.stop)
 	return s

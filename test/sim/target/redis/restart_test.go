@@ -19,13 +19,19 @@ func testNoFile(t *testing.T, start servers) {
 	c.want("ACL SETUSER admin resetpass >new", "OK")
 	c.want("ACL SAVE", lacksACLFile)
 	c.want("CONFIG REWRITE", "-ERR The server is running without a config file")
+
 	before := c.runID()
 	node.restart()
 	c.want("PING", closed)
 	node.wantLogin("app", "a", false)
 	node.wantLogin("admin", "new", false)
-	if after := node.admin().runID(); after == before || len(after) != 40 {
-		t.Errorf("the run_id is %q after the restart, want another than %q", after, before)
+
+	after := node.admin().runID()
+	if after == before {
+		t.Errorf("the run_id is %q after the restart, want another than before", after)
+	}
+	if len(after) != 40 {
+		t.Errorf("the run_id is %q after the restart, want 40 characters", after)
 	}
 }
 

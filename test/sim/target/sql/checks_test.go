@@ -55,10 +55,12 @@ func TestChecksStopTenMinutesAfterTheLastWrite(t *testing.T) {
 		},
 		"an election": (*watched).newLeader,
 	} {
+
 		t.Run(name, func(t *testing.T) {
 			withFlavour(t, sql.Postgres, func(t *testing.T, s *simulated) {
 				m := newWatched(t, s)
 				write(m)
+
 				m.pass(9 * time.Minute)
 				if n := s.model.Connections(); n > 0 {
 					t.Errorf("%d connections are open between two checks", n)
@@ -66,6 +68,7 @@ func TestChecksStopTenMinutesAfterTheLastWrite(t *testing.T) {
 				if n := m.checksDuring(time.Minute); n != 6 {
 					t.Errorf("got %d checks in the tenth minute, want 6", n)
 				}
+
 				m.pass(30 * time.Second)
 				m.passInSilence(10 * time.Minute)
 			})
@@ -325,8 +328,11 @@ func TestAnUpgradeIsNoChangeOfServer(t *testing.T) {
 				// A leader of that release would act on anything else below this prefix.
 				keys, err := store.List("failover/")
 				value, _, _ := store.Get("failover/servers/main")
-				if err != nil || len(keys) != 1 || string(value) != c.released {
-					t.Errorf("got the keys %q with %s and %v, want the value unchanged and no other", keys, value, err)
+				if err != nil || len(keys) != 1 {
+					t.Errorf("got the keys %q and %v below failover/, want one", keys, err)
+				}
+				if string(value) != c.released {
+					t.Errorf("got the value %s, want it unchanged: %s", value, c.released)
 				}
 			})
 		})

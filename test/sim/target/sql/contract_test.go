@@ -163,12 +163,16 @@ func halfRotation(t *testing.T, s *subject) {
 	early, late := s.change("early", refused+";"+s.rotation), s.change("late", s.rotation+refused)
 	s.wantClass(srv.SetPassword(t.Context(), early), dialect.ErrorClass{Permanent: true})
 	s.wantClass(srv.SetPassword(t.Context(), late), dialect.ErrorClass{Permanent: true})
+
 	want := dialect.PasswordChanged
 	if s.postgres {
 		want = dialect.NoEffect
 	}
-	if early.Effect != dialect.NoEffect || late.Effect != want {
-		t.Errorf("got the effects %v and %v, want %v and %v", early.Effect, late.Effect, dialect.NoEffect, want)
+	if early.Effect != dialect.NoEffect {
+		t.Errorf("the effect of an early failure is %v, want %v", early.Effect, dialect.NoEffect)
+	}
+	if late.Effect != want {
+		t.Errorf("the effect of a late failure is %v, want %v", late.Effect, want)
 	}
 	s.wantLogin(s.static, static.Password, s.postgres)
 	s.wantLogin(s.static, "late", !s.postgres)
@@ -196,6 +200,7 @@ func secondPassword(t *testing.T, s *subject) {
 	if got, err := srv.Inspect(t.Context(), s.static); err != nil || got != s.twoPasswords {
 		t.Fatalf("two passwords: got %v, %v, want %v", got, err, s.twoPasswords)
 	}
+
 	for i, step := range []struct {
 		password, statements, current string // no password: a discard
 		retain                        bool
@@ -217,12 +222,14 @@ func secondPassword(t *testing.T, s *subject) {
 		if step.retain && !s.twoPasswords {
 			return
 		}
+
 		change, call := s.change(step.password, step.statements), srv.SetPassword
 		change.Retain, change.Current = step.retain, step.current
 		if step.password == "" {
 			call = srv.DiscardOldPassword
 		}
 		must(t, call(t.Context(), change))
+
 		got := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(password string) bool { return !s.logIn(s.static, password) })
 		if !slices.Equal(got, step.want) {
 			t.Fatalf("after step %d, %q log in, want %q", i, got, step.want)
@@ -236,9 +243,13 @@ func knownPasswords(t *testing.T, s *subject) {
 	must(t, s.openWith("former", sql.InitialPassword, "candidate").Ping(t.Context()))
 	_, err := s.openWith("former", "candidate").Create(t.Context(), s.login("a"))
 	s.wantClass(err, wrongPassword)
-	if !errors.As(err, new(*dialect.Unsent)) || !errors.As(err, new(*dialect.ConnectError)) {
-		t.Errorf("got %#v, want an error of connecting, with nothing sent", err)
+	if !errors.As(err, new(*dialect.Unsent)) {
+		t.Errorf("got %#v, want an error that says that nothing was sent", err)
 	}
+	if !errors.As(err, new(*dialect.ConnectError)) {
+		t.Errorf("got %#v, want an error of connecting", err)
+	}
+
 	_, err = s.dialect.LogIn(t.Context(), s.dialer, s.connection(sql.InitialPassword), "candidate")
 	s.wantClass(err, wrongPassword)
 }
@@ -248,9 +259,19 @@ func changeAndRestore(t *testing.T, s *subject) {
 	must(t, srv.Ping(t.Context()))
 	session, id := s.session(sql.InitialPassword)
 	other, same := s.session(sql.InitialPassword)
-	if id.Name != s.own || len(id.Servers) != 1 || !slices.Equal(id.Servers, same.Servers) || id.Pooled {
-		t.Errorf("got the identities %+v and %+v, want %s at one server", id, same, s.own)
+	if id.Name != s.own {
+		t.Errorf("the session's name is %q, want %s", id.Name, s.own)
 	}
+	if len(id.Servers) != 1 {
+		t.Errorf("the session is at the servers %v, want one", id.Servers)
+	}
+	if !slices.Equal(id.Servers, same.Servers) {
+		t.Errorf("two sessions are at the servers %v and %v, want the same", id.Servers, same.Servers)
+	}
+	if id.Pooled {
+		t.Error("the session counts as pooled")
+	}
+
 	if changed, _, err := session.Change(t.Context(), nil, "second"); err != nil || !changed {
 		t.Fatalf("got %v, %v, want a change", changed, err)
 	}

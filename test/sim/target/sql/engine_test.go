@@ -18,13 +18,21 @@ func TestTheEngineIssuesRenewsAndRevokes(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, s *simulated) {
 		m := newMount(t, s)
 		m.handle(backend.Write, "roles/app", with(sql.Role(2), map[string]any{"db_name": "main", "default_ttl": "1h"}))
+
 		issued, err := m.Lessor.Issue(t.Context(), m.Request(m.mount, backend.Read, "creds/app"))
 		must(t, err)
 		user, password := issued.Data["username"].(string), issued.Data["password"].(string)
 		s.wantLogin(user, password, true)
+
 		first := s.account(user)
-		if first.Rights != sql.Rights(2) || first.Sessions != 1 || first.Until.IsZero() != (s.flavour == sql.MySQL) {
-			t.Errorf("the ledger has %+v, want one session, the rights %q, and an expiry only on PostgreSQL", first, sql.Rights(2))
+		if first.Rights != sql.Rights(2) {
+			t.Errorf("the ledger has the rights %q, want %q", first.Rights, sql.Rights(2))
+		}
+		if first.Sessions != 1 {
+			t.Errorf("the ledger has %d sessions, want one", first.Sessions)
+		}
+		if first.Until.IsZero() != (s.flavour == sql.MySQL) {
+			t.Errorf("the ledger has the expiry %v, want one only on PostgreSQL", first.Until)
 		}
 
 		m.Clock.Advance(time.Minute)
@@ -39,8 +47,16 @@ func TestTheEngineIssuesRenewsAndRevokes(t *testing.T) {
 		m.Clock.Advance(time.Minute)
 		m.Settle()
 		s.wantLogin(user, password, false)
-		if last := s.lastChange(user); !last.Gone || last.Sessions > 0 || last.By.From != s.env.Net.Host("leasehold").IP().String() {
-			t.Errorf("the login's last change is %+v, want its deletion by Leasehold", last)
+
+		last := s.lastChange(user)
+		if !last.Gone {
+			t.Errorf("the login's last change is %+v, want its deletion", last)
+		}
+		if last.Sessions > 0 {
+			t.Errorf("the login's last change leaves %d sessions, want none", last.Sessions)
+		}
+		if last.By.From != s.env.Net.Host("leasehold").IP().String() {
+			t.Errorf("the login's last change came from %q, want Leasehold's address", last.By.From)
 		}
 	})
 }

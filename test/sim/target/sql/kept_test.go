@@ -47,8 +47,14 @@ func (m *watched) restoreAround(changes func()) {
 
 func wantOnlyKept(t *testing.T, report *reconcile.Report, l leased) {
 	t.Helper()
-	if !slices.Equal(report.Kept, []string{l.user}) || report.Orphaned != 0 || len(report.Differences) > 0 {
-		t.Errorf("got %+v, want only that %s is kept", report, l.user)
+	if !slices.Equal(report.Kept, []string{l.user}) {
+		t.Errorf("kept are %q, want only %s", report.Kept, l.user)
+	}
+	if report.Orphaned != 0 {
+		t.Errorf("got %d orphans, want none", report.Orphaned)
+	}
+	if len(report.Differences) > 0 {
+		t.Errorf("got the differences %+v, want none", report.Differences)
 	}
 }
 
@@ -92,8 +98,15 @@ func TestTheDisabledLoginOfAForcedLeaseIsAnOrphan(t *testing.T) {
 
 		m.reconcile(true)
 		m.pass(untilOld)
-		if report := m.reconcile(true); report.Destroyed != 1 || report.KeptCount != 0 || !s.lastChange(l.user).Gone {
-			t.Errorf("got %+v, want that the login is destroyed", report)
+		report := m.reconcile(true)
+		if report.Destroyed != 1 {
+			t.Errorf("got %+v, want one login destroyed", report)
+		}
+		if report.KeptCount != 0 {
+			t.Errorf("got %+v, want no login kept", report)
+		}
+		if !s.lastChange(l.user).Gone {
+			t.Error("the login still exists")
 		}
 	})
 }
@@ -111,9 +124,14 @@ func TestAnOrphanWhoseDropWasInterruptedIsNotKept(t *testing.T) {
 		s.wantLogin(l.user, l.password, false)
 
 		m.newLeader()
-		if report := m.reconcile(false); report.Orphaned != 1 || report.KeptCount != 0 {
+		report := m.reconcile(false)
+		if report.Orphaned != 1 {
 			t.Errorf("got %+v, want an orphan", report)
 		}
+		if report.KeptCount != 0 {
+			t.Errorf("got %+v, want no login kept", report)
+		}
+
 		m.pass(untilOld)
 		m.runSchedule()
 		if !s.lastChange(l.user).Gone {
@@ -155,8 +173,12 @@ func TestALoginThatIsKeptAtOneServerDoesNotHideThatItWorksAtACopy(t *testing.T) 
 		defer other.Close()
 		m.write("config/second", other.Connection())
 
-		if report := m.reconcile(false); report.Orphaned != 1 || report.KeptCount != 0 {
+		report := m.reconcile(false)
+		if report.Orphaned != 1 {
 			t.Errorf("got %+v, want an orphan", report)
+		}
+		if report.KeptCount != 0 {
+			t.Errorf("got %+v, want no login kept", report)
 		}
 	})
 }

@@ -41,8 +41,17 @@ func TestALostRevocationIsReportedUntilAnOperatorFixesIt(t *testing.T) {
 
 		report = m.reconcile(true)
 		wantDifferences(t, report, "ended_login "+back.user+" fixed")
-		if report.Items != 2 || report.Orphaned != 1 || report.Destroyed != 1 || report.Young != 0 {
-			t.Errorf("got %+v, want two items, of which one is an orphan and is destroyed", report)
+		if report.Items != 2 {
+			t.Errorf("got %d items, want two", report.Items)
+		}
+		if report.Orphaned != 1 {
+			t.Errorf("got %d orphans, want one", report.Orphaned)
+		}
+		if report.Destroyed != 1 {
+			t.Errorf("got %d destroyed, want one", report.Destroyed)
+		}
+		if report.Young != 0 {
+			t.Errorf("got %d young ones, want none", report.Young)
 		}
 		m.wantProblem()
 		s.wantLogin(back.user, back.password, false)
@@ -210,8 +219,12 @@ func TestTheNextFixFinishesADrop(t *testing.T) {
 		m := newWatched(t, s)
 		l := m.loseRevocation()
 		s.env.Gate.Inject(target.Fault{WritesOnly: true, Skip: 2, Times: 1, Outcome: target.Refused}) // it is disabled by then
-		if report := m.reconcile(true); report.Failed != 1 || report.Differences[0].Err == nil {
-			t.Fatalf("got %+v, want the failure", report)
+		report := m.reconcile(true)
+		if report.Failed != 1 {
+			t.Fatalf("got %+v, want one failure", report)
+		}
+		if report.Differences[0].Err == nil {
+			t.Fatalf("got the difference %+v, want its error", report.Differences[0])
 		}
 
 		m.newLeader()
@@ -346,8 +359,13 @@ func TestAServerThatIsDownDoesNotKeepAnotherFromBeingFixed(t *testing.T) {
 
 		report, err := m.Reconciler.Reconcile(t.Context(), "", "sql/", true)
 		lessortest.WantError(t, err, lease.Upstream, "1 of the logins were fixed")
-		if report == nil || len(report.Failures) != 1 || report.Failures[0].Path != "config/down" || report.Unseen != 0 {
-			t.Fatalf("got %+v, want a report that names config/down, and has seen the lease of the other connection", report)
+		switch {
+		case report == nil:
+			t.Fatal("got no report beside the error")
+		case len(report.Failures) != 1 || report.Failures[0].Path != "config/down":
+			t.Fatalf("got the failures %+v, want only config/down", report.Failures)
+		case report.Unseen != 0:
+			t.Fatalf("got %d unseen leases, want that of the other connection seen", report.Unseen)
 		}
 		wantDifferences(t, report, "ended_login "+l.user+" fixed")
 		s.wantLogin(l.user, l.password, false)
@@ -383,8 +401,11 @@ func TestChecksThatHangLeaveTimeForTheInventory(t *testing.T) {
 
 		report, err := m.Reconciler.Reconcile(ctx, "", "sql/", false)
 		must(t, err)
-		if report.Items != 1 || len(report.Warnings) != 2 {
-			t.Errorf("got %+v, want the login, and a warning for each connection", report)
+		if report.Items != 1 {
+			t.Errorf("got %d items, want the login", report.Items)
+		}
+		if len(report.Warnings) != 2 {
+			t.Errorf("got the warnings %q, want one for each connection", report.Warnings)
 		}
 	})
 }

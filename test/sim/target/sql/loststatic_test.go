@@ -209,12 +209,14 @@ func TestTheCheckAfterARotationSetsThePasswordAgainOnlyAtTheSameServer(t *testin
 			m.s.model.Start(node)
 		},
 	} {
+
 		t.Run(name, func(t *testing.T) {
 			eachFlavour(t, func(t *testing.T, s *simulated) {
 				m := newWatched(t, s)
 				m.createStatic()
 				m.write("rotate-role/static", nil)
 				s.model.SetPassword(static.Name, "set-by-hand")
+
 				if change == nil {
 					m.pass(70 * time.Second)
 					s.wantLogin(static.Name, m.staticPassword(), true)
@@ -295,12 +297,14 @@ func TestTheCommandsOfProblemsPutStaticRolesRight(t *testing.T) {
 		{"two accounts", sql.MySQL, map[string]any{"usernames": "a,b", "overlap": overlap.String()}},
 		{"two passwords", sql.MySQL, map[string]any{"username": "a", "overlap": overlap.String()}},
 	} {
+
 		for seed := range uint64(testsize.Pick(3, 40)) {
 			t.Run(fmt.Sprintf("%s/%s/%d", shape.flavour, shape.name, seed), func(t *testing.T) {
 				withFlavour(t, shape.flavour, func(t *testing.T, s *simulated) {
 					s.replaceServer(sql.Options{Users: []sql.User{{Name: "a", Password: "a"}, {Name: "b", Password: "b"}}})
 					h := &history{watched: newWatched(t, s), random: rand.New(rand.NewPCG(seed, 0))}
 					h.write("static-roles/static", with(map[string]any{"db_name": "main", "rotation_period": "1000h"}, shape.fields))
+
 					for range 4 {
 						h.runEpisode()
 					}
@@ -369,8 +373,11 @@ func (h *history) runEpisode() {
 	}
 	h.pass(overlap + aCheck)
 
-	if warns := h.read(); warns || h.problems() != "" {
-		h.t.Fatalf("static-creds warns: %v, problem: %q, after: %s", warns, h.problems(), strings.Join(h.story, ", "))
+	if warns := h.read(); warns {
+		h.t.Fatalf("static-creds warns after: %s", strings.Join(h.story, ", "))
+	}
+	if h.problems() != "" {
+		h.t.Fatalf("got the problem %q, want none, after: %s", h.problems(), strings.Join(h.story, ", "))
 	}
 	for i, u := range h.shown {
 		if got, want := h.s.model.LogIn(node, u.Name, u.Password), i == len(h.shown)-1; got != want {

@@ -21,10 +21,15 @@ func TestADropWaitsForAnAbandonedCreation(t *testing.T) {
 		if _, err := srv.Create(s.briefly(), l); err == nil {
 			t.Fatal("a creation that hangs has succeeded")
 		}
+
 		must(t, srv.Drop(t.Context(), l))
 		time.Sleep(time.Minute)
-		if last := m.lastChange(l.Name); !last.Gone || last.By.From == "" {
+		last := m.lastChange(l.Name)
+		if !last.Gone {
 			t.Errorf("the login's last change is %+v, want its deletion", last)
+		}
+		if last.By.From == "" {
+			t.Errorf("the login's last change is %+v, want one that a client has made", last)
 		}
 	})
 }
@@ -39,20 +44,30 @@ func TestFaultsOfACreation(t *testing.T) {
 		m.wantLogin(l.Name, l.Secret, false)
 
 		m.env.Gate.Inject(target.Fault{WritesOnly: true, Times: 1, Outcome: target.Lost})
-		if _, err = srv.Create(t.Context(), l); err == nil || s.dialect.Classify(err).Code != "" || errors.As(err, new(*dialect.Unsent)) {
-			t.Errorf("got %v, want an error that leaves the outcome open", err)
+		switch _, err = srv.Create(t.Context(), l); {
+		case err == nil:
+			t.Error("a creation whose response is lost has succeeded")
+		case s.dialect.Classify(err).Code != "":
+			t.Errorf("got %v, want an error without a code, which leaves the outcome open", err)
+		case errors.As(err, new(*dialect.Unsent)):
+			t.Errorf("got %v, which says that nothing was sent, want the outcome left open", err)
 		}
 		m.wantLogin(l.Name, l.Secret, true)
 		if got := m.account(l.Name).Rights; (got == sql.Rights(1)) != s.postgres {
 			t.Errorf("the login has the rights %q, want none on MySQL and all on PostgreSQL", got)
 		}
+
 		s.create(srv, l)
 		if got := m.account(l.Name).Rights; got != sql.Rights(1) {
 			t.Errorf("after a retry the login has the rights %q, want %q", got, sql.Rights(1))
 		}
+
 		for _, call := range m.env.Gate.Calls() {
-			if strings.Contains(call.What, l.Secret) || strings.Contains(call.What, sql.InitialPassword) {
-				t.Errorf("the call %q shows a password", call.What)
+			if strings.Contains(call.What, l.Secret) {
+				t.Errorf("the call %q shows the login's password", call.What)
+			}
+			if strings.Contains(call.What, sql.InitialPassword) {
+				t.Errorf("the call %q shows Leasehold's own password", call.What)
 			}
 		}
 	})
@@ -64,10 +79,14 @@ func TestADropClosesTheLoginFirst(t *testing.T) {
 		srv, l := s.open(), s.login("a")
 		s.create(srv, l)
 		m.wantLogin(l.Name, l.Secret, true)
+
 		for passed, sessions := range []int{1, 0} {
 			stop := m.env.Gate.Inject(target.Fault{WritesOnly: true, Skip: passed + 1, Outcome: target.Dropped})
-			if srv.Drop(t.Context(), l) == nil || m.lastChange(l.Name).Gone {
-				t.Fatal("an interrupted drop has succeeded")
+			if srv.Drop(t.Context(), l) == nil {
+				t.Fatalf("a drop that is interrupted after %d writes has succeeded", passed+1)
+			}
+			if m.lastChange(l.Name).Gone {
+				t.Fatalf("a drop that is interrupted after %d writes has removed the login", passed+1)
 			}
 			stop()
 			m.wantLogin(l.Name, l.Secret, false)
@@ -140,9 +159,16 @@ func TestAFailoverLosesRecentChanges(t *testing.T) {
 		must(t, srv.SetPassword(t.Context(), s.change("replicated", "")))
 		m.model.FailOver()
 		m.wantLogin(static.Name, "replicated", true)
+
 		m.model.Stop(node, true)
-		if m.model.FailOver() || m.model.LogIn(node, static.Name, "replicated") || srv.Ping(s.briefly()) == nil {
-			t.Error("a stopped server works")
+		if m.model.FailOver() {
+			t.Error("a stopped server fails over")
+		}
+		if m.model.LogIn(node, static.Name, "replicated") {
+			t.Error("a stopped server accepts a login")
+		}
+		if srv.Ping(s.briefly()) == nil {
+			t.Error("a stopped server responds to a ping")
 		}
 	})
 }

@@ -86,8 +86,14 @@ func TestAServerWhoseListHangsHidesNoOther(t *testing.T) {
 		defer cancel()
 
 		report, err := m.Reconciler.Reconcile(ctx, "", "sql/", false)
-		if report == nil || report.Items != 1 || len(report.Failures) != 2 {
-			t.Errorf("got %+v, %v; want the login at the healthy server, and two failures", report, err)
+		if report == nil {
+			t.Fatalf("got no report, and %v", err)
+		}
+		if report.Items != 1 {
+			t.Errorf("got %d items (%v), want the login at the healthy server", report.Items, err)
+		}
+		if len(report.Failures) != 2 {
+			t.Errorf("got the failures %+v (%v), want two", report.Failures, err)
 		}
 	})
 }

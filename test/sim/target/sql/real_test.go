@@ -78,6 +78,7 @@ func runReal(t *testing.T, srv *dbtest.Server, prefix string, setUp func(*subjec
 
 func realSubject(t *testing.T, srv *dbtest.Server, id string) *subject {
 	opened := map[string][]*dbtest.Session{}
+
 	return &subject{
 		t: t, dialer: dialtest.New(t), own: "own_" + id, static: "static_" + id, mark: "lh-" + id + "-",
 		logIn: func(user, password string) bool {

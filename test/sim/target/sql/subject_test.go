@@ -132,8 +132,11 @@ func (s *subject) wantClass(err error, want dialect.ErrorClass) {
 	s.t.Helper()
 	got := s.dialect.Classify(err)
 	want.Code, want.Fault = got.Code, got.Fault
-	if got.Code == "" || got != want {
-		s.t.Errorf("the error %v has the class %+v, want %+v with a code", err, got, want)
+	if got.Code == "" {
+		s.t.Errorf("the error %v has the class %+v, want one with a code", err, got)
+	}
+	if got != want {
+		s.t.Errorf("the error %v has the class %+v, want %+v", err, got, want)
 	}
 }
 

@@ -138,7 +138,11 @@ func (s *service) wantPage(mark, after string, limit int, more bool, want ...str
 	for _, item := range page.Items {
 		got = append(got, item.Name)
 	}
-	if !slices.Equal(got, want) || page.More != more {
-		s.Errorf("the page of %s after %q: got %q and more=%v, want %q and %v", mark, after, got, page.More, want, more)
+
+	if !slices.Equal(got, want) {
+		s.Errorf("the page of %s after %q: got %q, want %q", mark, after, got, want)
+	}
+	if page.More != more {
+		s.Errorf("the page of %s after %q: got more=%v, want %v", mark, after, page.More, more)
 	}
 }
