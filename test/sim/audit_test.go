@@ -65,6 +65,7 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 		if (list.Kind != kList && list.Kind != kSearch) || list.Out != ok {
 			continue
 		}
+
 		shown := make(map[string]bool, len(list.Listed))
 		for _, key := range list.Listed {
 			if shown[key] || strings.Contains(key, "/") {
@@ -73,6 +74,7 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 			}
 			shown[key] = true
 		}
+
 		for id, book := range h.books {
 			if !below(id, list.ID) {
 				continue
@@ -124,6 +126,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 			delivered[o.Name] = true
 		}
 	}
+
 	for _, e := range h.Events {
 		if (e.Action != string(fake.Create) && e.Action != string(fake.Destroy)) || e.Done {
 			continue
@@ -132,6 +135,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 			wrong = append(wrong,
 				violation{guarantee, fmt.Sprintf("at %v %s of %s (%s): ", e.At, e.Action, e.Name, e.ID) + fmt.Sprintf(format, args...)})
 		}
+
 		// A name that an issuance has left for a new one is destroyed under a lease of its own.
 		left := e.Action == string(fake.Destroy) && e.ID != "" && e.ID != owner[e.Name] && !delivered[e.Name]
 		switch first := owner[e.Name]; {
@@ -141,6 +145,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 		case first != e.ID:
 			bad("S13", "the name belongs to %s", first)
 		}
+
 		if e.Action == string(fake.Create) {
 			continue
 		}
@@ -150,6 +155,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 		if !e.Leading {
 			bad("S24", "node %s does not lead", e.Node)
 		}
+
 		book := h.books[owner[e.Name]]
 		if book != nil && !left && !revoked(book, e.At) && e.At < earliestEnd(book, e.At)-epsilon {
 			bad("S2", "its end is not before %v:\n%s", earliestEnd(book, e.At), listing(book))
@@ -177,6 +183,7 @@ func (h indexedHistory) auditKeys() (wrong []violation) {
 			made[e.ID] = true
 		}
 	}
+
 	for _, o := range h.Ops {
 		if strings.HasPrefix(o.Spent, "db/") && !made[o.Spent] {
 			wrong = append(wrong,
@@ -185,6 +192,7 @@ func (h indexedHistory) auditKeys() (wrong []violation) {
 		if o.Kind != kIssue || o.Out != ok {
 			continue
 		}
+
 		for _, what := range []string{"lease " + o.ID, "name " + o.Name, "key " + o.Key} {
 			if strings.HasSuffix(what, " ") {
 				continue
@@ -230,6 +238,7 @@ func (h indexedHistory) auditReplicas() (wrong []violation) {
 		}
 		at[x.Index] = x
 	}
+
 	sorted := make([]sample, 0, len(at))
 	for _, x := range at {
 		sorted = append(sorted, x)
@@ -262,6 +271,7 @@ func (h indexedHistory) auditQuota() (wrong []violation) {
 			issues = append(issues, o)
 		}
 	}
+
 	for _, o := range issues {
 		least, most := 0, 0 // leases that live while o is served
 		for _, other := range issues {
@@ -273,6 +283,7 @@ func (h indexedHistory) auditQuota() (wrong []violation) {
 				most++
 			}
 		}
+
 		if least > seats || (o.Out == refused && most < seats) {
 			wrong = append(wrong,
 				violation{"S27", fmt.Sprintf("%d to %d leases of a quota of %d live: %s", least, most, seats, describe(o))})
@@ -348,6 +359,7 @@ func (h indexedHistory) auditEnd() (wrong []violation) {
 			break
 		}
 	}
+
 	for _, name := range a.Living {
 		wrong = append(wrong, violation{"S12", name + " is left at the target"})
 	}

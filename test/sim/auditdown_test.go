@@ -32,8 +32,12 @@ func TestALeaderWithoutAuditHandsOver(t *testing.T) {
 			term := working.node.Term()
 			wantStatus(t, 204, "POST", "sys/step-down", working)
 			time.Sleep(5 * time.Second)
-			if l := n.s.leader(); l == idle || l.node.Term() != term+1 {
+			l := n.s.leader()
+			if l == idle {
 				t.Fatal("a step-down went to the node without audit")
+			}
+			if l.node.Term() != term+1 {
+				t.Fatalf("the term after a step-down is %d, want %d: it may have gone to the node without audit first", l.node.Term(), term+1)
 			}
 		}
 	})

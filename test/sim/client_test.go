@@ -57,6 +57,7 @@ func (c *client) call(ctx context.Context) {
 	if l == nil {
 		return
 	}
+
 	switch n := c.rng.IntN(100); {
 	case n < 16 || id == "":
 		c.issue(ctx, l, root, c.place(), c.rng.IntN(4) == 0)
@@ -144,6 +145,7 @@ func (c *client) forward(ctx context.Context, l *life, write bool, work func(ctx
 	defer cancel()
 	ctx, done := l.untilEnd(ctx)
 	defer done()
+
 	on := l
 	if write && !l.node.Ready() {
 		if on = c.s.at(l.node.LeaderID()); on == nil || on == l || c.s.net.IsCut(l.id, on.id) || c.s.net.IsCut(on.id, l.id) {
@@ -154,6 +156,7 @@ func (c *client) forward(ctx context.Context, l *life, write bool, work func(ctx
 		ctx, gone = on.untilEnd(ctx)
 		defer gone()
 	}
+
 	err := work(ctx, on)
 	if on != l && !on.gone() {
 		time.Sleep(c.s.net.TravelTime(on.id, l.id))
@@ -204,6 +207,7 @@ func (c *client) issue(ctx context.Context, l *life, by holder, at place, keyed 
 	if keyed {
 		o.Key = fmt.Sprintf("c%d-%d", c.id, c.n)
 	}
+
 	for range keyTries {
 		var made *lessor.Issued
 		out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, now lease.Time) (err error) {
@@ -217,10 +221,12 @@ func (c *client) issue(ctx context.Context, l *life, by holder, at place, keyed 
 		if refused && e.Code == lease.Conflict && strings.HasSuffix(e.Message, "has ended") {
 			o.Spent = strings.Split(e.Message, `"`)[1]
 		}
+
 		if out == ok || !keyed || ctx.Err() != nil {
 			c.end(o, out, err)
 			return
 		}
+
 		time.Sleep(time.Duration(100+c.rng.IntN(900)) * time.Millisecond)
 		if next := c.node(); next != nil {
 			l = next
@@ -273,6 +279,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		kind = kStale
 	}
 	o := c.begin(kind, l, id)
+
 	look := func(_ context.Context, on *life, now lease.Time) error {
 		f, err := on.core.Lessor.Lookup("", id, now)
 		if errors.Is(err, lease.ErrInvalidLease) {
@@ -282,6 +289,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		if err != nil {
 			return err
 		}
+
 		o.Gen, o.Exp, o.Name = uint64(f.Lease.Generation), c.s.logTime(f.Lease.ExpireTime), f.Lease.ExternalName()
 		switch {
 		case f.EffectiveStatus == lease.Active:
@@ -293,11 +301,13 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		}
 		return nil
 	}
+
 	if stale {
 		err := look(ctx, l, l.node.Now())
 		c.end(o, ok, err)
 		return
 	}
+
 	out, err := c.serve(ctx, l, false, look)
 	if out == ok && o.Status == absent {
 		o.Left = c.s.hasCredential(id)

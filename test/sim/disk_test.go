@@ -139,12 +139,14 @@ func (d *disk) keepsReading() bool {
 func (d *disk) after() *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	next := newDisk(d.fork())
 	next.lies, next.forgets = d.lies, d.forgets
 	next.logs, next.kv, next.snaps = maps.Clone(d.logs), maps.Clone(d.kv), slices.Clone(d.snaps)
 	next.serial, next.identity = d.serial, d.identity
 	next.clock = [2][]byte{d.clock[d.rng.IntN(2)], d.clock[1]}
 	next.notes = [2][]byte{d.notes[d.rng.IntN(2)], d.notes[1]}
+
 	for _, undo := range slices.Backward(d.unsure) {
 		undo(next)
 	}
@@ -153,6 +155,7 @@ func (d *disk) after() *disk {
 			p.apply(next)
 		}
 	}
+
 	if d.stalled != nil {
 		close(d.stalled)
 		d.stalled = nil
@@ -168,10 +171,12 @@ func (d *disk) write(apply func(*disk)) error {
 	stalled := d.stalled
 	wait := time.Duration(d.rng.Int64N(int64(d.latency)))
 	d.mu.Unlock()
+
 	if stalled != nil {
 		<-stalled
 	}
 	time.Sleep(wait)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pending = slices.DeleteFunc(d.pending, func(q *pending) bool { return q == p })
@@ -257,6 +262,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if fails {
 		return syscall.EIO
 	}
+
 	kept := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		if storing != nil {
@@ -265,6 +271,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 		c := *l
 		kept[i] = &c
 	}
+
 	apply := func(to *disk) {
 		for _, l := range kept {
 			to.logs[l.Index] = l

@@ -64,10 +64,12 @@ func (s *session) send(bearer, path string, body map[string]any, want int) (*api
 	if s.failure != nil {
 		return nil, judge.Call{Outcome: judge.Refused}
 	}
+
 	s.wait(0, 2*time.Millisecond)
 	call, term := judge.Call{Sent: s.since()}, s.entry.node.Term()
 	status, text := s.exchange(bearer, path, body)
 	call.Got, call.Settled = s.since(), s.since()
+
 	what := fmt.Sprintf("%s%s at %s (sent at %.4f, key: %v) -> %d",
 		path, describeFields(body), s.entry.id, call.Sent.Seconds(), s.keyed, status)
 	secret := new(api.Secret)
@@ -75,6 +77,7 @@ func (s *session) send(bearer, path string, body map[string]any, want int) (*api
 		s.fail(&call, fmt.Sprintf("%s %s, want %d", what, bytes.TrimSpace(text), want))
 		return nil, call
 	}
+
 	s.tellAbout(s.run.mount, s.name, "%s: %s %s", s.name, what, secret.LeaseID)
 	s.count("calls that got their response")
 	if s.entry.node.Term() != term {
@@ -87,6 +90,7 @@ func (s *session) send(bearer, path string, body map[string]any, want int) (*api
 func (s *session) exchange(bearer, path string, body map[string]any) (status int, text []byte) {
 	ctx, cancel := context.WithTimeout(s.entry.ended, plainTimeout)
 	defer cancel()
+
 	method := http.MethodGet
 	if body != nil {
 		method = http.MethodPost
@@ -96,6 +100,7 @@ func (s *session) exchange(bearer, path string, body map[string]any) (status int
 	if err != nil {
 		return 0, []byte(err.Error())
 	}
+
 	r.Close = true // the transport repeats some requests if a connection that it has used before breaks
 	r.Header.Set("X-Vault-Token", bearer)
 	r.Header.Set("X-Vault-Namespace", s.run.mount.namespace)
@@ -103,6 +108,7 @@ func (s *session) exchange(bearer, path string, body map[string]any) (status int
 	if s.keyed {
 		r.Header.Set("Idempotency-Key", fmt.Sprint("key-", s.rng.Uint64()))
 	}
+
 	response, err := s.transport.RoundTrip(r)
 	if err != nil {
 		return 0, []byte(err.Error())
@@ -153,6 +159,7 @@ func (s *session) checkHoldings() {
 	if s.failure != nil {
 		return
 	}
+
 	living := make(map[string]uint32) // with their renewals
 	s.run.inspect(func(v *fsm.View, now lease.Time) {
 		owners := make(map[string]bool)
@@ -170,6 +177,7 @@ func (s *session) checkHoldings() {
 			return true
 		})
 	})
+
 	for _, id := range slices.Sorted(maps.Keys(living)) {
 		if h, held := s.held[id]; !held {
 			s.violate(ruleOnce, "%s lives, and nobody holds it", id)
@@ -177,6 +185,7 @@ func (s *session) checkHoldings() {
 			s.violate(ruleOnce, "%s has %d renewals, want %d", id, living[id], h.renewals)
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(s.held)) {
 		if _, lives := living[id]; !lives && s.since() < s.held[id].until {
 			s.violate(ruleOnce, "%s is held, and does not live", id)

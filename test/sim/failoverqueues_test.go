@@ -49,6 +49,7 @@ func (s *session) queue(path string, acquire func(c *session) (release func())) 
 	if release == nil {
 		return
 	}
+
 	var served []int // guarded by world.mu
 	var waiters sync.WaitGroup
 	for place := range 3 {
@@ -57,6 +58,7 @@ func (s *session) queue(path string, acquire func(c *session) (release func())) 
 		if !c.getToken(0) {
 			continue
 		}
+
 		var ended atomic.Bool
 		waiters.Go(func() {
 			asked := c.since()
@@ -73,13 +75,16 @@ func (s *session) queue(path string, acquire func(c *session) (release func())) 
 			release()
 			c.checkHoldings()
 		})
+
 		for pause := time.Millisecond; !ended.Load() && !c.waitsFor(path); pause = min(2*pause, time.Second) {
 			time.Sleep(pause)
 		}
 	}
+
 	s.wait(0, 10*time.Millisecond)
 	release()
 	waiters.Wait()
+
 	if !slices.IsSorted(served) {
 		s.violate(ruleOrder, "the waiters for %s were served in the order %v", path, served)
 	}

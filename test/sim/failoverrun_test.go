@@ -55,11 +55,13 @@ func (w *world) runFailover() {
 		w.find(judge.Healed, nil, "the run cannot be set up")
 		return
 	}
+
 	for i, st := range w.plan.Steps {
 		if !f.round(w.actor(fmt.Sprint("round ", i+1), st.Seed), st) {
 			return
 		}
 	}
+
 	w.pass(w.since() + intentDeadline + 5*time.Second)
 	for _, s := range f.sessions {
 		s.checkHoldings()

@@ -136,6 +136,7 @@ func (s *session) batch(items ...map[string]any) {
 	if secret == nil {
 		return
 	}
+
 	var results []struct {
 		api.Secret
 		Status int
@@ -146,6 +147,7 @@ func (s *session) batch(items ...map[string]any) {
 		s.fail(&call, fmt.Sprintf("a batch of %d items has the results %s", len(items), text))
 		return
 	}
+
 	for i, r := range results {
 		switch {
 		case r.Status >= http.StatusMultipleChoices:

@@ -41,6 +41,7 @@ func (n *nemesis) run(ctx context.Context) (stop func()) {
 		if n.s.fragile && !n.s.damaged() && n.s.whole() {
 			n.s.fragile = false
 		}
+
 		first := n.strike(ctx)
 		second := func() {}
 		if n.rng.IntN(4) == 0 { // two at once
@@ -53,6 +54,7 @@ func (n *nemesis) run(ctx context.Context) (stop func()) {
 			n.overlapping = false
 		}
 		stop := func() { second(); first() }
+
 		n.sleep(ctx, 500*time.Millisecond, 6*time.Second)
 		if ctx.Err() != nil {
 			return stop
@@ -292,10 +294,12 @@ func startAhead(ctx context.Context, n *nemesis) func() {
 	if n.overlapping || n.s.fragile || n.s.leader() == nil {
 		return nil
 	}
+
 	n.sleep(ctx, time.Second, 2*time.Second) // a node records its clock several times a second, as soon as it knows log time
 	for _, l := range n.s.up() {
 		n.s.crash(l, n.rng.IntN(2) == 0, time.Second+time.Duration(n.rng.Int64N(int64(2*time.Second))))
 	}
+
 	right := n.rng.IntN(len(n.s.hosts))
 	if n.s.hosts[right] == n.jumped {
 		right = (right + 1) % len(n.s.hosts)
@@ -305,6 +309,7 @@ func startAhead(ctx context.Context, n *nemesis) func() {
 			h.wall.Add(int64(time.Hour))
 		}
 	}
+
 	for ctx.Err() == nil && n.s.leader() == nil { // no other clock may change before that
 		n.sleep(ctx, 100*time.Millisecond, 200*time.Millisecond)
 	}

@@ -28,18 +28,21 @@ func cloneDisk(ctx context.Context, n *nemesis) func() {
 	if leader == nil || n.s.fragile || n.overlapping {
 		return nil
 	}
+
 	rest := n.others(leader.id)
 	n.rng.Shuffle(len(rest), func(i, k int) { rest[i], rest[k] = rest[k], rest[i] })
 	victim, other := n.s.at(rest[1]), n.s.at(rest[0])
 	if victim == nil || other == nil {
 		return nil
 	}
+
 	n.cuts(other.id, true, true, true)
 	defer n.cuts(other.id, true, true, false)
 	n.sleep(ctx, 500*time.Millisecond, 2*time.Second)
 	if n.s.at(victim.id) != victim || n.s.at(other.id) != other {
 		return nil
 	}
+
 	n.s.fragile = true
 	n.s.crash(leader, false, 3*time.Second+time.Duration(n.rng.Int64N(int64(5*time.Second))))
 	if n.s.opts.bug == takesClones { // else it stays up: when all are down at once, nobody may know how much time has passed
@@ -47,12 +50,14 @@ func cloneDisk(ctx context.Context, n *nemesis) func() {
 	}
 	n.s.crash(victim, false, 0)
 	victim.host.disk = other.host.disk.image()
+
 	if n.s.opts.bug == takesClones {
 		victim.host.disk.rename(victim.id)
 		other.host.disk.notes = [2][]byte{}
 		n.s.recordError(n.s.boot(victim.host))
 		return func() {}
 	}
+
 	n.refusesDisk(victim.host)
 	if n.s.at(victim.id) == nil {
 		n.s.replaceDisk(victim.host)
@@ -91,6 +96,7 @@ func foreignDisk(field string) func(context.Context, *nemesis) func() {
 		if leader == nil || n.overlapping || n.s.fragile || len(n.s.up()) < len(n.s.hosts) {
 			return nil
 		}
+
 		rest := n.others(leader.id)
 		victim := n.s.at(rest[n.rng.IntN(len(rest))])
 		n.s.crash(victim, false, 0)
@@ -100,6 +106,7 @@ func foreignDisk(field string) func(context.Context, *nemesis) func() {
 			origin := &host.disk.identity.Origin
 			*map[string]*string{"cluster_id": &origin.Cluster, "recovery_id": &origin.Recovery}[field] = "another"
 		}
+
 		if err := n.s.boot(host); err == nil {
 			stranger := n.s.at(host.id)
 			time.Sleep(2*time.Second + time.Duration(n.rng.Int64N(int64(2*time.Second))))
@@ -108,6 +115,7 @@ func foreignDisk(field string) func(context.Context, *nemesis) func() {
 			}
 			n.s.crash(stranger, false, 0)
 		}
+
 		n.s.mu.Lock()
 		host.back = 0 // it may have stopped by itself
 		n.s.mu.Unlock()

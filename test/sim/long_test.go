@@ -24,8 +24,10 @@ func TestLong(t *testing.T) {
 	if err != nil {
 		t.Fatalf("LEASEHOLD_SIM_FOR: %v: give a duration such as 1h", err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), length)
 	defer cancel()
+
 	const batch = 20
 	passed, failed := 0, 0
 	for seed := number(t, "LEASEHOLD_SIM_SEED", newSeed()); ctx.Err() == nil; seed += batch {
@@ -35,6 +37,7 @@ func TestLong(t *testing.T) {
 		if cmd.ProcessState == nil && ctx.Err() == nil {
 			t.Fatal(err)
 		}
+
 		passed += bytes.Count(out, []byte("--- PASS: TestSimulation/runs/"))
 		failed += bytes.Count(out, []byte("--- FAIL: TestSimulation/runs/"))
 		if err != nil && (ctx.Err() == nil || bytes.Contains(out, []byte("_test.go:"))) { // else the time is over

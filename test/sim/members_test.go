@@ -126,11 +126,13 @@ func (s *sim) lacking() string {
 	if leader == nil {
 		return "there is no leader"
 	}
+
 	index := leader.node.CommitIndex()
 	time.Sleep(200 * time.Millisecond)
 	if s.opts.slowTimers { // an idle follower learns later what is committed
 		time.Sleep(time.Second)
 	}
+
 	for _, h := range s.hosts {
 		switch l := s.at(h.id); {
 		case h.leaving.Load():

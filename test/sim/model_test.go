@@ -114,6 +114,7 @@ func (h *history) books() map[string][]op {
 			}
 		}
 	}
+
 	for _, o := range h.Ops {
 		switch {
 		case o.Kind == kIssue && o.Token && o.Out == ok: // its expiry counts as a revocation

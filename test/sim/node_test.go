@@ -352,16 +352,19 @@ func (s *sim) boot(h *host) error {
 		defer s.mu.Unlock()
 		h.booting = false
 	}()
+
 	s.lives++
 	l := &life{
 		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk,
 		net: s.net.Host(h.id), started: make(chan struct{}),
 	}
 	s.mu.Unlock()
+
 	defer close(l.started)
 	l.ended, l.end = context.WithCancel(context.Background())
 	l.disk.broken = func() { s.crash(l, true, 2*time.Second) }
 	l.disk.installing = func() { s.installs.Add(1) }
+
 	err := s.supplyKeys(h)
 	if err != nil {
 		return err
@@ -371,6 +374,7 @@ func (s *sim) boot(h *host) error {
 		l.end()
 		return fmt.Errorf("start %s: %w", h.id, err)
 	}
+
 	l.node, l.core, l.api = l.server.Cluster(), l.server.Core(), l.server.Handler()
 	s.mu.Lock()
 	h.life, h.back = l, 0

@@ -323,6 +323,7 @@ func TestTheChecksFindPlantedBugs(t *testing.T) {
 		report(t, whole, wrong)
 		t.FailNow()
 	}
+
 	for _, p := range plantedBugs {
 		t.Run(strings.ReplaceAll(p.bug, " ", "_"), func(t *testing.T) {
 			h := whole.clone(t)
@@ -332,6 +333,7 @@ func TestTheChecksFindPlantedBugs(t *testing.T) {
 				}
 				h = simulate(t, 8+uint64(tries), opts).clone(t)
 			}
+
 			wrong := h.check()
 			if !slices.ContainsFunc(wrong, func(v violation) bool { return strings.Contains(v.guarantee, p.guarantee) }) {
 				t.Errorf("the checks miss %s (%s): they say %v", p.bug, p.guarantee, wrong)
@@ -360,9 +362,11 @@ func TestTheSimulationFindsBugs(t *testing.T) {
 		{"fencing tokens that begin again", wrapsTokens, lockcheck.RuleTokens, faults},
 		{"clocks that are noted once", forgets, "S2", []fault{{"clocks mended", false, correctClocks}, {"power cut", false, powerCut}}},
 	}
+
 	for _, c := range testsize.Pick(bugs[:2], bugs) {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			t.Parallel()
+
 			const seeds = 20
 			for seed := range uint64(seeds) {
 				opts := optionsOf(seed)

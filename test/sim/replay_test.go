@@ -23,6 +23,7 @@ func TestReplay(t *testing.T) {
 	if !replays() {
 		t.Fatal(`this binary was built without the overlay: run "scripts/simulate.sh replay"`)
 	}
+
 	first, runs := seedRange(t, 1, replayRuns)
 	var repeated atomic.Uint64
 	var workers errgroup.Group
@@ -42,6 +43,7 @@ func TestReplay(t *testing.T) {
 		})
 	}
 	_ = workers.Wait() // none returns an error
+
 	fmt.Printf("%d of %d seeds gave the same trace twice\n", repeated.Load(), runs)
 	if repeated.Load()*100 < runs*replayPercent {
 		t.Errorf("fewer than %d of 100 seeds repeat", replayPercent)

@@ -66,6 +66,7 @@ func (s *sim) run() {
 		s.recordError(err)
 		return
 	}
+
 	watching, unwatch := context.WithCancel(context.Background())
 	calling, stopCalls := context.WithCancel(context.Background())
 	var watch, calls sync.WaitGroup
@@ -76,10 +77,12 @@ func (s *sim) run() {
 	for i := range s.opts.contenders {
 		calls.Go(func() { s.contender(i).Run(calling) })
 	}
+
 	time.Sleep(2 * time.Second) // without faults
 	faultTime, endFaults := context.WithTimeout(context.Background(), s.opts.length)
 	stop := (&nemesis{s: s, rng: rand.New(rand.NewPCG(s.seed, 3))}).run(faultTime)
 	endFaults()
+
 	s.heal(stop)
 	time.Sleep(callsAfterHeal)
 	stopCalls()
@@ -87,6 +90,7 @@ func (s *sim) run() {
 	if s.hist.After.Level != 0 { // else it would wait for minutes in vain
 		s.settle()
 	}
+
 	unwatch()
 	watch.Wait()
 }
@@ -99,17 +103,20 @@ func (s *sim) bootstrap() error {
 	if !await(leadLimit, 50*time.Millisecond, func() bool { return s.leader() != nil }) {
 		return fmt.Errorf("no leader in %v at first", leadLimit)
 	}
+
 	l := s.leader()
 	ctx, cancel := context.WithTimeout(context.Background(), leadLimit)
 	defer cancel()
 	if _, err := l.core.Init(ctx, rootToken, "sim"); err != nil {
 		return fmt.Errorf("init: %w", err)
 	}
+
 	for path, kind := range map[string]string{"db": "fake", "slots": "lease", seatsMount: "lease"} {
 		if _, err := l.core.Mounts.Enable(ctx, mounts.Request{Path: path, Type: kind}); err != nil {
 			return fmt.Errorf("enable %s: %w", path, err)
 		}
 	}
+
 	// Below this feature level, the revocation of an intent does not wait for the call that creates the credential.
 	for level := uint32(0); level < feature.Current; time.Sleep(10 * time.Millisecond) {
 		if err := ctx.Err(); err != nil {
@@ -120,6 +127,7 @@ func (s *sim) bootstrap() error {
 	if _, err := l.core.Mounts.Enable(ctx, mounts.Request{Path: lockcheck.Mount, Type: lease.LockType}); err != nil {
 		return fmt.Errorf("enable %s: %w", lockcheck.Mount, err)
 	}
+
 	caller, err := l.token(root)
 	if err == nil {
 		_, err = l.core.Tokens.Create(ctx, caller,
@@ -128,6 +136,7 @@ func (s *sim) bootstrap() error {
 	if err != nil {
 		return fmt.Errorf("create the tenant's token: %w", err)
 	}
+
 	quota := fsm.Quota{Kind: fsm.LeaseCount, Name: "seats", MaxLeases: seats}
 	l.state.Read(func(v *fsm.View) { quota.MountID = v.MountOf("", seat.mount+seat.path).ID })
 	_, err = l.node.Propose(ctx, fsm.QuotaRecord(&quota))
@@ -145,6 +154,7 @@ func (s *sim) heal(stop func()) {
 		// The wall clocks keep their errors, because nothing may depend on them.
 		h.disk.heal()
 	}
+
 	if s.awaitHealed(leadLimit, 20*time.Millisecond, func() bool { return s.leader() != nil }) {
 		after.Led = s.since()
 	}
@@ -203,22 +213,26 @@ func (s *sim) settle() {
 	s.mu.Lock()
 	ids := append([]string(nil), s.leases...)
 	s.mu.Unlock()
+
 	for i, id := range ids {
 		if up := s.up(); len(up) > 0 {
 			auditor.lookup(context.Background(), up[i%len(up)], id, false)
 		}
 	}
+
 	if l := s.leader(); l != nil {
 		for range 5 { // leases whose time from expiry to destruction is measured in a healthy cluster
 			auditor.issue(context.Background(), l, root, place{"db/", "creds/r0", backend.Read}, false)
 		}
 	}
+
 	if s.awaitHealed(settleLimit, time.Second, func() bool {
 		s.unblock()
 		return s.leader() != nil && len(s.remaining()) == 0
 	}) {
 		after.Settled = s.since()
 	}
+
 	s.awaitHealed(levelLimit, 100*time.Millisecond, s.whole)
 	for _, l := range s.up() {
 		s.sample(l)

@@ -17,6 +17,7 @@ func scenario(name string, play func(n *nemesis, leader *life, rest []*life)) fa
 		if n.overlapping || n.s.damaged() || !n.expectWhole("before "+name) {
 			return nil
 		}
+
 		leader, rest := n.s.leader(), []*life(nil)
 		for _, l := range n.s.up() {
 			if l != leader {
@@ -26,6 +27,7 @@ func scenario(name string, play func(n *nemesis, leader *life, rest []*life)) fa
 		if leader == nil || len(rest) != len(n.s.hosts)-1 {
 			return nil
 		}
+
 		n.rng.Shuffle(len(rest), func(i, k int) { rest[i], rest[k] = rest[k], rest[i] })
 		n.s.note(event{Action: "scenario: " + name, At: n.s.since()})
 		play(n, leader, rest)
@@ -145,16 +147,19 @@ func neededAfterSetBack(n *nemesis, leader *life, rest []*life) {
 		n.start(h)
 		n.wait(200*time.Millisecond, 400*time.Millisecond)
 	}
+
 	n.wait(reportsLimit, reportsLimit+time.Second)
 	n.stop(h)
 	h.disk = old
 	if !n.expectWhole("after a disk was set back") {
 		return
 	}
+
 	n.wait(time.Second, reportsLimit)
 	for _, l := range append(rest[1:], leader)[:(len(n.s.hosts)-1)/2] {
 		n.stop(l.host)
 	}
+
 	n.stop(h)
 	n.start(h)
 	n.wait(time.Second, 2*time.Second)
@@ -189,11 +194,13 @@ func leadsAfterSnapshot(n *nemesis, leader *life, rest []*life) {
 	behind := rest[0].host
 	old := rest[0].disk.image()
 	last := old.last()
+
 	cut := n.cutBefore(leader, func(e *raft.Log) bool { return e.Index >= last+message })
 	await(leadLimit, 50*time.Millisecond, cut)
 	n.wait(50*time.Millisecond, 100*time.Millisecond)
 	n.stop(leader.host)
 	n.s.net.Heal()
+
 	n.wait(4*time.Second, 5*time.Second)
 	for _, l := range n.s.up() {
 		n.snapshotTwice(l)
@@ -202,6 +209,7 @@ func leadsAfterSnapshot(n *nemesis, leader *life, rest []*life) {
 	if !n.expectWhole("after a leader returned") {
 		return
 	}
+
 	n.promote(leader.host)
 	n.wait(time.Second, 2*time.Second)
 	n.stop(behind)

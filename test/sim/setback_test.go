@@ -28,16 +28,19 @@ func setBackDisk(ctx context.Context, n *nemesis) func() {
 	if leader == nil || n.s.fragile || n.overlapping {
 		return nil
 	}
+
 	rest := n.others(leader.id)
 	n.rng.Shuffle(len(rest), func(i, k int) { rest[i], rest[k] = rest[k], rest[i] })
 	victim, witness := n.s.at(rest[1]), n.s.at(rest[0])
 	if victim == nil || witness == nil {
 		return nil
 	}
+
 	old := victim.disk.image()
 	if !n.s.serves() { // in an idle cluster, the others would know of nothing that the image lacks
 		return nil
 	}
+
 	began := n.s.since()
 	n.sleep(ctx, reportsLimit, reportsLimit+time.Second)
 	if n.s.since() < began+reportsLimit {
@@ -46,8 +49,10 @@ func setBackDisk(ctx context.Context, n *nemesis) func() {
 	if n.s.leader() != leader || n.s.at(victim.id) != victim || n.s.at(witness.id) != witness {
 		return nil
 	}
+
 	n.cuts(witness.id, true, true, true)
 	n.sleep(ctx, 500*time.Millisecond, 2*time.Second)
+
 	n.s.fragile = true
 	n.s.crash(leader, false, 5*time.Second+time.Duration(n.rng.Int64N(int64(5*time.Second))))
 	n.s.crash(victim, false, 100*time.Millisecond)
@@ -56,6 +61,7 @@ func setBackDisk(ctx context.Context, n *nemesis) func() {
 		n.s.crash(witness, false, 100*time.Millisecond)
 		witness.host.disk.notes = [2][]byte{}
 	}
+
 	n.cuts(witness.id, true, true, false)
 	n.sleep(ctx, 2*time.Second, 3*time.Second)
 	return func() {}

@@ -36,11 +36,18 @@ func TestL1_ASilentLeaderIsReplacedEarly(t *testing.T) {
 			term, begin, follower := leader.node.Term(), time.Now(), rest[len(rest)-1].node
 			pauseNode(t.Context(), n)
 			wantStatus(t, 200, "GET", "sys/mounts", rest[len(rest)-1])
-			if took := time.Since(begin); took > 380*time.Millisecond || follower.Term() != term+1 {
-				t.Errorf("%d nodes: a read after %v and %d elections, want 380 ms and one", nodes, took, follower.Term()-term)
+
+			if took := time.Since(begin); took > 380*time.Millisecond {
+				t.Errorf("%d nodes: a read after %v, want at most 380 ms", nodes, took)
 			}
-			if !follower.IsSilent(leader.id) || follower.IsSilent(follower.LeaderID()) {
-				t.Errorf("%d nodes: want the former leader to count as silent, and not the new one", nodes)
+			if follower.Term() != term+1 {
+				t.Errorf("%d nodes: %d elections, want one", nodes, follower.Term()-term)
+			}
+			if !follower.IsSilent(leader.id) {
+				t.Errorf("%d nodes: the former leader does not count as silent", nodes)
+			}
+			if follower.IsSilent(follower.LeaderID()) {
+				t.Errorf("%d nodes: the new leader counts as silent", nodes)
 			}
 		})
 	}
@@ -68,16 +75,24 @@ func TestL8_ALeaderWhoseDiskHangsFollowsAnySuccessor(t *testing.T) {
 			old.disk.fault(func() { stall(old.disk) })
 			defer old.disk.heal()
 			go old.node.Propose(old.ended, &command.Tick{})
+
 			n.cuts(old.id, true, true, true)
 			time.Sleep(outage)
 			n.cuts(old.id, true, true, false)
 			time.Sleep(2*time.Second - outage)
+
 			next := n.s.leader()
-			if next == nil || next.node.Term() != term+1 {
-				t.Fatalf("%s: want a leader after one election", name)
+			if next == nil {
+				t.Fatalf("%s: there is no leader", name)
 			}
-			if got := old.node.LeaderID(); got != next.id || old.node.Ready() {
-				t.Errorf("%s: the former leader follows %q, ready %v; want it to follow %s", name, got, old.node.Ready(), next.id)
+			if next.node.Term() != term+1 {
+				t.Fatalf("%s: a leader after %d elections, want one", name, next.node.Term()-term)
+			}
+			if got := old.node.LeaderID(); got != next.id {
+				t.Errorf("%s: the former leader follows %q, want %s", name, got, next.id)
+			}
+			if old.node.Ready() {
+				t.Errorf("%s: the former leader is still ready", name)
 			}
 		})
 	}
@@ -91,6 +106,7 @@ func TestNoEarlyElectionInDoubt(t *testing.T) {
 		time.Sleep(d)
 		n.cuts(l.id, true, true, false)
 	}
+
 	for name, c := range map[string]struct {
 		fixed []string
 		play  func(n *nemesis, leader *life, rest []*life)
@@ -123,14 +139,20 @@ func TestNoEarlyElectionInDoubt(t *testing.T) {
 		"an operator has set the time-outs, on at least one follower": {fixed: []string{"n1", "n2"},
 			play: func(n *nemesis, leader *life, _ []*life) { cutOff(n, leader, short) }},
 	} {
+
 		t.Run(name, func(t *testing.T) {
 			onQuietCluster(t, options{nodes: 3, fixedTimeouts: c.fixed}, func(t *testing.T, n *nemesis, leader *life, rest []*life) {
 				term := leader.node.Term()
+
 				c.play(n, leader, rest)
 				time.Sleep(time.Second)
-				if got := rest[1].node; got.Term() != term || got.IsSilent(leader.id) {
-					t.Errorf("got term %d, silent %v; want term %d still, and a leader that is trusted",
-						got.Term(), got.IsSilent(leader.id), term)
+
+				got := rest[1].node
+				if got.Term() != term {
+					t.Errorf("got term %d, want %d still", got.Term(), term)
+				}
+				if got.IsSilent(leader.id) {
+					t.Error("the leader counts as silent, want it trusted")
 				}
 			})
 		})

@@ -60,10 +60,12 @@ func (o op) variant() string {
 func (c *tally) add(h *history, wrong int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.runs++
 	c.wrong += wrong
 	c.virtual += h.After.Settled
 	c.installs += h.After.Installs
+
 	first := h.After.Healed
 	fell := never // when the leader failed
 	for _, e := range h.Events {
@@ -92,6 +94,7 @@ func (c *tally) add(h *history, wrong int) {
 		}
 	}
 	c.beforeFaults += first
+
 	for _, o := range h.Ops {
 		switch o.Out {
 		case ok:
@@ -113,6 +116,7 @@ func (c *tally) add(h *history, wrong int) {
 			c.unknown++
 		}
 	}
+
 	c.countEnds(h)
 	_, locks := lockcheck.Check(h.Locks)
 	c.locks.Add(locks)
@@ -157,12 +161,14 @@ func (c *tally) void() string {
 func (c *tally) idle() string {
 	var why shortfalls
 	need := why.need
+
 	for _, kind := range kinds {
 		need("acknowledged calls of kind "+kind, c.acked[kind], 10*c.runs)
 	}
 	for _, variant := range variants {
 		need(variant, c.variants[variant], 2*c.runs)
 	}
+
 	need("issues that the quota refused", c.full, c.runs)
 	need("calls of unknown outcome", c.unknown, max(10, c.runs))
 	need("leases that ended by themselves", c.expired, 10*c.runs)
@@ -171,6 +177,7 @@ func (c *tally) idle() string {
 	need("crashes", c.crashes, c.runs)
 	need("snapshots installed", c.installs, max(1, c.runs/5))
 	need("expiries measured", len(c.delays), c.runs)
+
 	for _, ending := range []lockcheck.Ending{lockcheck.Released, lockcheck.RanOut, lockcheck.Evicted} {
 		need("locks with the ending "+string(ending), c.locks.Endings[ending], max(1, c.runs/2))
 	}

@@ -27,9 +27,11 @@ func (g gate) pass(ctx context.Context, e event, work func(ctx context.Context) 
 	if g.n.gone() {
 		return errProcessGone
 	}
+
 	e.Node, e.Life, e.Leading = g.n.id, g.n.number, g.n.leading.Load() > 0
 	e.At = g.n.sim.since()
 	g.n.sim.note(e)
+
 	err := work(ctx)
 	e.End = g.n.sim.since()
 	e.Done = true
@@ -37,6 +39,7 @@ func (g gate) pass(ctx context.Context, e event, work func(ctx context.Context) 
 		e.Err = err.Error()
 	}
 	g.n.sim.note(e)
+
 	if err == nil {
 		err = g.n.sim.pause(ctx, 5*time.Millisecond)
 	}

@@ -109,6 +109,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 		op
 		err error
 	}
+
 	var items []*item
 	begun := c.begin(kIssue, l, "")
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, now lease.Time) error {
@@ -116,6 +117,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 		for range 4 {
 			it, joined, err := &item{op: begun}, true, error(nil)
 			it.Inc, it.Batch = c.ttl(), true
+
 			switch n := c.rng.IntN(6); {
 			case n < 2:
 				at := []place{slot, seat}[n]
@@ -142,6 +144,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 				it.Kind, it.ID = kRevoke, c.pick()
 				b.Revoke(ctx, "", "", it.ID, func(_ uint64, err error) { it.err = err })
 			}
+
 			it.err = err
 			if joined {
 				items = append(items, it)
@@ -149,6 +152,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 		}
 		return b.Run(ctx)
 	})
+
 	for _, it := range items {
 		if out == ok {
 			c.end(it.op, outcome(it.err), it.err)
@@ -166,6 +170,7 @@ func (c *client) batchLookup(ctx context.Context, l *life) {
 		request.Items = append(request.Items, api.BatchItem{Operation: api.BatchLookup, LeaseID: id})
 	}
 	c.s.mu.Unlock()
+
 	begun := c.begin(kBatchLookup, l, "")
 	var answer struct{ Data api.LeaseBatchResults }
 	out, _ := c.forward(ctx, l, true, func(ctx context.Context, on *life) error {
@@ -173,6 +178,7 @@ func (c *client) batchLookup(ctx context.Context, l *life) {
 		if err != nil {
 			return err
 		}
+
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/sys/leases/batch", bytes.NewReader(body))
 		r.Header.Set("X-Vault-Token", rootToken)
 		on.api.ServeHTTP(w, r)
@@ -184,6 +190,7 @@ func (c *client) batchLookup(ctx context.Context, l *life) {
 	if out != ok {
 		return
 	}
+
 	for i, result := range answer.Data.Results {
 		o, found := begun, api.LeaseLookup{}
 		o.ID = request.Items[i].LeaseID
@@ -210,6 +217,7 @@ func (c *client) search(ctx context.Context, l *life, role string) {
 	if req.Order == fsm.ByEnd {
 		req.Limit = 1000 // a renewal moves a lease to another page
 	}
+
 	out, err := c.serve(ctx, l, false, func(ctx context.Context, on *life, now lease.Time) error {
 		for {
 			page, err := on.core.Lessor.Search(ctx, "", req, now)
@@ -243,6 +251,7 @@ type job struct {
 func (c *client) revokeRole(ctx context.Context, l *life, role string, search bool) {
 	o := c.begin(kPrefix, l, rolePrefix+role)
 	o.Search = search
+
 	var started job
 	c.s.mu.Lock()
 	for _, id := range c.s.leases {
@@ -251,6 +260,7 @@ func (c *client) revokeRole(ctx context.Context, l *life, role string, search bo
 		}
 	}
 	c.s.mu.Unlock()
+
 	criteria, limit := c.criteria(role), lessor.FoundOptions{AtMost: c.rng.IntN(8)}
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) (err error) {
 		if search {
@@ -266,6 +276,7 @@ func (c *client) revokeRole(ctx context.Context, l *life, role string, search bo
 	if out != ok {
 		return
 	}
+
 	c.job = started
 	if c.rng.IntN(3) == 0 {
 		c.paceJob(ctx, l, lessor.Pace{Paused: new(c.rng.IntN(2) == 0), Rate: new(c.rng.IntN(5))})

@@ -77,6 +77,7 @@ func (w *world) run() {
 	w.ending, end = context.WithCancel(context.Background())
 	defer w.close()
 	defer end()
+
 	if w.plan.Offsite {
 		w.recordError(w.openSite())
 	}
@@ -87,17 +88,20 @@ func (w *world) run() {
 	if !w.setUp() {
 		return
 	}
+
 	w.begin = w.since()
 	w.background.Go(w.watchLeader)
 	if w.plan.Failover {
 		w.runFailover()
 		return
 	}
+
 	w.background.Go(w.watchStates)
 	w.startReaders()
 	if w.plan.Contenders {
 		w.actor("steady contender", w.plan.Seed).contendFor(func() time.Duration { return busyTime })
 	}
+
 	w.startOperations()
 	w.causeFaults()
 	w.finish()

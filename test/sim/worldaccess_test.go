@@ -98,11 +98,13 @@ func (a *actor) createToken(m *mount) bool {
 		as.token, name = parent.secret, parent.name+"."
 	}
 	name += fmt.Sprint(a.rng.IntN(1e6))
+
 	var secret *api.Secret
 	r := a.call(as, "create the token "+name, func(ctx context.Context, c *api.Client) (err error) {
 		secret, err = c.CreateToken(ctx, api.TokenCreateRequest{Policies: []string{"app"}})
 		return err
 	})
+
 	if r.ok() && asChild {
 		a.granted(r.Call, parent, m, createTokenPath, false)
 	}
@@ -121,6 +123,7 @@ func (a *actor) revokeToken() {
 	if t == nil {
 		return
 	}
+
 	known := a.tokensOf(m)
 	r := a.call(m.root(), "revoke the token "+t.name, func(ctx context.Context, c *api.Client) error {
 		switch how {
@@ -131,6 +134,7 @@ func (a *actor) revokeToken() {
 		}
 		return c.WithToken(t.secret).RevokeSelf(ctx)
 	})
+
 	a.ended(judge.Ending{Call: r.partial(), OfToken: true, Covers: func(c *judge.Credential) bool { return t.hasBelowIt(c.Token) }})
 	for _, other := range known {
 		if t.hasBelowIt(other.name) {
@@ -177,6 +181,7 @@ func (a *actor) tryForbidden(m *mount) {
 	if t == nil {
 		return
 	}
+
 	as := caller{t.secret, m.namespace}
 	read := func(path string) (judge.Call, bool) {
 		secret, r := a.read(as, path)
@@ -192,6 +197,7 @@ func (a *actor) tryForbidden(m *mount) {
 		r := a.delete(as, path)
 		return r.Call, r.ok()
 	}
+
 	connection, _ := m.model.Connection()
 	role, roleFields := m.model.Role(shortRole, 0)
 	requests := []struct {
@@ -214,6 +220,7 @@ func (a *actor) tryForbidden(m *mount) {
 		{at + "static-roles/two", remove},
 		{"sys/mounts/" + a.pathOf(m), remove},
 	}
+
 	for range 4 {
 		request := pick(a.rng, requests)
 		if call, granted := request.send(request.path); granted {

@@ -112,10 +112,12 @@ func (a *actor) call(as caller, what string, do func(ctx context.Context, c *api
 	c, line := a.client(as)
 	ctx, cancel := context.WithTimeout(a.ending, clientTimeout)
 	defer cancel()
+
 	r := reply{Call: judge.Call{Sent: a.since()}}
 	r.err = do(ctx, c)
 	r.Got = a.since()
 	r.Settled = r.Got
+
 	doubtful := line.doubtful.Load()
 	if doubtful {
 		r.Settled += lingering
@@ -127,6 +129,7 @@ func (a *actor) call(as caller, what string, do func(ctx context.Context, c *api
 	default:
 		r.Outcome = judge.Unknown
 	}
+
 	if !a.quiet {
 		a.tellCall(as, what, r)
 	}
@@ -213,6 +216,7 @@ func (w *wire) carry(r *http.Request) (*http.Response, error) {
 	if !w.flaky || fate > 1 || strings.Contains(r.URL.Path, "/sys/storage/") {
 		return w.transport.RoundTrip(r)
 	}
+
 	var body []byte
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body) // it is in memory
@@ -220,6 +224,7 @@ func (w *wire) carry(r *http.Request) (*http.Response, error) {
 	}
 	late := r.Clone(w.ending)
 	late.Body = io.NopCloser(bytes.NewReader(body))
+
 	w.background.Go(func() {
 		if fate == 0 && !w.sleep(delay) {
 			return
@@ -228,6 +233,7 @@ func (w *wire) carry(r *http.Request) (*http.Response, error) {
 			response.Body.Close()
 		}
 	})
+
 	select {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()

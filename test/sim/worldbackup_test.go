@@ -82,6 +82,7 @@ func (a *actor) restoreAndRelease() {
 			a.restored(judge.Restore{Call: r.Call, Snapshot: s.Call})
 		}
 	})
+
 	if restored {
 		a.wait(0, 10*time.Second)
 		a.release()
@@ -164,6 +165,7 @@ func (a *actor) repair(m *mount) bool {
 func (a *actor) tryCopy() {
 	a.save()
 	a.wait(0, 10*time.Second)
+
 	var s savedSnapshot
 	var other *sim
 	a.alone(func() {
@@ -179,10 +181,12 @@ func (a *actor) tryCopy() {
 		return
 	}
 	defer other.closeNodes()
+
 	if err := other.revive(true); err != nil {
 		a.recordError(err)
 		return
 	}
+
 	drill, ip := a.chance(2), a.net.Host(other.hosts[0].id).IP().String()
 	a.record(func(h *judge.History) {
 		h.Copies = append(h.Copies, ip)
@@ -190,6 +194,7 @@ func (a *actor) tryCopy() {
 			h.Drills = append(h.Drills, ip)
 		}
 	})
+
 	a.name, a.nodes, a.flaky = "at the copy", []string{apiOf(other.hosts[0].id)}, false
 	if !await(leadLimit, 200*time.Millisecond, func() bool { return other.leader() != nil }) {
 		a.recordError(fmt.Errorf("a copy has no leader after %v", leadLimit))

@@ -19,13 +19,16 @@ func (e *exercise) guardSettings() {
 	connection, settings := e.target.model.Connection()
 	role, roleFields := e.target.model.Role(shortRole, 0)
 	connection, role = homePath+"/"+connection, homePath+"/"+role
+
 	shown := e.get(connection).text("") + e.get(role).text("") + e.lookup(c.id()).text("")
 	for _, secret := range []any{settings["password"], settings["secret_key"], roleFields["secret"], c.at("data.password")} {
 		e.check(secret == nil || !strings.Contains(shown, fmt.Sprint(secret)), "reads show the secret %v", secret)
 	}
+
 	creator := e.creator()
 	creator.refused(403, role, roleFields)
 	creator.refused(403, connection, settings)
+
 	switch kind {
 	case "aws":
 	case "webhook":
@@ -38,11 +41,13 @@ func (e *exercise) guardSettings() {
 		defer other.Close()
 		_, elsewhere := other.Connection()
 		e.check(!e.try("POST", connection, elsewhere).ok(), "a connection with leases is pointed to another server")
+
 		e.put("sys/policies/password/digits", params{"policy": `length = 30 rule "charset" { charset = "0123456789" }`})
 		e.put(connection, params{"password_policy": "digits"})
 		password := e.credentials(1)[0].text("data.password")
 		e.check(len(password) == 30 && strings.Trim(password, "0123456789") == "", "the password %s breaks its policy", password)
 	}
+
 	if e.target.isDatabase() {
 		e.equal("the status of deleting the connection", e.try("DELETE", connection, nil).status, 409)
 		e.guardStaticAccounts()
@@ -81,11 +86,14 @@ func (e *exercise) delayRenewal() {
 	if fate == "expires" {
 		ttl = briefTTL
 	}
+
 	c := e.credential(e.by(owner).get(ownCreds + "?ttl=" + ttl.String()))
 	issued, since := e.now(), time.Now()
+
 	resume := e.target.env.Gate.Inject(target.Fault{Hang: true, WritesOnly: true, Times: 1})
 	renewal := e.async("POST", "sys/leases/renew", params{"lease_id": c.id(), "increment": time.Hour})
 	e.soon(dueLimit, "the target is called", func() bool { return len(e.target.writesSince(since)) > 0 })
+
 	outlive(issued.Add(briefTTL + 2*time.Second))
 	switch fate {
 	case "is revoked":
@@ -93,6 +101,7 @@ func (e *exercise) delayRenewal() {
 	case "loses its token":
 		e.by(owner).put("auth/token/revoke-self", nil)
 	}
+
 	resume()
 	r := e.known(<-renewal)
 	e.checkTimed(r.ok() == (fate == "lives"), "the lease %s during its renewal: %v", fate, r) // the next leader may be faster
@@ -132,6 +141,7 @@ path "` + plainPath + `/*" { capabilities = ["update"] }`})
 	watcher := e.by(e.put(createTokenPath, params{"policies": []string{"watcher"}}).token())
 	filter := api.EventFilter{Types: []string{"issued", "renewed", "revoked"}, Since: e.now().Add(-time.Minute)}
 	filter.Prefix = plainPath + "/a"
+
 	id := watcher.put(filter.Prefix, params{"ttl": time.Hour}).id()
 	watcher.put(filter.Prefix+"b", nil)
 	foreign := params{"lease_id": e.put(filter.Prefix, nil).id()}
@@ -139,6 +149,7 @@ path "` + plainPath + `/*" { capabilities = ["update"] }`})
 	e.put("sys/leases/revoke", foreign)
 	watcher.put("sys/leases/renew", params{"lease_id": id})
 	e.put("sys/leases/revoke", params{"lease_id": id})
+
 	ctx, cancel := context.WithTimeout(e.ending, clientTimeout)
 	defer cancel()
 	for _, want := range filter.Types { // each from a new stream, which continues the last one
@@ -155,5 +166,6 @@ path "` + plainPath + `/*" { capabilities = ["update"] }`})
 		e.checkTimed(got != "" && got != "gap ", "there is no event %s", want)
 		e.equal("the next event", got, want+" "+id)
 	}
+
 	e.equal("the history", watcher.pages("sys/leases/history?prefix="+plainPath, "data.leases", "lease_id"), []string{id})
 }

@@ -86,6 +86,7 @@ func (r response) String() string {
 func (e *exercise) send(method, path string, fields params) response {
 	body, _ := json.Marshal(fields) // never fails for these values
 	r := response{request: fmt.Sprintf("%s %s %.200s", method, path, body)}
+
 	leader := e.leader()
 	nodes := slices.DeleteFunc(e.up(), func(l *life) bool { return leader == nil || l.node.LeaderID() != leader.id })
 	if len(nodes) == 0 {
@@ -94,6 +95,7 @@ func (e *exercise) send(method, path string, fields params) response {
 	if e.chance(2) { // only the leader responds before a job has swept what the last call revoked
 		nodes = []*life{leader}
 	}
+
 	ctx, cancel := context.WithTimeout(e.ending, clientTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, apiOf(pick(e.rng, nodes).id)+"/v1/"+path, bytes.NewReader(body))
@@ -106,6 +108,7 @@ func (e *exercise) send(method, path string, fields params) response {
 	for name, value := range e.headers {
 		request.Header.Set(name, value)
 	}
+
 	if got, err := (&wire{world: e.world, rng: e.rng}).RoundTrip(request); err == nil {
 		defer got.Body.Close()
 		if text, err := io.ReadAll(got.Body); err == nil {
@@ -115,6 +118,7 @@ func (e *exercise) send(method, path string, fields params) response {
 			_ = decoder.Decode(&r.value) // not every response has a body
 		}
 	}
+
 	e.tell("%v %s", r, r.id())
 	return r
 }

@@ -54,6 +54,7 @@ func (w *world) causeFaults() {
 	all := slices.Concat(clusterFaults(), targetFaults,
 		[]fault{clusterLost, majorityLost, failsOver, losesChanges, setsBack, backsUp, hitsLockOut})
 	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
+
 	stop, stopAt := func() {}, judge.Never
 	until := func(t judge.Time) {
 		for ; w.since() < t; w.tend(false) {
@@ -64,6 +65,7 @@ func (w *world) causeFaults() {
 			}
 		}
 	}
+
 	for _, st := range w.plan.Steps {
 		i := slices.IndexFunc(all, func(f fault) bool { return f.name == st.Name })
 		if i < 0 || n.stuck {
@@ -73,6 +75,7 @@ func (w *world) causeFaults() {
 		if (st.Name == clusterLost.name || st.Name == majorityLost.name) && stopAt != judge.Never {
 			until(stopAt)
 		}
+
 		n.rng, n.overlapping = rand.New(rand.NewPCG(st.Seed, 3)), stopAt != judge.Never
 		if w.fragile && !w.damaged() && w.whole() {
 			w.fragile = false
@@ -80,6 +83,7 @@ func (w *world) causeFaults() {
 		earlier, this := stop, w.strike(n, all[i])
 		stop, stopAt = func() { this(); earlier() }, min(stopAt, w.since()+between(n.rng, 500*time.Millisecond, 8*time.Second))
 	}
+
 	until(w.begin + busyTime)
 	stop()
 }
@@ -89,6 +93,7 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 		w.sealKey <- struct{}{}
 		defer func() { <-w.sealKey }()
 	}
+
 	a, began := w.actor("fault", 0), w.since()
 	endTrouble := w.trouble("") // a scenario takes its time
 	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
@@ -99,6 +104,7 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 		endTrouble(0)
 		return func() {}
 	}
+
 	downtime := 8 * time.Second // a node may stay down for so long
 	if w.struck != "" {
 		endTrouble(0)
@@ -109,6 +115,7 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 		name += " (" + w.aimedAt + ")"
 	}
 	w.addLine(line{at: began, text: "fault: " + name, kind: faultLine, step: f.name})
+
 	return func() {
 		end()
 		a.tell("%q ends", name)
@@ -325,6 +332,7 @@ func deposeCaller(a *actor, m *mount, f *target.Fault) (func(target.Call), func(
 	n := &nemesis{s: a.sim}
 	f.Hang = a.chance(2)
 	cut := make(chan string, 1)
+
 	depose := func(c target.Call) {
 		if l := a.sender(c); l != nil {
 			n.cuts(l.id, true, true, true)
@@ -336,6 +344,7 @@ func deposeCaller(a *actor, m *mount, f *target.Fault) (func(target.Call), func(
 		endHang = a.trouble(m.Name)
 		f.Arrives, strike = depose, func(target.Call) {}
 	}
+
 	return strike, func() {
 		endHang(recoveryTime)
 		select {

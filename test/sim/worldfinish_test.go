@@ -27,6 +27,7 @@ func (w *world) finish() {
 	if !a.healFaults() {
 		return
 	}
+
 	w.awaitSteps()
 	if !a.persist("release the hold", a.release) {
 		return
@@ -36,16 +37,19 @@ func (w *world) finish() {
 			return
 		}
 	}
+
 	w.awaitHealed(time.Minute, time.Second, func() bool { return w.calmFrom() != judge.Never })
 	w.pass(w.calmFrom() + 2*readInterval + 5*time.Second)
 	// The judge lets a rotation wait for two overlaps. Until then, one by hand would hide that it is stuck.
 	w.awaitHealed(2*longestOverlap*time.Second+4*readInterval+5*time.Second, time.Second, func() bool { return !w.rotationDue() })
+
 	for _, m := range w.mounts {
 		a.expectUp(m)
 		a.useOwnAccount(m)
 		a.empty(m)
 		a.useSlots(m)
 	}
+
 	w.audit.check(w)
 	a.checkSite()
 }
@@ -62,6 +66,7 @@ func (a *actor) healFaults() bool {
 			m.model.Start(host)
 		}
 	}
+
 	if a.whole() {
 		return true
 	}
@@ -173,6 +178,7 @@ func (a *actor) useOwnAccount(m *mount) {
 	for _, role := range []string{shortRole, longRole} {
 		a.persist("get a credential of "+role+" at "+m.Name, func() bool { return a.issueAs(t[len(t)-1], m, role) != nil })
 	}
+
 	for _, s := range m.Statics {
 		if !m.lostChanges {
 			a.expectPassword(m, s)
@@ -182,9 +188,11 @@ func (a *actor) useOwnAccount(m *mount) {
 			a.expectPassword(m, s)
 		}
 	}
+
 	if m.model.RotatePath() == "" || !a.expectRootRotation(m) { // this may only complete one that was interrupted
 		return
 	}
+
 	var before []string
 	for _, account := range a.env.Ledger.Accounts(m.Nodes[0]) {
 		before = append(before, account.Secrets...)

@@ -62,7 +62,9 @@ func (e *exercise) inspectHold() {
 func (e *exercise) restoreOwnSnapshot(operator *actor) {
 	var data bytes.Buffer
 	saved := operator.call(asRoot(""), "save a snapshot", func(ctx context.Context, c *api.Client) error { return c.Snapshot(ctx, &data) })
-	e.checkTimed(saved.ok() && e.now().Before(e.deadline), "no snapshot is saved in time: %v", saved.err)
+	e.checkTimed(saved.ok(), "no snapshot is saved: %v", saved.err)
+	e.checkTimed(e.now().Before(e.deadline), "the snapshot is saved after the deadline")
+
 	r := operator.sendSnapshot(asRoot(""), savedSnapshot{saved.Call, data.Bytes()}, api.RestoreOptions{})
 	if r.Outcome != judge.Refused {
 		operator.restored(judge.Restore{Call: r.Call, Snapshot: saved.Call})

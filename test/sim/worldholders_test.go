@@ -53,6 +53,7 @@ func (t *tap) credential(id string) *judge.Credential {
 func (t *tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	t.open.Add(1)
 	defer t.open.Add(-1)
+
 	var in struct {
 		api.LeaseRequest
 		Items []api.BatchItem
@@ -63,18 +64,21 @@ func (t *tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	r = r.Clone(r.Context())
 	peek(&r.Body, &in)
+
 	call := judge.Call{Sent: t.since(), Outcome: judge.Unknown}
 	response, err := t.next.RoundTrip(r)
 	if err == nil && peek(&response.Body, &out) {
 		out.Status = response.StatusCode
 	}
 	call.Got, call.Settled = t.since(), t.since()+lingering
+
 	if _, id, found := strings.Cut(r.URL.Path, "/sys/leases/revoke/"); found {
 		t.ended(judge.Ending{Call: call, Covers: only(t.credential(id))})
 	}
 	if strings.HasSuffix(r.URL.Path, "/renew") {
 		t.noteRenewal(in.LeaseID, call, out.BatchResult)
 	}
+
 	results := append(out.Data.Results, make([]api.BatchResult, len(in.Items))...) // without a status if the whole batch has failed
 	for i, item := range in.Items {
 		if item.Operation == api.BatchRenew {
@@ -171,6 +175,7 @@ func (a *actor) runKeeper(m *mount) {
 	if token == nil || !slices.Contains(m.roles, shortRole) {
 		return
 	}
+
 	c, line := a.holderClient(m)
 	k, err := c.Keep(a.ending, api.KeeperConfig{
 		Fetch:     func(context.Context, *api.Client) (*api.Secret, error) { return a.fetch(token, m) },
@@ -180,6 +185,7 @@ func (a *actor) runKeeper(m *mount) {
 		return
 	}
 	defer k.Stop()
+
 	withoutWaiting, cancel := context.WithCancel(a.ending)
 	cancel()
 	for a.since() < a.begin+busyTime && a.sleep(holderPoll) {

@@ -139,25 +139,30 @@ func (e *exercise) limitCredentials() {
 	if !e.chance(4) {
 		e.changeRoleLimits(&rules)
 	}
+
 	c, long := e.credential(e.get(ownCreds)), e.credential(e.get(ownCreds+"?ttl=1h"))
 	e.expectTargetExpiry(c, e.expectTerm(c.response, e.lookup(c.id()), rules, 0))
 	e.expectTargetExpiry(long, e.expectTerm(long.response, e.lookup(long.id()), rules, time.Hour))
+
 	for range 4 {
 		if e.changeMax(ownMount, &rules); e.chance(3) {
 			e.changeRoleLimits(&rules)
 		}
 		e.expectTargetExpiry(c, e.expectRenewal(c.id(), rules))
 	}
+
 	if e.target.isDatabase() {
 		e.put(homePath+"/config/main", params{"allowed_roles": pick(e.rng, []string{"", "ap", "apps", "b*", "*x"})})
 		e.check(!e.send("GET", ownCreds, nil).ok(), "a role issues although its connection does not allow it")
 		e.put(homePath+"/config/main", params{"allowed_roles": "a*"})
 	}
+
 	outlive := e.hurry()
 	e.put("sys/leases/renew", params{"lease_id": c.id(), "increment": briefTTL})
 	if e.chance(2) {
 		e.must("DELETE", homePath+"/roles/"+shortRole, nil)
 	}
+
 	end := e.lookup(c.id()).time("data.expire_time")
 	time.Sleep(min(end.Sub(e.now()), briefTTL) - 100*time.Millisecond)
 	e.checkTimed(e.target.account(c.user).Name != "", "the credential of %s is destroyed before its end", c.id())
@@ -257,17 +262,20 @@ func (e *exercise) limitLogins() {
 			"token_explicit_max_ttl": rules.hardMax, "secret_id_num_uses": 1,
 		}
 	}
+
 	logins := e.by("").race(2, "POST", "auth/apps/login", e.appRole("r", newLimits()))
 	e.check(len(logins) <= 1, "a secret ID for one use logs in twice")
 	e.checkTimed(len(logins) == 1, "a secret ID does not log in")
 	t := logins[0]
 	e.expectTerm(t, e.lookupToken(t.token()), rules, 0)
+
 	for range 3 {
 		if e.changeMax(mount, &rules); e.chance(2) {
 			e.put("auth/apps/role/r", newLimits())
 		}
 		e.expectTokenRenewal(t, rules)
 	}
+
 	child := e.by(t.token()).adminToken()
 	id := e.by(child).put(plainPath+"/a", nil).id()
 	e.must("DELETE", mount, nil)

@@ -44,12 +44,14 @@ func (a *actor) useLock(m *mount, name string, until judge.Time) {
 	if t == nil {
 		return
 	}
+
 	c, _ := a.client(caller{t.secret, m.namespace})
 	path := locksPath + "/" + name
 	acquire := c.Lock(path, api.LockConfig{}).Acquire
 	if lockLimits[name] > 1 {
 		acquire = c.Semaphore(path, lockLimits[name], api.LockConfig{}).Acquire
 	}
+
 	asked := judge.Never // when the first of several attempts began, whose grant a later one may get
 	longestWait := pick(a.rng, []time.Duration{300 * time.Millisecond, time.Second, 10 * time.Second, 20 * time.Second})
 	longestHold := pick(a.rng, []time.Duration{time.Second, 4 * time.Second, 8 * time.Second})
@@ -62,14 +64,17 @@ func (a *actor) useLock(m *mount, name string, until judge.Time) {
 			a.tell("%s gives up waiting for %s: %v", t.name, path, err)
 			continue
 		}
+
 		call := judge.Call{Sent: asked, Got: a.since()}
 		asked = judge.Never
 		a.granted(call, t, m, path, !a.flaky)
 		a.tell("%s holds %s with the fencing token %d", t.name, path, held.FencingToken())
+
 		select {
 		case <-held.Context().Done():
 		case <-time.After(between(a.rng, 0, longestHold)):
 		}
+
 		holding := judge.Holding{Lock: name, Limit: lockLimits[name], Acquire: call, Until: a.since(), FencingToken: held.FencingToken()}
 		a.record(func(h *judge.History) { h.Holdings = append(h.Holdings, holding) })
 		a.tell("the holder of the fencing token %d stops", held.FencingToken())

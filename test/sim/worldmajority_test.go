@@ -58,12 +58,14 @@ func (a *actor) recoverMajority(survivor *host, kept judge.Call) {
 	a.sim.mu.Lock()
 	clear(a.hist.Results)
 	a.sim.mu.Unlock()
+
 	if err := a.startRecovered(survivor); err != nil {
 		a.find(judge.Healed, nil, "%s cannot be recovered: %v", survivor.id, err)
 		return
 	}
 	recovery := judge.Call{Sent: kept.Got, Got: a.since(), Settled: a.since()}
 	a.count("recoveries of a lost majority")
+
 	if !a.awaitHealed(leadLimit, 200*time.Millisecond, func() bool { return a.leader() != nil }) {
 		a.find(judge.Healed, nil, "there is no leader after the recovery")
 	}
@@ -80,6 +82,7 @@ func (a *actor) startRecovered(h *host) (err error) {
 		os.RemoveAll(h.dataDir)
 		h.dataDir = ""
 	}()
+
 	identity, _ := json.Marshal(h.disk.identity) // never fails for this type
 	if err := os.WriteFile(filepath.Join(h.dataDir, "identity.json"), identity, 0o600); err != nil {
 		return err
@@ -87,6 +90,7 @@ func (a *actor) startRecovered(h *host) (err error) {
 	if _, err := cluster.RequestRecovery(a.ending, h.dataDir, nil, time.Now()); err != nil {
 		return err
 	}
+
 	if err := a.boot(h); err != nil {
 		return err
 	}

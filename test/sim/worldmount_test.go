@@ -47,16 +47,19 @@ func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {
 	if m.model, err = m.start(w.env, m.Name, rng); err != nil {
 		return nil, err
 	}
+
 	m.Nodes, m.Repairs, m.IsOwn = m.model.Nodes(), m.repairs, m.model.IsOwnAccount
 	if redis, is := m.model.(redisModel); is {
 		m.UnsavedBehindSentinel = len(redis.Hosts()) > len(m.Nodes) && redis.persistence == "none"
 	}
+
 	for _, name := range bystanders {
 		m.Bystanders = append(m.Bystanders, m.model.Bystander(name, firstPassword)...)
 		for _, node := range m.Nodes {
 			m.model.LogIn(node, name, firstPassword)
 		}
 	}
+
 	if m.holders {
 		m.roles = append(m.roles, soloRole)
 	}
@@ -140,12 +143,14 @@ func (a *actor) provideEngine(m *mount) bool {
 	if list == nil {
 		return false
 	}
+
 	if list[locksPath+"/"] == nil {
 		fields := map[string]any{"type": "lock", "config": map[string]any{"max_lease_ttl": "8s", "default_lease_ttl": "6s"}}
 		if !a.write(m.root(), "sys/mounts/"+locksPath, fields).ok() {
 			return false
 		}
 	}
+
 	if list[a.pathOf(m)+"/"] != nil {
 		return true
 	}
@@ -154,6 +159,7 @@ func (a *actor) provideEngine(m *mount) bool {
 	if !a.chance(4) {
 		settings["reconcile_interval"] = "1m"
 	}
+
 	r := a.write(m.root(), "sys/mounts/"+a.pathOf(m), map[string]any{"type": m.model.MountType(), "config": settings})
 	a.event(r.Call, judge.Enable, m.Name, "")
 	a.set(r.Call, judge.FrozenKey(m.Name), "")
@@ -183,6 +189,7 @@ func (a *actor) provideConnection(m *mount) bool {
 	if len(stale) == 0 {
 		return true
 	}
+
 	a.tell("an administrator resets Leasehold's account at %s", m.Name)
 	m.model.ResetOwnAccount()
 	paths, fields := m.connections()
@@ -194,6 +201,7 @@ func (a *actor) provideConnection(m *mount) bool {
 	if m.model.MountType() == "aws" && !a.writeAt(m, "config/lease", map[string]any{"lease": "20s", "lease_max": "1h"}).ok() {
 		return false
 	}
+
 	recovery := time.Duration(0)
 	if a.begin > 0 { // calls may have failed meanwhile
 		recovery = recoveryTime
@@ -201,6 +209,7 @@ func (a *actor) provideConnection(m *mount) bool {
 			return false
 		}
 	}
+
 	for _, end := range stale {
 		end(recovery)
 	}

@@ -135,8 +135,10 @@ func (a *actor) move(m *mount) {
 		if from == homePath {
 			to = otherPath
 		}
+
 		end := a.trouble(m.Name) // meanwhile nothing is rotated or compared
 		defer end(recoveryTime)
+
 		r := a.call(m.root(), "move "+from+" to "+to, func(ctx context.Context, c *api.Client) error {
 			started, err := c.MoveMount(ctx, from, to)
 			if err != nil {
@@ -148,6 +150,7 @@ func (a *actor) move(m *mount) {
 			}
 			return err
 		})
+
 		a.ended(judge.Ending{Call: r.partial(), Covers: issuedBelow(m, from), Confirmed: true})
 		a.locate(m)
 	})
@@ -191,10 +194,12 @@ func (a *actor) replaceSealKey() {
 		a.replaceWrappedKey()
 		return
 	}
+
 	key, err := seal.NewStaticKey(rand.Reader)
 	if err != nil {
 		panic(err)
 	}
+
 	old := a.sealKeys()
 	a.setSealKeys(append(old, key))
 	if !a.call(asRoot(""), "use the seal key "+key.ID(), func(ctx context.Context, c *api.Client) error {
@@ -203,6 +208,7 @@ func (a *actor) replaceSealKey() {
 	}).ok() {
 		return
 	}
+
 	for range 5 {
 		time.Sleep(2 * time.Second)
 		if a.write(asRoot(""), "sys/seal-key/finish", nil).ok() {

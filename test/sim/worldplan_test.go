@@ -111,6 +111,7 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 	if style == focused {
 		p.Flaky = rng.IntN(2) == 0
 	}
+
 	for _, group := range groups {
 		favoured := style == focused && rngOf("group "+group.name).IntN(2) == 0
 		for _, o := range group.operations {
@@ -125,6 +126,7 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 			}
 		}
 	}
+
 	if style == lossy {
 		p.addLoss(rngOf("loss"))
 	} else {
@@ -136,6 +138,7 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 	if p.Offsite = rngOf("offsite").IntN(offsiteShare) == 0; p.Offsite {
 		p.addSiteSteps(rngOf("site"))
 	}
+
 	if style == focused && rng.IntN(2) == 0 {
 		p.crowd()
 	}
@@ -181,6 +184,7 @@ func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, style
 		}
 		p.add(rngOf(name), name, most, "")
 	}
+
 	rng, own := rngOf("faults"), faultsOfKind[p.Kinds[0]]
 	families := [][]fault{clusterFaults(), atTargets, atTargets}
 	if style == focused {
@@ -189,12 +193,14 @@ func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, style
 		}
 		return
 	}
+
 	if rng.IntN(8) == 0 {
 		return
 	}
 	for range 1 + rng.IntN(3) {
 		addOneOf(pick(rng, families), 3)
 	}
+
 	if rng.IntN(4) > 0 && len(own) > 0 {
 		addOneOf(own, 2)
 	}
@@ -232,6 +238,7 @@ func TestANewOperationOrFaultLeavesOtherStepsAlone(t *testing.T) {
 	isNew := func(st planStep) bool { return st.Name == "new" }
 	groups := slices.Insert(operationGroups(), 0, operationGroup{"new", []operation{{name: "new", times: 3, share: 50}}})
 	atTargets := slices.Concat([]fault{{name: "new"}}, targetFaults)
+
 	withOperation, withFault := 0, 0
 	for seed := range uint64(200) {
 		want := planOf(seed).Steps
@@ -240,13 +247,18 @@ func TestANewOperationOrFaultLeavesOtherStepsAlone(t *testing.T) {
 		if got = slices.DeleteFunc(got, isNew); !slices.Equal(got, want) {
 			t.Fatalf("seed %d with a new operation: the other steps are %v, want %v", seed, got, want)
 		}
+
 		if got = planFrom(seed, operationGroups(), atTargets).Steps; slices.ContainsFunc(got, isNew) {
 			withFault++
 		} else if !slices.Equal(got, want) {
 			t.Fatalf("seed %d does not get the new fault: its steps are %v, want %v", seed, got, want)
 		}
 	}
-	if withOperation == 0 || withFault == 0 {
-		t.Errorf("the new operation has %d steps and the new fault is in %d plans, want some of each", withOperation, withFault)
+
+	if withOperation == 0 {
+		t.Error("the new operation has no steps, want some")
+	}
+	if withFault == 0 {
+		t.Error("the new fault is in no plan, want it in some")
 	}
 }

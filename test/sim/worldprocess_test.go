@@ -55,6 +55,7 @@ func runPlan(p plan) (o runReport) {
 	} else {
 		cmd.Env = append(cmd.Env, "GOGC=400")
 	}
+
 	out, err := cmd.CombinedOutput()
 	before, report, found := bytes.Cut(out, []byte(reportMark))
 	if os.Getenv("LEASEHOLD_SIM_LOG") != "" {
@@ -63,6 +64,7 @@ func runPlan(p plan) (o runReport) {
 	if found {
 		found = json.NewDecoder(bytes.NewReader(report)).Decode(&o) == nil
 	}
+
 	if err != nil || !found {
 		if found {
 			_, out, _ = bytes.Cut(report, []byte("\n"))
@@ -71,6 +73,7 @@ func runPlan(p plan) (o runReport) {
 		failure := judge.Violation{Rule: "0, the process", Text: fmt.Sprintf("failed (%v):\n%.6000s", err, out)}
 		o.Violations, o.Story = append(o.Violations, failure), o.Story+failure.String()
 	}
+
 	if cmd.ProcessState != nil {
 		o.CPU = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
@@ -87,11 +90,13 @@ func TestOnePlan(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if text != "" && replays() {
 		if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: replayMemory, Max: replayMemory}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	watch := time.AfterFunc(standstill, func() { panic(fmt.Sprintf("seed %d stands still", p.Seed)) })
 	defer watch.Stop()
 	cryptotest.SetGlobalRandom(t, p.Seed)
@@ -99,11 +104,13 @@ func TestOnePlan(t *testing.T) {
 		for range p.Seed % 1000 { // with the overlay, each process has the same random numbers
 			rand.Uint64()
 		}
+
 		w, err := newWorld(p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		w.run()
+
 		o := w.report()
 		if text != "" {
 			report, _ := json.Marshal(o) // never fails for this type
@@ -156,6 +163,7 @@ func reduce(p plan, o runReport, runs int) (plan, runReport) {
 		p, o = smaller, again
 		return true
 	}
+
 	without := func(drop func(i int, st planStep) bool) plan {
 		smaller := p
 		smaller.Steps = nil
@@ -166,11 +174,13 @@ func reduce(p plan, o runReport, runs int) (plan, runReport) {
 		}
 		return smaller
 	}
+
 	try(without(func(_ int, st planStep) bool { return st.At > o.Violations[0].At }))
 	if calm := p; calm.Contenders {
 		calm.Contenders = false
 		try(calm)
 	}
+
 	for size := (len(p.Steps) + 1) / 2; size > 0 && runs > 0; size /= 2 {
 		for from := 0; from < len(p.Steps); {
 			if !try(without(func(i int, _ planStep) bool { return from <= i && i < from+size })) {

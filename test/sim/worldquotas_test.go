@@ -9,6 +9,7 @@ func (e *exercise) fillQuota() {
 		e.connect("postgres", nil)
 		method, path, scope = "GET", ownCreds, pick(e.rng, []string{"", homePath, ownCreds})
 	}
+
 	user, room := e.by(e.adminToken()), 1+e.rng.IntN(3)
 	expectRoom := func(want int) []response {
 		won := user.race(want+2, method, path, nil)
@@ -16,12 +17,14 @@ func (e *exercise) fillQuota() {
 		e.checkTimed(len(won) == want, "a quota with room for %d leases allows %d", want, len(won))
 		return won
 	}
+
 	keyed := user.with("Idempotency-Key", "first")
 	first, limit := keyed.must(method, path, nil).id(), room+1
 	if scope == "" { // the token counts too
 		limit++
 	}
 	e.in("").put(e.quotaPath(), params{"path": e.as.namespace + "/" + scope, "max_leases": limit})
+
 	if scope != "" && scope != plainPath {
 		user.put(plainPath+"/ab", nil)
 	}
@@ -29,18 +32,22 @@ func (e *exercise) fillQuota() {
 	if scope == "" {
 		user.refused(429, createTokenPath, nil)
 	}
+
 	e.equal("the lease of a repeat", keyed.must(method, path, nil).id(), first)
 	if e.target != nil {
 		e.checkTimed(len(e.target.accounts()) == room+1, "the target has %v for %d leases", e.target.accounts(), room+1)
 		e.put(ownMount+"/freeze", params{"reason": "ended leases do not count"})
 	}
+
 	user.put("sys/leases/revoke", params{"lease_id": first})
 	expectRoom(1)
+
 	outlive := e.hurry()
 	user.put("sys/leases/renew", params{"lease_id": second, "increment": briefTTL})
 	outlive(e.lookup(second).time("data.expire_time").Add(dueLimit))
 	e.in("").put(e.quotaPath(), params{"path": e.as.namespace + "/" + scope, "max_leases": limit + 1})
 	expectRoom(2)
+
 	e.must(method, path, nil) // root is exempt
 	e.in("").must("DELETE", e.quotaPath(), nil)
 	user.must(method, path, nil)

@@ -66,6 +66,7 @@ func (a *actor) repeatGrant() {
 	if t == nil {
 		return
 	}
+
 	var secret *api.Secret
 	take := func() reply {
 		return a.call(caller{t.secret, m.namespace}, "take "+path+" as "+t.name, func(ctx context.Context, c *api.Client) (err error) {
@@ -73,17 +74,20 @@ func (a *actor) repeatGrant() {
 			return err
 		})
 	}
+
 	a.loseResponse(take)
 	r := take()
 	if !r.ok() {
 		return
 	}
+
 	var grant api.LockGrant
 	text, _ := json.Marshal(secret.Data) // it came from JSON
 	if err := json.Unmarshal(text, &grant); err != nil {
 		a.recordError(err)
 		return
 	}
+
 	until := r.Sent + time.Duration(grant.WaitedMS+grant.TTLMS*9/10)*time.Millisecond
 	a.tell("%s holds %s with the fencing token %d until %.3f s", t.name, path, grant.FencingToken, until.Seconds())
 	a.granted(r.Call, t, m, path, !a.flaky)

@@ -31,6 +31,7 @@ func (e *exercise) failRevocation() {
 	owner := e.by(e.adminToken())
 	c, bystander := owner.credentials(1)[0], e.credentials(1)[0]
 	time.Sleep(time.Second) // until AWS shows them
+
 	var repair func()
 	if kind == "webhook" {
 		status := pick(e.rng, []int{202, 400, 401, 403, 422, 503, 500})
@@ -40,16 +41,19 @@ func (e *exercise) failRevocation() {
 	} else {
 		repair = e.refuseChanges()
 	}
+
 	if e.chance(2) {
 		owner.put("auth/token/revoke-self", nil)
 	} else {
 		e.refused(400, pick(e.rng, []string{"sys/leases/revoke/", "sys/leases/revoke-prefix/"})+c.id(), params{"sync": true})
 	}
 	e.expectIrrevocable(c, attempts)
+
 	e.put("sys/leases/tidy", nil)
 	e.equal("the retries of another error", e.put("sys/leases/retry", params{"error": "unheard of"}).number("data.lease_count"), 0)
 	e.put("sys/leases/retry", params{"lease_id": c.id()})
 	e.expectIrrevocable(c, attempts+1)
+
 	if kind != "redis" && e.chance(3) { // Redis would be compared at once
 		e.put("sys/leases/revoke-force/"+c.id(), nil)
 		e.check(!e.lookup(c.id()).ok(), "a lease outlasts its revocation by force")
@@ -61,6 +65,7 @@ func (e *exercise) failRevocation() {
 		e.put("sys/leases/retry", pick(e.rng, []params{{"lease_id": c.id()}, {"mount": homePath}, {"prefix": ownCreds}}))
 		e.expectDestroyed(dueLimit, c)
 	}
+
 	e.equal("the irrevocable leases", e.get("sys/leases/count?type=irrevocable").number("data.lease_count"), 0)
 	e.expectWorking(bystander)
 }
@@ -74,22 +79,27 @@ func (e *exercise) expectIrrevocable(c leased, attempts int) {
 	})
 	e.equal("the status", shown.text("data.status"), "irrevocable")
 	made, next := shown.number("data.attempts"), shown.time("data.next_attempt").Sub(e.now())
-	e.checkTimed(made == attempts && next.Round(time.Minute) == time.Hour,
-		"attempt %d follows in %v, want %d in 1h", made+1, next, attempts+1)
+	e.checkTimed(made == attempts, "%d attempts were made, want %d", made, attempts)
+	e.checkTimed(next.Round(time.Minute) == time.Hour, "attempt %d follows in %v, want 1h", made+1, next)
 	e.refused(400, "sys/leases/renew", params{"lease_id": c.id()})
+
 	listed := e.get("sys/leases?type=irrevocable").each("data.leases", "lease_id")
 	e.check(slices.Contains(listed, c.id()), "%s is not listed as irrevocable", c.id())
 	count := e.get("sys/leases/count?type=irrevocable").number("data.lease_count")
-	e.checkTimed(count == 1 && len(listed) == 1, "%d irrevocable leases are counted and %d listed, want 1", count, len(listed))
+	e.checkTimed(count == 1, "%d irrevocable leases are counted, want 1", count)
+	e.checkTimed(len(listed) == 1, "%d irrevocable leases are listed, want 1", len(listed))
 }
 
 // removeOrphan checks that a comparison destroys an orphan only when it is old enough, and only on request.
 func (e *exercise) removeOrphan(c leased) {
 	e.put("sys/leases/reconcile", params{"mount": homePath, "fix": e.since()-e.began < intentDeadline/2})
 	e.checkTimed(e.target.account(c.user).Name != "", "a young orphan is destroyed")
+
 	time.Sleep(intentDeadline + 2*time.Second)
 	found := e.put("sys/leases/reconcile", params{"mount": homePath}).number("data.orphan_count")
-	e.checkTimed(found == 1 && e.target.account(c.user).Name != "", "a comparison without fix finds %d orphans, or destroys one", found)
+	e.checkTimed(found == 1, "a comparison without fix finds %d orphans, want 1", found)
+	e.checkTimed(e.target.account(c.user).Name != "", "a comparison without fix destroys an orphan")
+
 	e.put("sys/leases/reconcile", params{"mount": homePath, "fix": true})
 	e.checkTimed(e.target.account(c.user).Name == "", "an orphan outlasts its comparison")
 }
@@ -152,6 +162,7 @@ func (e *exercise) throttleRevocations() {
 	e.connect("webhook", quickRetries(6))
 	limit := 1 + e.rng.IntN(2)
 	list, since := e.credentials(2*limit+1), time.Now()
+
 	if e.chance(2) {
 		e.put(ownMount+"/tune", params{"revoke_rate": limit})
 		e.put(revokeOwnCreds, nil)
@@ -159,6 +170,7 @@ func (e *exercise) throttleRevocations() {
 		e.expectRate(since, limit)
 		return
 	}
+
 	e.put(ownMount+"/tune", params{"revoke_concurrency": limit, "revoke_timeout": "3s"})
 	resume := e.target.env.Gate.Inject(target.Fault{Hang: true})
 	e.put(revokeOwnCreds, nil)
@@ -167,6 +179,7 @@ func (e *exercise) throttleRevocations() {
 		got := len(e.target.writesSince(since))
 		e.checkTimed(got == want, "a hanging target has got %d calls, want %d", got, want)
 	}
+
 	resume()
 	e.expectDestroyed(time.Second+dueLimit, list...)
 }
@@ -192,12 +205,14 @@ func (e *exercise) pauseJob() {
 	e.connect("webhook", nil)
 	owner := e.by(e.adminToken())
 	list := owner.credentials(3)
+
 	e.put(ownMount+"/freeze", params{"reason": "a test"})
 	job := "sys/leases/jobs/" + e.put(revokeOwnCreds, nil).job
 	later := e.credentials(1)[0]
 	e.put(job, params{"paused": true})
 	e.equal("the pauses of the listed jobs", e.get("sys/leases/jobs").each("data.jobs", "paused"), []string{"true"})
 	e.put(ownMount+"/thaw", nil)
+
 	switch e.rng.IntN(4) {
 	case 0:
 		e.refused(409, "sys/leases/revoke", params{"lease_id": list[0].id(), "sync": true})
@@ -206,10 +221,12 @@ func (e *exercise) pauseJob() {
 	case 2:
 		owner.put("auth/token/revoke-self", nil)
 	}
+
 	e.wait(time.Second, 5*time.Second)
 	e.checkState(e.awaitLeader())
 	e.expectEnded(list[0].id())
 	e.expectWorking(list...)
+
 	rate, since := e.rng.IntN(3), time.Now()
 	e.put(job, params{"paused": false, "rate": rate})
 	e.expectDestroyed(2*time.Second+dueLimit, list...)
@@ -234,11 +251,13 @@ func (e *exercise) pauseJob() {
 func (e *exercise) interruptIssuance() {
 	e.connect(pick(e.rng, []string{"postgres", "mysql", "webhook", "rabbitmq"}), quickRetries(6))
 	owner, since := e.by(e.adminToken()), time.Now()
+
 	fault := pick(e.rng, []target.Fault{{Hang: true}, {Hang: true}, {Outcome: target.Lost, Skip: e.rng.IntN(3)}})
 	fault.WritesOnly, fault.Times = true, 1
 	resume := e.target.env.Gate.Inject(fault)
 	issuance := owner.async("GET", ownCreds, nil)
 	e.soon(dueLimit, "the target is called", func() bool { return len(e.target.writesSince(since)) > 0 })
+
 	if fault.Hang {
 		if e.chance(2) {
 			owner.put("auth/token/revoke-self", nil)
@@ -248,12 +267,14 @@ func (e *exercise) interruptIssuance() {
 		e.wait(0, 2*time.Second)
 		resume()
 	}
+
 	if r := <-issuance; r.ok() {
 		e.checkTimed(!fault.Hang, "an issuance succeeds after its revocation") // the next leader may have finished it first
 		e.credential(r)
 		resume()
 		return
 	}
+
 	e.soon(intentDeadline+2*dueLimit, "the intent is gone", func() bool { return len(e.search("prefix="+homePath)) == 0 })
 	e.checkTimed(len(e.target.accounts()) == 0, "a failed issuance leaves %v", e.target.accounts())
 }

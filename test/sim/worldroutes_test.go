@@ -123,6 +123,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 			missing = slices.DeleteFunc(missing, matches)
 		}
 	}
+
 	kinds := [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}}
 	// Whether a call succeeds depends on the steps before it, so some routes take several plans.
 	for seed := 0; seed < judgedPlans || (len(missing) > 0 && seed < routePlans); seed++ {
@@ -130,6 +131,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 		if seed >= len(kinds) && seed%3 != 0 {
 			p = planOfExercises(uint64(seed))
 		}
+
 		report := runPlan(p)
 		if seed < judgedPlans && report.Story != "" {
 			t.Fatalf("plan %d of every operation, at %v:\n%s", seed, p.Kinds, report.Story)
@@ -140,6 +142,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 		if len(report.Violations) > 0 {
 			t.Logf("plan %d, at %v: %s", seed, p.Kinds, report.Violations[0])
 		}
+
 		called := make(map[string]bool)
 		for _, request := range report.Routes {
 			called[routeOf(request, routes)] = true
@@ -151,6 +154,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 		}
 		t.Logf("after plan %d, these routes are missing: %q", seed, missing)
 	}
+
 	for _, route := range missing {
 		t.Errorf("no operation succeeds at %s in %d plans: add one, or a reason to excusedRoutes", route, routePlans)
 	}

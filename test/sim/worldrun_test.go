@@ -119,6 +119,7 @@ func worldSeeds(t *testing.T, byDefault uint64) (first, runs uint64) {
 func runWorlds(t *testing.T, first, runs uint64, planOf func(seed uint64) plan) *summary {
 	reduced := number(t, "LEASEHOLD_SIM_REDUCE", 1)
 	seen := newSummary()
+
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
 	for seed := first; seed < first+runs; seed++ {
@@ -137,6 +138,7 @@ func runWorlds(t *testing.T, first, runs uint64, planOf func(seed uint64) plan) 
 		})
 	}
 	_ = workers.Wait() // none returns an error
+
 	if len(seen.failed) > 0 {
 		t.Errorf("%d of %d seeds failed; their stories are above", len(seen.failed), runs)
 	}

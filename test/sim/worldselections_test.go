@@ -125,6 +125,7 @@ func (e *exercise) endManyLeases() {
 		e.checkTimed(slices.Equal(statuses, []string{"200"}), "a batch has the statuses %v", statuses)
 		return slices.Max(issued.each("data.results", "lease_id"))
 	}
+
 	var last string
 	switch e.rng.IntN(3) {
 	case 0:
@@ -138,6 +139,7 @@ func (e *exercise) endManyLeases() {
 		last = issue()
 		e.passLogTime(e.now().Add(briefTTL))
 	}
+
 	statuses := e.put("sys/leases/batch", params{"items": []params{
 		{"operation": "renew", "lease_id": last},
 		{"operation": "renew", "lease_id": bystander},

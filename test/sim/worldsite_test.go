@@ -100,6 +100,7 @@ func (w *world) serve(name string, handler http.Handler) error {
 		return err
 	}
 	s.stop = append(s.stop, host.Kill)
+
 	faulty := func(out http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		o := s.outages[name]
@@ -117,6 +118,7 @@ func (w *world) serve(name string, handler http.Handler) error {
 		}
 		handler.ServeHTTP(out, r)
 	}
+
 	go (&http.Server{Handler: http.HandlerFunc(faulty), ErrorLog: log.New(io.Discard, "", 0)}).Serve(listener)
 	return nil
 }

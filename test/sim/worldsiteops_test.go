@@ -217,12 +217,14 @@ func (a *actor) recoverSite() bool {
 	if key == nil {
 		return false
 	}
+
 	a.tell("the site is lost; its newest backup is from %.3f s", taken.Seconds())
 	lost := a.loseDisks()
 	time.Sleep(3 * time.Second) // until the lost nodes have given up their files
 	for _, host := range a.currentHosts() {
 		a.recordError(os.RemoveAll(filepath.Join(a.site.dir, host.id)))
 	}
+
 	if !await(time.Minute, time.Second, func() bool { return a.site.prepare(a.currentHosts(), key) == nil }) {
 		a.find(judge.Healed, nil, "the seal key cannot be prepared")
 		return true
@@ -231,10 +233,12 @@ func (a *actor) recoverSite() bool {
 	if !a.persist("recover", func() bool { r = a.recoverFrom(h, data, key); return r.ok() }) {
 		return true
 	}
+
 	a.site.mu.Lock()
 	a.site.lost = append(a.site.lost, h.StorageID)
 	a.site.mu.Unlock()
 	a.record(func(*judge.History) { a.counts["recoveries from the store"]++ })
+
 	a.persist("get a token after the recovery", func() bool { return a.generateRoot(key) })
 	r.Sent = lost
 	a.restored(judge.Restore{Call: r.Call, Snapshot: judge.Call{Sent: taken - staleness, Got: taken, Settled: taken}, Foreign: true})
@@ -284,9 +288,13 @@ func (a *actor) siteFailure() error {
 	if err != nil {
 		return fmt.Errorf("there is no backup: %w", err)
 	}
-	if age := time.Since(h.Created); age > 2*backupPeriod || a.openKey(h.SealKey) == nil {
-		return fmt.Errorf("the newest backup is %v old, and has the key %s", age, h.SealKey.Fingerprint)
+	if age := time.Since(h.Created); age > 2*backupPeriod {
+		return fmt.Errorf("the newest backup is %v old, want at most %v", age, 2*backupPeriod)
 	}
+	if a.openKey(h.SealKey) == nil {
+		return fmt.Errorf("the newest backup has the key %s, which cannot be opened", h.SealKey.Fingerprint)
+	}
+
 	own := slices.DeleteFunc(a.site.store.Keys(), func(key string) bool { return filepath.Base(filepath.Dir(key)) != h.StorageID })
 	if len(own) > backupsKept+1 {
 		return fmt.Errorf("the store has %d backups of the cluster", len(own))

@@ -32,6 +32,7 @@ func (w *world) checkState(l *life) {
 	var data bytes.Buffer
 	w.recordError(snapshot.Write(&data))
 	w.recordError(restored.Restore(&data))
+
 	compare := func(name string, other *fsm.State) {
 		otherSeq, got := describeState(other)
 		if otherSeq != seq {
@@ -45,6 +46,7 @@ func (w *world) checkState(l *life) {
 			}
 		}
 	}
+
 	compare("its snapshot", restored)
 	for _, other := range w.up() {
 		if other != l && other.state.Applied() == snapshot.Index() {
@@ -64,6 +66,7 @@ func describeState(state *fsm.State) (position string, lines []string) {
 		lines = append(lines, fmt.Sprint(withoutEmpty.Replace(string(text)), err))
 		return true
 	}
+
 	state.Read(func(v *fsm.View) {
 		position = fmt.Sprint(v.Seq(), int64(v.Now()))
 		namespaces := []string{""}
@@ -71,6 +74,7 @@ func describeState(state *fsm.State) (position string, lines []string) {
 			namespaces = append(namespaces, n.ID)
 			add(n)
 		}
+
 		for _, id := range slices.Compact(namespaces) {
 			add(id, v.Policies(id))
 			v.Ascend(id, "", func(l *lease.Lease) bool {
@@ -78,6 +82,7 @@ func describeState(state *fsm.State) (position string, lines []string) {
 			})
 			v.EachLock(id, "", "", func(path string) bool { return add(path, v.Lock(id, path, v.Now(), 0)) })
 		}
+
 		v.Tokens("", func(t *lease.Token) bool { return add(t) })
 		v.Jobs(func(j *lease.Job) bool { return add(j) })
 		v.EachMount(func(m *lease.Mount) {

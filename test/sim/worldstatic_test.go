@@ -60,6 +60,7 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) (string, error
 	if secret == nil || !r.ok() {
 		return last, cmp.Or(r.err, errors.New("it does not exist"))
 	}
+
 	user, password := m.model.Credential(secret.Data)
 	ttl, _ := strconv.Atoi(fmt.Sprint(secret.Data["ttl"]))
 	shown := judge.Showing{
@@ -67,6 +68,7 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) (string, error
 		TTL: time.Duration(ttl) * time.Second, Warned: len(secret.Warnings) > 0,
 	}
 	a.record(func(h *judge.History) { h.Showings = append(h.Showings, shown) })
+
 	now := shown.Hash + strings.Join(secret.Warnings, " ")
 	if now != last {
 		a.tellAbout(m, user, "%s shows %s with %.6s and a ttl of %d s %q", s.Name, user, shown.Hash, ttl, secret.Warnings)
@@ -97,10 +99,12 @@ func (a *actor) createStatic(m *mount, s judge.Static) bool {
 	if _, isSQL := m.model.(sqlModel); isSQL && (overlap == 0 || len(s.Accounts) == 2) && a.chance(3) {
 		maps.Copy(fields, sql.StaticRole())
 	}
+
 	takeOver := a.begin == 0 && a.chance(6)
 	if takeOver {
 		fields["skip_import_rotation"], fields["password"] = true, firstPassword
 	}
+
 	r := a.writeAt(m, "static-roles/"+s.Name, fields)
 	if takeOver {
 		a.event(r.Call, judge.TakeOver, m.Name, s.Name)

@@ -168,6 +168,7 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 		}
 	}
 	namesMount := slices.ContainsFunc(lines, func(l line) bool { return l.mount != "" && strings.Contains(v.Text, l.mount) })
+
 	var text strings.Builder
 	told := make(map[string]bool)   // an operator who persists makes the same calls again and again
 	failed := make(map[string]bool) // and so does Leasehold during a fault
@@ -176,6 +177,7 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 		if l.kind == faultLine {
 			clear(failed)
 		}
+
 		switch {
 		case l.kind == exerciseLine:
 			if l.at <= v.At && strings.HasPrefix(v.Text, l.step) {

@@ -41,11 +41,13 @@ func (e *exercise) pruneTokenTree() {
 	e.put("sys/namespaces/below", nil)
 	e.in(below).enable(plainPath, "lease", nil)
 	e.in(below).putAdminPolicy()
+
 	tree := e.growTokenTree(below)
 	e.expectPreview(tree)
 	host := pick(e.rng, tree)
 	guest := e.by(host.token()).in(below).adminToken()
 	e.by(guest).refused(403, plainPath+"/above", nil)
+
 	for _, t := range []*treeToken{pick(e.rng, tree[1:4]), tree[0]} {
 		spared := e.endToken(t)
 		for _, child := range tree {
@@ -56,6 +58,7 @@ func (e *exercise) pruneTokenTree() {
 		if spared && host == t {
 			host = nil
 		}
+
 		if last := tree[len(tree)-1]; e.chance(2) {
 			status := e.in(last.namespace).lookup(last.leaseID).text("data.status")
 			e.equal("the validity of "+last.leaseID, status == "active", last.valid())
@@ -64,6 +67,7 @@ func (e *exercise) pruneTokenTree() {
 		e.expectTree(tree)
 		e.in(below).expectToken(guest, host.valid())
 	}
+
 	e.must("DELETE", "sys/namespaces/below", nil)
 	e.soon(dueLimit, "the namespace below is removed", func() bool { return !e.try("GET", "sys/namespaces/below", nil).ok() })
 	e.expectToken(guest, false)
@@ -87,6 +91,7 @@ func (e *exercise) expectPreview(tree []*treeToken) {
 func (e *exercise) endToken(t *treeToken) (spared bool) {
 	t.ended = true
 	accessor := t.text("auth.accessor")
+
 	switch e.rng.IntN(8) {
 	case 0:
 		e.put("auth/token/revoke", params{"token": t.token()})
@@ -147,6 +152,7 @@ func (e *exercise) useTokenRole() {
 	for _, fields := range []params{{"period": time.Hour}, {"no_parent": true}, {"id": "chosen"}, {"policies": []string{"admin"}}} {
 		creator.refused(400, createTokenPath, fields)
 	}
+
 	orphan, renewable, uses := e.chance(2), e.chance(2), 5*e.rng.IntN(2)
 	e.put("auth/token/roles/r", params{
 		"allowed_policies": "a,b", "allowed_policies_glob": "team-*", "disallowed_policies": "b", "disallowed_policies_glob": "team-x*",
@@ -155,15 +161,19 @@ func (e *exercise) useTokenRole() {
 	for _, policy := range []string{"admin", "root", "b", "team-xy", "steam-a"} {
 		creator.refused(400, path, params{"policies": []string{"a", policy}})
 	}
+
 	t := creator.put(path, params{"policies": []string{"a", "team-a"}}).token()
 	shown := e.lookupToken(t)
 	e.sameSet("the policies", shown.each("data.policies", ""), []string{"a", "default", "team-a"})
 	e.equal("the uses", shown.number("data.num_uses"), uses)
 	e.equal("the success of a renewal", e.try("POST", "auth/token/renew", params{"token": t}).ok(), renewable)
+
 	e.put("auth/token/roles/r", params{"token_bound_cidrs": "192.0.2.0/24"})
 	e.expectToken(creator.put(path, params{"policies": []string{"a"}}).token(), false)
+
 	creator.put("auth/token/revoke-self", nil)
 	e.expectToken(t, orphan)
+
 	e.must("DELETE", "auth/token/roles/r", nil)
 	e.put("sys/leases/revoke-prefix/"+path, nil)
 	e.expectToken(t, false)

@@ -13,16 +13,19 @@ func (e *exercise) keepVersions() {
 	e.put(kvPath+"/ab", params{"n": 8})
 	e.must("DELETE", kvPath+"/ab", nil)
 	e.equal("a value", e.get(kvPath+"/a").number("data.n"), 1)
+
 	e.put("sys/mounts/"+kvPath+"/tune", params{"options": params{"version": "2"}})
 	kept, latest := 2+e.rng.IntN(3), 4
 	e.put(kvPath+pick(e.rng, []string{"/config", "/metadata/a"}), params{"max_versions": kept, "cas_required": true})
 	e.refused(400, data, params{"data": params{"n": 0}})
 	e.refused(400, data, params{"data": params{"n": 0}, "options": params{"cas": 0}})
+
 	for n := 2; n <= latest; n++ {
 		writer, method := e.with("Content-Type", "application/merge-patch+json"), pick(e.rng, []string{"POST", "PATCH"})
 		won := writer.race(2, method, data, params{"data": params{"n": n}, "options": params{"cas": n - 1}})
 		e.equal("the writers that succeed with one cas", len(won), 1)
 	}
+
 	lastChange := make(map[int]string)
 	for range 5 {
 		n, change := latest-e.rng.IntN(3), pick(e.rng, []string{"delete", "undelete", "destroy"})
@@ -31,6 +34,7 @@ func (e *exercise) keepVersions() {
 			lastChange[n] = change
 		}
 	}
+
 	for n := 1; n <= latest; n++ {
 		want := n
 		if n <= latest-kept || lastChange[n] == "delete" || lastChange[n] == "destroy" {
@@ -38,6 +42,7 @@ func (e *exercise) keepVersions() {
 		}
 		e.equal(fmt.Sprint("version ", n), e.try("GET", fmt.Sprint(data, "?version=", n), nil).number("data.data.n"), want)
 	}
+
 	e.must("DELETE", kvPath+"/metadata/a", nil)
 	e.equal("the keys", e.pages(kvPath+"/metadata/?list=true", "data.keys", ""), []string{"a/"})
 	e.equal("the value below", e.get(data+"/b").number("data.data.n"), 7)

@@ -123,6 +123,7 @@ func TestAnExemptionNeedsItsCause(t *testing.T) {
 			r.warn(either(cause, 10.0, 30), 40)
 		},
 	} {
+
 		for _, cause := range []bool{true, false} {
 			r := newRun()
 			play(r, cause)

@@ -17,6 +17,7 @@ func TestTheEndOfALeaseIsJudged(t *testing.T) {
 		}
 		r.change(68, "u")
 	}
+
 	tests := []struct {
 		name string
 		rule judge.Rule
@@ -68,11 +69,13 @@ func TestTheEndOfALeaseIsJudged(t *testing.T) {
 			r.change(22, "u")
 		}},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			for _, circumstance := range []bool{false, true} {
 				r := newRun()
 				test.play(r, circumstance)
+
 				v := judge.Check(r.History)
 				if !slices.ContainsFunc(v.Violations, func(v judge.Violation) bool { return v.Rule == test.rule }) {
 					t.Errorf("with the circumstance: %v: got %v, want a violation of %s", circumstance, v, test.rule)

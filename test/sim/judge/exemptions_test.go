@@ -32,6 +32,7 @@ func TestASavedRedisUserStaysOnlyUntilAnotherClusterIsReconciled(t *testing.T) {
 		"another cluster":             {foreign: true},
 		"another cluster, reconciled": {foreign: true, reconciled: true, wantViolation: true},
 	} {
+
 		r := newRun()
 		r.Mounts[0].Repairs = true
 		r.lease(1, "u")
@@ -43,6 +44,7 @@ func TestASavedRedisUserStaysOnlyUntilAnotherClusterIsReconciled(t *testing.T) {
 		if c.reconciled {
 			r.Events = append(r.Events, judge.Event{Call: call(30), Action: judge.Reconcile, Mount: "db"})
 		}
+
 		if v := judge.Check(r.History); (len(v.Violations) > 0) != c.wantViolation {
 			t.Errorf("%s: got %v, want a violation: %v", name, v, c.wantViolation)
 		}
@@ -144,6 +146,7 @@ func TestExemptionsExcuseNoMoreThanTheManual(t *testing.T) {
 			r.change(31, "a", "unknown")
 		}},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			judged := func(event bool) (judge.Verdict, bool) {
@@ -152,6 +155,7 @@ func TestExemptionsExcuseNoMoreThanTheManual(t *testing.T) {
 				v := judge.Check(r.History)
 				return v, slices.ContainsFunc(v.Violations, func(v judge.Violation) bool { return v.Rule == test.rule })
 			}
+
 			if v, found := judged(false); test.control && !found {
 				t.Fatalf("without the event: got %v, want a violation of %s", v, test.rule)
 			}

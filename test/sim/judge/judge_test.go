@@ -372,11 +372,13 @@ func TestRules(t *testing.T) {
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}
 		}, judge.Untouched},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			good, bad := newRun(), newRun()
 			test.play(good, false)
 			test.play(bad, true)
+
 			if got := judge.Check(good.History).Violations; len(got) > 0 {
 				t.Errorf("the acceptable history: got %v, want nothing", got)
 			}

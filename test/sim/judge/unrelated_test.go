@@ -39,11 +39,13 @@ func TestAnUnrelatedEventExcusesNothing(t *testing.T) {
 			r.revoke(15)
 		}},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			for _, event := range []bool{false, true} {
 				r := newRun()
 				test.play(r, event)
+
 				v := judge.Check(r.History)
 				if !slices.ContainsFunc(v.Violations, func(v judge.Violation) bool { return v.Rule == test.rule }) {
 					t.Errorf("with the event: %v: got %v, want a violation of %s", event, v, test.rule)

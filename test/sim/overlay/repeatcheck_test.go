@@ -18,6 +18,7 @@ func checkRepeats(t *testing.T) {
 	if err := s.build("-o", program, "./chance"); err != nil {
 		t.Fatal(err)
 	}
+
 	const runs = 5
 	for replay, want := range map[string]int{"1": 1, "": runs} {
 		outputs := make(map[string]bool)
@@ -30,6 +31,7 @@ func checkRepeats(t *testing.T) {
 			}
 			outputs[string(out)] = true
 		}
+
 		if len(outputs) != want {
 			t.Errorf("LEASEHOLD_SIM_REPLAY=%s: got %d different outputs in %d runs, want %d", replay, len(outputs), runs, want)
 		}
