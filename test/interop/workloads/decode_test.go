@@ -1,3 +1,5 @@
+//go:build integration || system || faults
+
 package workloads
 
 import (
