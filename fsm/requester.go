@@ -111,3 +111,9 @@ func (c *core) inheritLogin(t *lease.Token) {
 func (v *View) LoginOf(t *lease.Token) (login lease.Login, namespace string) {
 	return v.c.mounts.LoginOf(t, v.Lease(t.LeaseID)), v.c.mounts.LoginNamespace(t)
 }
+
+// HasGuests reports whether a namespace has living leases of a login in a namespace above, whose auth path and role are those of login.
+// A search for that login leaves them out.
+func (v *View) HasGuests(namespace string, login lease.Login) bool {
+	return v.c.level >= feature.Names && v.c.leases.HasGuests(namespace, login)
+}

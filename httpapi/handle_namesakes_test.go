@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -94,7 +95,9 @@ func TestTheNamespaceOfALoginIsKeptOnlyFromItsFeatureLevel(t *testing.T) {
 		r := newRigForAlex(t, feature.LoginNamespaces-1)
 		alex := r.logInAlex("")
 		early, late := r.issue("team/db/creds/app", alex, ""), r.issue("team/db/creds/app", alex, "")
-		revoke := func(id string) { r.root("PUT", "team/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":false}`, id)) }
+		revoke := func(id string) {
+			r.root("PUT", "team/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q,"sync":false}`, id))
+		}
 
 		revoke(early)
 		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: feature.LoginNamespaces}); err != nil {
@@ -108,6 +111,28 @@ func TestTheNamespaceOfALoginIsKeptOnlyFromItsFeatureLevel(t *testing.T) {
 		}
 		if got := r.homeInHistory(late); got != "root" {
 			t.Errorf("the lease that ended after the rise has the login in %q, want root", got)
+		}
+	})
+}
+
+// Counts by login put both people into one row, so whoever follows it to a search must learn that a part of the row is left out.
+func TestASearchByLoginTellsOfANamesakeAboveAlsoIfItFindsSomething(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		guest, local := r.logInAlex(""), r.logInAlex("team/")
+		r.issue("team/db/creds/app", local, "")
+		note := func() string {
+			return r.root("GET", "team/sys/leases/search?auth=userpass/alex", "").header.Get(client.NotCoveredHeader)
+		}
+
+		ofGuest := r.issue("team/db/creds/app", guest, "")
+		if got := note(); !strings.Contains(got, "a login with the same name in a namespace above") {
+			t.Errorf("with a lease of the namesake, the note is %q", got)
+		}
+
+		r.root("PUT", "team/sys/leases/revoke/"+ofGuest, "")
+		if got := note(); got != "" {
+			t.Errorf("after the end of that lease, the note is %q, want none", got)
 		}
 	})
 }

@@ -67,8 +67,8 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 		}
 	}
 
-	// A search by login finds nothing for a login in a namespace above, although the leases of that login show the same name here.
-	if coverage.foundNone && coverage.criteria != nil && p.leases.lessor.HasGuests(c.ctx, c.ns.id, *coverage.criteria, c.basis.now) {
+	// A search by login leaves out a login in a namespace above, although the leases of that login show the same name here.
+	if of := coverage.criteria; of != nil && p.leases.lessor.HasGuests(c.ctx, c.ns.id, *of, c.basis.now, coverage.foundNone) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
 			"revoke them in the namespace of that login")
 	}

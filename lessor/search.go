@@ -165,11 +165,21 @@ func (p *searchingPage) stopBeforeInstant(start fsm.Position) {
 	}
 }
 
-// HasGuests reports whether criteria that name a login find no active lease, but would find one if the login could also be one with the
-// same path in a namespace above. Such leases show the same login, so a caller may wrongly take them for covered by the criteria.
-func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now lease.Time) bool {
+// HasGuests reports whether the namespace has leases that criteria with a login leave out, because their login has the same names and is in
+// a namespace above. A caller may wrongly take them for covered by the criteria. foundNone means that the criteria have found nothing.
+func (l *Lessor) HasGuests(ctx context.Context, ns string, of Criteria, now lease.Time, foundNone bool) bool {
 	if ns == "" || of.Auth == "" {
 		return false
+	}
+
+	// Beside a result, an index answers, so that no page of a search costs a second one. It needs the role of the login.
+	if !foundNone {
+		has := false
+		l.replica.Read(func(v *fsm.View) {
+			resolved, _, err := l.resolve(v, ns, of)
+			has = err == nil && v.HasGuests(ns, resolved.Login)
+		})
+		return has
 	}
 
 	finds := func(guests bool) bool {

@@ -81,7 +81,7 @@ func New(lookups Lookups, sealed *table.SealedCounts, usage *table.Usage) Table 
 		claimed:     make(map[string]struct{}),
 		owners:      make(map[string]*owned),
 		principals:  newPrincipals(),
-		guests:      guests{home: make(map[*Record]string), balance: make(map[loginKey]int)},
+		guests:      guests{home: make(map[*Record]string), balance: make(map[loginKey]int), present: make(map[loginKey]int)},
 		rolePaths:   newRolePaths(),
 		counts:      newCounters(),
 		prefixes:    prefixtree.New(),

@@ -198,6 +198,8 @@ type guests struct {
 	// balance is what has to be added to a login's count: its leases in other namespaces, less the leases of other logins that are counted
 	// as its own.
 	balance map[loginKey]int
+	// present counts the guests that a namespace has, by the names of their login.
+	present map[loginKey]int
 }
 
 // addGuest indexes a new lease, whose principal is known, if it is a guest.
@@ -225,6 +227,7 @@ func (g *guests) remove(r *Record) {
 
 // count moves delta leases from the login that counts them, at, to the login with the same names in the namespace home.
 func (g *guests) count(at loginKey, home string, delta int) {
+	table.Count(g.present, at, delta)
 	table.Count(g.balance, at, -delta)
 	table.Count(g.balance, loginKey{home, at.Login}, delta)
 }
@@ -233,6 +236,11 @@ func (g *guests) count(at loginKey, home string, delta int) {
 func (t *Table) Home(r *Record) (namespace string, guest bool) {
 	namespace, guest = t.guests.home[r]
 	return namespace, guest
+}
+
+// HasGuests reports whether a namespace has living leases of a login with this auth path and role in a namespace above.
+func (t *Table) HasGuests(namespace string, login lease.Login) bool {
+	return t.guests.present[loginKey{namespace, login}] > 0
 }
 
 // LivingOfLogin returns how many leases in a namespace are stored as pending or active and descend from a login with this auth path and
