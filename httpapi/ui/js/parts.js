@@ -91,7 +91,13 @@ export function tick() {
   }
 }
 
-const statuses = { active: ["active", "active"], pending: ["pending", "quiet"], revoking: ["revoking", "warn"], irrevocable: ["irrevocable", "bad"] };
+const statuses = {
+  active: ["active", "active"],
+  pending: ["pending", "quiet"],
+  revoking: ["revoking", "warn"],
+  irrevocable: ["irrevocable", "bad"],
+  "may exist": ["irrevocable", "bad"],
+};
 
 // badge shows a lease's status by shape, text and colour.
 export function badge(status) {

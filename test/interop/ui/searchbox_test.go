@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // search replaces the text of the search box, and presses Enter.
@@ -91,7 +93,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	// Only the namesake is left, who must not be taken for the person.
 	p.press("dialog", "Close")
-	p.sees("They are not logged in now, and no lease has their name.", "not this person: logged in at alike")
+	p.sees("They are not logged in now, and no lease of theirs is left.", "not this person: logged in at alike")
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("the namesake's revocation is offered:\n%s", shown)
 	}
@@ -144,6 +146,44 @@ func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
 	if !lives(t, "again/shop", ofNamesake) {
 		t.Error("the namesake's lease was revoked")
 	}
+}
+
+// A search by name misses what a person has taken with a token of their own making, so the page must not judge by that search.
+func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T) {
+	team(t, "lent")
+	ask(t, 204, "POST", "lent/sys/auth/userpass", `{"type":"userpass"}`)
+	s := newTarget(t)
+	s.hooksIn(t, "lent/", "vpn", "staff")
+
+	child := exec.Command(cluster.Bin, "token", "create", "-namespace=lent", "-field=token")
+	child.Env = append(cluster.Env(), "VAULT_TOKEN="+logInByPassword(t, "lent/", "bo", `path "*" { capabilities = ["create", "update"] }`))
+	token, err := child.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := issueAs(t, strings.TrimSpace(string(token)), "lent/vpn/creds/staff", "30m")
+
+	p := newTab(t, cluster.Nodes[1])
+	p.logIn(cluster.Token)
+	p.goTo("lease/" + id + "?namespace=lent")
+	p.press("main", "Find or revoke all that this login holds")
+	p.sees("bo: a login at userpass", "Revoke")
+
+	before := irrevocables(t)
+	s.refuses.Store(&refusal{403, "not now"})
+	ask(t, 202, "PUT", "lent/sys/leases/revoke-prefix/auth/userpass", `{"sync":false}`)
+	harness.Eventually(t, "an irrevocable lease", func() bool { return irrevocables(t) > before })
+
+	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&method=userpass")
+	p.sees("Credentials that may be theirs have ended, but may work until they are destroyed.")
+
+	// Giving up removes the lease, and leaves the credential.
+	ask(t, 204, "PUT", "lent/sys/leases/revoke-force/vpn", "")
+	p.expect("status of 400") // the lookup of a lease that is gone
+	p.search(id)
+	p.sees("may exist")
+	p.openLease(id)
+	p.sees("This lease was given up", "may still work")
 }
 
 func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {

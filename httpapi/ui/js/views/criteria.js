@@ -44,6 +44,15 @@ export function parameters({ rest, query }) {
   return all;
 }
 
+// isOfName reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
+export const isOfName = (place) => Object.keys(parameters(place)).join() === "display_name";
+
+// isOfOnePerson reports whether such a search has come from the link of a lease's holder, which also has the namespace and the auth method
+// of the login, as "home" and "method".
+export const isOfOnePerson = (place) => Boolean(place.query.home) && isOfName(place);
+
+export const unknownHome = "?"; // no namespace can have this name
+
 // canRevoke reports whether a revocation can be limited to just what a search finds. It takes no times, status or user's name.
 export function canRevoke(query) {
   const names = given(query);

@@ -30,6 +30,7 @@ export function forget() {
 //   warning    what was not covered
 //   similar    if a person was sought in vain: {names, isWhole, meant}
 //   holdings   if the result can be revoked: see countByNamespace
+//   remains    if the search is for one person whose login is within reach: the preview of their revocation
 export async function find(place, signal) {
   const key = { of: current(), address: location.hash };
   if (kept?.of === key.of && kept.address === key.address && Date.now() - kept.at < calm) return kept.found;
@@ -38,7 +39,7 @@ export async function find(place, signal) {
   const living = await search(place, parameters, signal);
   if (!living) return null;
 
-  const found = { rows: living.rows, next: living.next, warning: living.warning, similar: null, holdings: null };
+  const found = { rows: living.rows, next: living.next, warning: living.warning, similar: null, holdings: null, remains: null };
   const isEmpty = !found.rows.length && !found.next && !place.query.after;
 
   // Most leases are gone by the time at which somebody asks whose they were.
@@ -52,10 +53,20 @@ export async function find(place, signal) {
 
   if (isEmpty && parameters.display_name && !place.query.home) found.similar = await similarNames(place, parameters, signal);
   if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countByNamespace(place, living, parameters, signal);
+  if (criteria.isOfOnePerson(place)) found.remains = await previewOfPerson(place, signal);
 
   const wasCostly = living.pieces > 1 || parameters.username || found.similar || (found.holdings && found.next);
   kept = wasCostly ? { ...key, at: Date.now(), found } : null;
   return found;
+}
+
+// previewOfPerson returns what the server knows to be left of a person. Unlike a search by name, that includes what the tokens have taken
+// that the person has created. It returns null if the login is not at or below the namespace of the page.
+function previewOfPerson({ query, namespace }, signal) {
+  const home = namespaces.parse(query.home);
+  if (query.home === criteria.unknownHome || !namespaces.within(home, namespace)) return null;
+
+  return preview.look({ display_name: query.display_name, auth: query.method }, { namespace: home, signal });
 }
 
 // leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
@@ -109,7 +120,12 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
     return { rows: [], warning, isDenied: true };
   }
 
-  const rows = records.map((record) => ({ ...record, id: record.lease_id, status: "gone", expire_time: record.end_time ?? record.time }));
+  const rows = records.map((record) => ({
+    ...record,
+    id: record.lease_id,
+    status: record.type === "forgotten" ? "may exist" : "gone",
+    expire_time: record.end_time ?? record.time,
+  }));
   return { rows, warning: warningIn(piece), isDenied: false };
 }
 
@@ -156,8 +172,8 @@ async function onlyNameOf(person, names, signal) {
   return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
 }
 
-// countByNamespace returns where the matches of a search are: {list, isWhole, homes, may}. The list is that of holdingsOf. homes counts
-// the matches by where their holders have logged in. may reports whether the token may revoke in a namespace.
+// countByNamespace returns where the matches of a search are: {list, isWhole, may}. The list is that of holdingsOf. may reports
+// whether the token may revoke in a namespace.
 async function countByNamespace(place, living, parameters, signal) {
   let { rows, next } = living;
 
@@ -174,7 +190,7 @@ async function countByNamespace(place, living, parameters, signal) {
 
   const pathIn = (namespace) => namespaces.prefixFrom(place.namespace, namespace) + searchPath;
   const may = await capabilities(list.map(({ namespace }) => pathIn(namespace)), signal);
-  return { list, isWhole: !next, homes: homesOf(rows), may: (namespace) => may(pathIn(namespace), "update", "sudo") };
+  return { list, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
 }
 
 const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
@@ -182,39 +198,31 @@ const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
 // isLogin reports whether a lease is that of a valid token, whether a login or another token has created it.
 const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester && lease.mount?.startsWith("auth/"));
 
-// holdingsOf counts leases by namespace: {namespace, living, ended, method, guests, unplaced}. method is the auth method of a login there,
-// if any. Of the living, guests have their login elsewhere, and unplaced do not say where. The namespaces of shown are listed even if the
-// count has stopped before them.
+// holdingsOf counts leases by namespace. The namespaces of shown are listed even if the count has stopped before them. Each has:
+//
+//   living, ended      its leases
+//   method             the auth method of a login there, if any
+//   guests, unplaced   those of the living whose login is elsewhere, and those that do not say where it is
+//   homes              the namespaces in which the holders have logged in
 function holdingsOf(rows, shown) {
   const paths = [...new Set([...rows, ...shown].map((lease) => lease.namespace))].sort();
-  const byNamespace = new Map(paths.map((path) => [path, { namespace: path, living: 0, ended: 0, method: "", guests: 0, unplaced: 0 }]));
+  const none = (namespace) => ({ namespace, living: 0, ended: 0, method: "", guests: 0, unplaced: 0, homes: new Set() });
+  const byNamespace = new Map(paths.map((namespace) => [namespace, none(namespace)]));
 
   for (const lease of rows) {
     const holding = byNamespace.get(lease.namespace);
+    const home = who.home(lease.requester);
+    if (home !== null) holding.homes.add(home);
+
     if (hasEnded(lease)) {
       holding.ended++;
       continue;
     }
 
     holding.living++;
-    const home = who.home(lease.requester);
     if (home !== null && home !== lease.namespace) holding.guests++;
     else if (isLogin(lease)) holding.method ||= who.login(lease.requester.auth ?? lease.mount);
     else if (home === null) holding.unplaced++;
   }
   return [...byNamespace.values()];
-}
-
-// homesOf counts leases by the namespace of their login, as far as that is known: a Map of {living, ended}.
-function homesOf(rows) {
-  const homes = new Map();
-
-  for (const lease of rows) {
-    const home = who.home(lease.requester);
-    if (home === null) continue;
-
-    if (!homes.has(home)) homes.set(home, { living: 0, ended: 0 });
-    homes.get(home)[hasEnded(lease) ? "ended" : "living"]++;
-  }
-  return homes;
 }

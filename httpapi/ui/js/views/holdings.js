@@ -9,23 +9,19 @@ import { refresh } from "../live.js";
 import * as namespaces from "../namespaces.js";
 import { button, lacks } from "../parts.js";
 import * as revoke from "../revoke.js";
+import { href } from "../routes.js";
 import * as who from "../who.js";
 import * as criteria from "./criteria.js";
 import { forget } from "./finding.js";
 
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
-export const unknownHome = "?"; // no namespace can have this name
-
-// isOfOnePerson reports whether a search has come from the link of a lease's holder.
-export const isOfOnePerson = (place) => Boolean(place.query.home) && isOfPerson(place);
-
-export function draw({ rows, holdings, next, warning }, place) {
-  if (isOfOnePerson(place)) return ofOnePerson(holdings, !warning && (holdings?.isWhole ?? !next), place);
+export function draw({ rows, holdings, remains }, place) {
+  if (criteria.isOfOnePerson(place)) return ofOnePerson(holdings, remains, place);
   if (!holdings) return null;
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
-  const hasGuests = isOfPerson(place) && holdings.list.some((holding) => holding.guests || !holding.method);
+  const hasGuests = criteria.isOfName(place) && holdings.list.some((holding) => holding.guests || !holding.method);
   const offer = isOnlyHere && !hasGuests ? here(holdings, place) : byNamespace(holdings, place);
 
   // Whoever looks for one person must not meet the button that ends everybody's access first.
@@ -52,43 +48,39 @@ function here(holdings, place) {
     button("Revoke all found …", { kind: "danger", key: "revoke", reason, click }));
 }
 
-// isOfPerson reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
-const isOfPerson = (place) => Object.keys(criteria.parameters(place)).join() === "display_name";
-
-// ofOnePerson offers to revoke the person whose lease was followed here, and says what they still hold. isWhole means that the search has
-// left nothing out. holdings is null if it has found nothing.
-function ofOnePerson(holdings, isWhole, place) {
+// ofOnePerson offers to revoke the person whose lease was followed here. Whether anything of theirs is left, only the server says.
+function ofOnePerson(holdings, remains, place) {
   const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
   const verdict = (lead, rest) => h("p", null, h("strong", null, lead), ` ${rest}`);
 
-  if (place.query.home === unknownHome) {
+  if (place.query.home === criteria.unknownHome) {
     return section(verdict("It was not recorded where this person has logged in.",
       "Leases with this name may be somebody else's, so no revocation by name is offered."));
   }
 
   const home = namespaces.parse(place.query.home);
-  const { living = 0, ended = 0 } = holdings?.homes.get(home) ?? {};
-  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
   const where = `This person logs in at ${namespaces.name(home)}.`;
+  if (!remains) return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."));
 
-  const haveEnded = ended === 1 ? "1 lease of theirs has ended" : `${count(ended)} leases of theirs have ended`;
-  const remains = ended ? h("p", { class: "warn-text" }, `${haveEnded}, but the credential may work until it is destroyed.`) : null;
-
+  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
   if (holding) {
     return section(
-      h("p", null, `${where} Revoking there also ends all that they hold in the namespaces below.`),
-      h("ul", { class: "rows" }, row(holding, holdings, place)),
-      remains);
+      verdict(where, "Revoking there also ends all that they hold in the namespaces below."),
+      h("ul", { class: "rows" }, row(holding, holdings, place)));
   }
-  if (!namespaces.within(home, place.namespace)) {
-    return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."), remains);
-  }
-  if (living || !isWhole) {
-    return section(verdict(where, "Their login is not among what was searched. Open a lease of theirs to revoke it."), remains);
-  }
-  if (ended) return section(verdict(where, "They are not logged in now."), remains);
 
-  return section(verdict(where, "They are not logged in now, and no lease has their name. That does not stop a new login."));
+  const { found, warning, reason } = remains;
+  if (!found) return section(verdict(where, `What they still hold is not known. ${reason}`));
+  if (found.leases) return section(verdict(where, "Their login is not among what was counted. Open a lease of theirs to revoke it."));
+
+  if (found.undestroyed || /still to be destroyed/.test(warning)) {
+    return section(
+      verdict(where, "They are not logged in now."),
+      h("p", { class: "warn-text" }, "Credentials that may be theirs have ended, but may work until they are destroyed. ",
+        h("a", { href: href("leases", "", { status: "ended" }, home) }, "Show the leases that have ended")));
+  }
+  return section(verdict(where, "They are not logged in now, and no lease of theirs is left."),
+    h("p", { class: "hint" }, "That does not stop a new login, and says nothing of a credential that was given up."));
 }
 
 function byNamespace(holdings, place) {
@@ -100,15 +92,15 @@ function byNamespace(holdings, place) {
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
 }
 
-function advice({ list, homes }, place) {
+function advice({ list }, place) {
   const withLogin = list.filter((holding) => holding.method).map((holding) => holding.namespace);
-  const people = new Set([...withLogin, ...homes.keys()]).size;
+  const people = new Set([...withLogin, ...list.flatMap((holding) => [...holding.homes])]).size;
   const ofLogin = "Revoking a login also ends all that it holds in the namespaces below.";
 
-  if (isOfPerson(place) && people > 1) {
+  if (criteria.isOfName(place) && people > 1) {
     return h("p", { class: "warn-text" }, `This name has logins in ${people} namespaces, which may be different people. ${ofLogin}`);
   }
-  if (isOfPerson(place) && !withLogin.length) {
+  if (criteria.isOfName(place) && !withLogin.length) {
     return h("p", { class: "warn-text" }, "No login with this name was found here. It may be in a namespace above, and can then take ",
       "new credentials until it is revoked there.");
   }
@@ -123,7 +115,7 @@ function row(holding, holdings, place) {
   if (holding.method) facts.push("with a login");
   if (holding.ended) facts.push(`${count(holding.ended)} ended but not yet destroyed`);
 
-  const remark = isOfPerson(place) ? ofGuests(holding) : "";
+  const remark = criteria.isOfName(place) ? ofGuests(holding) : "";
 
   return h("li", { key: `/${holding.namespace}`, "data-holding": name },
     h("span", { class: "breaks" }, h("strong", null, name), `: ${facts.join(", ")}`, h("span", { class: "sub" }, remark)),
@@ -131,10 +123,11 @@ function row(holding, holdings, place) {
 }
 
 // ofGuests says what a revocation in a namespace does to the leases of a login in another.
-function ofGuests({ guests, method }) {
+function ofGuests({ guests, method, homes }) {
   if (!guests) return "";
 
   if (method) return `Revoking here leaves ${plural(guests, "lease")} of a login of this name in another namespace.`;
+  if (homes.size > 1) return `These are of ${homes.size} people, who log in at ${[...homes].map(namespaces.name).join(" and ")}.`;
   return "The login is in another namespace. Revoking here ends these leases, but not the login.";
 }
 
@@ -143,14 +136,14 @@ async function begin(holding, holdings, place) {
 
   // The auth method keeps the revocation from somebody of the same name who has logged in above.
   const mayHaveGuests = holding.guests > 0 || holding.unplaced > 0 || !holdings.isWhole;
-  if (isOfPerson(place) && holding.method && mayHaveGuests) chosen.auth = holding.method;
+  if (criteria.isOfName(place) && holding.method && mayHaveGuests) chosen.auth = holding.method;
 
   const afterwards = [];
   if (holdings.list.length > 1 || holding.guests) afterwards.push("Close this to see whether other matches remain.");
   if (chosen.display_name) afterwards.push("This does not stop a new login: for that, remove the account where it logs in.");
 
   // This number is for a token without previews. A login may hold more in the namespaces below.
-  const spared = isOfPerson(place) && chosen.auth ? holding.guests : 0;
+  const spared = criteria.isOfName(place) && chosen.auth ? holding.guests : 0;
   const known = { total: holding.living + holding.ended - spared, more: !holdings.isWhole || Boolean(holding.method) };
 
   await revoke.found(chosen, {

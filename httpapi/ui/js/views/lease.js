@@ -9,9 +9,10 @@ import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, body, downFor, earlierEnd, empty, icon, limitOf, panel, when } from "../parts.js";
 import { href } from "../routes.js";
+import { current } from "../session.js";
 import * as who from "../who.js";
 import * as actions from "./leaseactions.js";
-import { personAddress } from "./search.js";
+import { loginAddress, personAddress } from "./search.js";
 import * as timeline from "./timeline.js";
 
 export const title = (place) => last(place.rest);
@@ -78,8 +79,12 @@ function gone(place, past, widest) {
     return empty("There is no such lease", `${causes} IDs are case-sensitive, and belong to one namespace.`, up);
   }
 
+  const outcome = past.type === "forgotten"
+    ? empty("This lease was given up", "Its credential could not be destroyed, and may still work. Check that at the target.", up)
+    : empty("This lease has ended", `It is gone, because ${timeline.why(past.cause) || "it ended"}.`, up);
+
   return h("div", { class: "stack", key: "past" },
-    empty("This lease has ended", `It is gone, because ${timeline.why(past.cause) || "it ended"}.`, up),
+    outcome,
     panel("Facts", factList([
       ["Requested by", requester(past.requester, widest)],
       ["Role", past.role],
@@ -186,13 +191,19 @@ function requester(r, widest) {
   if (!r) return null;
 
   const name = who.name(r);
-  const person = who.ownName(r);
+  const ofLogin = loginAddress(r, current().namespace, widest);
+
+  // A token that a person has created has a name of its own, but the person's login.
+  let holdings = null;
+  if (who.ownName(r)) holdings = h("a", { class: "sub", href: personAddress(r, widest) }, "Find or revoke all that this person holds");
+  else if (r.auth_role) holdings = h("a", { class: "sub", href: ofLogin }, "Find or revoke all that this login holds");
+
   return [
     h("strong", { class: "breaks" }, name || "somebody"),
     r.display_name && r.display_name !== name ? [" as ", h("span", { class: "breaks" }, r.display_name)] : null,
     r.address ? [" from ", h("span", { class: "mono" }, r.address)] : null,
     who.home(r) === null ? null : h("span", { class: "sub breaks" }, `logged in at ${namespaces.name(who.home(r))}`),
     r.accessor ? h("span", { class: "sub quiet breaks" }, "token accessor ", h("span", { class: "mono" }, r.accessor)) : null,
-    person ? h("a", { class: "sub", href: personAddress(r, widest) }, "Find or revoke all that this person holds") : null,
+    holdings,
   ];
 }

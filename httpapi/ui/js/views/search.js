@@ -26,10 +26,17 @@ export async function load(place, signal) {
 }
 
 // personAddress returns the search for all that has a requester's display name, from a namespace. It has no other filter: whoever revokes
-// what it finds must not leave the person's token behind. The namespace of the login only tells the person from others of that name.
+// what it finds must not leave the person's token behind. The rest only tells the person from others of that name.
 export function personAddress(r, widest) {
-  const home = who.home(r) === null ? holdings.unknownHome : namespaces.name(who.home(r));
-  return href("leases", "", { display_name: r.display_name, home }, widest);
+  const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
+  return href("leases", "", { display_name: r.display_name, home, method: who.login(r.auth ?? "") }, widest);
+}
+
+// loginAddress returns the search for all that a requester's login holds, or null if there is none. A login belongs to one namespace, so
+// the search is made there if the token can follow. namespace is that of the requester's lease.
+export function loginAddress(r, namespace, widest) {
+  const home = who.home(r) ?? namespace;
+  return who.criteria(r) && href("leases", "", who.criteria(r), namespaces.within(home, widest) ? home : namespace);
 }
 
 export function content(found, place) {
@@ -121,13 +128,8 @@ function row(lease, drawRequester, withNamespace) {
 // requester names who asked for a lease, with a link to all that they hold.
 function requester({ requester: r, namespace }, place, { widest }) {
   const name = who.ownName(r);
-  const its = who.criteria(r);
-  if (!name && !its) return who.name(r) || h("span", { class: "quiet" }, "not known");
-
-  // A login belongs to one namespace, so its link leads there if the token can follow.
-  const home = who.home(r) ?? namespace;
-  const reachable = namespaces.within(home, widest) ? home : namespace;
-  const ofLogin = href("leases", place.rest, { ...place.query, after: "", q: "", home: "", ...its }, reachable);
+  const ofLogin = loginAddress(r, namespace, widest);
+  if (!name && !ofLogin) return who.name(r) || h("span", { class: "quiet" }, "not known");
   if (!name) return [h("a", { href: ofLogin }, who.name(r)), homeOf(r, namespace, place)];
 
   const role = who.person(r) ? h("a", { class: "sub quiet", href: ofLogin }, who.name(r)) : null;
@@ -140,7 +142,7 @@ function homeOf(r, namespace, place) {
   if (home === null) return null;
 
   const text = `logged in at ${namespaces.name(home)}`;
-  const isSought = holdings.isOfOnePerson(place) && place.query.home !== holdings.unknownHome;
+  const isSought = criteria.isOfOnePerson(place) && place.query.home !== criteria.unknownHome;
   if (isSought && home !== namespaces.parse(place.query.home)) return h("strong", { class: "sub" }, `not this person: ${text}`);
 
   const isAboutWho = place.query.display_name || place.query.username;
