@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -170,9 +171,10 @@ func TestCloseCutsIdleConnections(t *testing.T) {
 			t.Errorf("close took %v with idle connections, want at most 3 s", took)
 		}
 
+		// The deadline comes before the 5 s after which even an open port drops a silent connection.
 		for i, conn := range conns {
-			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
-			if _, err := conn.Read(make([]byte, 1)); err == nil {
+			conn.SetReadDeadline(time.Now().Add(time.Second))
+			if _, err := conn.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("connection %d is still open", i)
 			}
 			conn.Close()

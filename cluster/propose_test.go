@@ -311,6 +311,7 @@ func TestS19_UnknownEntryStopsTheNode(t *testing.T) {
 	if _, ok := a.Apply(&raft.Log{Index: 1, Data: good(1)}).([]fsm.Result); !ok {
 		t.Fatal("a good entry was refused")
 	}
+	_, before := state.Hash()
 
 	unknown := good(2)
 	unknown[0] = 250
@@ -330,8 +331,8 @@ func TestS19_UnknownEntryStopsTheNode(t *testing.T) {
 	if _, err := a.Snapshot(); err == nil {
 		t.Error("a stopped node took a snapshot")
 	}
-	if _, err := a.state.Hash(); err == "" {
-		t.Error("no hash")
+	if _, after := state.Hash(); after != before {
+		t.Errorf("hash: got %s, want %s as before the unknown entry", after, before)
 	}
 }
 

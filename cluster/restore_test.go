@@ -164,7 +164,7 @@ func TestS23_DutiesEndBeforeARestore(t *testing.T) {
 		}
 
 		c.Wait("the duty runs again", func() bool { return len(started) > 0 })
-		if again := <-started; again != term && leader.Term() == term {
+		if again := <-started; again != term {
 			t.Errorf("the duty runs in term %d, want %d", again, term)
 		}
 	})
