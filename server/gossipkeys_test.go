@@ -46,9 +46,11 @@ func TestGossipKeyFile(t *testing.T) {
 		keys, err := LoadGossipKeys(name)
 		if len(keys) != tt.keys {
 			t.Errorf("%s: got %d keys (%v), want %d", tt.name, len(keys), err, tt.keys)
+			continue
 		}
 		if (err == nil) != (tt.keys > 0) {
 			t.Errorf("%s: error = %v, want one: %v", tt.name, err, tt.keys == 0)
+			continue
 		}
 		if tt.keys > 0 {
 			if got := base64.StdEncoding.EncodeToString(keys[0]); got != lines[0] {
