@@ -21,6 +21,8 @@ type generator struct {
 	opened  []uint64 // jobs
 	claimed []claimed
 	mounts  int
+
+	quotaRole string // the role of the latest quota that has one
 }
 
 type claimed struct {

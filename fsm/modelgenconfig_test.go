@@ -23,7 +23,13 @@ func (g *generator) createToken(hash, parent string) fsm.Command {
 	cmd := createToken(hash, parent, time.Duration(g.ttl()))
 	t := cmd.Token
 
-	switch g.IntN(8) {
+	// Once a quota names a role, half of the tokens are logins with it. Otherwise the two would hardly ever meet.
+	kind, role := g.IntN(8), g.pick([]string{"", "", "x"})
+	if g.quotaRole != "" && g.IntN(2) == 0 {
+		kind, role = 2, g.quotaRole
+	}
+
+	switch kind {
 	case 0, 1:
 		t.Namespace = g.namespace()
 	case 2:
@@ -34,7 +40,6 @@ func (g *generator) createToken(hash, parent string) fsm.Command {
 			}
 		}
 		t.Path = g.pick([]string{t.Path, t.Path, t.Path, "auth/upper/login"})
-		t.Role = map[bool]string{true: "ci", false: "ops"}[hash < "t4"]
 	case 3:
 		t.Namespace = g.namespace()
 		t.Path, cmd.Data = lease.WrappingPath, []byte("what "+hash+" wraps")
@@ -45,7 +50,7 @@ func (g *generator) createToken(hash, parent string) fsm.Command {
 		t.LeaseId += "." + t.Namespace
 	}
 
-	t.DisplayName, t.Role = g.pick([]string{"", "ann", "bot"}), g.pick([]string{"", "", "x"})
+	t.DisplayName, t.Role = g.pick([]string{"", "ann", "bot"}), role
 	t.NumUses = int32(max(0, g.IntN(6)-3))
 	if g.IntN(4) == 0 {
 		t.Period = g.ttl()

@@ -27,6 +27,7 @@ func (g *generator) quotaCommand() fsm.Command {
 		q.Namespace = "n1"
 	case 2:
 		q.MountID, q.Role, q.IncludeSecrets = loginMount, g.pick([]string{"ci", "ops"}), g.IntN(2) == 0
+		q.MaxLeases, g.quotaRole = 1+g.IntN(2), q.Role
 	default:
 		q.MountID = g.pick([]string{plainMount, targetMnt, childMount, tokenMount})
 		q.Path = g.pick([]string{"", "creds", "creds/ro", "a", "a/b"})
