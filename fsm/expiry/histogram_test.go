@@ -33,6 +33,9 @@ func TestHistogram(t *testing.T) {
 			}
 			if step%997 == 0 {
 				compare(t, &got, want, chance.Int64N(spread))
+				if n := got.UpTo(spread); n != total {
+					t.Fatalf("seed %d, step %d: got %d in all, want %d", seed, step, n, total)
+				}
 			}
 		}
 
