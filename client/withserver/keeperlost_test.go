@@ -98,7 +98,7 @@ func TestACheckKeepsACredentialWhoseRenewalIsOnlyRefused(t *testing.T) {
 
 			c.wantMade(1, 1)
 			if !c.works(k) {
-				t.Errorf("NoReplace is %t: the credential was given up: %v", noReplace, k.Err())
+				t.Errorf("NoReplace is %t: the credential was given up", noReplace)
 			}
 		})
 	}
@@ -121,7 +121,7 @@ func TestACheckSpendsNoUseOfATokenOnTheTarget(t *testing.T) {
 			t.Errorf("got %d renewals, want none", renewals)
 		}
 		if !c.works(k) {
-			t.Errorf("the credential does not work; the Keeper's error: %v", k.Err())
+			t.Error("the credential does not work")
 		}
 	})
 }
