@@ -111,7 +111,7 @@ func TestWrappingEveryKindOfAnswer(t *testing.T) {
 			if info["creation_path"] != path {
 				t.Errorf("%s: wrap_info's creation_path = %v, want %s", c.what, info["creation_path"], path)
 			}
-			if info["accessor"] == "" {
+			if accessor, _ := info["accessor"].(string); accessor == "" {
 				t.Errorf("%s: wrap_info's accessor is empty", c.what)
 			}
 			if info["creation_time"] != "2030-01-02T03:04:05Z" {
@@ -287,6 +287,7 @@ func TestWrappingEnds(t *testing.T) {
 func TestUnwrapByTheTokenItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
 		plain := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer
 		none := r.policyToken("none", `path "x" { capabilities = ["read"] }`)
 		bodyOf := func(bearer string) string { return `{"token":"` + bearer + `"}` }
@@ -319,7 +320,7 @@ func TestUnwrapByTheTokenItself(t *testing.T) {
 			got := r.call("PUT", "sys/wrapping/unwrap", c.token(w), c.body(w))
 			want(t, what, got, c.status)
 			if c.status == 200 {
-				if got.data()["auth/token/"] == nil && got.data()["sys/"] == nil && got.body["data"] == nil {
+				if got.data()["locks/"] == nil {
 					t.Errorf("%s: got %s, want the mounts", what, got.text)
 				}
 				want(t, what+", a second time", r.unwrap(w), 400, badWrapping)
@@ -526,7 +527,7 @@ func TestAWrappedAnswerNamesItsJob(t *testing.T) {
 		if got.header.Get(client.JobHeader) == "" {
 			t.Errorf("got the headers %v, want a job", got.header)
 		}
-		if got.object("wrap_info")["token"] == "" {
+		if bearer, _ := got.object("wrap_info")["token"].(string); bearer == "" {
 			t.Errorf("got %s, want a wrapping token", got.text)
 		}
 		if got.body["warnings"] != nil {

@@ -193,14 +193,14 @@ func TestT21_BodyLimits(t *testing.T) {
 			status     int
 		}{
 			{"as deep as may be", deep(32), 400}, {"too deep", deep(33), 400},
-			{"many strings", strs(1000), 400}, {"too many strings", strs(1001), 400},
+			{"as many strings as may be", strs(1000), 400}, {"too many strings", strs(1001), 400},
 			{"as long as may be", sized(1 << 20), 400}, {"too long", sized(1<<20 + 1), 413},
 		} {
 			got := r.root("PUT", "sys/leases/lookup", c.body)
 			want(t, c.what, got, c.status)
 			text := strings.Join(got.errors(), "")
 			fits := text == "lease_id must be specified"
-			if fits != strings.HasPrefix(c.what, "as ") && !strings.HasPrefix(c.what, "many") {
+			if fits != strings.HasPrefix(c.what, "as ") {
 				t.Errorf("%s: got %q", c.what, text)
 			}
 
@@ -296,11 +296,8 @@ func TestHealthStatuses(t *testing.T) {
 			status       int
 		}{
 			"not initialized": {"GET", "sys/health", 501}, "own code": {"GET", "sys/health?uninitcode=200", 200},
-			"anything else": {"GET", "sys/mounts", 503}, "initialize": {"PUT", "sys/init", 200}, "then": {"GET", "sys/health", 501},
+			"anything else": {"GET", "sys/mounts", 503},
 		} {
-			if what == "initialize" || what == "then" {
-				continue
-			}
 			want(t, what, fresh.call(c.method, c.path, "x", ""), c.status)
 		}
 
