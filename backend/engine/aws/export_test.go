@@ -8,6 +8,9 @@ import (
 	"github.com/leasehold/leasehold/backend"
 )
 
+// Failure is the error of a call to AWS.
+type Failure = failure
+
 // Hurry sets all pauses between retries.
 func (b *Backend) Hurry(d time.Duration) { b.pace = pace{d, d, d} }
 

@@ -320,6 +320,9 @@ func TestTwoRotationsAtOnce(t *testing.T) {
 				t.Errorf("got %v, want success or a conflict", err)
 			}
 		}
+		if errs[0] != nil && errs[1] != nil {
+			t.Errorf("got %v, want at least one success", errs)
+		}
 		m.usable()
 
 		m.clock.pass(2 * time.Minute)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/aws"
 	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -285,7 +286,7 @@ func TestT12_NoErrorShowsAKey(t *testing.T) {
 				t.Errorf("the error %q has control characters", text)
 			}
 			for cause := err; cause != nil; cause = errors.Unwrap(cause) {
-				if f := fmt.Sprintf("%T", cause); f == "*aws.failure" && len(cause.Error()) > 256 {
+				if _, ok := cause.(*aws.Failure); ok && len(cause.Error()) > 256 {
 					t.Errorf("an error of %d bytes: %q", len(cause.Error()), cause)
 				}
 			}
