@@ -253,7 +253,7 @@ func TestT12_ErrorsShowNoSecrets(t *testing.T) {
 			must(t, l.destroy(t.Context()))
 		}
 
-		if messages[0] != messages[1] {
+		if messages[0] != messages[1] || messages[0] != messages[2] {
 			t.Errorf("got %q, which differ by what must be a password", messages)
 		}
 		if !strings.Contains(messages[0], "[redacted]") {
