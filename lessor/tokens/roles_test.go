@@ -301,10 +301,10 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 		req      tokens.Request
 		uses     int
 		max      time.Duration
-		warnings int
+		warnings int // one is that the policy a does not exist
 	}{
-		{"less is asked", tokens.Request{NumUses: 2, ExplicitMaxTTL: time.Hour}, 2, time.Hour, 1},
-		{"more is asked", tokens.Request{NumUses: 9, ExplicitMaxTTL: 3 * time.Hour}, 5, 2 * time.Hour, 1},
+		{"less is asked", tokens.Request{NumUses: 2, ExplicitMaxTTL: time.Hour}, 2, time.Hour, 2},
+		{"more is asked", tokens.Request{NumUses: 9, ExplicitMaxTTL: 3 * time.Hour}, 5, 2 * time.Hour, 2},
 	}
 
 	for _, tt := range tests {
@@ -319,6 +319,9 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 			int64(tt.max.Seconds()))
 		if !slices.Contains(got.Warnings, text) {
 			t.Errorf("%s: got warnings %q, want %q", tt.name, got.Warnings, text)
+		}
+		if len(got.Warnings) != tt.warnings {
+			t.Errorf("%s: got warnings %q, want %d", tt.name, got.Warnings, tt.warnings)
 		}
 	}
 

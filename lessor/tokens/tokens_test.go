@@ -283,8 +283,11 @@ func TestRevokeToken(t *testing.T) {
 		if w.Lease(own) != nil {
 			t.Errorf("spare children %v: the token's lease is still there", spare)
 		}
-		if lives := w.Token(child.Bearer) != nil && w.Lease(below) != nil; lives != spare {
+		if lives := w.Token(child.Bearer) != nil; lives != spare {
 			t.Errorf("spare children %v: the child lives: %v", spare, lives)
+		}
+		if lives := w.Lease(below) != nil; lives != spare {
+			t.Errorf("spare children %v: the child's lease lives: %v", spare, lives)
 		}
 		if w.Token(orphan.Bearer) == nil {
 			t.Error("an orphan died with who made it")
