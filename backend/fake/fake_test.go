@@ -255,6 +255,7 @@ func TestInventoryTellsWhatIsThere(t *testing.T) {
 		t.Errorf("after Remove: %+v, want one item", list())
 	}
 
+	before := len(b.Calls(fake.Inventory))
 	b.Inject(fake.Fault{Action: fake.Inventory, Stage: fake.After})
 	err := b.Inventory(ctx, ask, func(backend.Item) error {
 		t.Error("an item of an answer that was lost")
@@ -263,7 +264,7 @@ func TestInventoryTellsWhatIsThere(t *testing.T) {
 	if !errors.Is(err, fake.ErrDown) {
 		t.Errorf("a lost answer: got %v, want %v", err, fake.ErrDown)
 	}
-	if len(b.Calls(fake.Inventory)) == 0 {
-		t.Error("no call for the inventory is recorded")
+	if got := len(b.Calls(fake.Inventory)); got != before+1 {
+		t.Errorf("with the one whose answer was lost, %d calls are recorded, want %d", got, before+1)
 	}
 }
