@@ -118,10 +118,13 @@ function reading(self, { rows }) {
     h("div", { class: "dialog-actions" }, button("Cancel", { click: self.close, key: "cancel" })));
 }
 
-function saved(self, { rows, name, warning }) {
+function saved(self, { rows, name, warning, parameters }) {
+  const namesakes = "It has everybody who is called so: the column auth_namespace tells them apart.";
+
   return h("div", { key: "saved" },
     h("p", { class: "big", role: "status", "data-done": true }, `Saved ${plural(rows, "lease")} as `, h("code", null, name)),
     h("p", { class: "hint" }, "It has those of this namespace and below that the token may search, and none that are gone."),
+    parameters.display_name || parameters.auth ? h("p", { class: "hint" }, namesakes) : null,
     note(warning),
     closeButton(self, "primary"));
 }

@@ -75,7 +75,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "not this person: logged in at alike")
+	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "somebody else: logged in at alike")
 	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
@@ -93,7 +93,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	// Only the namesake is left, who must not be taken for the person.
 	p.press("dialog", "Close")
-	p.sees("They are not logged in now, and no lease of theirs is left.", "not this person: logged in at alike")
+	p.sees("They are not logged in now, and no lease of theirs is left.", "somebody else: logged in at alike")
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("the namesake's revocation is offered:\n%s", shown)
 	}
@@ -152,6 +152,9 @@ func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
 func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T) {
 	team(t, "lent")
 	ask(t, 204, "POST", "lent/sys/auth/userpass", `{"type":"userpass"}`)
+	team(t, "lent/eu")
+	ask(t, 204, "POST", "lent/eu/sys/auth/userpass", `{"type":"userpass"}`)
+	logInByPassword(t, "lent/eu/", "bo", `path "db/*" { capabilities = ["update"] }`)
 	s := newTarget(t)
 	s.hooksIn(t, "lent/", "vpn", "staff")
 
@@ -167,7 +170,11 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	p.logIn(cluster.Token)
 	p.goTo("lease/" + id + "?namespace=lent")
 	p.press("main", "Find or revoke all that this login holds")
-	p.sees("bo: a login at userpass", "Revoke")
+	p.sees("userpass/bo logs in at lent.", "somebody else: logged in at lent/eu")
+	offered := js[string](p, `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`)
+	if offered != "lent" {
+		t.Errorf("a revocation is offered in %q, want it only in lent", offered)
+	}
 
 	before := irrevocables(t)
 	s.refuses.Store(&refusal{403, "not now"})

@@ -44,12 +44,17 @@ export function parameters({ rest, query }) {
   return all;
 }
 
-// isOfName reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
-export const isOfName = (place) => Object.keys(parameters(place)).join() === "display_name";
+const onlyCriterion = (place) => Object.keys(parameters(place)).join();
 
-// isOfOnePerson reports whether such a search has come from the link of a lease's holder, which also has the namespace and the auth method
-// of the login, as "home" and "method".
-export const isOfOnePerson = (place) => Boolean(place.query.home) && isOfName(place);
+// isOfName reports whether a search is for all that has a display name, so that the logins with that name are among its matches.
+export const isOfName = (place) => onlyCriterion(place) === "display_name";
+
+// isOfHolders reports whether a search is for all that has a display name or a login. Each namespace can have somebody else with either.
+export const isOfHolders = (place) => isOfName(place) || onlyCriterion(place) === "auth";
+
+// isOfOneHolder reports whether such a search has come from the link of a lease's holder. That also has the namespace of the login, as
+// "home", and beside a display name its auth method, as "method".
+export const isOfOneHolder = (place) => Boolean(place.query.home) && isOfHolders(place);
 
 export const unknownHome = "?"; // no namespace can have this name
 
@@ -62,7 +67,7 @@ export function canRevoke(query) {
 // changed returns the address of a search with other values, from its first page.
 export function changed(place, changes) {
   // Where one person logs in says nothing about another.
-  const home = "display_name" in changes ? "" : place.query.home;
+  const home = "display_name" in changes || "auth" in changes ? "" : place.query.home;
   return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", home, ...changes });
 }
 

@@ -53,20 +53,20 @@ export async function find(place, signal) {
 
   if (isEmpty && parameters.display_name && !place.query.home) found.similar = await similarNames(place, parameters, signal);
   if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countByNamespace(place, living, parameters, signal);
-  if (criteria.isOfOnePerson(place)) found.remains = await previewOfPerson(place, signal);
+  if (criteria.isOfOneHolder(place)) found.remains = await previewOfHolder(place, signal);
 
   const wasCostly = living.pieces > 1 || parameters.username || found.similar || (found.holdings && found.next);
   kept = wasCostly ? { ...key, at: Date.now(), found } : null;
   return found;
 }
 
-// previewOfPerson returns what the server knows to be left of a person. Unlike a search by name, that includes what the tokens have taken
+// previewOfHolder returns what the server knows to be left of a person. Unlike a search by name, that includes what the tokens have taken
 // that the person has created. It returns null if the login is not at or below the namespace of the page.
-function previewOfPerson({ query, namespace }, signal) {
+function previewOfHolder({ query, namespace }, signal) {
   const home = namespaces.parse(query.home);
   if (query.home === criteria.unknownHome || !namespaces.within(home, namespace)) return null;
 
-  return preview.look({ display_name: query.display_name, auth: query.method }, { namespace: home, signal });
+  return preview.look({ display_name: query.display_name, auth: query.auth ?? query.method }, { namespace: home, signal });
 }
 
 // leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.

@@ -17,7 +17,7 @@ import { forget } from "./finding.js";
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
 export function draw({ rows, holdings, remains }, place) {
-  if (criteria.isOfOnePerson(place)) return ofOnePerson(holdings, remains, place);
+  if (criteria.isOfOneHolder(place)) return ofOneHolder(holdings, remains, place);
   if (!holdings) return null;
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
@@ -48,8 +48,8 @@ function here(holdings, place) {
     button("Revoke all found …", { kind: "danger", key: "revoke", reason, click }));
 }
 
-// ofOnePerson offers to revoke the person whose lease was followed here. Whether anything of theirs is left, only the server says.
-function ofOnePerson(holdings, remains, place) {
+// ofOneHolder offers to revoke the person whose lease was followed here. Whether anything of theirs is left, only the server says.
+function ofOneHolder(holdings, remains, place) {
   const section = (...content) => h("section", { class: "panel holdings", key: "holdings", "aria-label": "This person" }, content);
   const verdict = (lead, rest) => h("p", null, h("strong", null, lead), ` ${rest}`);
 
@@ -59,13 +59,13 @@ function ofOnePerson(holdings, remains, place) {
   }
 
   const home = namespaces.parse(place.query.home);
-  const where = `This person logs in at ${namespaces.name(home)}.`;
+  const where = `${place.query.auth ?? "This person"} logs in at ${namespaces.name(home)}.`;
   if (!remains) return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."));
 
   const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
   if (holding) {
     return section(
-      verdict(where, "Revoking there also ends all that they hold in the namespaces below."),
+      verdict(where, "Revoking there ends all that they hold, also what is not listed here: in namespaces below, or with child tokens."),
       h("ul", { class: "rows" }, row(holding, holdings, place)));
   }
 
@@ -97,7 +97,7 @@ function advice({ list }, place) {
   const people = new Set([...withLogin, ...list.flatMap((holding) => [...holding.homes])]).size;
   const ofLogin = "Revoking a login also ends all that it holds in the namespaces below.";
 
-  if (criteria.isOfName(place) && people > 1) {
+  if (criteria.isOfHolders(place) && people > 1) {
     return h("p", { class: "warn-text" }, `This name has logins in ${people} namespaces, which may be different people. ${ofLogin}`);
   }
   if (criteria.isOfName(place) && !withLogin.length) {

@@ -9,10 +9,9 @@ import * as namespaces from "../namespaces.js";
 import { note } from "../notes.js";
 import { badge, body, downFor, earlierEnd, empty, icon, limitOf, panel, when } from "../parts.js";
 import { href } from "../routes.js";
-import { current } from "../session.js";
 import * as who from "../who.js";
 import * as actions from "./leaseactions.js";
-import { loginAddress, personAddress } from "./search.js";
+import { holderAddress } from "./search.js";
 import * as timeline from "./timeline.js";
 
 export const title = (place) => last(place.rest);
@@ -191,12 +190,10 @@ function requester(r, widest) {
   if (!r) return null;
 
   const name = who.name(r);
-  const ofLogin = loginAddress(r, current().namespace, widest);
 
   // A token that a person has created has a name of its own, but the person's login.
-  let holdings = null;
-  if (who.ownName(r)) holdings = h("a", { class: "sub", href: personAddress(r, widest) }, "Find or revoke all that this person holds");
-  else if (r.auth_role) holdings = h("a", { class: "sub", href: ofLogin }, "Find or revoke all that this login holds");
+  const link = `Find or revoke all that this ${who.ownName(r) ? "person" : "login"} holds`;
+  const holdings = r.auth_role ? h("a", { class: "sub", href: holderAddress(r, widest) }, link) : null;
 
   return [
     h("strong", { class: "breaks" }, name || "somebody"),

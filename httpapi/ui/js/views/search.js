@@ -25,18 +25,14 @@ export async function load(place, signal) {
   return found && { ...found, widest };
 }
 
-// personAddress returns the search for all that has a requester's display name, from a namespace. It has no other filter: whoever revokes
-// what it finds must not leave the person's token behind. The rest only tells the person from others of that name.
-export function personAddress(r, widest) {
+// holderAddress returns the search for all that a requester holds, from the namespace widest; null if there is none. It is by a display
+// name if that is the requester's own, and otherwise by the login. It has no other filter: whoever revokes what it finds must not leave the
+// token behind. The rest of the address only tells the requester from others who are called the same.
+export function holderAddress(r, widest) {
   const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
-  return href("leases", "", { display_name: r.display_name, home, method: who.login(r.auth ?? "") }, widest);
-}
+  if (who.ownName(r)) return href("leases", "", { display_name: r.display_name, home, method: who.login(r.auth ?? "") }, widest);
 
-// loginAddress returns the search for all that a requester's login holds, or null if there is none. A login belongs to one namespace, so
-// the search is made there if the token can follow. namespace is that of the requester's lease.
-export function loginAddress(r, namespace, widest) {
-  const home = who.home(r) ?? namespace;
-  return who.criteria(r) && href("leases", "", who.criteria(r), namespaces.within(home, widest) ? home : namespace);
+  return who.criteria(r) && href("leases", "", { ...who.criteria(r), home }, widest);
 }
 
 export function content(found, place) {
@@ -127,13 +123,11 @@ function row(lease, drawRequester, withNamespace) {
 
 // requester names who asked for a lease, with a link to all that they hold.
 function requester({ requester: r, namespace }, place, { widest }) {
-  const name = who.ownName(r);
-  const ofLogin = loginAddress(r, namespace, widest);
-  if (!name && !ofLogin) return who.name(r) || h("span", { class: "quiet" }, "not known");
-  if (!name) return [h("a", { href: ofLogin }, who.name(r)), homeOf(r, namespace, place)];
+  const address = holderAddress(r, widest);
+  if (!address) return who.name(r) || h("span", { class: "quiet" }, "not known");
 
-  const role = who.person(r) ? h("a", { class: "sub quiet", href: ofLogin }, who.name(r)) : null;
-  return [h("a", { href: personAddress(r, widest) }, name), role, homeOf(r, namespace, place)];
+  const role = who.person(r) ? h("span", { class: "sub quiet" }, who.name(r)) : null;
+  return [h("a", { href: address }, who.ownName(r) || who.name(r)), role, homeOf(r, namespace, place)];
 }
 
 // homeOf says where the requester of a lease in a namespace has logged in, if that is elsewhere or tells people of one name apart.
@@ -142,10 +136,10 @@ function homeOf(r, namespace, place) {
   if (home === null) return null;
 
   const text = `logged in at ${namespaces.name(home)}`;
-  const isSought = criteria.isOfOnePerson(place) && place.query.home !== criteria.unknownHome;
-  if (isSought && home !== namespaces.parse(place.query.home)) return h("strong", { class: "sub" }, `not this person: ${text}`);
+  const isSought = criteria.isOfOneHolder(place) && place.query.home !== criteria.unknownHome;
+  if (isSought && home !== namespaces.parse(place.query.home)) return h("strong", { class: "sub" }, `somebody else: ${text}`);
 
-  const isAboutWho = place.query.display_name || place.query.username;
+  const isAboutWho = criteria.isOfHolders(place) || place.query.username;
   return isAboutWho || home !== namespace ? h("span", { class: "sub quiet" }, text) : null;
 }
 
