@@ -2,12 +2,9 @@ package httpapi
 
 import (
 	"cmp"
-	"maps"
 	"strings"
 
-	"github.com/leasehold/leasehold/lessor/mounts"
-	"github.com/leasehold/leasehold/lessor/quotas"
-	"github.com/leasehold/leasehold/lessor/tokens"
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 // CheckWrite returns why a write outside of mounts would be refused whatever the state of the cluster, above all for its size. It is for
@@ -16,35 +13,16 @@ import (
 // it returns nil.
 func CheckWrite(namespace, path string, params map[string]any) error {
 	ep, name := routesByPath().find(strings.Trim(path, "/"))
-	if ep == nil || ep.rows[opWrite] == nil {
+	if ep == nil || ep.rows[route.OpWrite] == nil {
 		return nil
 	}
 
-	r := ep.rows[opWrite]
-	in := r.input.Read(params)
+	r := ep.rows[route.OpWrite]
+	in := r.Input.Read(params)
 
 	var err error
-	switch r.path {
-	case "sys/namespaces/{path}":
-		err = mounts.CheckNamespace(namespace, name, in.StringMap("custom_metadata"))
-	case "sys/mounts/{path}/tune", "sys/auth/{path}/tune":
-		// Some settings are stored among the mount's options, so they are checked together with those.
-		options := map[string]string{}
-		maps.Copy(options, in.StringMap("options"))
-		readKept(in, options)
-		err = mounts.CheckMount(name, strings.HasPrefix(r.path, "sys/auth/"), in.String("description"), options)
-	case "sys/policies/acl/{name}":
-		err = mounts.CheckPolicyName(name)
-	case "sys/policies/password/{name}":
-		var text string
-		if text, err = plainPolicy(in.String("policy")); err == nil {
-			err = mounts.CheckPasswordPolicy(name, text)
-		}
-	case "auth/token/roles/{name}":
-		role := &tokens.Role{Name: name}
-		err = cmp.Or(changeRole(role, in), tokens.CheckRole(role))
-	case leaseQuotaPath + "/{path}", rateQuotaPath + "/{path}":
-		err = quotas.CheckName(name)
+	if r.Check != nil {
+		err = r.Check(namespace, name, in)
 	}
 
 	// A parameter that cannot be read is reported first, since the check above has seen a wrong value for it.

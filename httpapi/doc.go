@@ -1,10 +1,18 @@
 // Package httpapi serves Vault's lease API over HTTP, on every node of the cluster.
 //
-// Each resource has a group of handlers (leaseHandlers, tokenHandlers, mountHandlers and others). A group holds only what
-// its handlers use and, in its method routes, its rows of the route table. A row has all that is known of a route: path,
-// operations, required permissions, the node that may serve it, parameters, response, handler and help. The router, access
-// control, warnings about unknown parameters, path-help, the OpenAPI document and the tests use the same table. handlers.go
-// combines the groups.
+// This package is the pipeline that every request passes, with all decisions about access. The handlers are in the packages below it:
+// clusterapi, accessapi, mountapi and leaseapi. The two sides know each other only through package route: a handler has a row in the route
+// table, and gets a route.Call. A row has all that is known of a route: path, operations, required permissions, the node that may serve it,
+// parameters, response, handler and help. The router, access control, warnings about unknown parameters, path-help, the OpenAPI document
+// and the tests use the same table, which table.go puts together from each package's routes.go.
+//
+// # Who may call what
+//
+// The row says it, in the columns Access, Operation and RootOnly. pipeline_authenticate.go finds the token, and pipeline_authorize.go
+// checks its policies. A handler can only narrow that: it may show less than was asked for, and on an open route it may require a proof in
+// place of a token, which the column Help names.
+//
+// # The pipeline
 //
 // A request passes through the pipeline (pipeline.go), whose steps are separate types:
 //
@@ -21,7 +29,7 @@
 //	auditor        records the request and later the response
 //	handler        decodes the parameters, calls the lessor, encodes the result
 //
-// An item of a batch is a call like any other: it passes the same steps and reaches the same handler (handle_batch.go).
+// An item of a batch is a call like any other: it passes the same steps and reaches the same handler (pipeline_batch.go).
 //
 // Paths are taken from URL.Path, which is decoded exactly once, and access is checked for the same string that the handler
 // uses. One table (errors.go) maps error codes to statuses, and one function (response.go) puts results into Vault's envelope.
@@ -42,18 +50,26 @@
 //	path, locate, names, pathhints          method and path; what they lead to; the spelling of names; hints for wrong paths
 //	shapehints                              hints for a URL or a token header of the wrong form
 //	owner                                   whom the node's limits charge
-//	ratelimiter, ratewait, batchlimits      rate limits
+//	ratelimiter, ratesharing, ratewait      rate limits; their counts across the cluster; a rule that was just written
 //	body, bodybudget, sizes                 the body and the parameters; the memory for large ones; which field is too large
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets
 //	consistency, leaderless                 which node serves a request, and from which state
 //	authenticate, failures                  the token; the limit for failed attempts
 //	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
+//	authmethods                             auth methods on the paths for secrets engines
+//	grant, scope, capabilities              what else the policies allow; reads of the namespaces below; the answer to sys/capabilities
 //	writeback                               own fields that a write leaves unchanged, which its rule need not allow
 //	clientcert, proxycert                   the client's certificates
 //	responsebudget, audit                   the memory for responses; audit records
 //	query                                   parameters of the query in a write
 //	coverage, misdirected                   what an empty result does not cover; names that belong to another namespace
 //	confirm, retry                          around the handler: confirms a result without a log entry; repeats a refused write
+//	safeguards, preview, revocations        parameters that must not be ignored; what a revocation would end; warnings after one
+//	handlercall, mountrequest, cputurns     all that a handler can reach of a call; the request for an engine; turns for decoding
+//	batch, batchitem, batchresponse         batches, with their row of the route table
+//	batchlimits                             how rate limits count their items
+//	wrapping, cubbyhole                     wrapped responses, with their rows of the route table
+//	help                                    path-help
 //
 // forward.go takes a request to the leader, with the help of forward_*.go:
 //
@@ -62,35 +78,14 @@
 //	finish, finishearlier, finishwire       continues a call after a failover; what its earlier attempts mean; its headers
 //	handover                                keeps a planned change of the leader from failing calls
 //
-// handlers.go combines the groups of handlers, which are in handle_*.go:
+// The files without a prefix are around both:
 //
-//	engines, notoken, scan                  all paths below a mount
-//	leases, irrevocable, jobs, stats, own   leases
-//	search, searchfields, username          searches for leases
-//	preview, safeguards                     what a revocation would end, and the checks before one
-//	batch, batchitem, batchresponse         batches
-//	events, eventstream, history, viewer    events, the history of leases, and who sees them
-//	locks, rotations, maintenance           locks, rotated passwords, and failing targets
-//	tokens, tokenlist, tokenroles           tokens
-//	roottoken, wrapping, cubbyhole          new root tokens; wrapped responses
-//	policies, capabilities                  policies
-//	passwordpolicies, namespaces            password policies; namespaces
-//	mounts, mountconfig, mountfields        mounts
-//	targetstatus, advice, longlived         the status of a mount's target; warnings about writes that succeed
-//	quotas, ratequotas, auditdevices        quotas; audit devices
-//	health, metrics, pprof, diagnose        the condition of nodes
-//	members, join, gossip, clock            the cluster
-//	snapshot, restore, recover              snapshots
-//	hold, sourcemembers                     the hold after a restore
-//	sealkey, sealsources                    the seal key
-//	help                                    path-help and the OpenAPI document
+//	server, port, connections               the server and its listeners
+//	shed, streams                           the ends of connections, and streams
+//	node, leadingsince, metrics             what the package needs from the node; since when that leads; the metrics of requests
+//	table, routes, router                   puts the route table together; questions about it; finds the row of a path
+//	openapi, checkwrite, debugpath          the OpenAPI document; checks a write without a server; /debug/pprof
+//	response, errors, errorresponse         successful responses, and errors
 //
-// The files without a prefix serve all three parts:
-//
-//	server, port, shed, streams             the server, its listeners, and the ends of connections and streams
-//	node                                    what the package needs from the node
-//	routes, router                          the columns of the route table; finds the row of a path
-//	fields, page, timeparam, checkwrite     parameters that several routes have; checks a write without a server
-//	response, shapes, unchanged             successful responses
-//	errors, errorresponse, partialerror     error responses
+// Tests that go through HTTP are all in this package. Those of handlers are in handle_*_test.go.
 package httpapi

@@ -2,11 +2,15 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/suggest"
@@ -94,7 +98,7 @@ func (p *pipeline) hintOf(c *call, err error) string {
 	// unless it suggests a command, to which fail adds the namespace as a flag.
 	hint := p.locate.hint(c, err)
 	if c.mount != nil && c.path != c.fullPath && strings.Contains(hint, c.mount.Path) && !strings.Contains(hint, `"leasehold `) {
-		hint += " (in the namespace " + c.ns.path + ")"
+		hint += " (in the namespace " + c.ns.Path + ")"
 	}
 	return cmp.Or(hint, c.hintOfLogin(err), p.hintOfWaiting(err))
 }
@@ -116,7 +120,7 @@ func (p *pipeline) refuse(c *call, err error) failure {
 
 	// Vault's agent logs in again only on these words.
 	if f.status == http.StatusForbidden && c.refusesToken(err) {
-		f.texts = append(f.texts, errInvalidToken.Message)
+		f.texts = append(f.texts, route.ErrInvalidToken.Message)
 	}
 
 	p.finish.discardEarlier(c, err)
@@ -141,23 +145,23 @@ func (c *call) inNamespace(texts []string) []string {
 // namespaceOfCommands returns the namespace for the commands that a response suggests. A caller who names the root namespace explicitly is
 // taken to have another one as its default, and so needs the flag for the root too.
 func (c *call) namespaceOfCommands() string {
-	if c.ns.path == "" && strings.Trim(c.r.Header.Get(headerNamespace), "/") == "root" {
+	if c.ns.Path == "" && strings.Trim(c.r.Header.Get(headerNamespace), "/") == "root" {
 		return "root"
 	}
-	return c.ns.path
+	return c.ns.Path
 }
 
 // logRefusal logs faults of the server, the reasons for failed logins, and the errors of targets. The client is told less about these.
 func (p *pipeline) logRefusal(c *call, err error) {
 	if isFault(err) {
 		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(),
-			"namespace", c.ns.path, "err", err)
+			"namespace", c.ns.Path, "err", err)
 	} else if why := c.loginRefusal(err); why != "" {
 		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(),
-			"namespace", c.ns.path, "client", c.addr, "reason", why)
+			"namespace", c.ns.Path, "client", c.addr, "reason", why)
 	} else if message := targetMessage(err); message != "" {
 		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(),
-			"namespace", c.ns.path, "err", suggest.InNamespace(message, c.ns.path))
+			"namespace", c.ns.Path, "err", suggest.InNamespace(message, c.ns.Path))
 	}
 }
 
@@ -179,7 +183,7 @@ func (p *pipeline) withoutCluster(err error) error {
 		}
 	}
 
-	if !errors.Is(err, errNoLeader) {
+	if !errors.Is(err, route.ErrNoLeader) {
 		return err
 	}
 	why := p.node.Waiting()
@@ -188,4 +192,46 @@ func (p *pipeline) withoutCluster(err error) error {
 	}
 	return &lease.Error{Code: lease.Unavailable, ErrorCode: lease.CodeNoCluster,
 		Message: "no cluster has been formed yet, " + why + ": nothing was done"}
+}
+
+// advise adds a warning to the response's header for warnings. Unlike a warning in the body, that leaves a 204 as it is: Vault answers many
+// writes with that status, and programs rely on it.
+func (c *call) advise(text string) {
+	// A call that does not come from a request has no response.
+	if c.w == nil {
+		return
+	}
+
+	h := c.w.Header()
+	h[client.WarningHeader] = append(h[client.WarningHeader], suggest.InNamespace(text, c.namespaceOfCommands()))
+}
+
+// errorBody returns the body of the response to err: the messages of f, which is err as the client is told it, the hint, and any partial
+// results.
+func errorBody(c *call, err error, f failure, hint string) []byte {
+	// Vault's client takes a 404 with any other key for a failure instead of "not found". Outside /v1/ that is the truth.
+	if f.status == http.StatusNotFound && !errors.Is(err, errNotFound) {
+		hint = ""
+	}
+
+	// A name of another namespace gets the same body as one that does not exist (T4).
+	if c.w.Header()[client.OtherNamespaceHeader] != nil {
+		hint = ""
+	}
+
+	partial, ok := errors.AsType[*route.PartialError](err)
+
+	// Results are withheld from a caller who was to get them wrapped, and if f says instead that the audit log has failed.
+	if !ok || c.wrapTTL != 0 || f.status != describeError(err).status {
+		return jsoncodec.AppendErrorsWithHint(nil, f.texts, hint)
+	}
+
+	// If the results cannot be encoded, the client still gets the messages.
+	body, err := json.Marshal(client.ErrorBody{
+		Errors: describe.List(f.texts), Hint: hint, Data: partial.Found.Data, Warnings: c.inNamespace(partial.Found.Warnings),
+	})
+	if err != nil {
+		return jsoncodec.AppendErrorsWithHint(nil, f.texts, hint)
+	}
+	return append(body, '\n')
 }

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -27,13 +28,8 @@ var statusOf = [...]int{
 
 // These errors come from the HTTP layer itself.
 var (
-	errUnsupportedPath = &lease.Error{Code: lease.NotFound, Message: "unsupported path"}
 	errUnsupportedVerb = &lease.Error{Code: lease.Unsupported, Message: "unsupported operation"}
-	errNoData          = &lease.Error{Code: lease.NotFound} // a list without keys, or a read of something that does not exist
-	errNoNamespace     = lease.Errorf(lease.NotFound, "namespace not found").WithCode(lease.CodeNamespaceNotFound)
-	errNoLeader        = &lease.Error{Code: lease.Unavailable,
-		Message: "the cluster has no leader: nothing was done, try again"}
-	errStarting = &lease.Error{Code: lease.Unavailable,
+	errStarting        = &lease.Error{Code: lease.Unavailable,
 		Message: "this node is still starting and does not have the cluster's state yet: try again in a few seconds"}
 	errTooStale = &lease.Error{Code: lease.Unavailable,
 		Message: "this node has not been up to date with a leader in the last 10s: its state is too old even for consistency=stale"}
@@ -44,27 +40,12 @@ var (
 	errInternal = &lease.Error{Code: lease.Internal, Message: "internal error"}
 )
 
-// statusError is an error that is given by its HTTP status instead of a lease.Code, for responses that Vault's clients expect in exactly
-// that form.
-type statusError struct {
-	status int
-	text   string // the only entry of the response's list of errors; "" for an empty list
-}
-
-func (e *statusError) Error() string {
-	if e.text == "" {
-		return http.StatusText(e.status)
-	}
-	return e.text
-}
-
 var (
-	errBadQuery  = &statusError{http.StatusBadRequest, ""}
-	errNotFound  = &statusError{http.StatusNotFound, ""}
-	errNoVerb    = &statusError{http.StatusMethodNotAllowed, ""}
-	errPatchType = &statusError{http.StatusUnsupportedMediaType, ""}
-	errTooNew    = &statusError{http.StatusPreconditionFailed,
-		"this node has not reached the index in X-Vault-Index yet: try again"}
+	errNotFound  = &route.StatusError{Status: http.StatusNotFound}
+	errNoVerb    = &route.StatusError{Status: http.StatusMethodNotAllowed}
+	errPatchType = &route.StatusError{Status: http.StatusUnsupportedMediaType}
+	errTooNew    = &route.StatusError{Status: http.StatusPreconditionFailed,
+		Text: "this node has not reached the index in X-Vault-Index yet: try again"}
 )
 
 // failure is an error in the form in which it is sent.
@@ -78,11 +59,11 @@ type failure struct {
 
 // describeError converts any error to its response.
 func describeError(err error) failure {
-	var status *statusError
+	var status *route.StatusError
 	if errors.As(err, &status) {
-		f := failure{status: status.status}
-		if status.text != "" {
-			f.texts = []string{status.text}
+		f := failure{status: status.Status}
+		if status.Text != "" {
+			f.texts = []string{status.Text}
 		}
 		return f
 	}
@@ -120,7 +101,7 @@ func isMultiError(e *lease.Error) bool {
 	case lease.Unsupported, lease.Internal:
 		return true
 	case lease.NotFound:
-		return e.Message == errUnsupportedPath.Message
+		return e.Message == route.ErrUnsupportedPath.Message
 	case lease.Limited:
 		return e.ErrorCode == lease.CodeLeaseQuotaExceeded
 	case lease.Denied:
@@ -137,8 +118,8 @@ func isFault(err error) bool {
 		return e.Code == lease.Internal
 	}
 
-	// An error of another type is unexpected, unless it is a statusError or the end of the request's context.
-	var status *statusError
+	// An error of another type is unexpected, unless it is a route.StatusError or the end of the request's context.
+	var status *route.StatusError
 	return !errors.As(err, &status) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 }
 
@@ -158,16 +139,13 @@ func targetMessage(err error) string {
 	if !fromTarget {
 		return ""
 	}
-	return oneLine(e.Error(), maxTargetMessage)
+	return hints.OneLine(e.Error(), maxTargetMessage)
 }
-
-// maxReason limits the logged reason for a failed login, in bytes.
-const maxReason = 1 << 10
 
 // loginRefusal returns why a login failed, for the log, since a caller without a token must not learn it. It returns "" if the call is not
 // part of a login, or if the error has no cause besides its message.
 func (s *resource) loginRefusal(err error) string {
-	partOfLogin := s.route != nil && (s.route.class == backend.Login || s.route.class == backend.Open)
+	partOfLogin := s.route != nil && (s.route.Class == backend.Login || s.route.Class == backend.Open)
 	if !partOfLogin {
 		return ""
 	}
@@ -176,14 +154,5 @@ func (s *resource) loginRefusal(err error) string {
 	if !errors.As(err, &e) || e.Err == nil {
 		return ""
 	}
-	return oneLine(e.Err.Error(), maxReason)
-}
-
-// oneLine makes a text printable and truncates it to limit bytes, for the log.
-func oneLine(text string, limit int) string {
-	text = lease.Printable(text)
-	if len(text) > limit {
-		text = strings.ToValidUTF8(text[:limit], "")
-	}
-	return text
+	return hints.OneLine(e.Err.Error(), hints.MaxReason)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/policy"
 )
@@ -39,16 +40,18 @@ type Row struct {
 
 // Rows returns the table, one row per method.
 func Rows() []Row {
-	methods := map[operation]string{opRead: "GET", opList: "LIST", opWrite: "POST", opDelete: "DELETE", opPatch: "PATCH"}
+	methods := map[route.Operation]string{route.OpRead: "GET", route.OpList: "LIST", route.OpWrite: "POST", route.OpDelete: "DELETE",
+		route.OpPatch: "PATCH"}
 	var rows []Row
 	for _, r := range routes {
-		for op := range opCount {
-			if r.operation&(1<<op) != 0 {
-				rows = append(rows, Row{Path: r.label(), Method: methods[op], Capability: op.capability(), Sudo: r.access == sudo,
-					Open: r.access == open, AnyToken: r.access == unlessDenied || r.access == anyToken || r.access == optionalToken,
-					Anybody: r.access == optionalToken, Leader: r.where == onLeader, RootOnly: r.rootOnly,
-					Opens: r.unwraps, OneLease: r.oneLease != "", OfSelf: r.aboutSelf, Folds: r.lowerCase, Canonical: r.canonical,
-					Help: r.help, Pattern: r.path, Local: r.where == thisNode, Streamed: r.stream, Fields: r.input.Fields()})
+		for op := range route.OpCount {
+			if r.Operation&(1<<op) != 0 {
+				rows = append(rows, Row{Path: r.label(), Method: methods[op], Capability: op.Capability(), Sudo: r.Access == route.Sudo,
+					Open:     r.Access == route.Open,
+					AnyToken: r.Access == route.UnlessDenied || r.Access == route.AnyToken || r.Access == route.OptionalToken,
+					Anybody:  r.Access == route.OptionalToken, Leader: r.Where == route.OnLeader, RootOnly: r.RootOnly,
+					Opens: r.Unwraps, OneLease: r.OneLease != "", OfSelf: r.AboutSelf, Folds: r.LowerCase, Canonical: r.Canonical,
+					Help: r.Help, Pattern: r.Path, Local: r.Where == route.ThisNode, Streamed: r.Stream, Fields: r.Input.Fields()})
 			}
 		}
 	}
@@ -58,8 +61,8 @@ func Rows() []Row {
 // MountRows returns the row of each class of paths below a mount.
 func MountRows() map[backend.Class]Row {
 	rows := make(map[backend.Class]Row)
-	for class, r := range new(engineHandlers).routes().byClass {
-		rows[class] = Row{Open: r.access == open, Leader: r.where == onLeader}
+	for class, r := range new(handlers).mounts.EngineRoutes().ByClass {
+		rows[class] = Row{Open: r.Access == route.Open, Leader: r.Where == route.OnLeader}
 	}
 	return rows
 }
@@ -183,19 +186,14 @@ func FailingAddresses(s *Server) int {
 	return len(f.byAddress)
 }
 
-// CheckJoinAddress checks an address that this node was asked to join. local means that the caller is on this machine.
-func CheckJoinAddress(local bool, addr string) error {
-	to, err := netip.ParseAddrPort(addr)
-	if err != nil {
-		return err
-	}
-	return leaderQuery{local: local}.check(to.Addr())
-}
-
-// HoldProfiling blocks other profiles, as if one were being taken, until done is called.
+// HoldProfiling blocks other profiles until done is called. It has the handler accept a request for one, whose response never begins.
 func HoldProfiling(s *Server) (done func()) {
-	s.handlers.profiles.taking.Lock()
-	return s.handlers.profiles.taking.Unlock
+	ep, captured := s.pipeline.locate.router.find(route.PprofPath + "/profile")
+	c := &call{resource: resource{route: ep.rows[route.OpRead], captured: captured}}
+	if _, err := c.route.Serve(c.forHandler()); err != nil {
+		panic(err)
+	}
+	return c.end
 }
 
 // Spec returns the OpenAPI document of the table.
@@ -214,9 +212,9 @@ func SpecPath(path string) string {
 
 // EncodeData encodes a response with some data. It returns the data that the response has afterwards, and its text.
 func EncodeData(t *testing.T, data any) (kept any, text []byte) {
-	resp := response{data: data}
+	resp := response{Response: route.Response{Data: data}}
 	if err := resp.encode(); err != nil {
 		t.Fatal(err)
 	}
-	return resp.data, resp.encoded
+	return resp.Data, resp.encoded
 }

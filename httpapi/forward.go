@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -201,7 +202,7 @@ func (f *forwarder) reachLeader(c *call) error {
 
 		if !wait.pause(c.ctx, changed) {
 			c.shed()
-			return errNoLeader
+			return route.ErrNoLeader
 		}
 		c.forward.held = true
 	}

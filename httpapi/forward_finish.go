@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -19,25 +20,12 @@ import (
 // interrupted and may have had an effect, this node waits until it has applied a later term. It then knows which steps were committed, and
 // sends that with the next attempt. See decision 0024.
 
-// finishing says whether the calls of a route are continued after a failover.
-type finishing uint8
-
-const (
-	// The zero value means that they are not: an interrupted call that may have had an effect gets 504.
-	_ finishing = iota
-	// finished means that they are. The handler must pass call.earlier to its operation.
-	finished
-	// finishedWithToken is the same for a route that creates a token. Only the token's hash is stored, so the entry node draws its
-	// secret, and sends it with each attempt.
-	finishedWithToken
-)
-
 // continuation is what the attempts of a call have in common. The entry node, which the client reached, owns it and sends a copy with
 // each attempt.
 type continuation struct {
 	id         uint64            // names the call in the log; never 0
 	term       uint64            // the term that the latest attempt is meant for
-	bearer     string            // the secret of the new token; "" unless the route is finishedWithToken. Never changes
+	bearer     string            // the secret of the new token; "" unless the route is route.FinishedWithToken. Never changes
 	earlier    *fsm.CallProgress // what earlier attempts have committed; nil if nothing. Replaced only between attempts
 	arrivalSeq uint64            // the first sequence number after the call arrived, or 0; see replica.Progress
 
@@ -46,7 +34,7 @@ type continuation struct {
 	itemRefusal   error           // why a batch that is partly committed is no longer allowed; its other items get this error
 
 	// Only on the entry node:
-	route        *route            // the route of the first attempt
+	route        *tableRow         // the route of the first attempt
 	followed     *fsm.FollowedCall // collects the call's steps as they are applied; never nil there, and stopped exactly once
 	refusedSince time.Time         // when the leader of term first refused an attempt; zero if it has not
 }
@@ -130,9 +118,9 @@ func (f *finisher) noteArrival(c *call) {
 }
 
 // follow gives a call of a route its ID, and has this node's state collect the steps that are committed under that ID.
-func (f *finisher) follow(row *route) (*continuation, error) {
+func (f *finisher) follow(row *tableRow) (*continuation, error) {
 	cont := &continuation{route: row}
-	if row.finish == finishedWithToken {
+	if row.Finish == route.FinishedWithToken {
 		bearer, err := f.core.Tokens.NewBearer()
 		if err != nil {
 			return nil, err
@@ -151,7 +139,7 @@ func (f *finisher) follow(row *route) (*continuation, error) {
 
 // canContinue reports whether a call that is not followed yet could be continued after a failover.
 func (f *finisher) canContinue(c *call) bool {
-	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help {
+	if c.route == nil || c.route.Finish == 0 || c.wrapTTL != 0 || c.help {
 		return false
 	}
 
@@ -161,7 +149,7 @@ func (f *finisher) canContinue(c *call) bool {
 	}
 
 	// Some logins use something up at an outside service, such as an authorization code.
-	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
+	if c.route.Class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.Backend(), c.pathInMount) {
 		return false
 	}
 

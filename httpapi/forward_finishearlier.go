@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 
@@ -63,83 +62,6 @@ func (c *call) earlierUse() *lease.Token {
 		return c.progress().Of(0).Used
 	}
 	return c.earlier().Used
-}
-
-// reauthenticate sets the token of a call that an earlier attempt has authenticated. Unless the call is committed, that token must not have
-// ended, except through its last use.
-func (a *authenticator) reauthenticate(c *call) error {
-	hash, err := c.hashToken(a.barrier)
-	if err != nil {
-		return err
-	}
-
-	used := c.earlierUse()
-	allowed := c.committed()
-	var tokenNS *fsm.Namespace
-	a.state.Read(func(v *fsm.View) {
-		// The token may be gone by now. The first choice is the token as it was after its use was taken.
-		stored := v.Token(hash)
-		c.caller.token = cmp.Or(used, stored, c.goneToken(hash))
-		tokenNS = v.Namespace(c.caller.token.Namespace)
-
-		if !allowed && tokenNS != nil {
-			allowed = v.TokenAlive(stored, c.basis.now) || c.isOnlySpent(v, stored)
-		}
-	})
-
-	switch {
-	case !allowed:
-		c.caller.token = nil
-		return lease.ErrDenied
-	case tokenNS == nil:
-		// The call is committed, but its namespace has been deleted since.
-		return errOutcomeUnknown
-	}
-
-	c.caller.tokenNS = namespace{tokenNS.ID, tokenNS.Path}
-	c.caller.useTaken = used != nil
-	return nil
-}
-
-// goneToken returns a stand-in for a call's token that the state no longer has. If the result of an earlier attempt contains the token, it
-// is that one. Otherwise it has no policies, and belongs to the namespace in which the call was served.
-func (c *call) goneToken(hash string) *lease.Token {
-	gone := &lease.Token{Hash: hash, Namespace: c.ns.id}
-	earlier := c.earlier()
-	if earlier.Done == nil {
-		return gone
-	}
-
-	// The call may have been served in its token's namespace, and not in the one that it names. Its result tells which that was.
-	switch {
-	case earlier.Done.Token != nil && earlier.Done.Token.Hash == hash:
-		return earlier.Done.Token
-	case earlier.RevokedIn != nil:
-		gone.Namespace = *earlier.RevokedIn
-	case earlier.Done.Lease != nil:
-		gone.Namespace = earlier.Done.Lease.Namespace
-	}
-	return gone
-}
-
-// isOnlySpent reports whether the call's token has ended because its last use was taken, and would be valid otherwise. stored is what
-// the state has of it, or nil.
-func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
-	// The token would have ended with its parent in any case.
-	if parent := c.caller.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.basis.now) {
-		return false
-	}
-
-	if c.progress().Spent {
-		return true
-	}
-
-	// Otherwise only the token's lease can tell why it has ended.
-	if stored == nil {
-		return false
-	}
-	le := v.Lease(stored.LeaseID)
-	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
 }
 
 // uncertainIfBegun turns an error that promises that nothing was done into an Uncertain one, if the call has done something.

@@ -108,7 +108,7 @@ func (f *forwarder) needsOneLeader(c *call) bool {
 
 	// A former leader can still respond to a quick read that writes nothing.
 	takesUse := c.caller.token != nil && c.caller.token.NumUses != 0
-	if c.reads() && !c.route.slow && !wrapped && !takesUse {
+	if c.reads() && !c.route.Slow && !wrapped && !takesUse {
 		return false
 	}
 
@@ -124,5 +124,5 @@ func (f *forwarder) needsOneLeader(c *call) bool {
 
 // callsTargetOnce reports whether a call gets something from its target that another leader could not get again.
 func (c *call) callsTargetOnce() bool {
-	return c.slots.waitsForTarget && c.mount != nil && c.engines.IsOnce(c.mount, c.op.backend(), c.pathInMount)
+	return c.slots.waitsForTarget && c.mount != nil && c.engines.IsOnce(c.mount, c.op.Backend(), c.pathInMount)
 }

@@ -10,6 +10,7 @@ import (
 	"net/http/httptrace"
 
 	"github.com/leasehold/leasehold/httpapi/multiplex"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -184,13 +185,13 @@ func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, er
 // sharesConnection reports whether a small request is quick enough, and its response small enough, for a connection that all such
 // requests share.
 func (c *call) sharesConnection() bool {
-	if c.route == nil || c.op != opWrite {
+	if c.route == nil || c.op != route.OpWrite {
 		return false
 	}
 
 	// The revocation of one lease has a slow route, but is slow only if it waits for its target.
-	mayBeSlow := c.slots.waitsForTarget || (c.route.slow && !c.actsOnOneLease())
-	mayBeLarge := c.streamed != nil || c.route.batch
+	mayBeSlow := c.slots.waitsForTarget || (c.route.Slow && !c.actsOnOneLease())
+	mayBeLarge := c.streamed != nil || c.route.Batch
 	return !mayBeSlow && !mayBeLarge
 }
 
@@ -243,7 +244,8 @@ func (f *forwarder) relay(c *call, resp *http.Response) {
 
 	// An error in a stream does not matter: however it ends, the client continues after the last complete event.
 	if c.endless() && resp.StatusCode == http.StatusOK {
-		w, stop := f.streams.begin(c, f.now)
+		w := f.streams.writerFor(c, f.now)
+		stop := w.Begin()
 		defer stop()
 		_, _ = io.Copy(w, resp.Body)
 		return

@@ -1,10 +1,11 @@
 package httpapi_test
 
 import (
-	"github.com/leasehold/leasehold/fsm"
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // listen returns a listener on the rig's network in memory.

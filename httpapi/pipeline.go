@@ -16,7 +16,9 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
@@ -80,12 +82,13 @@ type pipeline struct {
 	state    *fsm.State
 	engines  *engines.Router
 	wrapping *tokens.Wrapping
+	lessor   *lessor.Lessor
 	now      func() time.Time // wall time, for durations
 	log      *slog.Logger
 	metrics  *metrics
 	tracer   *telemetry.Tracer
 
-	initializesItself bool // see Config
+	initializesItself, vaultStatusCodes bool // see Config
 
 	// A request by itself and an item of a batch pass these three lists, one after the other.
 	intake   steps // parses method and path, finds the route and the owner, and applies rate limits
@@ -105,11 +108,10 @@ type pipeline struct {
 	limits       *rateLimiter
 	bodies       *bodyBudget
 	budget       *responseBudget
-	leases       *leaseHandlers // set by newHandlers, for previews and to complete the responses to revocations and searches
 }
 
-// newPipeline builds the steps and puts them in order. It cannot serve requests until New has given its locator the routes.
-func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
+// newPipeline builds the steps and puts them in order. It cannot serve requests until installRoutes has given it the route table.
+func newPipeline(cfg *Config, m *metrics) *pipeline {
 	forward := newForwarder(cfg.Node, multiplexes(cfg.State), cfg.Now, cfg.Log, cfg.ForwardHold)
 	forward.readAhead = readAheadFor(cfg.MemoryLimit)
 	forward.finish = &finisher{
@@ -124,18 +126,21 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		state:             cfg.State,
 		engines:           cfg.Core.Router,
 		wrapping:          cfg.Core.Wrapping,
+		lessor:            cfg.Core.Lessor,
 		now:               cfg.Now,
 		log:               cfg.Log,
 		metrics:           m,
 		tracer:            cfg.Tracer,
 		initializesItself: cfg.InitializesItself,
+		vaultStatusCodes:  cfg.VaultStatusCodes,
 
 		forward:     forward,
 		finish:      forward.finish,
 		locate:      locate,
 		consistency: &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
 		authenticate: &authenticator{
-			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward, failures: failures,
+			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward,
+			failures: &failureLimiter{now: cfg.Now},
 		},
 		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log, cfg.MemoryLimit),
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
@@ -182,7 +187,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 // from another node.
 func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	ctx, span := p.beginSpan(r)
-	c := &call{w: w, engines: p.engines, ctx: ctx, request: request{r: r, fromPeer: peer, entryNode: p.node.ID()}}
+	c := &call{pipeline: p, w: w, engines: p.engines, ctx: ctx, request: request{r: r, fromPeer: peer, entryNode: p.node.ID()}}
 	c.identify()
 	defer p.describeSpan(c, span)
 
@@ -232,7 +237,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	p.metrics.observe(c, took)
 
 	if p.log.Enabled(c.ctx, slog.LevelDebug) {
-		p.log.Debug("request", "request_id", c.id, "method", r.Method, "path", c.loggedPath(), "namespace", c.ns.path,
+		p.log.Debug("request", "request_id", c.id, "method", r.Method, "path", c.loggedPath(), "namespace", c.ns.Path,
 			"client", c.addr, "forwarded", peer, "took", took, "err", c.loggedError(err))
 	}
 }
@@ -374,30 +379,30 @@ func (p *pipeline) conclude(c *call, resp response, err error) (response, error)
 	}
 
 	if err == nil {
-		p.leases.warnOfPause(c, &resp)
+		p.warnOfPause(c, &resp)
 
 		// A 204 means that a revocation has waited for its target. That is noted first, because a warning about unread parameters changes
 		// the status.
-		waited := resp.status == http.StatusNoContent
+		waited := resp.Status == http.StatusNoContent
 		resp = c.warnAboutUnread(resp)
 		if waited {
-			p.leases.warnOfTarget(c, &resp)
+			p.warnOfTarget(c, &resp)
 		}
 
 		// This comes last, because the steps above take a 204 for finished work.
-		p.leases.useVaultStatus(c, &resp)
+		p.useVaultStatus(c, &resp)
 	}
 
 	// If the leader has served the call, its response has been relayed with these warnings.
 	if !errors.Is(err, errResponseWritten) {
 		p.explainCoverage(c, &resp, err)
 		c.warnOfIgnoredQuery()
-		resp.warnings = c.inNamespace(resp.warnings)
+		resp.Warnings = c.inNamespace(resp.Warnings)
 	}
 
 	// If wrapping is asked for, an empty list is wrapped like any other, instead of giving a 404.
-	if c.wrapTTL != 0 && c.op.lists() && errors.Is(err, errNoData) {
-		resp = response{enveloped: true}
+	if c.wrapTTL != 0 && c.op.Lists() && errors.Is(err, route.ErrNoData) {
+		resp = response{Response: route.Response{Enveloped: true}}
 		err = nil
 	}
 	if err != nil {

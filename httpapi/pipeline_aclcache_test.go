@@ -13,6 +13,7 @@ import (
 	"weak"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -344,13 +345,13 @@ func BenchmarkAuthorize(b *testing.B) {
 			"exact": "db-0/creds/role-25", "prefix": "kv-0/app-60/x/y", "plus": "kv-0/x/service-90/y",
 		} {
 			b.Run(fmt.Sprintf("%d of 1000 policies/%s", carried[i], name), func(b *testing.B) {
-				row, ctx := &route{path: "<mount>"}, b.Context()
+				row, ctx := &tableRow{Row: route.Row{Path: "<mount>"}}, b.Context()
 				r.acl(token)   // the first request after a change compiles: see BenchmarkCompile
 				c := new(call) // every request has one, regardless of its policies
 
 				b.ReportAllocs()
 				for b.Loop() {
-					*c = call{ctx: ctx, request: request{op: opRead}, resource: resource{route: row, path: path}}
+					*c = call{ctx: ctx, request: request{op: route.OpRead}, resource: resource{route: row, path: path}}
 					c.caller.token = token
 					if err := r.authorize(c); err != nil {
 						b.Fatal(err)

@@ -14,6 +14,8 @@ import (
 	"weak"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/accessapi"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
@@ -237,9 +239,15 @@ func TestCompilationsTakeTurns(t *testing.T) {
 			}()
 		}
 		go func() {
-			c := &call{ctx: ctx}
-			c.ns.id, c.ns.path = loud, "loud/"
-			_, err := (&policyHandlers{state: r.State, acls: r.acls}).review(c, reads("a"))
+			rows := accessapi.New(r.State, r.Core, nil, nil).TokenAndPolicyRoutes()
+			ep, name := newRouter(rowsOf(rows)).find("sys/policies/acl/new")
+
+			c := &call{pipeline: &pipeline{authorize: r.authorizer}, ctx: ctx}
+			c.params = map[string]any{"policy": reads("a")}
+			c.resource = resource{ns: route.Namespace{ID: loud, Path: "loud/"}, route: ep.rows[route.OpWrite], captured: name}
+			c.caller.tokenNS = c.ns
+
+			_, err := c.route.Serve(c.forHandler())
 			results <- err
 		}()
 		synctest.Wait()
@@ -278,7 +286,8 @@ func TestARequestThatHasEndedCompilesNoMoreAndIsNotDenied(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	c := &call{ctx: ctx, request: request{op: opRead}, resource: resource{route: &route{path: "<mount>"}, path: "kv/data/0/0"}}
+	c := &call{ctx: ctx, request: request{op: route.OpRead},
+		resource: resource{route: &tableRow{Row: route.Row{Path: "<mount>"}}, path: "kv/data/0/0"}}
 	c.caller.token = token
 
 	if err := r.authorize(c); !errors.Is(err, errCompileWait) {

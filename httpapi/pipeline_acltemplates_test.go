@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 )
@@ -63,10 +64,10 @@ func BenchmarkAuthorizeWithTemplate(b *testing.B) {
 			for i := range tokens {
 				tokens[i], paths[i] = login(fmt.Sprintf(format, i)), fmt.Sprintf("kv-0/team-%d/database/password", i)
 			}
-			row, c, ctx := &route{path: "<mount>"}, new(call), b.Context()
+			row, c, ctx := &tableRow{Row: route.Row{Path: "<mount>"}}, new(call), b.Context()
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i = (i + 1) % len(tokens) {
-				*c = call{ctx: ctx, request: request{op: opRead}, resource: resource{route: row, path: paths[i]}}
+				*c = call{ctx: ctx, request: request{op: route.OpRead}, resource: resource{route: row, path: paths[i]}}
 				c.caller.token = tokens[i]
 				if err := r.authorize(c); err != nil {
 					b.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/mounts"
@@ -18,8 +19,9 @@ import (
 const maxUserAgent = 256
 
 // operationNames are Vault's names of the operations.
-var operationNames = [...]string{opRead: "read", opList: "list", opWrite: "update", opDelete: "delete", opPatch: "patch",
-	opHead: "header", opScan: "scan"}
+var operationNames = [...]string{route.OpRead: "read", route.OpList: "list", route.OpWrite: "update", route.OpDelete: "delete",
+	route.OpPatch: "patch",
+	route.OpHead:  "header", route.OpScan: "scan"}
 
 // operationName returns the request's operation as audit records name it.
 func (q *request) operationName() string {
@@ -45,13 +47,13 @@ type auditor struct {
 // records reports whether the call is audited, after bringing the devices up to date. An error means that they could not be read from the
 // state, so the request must not continue.
 func (a *auditor) records(c *call) (bool, error) {
-	if a.devices == nil || c.audit.unrecorded || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
+	if a.devices == nil || c.audit.unrecorded || !strings.HasPrefix(c.r.URL.Path, route.APIPrefix) {
 		return false, nil
 	}
 
 	// As in Vault, open paths that only return the status of this node are not audited: load balancers and clients call them
 	// constantly.
-	if c.isAboutThisNode() && c.route.access == open && c.op != opWrite {
+	if c.isAboutThisNode() && c.route.Access == route.Open && c.op != route.OpWrite {
 		return false, nil
 	}
 
@@ -62,7 +64,7 @@ func (a *auditor) records(c *call) (bool, error) {
 
 	// Monitoring must be able to report that the devices are down, and metrics contain no secret. The node's own tests of the devices notice
 	// when one works again.
-	if c.route != nil && c.route.path == metricsPath && c.wrapTTL == 0 && a.devices.AllFailing() {
+	if c.route != nil && c.route.Path == route.MetricsPath && c.wrapTTL == 0 && a.devices.AllFailing() {
 		return false, nil
 	}
 	return a.devices.Enabled(), nil
@@ -129,11 +131,11 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 
 	out := &audit.Response{
 		Status:   status,
-		LeaseID:  resp.leaseID,
-		Warnings: resp.warnings,
-		List:     c.op.lists(),
+		LeaseID:  resp.LeaseID,
+		Warnings: resp.Warnings,
+		List:     c.op.Lists(),
 		Data:     resp.encoded,
-		Auth:     auditAuth(resp.auth),
+		Auth:     auditAuth(resp.Auth),
 		Wrap:     auditWrap(resp.wrap),
 	}
 
@@ -143,7 +145,7 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 		auditRaw(out, body)
 	case resp.quoted != nil:
 		auditRaw(out, resp.quoted)
-	case resp.unenveloped != nil:
+	case resp.Unenveloped != nil:
 		out.Data = body
 	}
 
@@ -230,7 +232,7 @@ func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 		ID:        c.id,
 		Operation: c.operationName(),
 		Path:      c.path,
-		Namespace: audit.Namespace{ID: c.ns.id, Path: c.ns.path},
+		Namespace: audit.Namespace{ID: c.ns.ID, Path: c.ns.Path},
 		Mount:     c.auditMount(),
 		Token:     c.bearer(),
 		Remote:    c.addr,
@@ -245,7 +247,7 @@ func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 
 	// A request may have been refused before its path was parsed.
 	if r.Path == "" {
-		r.Path = strings.TrimPrefix(c.r.URL.Path, apiPrefix)
+		r.Path = strings.TrimPrefix(c.r.URL.Path, route.APIPrefix)
 	}
 
 	if t := c.caller.token; t != nil {
@@ -266,9 +268,9 @@ func (s *resource) auditMount() audit.Mount {
 	case s.mount != nil:
 		return audit.Mount{Path: s.mount.Path, Type: s.mount.Type, Accessor: s.mount.Accessor}
 	case strings.HasPrefix(s.path, "sys/"):
-		return audit.Mount{Path: "sys/", Type: systemType}
+		return audit.Mount{Path: "sys/", Type: route.SystemType}
 	case strings.HasPrefix(s.path, "auth/token/"):
-		return audit.Mount{Path: "auth/token/", Type: tokenType}
+		return audit.Mount{Path: "auth/token/", Type: route.TokenType}
 	}
 	return audit.Mount{}
 }
@@ -278,7 +280,7 @@ func (q *request) auditData() []byte {
 	switch {
 	case len(q.params) == 0:
 		return nil
-	case q.op.sendsData() && q.isJSON:
+	case q.op.SendsData() && q.isJSON:
 		return q.body
 	}
 

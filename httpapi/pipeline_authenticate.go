@@ -1,12 +1,15 @@
 package httpapi
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"log/slog"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -65,9 +68,9 @@ type authenticator struct {
 
 // tokenLookup is what one consistent view of the state has about the token of a request.
 type tokenLookup struct {
-	token     *lease.Token // the token; unknownToken if there is none
-	alive     bool         // it exists, has not ended, and has a use left if its uses are limited
-	namespace namespace    // the namespace of the token
+	token     *lease.Token    // the token; unknownToken if there is none
+	alive     bool            // it exists, has not ended, and has a use left if its uses are limited
+	namespace route.Namespace // the namespace of the token
 }
 
 // authenticate looks up the token in the state that the consistency step has accepted for the call.
@@ -115,8 +118,8 @@ func (a *authenticator) chargeToken(c *call) error {
 		return nil
 	case c.caller.token.Wrapping():
 		// The only use of a wrapping token is for unwrapping; other requests must not consume it.
-		if c.route == nil || !c.route.unwraps {
-			return denied("a wrapping token can only be used to unwrap its response, with sys/wrapping/unwrap")
+		if c.route == nil || !c.route.Unwraps {
+			return route.Denied("a wrapping token can only be used to unwrap its response, with sys/wrapping/unwrap")
 		}
 		return nil
 	case c.caller.token.NumUses == 0, c.caller.useTaken:
@@ -124,7 +127,7 @@ func (a *authenticator) chargeToken(c *call) error {
 		return nil
 	case c.basis.leaderless:
 		// Taking a use is a write.
-		return errNoLeader
+		return route.ErrNoLeader
 	}
 	return a.consumeUse(c)
 }
@@ -178,12 +181,12 @@ func (a *authenticator) lookUp(c *call, hash string) (found tokenLookup) {
 func (c *call) tokenRefusal(secret string) error {
 	// The cluster may know a token that this node does not.
 	if c.basis.leaderless {
-		return errNoLeader
+		return route.ErrNoLeader
 	}
 
 	// Vault has a special error for a wrapping token that is sent as the caller's own. It shows the caller that someone else has
 	// already unwrapped the response.
-	unwrapsOwnToken := secret != "" && c.route != nil && c.route.unwraps && c.params["token"] == nil
+	unwrapsOwnToken := secret != "" && c.route != nil && c.route.Unwraps && c.params["token"] == nil
 	if unwrapsOwnToken {
 		return tokens.ErrBadWrapping
 	}
@@ -194,26 +197,26 @@ func (c *call) tokenRefusal(secret string) error {
 // whether it exists. A request that follows its token (see servedIn) is moved into the token's namespace instead.
 func (c *call) enterNamespace() error {
 	if c.servedIn(c.caller.tokenNS) {
-		c.caller.pathToTokenNS = c.caller.tokenNS.path[len(c.ns.path):]
+		c.caller.pathToTokenNS = c.caller.tokenNS.Path[len(c.ns.Path):]
 		c.ns = c.caller.tokenNS
 		return nil
 	}
 
 	// A namespace that does not exist is judged by the path that was asked for, so that it is refused like one that does.
-	asked := c.ns.path
+	asked := c.ns.Path
 	if !c.nsKnown {
 		asked = c.askedNS + "/"
 	}
 	switch {
-	case !strings.HasPrefix(asked, c.caller.tokenNS.path):
-		return denied("the token belongs to another namespace")
+	case !strings.HasPrefix(asked, c.caller.tokenNS.Path):
+		return route.Denied("the token belongs to another namespace")
 	case !c.nsKnown:
-		return errNoNamespace
+		return route.ErrNoNamespace
 	}
 
 	// If the request's header names a namespace, so does that of the response.
 	if c.askedNS != "" && c.item == nil {
-		c.w.Header()[headerNamespace] = []string{c.ns.path}
+		c.w.Header()[headerNamespace] = []string{c.ns.Path}
 	}
 	return nil
 }
@@ -221,12 +224,12 @@ func (c *call) enterNamespace() error {
 // followsToken reports whether the request concerns the token itself or a single lease. Then it may name a namespace above the
 // token's: clients that were given a token or a lease often do not know about namespaces.
 func (s *resource) followsToken() bool {
-	return s.nsKnown && s.route != nil && (s.route.aboutSelf || s.route.oneLease != "")
+	return s.nsKnown && s.route != nil && (s.route.AboutSelf || s.route.OneLease != "")
 }
 
 // servedIn reports whether the request is served in the namespace of its token, instead of the one that it names.
-func (s *resource) servedIn(tokenNS namespace) bool {
-	tokenIsBelow := len(tokenNS.path) > len(s.ns.path) && strings.HasPrefix(tokenNS.path, s.ns.path)
+func (s *resource) servedIn(tokenNS route.Namespace) bool {
+	tokenIsBelow := len(tokenNS.Path) > len(s.ns.Path) && strings.HasPrefix(tokenNS.Path, s.ns.Path)
 	return tokenIsBelow && s.followsToken()
 }
 
@@ -244,7 +247,7 @@ func (l *tokenLookup) find(v *fsm.View, hash string, now lease.Time) {
 
 	// A token whose namespace is gone is not valid.
 	if ns := v.Namespace(t.Namespace); ns != nil {
-		l.namespace = namespace{ns.ID, ns.Path}
+		l.namespace = route.Namespace{ID: ns.ID, Path: ns.Path}
 	} else {
 		l.alive = false
 	}
@@ -258,7 +261,7 @@ func (a *authenticator) consumeUse(c *call) error {
 	// A request about this node cannot be forwarded, so a follower has no way to take the use.
 	local := c.isAboutThisNode()
 	if local && c.basis.term == 0 {
-		return denied("on this path, a token with limited uses is only accepted by the leader")
+		return route.Denied("on this path, a token with limited uses is only accepted by the leader")
 	}
 
 	// The use turns a read into a write. So a follower forwards the call, and on the leader it has yet to pass the handOverGate.
@@ -292,7 +295,94 @@ func (a *authenticator) revokeIfUsedUp(c *call) {
 	}
 }
 
-// denied returns a permission error with its reason. It is for callers with a valid token, who may know what they lack.
-func denied(detail string) error {
-	return &lease.Error{Code: lease.Denied, Message: lease.ErrDenied.Message, Details: []string{detail}}
+// needsNoToken reports whether a request is served without a token: its route is open, or the token is optional and none was sent.
+func (c *call) needsNoToken() bool {
+	if c.route == nil || c.needsTokenToWrap() {
+		return false
+	}
+	return c.route.Access == route.Open || (c.route.Access == route.OptionalToken && c.bearer() == "")
+}
+
+// needsTokenToWrap reports whether a call needs a token because its response is to be wrapped, and so stored. Routes that hand out a token
+// are exempt, since their callers prove in another way who they are. Help is never wrapped.
+func (c *call) needsTokenToWrap() bool {
+	handsOutToken := c.route.Class == backend.Login || c.route.GivesRootToken
+	return c.wrapTTL != 0 && !handsOutToken && !c.help
+}
+
+// reauthenticate sets the token of a call that an earlier attempt has authenticated. Unless the call is committed, that token must not have
+// ended, except through its last use.
+func (a *authenticator) reauthenticate(c *call) error {
+	hash, err := c.hashToken(a.barrier)
+	if err != nil {
+		return err
+	}
+
+	used := c.earlierUse()
+	allowed := c.committed()
+	var tokenNS *fsm.Namespace
+	a.state.Read(func(v *fsm.View) {
+		// The token may be gone by now. The first choice is the token as it was after its use was taken.
+		stored := v.Token(hash)
+		c.caller.token = cmp.Or(used, stored, c.goneToken(hash))
+		tokenNS = v.Namespace(c.caller.token.Namespace)
+
+		if !allowed && tokenNS != nil {
+			allowed = v.TokenAlive(stored, c.basis.now) || c.isOnlySpent(v, stored)
+		}
+	})
+
+	switch {
+	case !allowed:
+		c.caller.token = nil
+		return lease.ErrDenied
+	case tokenNS == nil:
+		// The call is committed, but its namespace has been deleted since.
+		return errOutcomeUnknown
+	}
+
+	c.caller.tokenNS = route.Namespace{ID: tokenNS.ID, Path: tokenNS.Path}
+	c.caller.useTaken = used != nil
+	return nil
+}
+
+// goneToken returns a stand-in for a call's token that the state no longer has. If the result of an earlier attempt contains the token, it
+// is that one. Otherwise it has no policies, and belongs to the namespace in which the call was served.
+func (c *call) goneToken(hash string) *lease.Token {
+	gone := &lease.Token{Hash: hash, Namespace: c.ns.ID}
+	earlier := c.earlier()
+	if earlier.Done == nil {
+		return gone
+	}
+
+	// The call may have been served in its token's namespace, and not in the one that it names. Its result tells which that was.
+	switch {
+	case earlier.Done.Token != nil && earlier.Done.Token.Hash == hash:
+		return earlier.Done.Token
+	case earlier.RevokedIn != nil:
+		gone.Namespace = *earlier.RevokedIn
+	case earlier.Done.Lease != nil:
+		gone.Namespace = earlier.Done.Lease.Namespace
+	}
+	return gone
+}
+
+// isOnlySpent reports whether the call's token has ended because its last use was taken, and would be valid otherwise. stored is what
+// the state has of it, or nil.
+func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
+	// The token would have ended with its parent in any case.
+	if parent := c.caller.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.basis.now) {
+		return false
+	}
+
+	if c.progress().Spent {
+		return true
+	}
+
+	// Otherwise only the token's lease can tell why it has ended.
+	if stored == nil {
+		return false
+	}
+	le := v.Lease(stored.LeaseID)
+	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
 }

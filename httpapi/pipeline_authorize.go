@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -78,14 +79,14 @@ func (a *authorizer) checkAccess(c *call) error {
 	// The help for a mount's path shows that the mount exists, so it is only for callers with some permission at or below the path.
 	if c.help && c.route != nil && c.mount != nil {
 		if !acl.Root() && !c.reaches(c.path) {
-			return denied("no policy of the token grants anything on the path " + field.CleanText(c.path))
+			return route.Denied("no policy of the token grants anything on the path " + field.CleanText(c.path))
 		}
 		return nil
 	}
 
 	// A path without a route is checked like one that needs a rule.
 	var err error
-	needsRule := c.route == nil || c.route.access == byPolicy || c.route.access == sudo
+	needsRule := c.route == nil || c.route.Access == route.ByPolicy || c.route.Access == route.Sudo
 	switch {
 	case acl.Root():
 	case needsRule:
@@ -104,12 +105,12 @@ func (a *authorizer) checkAccess(c *call) error {
 	case !c.help:
 		// The route is for any token, unless a rule denies it.
 		path := c.policyPrefix() + c.path
-		d := acl.Check(policy.Request{Path: path, Capability: c.op.capability()})
+		d := acl.Check(policy.Request{Path: path, Capability: c.op.Capability()})
 		if d.Unavailable {
 			return errCompileWait
 		}
 		if c.route.isDeniedBy(d) {
-			err = denied(d.Explain(path))
+			err = route.Denied(d.Explain(path))
 		}
 	}
 
@@ -138,14 +139,30 @@ func (a *authorizer) reauthorize(c *call, now lease.Time) error {
 	return a.authorize(c)
 }
 
+// isStillAllowed authorizes a stream again. It returns false if its request would be refused at the log time now, or if its namespace is
+// gone.
+func (a *authorizer) isStillAllowed(c *call, now lease.Time) bool {
+	var found tokenLookup
+	var served bool
+	a.state.Read(func(v *fsm.View) {
+		found.find(v, c.caller.token.Hash, now)
+		served = v.Namespace(c.ns.ID) != nil
+	})
+
+	return found.alive && served && a.authorize(c) == nil
+}
+
+// presentTime returns the log time for a call that has waited since it was authorized.
+func (p *pipeline) presentTime(c *call) lease.Time { return max(c.basis.now, p.consistency.node.Now()) }
+
 // isDeniedBy reports whether a decision refuses a route that needs no policy. Vault's clients call sys/internal on their way to
 // other paths, so a wide rule such as that for sys/* leaves it alone.
-func (r *route) isDeniedBy(d policy.Decision) bool {
-	return d.Refusal == policy.DeniedByRule && (r.access == unlessDenied || strings.Contains(d.Rule, "sys/internal"))
+func (r *tableRow) isDeniedBy(d policy.Decision) bool {
+	return d.Refusal == policy.DeniedByRule && (r.Access == route.UnlessDenied || strings.Contains(d.Rule, "sys/internal"))
 }
 
 // readLeaseID determines the lease that the request acts on: the one in the body, otherwise the one in the path. The authorizer and the
-// handler both take the lease from c.leaseID, so all checks apply to the lease that is used.
+// handler both take the lease from c.LeaseID, so all checks apply to the lease that is used.
 func (c *call) readLeaseID() {
 	c.leaseID = c.captured
 
@@ -167,8 +184,8 @@ func (c *call) readLeaseID() {
 
 // checkPolicies checks a request that needs a rule which allows it.
 func (a *authorizer) checkPolicies(c *call) error {
-	request := policy.Request{Capability: c.op.capability(), Params: c.params, Reading: (*reading)(c), WrapTTL: c.wrapTTL}
-	writesToMount := c.mount != nil && c.op == opWrite
+	request := policy.Request{Capability: c.op.Capability(), Params: c.params, Reading: (*reading)(c), WrapTTL: c.wrapTTL}
+	writesToMount := c.mount != nil && c.op == route.OpWrite
 	if writesToMount {
 		capability, err := a.createOrUpdate(c)
 		if err != nil {
@@ -177,7 +194,7 @@ func (a *authorizer) checkPolicies(c *call) error {
 		request.Capability = capability
 	}
 	if c.route != nil {
-		request.Sudo = c.route.access == sudo || c.tunesAuthMethod()
+		request.Sudo = c.route.Access == route.Sudo || c.tunesAuthMethod()
 	}
 
 	d, path := a.decide(c, request, c.policyPrefix())
@@ -186,7 +203,7 @@ func (a *authorizer) checkPolicies(c *call) error {
 	}
 
 	// The resource may exist by the time of the write. So the engine is told if the caller may create it, but not update it.
-	if d.Allowed && writesToMount && c.route != nil && c.route.class != backend.Issue {
+	if d.Allowed && writesToMount && c.route != nil && c.route.Class != backend.Issue {
 		request.Capability = policy.Update
 		update, _ := a.decide(c, request, c.policyPrefix())
 		c.grant.createOnly = !update.Allowed || update.OwnOnly
@@ -196,13 +213,13 @@ func (a *authorizer) checkPolicies(c *call) error {
 	if !d.Allowed && writesToMount {
 		request.Capability = policy.Create | policy.Update
 		if either, eitherPath := a.decide(c, request, c.policyPrefix()); !either.Allowed {
-			return denied(either.Explain(eitherPath))
+			return route.Denied(either.Explain(eitherPath))
 		}
 	}
 
 	switch {
 	case !d.Allowed:
-		return denied(d.Explain(path))
+		return route.Denied(d.Explain(path))
 	case d.OwnOnly:
 		return a.checkOwner(c, d)
 	}
@@ -212,7 +229,7 @@ func (a *authorizer) checkPolicies(c *call) error {
 // checkOwner checks a request whose rule reaches only the leases of the token and its descendants.
 func (a *authorizer) checkOwner(c *call, d policy.Decision) error {
 	if !c.actsOnOneLease() {
-		return denied(ownOnlyRefusal(d))
+		return route.Denied(ownOnlyRefusal(d))
 	}
 
 	// A request that names no lease is refused by its handler.
@@ -225,7 +242,7 @@ func (a *authorizer) checkOwner(c *call, d policy.Decision) error {
 // leaseNotFound returns the error for a lease that the caller's rule does not include, whether or not the lease exists (T29). It is not a
 // denial, because clients interpret that as an invalid token. This error tells them that the lease has ended and that they need a new one.
 func (s *resource) leaseNotFound() error {
-	switch s.route.oneLease {
+	switch s.route.OneLease {
 	case "lookup":
 		return lease.ErrInvalidLease
 	case "revoke":
@@ -241,38 +258,6 @@ var errOutOfScope = &lease.Error{
 	Message:   lease.ErrLeaseNotFound.Message,
 	Details: []string{"nothing was revoked: the token's policies reach only its own leases and those of its descendants, " +
 		"so this lease has either ended or belongs to another token, and may still be valid"},
-}
-
-// tunesAuthMethod reports whether the request reads or changes the settings of an auth method on the path for secrets engines, as Vault's
-// client does. It then requires sudo, like the same request below sys/auth. Only the rule for the path that was sent can allow it, but
-// one for sys/auth can deny it.
-func (s *resource) tunesAuthMethod() bool {
-	return s.route != nil && s.route.path == "sys/mounts/{path}/tune" && s.isAboutAuthMethod()
-}
-
-// denialBelowAuth reports whether the request is about an auth method on the path for secrets engines, and a rule denies it below sys/auth.
-// It returns that decision, and its path. A wide rule such as that for sys/* does not count, because a more specific one for the path that
-// was sent overrides it.
-func (s *resource) denialBelowAuth(acl *policy.ACL, request policy.Request, prefix string) (d policy.Decision, path string, denied bool) {
-	switch {
-	case s.tunesAuthMethod():
-		request.Path = prefix + "sys/" + s.captured + "/tune"
-
-	// The list of auth methods shows the same as this read. A denial would keep nothing from a token that has the list, and stop Terraform.
-	case s.readsAuthMethod(request) && !acl.Check(policy.Request{Path: prefix + "sys/auth", Capability: policy.Read}).Allowed:
-		request.Path = prefix + "sys/" + s.captured
-
-	default:
-		return policy.Decision{}, "", false
-	}
-
-	d = acl.Check(request)
-	return d, request.Path, d.Refusal == policy.DeniedByRule && strings.Contains(d.Rule, "sys/auth")
-}
-
-// readsAuthMethod reports whether the request reads the description of an auth method on the path for secrets engines.
-func (s *resource) readsAuthMethod(request policy.Request) bool {
-	return s.route != nil && s.route.path == "sys/mounts/{path}" && request.Capability == policy.Read && s.isAboutAuthMethod()
 }
 
 // createOrUpdate returns the capability for a write to a mount: create or update, depending on whether the resource exists,
@@ -323,8 +308,8 @@ func (a *authorizer) decide(c *call, request policy.Request, prefix string) (pol
 // policyPaths returns the path of a call as policies name it and, for an old alias, the path that replaces it.
 func (s *resource) policyPaths(prefix string) (requested, canonical string) {
 	requested = prefix + s.path
-	if s.route != nil && s.route.canonical != "" {
-		canonical = prefix + s.route.canonical
+	if s.route != nil && s.route.Canonical != "" {
+		canonical = prefix + s.route.Canonical
 	}
 
 	// Nothing is left to fill in, unless the path ends in a lease ID or in something that the new path needs too.
@@ -354,7 +339,7 @@ func (a *authorizer) owns(c *call) bool {
 	own := false
 	a.state.Read(func(v *fsm.View) {
 		l := v.Lease(c.leaseID)
-		if l == nil || l.Namespace != c.ns.id {
+		if l == nil || l.Namespace != c.ns.ID {
 			return
 		}
 

@@ -37,7 +37,7 @@ func (s itemSet) header() []string {
 // countItems takes each item of a batch through the steps up to the rate limits, and notes which ones they refuse.
 func (p *pipeline) countItems(c *call) error {
 	// A batch that asks to be wrapped is refused by its handler, so its items are not counted.
-	if c.route == nil || !c.route.batch || c.wrapTTL != 0 {
+	if c.route == nil || !c.route.Batch || c.wrapTTL != 0 {
 		return nil
 	}
 	c.rate.itemsCounted = true

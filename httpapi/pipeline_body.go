@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
@@ -43,7 +44,7 @@ func (c *call) readBody(charge func(more int) error) error {
 	}
 
 	// A body that may be larger than memory is left to its handler.
-	if c.route != nil && c.route.stream && c.op == opWrite {
+	if c.route != nil && c.route.Stream && c.op == route.OpWrite {
 		c.streamed = &streamedBody{ReadCloser: c.r.Body}
 		c.r.Body = c.streamed
 		return nil
@@ -78,7 +79,7 @@ func (c *call) readBody(charge func(more int) error) error {
 }
 
 // sendsBatch reports whether the body of a call is a batch of requests.
-func (c *call) sendsBatch() bool { return c.isBatch() && c.op == opWrite }
+func (c *call) sendsBatch() bool { return c.isBatch() && c.op == route.OpWrite }
 
 // readAtMost reads a body up to limit bytes. announced is its length, -1 if that is unknown. Beyond firstRead, the buffer grows with
 // the received data, since a client can announce any length. charge, unless it is nil, is asked before the buffer grows by more bytes, and
@@ -147,8 +148,8 @@ func (c *call) readParams() error {
 
 // readAllParams takes the parameters from the query, from the body, or from both.
 func (c *call) readAllParams() error {
-	writes := c.op.sendsData()
-	readWithBody := c.route != nil && c.route.bodyOnRead && len(c.body) > 0
+	writes := c.op.SendsData()
+	readWithBody := c.route != nil && c.route.BodyOnRead && len(c.body) > 0
 	if !writes && !readWithBody {
 		if c.query != nil {
 			c.params = formParams(c.query)
@@ -163,12 +164,12 @@ func (c *call) readAllParams() error {
 		return nil
 	}
 
-	if !writes || c.route.queryOnWrite {
+	if !writes || c.route.QueryOnWrite {
 		return c.addQuery(c.query)
 	}
 
 	// Other writes ignore the query, with a warning, except for preview and sync. If preview were ignored, the request would revoke.
-	if c.route.preview != nil && c.query.Has("preview") {
+	if c.route.Preview != nil && c.query.Has("preview") {
 		if err := c.addQuery(url.Values{"preview": c.query["preview"]}); err != nil {
 			return err
 		}
@@ -180,8 +181,8 @@ func (c *call) readAllParams() error {
 // have a parameter, the query counts for a read, as in Vault; for anything else they must agree.
 func (c *call) addQuery(query url.Values) error {
 	fromQuery := formParams(query)
-	fields := c.route.input
-	mustAgree := c.op != opRead && c.op != opList
+	fields := c.route.Input
+	mustAgree := c.op != route.OpRead && c.op != route.OpList
 
 	for _, name := range slices.Sorted(maps.Keys(fromQuery)) {
 		value := fromQuery[name]

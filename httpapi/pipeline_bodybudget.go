@@ -134,7 +134,7 @@ func (r *bodyBudget) beforeWaiting(c *call) error {
 	}
 
 	size := int64(len(c.body))
-	isLogin := c.route != nil && c.route.class == backend.Login
+	isLogin := c.route != nil && c.route.Class == backend.Login
 
 	switch {
 	case c.isBatch() && !r.node.Ready():

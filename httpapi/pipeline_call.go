@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -23,10 +24,11 @@ type call struct {
 	request  // what the client sent
 	resource // what its path leads to
 
-	item    *batchItem // the item of a batch that this call serves; nil for a request by itself
-	w       http.ResponseWriter
-	engines *engines.Router // used to interpret parameters
-	ctx     context.Context
+	pipeline *pipeline
+	item     *batchItem // the item of a batch that this call serves; nil for a request by itself
+	w        http.ResponseWriter
+	engines  *engines.Router // used to interpret parameters
+	ctx      context.Context
 
 	life    callLife
 	rate    callRate
@@ -86,7 +88,7 @@ type callSlots struct {
 	owner  fair.Owner
 	issues bool
 	// tokenNS is the namespace of the call's token, if it has shown a valid one: see hasValidToken.
-	tokenNS namespace
+	tokenNS route.Namespace
 
 	// response is the call's share of responseBudget; nil if it has none.
 	response *fair.Share
@@ -142,7 +144,7 @@ type callCaller struct {
 	// token is the caller's token; nil if the route needs none, or if the request has no valid one.
 	token *lease.Token
 	// tokenNS is the namespace that token belongs to.
-	tokenNS namespace
+	tokenNS route.Namespace
 	// pathToTokenNS is the path of tokenNS relative to the namespace that the request names, if the request is served in tokenNS instead
 	// (see servedIn); else "".
 	pathToTokenNS string
@@ -207,14 +209,14 @@ type callHandler struct {
 // reader returns the reader for the call's parameters. All callers share one, and with it the first error.
 func (c *call) reader() *field.Reader {
 	if c.handler.fieldReader == nil {
-		c.handler.fieldReader = c.route.input.Read(c.params)
+		c.handler.fieldReader = c.route.Input.Read(c.params)
 	}
 	return c.handler.fieldReader
 }
 
 // policyPrefix returns the prefix of the request's paths in the token's policies, which are relative to the token's
 // namespace. The request's namespace is always the same or below: see enterNamespace.
-func (c *call) policyPrefix() string { return c.ns.path[len(c.caller.tokenNS.path):] }
+func (c *call) policyPrefix() string { return c.ns.Path[len(c.caller.tokenNS.Path):] }
 
 // atEnd registers a function that runs when the request is over, whatever happens to the response. The last one runs first.
 func (c *call) atEnd(do func()) {
@@ -248,7 +250,7 @@ func (c *call) limitTime(now func() time.Time) {
 	c.life.hasDeadline = true
 
 	limit := requestTimeout
-	if c.route != nil && c.route.slow {
+	if c.route != nil && c.route.Slow {
 		limit = slowTimeout
 
 		// A slow request also outlasts the deadlines of its connection. The errors are ignored because not every ResponseWriter
@@ -257,7 +259,7 @@ func (c *call) limitTime(now func() time.Time) {
 		_ = http.NewResponseController(c.w).SetWriteDeadline(deadline)
 
 		// The upload of a snapshot gets all of that time, for reading its body too.
-		if c.route.stream {
+		if c.route.Stream {
 			limit = slowWrite
 			_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 // headerClientCert passes the client's certificates from the node that received the request to the leader. If there are
@@ -26,7 +27,7 @@ const (
 // usesCertificate reports whether a request may depend on the client's certificate, as logins and renewals of tokens do. The mount may not
 // be known yet, so it is true for every write whose path has the segment "auth" before its end.
 func (q *request) usesCertificate() bool {
-	return q.op == opWrite && strings.Contains("/"+q.fullPath, "/auth/")
+	return q.op == route.OpWrite && strings.Contains("/"+q.fullPath, "/auth/")
 }
 
 // attachCertificates makes the client's certificates available to the engines.

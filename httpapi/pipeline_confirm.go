@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -46,7 +47,7 @@ func (cs *consistency) confirm(c *call) error {
 func (cs *consistency) recheck(c *call, result error) (outdated bool, err error) {
 	// A route that any node may serve has had its state checked before it was read.
 	unconfirmed := !c.basis.confirmed && c.basis.term != 0
-	servedByAnyNode := c.route != nil && c.route.where != onLeader
+	servedByAnyNode := c.route != nil && c.route.Where != route.OnLeader
 	if !unconfirmed || servedByAnyNode || !dependsOnState(result) {
 		return false, nil
 	}
@@ -76,7 +77,7 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 	resp, err := p.handle(c)
 
 	// An item that has joined the commands of its batch has no result yet.
-	if err == errJoined {
+	if err == route.ErrJoined {
 		return resp, err
 	}
 
@@ -118,13 +119,13 @@ func (c *call) watchWrites() {
 // about the whole cluster are exempt, since changes of the cluster go through raft by themselves. So is a batch, whose items are confirmed
 // separately.
 func (c *call) isProven() bool {
-	return c.handler.writes.Proposed() || c.route.rootOnly || c.route.batch || c.committed()
+	return c.handler.writes.Proposed() || c.route.RootOnly || c.route.Batch || c.committed()
 }
 
 // repeatable reports whether the handler may be called again. It may not if it has proposed a command, has a streamed body, or has got an
 // error from a target. Nor may the handler of an open route, which would count a failed login twice.
 func (c *call) repeatable(result error) bool {
-	return !c.handler.writes.Proposed() && c.streamed == nil && c.route.access != open && targetMessage(result) == ""
+	return !c.handler.writes.Proposed() && c.streamed == nil && c.route.Access != route.Open && targetMessage(result) == ""
 }
 
 // dependsOnState reports whether a result may reveal something about the state. A success and a refusal of the request may. A failure of

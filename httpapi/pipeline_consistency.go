@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -14,16 +15,6 @@ import (
 
 // indexWait is how long a request waits for the state that X-Vault-Index requires.
 const indexWait = time.Second
-
-// agingNode knows the age of its state.
-type agingNode interface {
-	// StateAge returns the time since the leader had a commit index that this node has now applied. If there has been none since the node
-	// started, it returns the longest possible duration.
-	StateAge() time.Duration
-}
-
-// tooOld reports whether a node's state is too old for stale reads, event streams and readiness (S32).
-func tooOld(n agingNode) bool { return n.StateAge() > health.MaxStateAge }
 
 // consistentNode is what the consistency step needs from this node.
 type consistentNode interface {
@@ -34,7 +25,7 @@ type consistentNode interface {
 	Now() lease.Time
 	// UpToLog reports whether this node's state shows everything that the node knows to be committed.
 	UpToLog() bool
-	agingNode
+	health.AgingNode
 	// ReadIndex returns once this node's state includes every write acknowledged before the call, with the leader's log
 	// time. The error is Unavailable: lease.ErrNotLeader if no leader has confirmed the read. Requests use consistency.readIndex.
 	ReadIndex(ctx context.Context) (lease.Time, error)
@@ -57,12 +48,12 @@ func (cs *consistency) ensure(c *call) error {
 	}
 
 	// A slow route gets its longer deadline here, because it may be served without passing the forwarder, which sets that of other calls.
-	if c.route != nil && c.route.slow {
+	if c.route != nil && c.route.Slow {
 		c.limitTime(cs.forward.now)
 	}
 
 	switch {
-	case c.isAboutThisNode() && c.route.access == open:
+	case c.isAboutThisNode() && c.route.Access == route.Open:
 		// No token is looked up, so the age of the state does not matter.
 		return nil
 	case cs.mayServeAlone(c):
@@ -103,7 +94,7 @@ func (c *call) goesToLeader() bool {
 // ensureItem makes sure that the state is current for an item of a batch. It forwards nothing, because the batch has reached the leader.
 func (cs *consistency) ensureItem(c *call) error {
 	// An item that only reads has no log entry to prove that this node still leads.
-	if c.route != nil && c.route.where != onLeader {
+	if c.route != nil && c.route.Where != route.OnLeader {
 		if err := cs.confirm(c); err != nil {
 			return err
 		}
@@ -113,7 +104,7 @@ func (cs *consistency) ensureItem(c *call) error {
 	return nil
 }
 
-// onLeader forwards a call that only the leader may serve. On the leader itself, it makes sure that the state is new enough.
+// route.OnLeader forwards a call that only the leader may serve. On the leader itself, it makes sure that the state is new enough.
 func (cs *consistency) onLeader(c *call) error {
 	// On a follower the call ends here, with errResponseWritten if the leader has responded.
 	if err := cs.forward.toLeader(c); err != nil {
@@ -140,15 +131,15 @@ func (c *call) reads() bool {
 	case c.route == nil:
 		// The call will be refused, and refusals are confirmed separately.
 		return false
-	case c.route.unwraps:
+	case c.route.Unwraps:
 		// Unwrapping uses up a token, even with GET.
 		return false
-	case c.route.where != onLeader:
+	case c.route.Where != route.OnLeader:
 		return true
 	}
 
 	// Below a mount even a GET may create a lease. In the route table, the method tells.
-	return c.mount == nil && !c.op.sendsData() && c.op != opDelete
+	return c.mount == nil && !c.op.SendsData() && c.op != route.OpDelete
 }
 
 // refresh makes a read linearizable, or checks that the state is new enough for a stale one.
@@ -158,7 +149,7 @@ func (cs *consistency) refresh(c *call) error {
 		return err
 	}
 	if stale {
-		if tooOld(cs.node) {
+		if health.TooOld(cs.node) {
 			return errTooStale
 		}
 		c.basis.now = cs.node.Now()
@@ -200,10 +191,10 @@ func (cs *consistency) readIndex(ctx context.Context) (lease.Time, error) {
 
 		elections.noteUnreached()
 		if elections.now().After(deadline) {
-			return 0, errNoLeader
+			return 0, route.ErrNoLeader
 		}
 		if !wait.pause(ctx, changed) {
-			return 0, errNoLeader
+			return 0, route.ErrNoLeader
 		}
 	}
 }

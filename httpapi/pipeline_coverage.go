@@ -6,8 +6,9 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/suggest"
 	"github.com/leasehold/leasehold/lessor"
 )
@@ -26,7 +27,7 @@ type callCoverage struct {
 	// leftovers are the credentials that may belong to the tokens of criteria, and are still to be destroyed; nil until they are needed.
 	leftovers *lessor.Leftovers
 	// scope is the namespaces that a read has covered; nil if its route cannot cover those below.
-	scope *scope
+	scope *route.Scope
 	// readsAsComplete means that a reader would take the result for that of all namespaces, even if it is not empty.
 	readsAsComplete bool
 	// outlasting are notes about credentials that a revocation, or the one of a preview, cannot end.
@@ -41,14 +42,8 @@ func (c *call) tellNoneFound(none bool) { c.handler.coverage.foundNone = none }
 // tellCriteria records which leases a request is about.
 func (c *call) tellCriteria(of lessor.Criteria) { c.handler.coverage.criteria = &of }
 
-// tellReadsAsComplete records that the result is a list or a count of leases, which must always say if it leaves namespaces out.
-func (c *call) tellReadsAsComplete() { c.handler.coverage.readsAsComplete = true }
-
 // tellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
 func (c *call) tellOutlasting(notes []string) { c.handler.coverage.outlasting = notes }
-
-// tellWaited records whether a revocation has waited for its result.
-func (c *call) tellWaited(waited bool) { c.handler.coverage.waited = waited }
 
 // explainCoverage adds headers and warnings to the result of a handler that say what the request has not covered.
 func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
@@ -62,13 +57,13 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 		for _, note := range coverage.outlasting {
 			c.tellNotCovered(note)
 			if resp.hasBody() || c.item != nil {
-				resp.warnings = append(resp.warnings, note)
+				resp.Warnings = append(resp.Warnings, note)
 			}
 		}
 	}
 
 	// A search by login leaves out a login in a namespace above, although the leases of that login show the same name here.
-	if of := coverage.criteria; of != nil && p.leases.lessor.HasGuests(c.ctx, c.ns.id, *of, c.basis.now, coverage.foundNone) {
+	if of := coverage.criteria; of != nil && p.lessor.HasGuests(c.ctx, c.ns.ID, *of, c.basis.now, coverage.foundNone) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
 			"revoke them in the namespace of that login")
 	}
@@ -88,7 +83,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 		// For an error, hintOf sets the same headers, together with the hint.
 	case c.item != nil:
 		// The headers of an item are not sent, so it gets a warning.
-		resp.warnings = append(resp.warnings, other.advice)
+		resp.Warnings = append(resp.Warnings, other.advice)
 	default:
 		other.setHeaders(c)
 	}
@@ -103,7 +98,7 @@ func (p *pipeline) explainUnsearched(c *call) {
 	}
 
 	// The ID of a lease names its namespace, so no other can have it.
-	if home, _ := lease.NamespaceOfID(c.leaseID); c.actsOnOneLease() && home == c.ns.id {
+	if home, _ := lease.NamespaceOfID(c.leaseID); c.actsOnOneLease() && home == c.ns.ID {
 		return
 	}
 
@@ -115,14 +110,14 @@ func (p *pipeline) explainUnsearched(c *call) {
 
 // tellNotCovered adds a text to the response header that lists what the result does not cover.
 func (c *call) tellNotCovered(text string) {
-	c.w.Header().Add(client.NotCoveredHeader, oneLine(text, maxHint))
+	c.w.Header().Add(client.NotCoveredHeader, hints.OneLine(text, hints.MaxLength))
 }
 
 // describeUnsearched returns a text that says that the namespaces below that of a call were not searched; "" if there are none. It looks at
 // the first few of them, and names those that the caller may see.
 func (l *locator) describeUnsearched(c *call) string {
 	var below []*fsm.Namespace
-	l.state.Read(func(v *fsm.View) { below = v.FirstNamespacesBelow(c.ns.id, maxHintNames+1) })
+	l.state.Read(func(v *fsm.View) { below = v.FirstNamespacesBelow(c.ns.ID, hints.MaxNames+1) })
 	if len(below) == 0 {
 		return ""
 	}
@@ -132,41 +127,6 @@ func (l *locator) describeUnsearched(c *call) string {
 		return text + c.suchAs(below) + ": " + client.AddAllNamespaces
 	}
 	return text + ": choose one with -namespace" + c.suchAs(below)
-}
-
-// maySeeNamespace reports whether the caller may learn the name of a namespace, given by its full path. It may for its token's own
-// namespace, and for one below that which it may list or do something in (T29).
-func (c *call) maySeeNamespace(path string) bool {
-	relative, within := strings.CutPrefix(path, c.caller.tokenNS.path)
-	switch {
-	case !within:
-		return false
-	case relative == "":
-		return true
-	}
-	return c.mayListNamespace(relative) || c.grant.reaches(relative)
-}
-
-// mayListNamespace reports whether the caller may list a namespace, given by its path below that of the token.
-func (c *call) mayListNamespace(relative string) bool {
-	// A namespace is listed at sys/namespaces of its parent, whose path is the same without the last segment.
-	parent := relative[:strings.LastIndexByte(strings.TrimSuffix(relative, "/"), '/')+1]
-	return c.grant.acl.Check(policy.Request{Path: parent + "sys/namespaces", Capability: policy.List}).Allowed
-}
-
-// namespaceOfMount returns the path of the namespace with an ID, relative to the call's namespace, as responses show it. It returns "" for
-// the call's own namespace, and for one that does not exist or that the caller may not see.
-func (h *leaseHandlers) namespaceOfMount(c *call, id string) string {
-	if id == "" || id == c.ns.id {
-		return ""
-	}
-
-	var ns *fsm.Namespace
-	h.state.Read(func(v *fsm.View) { ns = v.Namespace(id) })
-	if ns == nil || !c.maySeeNamespace(ns.Path) {
-		return ""
-	}
-	return strings.TrimPrefix(ns.Path, c.ns.path)
 }
 
 // explainLeftovers says where credentials are left that may belong to the tokens that a request is about.
@@ -180,7 +140,7 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 		return
 	}
 
-	left, unknown := c.leftovers(p.leases.lessor)
+	left, unknown := c.leftovers(p.lessor)
 	if unknown != nil {
 		c.tellNotCovered("there was no time to look for credentials that are still to be destroyed")
 		return
@@ -203,7 +163,7 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 
 	c.tellNotCovered(text)
 	if resp.hasBody() {
-		resp.warnings = append(resp.warnings, text)
+		resp.Warnings = append(resp.Warnings, text)
 	}
 }
 
@@ -212,7 +172,7 @@ func (p *pipeline) explainLeftovers(c *call, resp *response, err error) {
 func (c *call) leftovers(l *lessor.Lessor) (lessor.Leftovers, error) {
 	coverage := &c.handler.coverage
 	if coverage.leftovers == nil {
-		left, err := l.Leftovers(c.ctx, c.ns.id, *coverage.criteria, c.basis.now)
+		left, err := l.Leftovers(c.ctx, c.ns.ID, *coverage.criteria, c.basis.now)
 		if err != nil {
 			return left, err
 		}

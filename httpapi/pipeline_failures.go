@@ -61,3 +61,7 @@ func (f *failureLimiter) exceeded(addr netip.Addr, n int) bool {
 	}
 	return !l.AllowN(f.now(), n)
 }
+
+// loginFailureWeight is the number of failed requests that a failed login counts as, because passwords are easier to guess
+// than tokens.
+const loginFailureWeight = 20

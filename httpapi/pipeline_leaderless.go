@@ -15,7 +15,7 @@ var valueStale = []string{"stale"}
 // requests wait for one.
 func (cs *consistency) mayServeAlone(c *call) bool {
 	// A forwarded request is meant for the leader, and wrapping a response is a write.
-	if c.route == nil || !c.route.leaderless || c.fromPeer || c.wrapTTL != 0 {
+	if c.route == nil || !c.route.Leaderless || c.fromPeer || c.wrapTTL != 0 {
 		return false
 	}
 	if cs.forward.node.LeaderID() != "" || !cs.forward.elections.gaveUp() {
@@ -38,7 +38,7 @@ func (cs *consistency) serveAlone(c *call) {
 // markLeaderless marks a response that comes from this node's own state.
 func (p *pipeline) markLeaderless(c *call, resp *response) {
 	c.w.Header()[headerConsistency] = valueStale
-	if resp.data != nil {
-		resp.warnings = append(resp.warnings, "the cluster has no leader: this is what "+p.node.ID()+" knows by itself")
+	if resp.Data != nil {
+		resp.Warnings = append(resp.Warnings, "the cluster has no leader: this is what "+p.node.ID()+" knows by itself")
 	}
 }

@@ -3,10 +3,12 @@ package httpapi
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -22,7 +24,7 @@ type locator struct {
 	engines *engines.Router
 	barrier *barrier.Barrier
 	// cubbyhole is the route of cubbyhole/response.
-	cubbyhole *route
+	cubbyhole *tableRow
 }
 
 // resolve is the step that finds what the path leads to. If it leads nowhere, the reason stays in pathErr until the authorizer has
@@ -34,7 +36,7 @@ func (l *locator) resolve(c *call) error {
 	}
 
 	l.locate(c)
-	if c.trailingSlash && c.op.sendsData() && !allowsTrailingSlash(c.path) {
+	if c.trailingSlash && c.op.SendsData() && !allowsTrailingSlash(c.path) {
 		return errTrailingSlash
 	}
 	return nil
@@ -87,12 +89,12 @@ func (l *locator) locate(c *call) {
 
 	// Routes about the whole cluster do not exist in a child namespace. The exception is a read of an open one, such as the health
 	// check, if only the header names the namespace.
-	if c.route != nil && c.route.rootOnly && c.ns.id != "" {
+	if c.route != nil && c.route.RootOnly && c.ns.ID != "" {
 		namedByHeader := c.path == c.fullPath
-		served := c.route.access == open && c.op != opWrite && namedByHeader
+		served := c.route.Access == route.Open && c.op != route.OpWrite && namedByHeader
 		if !served {
 			c.route = nil
-			c.pathErr = errUnsupportedPath
+			c.pathErr = route.ErrUnsupportedPath
 			c.onlyInRoot = true
 		}
 	}
@@ -106,13 +108,13 @@ func (c *call) findNamespaceAndMount(v *fsm.View) {
 	base := v.NamespaceByPath(c.askedNS)
 	c.nsKnown = base != nil
 	if !c.nsKnown {
-		c.ns = namespace{}
+		c.ns = route.Namespace{}
 		c.path = c.fullPath
 		return
 	}
 
 	ns, rest := v.NamespaceAt(base, c.fullPath)
-	c.ns = namespace{ns.ID, ns.Path}
+	c.ns = route.Namespace{ID: ns.ID, Path: ns.Path}
 	c.namedNS = ns.Path
 	c.path = rest
 	if !belongsToTable(rest) {
@@ -153,9 +155,9 @@ func (l *locator) find(c *call) {
 // findInTable finds the row for a path of the route table.
 func (l *locator) findInTable(c *call) {
 	// A read of a path with a trailing slash finds nothing, unless the slash can belong to the path of a mount or a namespace.
-	readsFolder := c.trailingSlash && c.op == opRead && !c.help
+	readsFolder := c.trailingSlash && c.op == route.OpRead && !c.help
 	if readsFolder && !endsInMountPath(c.path) {
-		c.pathErr = errUnsupportedPath
+		c.pathErr = route.ErrUnsupportedPath
 		return
 	}
 
@@ -163,34 +165,36 @@ func (l *locator) findInTable(c *call) {
 	switch {
 	case ep == nil && c.help:
 		// A path without a row has help if there are rows below it.
-		c.serveHelp("<help>", l.router.helpBelow(c.path, c.ns.id == ""))
+		c.serveHelp("<help>", l.router.helpBelow(c.path, c.ns.ID == ""))
 	case ep == nil:
-		c.pathErr = errUnsupportedPath
+		c.pathErr = route.ErrUnsupportedPath
 	case c.help:
 		c.route = ep.helpRoute(c.op)
 	case ep.rows[c.op] != nil:
 		c.route = ep.rows[c.op]
 		c.captured = captured
 		c.spellCaptured()
-	case c.op == opList && ep.isReadOnly():
+	case c.op == route.OpList && ep.isReadOnly():
 		// A list of a path that can only be read is "not found". Other operations that a path lacks are "unsupported".
-		c.pathErr = errUnsupportedPath
+		c.pathErr = route.ErrUnsupportedPath
 	default:
 		c.pathErr = errUnsupportedVerb
 	}
 }
 
 // isReadOnly reports whether a path can be read and not written.
-func (ep *endpoint) isReadOnly() bool { return ep.rows[opRead] != nil && ep.rows[opWrite] == nil }
+func (ep *endpoint) isReadOnly() bool {
+	return ep.rows[route.OpRead] != nil && ep.rows[route.OpWrite] == nil
+}
 
 // serveHelp gives a request for help a route that has nothing but the text. Without a text, the path does not exist. label becomes the path
 // of that route.
 func (s *resource) serveHelp(label, text string) {
 	if text == "" {
-		s.pathErr = errUnsupportedPath
+		s.pathErr = route.ErrUnsupportedPath
 		return
 	}
-	s.route = &route{path: label, access: anyToken, help: text}
+	s.route = &tableRow{Row: route.Row{Path: label, Access: route.AnyToken, Help: text}}
 }
 
 // endsInMountPath reports whether a path ends in the path of a mount or namespace, which is often written with a trailing
@@ -219,27 +223,41 @@ func (l *locator) findMount(c *call) {
 	switch {
 	case c.help:
 		fields := func(method string) *field.Table {
-			t, _ := l.engines.Fields(c.mount, methodVerbs[method].backend(), c.pathInMount)
+			t, _ := l.engines.Fields(c.mount, methodVerbs[method].Backend(), c.pathInMount)
 			return t
 		}
 		c.serveHelp("<mount>", apidoc.EngineHelp(apidoc.MountName(c.mount), c.pathInMount, fields))
 		return
-	case c.op.backend() == 0:
+	case c.op.Backend() == 0:
 		c.pathErr = errUnsupportedVerb
 		return
-	case c.trailingSlash && !c.op.lists():
-		c.pathErr = errUnsupportedPath
+	case c.trailingSlash && !c.op.Lists():
+		c.pathErr = route.ErrUnsupportedPath
 		return
 	}
 
 	l.spellInMount(c)
-	class, err := l.engines.Route(c.mount, c.op.backend(), c.pathInMount)
+	class, err := l.engines.Route(c.mount, c.op.Backend(), c.pathInMount)
 	switch {
 	case err != nil:
 		c.pathErr = err
-	case c.op == opScan:
+	case c.op == route.OpScan:
 		c.route = &l.mounts.scan
 	default:
 		c.route = l.mounts.byClass[class]
 	}
+}
+
+// mountRoutes are the rows for the paths below mounts, as the pipeline has them.
+type mountRoutes struct {
+	byClass map[backend.Class]*tableRow
+	scan    tableRow
+}
+
+func newMountRoutes(rows route.MountRows) *mountRoutes {
+	m := &mountRoutes{byClass: make(map[backend.Class]*tableRow), scan: tableRow{Row: rows.Scan}}
+	for class, row := range rows.ByClass {
+		m.byClass[class] = &tableRow{Row: row}
+	}
+	return m
 }

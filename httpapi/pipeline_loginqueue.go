@@ -30,7 +30,7 @@ func newLoginQueue() *loginQueue {
 
 // admit makes a login wait for its turn, and refuses it after loginQueueTimeout. A login that another node has forwarded has waited there.
 func (q *loginQueue) admit(c *call) error {
-	if c.route == nil || c.route.class != backend.Login || c.fromPeer {
+	if c.route == nil || c.route.Class != backend.Login || c.fromPeer {
 		return nil
 	}
 

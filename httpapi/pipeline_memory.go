@@ -1,10 +1,10 @@
 package httpapi
 
 import (
-	"context"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 )
@@ -12,16 +12,8 @@ import (
 // These are the path prefixes of the routes with which an operator frees memory, or stops a client that fills the cluster.
 var (
 	revokeFolders = []string{"sys/leases/revoke-prefix/", "sys/revoke-prefix/", "sys/leases/revoke-force/", "sys/revoke-force/"}
-	quotaFolders  = []string{leaseQuotaPath + "/", rateQuotaPath + "/", storageQuotaPath + "/"}
+	quotaFolders  = []string{route.LeaseQuotaPath + "/", route.RateQuotaPath + "/", route.StorageQuotaPath + "/"}
 )
-
-// aclOf returns the compiled policies of a token for a question that comes without a request's context. They grant nothing if they cannot
-// be compiled in the time of a request. The caller must call cancel when it is done with them.
-func (a *authorizer) aclOf(t *lease.Token) (acl *policy.ACL, cancel context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	acl, _ = a.acls.get(ctx, t)
-	return acl, cancel
-}
 
 // mayFreeMemory reports whether a token may revoke some prefix or change some quota. Logins for such tokens go on while a node is low on
 // memory, or their tenant has reached its storage quota.

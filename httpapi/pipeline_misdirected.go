@@ -8,6 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/suggest"
@@ -35,7 +37,7 @@ func (l *locator) misdirection(c *call) *misdirected {
 
 	// A read that covers the other namespace has understood a token or a lease ID of it, which need no other spelling there.
 	covered := c.handler.coverage.scope
-	if other := l.misdirectedToken(c); other != nil && !covered.has(other.namespace) {
+	if other := l.misdirectedToken(c); other != nil && !covered.Has(other.namespace) {
 		return other
 	}
 
@@ -43,12 +45,12 @@ func (l *locator) misdirection(c *call) *misdirected {
 		var ns *fsm.Namespace
 		var rest string
 		l.state.Read(func(v *fsm.View) { ns, rest = name.locate(v, c.ns) })
-		if ns == nil || !c.maySeeNamespace(ns.Path) || (rest == name.text && covered.has(ns.Path)) {
+		if ns == nil || !c.maySeeNamespace(ns.Path) || (rest == name.text && covered.Has(ns.Path)) {
 			continue
 		}
 
 		advice := fmt.Sprintf("%q is in another namespace than this request: use %s, or the header %s",
-			oneLine(name.text, maxHint/3), suggest.Flag(ns.Path), headerNamespace)
+			hints.OneLine(name.text, hints.MaxLength/3), suggest.Flag(ns.Path), headerNamespace)
 
 		// If the name begins with the path of the namespace, it has to be written without that path there.
 		switch rest {
@@ -56,9 +58,9 @@ func (l *locator) misdirection(c *call) *misdirected {
 		case "":
 			advice += ", and a path within that namespace"
 		default:
-			advice += fmt.Sprintf(", and write %q", oneLine(rest, maxHint/3))
+			advice += fmt.Sprintf(", and write %q", hints.OneLine(rest, hints.MaxLength/3))
 		}
-		return &misdirected{namespace: ns.Path, advice: oneLine(advice, maxHint)}
+		return &misdirected{namespace: ns.Path, advice: hints.OneLine(advice, hints.MaxLength)}
 	}
 	return nil
 }
@@ -69,17 +71,17 @@ func (l *locator) misdirectedToken(c *call) *misdirected {
 	// A parameter counts only if the route takes it.
 	text := func(parameter string) string {
 		value, _ := c.params[parameter].(string)
-		if c.route.input.Find(parameter) == nil {
+		if c.route.Input.Find(parameter) == nil {
 			return ""
 		}
 		return value
 	}
 
-	ofTokens := strings.HasPrefix(c.route.path, "auth/token/")
+	ofTokens := strings.HasPrefix(c.route.Path, "auth/token/")
 	accessor, hash := text("accessor"), ""
 
 	// If the hash cannot be computed for lack of a key, it stays empty, and no token is found.
-	if bearer := text("token"); ofTokens && bearer != "" && !c.route.aboutSelf {
+	if bearer := text("token"); ofTokens && bearer != "" && !c.route.AboutSelf {
 		hash, _ = l.barrier.HashToken(bearer)
 	}
 	if accessor == "" && hash == "" {
@@ -94,14 +96,15 @@ func (l *locator) misdirectedToken(c *call) *misdirected {
 	})
 
 	// A search for leases also takes the accessor of a token from a namespace above.
-	if home == nil || home.ID == c.ns.id || (!ofTokens && strings.HasPrefix(c.ns.path, home.Path)) {
+	if home == nil || home.ID == c.ns.ID || (!ofTokens && strings.HasPrefix(c.ns.Path, home.Path)) {
 		return nil
 	}
 
 	// The caller's policies must allow the same request in the token's namespace.
-	relative, within := strings.CutPrefix(home.Path, c.caller.tokenNS.path)
+	relative, within := strings.CutPrefix(home.Path, c.caller.tokenNS.Path)
 	request := policy.Request{
-		Path: relative + c.path, Capability: c.op.capability(), Sudo: c.route.access == sudo, Params: c.params, Reading: (*reading)(c),
+		Path: relative + c.path, Capability: c.op.Capability(), Sudo: c.route.Access == route.Sudo, Params: c.params,
+		Reading: (*reading)(c),
 	}
 	if !within || !c.grant.acl.Check(request).Allowed {
 		return nil
@@ -122,11 +125,11 @@ type relativeName struct {
 // namesOfLeasesAndMounts returns the names of leases and mounts in the path and the parameters of a request. The request must be for a row
 // of the route table.
 func (c *call) namesOfLeasesAndMounts() (names []relativeName) {
-	path := c.route.path
+	path := c.route.Path
 	switch {
 	case c.actsOnOneLease():
 		return []relativeName{{text: c.leaseID, isLease: true}}
-	case c.op == opWrite && (path == "sys/auth/{path}" || path == "sys/mounts/{path}"):
+	case c.op == route.OpWrite && (path == "sys/auth/{path}" || path == "sys/mounts/{path}"):
 		// This request enables a mount, which is not expected to exist yet.
 		return nil
 	case path == "sys/leases/history/{path}":
@@ -139,7 +142,7 @@ func (c *call) namesOfLeasesAndMounts() (names []relativeName) {
 
 	for _, parameter := range [...]string{"lease_id", "prefix", "mount", "auth", "from"} {
 		text, _ := c.params[parameter].(string)
-		if f := c.route.input.Find(parameter); f != nil && !f.InPath && text != "" {
+		if f := c.route.Input.Find(parameter); f != nil && !f.InPath && text != "" {
 			names = append(names, relativeName{text: text, isLease: parameter == "lease_id", isAuth: parameter == "auth"})
 		}
 	}
@@ -148,21 +151,21 @@ func (c *call) namesOfLeasesAndMounts() (names []relativeName) {
 
 // locate returns the namespace to which a name belongs, and the name relative to that namespace. own is the namespace of the request. The
 // result is nil if the name belongs to own, or may do so.
-func (n relativeName) locate(v *fsm.View, own namespace) (ns *fsm.Namespace, rest string) {
+func (n relativeName) locate(v *fsm.View, own route.Namespace) (ns *fsm.Namespace, rest string) {
 	path := strings.TrimLeft(n.text, "/")
 
 	// The name may begin with the path of a namespace, relative to the request's namespace or to the root. Alerts give full paths, so it
 	// may also begin with the request's own namespace, or with one beside it.
-	for _, base := range [...]*fsm.Namespace{v.Namespace(own.id), v.Namespace("")} {
+	for _, base := range [...]*fsm.Namespace{v.Namespace(own.ID), v.Namespace("")} {
 		ns, rest = v.NamespaceAt(base, path)
-		if base == nil || ns.ID == base.ID || n.meetsMount(v, own.id) {
+		if base == nil || ns.ID == base.ID || n.meetsMount(v, own.ID) {
 			continue
 		}
 
 		// A secrets engine cannot have the path of a child namespace, so such a path is proof enough. An auth method can have it, and any
 		// mount can have the path of a namespace elsewhere. Then the rest of the name must match a mount in that namespace.
 		there := relativeName{text: rest, isAuth: n.isAuth}
-		if (base.ID == own.id && !n.isAuth) || (rest != "" && there.meetsMount(v, ns.ID)) {
+		if (base.ID == own.ID && !n.isAuth) || (rest != "" && there.meetsMount(v, ns.ID)) {
 			return ns, rest
 		}
 	}
@@ -170,7 +173,7 @@ func (n relativeName) locate(v *fsm.View, own namespace) (ns *fsm.Namespace, res
 	// The ID of a lease ends in the ID of its namespace, unless that is the root. So a name without such an end points to the root only if
 	// it must be a lease ID: a prefix may be any path.
 	id, isID := lease.NamespaceOfID(path)
-	if isID && id != own.id && (id != "" || n.isLease) {
+	if isID && id != own.ID && (id != "" || n.isLease) {
 		return v.Namespace(id), n.text
 	}
 	return nil, ""
@@ -180,7 +183,7 @@ func (n relativeName) locate(v *fsm.View, own namespace) (ns *fsm.Namespace, res
 func (n relativeName) meetsMount(v *fsm.View, namespace string) bool {
 	path := strings.Trim(n.text, "/") + "/"
 	if n.isAuth {
-		path = authPrefix + strings.TrimPrefix(path, authPrefix)
+		path = route.AuthPrefix + strings.TrimPrefix(path, route.AuthPrefix)
 	}
 	return slices.ContainsFunc(v.Mounts(namespace), func(m *lease.Mount) bool {
 		return strings.HasPrefix(path, m.Path) || strings.HasPrefix(m.Path, path)

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
@@ -11,7 +12,7 @@ import (
 // stored returns a name as the mounts of the request's namespace store it. convert is the conversion for that kind of name.
 func (c *call) stored(convert func(engines.Names, string) string, name string) string {
 	if name != "" && c.engines != nil {
-		c.engines.ReadNames(c.ns.id, func(n engines.Names) { name = convert(n, name) })
+		c.engines.ReadNames(c.ns.ID, func(n engines.Names) { name = convert(n, name) })
 	}
 	return name
 }
@@ -21,9 +22,9 @@ func (c *call) stored(convert func(engines.Names, string) string, name string) s
 func (c *call) spellCaptured() {
 	var stored string
 	switch {
-	case c.route.lowerCase:
+	case c.route.LowerCase:
 		stored = strings.ToLower(c.captured)
-	case lease.FoldsNames(c.captured) && strings.HasSuffix(c.route.path, "{prefix}"):
+	case lease.FoldsNames(c.captured) && strings.HasSuffix(c.route.Path, "{prefix}"):
 		stored = c.stored(engines.Names.Prefix, c.captured)
 	default:
 		return
@@ -47,12 +48,12 @@ func (c *call) storedValue(f *field.Field, text string) string {
 	switch {
 	case c.mount != nil && f.InPath:
 		return lease.StoredName(c.mount.Path, text)
-	case strings.HasPrefix(c.route.path, leaseQuotaPath) && f.Name == "path":
+	case strings.HasPrefix(c.route.Path, route.LeaseQuotaPath) && f.Name == "path":
 		// A lease quota holds for all leases below its path, and is stored without a final "/*".
 		return strings.TrimSuffix(c.stored(engines.Names.QuotaPath, text), "/*")
-	case strings.HasPrefix(c.route.path, rateQuotaPath) && f.Name == "path":
+	case strings.HasPrefix(c.route.Path, route.RateQuotaPath) && f.Name == "path":
 		return c.stored(engines.Names.QuotaPath, text)
-	case !strings.HasPrefix(c.route.path, "sys/leases/") && !strings.HasPrefix(c.route.canonical, "sys/leases/"):
+	case !strings.HasPrefix(c.route.Path, "sys/leases/") && !strings.HasPrefix(c.route.Canonical, "sys/leases/"):
 		return text
 	}
 
@@ -62,7 +63,7 @@ func (c *call) storedValue(f *field.Field, text string) string {
 		return c.stored(engines.Names.Prefix, text)
 	case "mount":
 		// This route also accepts a path below the mount.
-		if c.route.path == reconcilePath {
+		if c.route.Path == route.ReconcilePath {
 			text = c.stored(engines.Names.MountAbove, text)
 		}
 		return c.stored(engines.Names.MountPath, text)
@@ -80,31 +81,4 @@ func (c *call) storedValue(f *field.Field, text string) string {
 		}, text)
 	}
 	return text
-}
-
-// loginRoleField returns a field for the role of a login, which is converted to the spelling in which auth methods store it.
-func loginRoleField(name, help string) field.Field {
-	return field.Field{Name: name, Kind: field.Text, Canonical: lease.FoldName, Help: help}
-}
-
-// networkField returns a field for an IP address or a network. Its canonical form has no prefix length if it is a single address.
-func networkField(name, help string) field.Field {
-	return field.Field{Name: name, Kind: field.Text, Help: help, Canonical: func(text string) string {
-		switch network, err := lease.ParseNetwork(text); {
-		case err != nil:
-			return text
-		case network.IsSingleIP():
-			return network.Addr().String()
-		default:
-			return network.String()
-		}
-	}}
-}
-
-// canonicalLabel returns a label that is written as "key=value" in the form "key:value".
-func canonicalLabel(label string) string {
-	if at := strings.IndexAny(label, ":="); at >= 0 {
-		return label[:at] + ":" + label[at+1:]
-	}
-	return label
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -52,7 +53,7 @@ func (a *authenticator) lookUpOwner(c *call) {
 		}
 		return
 	case c.mount != nil && c.needsNoToken():
-		c.slots.owner = fair.Owner{Account: fair.Account{Kind: fair.Logins, Tenant: lease.Tenant(c.ns.path)}, Part: c.mount.ID}
+		c.slots.owner = fair.Owner{Account: fair.Account{Kind: fair.Logins, Tenant: lease.Tenant(c.ns.Path)}, Part: c.mount.ID}
 		return
 	case c.bearer() == "":
 		return
@@ -75,14 +76,14 @@ func (a *authenticator) lookUpOwner(c *call) {
 //
 // A call for a namespace in which its token does not count stays anonymous, like one for a namespace that does not exist. So no limit tells
 // the two apart.
-func (c *call) chargeTo(tokenNS namespace) {
+func (c *call) chargeTo(tokenNS route.Namespace) {
 	ns := c.ns
 	if c.servedIn(tokenNS) {
 		ns = tokenNS
 	}
 
-	if c.nsKnown && strings.HasPrefix(ns.path, tokenNS.path) {
-		c.slots.owner = fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: lease.Tenant(ns.path)}, Part: ns.id}
+	if c.nsKnown && strings.HasPrefix(ns.Path, tokenNS.Path) {
+		c.slots.owner = fair.Owner{Account: fair.Account{Kind: fair.Calls, Tenant: lease.Tenant(ns.Path)}, Part: ns.ID}
 		c.slots.tokenNS = tokenNS
 	}
 }

@@ -8,11 +8,9 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 )
-
-// apiPrefix begins all paths of the API.
-const apiPrefix = "/v1/"
 
 // readTarget reads the operation and the path of a call.
 func (c *call) readTarget() error {
@@ -32,29 +30,29 @@ func (q *request) readVerb() error {
 	}
 
 	var err error
-	q.help, err = q.flag("help")
+	q.help, err = route.QueryFlag(q.query, "help")
 	if err != nil {
 		return err
 	}
 
 	switch q.r.Method {
 	case "HELP":
-		q.op = opRead
+		q.op = route.OpRead
 		q.help = true
 	case http.MethodGet:
 		return q.readOrList()
 	case "LIST":
-		q.op = opList
+		q.op = route.OpList
 	case "SCAN":
-		q.op = opScan
+		q.op = route.OpScan
 	case http.MethodPut, http.MethodPost:
-		q.op = opWrite
+		q.op = route.OpWrite
 	case http.MethodDelete:
-		q.op = opDelete
+		q.op = route.OpDelete
 	case http.MethodHead:
-		q.op = opHead
+		q.op = route.OpHead
 	case http.MethodPatch:
-		q.op = opPatch
+		q.op = route.OpPatch
 		mediaType, _, _ := strings.Cut(q.r.Header.Get("Content-Type"), ";")
 		if strings.TrimSpace(mediaType) != "application/merge-patch+json" {
 			return errPatchType
@@ -70,7 +68,7 @@ func (q *request) readVerb() error {
 
 // readOrList sets the operation of a GET, whose query can turn it into a LIST or a SCAN.
 func (q *request) readOrList() error {
-	q.op = opRead
+	q.op = route.OpRead
 	if q.query == nil {
 		return nil
 	}
@@ -86,16 +84,17 @@ func (q *request) readOrList() error {
 
 	switch {
 	case isList && isScan:
-		return errBadQuery
+		return route.ErrBadQuery
 	case isList:
-		q.op = opList
+		q.op = route.OpList
 	case isScan:
-		q.op = opScan
+		q.op = route.OpScan
 	}
 	return nil
 }
 
-// queryBool reads a boolean query parameter, false if it is absent. Unlike flag, it accepts only the spellings of strconv.ParseBool.
+// queryBool reads a boolean query parameter, false if it is absent. Unlike route.QueryFlag, it accepts only the spellings of
+// strconv.ParseBool.
 func (q *request) queryBool(name string) (bool, error) {
 	text := q.query.Get(name)
 	if text == "" {
@@ -104,7 +103,7 @@ func (q *request) queryBool(name string) (bool, error) {
 
 	v, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, errBadQuery
+		return false, route.ErrBadQuery
 	}
 	return v, nil
 }
@@ -123,7 +122,7 @@ func (c *call) readPath() error {
 		return &redirect{clean.String()}
 	}
 
-	p, ok := strings.CutPrefix(full, apiPrefix)
+	p, ok := strings.CutPrefix(full, route.APIPrefix)
 	if !ok || p == "" {
 		return errNotFound
 	}

@@ -2,40 +2,34 @@ package httpapi
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/internal/suggest"
 )
-
-// maxHint is the length at which a hint is cut, in bytes. Proxies have little room for the headers of a response.
-const maxHint = 600
-
-// maxHintNames is the maximum number of names that someNames lists.
-const maxHintNames = 8
 
 // hint returns what the caller can do about an error, "" if there is no advice. It stays apart from the errors, because Vault's clients
 // compare those with Vault's texts.
 func (l *locator) hint(c *call, err error) string {
 	if e, ok := errors.AsType[*lease.Error](err); ok && e.Hint != "" {
-		return oneLine(e.Hint, maxHint)
+		return hints.OneLine(e.Hint, hints.MaxLength)
 	}
 	if hint := c.handler.coverage.hint; hint != "" {
-		return oneLine(hint, maxHint)
+		return hints.OneLine(hint, hints.MaxLength)
 	}
 	if hint := c.hintOfRevocationForm(err); hint != "" {
 		return hint
 	}
 
 	if hint := c.hintOfAllowedForm(err); hint != "" {
-		return oneLine(hint, maxHint)
+		return hints.OneLine(hint, hints.MaxLength)
 	}
 
 	// The remaining hints are for a path that leads nowhere. That error is returned only after the caller's policies have allowed the path,
@@ -48,11 +42,11 @@ func (l *locator) hint(c *call, err error) string {
 	case c.onlyInRoot:
 		return "this path is about the whole cluster, and exists only in the root namespace: use " + suggest.Flag("")
 	case lease.CodeOf(err) == lease.Unsupported:
-		return oneLine(l.hintOfOperation(c), maxHint)
-	case c.mount != nil && errors.Is(err, errUnsupportedPath):
-		return oneLine(l.hintOfPathInMount(c), maxHint)
+		return hints.OneLine(l.hintOfOperation(c), hints.MaxLength)
+	case c.mount != nil && errors.Is(err, route.ErrUnsupportedPath):
+		return hints.OneLine(l.hintOfPathInMount(c), hints.MaxLength)
 	case c.mount == nil && !belongsToTable(c.path) && lease.CodeOf(err) == lease.NotFound:
-		return oneLine(l.hintOfMissingMount(c), maxHint)
+		return hints.OneLine(l.hintOfMissingMount(c), hints.MaxLength)
 	}
 	return ""
 }
@@ -60,7 +54,7 @@ func (l *locator) hint(c *call, err error) string {
 // hintOfRevocationForm advises the other form of a revocation, with the ID in the path or in the body, if the token's rules allow
 // more there. It depends on the rules alone, and so reveals nothing about the lease (T29).
 func (c *call) hintOfRevocationForm(err error) string {
-	if c.grant.acl == nil || c.route == nil || c.route.oneLease != "revoke" || c.leaseID == "" {
+	if c.grant.acl == nil || c.route == nil || c.route.OneLease != "revoke" || c.leaseID == "" {
 		return ""
 	}
 	denied := lease.CodeOf(err) == lease.Denied
@@ -72,7 +66,7 @@ func (c *call) hintOfRevocationForm(err error) string {
 		return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: policy.Update})
 	}
 	byPath, byBody := check("sys/leases/revoke/"+c.leaseID), check("sys/leases/revoke")
-	lacksRuleForPath := c.route.path == "sys/leases/revoke/{lease_id}" && byPath.Refusal == policy.NoRule
+	lacksRuleForPath := c.route.Path == "sys/leases/revoke/{lease_id}" && byPath.Refusal == policy.NoRule
 
 	switch {
 	// The ID was in the body, and the lease was not found. The rule for the other form also covers the leases of other tokens.
@@ -103,13 +97,13 @@ func (c *call) hintOfAllowedForm(err error) string {
 	}
 
 	check := func(path string) policy.Decision {
-		return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: c.op.capability()})
+		return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: c.op.Capability()})
 	}
 	if check(c.path).Refusal != policy.NoRule {
 		return ""
 	}
 
-	if c.op == opRead && c.mayUse(c.path+"/", policy.List) {
+	if c.op == route.OpRead && c.mayUse(c.path+"/", policy.List) {
 		return `list the path, for which the token has a rule: with "leasehold list", the method LIST, or ?list=true`
 	}
 
@@ -136,15 +130,16 @@ func (c *call) hintOfAllowedForm(err error) string {
 
 // describedOperations lists the operations that a hint can name, each with its name on the command line and its HTTP method.
 var describedOperations = []struct {
-	op   operation
+	op   route.Operation
 	name string
 }{
-	{opRead, "read (GET)"}, {opList, "list (LIST)"}, {opWrite, "write (POST)"}, {opPatch, "patch (PATCH)"}, {opDelete, "delete (DELETE)"},
+	{route.OpRead, "read (GET)"}, {route.OpList, "list (LIST)"}, {route.OpWrite, "write (POST)"}, {route.OpPatch, "patch (PATCH)"},
+	{route.OpDelete, "delete (DELETE)"},
 }
 
 // hintOfOperation names the operations that the path has.
 func (l *locator) hintOfOperation(c *call) string {
-	has := func(op operation) bool {
+	has := func(op route.Operation) bool {
 		if belongsToTable(c.path) {
 			ep, _ := l.router.find(c.path)
 			return ep != nil && ep.rows[op] != nil
@@ -152,7 +147,7 @@ func (l *locator) hintOfOperation(c *call) string {
 		if c.mount == nil {
 			return false
 		}
-		_, err := l.engines.Route(c.mount, op.backend(), c.pathInMount)
+		_, err := l.engines.Route(c.mount, op.Backend(), c.pathInMount)
 		return err == nil
 	}
 
@@ -170,46 +165,19 @@ func (l *locator) hintOfOperation(c *call) string {
 
 // hintOfPathInMount names the paths of the engine that the caller may have meant.
 func (l *locator) hintOfPathInMount(c *call) string {
-	if c.trailingSlash && c.op != opList && c.op != opScan {
+	if c.trailingSlash && c.op != route.OpList && c.op != route.OpScan {
 		return "leave out the slash at the end: only a list may have one"
 	}
 
 	// For a list, only paths that can be listed are suggested.
 	routes := l.engines.Routes(c.mount)
-	if c.op == opList {
+	if c.op == route.OpList {
 		routes = slices.DeleteFunc(slices.Clone(routes), func(r backend.Route) bool { return r.Operation != backend.List })
 		if len(routes) == 0 {
 			return c.mount.Path + " has nothing to list"
 		}
 	}
-	return describePaths(c.mount, c.pathInMount, routes)
-}
-
-// describePaths returns a hint for a path that none of the routes has. It names the routes whose first segment resembles that of the path,
-// or else the first segments of all routes.
-func describePaths(m *lease.Mount, pathInMount string, routes []backend.Route) string {
-	var firstSegments []string
-	for _, r := range routes {
-		segment, _, _ := strings.Cut(r.Path, "/")
-		firstSegments = append(firstSegments, segment)
-	}
-	slices.Sort(firstSegments)
-	firstSegments = slices.Compact(firstSegments)
-
-	// A segment counts as similar with one typo, and with one more for every four characters.
-	segment, _, _ := strings.Cut(pathInMount, "/")
-	nearest := spelling.Nearest(segment, firstSegments, len(segment)/4+1)
-	if nearest == "" {
-		return fmt.Sprintf("the paths of %s begin with: %s", m.Path, strings.Join(firstSegments, ", "))
-	}
-
-	var similar []string
-	for _, r := range routes {
-		if first, _, _ := strings.Cut(r.Path, "/"); first == nearest && !slices.Contains(similar, m.Path+r.Path) {
-			similar = append(similar, m.Path+r.Path)
-		}
-	}
-	return "similar paths that exist: " + someNames(similar)
+	return hints.OfPaths(c.mount, c.pathInMount, routes)
 }
 
 // hintOfMissingMount says what the caller may have meant by a path without a mount. It lists no mounts: to find those that the caller may
@@ -219,23 +187,15 @@ func (l *locator) hintOfMissingMount(c *call) string {
 	if strings.HasPrefix(c.path, "v1/") {
 		return hintDoubledPrefix
 	}
-	if strings.HasPrefix(c.path, authPrefix) {
+	if strings.HasPrefix(c.path, route.AuthPrefix) {
 		return `no auth method is enabled there: "leasehold auth list" shows those that are, and "leasehold auth enable" adds one`
 	}
 
 	// The caller may have left out auth/. The auth method is revealed only if the policies allow something in it.
 	var method *lease.Mount
-	l.state.Read(func(v *fsm.View) { method = v.MountOf(c.ns.id, authPrefix+c.path) })
+	l.state.Read(func(v *fsm.View) { method = v.MountOf(c.ns.ID, route.AuthPrefix+c.path) })
 	if method != nil && c.reaches(method.Path) {
 		return "auth methods are below auth/: the path is auth/" + c.path
 	}
 	return `no secrets engine is enabled there: "leasehold secrets list" shows those that are, and "leasehold secrets enable" adds one`
-}
-
-// someNames joins names with commas, and cuts the list after maxHintNames.
-func someNames(names []string) string {
-	if len(names) > maxHintNames {
-		return strings.Join(names[:maxHintNames], ", ") + " and others"
-	}
-	return strings.Join(names, ", ")
 }

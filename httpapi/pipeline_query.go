@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 // addSync takes the parameter sync of a write from the query. Otherwise a client that sends it there would take a queued revocation for a
@@ -14,7 +16,7 @@ import (
 // alive.
 func (c *call) addSync() error {
 	values := c.query["sync"]
-	if len(values) != 1 || c.route.input.Find("sync") == nil || c.params["sync"] != nil {
+	if len(values) != 1 || c.route.Input.Find("sync") == nil || c.params["sync"] != nil {
 		return nil
 	}
 	if _, err := field.ParseBool(values[0]); err != nil || values[0] == "" {
@@ -35,28 +37,28 @@ func (c *call) warnOfIgnoredQuery() {
 	}
 
 	// Below a mount, the engine has the fields. A scan is served by this package, and has those of its route.
-	fields := c.route.input
-	if c.mount != nil && c.op != opScan {
-		fields, _ = c.engines.Fields(c.mount, c.op.backend(), c.pathInMount)
+	fields := c.route.Input
+	if c.mount != nil && c.op != route.OpScan {
+		fields, _ = c.engines.Fields(c.mount, c.op.Backend(), c.pathInMount)
 	}
 
-	// Each name is cut, so that the names together take about half of maxHint at most.
+	// Each name is cut, so that the names together take about half of hints.MaxLength at most.
 	var ignored []string
 	sent := formParams(c.query)
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if !c.usesQuery(fields, name, sent[name]) {
-			ignored = append(ignored, oneLine(name, maxHint/(2*maxHintNames)))
+			ignored = append(ignored, hints.OneLine(name, hints.MaxLength/(2*hints.MaxNames)))
 		}
 	}
 	if len(ignored) == 0 {
 		return
 	}
 
-	text := "these parameters of the query were ignored: " + someNames(ignored)
+	text := "these parameters of the query were ignored: " + hints.SomeNames(ignored)
 	switch {
 	case c.syncFromQuery && c.params["sync"] == nil:
 		text += ": the token's policies do not allow sync"
-	case c.op.sendsData() && !c.route.queryOnWrite:
+	case c.op.SendsData() && !c.route.QueryOnWrite:
 		text += ": a write takes its parameters from the body"
 	}
 	c.advise(text)
@@ -65,8 +67,8 @@ func (c *call) warnOfIgnoredQuery() {
 // usesQuery reports whether a parameter of the query takes effect: the handler knows the parameter, and has got this value for it.
 func (c *call) usesQuery(fields *field.Table, name string, value any) bool {
 	// Some handlers read the query themselves. Their routes list such parameters as "name type".
-	documented := slices.ContainsFunc(c.route.query, func(parameter string) bool { return strings.HasPrefix(parameter, name+" ") })
-	if documented && !c.op.sendsData() {
+	documented := slices.ContainsFunc(c.route.Query, func(parameter string) bool { return strings.HasPrefix(parameter, name+" ") })
+	if documented && !c.op.SendsData() {
 		return true
 	}
 

@@ -1,16 +1,9 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/sleep"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -148,7 +141,7 @@ func (l *rateLimiter) admit(c *call) error {
 	if x.Empty() {
 		return nil
 	}
-	if c.route != nil && c.route.class == backend.Login && x.NeedsRole(c.mount.ID) {
+	if c.route != nil && c.route.Class == backend.Login && x.NeedsRole(c.mount.ID) {
 		c.rate.countsLater = true
 		return nil
 	}
@@ -168,18 +161,18 @@ func (l *rateLimiter) admitLogin(c *call) error {
 func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	counted := c.rateLimited()
 	ns := counted.ns
-	c.rate.limitedIn = ns.id
+	c.rate.limitedIn = ns.ID
 
 	r := ratelimit.Request{
-		Namespace: ns.path, NamespaceID: ns.id, Path: counted.path, FullPath: counted.path, Canonical: counted.canonicalPath(), Role: role,
+		Namespace: ns.Path, NamespaceID: ns.ID, Path: counted.path, FullPath: counted.path, Canonical: counted.canonicalPath(), Role: role,
 	}
 	mount := counted.mount
 	l.state.Read(func(v *fsm.View) {
-		r.Above = v.NamespacesAbove(ns.id)
+		r.Above = v.NamespacesAbove(ns.ID)
 
 		// The route table serves auth/token, but rules name it as a mount.
 		if mount == nil {
-			mount = v.MountOf(ns.id, counted.path)
+			mount = v.MountOf(ns.ID, counted.path)
 		}
 	})
 	if mount != nil {
@@ -191,14 +184,14 @@ func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	switch {
 	case c.item != nil:
 		return c.item.batch.withoutCounted(c, rules)
-	case c.route != nil && slices.Contains(pathsOfOnCall, c.route.path):
+	case c.route != nil && slices.Contains(pathsOfOnCall, c.route.Path):
 		return slices.DeleteFunc(rules, hasOneCount)
 	}
 	return rules
 }
 
 // pathsOfOnCall are those of scrapes, "status" and "operator members". They must be able to report that the cluster's rate is used up.
-var pathsOfOnCall = []string{metricsPath, "sys/leader", "sys/ha-status"}
+var pathsOfOnCall = []string{route.MetricsPath, "sys/leader", "sys/ha-status"}
 
 // hasOneCount reports whether a rule is for the whole cluster, and has one count for all requests to which it applies.
 func hasOneCount(q *fsm.Quota) bool { return q.Global() && q.GroupBy == "none" }
@@ -224,7 +217,7 @@ func (l *rateLimiter) noteRefusal(c *call, n ratelimit.Count) {
 func (c *call) rateLimited() resource {
 	counted := c.resource
 	switch {
-	case c.isAnonymous() && (c.ns.id != "" || !c.nsKnown):
+	case c.isAnonymous() && (c.ns.ID != "" || !c.nsKnown):
 		// The call counts as if the namespace did not exist. Otherwise anybody could use up a team's rate, and learn from the refusal that
 		// the team exists.
 		counted = resource{path: withoutToken(c.fullPath)}
@@ -305,7 +298,7 @@ func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count 
 
 		// Anybody can attempt a login, so logins have a group of their own, and cannot use up the rate of the role's tokens.
 		if role != "" {
-			n.Group = "login " + c.ns.path + c.mount.Path + " " + role
+			n.Group = "login " + c.ns.Path + c.mount.Path + " " + role
 		}
 	default:
 		n.Group = addressGroup(c)
@@ -354,96 +347,4 @@ func (l *rateLimiter) caller(c *call) (token, role string) {
 		}
 	})
 	return token, role
-}
-
-const (
-	// exchangeInterval is how often a node exchanges its counts with the leader, for rules that apply to the whole cluster. The rate of
-	// such a rule can be exceeded by the requests at other nodes that a node has not learnt of yet.
-	exchangeInterval = 200 * time.Millisecond
-	exchangePath     = "/internal/rate-limit-counts" // where the leader receives the counts, on its listener for peers
-	maxExchange      = 4 << 20                       // the maximum size of a report or its response, in bytes
-)
-
-// exchange exchanges counts with the leader until ctx ends. Without rules that apply to the whole cluster there is no traffic.
-func (l *rateLimiter) exchange(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-		return
-	// Nothing happens before a request has been counted, so a node without rate limits is never woken.
-	case <-l.counting:
-	}
-
-	tick := time.NewTicker(exchangeInterval)
-	defer tick.Stop()
-	for {
-		if sleep.UntilTick(ctx, tick) != nil {
-			return
-		}
-
-		// The leader sends nothing: it collects the counts of the others.
-		leader := l.forward.node.LeaderID()
-		if leader == "" || leader == l.forward.node.ID() {
-			continue
-		}
-
-		if report := l.counts.Report(l.now()); len(report) > 0 {
-			if err := l.send(ctx, leader, report); err != nil && ctx.Err() == nil {
-				l.log.Debug("the counts of rate limits were not exchanged", "leader", leader, "err", err)
-			}
-		}
-	}
-}
-
-// send sends a report to the leader, and learns the counts of all nodes from its response.
-func (l *rateLimiter) send(ctx context.Context, leader string, report []ratelimit.Shared) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*exchangeInterval)
-	defer cancel()
-
-	body, err := json.Marshal(report)
-	if err != nil {
-		return err
-	}
-
-	// The host is the leader's ID, which dialPeer decodes.
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost,
-		"http://"+hex.EncodeToString([]byte(leader))+exchangePath, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header[headerEntry] = []string{l.forward.node.ID()}
-
-	resp, err := l.forward.transport.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("status %d", resp.StatusCode)
-	}
-
-	var sums []ratelimit.Shared
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxExchange)).Decode(&sums); err != nil {
-		return errors.Join(errors.New("the response cannot be read"), err)
-	}
-	l.counts.Learn(sums, report, l.now())
-	return nil
-}
-
-// before returns a handler for connections of other nodes that takes their counts, and leaves all other requests to next.
-func (l *rateLimiter) before(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != exchangePath {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		var report []ratelimit.Shared
-		if err := json.NewDecoder(io.LimitReader(r.Body, maxExchange)).Decode(&report); err != nil {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-
-		// If the response is lost, the next report makes up for it, because reports contain whole counts.
-		_ = json.NewEncoder(w).Encode(l.counts.Merge(r.Header.Get(headerEntry), report, l.now()))
-	})
 }

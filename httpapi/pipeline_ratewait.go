@@ -15,7 +15,7 @@ const ruleWait = time.Second
 // client's next request could escape a rate limit that it has just written. The leader's response has been relayed already, but net/http
 // buffers it until the handler returns.
 func (l *rateLimiter) awaitRule(c *call) {
-	if c.route == nil || c.r.Method == http.MethodGet || !strings.HasPrefix(c.route.path, "sys/quotas/") {
+	if c.route == nil || c.r.Method == http.MethodGet || !strings.HasPrefix(c.route.Path, "sys/quotas/") {
 		return
 	}
 

@@ -1,6 +1,8 @@
 package httpapi
 
-import "github.com/leasehold/leasehold/backend/field"
+import (
+	"github.com/leasehold/leasehold/backend/field"
+)
 
 // reading implements policy.Reading for a call. It looks up the table of fields only on demand, since few rules restrict
 // parameters.
@@ -12,10 +14,10 @@ func (r *reading) table() (*field.Table, string) {
 	switch {
 	case r.route == nil:
 		return nil, ""
-	case r.route.input != nil:
-		return r.route.input, r.captured
+	case r.route.Input != nil:
+		return r.route.Input, r.captured
 	case r.mount != nil:
-		return r.engines.Fields(r.mount, r.op.backend(), r.pathInMount)
+		return r.engines.Fields(r.mount, r.op.Backend(), r.pathInMount)
 	}
 	return nil, ""
 }

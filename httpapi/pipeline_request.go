@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // request is what the client sent, and how it arrived. The steps that parse it set it (identify, findClient, readTarget, readWrapping,
@@ -23,7 +22,7 @@ type request struct {
 	entryNode string // the node that received the request from the client
 	fromPeer  bool   // another node forwarded it
 
-	op            operation
+	op            route.Operation
 	help          bool       // the request only asks for the help text of the path
 	trailingSlash bool       // the path ended in a slash
 	isJSON        bool       // the body was decoded as JSON, and the query has added no parameters
@@ -42,19 +41,6 @@ type request struct {
 	wrapTTL time.Duration
 }
 
-// flag reads a boolean query parameter, false if it is absent.
-func (q *request) flag(name string) (bool, error) {
-	if q.query == nil || q.query.Get(name) == "" {
-		return false, nil
-	}
-
-	v, err := field.ParseBool(q.query.Get(name))
-	if err != nil {
-		return false, errBadQuery
-	}
-	return v, nil
-}
-
 // clientAddr returns the address of the client, which a trusted proxy may have reported; invalid if it is unknown.
 func (q *request) clientAddr() netip.Addr {
 	at, err := netip.ParseAddrPort(q.addr)
@@ -67,9 +53,9 @@ func (q *request) clientAddr() netip.Addr {
 // resource is what the path of a request leads to: a namespace and, in it, a route or a path of a mount. The locator sets it, and
 // sets it again if the state has changed before the call is served. All later steps read it.
 type resource struct {
-	path    string    // the path within the request's namespace
-	ns      namespace // the request's namespace
-	nsKnown bool      // false if the namespace does not exist
+	path    string          // the path within the request's namespace
+	ns      route.Namespace // the request's namespace
+	nsKnown bool            // false if the namespace does not exist
 	// namedNS is the path of the namespace that header and path name. ns differs from it if the authenticator has moved the call
 	// into the namespace of its token: see enterNamespace.
 	namedNS string
@@ -78,7 +64,7 @@ type resource struct {
 
 	// route is the row of the route table for the path. If it is nil, pathErr is the reason, which is returned to callers
 	// who may know it.
-	route       *route
+	route       *tableRow
 	captured    string // the part of the path that matched the braces in the row's path
 	pathErr     error
 	mount       *lease.Mount // the mount that serves the path; nil if there is none
@@ -88,83 +74,25 @@ type resource struct {
 	// pathToken is the token that takeToken has removed from the end of the path; "" if there was none.
 	pathToken string
 
-	// leaseID is the lease that the request acts on, for routes that act on one. It may be in the body, so readLeaseID sets it later.
+	// LeaseID is the lease that the request acts on, for routes that act on one. It may be in the body, so readLeaseID sets it later.
 	leaseID    string
 	leaseIDErr error // set if the parameter lease_id is not a string
 }
 
-// namespace is the namespace of a request or a token.
-type namespace struct {
-	id   string // "" for the root
-	path string // with a trailing slash; "" for the root
-}
-
 // endless reports whether the response to the request is a stream without an end.
-func (s *resource) endless() bool { return s.route != nil && s.route.endless }
+func (s *resource) endless() bool { return s.route != nil && s.route.Endless }
 
 // needsLeader reports whether the path has a route that only the leader may serve.
-func (s *resource) needsLeader() bool { return s.route != nil && s.route.where == onLeader }
+func (s *resource) needsLeader() bool { return s.route != nil && s.route.Where == route.OnLeader }
 
 // isAboutThisNode reports whether the path has a route about the node that receives the request.
-func (s *resource) isAboutThisNode() bool { return s.route != nil && s.route.where == thisNode }
+func (s *resource) isAboutThisNode() bool { return s.route != nil && s.route.Where == route.ThisNode }
 
 // isBatch reports whether the path is that of a batch.
-func (s *resource) isBatch() bool { return s.route != nil && s.route.batch }
+func (s *resource) isBatch() bool { return s.route != nil && s.route.Batch }
 
 // issuesLease reports whether the path is one at which a mount creates a lease.
-func (s *resource) issuesLease() bool { return s.route != nil && s.route.class == backend.Issue }
+func (s *resource) issuesLease() bool { return s.route != nil && s.route.Class == backend.Issue }
 
 // actsOnOneLease reports whether the path has a route that acts on a single lease.
-func (s *resource) actsOnOneLease() bool { return s.route != nil && s.route.oneLease != "" }
-
-// operation is the kind of access that a request's method stands for.
-type operation uint8
-
-const (
-	opRead operation = iota
-	opList
-	opWrite // includes PUT and POST
-	opDelete
-	opPatch // a JSON merge patch
-	opHead  // only for open routes
-	opScan  // OpenBao's recursive list
-	opCount // the number of operations
-)
-
-// capability returns the capability that an operation requires.
-func (o operation) capability() policy.Capability {
-	switch o {
-	case opList, opScan:
-		return policy.List
-	case opWrite:
-		return policy.Update
-	case opDelete:
-		return policy.Delete
-	case opPatch:
-		return policy.Patch
-	}
-	return policy.Read
-}
-
-// backend returns the operation for engines, 0 if engines do not support it.
-func (o operation) backend() backend.Operation {
-	switch o {
-	case opRead:
-		return backend.Read
-	case opList, opScan:
-		return backend.List
-	case opWrite:
-		return backend.Write
-	case opDelete:
-		return backend.Delete
-	case opPatch:
-		return backend.Patch
-	}
-	return 0
-}
-
-// lists reports whether an operation is a list, recursive or not.
-func (o operation) lists() bool { return o == opList || o == opScan }
-
-// sendsData reports whether an operation takes its parameters from the body.
-func (o operation) sendsData() bool { return o == opWrite || o == opPatch }
+func (s *resource) actsOnOneLease() bool { return s.route != nil && s.route.OneLease != "" }

@@ -183,10 +183,10 @@ func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (re
 
 // size returns how many bytes an encoded response keeps in memory.
 func (r *response) size() int64 {
-	if r.topLevel {
+	if r.TopLevel {
 		return 2 * int64(len(r.encoded))
 	}
-	return int64(len(r.encoded)) + r.held
+	return int64(len(r.encoded)) + r.Held
 }
 
 // turnsFor returns how many turns a call takes to build its response. Building takes several times the response's size, and is in vain if
@@ -207,7 +207,7 @@ func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (r
 		}
 		return resp, err
 	}
-	if !c.route.large && !c.op.lists() {
+	if !c.route.Large && !c.op.Lists() {
 		return r.cpu.around(c, handleAndEncode)
 	}
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"sync/atomic"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -12,12 +13,12 @@ import (
 // do not notice the orderly stop of a node.
 func (p *pipeline) handle(c *call) (response, error) {
 	switch {
-	case c.item != nil && c.route.where != onLeader:
+	case c.item != nil && c.route.Where != route.OnLeader:
 		return p.budget.cpu.around(c, p.perform)
 	case c.item != nil, c.attempt != nil:
 		// pipeline.run repeats a call that can be continued, and an item is repeated with its batch.
 		return p.perform(c)
-	case c.route.where != onLeader:
+	case c.route.Where != route.OnLeader:
 		return p.budget.read(c, p.perform)
 	}
 

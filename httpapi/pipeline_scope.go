@@ -6,69 +6,16 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/lessor"
 )
 
-// childrenField is the parameter that makes a read cover the namespaces below its own.
-var childrenField = flagField("include_child_namespaces",
-	"Whether to cover the namespaces below too, as far as the caller may make the same call there.")
-
-// scope is the namespaces that a read covers.
-type scope struct {
-	namespaces []*fsm.Namespace  // sorted by path, so the call's own comes first
-	names      map[string]string // how results name each of them, by ID
-	client.Scope
-}
-
-// ids returns the IDs of the namespaces.
-func (s *scope) ids() []string {
-	ids := make([]string, len(s.namespaces))
-	for i, ns := range s.namespaces {
-		ids[i] = ns.ID
-	}
-	return ids
-}
-
-// has reports whether the namespace with a path is covered. A nil scope covers none.
-func (s *scope) has(path string) bool {
-	return s != nil && slices.ContainsFunc(s.namespaces, func(ns *fsm.Namespace) bool { return ns.Path == path })
-}
-
-// label returns the name of a namespace for a result. It is "" unless the request has asked for the namespaces below.
-func (s *scope) label(id string) string {
-	if !s.ChildNamespaces {
-		return ""
-	}
-	return s.names[id]
-}
-
-// next returns a place in a list as the value for the parameter after. Without the namespaces below, that is only its key.
-func (s *scope) next(p lessor.Place) string {
-	if !s.ChildNamespaces {
-		return p.Key
-	}
-	return p.String()
-}
-
-// place undoes next.
-func (s *scope) place(after string) (lessor.Place, error) {
-	if !s.ChildNamespaces {
-		return lessor.Place{Namespace: s.namespaces[0].Path, Key: after}, nil
-	}
-	return lessor.ParsePlace(after)
-}
-
-func (s *scope) add(ns *fsm.Namespace) {
-	s.namespaces = append(s.namespaces, ns)
-	s.names[ns.ID] = lease.NamespaceName(ns.Path)
-}
-
-// scopeOf reads childrenField, and returns the namespaces that a read covers: its own and, on request, those below in which the caller
-// could make the same call. So the parameter grants nothing. If the handler requires more than its route, mayRead checks that too.
-func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*scope, error) {
-	s := &scope{names: make(map[string]string)}
-	s.add(&fsm.Namespace{ID: c.ns.id, Path: c.ns.path})
+// scopeOf reads param.ChildNamespaces, and returns the namespaces that a read covers: its own and, on request, those below in which the
+// caller could make the same call. So the parameter grants nothing. If the handler requires more than its route, mayRead checks that too.
+func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error) {
+	s := &route.Scope{Names: make(map[string]string)}
+	s.Add(&fsm.Namespace{ID: c.ns.ID, Path: c.ns.Path})
 
 	s.ChildNamespaces = c.reader().Bool("include_child_namespaces", false)
 	c.handler.coverage.scope = s
@@ -77,7 +24,7 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*scope, error) {
 	}
 
 	var below []*fsm.Namespace
-	a.state.Read(func(v *fsm.View) { below = v.NamespacesBelow(c.ns.id) })
+	a.state.Read(func(v *fsm.View) { below = v.NamespacesBelow(c.ns.ID) })
 	slices.SortFunc(below, func(a, b *fsm.Namespace) int { return strings.Compare(a.Path, b.Path) })
 
 	var leftOut []*fsm.Namespace
@@ -94,7 +41,7 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*scope, error) {
 		case c.ctx.Err() != nil:
 			return nil, errScopeTooSlow
 		case refusal == nil:
-			s.add(ns)
+			s.Add(ns)
 		case lease.CodeOf(refusal) == lease.CodeOf(lease.ErrDenied):
 			leftOut = append(leftOut, ns)
 		default:
@@ -114,12 +61,26 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*scope, error) {
 
 var errScopeTooSlow = lease.Errorf(lease.Unavailable, "there was no time to cover all namespaces: ask in one further down")
 
+// eachNamespace calls do for each of some namespaces, unless the call runs out of time. Each may take as much work to evaluate the policies
+// as a call in it.
+func (c *call) eachNamespace(namespaces []*fsm.Namespace, do func(*fsm.Namespace)) error {
+	for _, ns := range namespaces {
+		if c.ctx.Err() != nil {
+			return errScopeTooSlow
+		}
+
+		c.grant.reacher = nil
+		do(ns)
+	}
+	return nil
+}
+
 // within runs do as if the call had been made in a namespace at or below its own.
 func (c *call) within(ns *fsm.Namespace, do func()) {
 	own := c.ns
 	defer func() { c.ns = own }()
 
-	c.ns = namespace{id: ns.ID, path: ns.Path}
+	c.ns = route.Namespace{ID: ns.ID, Path: ns.Path}
 	do()
 }
 
@@ -127,7 +88,7 @@ func (c *call) within(ns *fsm.Namespace, do func()) {
 func (c *call) suchAs(namespaces []*fsm.Namespace) string {
 	var names []string
 	for _, ns := range namespaces {
-		if len(names) <= maxHintNames && c.maySeeNamespace(ns.Path) {
+		if len(names) <= hints.MaxNames && c.maySeeNamespace(ns.Path) {
 			names = append(names, strings.TrimSuffix(ns.Path, "/"))
 		}
 	}
@@ -135,5 +96,5 @@ func (c *call) suchAs(namespaces []*fsm.Namespace) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return ", such as " + someNames(names)
+	return ", such as " + hints.SomeNames(names)
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -51,7 +52,7 @@ func (c *call) hintOfShape(err error) string {
 	}
 
 	// A path that leads nowhere is denied or not found, depending on the token. All these errors get the same hint.
-	leadsNowhere := lease.CodeOf(err) == lease.Denied || errors.Is(err, errNoNamespace) || (c.mount == nil && err == c.pathErr)
+	leadsNowhere := lease.CodeOf(err) == lease.Denied || errors.Is(err, route.ErrNoNamespace) || (c.mount == nil && err == c.pathErr)
 	if leadsNowhere && strings.HasPrefix(c.fullPath, "v1/") {
 		return hintDoubledPrefix
 	}
@@ -65,7 +66,7 @@ func (c *call) hintOfShape(err error) string {
 	switch {
 	case !c.refusesToken(err):
 		return ""
-	case c.looksLikeLogin() && c.op == opRead:
+	case c.looksLikeLogin() && c.op == route.OpRead:
 		return hintLoginMethod
 	case c.looksLikeLogin() && c.params["username"] != nil && strings.HasSuffix(c.fullPath, "/login"):
 		return hintLoginName
@@ -107,7 +108,7 @@ func hintOfTokenForm(token string) string {
 // hintOfLogin is the hint for a refused login that names no namespace. It is the same whether or not the user exists anywhere.
 func (c *call) hintOfLogin(err error) string {
 	code := lease.CodeOf(err)
-	namesNamespace := c.r.Header.Get(headerNamespace) != "" || !strings.HasPrefix(c.fullPath, authPrefix)
+	namesNamespace := c.r.Header.Get(headerNamespace) != "" || !strings.HasPrefix(c.fullPath, route.AuthPrefix)
 	if (code != lease.Invalid && code != lease.Denied) || !c.looksLikeLogin() || namesNamespace || c.comesFromLibrary() {
 		return ""
 	}
@@ -116,7 +117,7 @@ func (c *call) hintOfLogin(err error) string {
 
 // looksLikeLogin reports whether the path has the form of a login, in any namespace.
 func (q *request) looksLikeLogin() bool {
-	_, belowAuth, _ := strings.Cut("/"+q.fullPath+"/", "/"+authPrefix)
+	_, belowAuth, _ := strings.Cut("/"+q.fullPath+"/", "/"+route.AuthPrefix)
 	return strings.Contains(belowAuth, "/login/")
 }
 

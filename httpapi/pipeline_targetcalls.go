@@ -99,7 +99,7 @@ func (t *targetCalls) limiterFor(c *call) *fair.Limit {
 // authenticator has moved it into the namespace of its token, so that the mount of its lease was looked for in the wrong one.
 func (t *targetCalls) admitAuthenticated(c *call) error {
 	wasAnonymous := c.slots.waitsForTarget && !c.slots.waitCounted && c.item == nil
-	wasMoved := !c.slots.waitsForTarget && c.ns.path != c.namedNS
+	wasMoved := !c.slots.waitsForTarget && c.ns.Path != c.namedNS
 	if wasAnonymous || wasMoved {
 		return t.admit(c)
 	}
@@ -120,22 +120,22 @@ func (t *targetCalls) isOlder(id string) (older bool) {
 // revoked, and its configuration can be corrected.
 func (t *targetCalls) waitsFor(c *call) string {
 	// Routes that any node may serve, and those about the whole cluster, are not counted. Calls that wait for a lock have their own limit.
-	if !c.needsLeader() || c.route.rootOnly || c.slots.waitsForLock {
+	if !c.needsLeader() || c.route.RootOnly || c.slots.waitsForLock {
 		return ""
 	}
 
 	row := c.route
 	switch {
-	case row.class == backend.Issue:
+	case row.Class == backend.Issue:
 		return t.atTarget("issue ", c.mount)
 	case c.mount != nil:
 		return t.atTarget("change ", c.mount)
-	case row.oneLease == "renew":
+	case row.OneLease == "renew":
 		c.readLeaseID()
 		return t.atTarget("renew ", t.mountAt(c, c.leaseID))
-	case !row.slow:
+	case !row.Slow:
 		return ""
-	case row.slowIfSync:
+	case row.SlowIfSync:
 		if sync, err := field.ParseBool(c.params["sync"]); err != nil || !sync {
 			return ""
 		}
@@ -144,14 +144,14 @@ func (t *targetCalls) waitsFor(c *call) string {
 	// What remains is a slow route, which usually waits until credentials are destroyed. The call counts for their mount or, if it names
 	// none, for its route.
 	path := c.mountPath()
-	if row.oneLease != "" {
+	if row.OneLease != "" {
 		c.readLeaseID()
 		path = c.leaseID
 	}
 	if m := t.mountAt(c, path); m != nil {
 		return "end " + m.ID
 	}
-	return "end " + row.path
+	return "end " + row.Path
 }
 
 // atTarget returns the key for an operation at a mount, "" if there is no mount or its leases have no external target.
@@ -164,6 +164,6 @@ func (t *targetCalls) atTarget(verb string, m *lease.Mount) string {
 
 // mountAt returns the mount that serves a path of the call's namespace, nil if there is none.
 func (t *targetCalls) mountAt(c *call, path string) (m *lease.Mount) {
-	t.state.Read(func(v *fsm.View) { m = v.MountOf(c.ns.id, path) })
+	t.state.Read(func(v *fsm.View) { m = v.MountOf(c.ns.ID, path) })
 	return m
 }

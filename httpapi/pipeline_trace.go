@@ -4,13 +4,14 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // beginSpan starts the span of a request. Health checks and reads of the metrics are not traced, because they would be the majority of all
 // traces.
 func (p *pipeline) beginSpan(r *http.Request) (context.Context, telemetry.Span) {
-	if r.URL.Path == apiPrefix+"sys/health" || r.URL.Path == apiPrefix+metricsPath {
+	if r.URL.Path == route.APIPrefix+"sys/health" || r.URL.Path == route.APIPrefix+route.MetricsPath {
 		return r.Context(), telemetry.Span{}
 	}
 	return p.tracer.Serve(r.Context(), r.Header)

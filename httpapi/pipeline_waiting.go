@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -79,7 +80,7 @@ func (c *call) asksToWait() bool {
 	if c.mount == nil || c.params[backend.WaitParam] == nil {
 		return false
 	}
-	if !c.engines.Waits(c.mount, c.op.backend(), c.pathInMount) {
+	if !c.engines.Waits(c.mount, c.op.Backend(), c.pathInMount) {
 		return false
 	}
 
@@ -95,7 +96,7 @@ func (f *forwarder) whileServing(c *call) (restore func()) {
 
 	// Only a call that needs the leader is bound to this node's leadership.
 	var cancel context.CancelFunc
-	if c.route.where == onLeader {
+	if c.route.Where == route.OnLeader {
 		c.ctx, cancel = f.leaders.bind(before, f.node.ID())
 	} else {
 		c.ctx, cancel = context.WithCancel(before)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
@@ -14,7 +15,7 @@ import (
 // could have sent itself. A program that writes back what it has read must not fail because reads have gained a field that its rule does
 // not allow.
 func (a *authorizer) allowsWriteBack(c *call) bool {
-	if c.mount == nil || c.route == nil || c.op != opWrite {
+	if c.mount == nil || c.route == nil || c.op != route.OpWrite {
 		return false
 	}
 

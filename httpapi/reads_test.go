@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -25,15 +26,19 @@ func TestEveryFieldThatAHandlerReadsIsInItsTable(t *testing.T) {
 	src := parseSource(t)
 	for i := range routes {
 		r := &routes[i]
-		name := runtime.FuncForPC(reflect.ValueOf(r.serve).Pointer()).Name()
+		handler := reflect.ValueOf(r.Serve)
+		if r.own != nil {
+			handler = reflect.ValueOf(r.own)
+		}
+		name := runtime.FuncForPC(handler.Pointer()).Name()
 		name = strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm") // suffix of a method value
 		w := &walker{source: src, seen: map[string]bool{}}
 		w.call(name, nil)
 		if len(w.unclear) > 0 {
 			t.Errorf("%s: %v: a field's name is not to be seen from the source", name, w.unclear)
 		}
-		for _, problem := range w.against(r.input) {
-			t.Errorf("%s (%s): %s", r.path, name, problem)
+		for _, problem := range w.against(r.Input) {
+			t.Errorf("%s (%s): %s", r.Path, name, problem)
 		}
 	}
 }
@@ -54,13 +59,13 @@ func TestWalkerFindsWhatTablesLack(t *testing.T) {
 	}
 	w := &walker{source: src, seen: map[string]bool{}}
 	w.call("renewLease", nil)
-	wrong := field.NewTable(textField("increment", ""), textField("lease_id", ""))
+	wrong := field.NewTable(param.Text("increment", ""), param.Text("lease_id", ""))
 	if found := w.against(wrong); len(found) != 1 || !strings.Contains(found[0], "as Duration") {
 		t.Errorf("another kind: got %q, want one finding that it is read as Duration", found)
 	}
 }
 
-// source contains the package's functions by name, and the strings in its constants and variables.
+// source contains the functions of this package and of its handlers' by name, and the strings in its constants and variables.
 type source struct {
 	functions map[string]*ast.FuncDecl
 	values    map[string]ast.Expr
@@ -68,12 +73,13 @@ type source struct {
 
 func parseSource(t *testing.T) *source {
 	t.Helper()
-	names, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatalf("list the source files: %v", err)
-	}
-	if len(names) == 0 {
-		t.Fatal("found no source files")
+	var names []string
+	for _, pattern := range []string{"*.go", "route/*.go", "param/*.go", "hints/*.go", "*api/*.go"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("%s: got the files %q, %v", pattern, found, err)
+		}
+		names = append(names, found...)
 	}
 
 	s := &source{functions: map[string]*ast.FuncDecl{}, values: map[string]ast.Expr{}}
@@ -90,7 +96,8 @@ func parseSource(t *testing.T) *source {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
 				of := receiver(d)
-				if slices.Contains([]string{"", "call", "request", "resource"}, of) || strings.HasSuffix(of, "Handlers") {
+				if slices.Contains([]string{"", "call", "handlerCall", "request", "resource"},
+					of) || (strings.HasSuffix(of, "Handlers") && of != "Handlers") {
 					s.functions[d.Name.Name] = d
 				}
 			case *ast.GenDecl:
@@ -305,7 +312,7 @@ func (w *walker) known(x ast.Expr, vars map[string]known) known {
 	case *ast.CallExpr:
 		sel, ok := x.Fun.(*ast.SelectorExpr)
 		switch {
-		case ok && sel.Sel.Name == "reader":
+		case ok && strings.EqualFold(sel.Sel.Name, "reader"):
 			return known{reader: true}
 		case ok && sel.Sel.Name == "Inner":
 			if name := w.known(x.Args[0], vars).texts; len(name) == 1 {
@@ -317,7 +324,7 @@ func (w *walker) known(x ast.Expr, vars map[string]known) known {
 	return known{}
 }
 
-// expression records a call of a reader, and follows calls within the package.
+// expression records a call of a reader, and follows calls within the source.
 func (w *walker) expression(n *ast.CallExpr, vars map[string]known) {
 	name := ""
 	var on known

@@ -11,89 +11,54 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
-// response is the result of a handler.
+// response is the result of a handler on its way to the client.
 type response struct {
-	status int // the HTTP status; 0 means 200 with a body and 204 without one
+	route.Response
 
-	// These are the fields of the envelope, in the form of client.Envelope.
-	data          any
-	leaseID       string
-	renewable     bool
-	leaseDuration int64  // in seconds
-	tokenTTL      *int64 // how long the lease's token can live, in seconds; nil unless it ends before the lease
-	warnings      []string
-	auth          *client.Auth
-	mountType     string
-
-	// accessor identifies a secret in data, for the description of the response if it is wrapped.
-	accessor string
-	// topLevel means that the keys of data are also at the top level, as on a few of Vault's paths.
-	topLevel bool
-	// enveloped means that there is an envelope even if all of it is empty.
-	enveloped bool
-
-	// Each of these replaces the envelope.
-	payload     []byte                            // an already encoded response
-	unenveloped any                               // a value to encode as it is
-	stream      func(w http.ResponseWriter) error // writes the whole response by itself
-
-	// encoded is data as JSON; nil until encode has run.
+	// payload is an already encoded response, which replaces the envelope.
+	payload []byte
+	// encoded is the data as JSON; nil until encode has run.
 	encoded []byte
 	// list writes the data of a batch straight to the client, at the offset listAt of the encoded envelope. If it is set, encoded holds
 	// only a summary for the audit devices.
 	list   func(io.Writer) error
 	listAt int
-	// held is an estimate of how many bytes stream keeps in memory.
-	held int64
-	// job is the ID of the revocation job that the request has started, which is sent in a header; 0 if there is none.
-	job uint64
 
 	// These are about wrapping.
 	wrap           *client.WrapInfo // describes the wrapping token, which is sent in place of the content
 	wrappedContent *response        // the response that was wrapped or unwrapped, for revokeUndelivered
-	quoted         []byte           // an unwrapped response that data contains as a string, for the audit record
+	quoted         []byte           // an unwrapped response that the data contains as a string, for the audit record
 
-	// These say what happens if the response cannot be encoded, wrapped or recorded. A connection that breaks revokes nothing.
-
-	// undo revokes what a batch has created. It may be nil.
+	// undo revokes what a batch has created, if the response cannot be encoded, wrapped or recorded. It may be nil.
 	undo func()
-	// isNew means that this request has created the lease or token, which is then revoked.
-	isNew bool
-	// irreversible means that the response, which has no secret, is sent even if no audit device records it: an error would be untrue.
-	irreversible bool
 }
-
-// noContent is a successful response without a body.
-var noContent = response{status: http.StatusNoContent}
-
-// accepted returns the response for work that continues after it.
-func accepted(job uint64) response { return response{status: http.StatusAccepted, job: job} }
 
 // warnAboutUnread adds a warning to the empty response of a write if some parameters were not read: a misspelt restriction
 // must not be ignored silently.
 func (c *call) warnAboutUnread(resp response) response {
 	reader := c.handler.fieldReader
-	if c.op != opWrite || reader == nil || resp.hasBody() {
+	if c.op != route.OpWrite || reader == nil || resp.hasBody() {
 		return resp
 	}
 
-	switch resp.status {
+	switch resp.Status {
 	case http.StatusAccepted:
 		// A 202 keeps its status, which says that the work goes on. The warning goes into a header, and is cut because clients and
 		// proxies limit the size of headers.
 		if unread := reader.Warnings(); len(unread) > 0 {
-			resp.warnings = append(resp.warnings, unread...)
+			resp.Warnings = append(resp.Warnings, unread...)
 			c.advise(fmt.Sprintf("%.300s", unread[0]))
 		}
 	case http.StatusNoContent:
 		// A 204 cannot have a body, so it becomes a 200.
-		resp.warnings = reader.Warnings()
-		if len(resp.warnings) > 0 {
-			resp.status = 0
-			resp.enveloped = true
-			resp.mountType = c.auditMount().Type
+		resp.Warnings = reader.Warnings()
+		if len(resp.Warnings) > 0 {
+			resp.Status = 0
+			resp.Enveloped = true
+			resp.MountType = c.auditMount().Type
 		}
 	}
 	return resp
@@ -101,8 +66,8 @@ func (c *call) warnAboutUnread(resp response) response {
 
 // hasBody reports whether there is an envelope or another value to encode. A stream does not count.
 func (r *response) hasBody() bool {
-	return r.enveloped || r.data != nil || r.list != nil || r.unenveloped != nil ||
-		r.auth != nil || r.wrap != nil || r.payload != nil || r.leaseID != ""
+	return r.Enveloped || r.Data != nil || r.list != nil || r.Unenveloped != nil ||
+		r.Auth != nil || r.wrap != nil || r.payload != nil || r.LeaseID != ""
 }
 
 // buffers holds the buffers in which responses are encoded, for reuse.
@@ -116,17 +81,17 @@ const maxPooled = 64 << 10
 func (p *pipeline) respond(c *call, resp response) error {
 	h := c.w.Header()
 	p.setIndex(h)
-	if resp.job != 0 {
-		h[client.JobHeader] = []string{strconv.FormatUint(resp.job, 10)}
+	if resp.Job != 0 {
+		h[client.JobHeader] = []string{strconv.FormatUint(resp.Job, 10)}
 	}
 
 	// A stream is recorded before it begins, without its content.
-	if resp.stream != nil {
+	if resp.Stream != nil {
 		if err := p.audit.recordResponse(c, &resp, http.StatusOK, nil); err != nil {
 			p.fail(c, err)
 			return err
 		}
-		return resp.stream(c.w)
+		return resp.Stream(c.w)
 	}
 
 	buf := buffers.Get().(*[]byte)
@@ -146,7 +111,7 @@ func (p *pipeline) respond(c *call, resp response) error {
 	}
 
 	status := resp.statusWith(body)
-	if err := p.audit.recordResponse(c, &resp, status, body); err != nil && !resp.irreversible {
+	if err := p.audit.recordResponse(c, &resp, status, body); err != nil && !resp.Irreversible {
 		p.revokeUndelivered(c, resp)
 		p.fail(c, err)
 		return err
@@ -158,15 +123,15 @@ func (p *pipeline) respond(c *call, resp response) error {
 	}
 
 	// The client may read slowly, and the budget counts only the body.
-	resp.data, resp.encoded = nil, nil
+	resp.Data, resp.encoded = nil, nil
 	return resp.writeBody(c.w, body)
 }
 
 // statusWith returns the status of a response whose encoded form is body.
 func (r *response) statusWith(body []byte) int {
 	switch {
-	case r.status != 0:
-		return r.status
+	case r.Status != 0:
+		return r.Status
 	case len(body) == 0:
 		return http.StatusNoContent
 	}
@@ -190,11 +155,11 @@ func (r *response) writeBody(w http.ResponseWriter, body []byte) error {
 
 // encode encodes the data, unless that has been done.
 func (r *response) encode() (err error) {
-	if r.data == nil || r.encoded != nil {
+	if r.Data == nil || r.encoded != nil {
 		return nil
 	}
 
-	r.encoded, err = json.Marshal(r.data)
+	r.encoded, err = json.Marshal(r.Data)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
@@ -202,7 +167,7 @@ func (r *response) encode() (err error) {
 	// Decoded data can take a hundred times the memory of its text, and the budgets count only the text. So it is let go before the response
 	// waits for its client, or for the log to wrap it.
 	if len(r.encoded) > smallValue {
-		r.data = json.RawMessage(r.encoded)
+		r.Data = json.RawMessage(r.encoded)
 	}
 	return nil
 }
@@ -212,8 +177,8 @@ func (r *response) append(b []byte, id string) ([]byte, error) {
 	switch {
 	case r.payload != nil:
 		return append(b, r.payload...), nil
-	case r.unenveloped != nil:
-		text, err := json.Marshal(r.unenveloped)
+	case r.Unenveloped != nil:
+		text, err := json.Marshal(r.Unenveloped)
 		return append(append(b, text...), '\n'), err
 	case !r.hasBody():
 		return b, nil
@@ -236,7 +201,7 @@ const envelopeRoom = 4 << 10
 // appendEnvelope appends Vault's envelope, with the data that has been encoded.
 func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	data := r.encoded
-	if r.data == nil {
+	if r.Data == nil {
 		data = []byte("null")
 	}
 
@@ -246,18 +211,18 @@ func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	}
 
 	b = append(b, '{')
-	if r.topLevel {
+	if r.TopLevel {
 		b = jsoncodec.AppendMembers(b, data, envelopeKeys)
 	}
 
 	b = append(b, `"request_id":`...)
 	b = jsoncodec.AppendString(b, id)
 	b = append(b, `,"lease_id":`...)
-	b = jsoncodec.AppendString(b, r.leaseID)
+	b = jsoncodec.AppendString(b, r.LeaseID)
 	b = append(b, `,"renewable":`...)
-	b = strconv.AppendBool(b, r.renewable)
+	b = strconv.AppendBool(b, r.Renewable)
 	b = append(b, `,"lease_duration":`...)
-	b = strconv.AppendInt(b, r.leaseDuration, 10)
+	b = strconv.AppendInt(b, r.LeaseDuration, 10)
 	b = r.appendTokenTTL(b)
 
 	// The data of list is left out. writeBody inserts it at this offset.
@@ -275,20 +240,20 @@ func (r *response) appendEnvelope(b []byte, id string) ([]byte, error) {
 	}
 
 	b = append(b, `,"warnings":`...)
-	if len(r.warnings) == 0 {
+	if len(r.Warnings) == 0 {
 		b = append(b, "null"...)
 	} else {
-		b = jsoncodec.AppendStrings(b, r.warnings)
+		b = jsoncodec.AppendStrings(b, r.Warnings)
 	}
 
 	b = append(b, `,"auth":`...)
-	b, err = appendOrNull(b, r.auth)
+	b, err = appendOrNull(b, r.Auth)
 	if err != nil {
 		return b, err
 	}
 
 	b = append(b, `,"mount_type":`...)
-	b = jsoncodec.AppendString(b, r.mountType)
+	b = jsoncodec.AppendString(b, r.MountType)
 	return append(b, '}', '\n'), nil
 }
 
@@ -307,10 +272,10 @@ func appendOrNull[T any](b []byte, value *T) ([]byte, error) {
 
 // appendTokenTTL appends the member token_ttl, if the response has one.
 func (r *response) appendTokenTTL(b []byte) []byte {
-	if r.tokenTTL == nil {
+	if r.TokenTTL == nil {
 		return b
 	}
-	return strconv.AppendInt(append(b, `,"token_ttl":`...), *r.tokenTTL, 10)
+	return strconv.AppendInt(append(b, `,"token_ttl":`...), *r.TokenTTL, 10)
 }
 
 // envelopeKeys are the keys of the envelope, which data must not replace.

@@ -3,12 +3,14 @@ package httpapi
 import (
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 // endpoint is one path of the table with its rows by operation.
 type endpoint struct {
 	path string
-	rows [opCount]*route // nil for an operation that the path does not support
+	rows [route.OpCount]*tableRow // nil for an operation that the path does not support
 }
 
 // pattern is a path with a name in braces.
@@ -33,15 +35,15 @@ func cutName(path string) (prefix, suffix string, ok bool) {
 }
 
 // newRouter returns the router for a table. It panics if a path has two rows for the same operation.
-func newRouter(table []route) *router {
+func newRouter(table []tableRow) *router {
 	rt := &router{exact: make(map[string]*endpoint)}
 	byPath := make(map[string]*endpoint)
 	for i := range table {
 		row := &table[i]
-		ep := byPath[row.path]
+		ep := byPath[row.Path]
 		if ep == nil {
-			ep = rt.addEndpoint(row.path)
-			byPath[row.path] = ep
+			ep = rt.addEndpoint(row.Path)
+			byPath[row.Path] = ep
 		}
 		ep.addRow(row)
 	}
@@ -65,23 +67,23 @@ func (rt *router) addEndpoint(path string) *endpoint {
 }
 
 // addRow makes a row serve its operations.
-func (ep *endpoint) addRow(row *route) {
-	for op := range opCount {
-		if row.operation&(1<<op) == 0 {
+func (ep *endpoint) addRow(row *tableRow) {
+	for op := range route.OpCount {
+		if row.Operation&(1<<op) == 0 {
 			continue
 		}
 		if ep.rows[op] != nil {
-			panic("httpapi: a route is in the table twice: " + row.path)
+			panic("httpapi: a route is in the table twice: " + row.Path)
 		}
 		ep.rows[op] = row
 	}
 
 	// The table never names SCAN and HEAD. They follow from other columns.
-	if row.scans {
-		ep.rows[opScan] = row
+	if row.Scans {
+		ep.rows[route.OpScan] = row
 	}
-	if row.access == open && row.operation&read != 0 {
-		ep.rows[opHead] = row
+	if row.Access == route.Open && row.Operation&route.Read != 0 {
+		ep.rows[route.OpHead] = row
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/clusterapi"
 	"github.com/leasehold/leasehold/httpapi/cork"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/httpapi/ui"
@@ -54,9 +55,9 @@ const DefaultForwardHold = 1500 * time.Millisecond
 // Config configures a Server. Pointers, functions and interfaces must be set, unless their comments allow nil.
 type Config struct {
 	Node      Node
-	Operator  Operator
-	SealKeys  SealKeys  // how the members store their seal keys; nil means in a key file, and not wrapped
-	Inspector Inspector // examines the members for sys/diagnose and sys/debug; if it is nil, these return an error
+	Operator  clusterapi.Operator
+	SealKeys  clusterapi.SealKeys  // how the members store their seal keys; nil means in a key file, and not wrapped
+	Inspector clusterapi.Inspector // examines the members for sys/diagnose and sys/debug; if it is nil, these return an error
 	State     *fsm.State
 	Core      *core.Core
 	Now       func() time.Time // wall time, for deadlines and for times in responses
@@ -120,7 +121,7 @@ type Server struct {
 		Ready() bool
 		Term() uint64
 		LeaderID() string
-		agingNode
+		health.AgingNode
 	}
 	now      func() time.Time
 	log      *slog.Logger
@@ -129,7 +130,6 @@ type Server struct {
 	awake    *awake.Clock
 
 	pipeline      *pipeline
-	handlers      *handlers
 	leading       leadingSince // when this node's leadership was first noticed
 	draining      atomic.Bool  // set by Drain
 	clientHandler http.Handler
@@ -152,7 +152,7 @@ func (cfg *Config) setDefaults() {
 		cfg.ForwardHold = DefaultForwardHold
 	}
 	if cfg.MaxSnapshot == 0 {
-		cfg.MaxSnapshot = DefaultMaxSnapshot
+		cfg.MaxSnapshot = clusterapi.DefaultMaxSnapshot
 	}
 	if cfg.Health == nil {
 		cfg.Health = func() *client.NodeHealth { return nil }
@@ -170,24 +170,15 @@ func New(cfg Config) *Server {
 	}
 
 	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems, awake: cfg.Awake}
-	failures := &failureLimiter{now: cfg.Now}
-	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics), failures)
-	s.handlers = newHandlers(&cfg, s.pipeline, failures, &s.leading, &s.draining)
+	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics))
+	registerStreamMetrics(cfg.Metrics, s.pipeline.forward.streams.count)
+	s.installRoutes(&cfg)
 
 	// The authorizer has the compiled policies, so the parts below this package put their questions about policies to it.
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
 	cfg.Problems.Watch(health.ClusterQuota, cfg.Core.QuotaKeeper.CheckCluster)
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
-
-	// The handlers are built on the pipeline, so the pipeline gets their routes only now.
-	table := s.handlers.routes()
-	if cfg.OpenMetrics {
-		table = withOpenMetrics(table)
-	}
-	s.pipeline.locate.router = newRouter(table)
-	s.pipeline.locate.mounts = newEngineHandlers(&cfg, s.pipeline.authorize, failures).routes()
-	s.pipeline.locate.cubbyhole = s.handlers.wrapping.cubbyholeRoute()
 
 	// Only the connections of clients get the proxy's header, /debug/pprof and the web interface.
 	s.clientHandler = cfg.ProxyCertificate.before(s.newEcho(false))

@@ -1,6 +1,10 @@
 package httpapi
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/leasehold/leasehold/internal/health"
+)
 
 // Behind a TCP load balancer, a client reaches another node only with a new connection. So a node that stops or cannot serve ends each
 // connection after its next response, which is called shedding. Calls that are running on the connection are not affected.
@@ -14,7 +18,7 @@ func (s *Server) Drain() { s.draining.Store(true) }
 // sheds reports whether a response with this status is to be the last on its connection.
 func (s *Server) sheds(status int) bool {
 	elections := &s.pipeline.forward.elections
-	if s.draining.Load() || elections.gaveUp() || tooOld(s.node) {
+	if s.draining.Load() || elections.gaveUp() || health.TooOld(s.node) {
 		return true
 	}
 

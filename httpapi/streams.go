@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/fair"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -13,9 +15,16 @@ const (
 	// maxEventStreams is how many streams of events a node serves at the same time, apart from the reserve for other tenants.
 	maxEventStreams = 1000
 	// reservedStreams is how many of them, the last ones, are only for holders that have fewer than fewStreams. A holder is a token with
-	// its descendants: see eventHandlers.holderOf.
+	// its descendants: see pipeline.holderOf.
 	reservedStreams = 250
 	fewStreams      = 10
+)
+
+const (
+	// eventWrite limits how long a client may take to accept what was written. After that it has to reconnect, and goes on where it was.
+	eventWrite = 30 * time.Second
+	// eventFarewell replaces eventWrite while the node shuts down.
+	eventFarewell = time.Second
 )
 
 var (
@@ -58,24 +67,53 @@ func (s *streams) enter(owner fair.Owner, holder string) (*fair.Share, error) {
 	return nil, errStreamsReserved
 }
 
-// streamWriter sends each write to the client at once. It replaces the deadlines of the connection by one for each write.
+// openStream counts a call as a stream until it ends, or refuses it.
+func (p *pipeline) openStream(c *call) (route.Stream, error) {
+	// The token is revoked after its last use, which would end the stream at once.
+	if c.caller.token.NumUses == lease.SpentUses {
+		return nil, errLastUse
+	}
+
+	share, err := p.forward.streams.enter(c.owner(), p.holderOf(c.caller.token))
+	if err != nil {
+		return nil, err
+	}
+	c.atEnd(share.Release)
+
+	return p.forward.streams.writerFor(c, p.now), nil
+}
+
+// writerFor returns the writer of a call's stream, which this node serves or relays.
+func (s *streams) writerFor(c *call, now func() time.Time) *streamWriter {
+	return &streamWriter{call: c, control: http.NewResponseController(c.w), closing: s.closing, now: now}
+}
+
+// streamWriter implements route.Stream. It replaces the deadlines of the connection by one for each write.
 type streamWriter struct {
-	w       http.ResponseWriter
+	call    *call
 	control *http.ResponseController
 	closing context.Context // ends when the node shuts down
 	now     func() time.Time
 }
 
-// begin returns the writer of a call's stream. The caller must call stop at the end.
-func (s *streams) begin(c *call, now func() time.Time) (w *streamWriter, stop func() bool) {
-	w = &streamWriter{w: c.w, control: http.NewResponseController(c.w), closing: s.closing, now: now}
-
+func (w *streamWriter) Begin() (stop func() bool) {
 	// A stream must outlast the server's ReadTimeout. The error is ignored because the ResponseWriter of tests has no deadlines.
 	_ = w.control.SetReadDeadline(time.Time{})
-	c.life.streamBegan = now()
+	w.call.life.streamBegan = w.now()
 
 	// When the node shuts down, a write that is already blocked gets the shorter deadline too.
-	return w, context.AfterFunc(s.closing, w.limitWrite)
+	return context.AfterFunc(w.closing, w.limitWrite)
+}
+
+func (w *streamWriter) Closing() <-chan struct{} { return w.closing.Done() }
+
+func (w *streamWriter) TakeTurn() (*fair.Share, error) {
+	return w.call.pipeline.budget.cpu.take(w.call)
+}
+
+func (w *streamWriter) IsStillAllowed() bool {
+	p := w.call.pipeline
+	return p.authorize.isStillAllowed(w.call, p.presentTime(w.call))
 }
 
 // limitWrite sets how long the current or the next write may take. The time is shorter while the node shuts down.
@@ -90,9 +128,22 @@ func (w *streamWriter) limitWrite() {
 // Write implements io.Writer.
 func (w *streamWriter) Write(b []byte) (int, error) {
 	w.limitWrite()
-	n, err := w.w.Write(b)
+	n, err := w.call.w.Write(b)
 	if err == nil {
 		err = w.control.Flush()
 	}
 	return n, err
+}
+
+var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a stream ends with its token: use a token with more uses")
+
+// holderOf returns the hash of the token for which the streams of t count: its highest ancestor below the root tokens, or t itself if it
+// has none. That way only a root token gets more streams by creating child tokens.
+func (p *pipeline) holderOf(t *lease.Token) string {
+	p.state.Read(func(v *fsm.View) {
+		for parent := v.Parent(t); parent != nil && !parent.Root(); parent = v.Parent(t) {
+			t = parent
+		}
+	})
+	return t.Hash
 }

@@ -29,7 +29,7 @@ var debugFiles = map[string]func(*Node, io.Writer) error{
 	"goroutines.txt": func(_ *Node, w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) },
 }
 
-// Debug implements httpapi.Inspector.
+// Debug implements clusterapi.Inspector.
 func (n *Node) Debug(ctx context.Context) client.DebugReport {
 	members := describeMembers(n.cluster.ViewMembers(ctx))
 

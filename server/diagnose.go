@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keysource"
 )
 
-// Diagnose implements httpapi.Inspector.
+// Diagnose implements clusterapi.Inspector.
 func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 	facts := diagnose.Facts{
 		Now: n.cluster.Now().Std(), Members: describeMembers(n.cluster.ViewMembers(ctx)), SealKey: n.core.Barrier.SealKeyID(),

@@ -7,17 +7,17 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/httpapi/clusterapi"
 	"github.com/leasehold/leasehold/lessor/barrier"
 )
 
-// operator adapts the cluster's node to httpapi.Operator.
+// operator adapts the cluster's node to clusterapi.Operator.
 type operator struct{ *cluster.Node }
 
 // never is shown as the last contact of a member that has not had any.
 const never = "never"
 
-// HAStatus implements httpapi.Operator.
+// HAStatus implements clusterapi.Operator.
 func (n operator) HAStatus(ctx context.Context) ([]client.HANode, error) {
 	// AskMembers needs a leader, but an operator needs the status during an outage too.
 	ask := n.AskMembers
@@ -61,7 +61,7 @@ func describeMembers(members []cluster.Member) []client.HANode {
 	return nodes
 }
 
-// ClockStatus implements httpapi.Operator.
+// ClockStatus implements clusterapi.Operator.
 func (n operator) ClockStatus(ctx context.Context) (client.ClockStatus, error) {
 	found, err := n.Clock(ctx)
 	if err != nil {
@@ -76,7 +76,7 @@ func (n operator) ClockStatus(ctx context.Context) (client.ClockStatus, error) {
 	return status, nil
 }
 
-// Autopilot implements httpapi.Operator.
+// Autopilot implements clusterapi.Operator.
 func (n operator) Autopilot() (client.AutopilotState, error) {
 	found, err := n.AutopilotState()
 	if err != nil {
@@ -110,19 +110,20 @@ func (n operator) Autopilot() (client.AutopilotState, error) {
 	return state, nil
 }
 
-// GossipKeyring implements httpapi.Operator.
-func (n operator) GossipKeyring(ctx context.Context) (httpapi.GossipKeyring, error) {
+// GossipKeyring implements clusterapi.Operator.
+func (n operator) GossipKeyring(ctx context.Context) (clusterapi.GossipKeyring, error) {
 	return describeKeyring(n.Node.GossipKeyring(ctx))
 }
 
-// ChangeGossipKeyring implements httpapi.Operator.
-func (n operator) ChangeGossipKeyring(ctx context.Context, step, key string) (httpapi.GossipKeyring, error) {
+// ChangeGossipKeyring implements clusterapi.Operator.
+func (n operator) ChangeGossipKeyring(ctx context.Context, step, key string) (clusterapi.GossipKeyring, error) {
 	return describeKeyring(n.Node.ChangeGossipKeyring(ctx, gossip.Step(step), key))
 }
 
 // describeKeyring converts a summary of the gossip keys to the form of the API, and passes err through.
-func describeKeyring(ring gossip.Summary, err error) (httpapi.GossipKeyring, error) {
-	shown := httpapi.GossipKeyring{Warnings: ring.Warnings, Keys: client.GossipKeyring{Members: ring.Members, Keys: []client.GossipKey{}}}
+func describeKeyring(ring gossip.Summary, err error) (clusterapi.GossipKeyring, error) {
+	shown := clusterapi.GossipKeyring{Warnings: ring.Warnings,
+		Keys: client.GossipKeyring{Members: ring.Members, Keys: []client.GossipKey{}}}
 	for _, k := range ring.Keys {
 		shown.Keys.Keys = append(shown.Keys.Keys,
 			client.GossipKey{Fingerprint: k.Fingerprint, Members: k.Members, PrimaryMembers: k.Primary})
@@ -130,7 +131,7 @@ func describeKeyring(ring gossip.Summary, err error) (httpapi.GossipKeyring, err
 	return shown, err
 }
 
-// SealKeyMembers implements httpapi.Operator.
+// SealKeyMembers implements clusterapi.Operator.
 func (n operator) SealKeyMembers(ctx context.Context) ([]barrier.SealKeyMember, error) {
 	members, err := n.AskMembers(ctx)
 	if err != nil {

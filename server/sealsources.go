@@ -53,13 +53,13 @@ func (n keyedNode) CallMembers(ctx context.Context, request []byte) (replies []k
 	return replies
 }
 
-// sealKeys adapts a node's store to httpapi.SealKeys.
+// sealKeys adapts a node's store to clusterapi.SealKeys.
 type sealKeys struct {
 	*keystore.Store
 	node *Node
 }
 
-// Storage implements httpapi.SealKeys.
+// Storage implements clusterapi.SealKeys.
 func (k sealKeys) Storage(ctx context.Context) map[string]client.SealKeyMember {
 	members := make(map[string]client.SealKeyMember)
 	for _, r := range k.Reports(ctx) {
@@ -72,7 +72,7 @@ func (k sealKeys) Storage(ctx context.Context) map[string]client.SealKeyMember {
 	return members
 }
 
-// Wrap implements httpapi.SealKeys.
+// Wrap implements clusterapi.SealKeys.
 func (k sealKeys) Wrap(ctx context.Context) (warnings []string, err error) {
 	warnings, err = k.WrapEverywhere(ctx)
 	if err == nil {
@@ -81,7 +81,7 @@ func (k sealKeys) Wrap(ctx context.Context) (warnings []string, err error) {
 	return warnings, err
 }
 
-// Finished implements httpapi.SealKeys.
+// Finished implements clusterapi.SealKeys.
 func (k sealKeys) Finished(ctx context.Context) error {
 	defer k.node.saveSnapshot(ctx, snapshotWait)
 	return k.ForgetReplaced(ctx)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/httpapi/clusterapi"
 	"github.com/leasehold/leasehold/internal/backup/bucket"
 	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -124,7 +124,7 @@ func Default() Config {
 	// on the same disk.
 	c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = time.Hour, 120
 	c.Storage.SnapshotBudget = 1 << 30
-	c.Storage.SnapshotMaxSize = httpapi.DefaultMaxSnapshot >> 20
+	c.Storage.SnapshotMaxSize = clusterapi.DefaultMaxSnapshot >> 20
 
 	c.Telemetry.MetricsPrefix = telemetry.DefaultPrefix
 	return c

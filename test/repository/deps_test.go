@@ -170,9 +170,17 @@ var allowedImports = map[string][]string{
 
 	"httpapi": {
 		"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy",
-		"lessor", "internal/snapshot", "internal/telemetry", "internal/health", "cluster/members", "httpapi", "internal/dial",
-		"internal/awake", "internal/backup", "internal/leasetable",
+		"lessor", "internal/telemetry", "internal/health", "httpapi", "internal/dial", "internal/awake",
 	},
+	"httpapi/clusterapi": handlerImports("internal/seal", "internal/audit", "internal/snapshot", "internal/telemetry", "cluster/members",
+		"internal/dial", "internal/backup"),
+	"httpapi/accessapi": handlerImports("internal/lease/charset"),
+	"httpapi/mountapi":  handlerImports(),
+	"httpapi/leaseapi":  handlerImports("internal/leasetable"),
+	"httpapi/route":     {"internal/lease", "internal/policy", "client", "fsm", "backend", "lessor", "httpapi/apidoc"},
+	"httpapi/param":     {"internal/lease", "backend/field", "httpapi/route"},
+	"httpapi/hints":     {"internal/lease", "backend", "httpapi/route"},
+	"httpapi/describe":  {"internal/lease", "client", "fsm", "backend", "lessor"},
 	"httpapi/apidoc":    {"internal/lease", "client", "backend"},
 	"httpapi/cork":      {},
 	"httpapi/multiplex": {},
@@ -221,6 +229,12 @@ func commandImports(more ...string) []string {
 	return append(more, "client", "internal/lease/charset", "internal/textfile", "cmd/leasehold/cli/kit")
 }
 
+// handlerImports returns what a package of HTTP handlers may import: neither the pipeline, nor other handlers.
+func handlerImports(more ...string) []string {
+	return append([]string{"internal/lease", "internal/policy", "internal/health", "client", "fsm", "backend", "lessor",
+		"httpapi/route", "httpapi/param", "httpapi/hints", "httpapi/describe", "httpapi/apidoc"}, more...)
+}
+
 // rule finds the longest entry of allowedImports that covers a package.
 func rule(pkg string) (string, []string) {
 	best := ""
@@ -256,6 +270,28 @@ func TestImportsPointDownwards(t *testing.T) {
 				t.Errorf("%s imports %s, which its rule does not allow (%v)", pkg, dep, allowed)
 			}
 		}
+	}
+}
+
+// TestThePipelineKnowsHandlersOnlyByTheirRows keeps every decision about access where an audit of the pipeline finds it. Only the files
+// that put a server together name a package of handlers.
+func TestThePipelineKnowsHandlersOnlyByTheirRows(t *testing.T) {
+	assembling := []string{"httpapi/node.go", "httpapi/server.go", "httpapi/table.go"}
+	ofHandlers := regexp.MustCompile(`"` + module + `httpapi/\w+api"`)
+
+	var importing []string
+	for name := range sourcesOf(t, "httpapi") {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ofHandlers.Match(text) {
+			importing = append(importing, name)
+		}
+	}
+
+	if slices.Sort(importing); !slices.Equal(importing, assembling) {
+		t.Errorf("handlers are imported by %q, want only by %q", importing, assembling)
 	}
 }
 

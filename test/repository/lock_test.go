@@ -14,24 +14,59 @@ import (
 // evaluating are the functions of package policy whose time depends on the size of a policy, which a tenant chooses.
 var evaluating = []string{"Check", "Capabilities", "Reaches", "Rules", "For", "policy.NewACL", "policy.Parse"}
 
-// TestNoPolicyIsEvaluatedUnderTheStatesLock keeps one tenant's policy from holding up the commands of all. It follows calls within
-// a package.
+// TestNoPolicyIsEvaluatedUnderTheStatesLock keeps one tenant's policy from holding up the commands of all. It follows calls within a
+// package, and between httpapi and the packages below it.
 func TestNoPolicyIsEvaluatedUnderTheStatesLock(t *testing.T) {
-	for _, dir := range []string{"httpapi", "lessor/engines", "lessor/mounts", "lessor/tokens"} {
-		names, err := filepath.Glob(dir + "/*.go")
-		if err != nil || len(names) == 0 {
-			t.Fatalf("%s: got the files %q, %v, want some", dir, names, err)
+	var ofAPI []map[string]any
+	for _, p := range packages(t) {
+		if dir := strings.TrimPrefix(p.ImportPath, module); covers("httpapi", dir) {
+			ofAPI = append(ofAPI, sourcesOf(t, dir))
 		}
+	}
 
-		sources := map[string]any{}
-		for _, name := range names {
-			if !strings.HasSuffix(name, "_test.go") {
-				sources[name] = nil
-			}
+	places := evaluationsUnderLock(t, ofAPI...)
+	for _, dir := range []string{"lessor/engines", "lessor/mounts", "lessor/tokens"} {
+		places = append(places, evaluationsUnderLock(t, sourcesOf(t, dir))...)
+	}
+
+	for _, place := range places {
+		t.Errorf("%s evaluates a policy under the state's lock: copy what it needs, and evaluate afterwards", place)
+	}
+}
+
+// sourcesOf returns the files of a package, apart from tests, as evaluationsUnderLock takes them.
+func sourcesOf(t *testing.T, dir string) map[string]any {
+	names, err := filepath.Glob(dir + "/*.go")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("%s: got the files %q, %v, want some", dir, names, err)
+	}
+
+	sources := map[string]any{}
+	for _, name := range names {
+		if !strings.HasSuffix(name, "_test.go") {
+			sources[name] = nil
 		}
-		for _, place := range evaluationsUnderLock(t, sources) {
-			t.Errorf("%s evaluates a policy under the state's lock: copy what it needs, and evaluate afterwards", place)
-		}
+	}
+	return sources
+}
+
+// A handler reaches the policies through an interface that another package implements.
+func TestEvaluationsUnderTheLockAreFoundAcrossPackages(t *testing.T) {
+	const pipeline = `package p
+type call struct{}
+func (c *call) MayUse(path string) bool { return c.acl.Check(path) }
+func (c *call) Path() string { return "" }
+`
+	const shared = `package q
+func Visible(c route.Call) bool { return c.MayUse("a") }
+`
+	const handlers = `package r
+func list(c route.Call) { state.Read(func(v *fsm.View) { c.Path(); q.Visible(c) }) }
+`
+
+	got := evaluationsUnderLock(t, map[string]any{"r.go": handlers}, map[string]any{"q.go": shared}, map[string]any{"p.go": pipeline})
+	if want := []string{"r.go:2:68: Visible"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -50,44 +85,77 @@ func good(c *call) { state.Read(func(v *fsm.View) { v.Mounts("") }); c.visible("
 	}
 }
 
-// evaluationsUnderLock returns the calls that lead to an evaluation from functions with a view, which exists only under the lock.
-// A source of nil is read from its file.
-func evaluationsUnderLock(t *testing.T, sources map[string]any) (places []string) {
+// evaluationsUnderLock returns the calls that lead to an evaluation from functions with a view, which exists only under the lock. Each map
+// has the sources of one package. A source of nil is read from its file.
+func evaluationsUnderLock(t *testing.T, sources ...map[string]any) (places []string) {
 	positions := token.NewFileSet()
-	var files []*ast.File
+	var parsed []callInfo
+	for _, ofPackage := range sources {
+		parsed = append(parsed, parsePackage(t, positions, ofPackage))
+	}
+
+	names := exportedCallers(parsed, evaluating)
+	for _, info := range parsed {
+		costly := info.callersOf(names)
+		for _, file := range info.files {
+			ast.Inspect(file, func(node ast.Node) bool {
+				if !takesView(node) {
+					return true
+				}
+
+				info.eachCall(node, func(name string, at token.Pos) {
+					if costly[name] {
+						places = append(places, positions.Position(at).String()+": "+name)
+					}
+				})
+				return false
+			})
+		}
+	}
+
+	slices.Sort(places)
+	return places
+}
+
+// exportedCallers returns the given names, and those of the exported functions and methods that lead to one of them. Another package knows
+// these only by their plain names.
+func exportedCallers(parsed []callInfo, names []string) []string {
+	names = slices.Clone(names)
+	for known := 0; known < len(names); {
+		known = len(names)
+		for _, info := range parsed {
+			costly := info.callersOf(names)
+			for id := range info.Defs {
+				if id.IsExported() && costly[info.nameOf(id)] && !slices.Contains(names, id.Name) {
+					names = append(names, id.Name)
+				}
+			}
+		}
+	}
+	return names
+}
+
+// callInfo has the files of a package, and says which functions their identifiers stand for.
+type callInfo struct {
+	*types.Info
+	files []*ast.File
+}
+
+func parsePackage(t *testing.T, positions *token.FileSet, sources map[string]any) callInfo {
+	info := callInfo{Info: &types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}}}
 	for name, source := range sources {
 		file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
-		files = append(files, file)
+		info.files = append(info.files, file)
 	}
 
 	// Without an importer the check is quick, and still resolves the package's own functions. Its errors are about the others.
-	info := callInfo{&types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}}}
 	config := types.Config{Error: func(error) {}}
-	_, _ = config.Check("p", positions, files, info.Info)
-
-	costly := info.callersOf(files, evaluating)
-	for _, file := range files {
-		ast.Inspect(file, func(node ast.Node) bool {
-			if !takesView(node) {
-				return true
-			}
-			info.eachCall(node, func(name string, at token.Pos) {
-				if costly[name] {
-					places = append(places, positions.Position(at).String()+": "+name)
-				}
-			})
-			return false
-		})
-	}
-	slices.Sort(places)
-	return places
+	_, _ = config.Check("p", positions, info.files, info.Info)
+	return info
 }
-
-// callInfo says which functions the identifiers of a package stand for.
-type callInfo struct{ *types.Info }
 
 // nameOf returns the full name of one of the package's own functions, and the plain name of anything else.
 func (info callInfo) nameOf(id *ast.Ident) string {
@@ -98,9 +166,9 @@ func (info callInfo) nameOf(id *ast.Ident) string {
 }
 
 // callersOf returns the given names, and those of the functions that call one of them directly or through others.
-func (info callInfo) callersOf(files []*ast.File, names []string) map[string]bool {
+func (info callInfo) callersOf(names []string) map[string]bool {
 	callers := map[string][]string{}
-	for _, file := range files {
+	for _, file := range info.files {
 		for _, declaration := range file.Decls {
 			if function, ok := declaration.(*ast.FuncDecl); ok {
 				caller := info.nameOf(function.Name)

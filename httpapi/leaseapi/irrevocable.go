@@ -1,0 +1,137 @@
+package leaseapi
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/param"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
+)
+
+var (
+	countedType       = param.Text("type", "The type of leases: irrevocable.")
+	includeChildren   = param.Flag("include_child_namespaces", "Whether to include child namespaces.")
+	irrevocableFields = field.NewTable(countedType, includeChildren,
+		param.Text("limit", "The maximum number of leases to return; none: all."))
+	irrevocableQuery = []string{"type string", "limit string", "include_child_namespaces boolean"}
+)
+
+// readIrrevocableType checks the parameter type, and returns whether child namespaces are included. Only irrevocable leases can be counted
+// and listed by type; any other type gets route.ErrNoData.
+func readIrrevocableType(in *field.Reader) (children bool, err error) {
+	kind := in.String("type")
+	children = in.Bool("include_child_namespaces", false)
+	if err := in.Err(); err != nil {
+		return false, err
+	}
+
+	if !strings.EqualFold(kind, client.StatusIrrevocable) {
+		return false, route.ErrNoData
+	}
+	return children, nil
+}
+
+// countLeases serves sys/leases/count.
+func (h *leaseHandlers) countLeases(c route.Call) (route.Response, error) {
+	children, err := readIrrevocableType(c.Reader())
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	total, counts := h.lessor.CountIrrevocable(c.Namespace().ID, children)
+	c.TellNoneFound(total == 0 && !children)
+
+	// The counts are encoded as an empty object, not as null.
+	if counts == nil {
+		counts = map[string]int{}
+	}
+	return route.Response{Data: client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts},
+		Warnings: c.Reader().Warnings(), MountType: route.SystemType}, nil
+}
+
+// defaultIrrevocable is the default limit for a list of irrevocable leases.
+const defaultIrrevocable = 10_000
+
+// listCut is the warning for a list that was cut at its limit. It begins with Vault's text. The rest of that text is replaced, because it
+// names a parameter that does not exist.
+const listCut = "Command halted because many irrevocable leases were found. " +
+	"Only the first %d of %d are listed: set limit=none to list them all."
+
+// listIrrevocable serves sys/leases.
+func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
+	limit, err := irrevocableLimit(c.Reader().String("limit"))
+	if err != nil {
+		return route.Response{}, err
+	}
+	children, err := readIrrevocableType(c.Reader())
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	found, total := h.lessor.Irrevocable(c.Namespace().ID, children, limit)
+	c.TellNoneFound(total == 0 && !children)
+
+	page := client.IrrevocableList{LeaseCount: len(found), TotalCount: total, Leases: make([]client.IrrevocableLease, 0, len(found))}
+	paths := make(map[string]string)
+	for _, l := range found {
+		// The path takes a read of the state and a check of the policies, so it is looked up once for each namespace.
+		if _, known := paths[l.Namespace]; !known {
+			paths[l.Namespace] = c.ShownNamespace(l.Namespace)
+		}
+
+		page.Leases = append(page.Leases, client.IrrevocableLease{
+			LeaseID: l.LeaseID, MountID: l.Accessor, Namespace: paths[l.Namespace],
+			Error: l.Error, Reason: l.Reason, Requester: describe.Requester(l.From),
+		})
+	}
+	page.Mounts = h.mountHealth(c, found)
+
+	warnings := c.Reader().Warnings()
+	if len(found) < total {
+		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))
+	}
+	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+}
+
+// irrevocableLimit parses the limit of a list. For "none" it returns 0, which means no limit.
+func irrevocableLimit(text string) (int, error) {
+	if text == "" {
+		return defaultIrrevocable, nil
+	}
+	if strings.EqualFold(text, "none") {
+		return 0, nil
+	}
+
+	limit, err := strconv.Atoi(text)
+	if err != nil || limit <= 0 {
+		return 0, lease.Errorf(lease.Invalid, "limit must be 'none' or a positive integer")
+	}
+	return limit, nil
+}
+
+// mountHealth describes those mounts of the listed leases that are frozen or whose targets do not respond, by accessor.
+func (h *leaseHandlers) mountHealth(c route.Call, list []lessor.IrrevocableLease) map[string]client.MountHealth {
+	mounts := make(map[string]*lease.Mount)
+	h.state.Read(func(v *fsm.View) {
+		for _, l := range list {
+			if _, asked := mounts[l.Accessor]; !asked {
+				mounts[l.Accessor] = v.MountByAccessor(l.Accessor)
+			}
+		}
+	})
+
+	health := make(map[string]client.MountHealth)
+	for accessor, m := range mounts {
+		if m != nil && (m.IsFrozen(c.Now()) || m.Down != nil) {
+			health[accessor] = describe.MountHealth(m, c.ShownNamespace(m.Namespace), c.Now())
+		}
+	}
+	return health
+}

@@ -1,0 +1,326 @@
+package leaseapi
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/param"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/barrier"
+)
+
+var errNoLeaseID = lease.Errorf(lease.Invalid, "lease_id must be specified")
+
+// OneLease returns an error if a call that acts on a single lease does not name one.
+func oneLease(c route.Call) error {
+	// The pipeline has already read the ID.
+	c.Reader().Has("lease_id")
+
+	if c.LeaseID() == "" {
+		return errNoLeaseID
+	}
+	return nil
+}
+
+// leaseHandlers serve the paths of leases.
+type leaseHandlers struct {
+	lessor  *lessor.Lessor
+	barrier *barrier.Barrier
+	state   *fsm.State
+	nodeID  string
+	targets describe.Targets
+}
+
+var (
+	leaseID      = param.Text("lease_id", "The lease.")
+	syncField    = param.Flag("sync", "Whether to wait until all credentials are destroyed.")
+	leaseList    = field.NewTable(append(field.Paging.Fields(), param.Flag("details", "Whether to describe each lease."))...)
+	renewFields  = field.NewTable(leaseID, param.Increment)
+	revokeFields = field.NewTable(leaseID, syncField, param.Preview)
+	prefixFields = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), syncField, param.Preview)
+	prefixOnly   = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), param.Preview)
+)
+
+// lookupLease serves sys/leases/lookup.
+func (h *leaseHandlers) lookupLease(c route.Call) (route.Response, error) {
+	if err := oneLease(c); err != nil {
+		return route.Response{}, err
+	}
+
+	found, err := h.lessor.Lookup(c.Namespace().ID, c.LeaseID(), c.Now())
+	if err != nil {
+		return route.Response{}, err
+	}
+	lookup := describeLease(found, c.Now())
+
+	// A lookup shows the data that is stored with a lease only to the token that owns it.
+	isOwner := found.Lease.Owner == c.Token().Hash
+	if isOwner && found.Lease.Kind != lease.OfToken && len(found.Lease.Data) > 0 {
+		if err := c.BeforeDecoding(len(found.Lease.Data)); err != nil {
+			return route.Response{}, err
+		}
+		lookup.Data, err = h.barrier.OpenData(found.Lease)
+		if err != nil {
+			return route.Response{}, err
+		}
+	}
+
+	warnings := append(found.Lease.TokenWarnings(c.Now(), found.TokenEnd), c.Reader().Warnings()...)
+	resp := route.Response{
+		Data:      lookup,
+		TopLevel:  true,
+		Renewable: found.Renewable,
+		Warnings:  warnAboutRestoreHold(h.state, warnings),
+		MountType: route.SystemType,
+	}
+
+	// The response has a token_ttl only if the lease's token ends before the lease does.
+	if found.TokenEnd != 0 {
+		resp.TokenTTL = &lookup.TokenTTL
+	}
+	return resp, nil
+}
+
+// listLeases serves sys/leases/lookup/:prefix with the verb LIST.
+func (h *leaseHandlers) listLeases(c route.Call) (route.Response, error) {
+	in := c.Reader()
+	after := in.String("after")
+	limit := in.Limit()
+	details := in.Bool("details", false)
+	if details && (limit == 0 || limit > maxDetails) {
+		in.Failf("limit: details are returned for at most %d keys at a time: lower limit, and page with 'after'", maxDetails)
+	}
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	keys, more, err := h.lessor.List(c.Namespace().ID, c.Captured(), after, limit)
+	if err != nil {
+		return route.Response{}, err
+	}
+	if len(keys) == 0 {
+		c.TellNoneFound(after == "")
+		return route.Response{}, route.ErrNoData
+	}
+
+	page := client.LeaseList{KeyList: client.KeyList{Keys: keys}}
+	if details {
+		page.KeyInfo = h.keyInfo(c, keys)
+	}
+
+	warnings := in.Warnings()
+	if more {
+		page.Next = keys[len(keys)-1]
+
+		// A caller who has asked for more than one response can hold must learn that the list was cut.
+		if limit == 0 || limit > lessor.MaxListKeys {
+			warnings = append(warnings, "only the first "+strconv.Itoa(len(keys))+" keys are listed: page with 'after' and 'limit'")
+		}
+	}
+	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+}
+
+// maxDetails is the maximum number of leases in a list with details.
+const maxDetails = 500
+
+// keyInfo returns details of the keys of a list that are leases, by key. A lease that has been removed in the meantime is omitted.
+func (h *leaseHandlers) keyInfo(c route.Call, keys []string) map[string]client.LeaseInfo {
+	info := make(map[string]client.LeaseInfo, len(keys))
+	for _, key := range keys {
+		// A key that ends in a slash is a directory.
+		if strings.HasSuffix(key, "/") {
+			continue
+		}
+
+		id := key
+		if c.Captured() != "" {
+			id = strings.TrimSuffix(c.Captured(), "/") + "/" + key
+		}
+		found, err := h.lessor.Lookup(c.Namespace().ID, id, c.Now())
+		if err != nil {
+			continue
+		}
+
+		l := describeLease(found, c.Now())
+		info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
+			ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
+	}
+	return info
+}
+
+// renewLease serves sys/leases/renew, with the ID in body or path.
+func (h *leaseHandlers) renewLease(c route.Call) (route.Response, error) {
+	if err := oneLease(c); err != nil {
+		return route.Response{}, err
+	}
+	in := c.Reader()
+	increment := in.Duration("increment")
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	// An item of a batch joins the commands that are proposed together, if it can, and gets its result later.
+	if together := c.Together(); together != nil {
+		then := func(le *lease.Lease, warnings []string, err error) { c.Joined(h.renewed(c, le, warnings, err)) }
+		joined, err := together.Renew(c.Context(), c.Namespace().ID, c.LeaseID(), increment, then)
+		if joined {
+			return route.Response{}, cmp.Or(err, route.ErrJoined)
+		}
+	}
+
+	le, warnings, err := h.lessor.Renew(c.Context(), c.Earlier(), c.Namespace().ID, c.LeaseID(), increment)
+	return h.renewed(c, le, warnings, err)
+}
+
+// renewed returns the response with a renewed lease.
+func (h *leaseHandlers) renewed(c route.Call, le *lease.Lease, warnings []string, err error) (route.Response, error) {
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	// The TTL counts from the renewal, not from now.
+	ttl := le.Remaining(max(le.LastRenewal, le.IssueTime))
+	resp := route.Response{
+		LeaseID:       le.ID,
+		Renewable:     le.Renewable,
+		LeaseDuration: describe.Seconds(ttl),
+		TokenTTL:      describe.TokenTTL(h.state, le, le.LastRenewal, warnings),
+		Warnings:      append(warnings, c.Reader().Warnings()...),
+		MountType:     route.SystemType,
+	}
+
+	// The holder of a lock needs its TTL more exactly than in whole seconds.
+	if le.IsLock() {
+		resp.Data = client.LockRenewal{TTLMS: ttl.Milliseconds()}
+	}
+	return resp, nil
+}
+
+// revokeLease serves sys/leases/revoke, with the ID in body or path.
+func (h *leaseHandlers) revokeLease(c route.Call) (route.Response, error) {
+	if err := oneLease(c); err != nil {
+		return route.Response{}, err
+	}
+	in := c.Reader()
+	sync := in.Bool("sync", false)
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	c.TellOutlasting(h.lessor.OutlastingLease(c.Namespace().ID, c.LeaseID()))
+
+	// An item of a batch that does not wait for its target joins the commands that are proposed together.
+	if together := c.Together(); together != nil && !sync {
+		// A joined revocation does not report whether the lease existed. But an ID of another namespace cannot exist in this one.
+		home, _ := lease.NamespaceOfID(c.LeaseID())
+		c.TellNoneFound(home != c.Namespace().ID)
+
+		then := func(job uint64, err error) { c.Joined(route.Revoked(c, job, false, err)) }
+		together.Revoke(c.Context(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), then)
+		return route.Response{}, route.ErrJoined
+	}
+
+	r, err := h.lessor.RevokeLease(c.Context(), c.Earlier(), c.Token().Hash, c.Namespace().ID, c.LeaseID(), sync)
+	if strings.HasPrefix(c.LeaseID(), route.AuthPrefix) {
+		c.TellCriteria(lessor.Criteria{Prefix: c.LeaseID()})
+	}
+	route.TellRevoked(c, r, err)
+	return route.Revoked(c, r.Job, sync, err)
+}
+
+// revokePrefix serves sys/leases/revoke-prefix.
+func (h *leaseHandlers) revokePrefix(c route.Call) (route.Response, error) {
+	in := c.Reader()
+	sync := in.Bool("sync", false)
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: c.Captured()}))
+	r, err := h.lessor.RevokePrefix(c.Context(), c.Namespace().ID, c.Captured(), lessor.PrefixOptions{Sync: sync, Earlier: c.Earlier()})
+	c.TellCriteria(lessor.Criteria{Prefix: c.Captured()})
+	route.TellRevoked(c, r, err)
+	return route.Revoked(c, r.Job, sync, err)
+}
+
+// revokeForce serves sys/leases/revoke-force, which always waits.
+func (h *leaseHandlers) revokeForce(c route.Call) (route.Response, error) {
+	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, lessor.Criteria{Prefix: c.Captured()}))
+	r, err := h.lessor.RevokePrefix(c.Context(), c.Namespace().ID, c.Captured(), lessor.PrefixOptions{Force: true, Earlier: c.Earlier()})
+	c.TellCriteria(lessor.Criteria{Prefix: c.Captured()})
+	route.TellRevoked(c, r, err)
+	return route.Revoked(c, r.Job, true, err)
+}
+
+// tidyStarted is Vault's text, unchanged because scripts may look for it.
+const tidyStarted = "Tidy operation successfully started. Any information from the operation will be printed to the server logs."
+
+// tidyLeases serves sys/leases/tidy.
+func (h *leaseHandlers) tidyLeases(c route.Call) (route.Response, error) {
+	job, _, err := h.lessor.Tidy(c.Context(), c.Namespace().ID)
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	resp := route.Accepted(job)
+	resp.Enveloped = true
+	resp.MountType = route.SystemType
+	resp.Warnings = append([]string{tidyStarted}, c.Reader().Warnings()...)
+	return resp, nil
+}
+
+// describeLease returns the response to the lookup of a lease.
+func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
+	l := f.Lease
+	look := &client.LeaseLookup{
+		ID: l.ID, IssueTime: l.IssueTime.Std(), ExpireTime: describe.Time(l.ExpireTime), LastRenewal: describe.Time(l.LastRenewal),
+		TTL: int64(f.TTL / time.Second), Renewable: f.Renewable, Path: l.Path(), Status: f.EffectiveStatus.String(),
+		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels(), Requester: describe.Requester(f.From),
+		MaxExpireTime: describe.Time(f.Bound.End), LimitedBy: string(f.Bound.Limit),
+	}
+	look.LastRenewalTime = look.LastRenewal
+
+	if f.TokenEnd != 0 {
+		look.TokenExpireTime, look.TokenTTL = describe.Time(f.TokenEnd), int64(f.TokenEnd.Sub(now)/time.Second)
+	}
+
+	// A token that could be renewed has no TokenEnd, but takes the lease with it all the same unless somebody does renew it.
+	if f.End != 0 && f.End != l.ExpireTime && f.End != f.TokenEnd {
+		look.EndTime = describe.Time(f.End)
+	}
+
+	// A lease that has ended also shows how its revocation is going, and what holds it up.
+	if e := l.Ending; e != nil {
+		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error
+		look.NextAttempt = describe.Time(e.NextAttempt)
+		look.Throttled = f.Throttled
+		if f.Mount != nil {
+			look.Frozen, look.TargetDown = describe.Frozen(f.Mount, now), describe.Down(f.Mount.DownAt(l.Connection))
+		}
+	}
+	return look
+}
+
+// warnAboutRestoreHold appends to the warnings of a lookup that no credential is destroyed, if the cluster is on hold.
+func warnAboutRestoreHold(state *fsm.State, warnings []string) []string {
+	const held = ": nothing is destroyed until an operator releases the hold"
+
+	var hold *fsm.RestoreHold
+	state.Read(func(v *fsm.View) { hold = v.RestoreHold() })
+
+	switch {
+	case hold.IsRecovery():
+		return append(warnings, "the cluster was recovered"+held)
+	case hold != nil:
+		return append(warnings, "a snapshot was restored"+held)
+	}
+	return warnings
+}

@@ -1,0 +1,29 @@
+package leaseapi
+
+import (
+	"github.com/leasehold/leasehold/httpapi/param"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/lessor"
+)
+
+// previewRevocation serves sys/leases/preview. It is a path of its own, so that an older node refuses it: such a node would ignore a
+// parameter preview, and revoke.
+func (h *leaseHandlers) previewRevocation(c route.Call) (route.Response, error) {
+	in := c.Reader()
+	of := criteriaOf(in)
+	param.RefuseEmpty(c, "nothing was previewed", criteriaFields...)
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+	return c.Preview(of)
+}
+
+// capturedPrefix selects the leases below the prefix in the path.
+func capturedPrefix(c route.Call) (lessor.Criteria, error) {
+	return lessor.Criteria{Prefix: c.Captured()}, nil
+}
+
+// oneLeaseID selects the one lease that the request names.
+func oneLeaseID(c route.Call) (lessor.Criteria, error) {
+	return lessor.Criteria{Prefix: c.LeaseID(), OneLease: true}, oneLease(c)
+}

@@ -1,0 +1,276 @@
+package leaseapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/param"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
+)
+
+// These are the parameters of searches.
+var (
+	// criteriaFields select leases, in searches, previews and revocations alike. displayOf depends on their order.
+	criteriaFields = []field.Field{
+		param.LeasePrefix,
+		param.Path("mount", "The mount of the leases, by its path or accessor."),
+		param.Text("role", "The role of the leases."),
+		param.Text("accessor", "The accessor of the token that requested them."),
+		param.Text("display_name", "The display name of that token."),
+		param.Path("auth", "The auth method of the requester's login, with or without its role: kubernetes/builds."),
+		param.Network("address", "The IP address of the requester, or a network."),
+		{Name: "label", Kind: field.Text, Canonical: canonicalLabel, Help: "A label of the leases: key:value."},
+	}
+	searchFields = field.NewTable(append(slices.Clone(criteriaFields),
+		usernameField,
+		param.Text("status", "pending, active, revoking or irrevocable; ended: revoking or irrevocable."),
+		param.Text("expires_before", "Only leases that expire before this time, such as +1h."),
+		param.Text("expires_after", "Only leases that expire after this time."),
+		param.Text("issued_before", "Only leases that were issued before this time, such as -1d."),
+		param.Text("issued_after", "Only leases that were issued after this time."),
+		param.Text("sort", "id, issue_time or expire_time; a leading - reverses the order."),
+		param.After, param.Limit,
+		field.Field{Name: "fields", Kind: field.Strings,
+			Help: "The fields to return; default: all but namespace, engine, username and end_time."},
+		param.Text("format", "json, ndjson or csv."),
+		param.ChildNamespaces)...)
+	previewFields      = field.NewTable(criteriaFields...)
+	revokeSearchFields = field.NewTable(append(slices.Clone(criteriaFields), syncField,
+		param.Number("at_most",
+			"The maximum number of leases to revoke. If there are more, none is revoked. 0: no limit."))...).Named("RevokeSearch")
+)
+
+// These limit the number of leases on a page.
+const (
+	defaultFound = 1000    // in JSON, if the request has no limit
+	maxFound     = 10_000  // the most in JSON
+	maxLines     = 100_000 // the most, and the default, in the formats that are written line by line
+)
+
+// heldPerLease is about how much memory a stream keeps for each lease that it has yet to write, in bytes.
+const heldPerLease = 256
+
+// criteriaOf reads the criteria of a search.
+func criteriaOf(in *field.Reader) lessor.Criteria {
+	return lessor.Criteria{Prefix: in.String("prefix"), Mount: in.String("mount"), Role: in.String("role"), Accessor: in.String("accessor"),
+		DisplayName: in.String("display_name"), Auth: in.String("auth"), Address: in.String("address"), Label: in.String("label")}
+}
+
+// choice reads a parameter that must have one of the given values, ignoring case. It returns the index of the value, and 0 if the
+// parameter is absent or invalid. For an invalid one it records an error in the reader.
+func choice(in *field.Reader, name string, values ...string) int {
+	text := in.String(name)
+	if text == "" {
+		return 0
+	}
+
+	i := slices.Index(values, strings.ToLower(text))
+	if i < 0 {
+		in.Failf("%s: %q is unknown: use one of %s", name, lease.Printable(text), strings.Join(values, ", "))
+	}
+	return max(i, 0)
+}
+
+// These are the values of the parameters format, sort and status. The first of each is the default.
+var (
+	searchFormats = []string{"json", "ndjson", "csv"}
+	searchOrders  = []string{"id", "issue_time", "expire_time", "-id", "-issue_time", "-expire_time"} // in the order of fsm.Order, twice
+	leaseStatuses = []string{"any", "pending", "active", "revoking", "irrevocable", "ended"}          // lease.Status, then "ended"
+)
+
+// readSearch reads what a search selects, its order and its page. format is that of the response.
+func readSearch(c route.Call, format string) lessor.SearchRequest {
+	in := c.Reader()
+
+	usual, most := defaultFound, maxFound
+	if format != "json" {
+		usual, most = maxLines, maxLines
+	}
+	limit := cmp.Or(in.Int("limit", 0), usual)
+	if limit < 0 || limit > most {
+		in.Failf("limit: %d is not between 1 and %d: page with 'after'", limit, most)
+	}
+
+	req := lessor.SearchRequest{Criteria: criteriaOf(in), Status: lease.Status(choice(in, "status", leaseStatuses...)),
+		IssuedAfter: timeOf(in, "issued_after", c.Now()), IssuedBefore: timeOf(in, "issued_before", c.Now()),
+		ExpiresAfter: timeOf(in, "expires_after", c.Now()), ExpiresBefore: timeOf(in, "expires_before", c.Now()),
+		After: in.String("after"), Limit: limit}
+
+	// "ended" is not a status of its own. It follows the last one in leaseStatuses.
+	if req.Status > lease.Irrevocable {
+		req.Status, req.Ended = 0, true
+	}
+	return req
+}
+
+// searchLeases serves sys/leases/search.
+func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
+	covered, err := c.Scope(nil)
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	in := c.Reader()
+	order := choice(in, "sort", searchOrders...)
+	format := searchFormats[choice(in, "format", searchFormats...)]
+	fields := chosenFields(in, covered.ChildNamespaces)
+	req := readSearch(c, format)
+
+	// The first three of searchOrders are ascending, and the other three are the same ones descending.
+	req.Order, req.Descending = fsm.Order(order%3), order >= 3
+
+	var username string
+	username, req.Name = readUsername(c)
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	var found *lessor.SearchResult
+	if covered.ChildNamespaces {
+		found, err = h.lessor.SearchAcross(c.Context(), covered.Namespaces, req, c.Now())
+	} else {
+		found, err = h.lessor.Search(c.Context(), c.Namespace().ID, req, c.Now())
+	}
+	if err != nil {
+		return route.Response{}, err
+	}
+	explainSearch(c, covered, req, len(found.Leases) == 0 && found.Next == "")
+
+	// A short page that has a successor means that the search has stopped early.
+	warnings := in.Warnings()
+	if found.Next != "" && len(found.Leases) < req.Limit {
+		warnings = append(warnings,
+			"no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
+	}
+	leases := describeAllFound(found.Leases, covered, fields, c.Now())
+
+	// The formats with one lease on each line have no envelope, so what it would say goes into headers.
+	if format != "json" {
+		return route.Response{Held: int64(len(found.Leases)) * heldPerLease, Stream: func(w http.ResponseWriter) error {
+			for _, text := range warnings {
+				w.Header().Add("Warning", `299 - "`+strings.ReplaceAll(lease.Printable(text), `"`, "'")+`"`)
+			}
+			if found.Next != "" {
+				w.Header().Set(client.NextHeader, found.Next)
+			}
+			w.Header().Set(client.ChildNamespacesHeader, strconv.FormatBool(covered.ChildNamespaces))
+			return writeFound(w, format, fields, leases)
+		}}, nil
+	}
+
+	page := client.FoundLeases{Leases: make([]client.FoundLease, 0, len(found.Leases)), Next: found.Next, Username: username,
+		Scope: covered.Scope}
+	for l := range leases {
+		page.Leases = append(page.Leases, fields.Pick(l))
+	}
+	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+}
+
+// explainSearch records what a search has not covered. none means that it is over, and has found nothing.
+func explainSearch(c route.Call, covered *route.Scope, req lessor.SearchRequest, none bool) {
+	c.TellNoneFound(none)
+	c.TellReadsAsComplete()
+	explainUsername(c, req.Name, none)
+
+	// A search by user name finds ended leases too, and is about no token that could have left others.
+	if req.Name.IsZero() {
+		c.TellCriteria(req.Criteria)
+	}
+
+	if req.Auth != "" && len(covered.Namespaces) > 1 {
+		c.TellNotCovered("-auth may miss what a login holds in namespaces below its own: " +
+			"leave it out, and filter -format=csv by its columns auth_namespace, auth and auth_role")
+	}
+}
+
+// describeFound returns a lease that a search has found, with all fields.
+func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
+	l := f.Lease
+	d := &client.FoundLease{ID: l.ID, Role: l.Role, Status: f.EffectiveStatus.String(), IssueTime: describe.Time(l.IssueTime),
+		ExpireTime: describe.Time(l.ExpireTime), TTL: int64(l.Remaining(now).Seconds()),
+		Renewals: int(l.Generation), LastRenewal: describe.Time(l.LastRenewal),
+		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0,
+		Labels:    l.Labels(), Requester: describe.Requester(f.From),
+		MaxExpireTime: describe.Time(f.Bound.End), LimitedBy: string(f.Bound.Limit)}
+
+	if f.Mount != nil {
+		d.Mount = f.Mount.Path
+	}
+
+	// A lease that is not active has no time left, even if its expiry is still ahead.
+	if f.EffectiveStatus != lease.Active {
+		d.TTL = min(d.TTL, 0)
+	}
+	if e := l.Ending; e != nil {
+		d.Cause, d.Attempts, d.NextAttempt, d.RevokeError = string(e.Cause), e.Attempts, describe.Time(e.NextAttempt), e.Error
+	}
+	return d
+}
+
+// revokeFound serves sys/leases/revoke-search.
+func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
+	in := c.Reader()
+	k, how := criteriaOf(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0), Earlier: c.Earlier()}
+
+	// An empty value must not widen the revocation. But if there are no criteria at all, the lessor's error is more useful, since it says
+	// which ones exist.
+	if k != (lessor.Criteria{}) {
+		param.RefuseEmpty(c, "nothing was revoked", append(revokeSearchFields.Pick("at_most"), criteriaFields...)...)
+	}
+	if how.AtMost < 0 {
+		in.Failf("at_most: %d is not a number of leases", how.AtMost)
+	}
+
+	// A search has more parameters than a revocation, such as status and limit. Ignoring one would revoke more than the same search shows.
+	for _, f := range searchFields.Fields() {
+		narrows := f.Name != param.ChildNamespaces.Name &&
+			!slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name })
+		if _, sent := c.Params()[f.Name]; sent && narrows {
+			in.Failf("%s: a revocation cannot be limited by this parameter: it ends all leases that meet the other criteria", f.Name)
+		}
+	}
+	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+
+	// An unknown parameter is an error here, because a misspelt criterion would revoke more than was meant.
+	if unknown := in.Warnings(); len(unknown) > 0 {
+		return route.Response{}, lease.Errorf(lease.Invalid, "nothing was revoked: %s", strings.Join(unknown, ". "))
+	}
+
+	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))
+	job, err := h.lessor.RevokeFound(c.Context(), c.Namespace().ID, k, displayOf(k), how)
+	c.TellCriteria(k)
+	if err == nil && h.lessor.FoundNothing(c.Context(), c.Namespace().ID, k, job) {
+		route.TellNoneRevoked(c)
+	}
+	return route.Revoked(c, job, how.Sync, err)
+}
+
+// displayOf describes criteria as the parameters that were given, such as "mount=database role=reader".
+func displayOf(k lessor.Criteria) string {
+	var given []string
+	for i, value := range [...]string{k.Prefix, k.Mount, k.Role, k.Accessor, k.DisplayName, k.Auth, k.Address, k.Label} {
+		if value != "" {
+			given = append(given, criteriaFields[i].Name+"="+lease.Printable(value))
+		}
+	}
+	return strings.Join(given, " ")
+}
+
+// canonicalLabel returns a label that is written as "key=value" in the form "key:value".
+func canonicalLabel(label string) string {
+	if at := strings.IndexAny(label, ":="); at >= 0 {
+		return label[:at] + ":" + label[at+1:]
+	}
+	return label
+}

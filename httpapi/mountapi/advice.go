@@ -1,0 +1,125 @@
+package mountapi
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor/mounts"
+)
+
+// adviseOnPolicies warns if a role or a user that was just written names policies that do not exist.
+func (h *engineHandlers) adviseOnPolicies(c route.Call) {
+	if c.Operation() != route.OpWrite || !strings.HasPrefix(c.Mount().Path, "auth/") || !c.MayUse("sys/policies/acl", policy.List) {
+		return
+	}
+
+	fields, _ := h.engines.Fields(c.Mount(), backend.Write, c.PathInMount())
+	if fields == nil || fields.Find("token_policies") == nil {
+		return
+	}
+
+	h.adviseOnMissingPolicies(c, "token_policies", fields.Read(c.Params()).Strings("token_policies"))
+
+	if fields.Find("group_policies") != nil {
+		var names []string
+		byGroup, _ := fields.Value("group_policies", c.Params()["group_policies"]).(map[string]any)
+		for _, list := range byGroup {
+			// The error is ignored, because the write has already checked the list.
+			policies, _ := field.ParseStrings(list)
+			names = append(names, policies...)
+		}
+		slices.Sort(names)
+		h.adviseOnMissingPolicies(c, "group_policies", slices.Compact(names))
+	}
+}
+
+// adviseOnMissingPolicies warns of those names in a parameter that no policy of the call's namespace has.
+func (h *engineHandlers) adviseOnMissingPolicies(c route.Call, parameter string, names []string) {
+	h.state.Read(func(v *fsm.View) {
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			name = strings.ToLower(strings.TrimSpace(name))
+			return name == policy.DefaultName || name == policy.RootName || v.Policy(c.Namespace().ID, name) != nil
+		})
+	})
+
+	if len(names) > 0 {
+		text := fmt.Sprintf(`%s: no policy has the name %s: correct it, or create it with "leasehold policy write"`, parameter,
+			hints.SomeNames(names))
+		c.Advise(hints.OneLine(text, hints.MaxLength))
+	}
+}
+
+// misplacedParameters returns warnings for the parameters that a write has ignored, and that another path of the mount stores.
+func (h *engineHandlers) misplacedParameters(c route.Call) (warnings []string) {
+	fields, _ := h.engines.Fields(c.Mount(), c.Operation().Backend(), c.PathInMount())
+	if c.Operation() != route.OpWrite || fields == nil {
+		return nil
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(c.Params())) {
+		if fields.Find(name) != nil {
+			continue
+		}
+
+		// These are the paths of the mount whose writes store a parameter of this name.
+		var paths []string
+		for _, r := range h.engines.Routes(c.Mount()) {
+			if r.Operation != backend.Write || r.Class != backend.Change || r.Input == nil {
+				continue
+			}
+			if f := r.Input.Find(name); f != nil && !f.InPath {
+				paths = append(paths, c.Mount().Path+r.Path)
+			}
+		}
+		if len(paths) > 0 && len(warnings) < hints.MaxAdvice {
+			warnings = append(warnings, fmt.Sprintf("%q belongs to %s", field.CleanText(name), hints.SomeNames(paths)))
+		}
+	}
+	return warnings
+}
+
+// adviseOnMount warns if the default TTL of a mount that was just written is the system's or longer, so that only a role or a caller could
+// make its leases shorter. m may be nil.
+func (h *mountHandlers) adviseOnMount(c route.Call, m *lease.Mount) {
+	// An auth method other than auth/token needs no warning: every login has a role or a user, and the write of that gets the warning.
+	if m != nil && strings.HasPrefix(m.Path, "auth/") && m.Path != mounts.TokenPath {
+		return
+	}
+
+	if m != nil && h.mounts.IssuesLeases(m) && m.Config.WithDefaults().DefaultTTL >= hints.SystemTTL {
+		c.Advise(fmt.Sprintf("leases from %s last %d days unless a role or a caller sets a TTL: set default_lease_ttl",
+			m.Path, hints.SystemTTL/(24*time.Hour)))
+	}
+}
+
+// adviseOnRole warns if a role that was just written sets no TTL and the mount's default is hints.SystemTTL or longer, or if the
+// mount cuts the role's maximum. It does nothing for other requests. warnings are those of the engine, which may have said so already.
+func (h *engineHandlers) adviseOnRole(c route.Call, warnings []string) {
+	if c.Operation() != route.OpWrite {
+		return
+	}
+	role, written := h.engines.WrittenRole(c.Context(), c.MountRequest())
+	if !written {
+		return
+	}
+
+	// The role sets no TTL, so the mount's default applies. If the engine warns of anything, this advice is left out.
+	if len(warnings) == 0 && !role.Any && c.Mount().Config.WithDefaults().DefaultTTL >= hints.SystemTTL {
+		c.Advise(fmt.Sprintf("leases from %s last %d days by default: set a shorter TTL", c.Path(), hints.SystemTTL/(24*time.Hour)))
+	}
+
+	// An engine that has checked the role's maximum itself uses these words in its warning.
+	if !slices.ContainsFunc(warnings, func(text string) bool { return strings.Contains(text, "the mount's limit") }) {
+		hints.AdviseOnMaxTTL(c, c.Mount(), role.Max)
+	}
+}

@@ -1,0 +1,166 @@
+package mountapi
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/describe"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/tokens"
+)
+
+// engineHandlers serve all paths below a mount.
+type engineHandlers struct {
+	engines *engines.Router
+	lessor  *lessor.Lessor
+	tokens  *tokens.Store
+	state   *fsm.State
+	locks   *lockHandlers
+	log     *slog.Logger
+}
+
+// handleMount serves the paths of a mount that create neither a lease nor a token: those of the classes Query and Change.
+func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
+	req := c.MountRequest()
+	req.MayList = func(path string) bool { return c.MayUse(c.Mount().Path+path, policy.List) }
+	req.BeforeOpening = c.BeforeDecoding
+
+	before := h.shownIfRestricted(c)
+	result, err := h.engines.Handle(c.Context(), req)
+	if err != nil {
+		fields, _ := h.engines.Fields(c.Mount(), req.Operation, req.Path)
+		hints.ReportUncertain(c, h.log, fields, before, err)
+		return route.Response{}, hints.WithPEM(err, fields, c.Params())
+	}
+
+	result = result.WithAdvice(h.adviceOnSlips(c, before))
+	h.adviseOnPolicies(c)
+
+	// An engine returns no result if a read finds nothing, or if a change has nothing to report.
+	if result == nil {
+		if c.Operation() == route.OpRead || c.Operation() == route.OpList {
+			return route.Response{}, route.ErrNoData
+		}
+		h.adviseOnRole(c, nil)
+		return route.NoContent, nil
+	}
+
+	// The read of a lock is completed with its holders, which the state has.
+	if result.Holders != nil {
+		return h.locks.holders(c, result.Holders, result.Warnings)
+	}
+
+	// Advice alone goes into a header, so that the status stays the 204 that programs expect.
+	onlyAdvice := result.Data == nil && len(result.Warnings) == 0 && len(result.Advice) > 0
+	if onlyAdvice {
+		for _, text := range result.Advice {
+			c.Advise(field.CleanText(text))
+		}
+		h.adviseOnRole(c, nil)
+		return route.NoContent, nil
+	}
+
+	h.adviseOnRole(c, result.Warnings)
+
+	// Parameters that the engine has ignored cause a warning, so misplaced ones are only looked for if there is one.
+	var misplaced []string
+	if len(result.Warnings) > 0 {
+		misplaced = h.misplacedParameters(c)
+	}
+
+	resp := route.Response{
+		Enveloped:     true,
+		Data:          orNull(result.Data),
+		LeaseDuration: describe.Seconds(result.Duration),
+		MountType:     c.Mount().Type,
+		Warnings:      slices.Concat(result.Warnings, misplaced, result.Advice),
+		Accessor:      result.Accessor,
+	}
+	if result.Gone {
+		resp.Status = http.StatusNotFound
+	}
+	return resp, nil
+}
+
+// issue serves paths of a mount that create a lease.
+func (h *engineHandlers) issue(c route.Call) (route.Response, error) {
+	req, err := c.IssueRequest()
+	if err != nil {
+		return route.Response{}, err
+	}
+	keyed := req.IdempotencyKey != ""
+
+	// An item of a batch joins the commands that are proposed together, if it can, and gets its result later.
+	if together := c.Together(); together != nil {
+		then := func(issued *lessor.Issued, err error) { c.Joined(h.issued(c, issued, keyed, err)) }
+		joined, err := together.Issue(c.Context(), req, then)
+		if joined {
+			return route.Response{}, cmp.Or(err, route.ErrJoined)
+		}
+	}
+
+	issued, err := h.lessor.Issue(c.Context(), req)
+	return h.issued(c, issued, keyed, err)
+}
+
+// issued returns the response with a new lease. keyed means that the request has an Idempotency-Key.
+func (h *engineHandlers) issued(c route.Call, issued *lessor.Issued, keyed bool, err error) (route.Response, error) {
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	return route.Response{
+		LeaseID:       issued.Lease.ID,
+		Renewable:     issued.Lease.Renewable,
+		LeaseDuration: describe.Seconds(issued.Duration),
+		TokenTTL:      describe.TokenTTL(h.state, issued.Lease, issued.From, issued.Warnings),
+		Data:          orNull(issued.Data),
+		Warnings:      issued.Warnings,
+		MountType:     c.Mount().Type,
+
+		// A new lease is revoked if its response cannot be encoded, wrapped or recorded. With a key it is kept: the client can request
+		// it again, and may already have it.
+		IsNew: !keyed,
+	}, nil
+}
+
+// orNull returns data, or an untyped nil if the map is nil. A nil map in an interface would count as data.
+func orNull(data map[string]any) any {
+	if data == nil {
+		return nil
+	}
+	return data
+}
+
+// login serves paths of auth methods that create a token for a caller without one.
+func (h *engineHandlers) login(c route.Call) (route.Response, error) {
+	// The authenticator checks this for other requests, but skips those that need no token.
+	if !c.NamespaceExists() {
+		return route.Response{}, route.ErrNoNamespace
+	}
+
+	// A refused login counts against the client's address. Once that has too many failures, a refusal says only that.
+	made, err := h.tokens.Login(c.Context(), c.MountRequest())
+	if code := lease.CodeOf(err); code == lease.Denied || code == lease.Invalid {
+		err = c.CountFailedLogin(err)
+	}
+	if err != nil {
+		return route.Response{}, err
+	}
+
+	return route.Response{
+		IsNew:     true,
+		Auth:      describe.Auth(h.state, made.Token, made.Lease, made.Bearer),
+		Warnings:  made.Warnings,
+		MountType: c.Mount().Type,
+	}, nil
+}

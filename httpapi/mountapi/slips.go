@@ -1,0 +1,48 @@
+package mountapi
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/httpapi/hints"
+	"github.com/leasehold/leasehold/httpapi/route"
+)
+
+// The advice in this file is for writes that succeed, although they may not do what their author meant. It follows from the tables of
+// fields, so that no engine has to think of it.
+
+// shownIfRestricted returns the object that a call is about to change or has changed, as a read shows it. It returns nil if the object has
+// no fields with restrictions, or does not exist.
+func (h *engineHandlers) shownIfRestricted(c route.Call) field.Shown {
+	if c.Operation() != route.OpWrite && c.Operation() != route.OpDelete {
+		return nil
+	}
+
+	// A deletion can empty a field that has a path of its own. The table of the write says which that is.
+	if fields, _ := h.engines.Fields(c.Mount(), backend.Write, c.PathInMount()); !fields.HasRestrictions() {
+		return nil
+	}
+
+	shown, err := h.engines.Handle(c.Context(), c.ReadOfObject())
+	if shown == nil || err != nil {
+		return nil
+	}
+	return shown.Data
+}
+
+// adviceOnSlips returns the advice for a call to a mount that has succeeded. before is the result of shownIfRestricted before that call.
+func (h *engineHandlers) adviceOnSlips(c route.Call, before field.Shown) (advice []string) {
+	if before == nil && c.Operation() != route.OpWrite {
+		return nil
+	}
+
+	fields, _ := h.engines.Fields(c.Mount(), backend.Write, c.PathInMount())
+	if before != nil {
+		advice = hints.ReportLifted(c, h.log, fields, before, h.shownIfRestricted(c))
+	}
+	if c.Operation() == route.OpWrite {
+		advice = slices.Concat(advice, fields.LostPEM(c.Params()), hints.OnSeconds(fields, c.Params()))
+	}
+	return advice
+}

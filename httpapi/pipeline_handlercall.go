@@ -1,0 +1,195 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+	"net/url"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/route"
+	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
+)
+
+// handlerCall implements route.Call, which says what its methods do. They are all that a handler can reach of a call. It has one field, so
+// making an interface of it allocates nothing.
+type handlerCall struct{ *call }
+
+// forHandler returns a call as its handler sees it.
+func (c *call) forHandler() route.Call { return handlerCall{c} }
+
+// These methods implement route.Request.
+
+func (c handlerCall) Context() context.Context { return c.ctx }
+
+func (c handlerCall) ID() string { return c.id }
+
+func (c handlerCall) Request() *http.Request { return c.r }
+
+func (c handlerCall) Operation() route.Operation { return c.op }
+
+func (c handlerCall) Addr() string { return c.addr }
+
+func (c handlerCall) ClientAddr() netip.Addr { return c.clientAddr() }
+
+func (c handlerCall) Namespace() route.Namespace { return c.ns }
+
+func (c handlerCall) NamespaceExists() bool { return c.nsKnown }
+
+func (c handlerCall) Path() string { return c.path }
+
+func (c handlerCall) Captured() string { return c.captured }
+
+func (c handlerCall) LeaseID() string { return c.leaseID }
+
+func (c handlerCall) MountPath() string { return c.mountPath() }
+
+func (c handlerCall) Mount() *lease.Mount { return c.mount }
+
+func (c handlerCall) PathInMount() string { return c.pathInMount }
+
+func (c handlerCall) MountRequest() engines.Request { return c.mountRequest() }
+
+func (c handlerCall) ReadOfObject() engines.Request { return c.readOfObject() }
+
+func (c handlerCall) IssueRequest() (engines.Request, error) { return c.pipeline.issueRequest(c.call) }
+
+func (c handlerCall) Params() map[string]any { return c.params }
+
+func (c handlerCall) Input() *field.Table { return c.route.Input }
+
+func (c handlerCall) Reader() *field.Reader { return c.reader() }
+
+func (c handlerCall) Query() url.Values { return c.query }
+
+func (c handlerCall) Now() lease.Time { return c.basis.now }
+
+func (c handlerCall) IsLeaderless() bool { return c.basis.leaderless }
+
+func (c handlerCall) Earlier() replica.Progress { return c.earlier() }
+
+func (c handlerCall) ReadNames(read func(engines.Names)) { c.engines.ReadNames(c.ns.ID, read) }
+
+func (c handlerCall) Stored(convert func(engines.Names, string) string, name string) string {
+	return c.stored(convert, name)
+}
+
+// These methods implement route.Caller.
+
+func (c handlerCall) Token() *lease.Token { return c.caller.token }
+
+func (c handlerCall) Bearer() string { return c.bearer() }
+
+func (c handlerCall) TokenNamespace() route.Namespace { return c.caller.tokenNS }
+
+func (c handlerCall) PathToTokenNamespace() string { return c.caller.pathToTokenNS }
+
+func (c handlerCall) ACL() *policy.ACL { return c.grant.acl }
+
+func (c handlerCall) PolicyPrefix() string { return c.policyPrefix() }
+
+func (c handlerCall) Reaches(path string) bool { return c.reaches(path) }
+
+func (c handlerCall) MayUse(path string, capability policy.Capability) bool {
+	return c.mayUse(path, capability)
+}
+
+func (c handlerCall) WithRules(use func([]policy.Merged)) error {
+	return c.pipeline.authorize.acls.withRules(c.ctx, c.grant.acl, c.caller.tokenNS.Path, use)
+}
+
+func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]string, error) {
+	return c.pipeline.capabilities(c.call, t, paths)
+}
+
+func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
+	return c.pipeline.authorize.scopeOf(c.call, mayRead)
+}
+
+func (c handlerCall) InEachOfScope(do func(*fsm.Namespace)) error {
+	return c.eachNamespace(c.handler.coverage.scope.Namespaces, func(ns *fsm.Namespace) {
+		c.within(ns, func() { do(ns) })
+	})
+}
+
+func (c handlerCall) VisibleNamespaces(allLevels bool) ([]string, error) {
+	return c.pipeline.visibleNamespaces(c.call, allLevels)
+}
+
+func (c handlerCall) ShownNamespace(id string) string { return c.pipeline.namespaceOfMount(c.call, id) }
+
+func (c handlerCall) Reauthorize() error {
+	p := c.pipeline
+
+	// A node that is out of date may have missed the revocation of the token, or the change that the call has waited for.
+	if health.TooOld(p.consistency.node) {
+		return errTooStale
+	}
+	return p.authorize.reauthorize(c.call, p.presentTime(c.call))
+}
+
+// These methods implement route.Notes.
+
+func (c handlerCall) Header() http.Header { return c.w.Header() }
+
+func (c handlerCall) Advise(text string) { c.advise(text) }
+
+func (c handlerCall) TellHint(text string) { c.handler.coverage.hint = text }
+
+func (c handlerCall) TellNothingProposed(nothing bool) { c.handler.nothingProposed = nothing }
+
+func (c handlerCall) TellUnchanged() { c.Header()[client.UnchangedHeader] = []string{"true"} }
+
+func (c handlerCall) TellWaited(waited bool) { c.handler.coverage.waited = waited }
+
+func (c handlerCall) TellCriteria(of lessor.Criteria) { c.tellCriteria(of) }
+
+func (c handlerCall) TellNoneFound(none bool) { c.tellNoneFound(none) }
+
+func (c handlerCall) TellReadsAsComplete() { c.handler.coverage.readsAsComplete = true }
+
+func (c handlerCall) TellNotCovered(text string) { c.tellNotCovered(text) }
+
+func (c handlerCall) TellOutlasting(notes []string) { c.tellOutlasting(notes) }
+
+// These methods implement route.Services.
+
+func (c handlerCall) AtEnd(do func()) { c.atEnd(do) }
+
+func (c handlerCall) BeforeDecoding(bytes int) error { return c.beforeDecoding(bytes) }
+
+func (c handlerCall) Together() *lessor.Batch { return c.together() }
+
+func (c handlerCall) Joined(resp route.Response, err error) {
+	c.item.finish(response{Response: resp}, err)
+}
+
+func (c handlerCall) AwaitCompilation(text string) (*fair.Share, error) {
+	// Writes have a queue of their own, so that they do not hold up the namespace's other requests.
+	return c.pipeline.authorize.acls.admit(c.ctx, lease.Tenant(c.ns.Path), "writes in "+c.ns.ID, workOn(text))
+}
+
+func (c handlerCall) CountFailedLogin(refusal error) error {
+	if c.pipeline.authenticate.failures.exceeded(c.clientAddr(), loginFailureWeight) {
+		return errTooManyFailures
+	}
+	return refusal
+}
+
+func (c handlerCall) Preview(of lessor.Criteria) (route.Response, error) {
+	return c.pipeline.preview(c.call, of)
+}
+
+func (c handlerCall) OpenStream() (route.Stream, error) { return c.pipeline.openStream(c.call) }
+
+func (c handlerCall) HandOver(transfer func() error) error {
+	return c.pipeline.forward.gate.runFor(c.call, transfer)
+}

@@ -1,0 +1,198 @@
+package route
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/fair"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
+)
+
+// Call is a request that the pipeline has admitted, as its handler sees it. None of its methods changes who the caller is, or what the
+// caller may do, and what they return must not be changed. It is not safe for concurrent use.
+type Call interface {
+	Request
+	Caller
+	Notes
+	Services
+}
+
+// Request is what the client has sent, and what its path leads to.
+type Request interface {
+	Context() context.Context
+	// ID identifies the request in logs, audit records and the response.
+	ID() string
+	// Request is for headers, and for the body of a route that takes it as a stream.
+	Request() *http.Request
+	Operation() Operation
+
+	// Addr is the address of the client as text, with its port. ClientAddr is its IP address, which is invalid if it is unknown.
+	Addr() string
+	ClientAddr() netip.Addr
+
+	Namespace() Namespace
+	// NamespaceExists can be false only on a route that needs no token.
+	NamespaceExists() bool
+	// Path is the path within the namespace, and Captured the part of it that matches the braces in the row's path.
+	Path() string
+	Captured() string
+	// LeaseID is the lease that a route with OneLease acts on, as access was checked for it.
+	LeaseID() string
+	// MountPath is the path of the mount that a route below sys/mounts or sys/auth is about.
+	MountPath() string
+
+	// Mount is the mount that serves the path, nil for a path of the route table. PathInMount is the rest of the path.
+	Mount() *lease.Mount
+	PathInMount() string
+	// MountRequest returns such a call in the form that engines take, and ReadOfObject the request that reads what it changes.
+	MountRequest() engines.Request
+	ReadOfObject() engines.Request
+	// IssueRequest is MountRequest for a new lease. It fails if the call may not have one, or if its Idempotency-Key is invalid.
+	IssueRequest() (engines.Request, error)
+
+	// Params are the parameters by name, from the body or the query, as the policies have seen them. Input describes them.
+	Params() map[string]any
+	Input() *field.Table
+	// Reader reads them. All callers share one, and with it the first error.
+	Reader() *field.Reader
+	// Query is nil if the URL has none.
+	Query() url.Values
+	// ReadNames lets read convert names to the spelling in which the mounts of the namespace store them. Stored does that for one name.
+	ReadNames(read func(engines.Names))
+	Stored(convert func(engines.Names, string) string, name string) string
+
+	// Now is the log time for which the response is valid.
+	Now() lease.Time
+	// IsLeaderless reports whether this node responds from its own state, because there is no leader.
+	IsLeaderless() bool
+	// Earlier is what earlier attempts of the call have done. The handler of a route with Finish must pass it to its operation.
+	Earlier() replica.Progress
+}
+
+// Caller is who makes a call, and what their policies grant. Handlers ask it in order to show and do only what is allowed.
+type Caller interface {
+	// Token is nil if the route needs none. Bearer is its secret.
+	Token() *lease.Token
+	Bearer() string
+	TokenNamespace() Namespace
+	// PathToTokenNamespace leads from the namespace that the request names to that of the token, if the call is served there instead.
+	PathToTokenNamespace() string
+
+	// ACL has the token's policies. They name the paths of the call's namespace with PolicyPrefix in front.
+	ACL() *policy.ACL
+	PolicyPrefix() string
+	// MayUse reports whether they grant a capability on a path of the call's namespace, and Reaches whether anything at or below it.
+	MayUse(path string, capability policy.Capability) bool
+	Reaches(path string) bool
+	// WithRules calls use with their merged rules.
+	WithRules(use func([]policy.Merged)) error
+	// Capabilities returns what a token of the call's namespace could do on paths, by path. t is nil for the caller's own token.
+	Capabilities(t *lease.Token, paths []string) (map[string][]string, error)
+
+	// Scope reads the parameter include_child_namespaces, and returns the namespaces that a read covers: its own and, on request, those
+	// below in which the caller could make the same call. If the handler requires more than its route, mayRead is asked in each too.
+	Scope(mayRead func() bool) (*Scope, error)
+	// InEachOfScope calls do as if the call had been made in each namespace that Scope has returned, unless it runs out of time.
+	InEachOfScope(do func(*fsm.Namespace)) error
+	// VisibleNamespaces returns the sorted paths of the namespaces directly below, or at all levels, that the caller may list or use.
+	VisibleNamespaces(allLevels bool) ([]string, error)
+	// ShownNamespace returns the path of a namespace relative to the call's; "" for that itself, and for one that the caller may not see.
+	ShownNamespace(id string) string
+
+	// Reauthorize checks the token and its policies again at the end of a wait. It also fails if this node's state is too old to tell.
+	Reauthorize() error
+}
+
+// Notes is what a handler tells the pipeline beside its response. The pipeline derives headers, warnings and hints from it.
+type Notes interface {
+	// Header has the headers of the response.
+	Header() http.Header
+	// Advise adds a warning to a header. Unlike a warning in the body, that leaves a 204 as it is, on which programs rely.
+	Advise(text string)
+	// TellHint sets the advice for an error that has no hint of its own.
+	TellHint(text string)
+
+	// TellNothingProposed records whether the handler has put nothing into the log, so that the leader's state has to be confirmed.
+	TellNothingProposed(nothing bool)
+	// TellUnchanged marks the response as one that found nothing to do.
+	TellUnchanged()
+	// TellWaited records whether a revocation has waited for its result.
+	TellWaited(waited bool)
+
+	// TellCriteria records which leases the request is about, and TellNoneFound whether it has found none.
+	TellCriteria(of lessor.Criteria)
+	TellNoneFound(none bool)
+	// TellReadsAsComplete records that the result is a list or a count of leases, which must always say if it leaves namespaces out.
+	TellReadsAsComplete()
+	// TellNotCovered adds a text to the header that lists what the result does not cover.
+	TellNotCovered(text string)
+	// TellOutlasting records the notes of Lessor.Outlasting. A revocation must ask for them first, while its leases are still there.
+	TellOutlasting(notes []string)
+}
+
+// Services are the parts of the pipeline that a handler uses while it runs.
+type Services interface {
+	// AtEnd registers a function that runs when the request is over, whatever happens to the response.
+	AtEnd(do func())
+	// BeforeDecoding waits for a turn of the processor if a stored value of this size is large, and the call is a read.
+	BeforeDecoding(bytes int) error
+	// AwaitCompilation waits until there is memory to parse a policy that is to be written. The caller must release the share, and must
+	// not use the caller's policies until then.
+	AwaitCompilation(text string) (*fair.Share, error)
+	// CountFailedLogin counts the refusal of a login against the client's address, and returns the error that the client gets.
+	CountFailedLogin(refusal error) error
+
+	// Together returns the commands of a batch that the call's command may join; nil if the handler has to propose it. A handler that has
+	// joined returns ErrJoined, and passes its result to Joined once the commands have been proposed.
+	Together() *lessor.Batch
+	Joined(resp Response, err error)
+
+	// Preview returns the response that says what a revocation would end.
+	Preview(of lessor.Criteria) (Response, error)
+	// OpenStream counts the call as a stream without an end, or refuses it.
+	OpenStream() (Stream, error)
+	// HandOver calls transfer, which is to make another node the leader, once the other calls that this would break have ended.
+	HandOver(transfer func() error) error
+}
+
+// Stream is a response without an end. Each write is sent to the client at once.
+type Stream interface {
+	io.Writer
+	// Begin comes before the first write. The caller must call stop at the end.
+	Begin() (stop func() bool)
+	// IsStillAllowed authorizes the request again. If it succeeds, Caller.ACL has the policies that the token has now.
+	IsStillAllowed() bool
+	// TakeTurn waits for a turn of the processor, which the caller must release.
+	TakeTurn() (*fair.Share, error)
+	// Closing is closed when the node shuts down.
+	Closing() <-chan struct{}
+}
+
+// Namespace is the namespace of a request or a token.
+type Namespace struct {
+	ID   string // "" for the root
+	Path string // with a trailing slash; "" for the root
+}
+
+// QueryFlag reads a boolean parameter of a query, false if it is absent.
+func QueryFlag(query url.Values, name string) (bool, error) {
+	text := query.Get(name)
+	if text == "" {
+		return false, nil
+	}
+
+	v, err := field.ParseBool(text)
+	if err != nil {
+		return false, ErrBadQuery
+	}
+	return v, nil
+}
