@@ -7,6 +7,7 @@ import (
 	"go/build"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -67,13 +68,10 @@ func selectLines(o options) (map[string]lineSet, error) {
 		selected = addedLines(string(diff))
 	}
 
-	// A target is a file or the directory of a package. All its lines are selected, whatever the diff says.
+	// All lines of a target are selected, whatever the diff says.
 	for _, target := range o.targets {
-		paths := []string{filepath.Clean(target)}
-		if !strings.HasSuffix(target, ".go") {
-			paths, _ = filepath.Glob(filepath.Join(target, "*.go"))
-		}
-		if _, err := os.Stat(target); err != nil || len(paths) == 0 {
+		paths := filesOf(target)
+		if len(paths) == 0 {
 			return nil, fmt.Errorf("%s is neither a Go file nor the directory of a package", target)
 		}
 
@@ -87,6 +85,29 @@ func selectLines(o options) (map[string]lineSet, error) {
 		return !isBuilt || strings.HasSuffix(path, "_test.go")
 	})
 	return selected, nil
+}
+
+// filesOf returns the Go files that a target stands for: a file, the directory of a package or, with "/..." after it, also those below. It
+// returns none for a target that cannot be read.
+func filesOf(target string) (paths []string) {
+	top, withBelow := strings.CutSuffix(target, "/...")
+	top = filepath.Clean(top)
+
+	err := filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != top && (!withBelow || entry.Name() == "testdata"):
+			return fs.SkipDir
+		case !entry.IsDir() && strings.HasSuffix(path, ".go"):
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return paths
 }
 
 // addedLines returns the lines that a diff adds or changes, by file. The diff must have no lines of context.

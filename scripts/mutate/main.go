@@ -1,6 +1,7 @@
 // Mutate disables each guard of some code in turn, and lists those whose loss no test notices.
 //
-//	go run ./scripts/mutate lessor/tokens httpapi/handle_wrapping.go
+//	go run ./scripts/mutate lessor/tokens httpapi/pipeline_wrapping.go
+//	go run ./scripts/mutate httpapi/...
 //	go run ./scripts/mutate -diff main
 //
 // All mutants are compiled at once, each behind a switch, and the work tree is not changed. A first run of every short test records which
@@ -35,7 +36,7 @@ func main() {
 	tests := flag.String("tests", "httpapi", "packages whose tests run besides those of the mutated ones, separated by commas")
 	flag.DurationVar(&o.budget, "budget", time.Minute, "how long the tests of one mutant may run before it is listed")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "usage, in the root of the module: go run ./scripts/mutate [flags] [DIRECTORY|FILE]...")
+		fmt.Fprintln(os.Stderr, "usage, in the root of the module: go run ./scripts/mutate [flags] [DIRECTORY|DIRECTORY/...|FILE]...")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
