@@ -87,17 +87,30 @@ func (l *locator) locate(c *call) {
 		l.find(c)
 	}
 
-	// Routes about the whole cluster do not exist in a child namespace. The exception is a read of an open one, such as the health
-	// check, if only the header names the namespace.
-	if c.route != nil && c.route.RootOnly && c.ns.ID != "" {
-		namedByHeader := c.path == c.fullPath
-		served := c.route.Access == route.Open && c.op != route.OpWrite && namedByHeader
-		if !served {
-			c.route = nil
-			c.pathErr = route.ErrUnsupportedPath
-			c.onlyInRoot = true
-		}
+	if c.route != nil && c.route.RootOnly && !l.servesClusterRoute(c) {
+		c.route = nil
+		c.pathErr = route.ErrUnsupportedPath
+		c.onlyInRoot = true
 	}
+}
+
+// servesClusterRoute reports whether a route about the whole cluster exists in the namespace of a call. In a child namespace it does not,
+// except for a read of an open one, such as the health check, if only the header names the namespace.
+func (l *locator) servesClusterRoute(c *call) bool {
+	isOpen := c.route.Access == route.Open
+	if c.ns.ID != "" {
+		namedByHeader := c.path == c.fullPath
+		return isOpen && c.op != route.OpWrite && namedByHeader
+	}
+	if c.nsKnown || !isOpen || c.op != route.OpWrite {
+		return true
+	}
+
+	// Nobody authenticates an open write, so serving it for an unknown namespace would tell anybody which ones exist (T29). A new cluster
+	// has none to tell of, and is often initialized, joined or recovered from a shell that names one already.
+	var some []*fsm.Namespace
+	l.state.Read(func(v *fsm.View) { some = v.FirstNamespacesBelow("", 1) })
+	return len(some) == 0
 }
 
 // findNamespaceAndMount splits the path into its namespace and the rest, and finds the mount of the rest, if it has one.
