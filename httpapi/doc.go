@@ -1,6 +1,6 @@
 // Package httpapi serves Vault's lease API over HTTP, on every node of the cluster.
 //
-// This package is the pipeline that every request passes, with all decisions about access. The handlers are in the packages below it:
+// This package is the pipeline that every request passes, and decides who may call a route. The handlers are in the packages below it:
 // clusterapi, accessapi, mountapi and leaseapi. The two sides know each other only through package route: a handler has a row in the route
 // table, and gets a route.Call. A row has all that is known of a route: path, operations, required permissions, the node that may serve it,
 // parameters, response, handler and help. The router, access control, warnings about unknown parameters, path-help, the OpenAPI document
@@ -9,8 +9,11 @@
 // # Who may call what
 //
 // The row says it, in the columns Access, Operation and RootOnly. pipeline_authenticate.go finds the token, and pipeline_authorize.go
-// checks its policies. A handler can only narrow that: it may show less than was asked for, and on an open route it may require a proof in
-// place of a token, which the column Help names.
+// checks its policies. A handler can only narrow that:
+//
+//   - An open route that changes the cluster requires a proof of the seal key, or a cluster without state. The column Help says which.
+//   - Lists show only what the caller could read by other means: see leaseapi/viewer.go for events and the history, and mountapi/scan.go.
+//   - A new token gets no more than its creator or its role has, unless the pipeline reports sudo: see lessor/tokens/rules.go.
 //
 // # The pipeline
 //

@@ -162,7 +162,7 @@ func (r *tableRow) isDeniedBy(d policy.Decision) bool {
 }
 
 // readLeaseID determines the lease that the request acts on: the one in the body, otherwise the one in the path. The authorizer and the
-// handler both take the lease from c.LeaseID, so all checks apply to the lease that is used.
+// handler both take the lease from c.leaseID, so all checks apply to the lease that is used.
 func (c *call) readLeaseID() {
 	c.leaseID = c.captured
 

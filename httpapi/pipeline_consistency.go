@@ -104,7 +104,7 @@ func (cs *consistency) ensureItem(c *call) error {
 	return nil
 }
 
-// route.OnLeader forwards a call that only the leader may serve. On the leader itself, it makes sure that the state is new enough.
+// onLeader forwards a call that only the leader may serve. On the leader itself, it makes sure that the state is new enough.
 func (cs *consistency) onLeader(c *call) error {
 	// On a follower the call ends here, with errResponseWritten if the leader has responded.
 	if err := cs.forward.toLeader(c); err != nil {

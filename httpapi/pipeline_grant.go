@@ -16,6 +16,12 @@ func (c *call) mayUse(path string, capability policy.Capability) bool {
 	return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + path, Capability: capability}).Allowed
 }
 
+// hasSudo reports whether the caller's policies grant sudo for a write to the call's path, although its route may not require that. With
+// it, a new token may have what its creator lacks: other policies, a period, or no parent.
+func (c *call) hasSudo() bool {
+	return c.grant.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Update, Sudo: true}).Allowed
+}
+
 // reaches reports whether the token's policies allow anything at or below a path of the call's namespace.
 func (c *call) reaches(p string) bool { return c.grant.reaches(c.policyPrefix() + p) }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
@@ -98,6 +99,8 @@ func (c handlerCall) PolicyPrefix() string { return c.policyPrefix() }
 
 func (c handlerCall) Reaches(path string) bool { return c.reaches(path) }
 
+func (c handlerCall) HasSudo() bool { return c.hasSudo() }
+
 func (c handlerCall) MayUse(path string, capability policy.Capability) bool {
 	return c.mayUse(path, capability)
 }
@@ -111,7 +114,13 @@ func (c handlerCall) Capabilities(t *lease.Token, paths []string) (map[string][]
 }
 
 func (c handlerCall) Scope(mayRead func() bool) (*route.Scope, error) {
-	return c.pipeline.authorize.scopeOf(c.call, mayRead)
+	scope, err := c.pipeline.authorize.scopeOf(c.call, mayRead)
+	if err != nil {
+		return nil, err
+	}
+
+	// The handler gets a copy, because InEachOfScope trusts the list.
+	return &route.Scope{Namespaces: slices.Clone(scope.Namespaces), Names: scope.Names, Scope: scope.Scope}, nil
 }
 
 func (c handlerCall) InEachOfScope(do func(*fsm.Namespace)) error {

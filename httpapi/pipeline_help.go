@@ -50,7 +50,7 @@ func (rt *router) helpBelow(path string, inRoot bool) string {
 	return strings.Join(texts, "\n")
 }
 
-// RootOnly reports whether any route of the endpoint exists only in the root namespace.
+// rootOnly reports whether any route of the endpoint exists only in the root namespace.
 func (ep *endpoint) rootOnly() bool {
 	return slices.ContainsFunc(ep.rows[:], func(row *tableRow) bool { return row != nil && row.RootOnly })
 }

@@ -15,7 +15,7 @@ import (
 // caller could make the same call. So the parameter grants nothing. If the handler requires more than its route, mayRead checks that too.
 func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error) {
 	s := &route.Scope{Names: make(map[string]string)}
-	s.Add(&fsm.Namespace{ID: c.ns.ID, Path: c.ns.Path})
+	cover(s, &fsm.Namespace{ID: c.ns.ID, Path: c.ns.Path})
 
 	s.ChildNamespaces = c.reader().Bool("include_child_namespaces", false)
 	c.handler.coverage.scope = s
@@ -41,7 +41,7 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error)
 		case c.ctx.Err() != nil:
 			return nil, errScopeTooSlow
 		case refusal == nil:
-			s.Add(ns)
+			cover(s, ns)
 		case lease.CodeOf(refusal) == lease.CodeOf(lease.ErrDenied):
 			leftOut = append(leftOut, ns)
 		default:
@@ -57,6 +57,12 @@ func (a *authorizer) scopeOf(c *call, mayRead func() bool) (*route.Scope, error)
 		c.handler.coverage.hint = note
 	}
 	return s, nil
+}
+
+// cover adds a namespace to a scope.
+func cover(s *route.Scope, ns *fsm.Namespace) {
+	s.Namespaces = append(s.Namespaces, ns)
+	s.Names[ns.ID] = lease.NamespaceName(ns.Path)
 }
 
 var errScopeTooSlow = lease.Errorf(lease.Unavailable, "there was no time to cover all namespaces: ask in one further down")

@@ -61,7 +61,7 @@ type oldPolicies struct {
 	Policies []string `json:"policies"`
 }
 
-// param.PolicyNames returns the sorted names of the namespace's policies, including default and root, which exist without being stored.
+// policyNames returns the sorted names of the namespace's policies, including default and root, which exist without being stored.
 func (h *policyHandlers) policyNames(c route.Call) []string {
 	var names []string
 	h.state.Read(func(v *fsm.View) { names = v.Policies(c.Namespace().ID) })

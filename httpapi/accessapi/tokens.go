@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -104,7 +103,7 @@ func (h *tokenHandlers) tokenRequest(c route.Call) (tokens.Request, error) {
 	in := c.Reader()
 	req := tokens.Request{
 		Namespace: c.Namespace().ID, Path: c.Path(),
-		Sudo:   c.ACL().Check(policy.Request{Path: c.PolicyPrefix() + c.Path(), Capability: policy.Update, Sudo: true}).Allowed,
+		Sudo:   c.HasSudo(),
 		Orphan: strings.HasSuffix(c.Path(), "/create-orphan"), NoParent: in.Bool("no_parent", false),
 		ID: in.String("id"), Type: in.String("type"), Policies: in.Strings("policies"),
 		NoDefaultPolicy: in.Bool("no_default_policy", false), TTL: in.Duration("ttl"),

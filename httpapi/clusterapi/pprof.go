@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// maxProfile is the maximum duration of a profile, in seconds: the response must be complete before writeTimeout.
+// maxProfile is the maximum duration of a profile, in seconds: the response must be complete within the server's time limit for writing.
 const maxProfile = 50
 
 // These profiles record over a period of time. The runtime does not list them.

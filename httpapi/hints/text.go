@@ -66,5 +66,5 @@ func OfPaths(m *lease.Mount, pathInMount string, routes []backend.Route) string 
 
 // Most advice in this file is for writes that name something that does not exist. They succeed, since it may be created next.
 
-// MaxAdvice is the maximum number of warnings that adviceOnRules or misplacedParameters gives for one request.
+// MaxAdvice is the maximum number of warnings of one kind that a request gets.
 const MaxAdvice = 3

@@ -19,7 +19,7 @@ import (
 
 var errNoLeaseID = lease.Errorf(lease.Invalid, "lease_id must be specified")
 
-// OneLease returns an error if a call that acts on a single lease does not name one.
+// oneLease returns an error if a call that acts on a single lease does not name one.
 func oneLease(c route.Call) error {
 	// The pipeline has already read the ID.
 	c.Reader().Has("lease_id")

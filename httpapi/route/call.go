@@ -93,6 +93,8 @@ type Caller interface {
 	// MayUse reports whether they grant a capability on a path of the call's namespace, and Reaches whether anything at or below it.
 	MayUse(path string, capability policy.Capability) bool
 	Reaches(path string) bool
+	// HasSudo reports whether they grant sudo for a write to the call's own path.
+	HasSudo() bool
 	// WithRules calls use with their merged rules.
 	WithRules(use func([]policy.Merged)) error
 	// Capabilities returns what a token of the call's namespace could do on paths, by path. t is nil for the caller's own token.

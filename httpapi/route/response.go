@@ -67,7 +67,7 @@ func NoContentOrWarnings(warnings []string) Response {
 	return Response{Enveloped: true, Warnings: warnings, MountType: SystemType}
 }
 
-// remove serves a request that removes something by calling do, and tells the caller in a header if it was not there. The status cannot
+// Remove serves a request that removes something by calling do, and tells the caller in a header if it was not there. The status cannot
 // show that, because Vault's clients expect success.
 func Remove(c Call, state *fsm.State, exists func(*fsm.View) bool, do func() error) (Response, error) {
 	var there bool

@@ -5,7 +5,6 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 )
 
@@ -46,15 +45,10 @@ func (s *Scope) Next(p lessor.Place) string {
 	return p.String()
 }
 
-// Place undoes next.
+// Place undoes Next.
 func (s *Scope) Place(after string) (lessor.Place, error) {
 	if !s.ChildNamespaces {
 		return lessor.Place{Namespace: s.Namespaces[0].Path, Key: after}, nil
 	}
 	return lessor.ParsePlace(after)
-}
-
-func (s *Scope) Add(ns *fsm.Namespace) {
-	s.Namespaces = append(s.Namespaces, ns)
-	s.Names[ns.ID] = lease.NamespaceName(ns.Path)
 }
