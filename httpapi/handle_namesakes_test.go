@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
@@ -133,6 +134,45 @@ func TestASearchByLoginTellsOfANamesakeAboveAlsoIfItFindsSomething(t *testing.T)
 		r.root("PUT", "team/sys/leases/revoke/"+ofGuest, "")
 		if got := note(); got != "" {
 			t.Errorf("after the end of that lease, the note is %q, want none", got)
+		}
+	})
+}
+
+func TestT29_TheIrrevocableListNamesNoHiddenNamespaceAsThatOfALogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		want(t, "one attempt", r.root("POST", "team/sys/mounts/db/tune", `{"revoke_attempts":1}`), 204)
+		id := r.issue("team/db/creds/app", r.logInAlex("team/"), "")
+		r.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
+		r.root("PUT", "team/sys/leases/revoke/"+id, "")
+		r.Settle()
+
+		const list, home = "sys/leases?type=irrevocable&include_child_namespaces=true", `"auth_namespace":"team/"`
+		if got := r.root("GET", list, ""); !strings.Contains(got.text, home) {
+			t.Errorf("a root token: got %s, want it with %s", got.text, home)
+		}
+
+		monitor := r.policyToken("monitor", `path "sys/leases" { capabilities = ["read", "sudo"] }`)
+		got := r.call("GET", list, monitor, "")
+		if !strings.Contains(got.text, id) {
+			t.Fatalf("a monitor: got %d %s, want the lease", got.status, got.text)
+		}
+		if strings.Contains(got.text, "team/") {
+			t.Errorf("a monitor: got %s, want it without the namespace", got.text)
+		}
+	})
+}
+
+func TestTheFieldRequesterHasTheNamespaceOfTheLoginExceptInATable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		r.issue("team/db/creds/app", r.logInAlex(""), "")
+
+		for format, wanted := range map[string]bool{"json": true, "ndjson": true, "csv": false} {
+			got := r.root("GET", "team/sys/leases/search?mount=db&fields=id,requester&format="+format, "")
+			if has := strings.Contains(got.text, "auth_namespace"); has != wanted {
+				t.Errorf("%s: got %s, want auth_namespace: %t", format, got.text, wanted)
+			}
 		}
 	})
 }

@@ -86,6 +86,11 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 			paths[l.Namespace] = c.ShownNamespace(l.Namespace)
 		}
 
+		// The namespace of the login is often that of the lease, which the caller may not learn (T29).
+		if isHidden := l.Namespace != c.Namespace().ID && paths[l.Namespace] == ""; isHidden {
+			l.From.LoginNamespace = ""
+		}
+
 		page.Leases = append(page.Leases, client.IrrevocableLease{
 			LeaseID: l.LeaseID, MountID: l.Accessor, Namespace: paths[l.Namespace],
 			Error: l.Error, Reason: l.Reason, Requester: describe.Requester(l.From),

@@ -13,6 +13,8 @@ import (
 type Choice struct {
 	fields []field
 	isFull bool // it has all usual fields, and so also those of client.FoundLease that cannot be chosen
+
+	wholeRequester bool // it was chosen by the name "requester"
 }
 
 // Usual returns the fields that a search returns by default, with or without the namespace behind them.
@@ -34,6 +36,7 @@ func Choose(names []string) (chosen Choice, unknown string, ok bool) {
 		of := []string{strings.TrimSpace(name)}
 		if of[0] == "requester" {
 			of = requesterFields
+			chosen.wholeRequester = true
 		}
 
 		for _, name := range of {
@@ -70,6 +73,8 @@ func (c Choice) Pick(l *client.FoundLease) (picked client.FoundLease) {
 	}
 	if c.isFull {
 		picked.MaxExpireTime, picked.LimitedBy = l.MaxExpireTime, l.LimitedBy
+	}
+	if c.isFull || c.wholeRequester {
 		authNamespace.keep(&picked, l)
 	}
 	return picked

@@ -80,7 +80,7 @@ var onRequest = []field{
 	authNamespace,
 }
 
-// authNamespace is also in every result that has all usual fields, unless that is a table.
+// authNamespace is also in every result that has all usual fields or the whole requester, unless that is a table.
 var authNamespace = requesterField("auth_namespace", func(r *client.Requester) *string { return &r.AuthNamespace })
 
 // requesterFields are the fields that the name "requester" stands for.
