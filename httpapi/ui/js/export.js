@@ -125,6 +125,7 @@ function saved(self, { rows, name, warning, parameters }) {
     h("p", { class: "big", role: "status", "data-done": true }, `Saved ${plural(rows, "lease")} as `, h("code", null, name)),
     h("p", { class: "hint" }, "It has those of this namespace and below that the token may search, and none that are gone."),
     parameters.display_name || parameters.auth ? h("p", { class: "hint" }, namesakes) : null,
+    parameters.display_name ? h("p", { class: "hint" }, "It lacks what they hold with child tokens, which have other names.") : null,
     note(warning),
     closeButton(self, "primary"));
 }

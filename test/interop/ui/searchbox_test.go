@@ -75,7 +75,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at alike/shop.", "Revoking here leaves 1 lease", "somebody else: logged in at alike")
+	p.sees("This person logs in at alike/shop.", "somebody else: logged in at alike")
 	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
@@ -181,7 +181,7 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	ask(t, 202, "PUT", "lent/sys/leases/revoke-prefix/auth/userpass", `{"sync":false}`)
 	harness.Eventually(t, "an irrevocable lease", func() bool { return irrevocables(t) > before })
 
-	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&method=userpass")
+	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&login=userpass/bo")
 	p.sees("Credentials that may be theirs have ended, but may work until they are destroyed.")
 
 	// Giving up removes the lease, and leaves the credential.
@@ -191,6 +191,52 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	p.sees("may exist")
 	p.openLease(id)
 	p.sees("This lease was given up", "may still work")
+}
+
+func TestRevokingAPersonEndsAChildTokenThatHasLostItsParent(t *testing.T) {
+	const everywhere = `path "*" { capabilities = ["create", "update"] }`
+	team(t, "orphaned", "db")
+	ask(t, 204, "POST", "orphaned/sys/auth/userpass", `{"type":"userpass"}`)
+	parent := logInByPassword(t, "orphaned/", "hank", everywhere)
+	child := exec.Command(cluster.Bin, "token", "create", "-namespace=orphaned", "-field=token")
+	child.Env = append(cluster.Env(), "VAULT_TOKEN="+parent)
+	token, err := child.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ofChild := issueAs(t, strings.TrimSpace(string(token)), "orphaned/db/app", "1h")
+	ask(t, 204, "POST", "orphaned/auth/token/revoke-orphan", fmt.Sprintf(`{"token":%q}`, parent))
+	own := issueAs(t, logInByPassword(t, "orphaned/", "hank", everywhere), "orphaned/db/app", "1h")
+
+	p := newTab(t, cluster.Nodes[2])
+	p.logIn(cluster.Token)
+	p.goTo("lease/" + own + "?namespace=orphaned")
+	p.press("main", "Find or revoke all that this person holds")
+	p.press(".holdings", "Revoke in orphaned …")
+	p.typeInto("dialog input", "revoke")
+	p.press("dialog", "Revoke 4 leases")
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+	if lives(t, "orphaned", ofChild) {
+		t.Error("the lease of the child token lives")
+	}
+}
+
+func TestALoginThatIsTypedIntoTheSearchBoxIsOffered(t *testing.T) {
+	team(t, "typed", "db")
+	ask(t, 204, "POST", "typed/sys/auth/userpass", `{"type":"userpass"}`)
+	logInByPassword(t, "typed/", "judy", `path "db/*" { capabilities = ["update"] }`)
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=typed")
+	p.isIn("typed")
+	p.search("userpass/judy")
+	p.sees("Do you mean a login?")
+
+	p.press("main .state", "userpass/judy")
+	p.sees("judy: a login at userpass")
 }
 
 func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {

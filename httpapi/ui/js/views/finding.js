@@ -14,6 +14,7 @@ const patience = 700; // ms for a search that no index serves, which the server 
 const calm = 10_000; // ms for which the result of a costly search is shown before it is repeated
 const counted = 10_000; // matches that are counted by namespace, and names that are compared with that of a person
 const suggested = 10;
+const statsPath = "sys/leases/stats";
 const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
 
 let kept = null; // {of, address, at, found}
@@ -29,6 +30,7 @@ export function forget() {
 //   next       where the next page begins
 //   warning    what was not covered
 //   similar    if a person was sought in vain: {names, isWhole, meant}
+//   logins     if a typed text was sought in vain: the logins that it may stand for
 //   holdings   if the result can be revoked: see countByNamespace
 //   remains    if the search is for one person whose login is within reach: the preview of their revocation
 export async function find(place, signal) {
@@ -39,7 +41,7 @@ export async function find(place, signal) {
   const living = await search(place, parameters, signal);
   if (!living) return null;
 
-  const found = { rows: living.rows, next: living.next, warning: living.warning, similar: null, holdings: null, remains: null };
+  const found = { rows: living.rows, next: living.next, warning: living.warning, similar: null, logins: [], holdings: null, remains: null };
   const isEmpty = !found.rows.length && !found.next && !place.query.after;
 
   // Most leases are gone by the time at which somebody asks whose they were.
@@ -52,10 +54,11 @@ export async function find(place, signal) {
   }
 
   if (isEmpty && parameters.display_name && !place.query.home) found.similar = await similarNames(place, parameters, signal);
+  if (isEmpty && place.query.q && !found.rows.length) found.logins = await loginsNamed(place.query.q, signal);
   if (living.rows.length && criteria.canRevoke(place.query)) found.holdings = await countByNamespace(place, living, parameters, signal);
   if (criteria.isOfOneHolder(place)) found.remains = await previewOfHolder(place, signal);
 
-  const wasCostly = living.pieces > 1 || parameters.username || found.similar || (found.holdings && found.next);
+  const wasCostly = living.pieces > 1 || parameters.username || found.similar || found.logins.length || (found.holdings && found.next);
   kept = wasCostly ? { ...key, at: Date.now(), found } : null;
   return found;
 }
@@ -66,7 +69,7 @@ function previewOfHolder({ query, namespace }, signal) {
   const home = namespaces.parse(query.home);
   if (query.home === criteria.unknownHome || !namespaces.within(home, namespace)) return null;
 
-  return preview.look({ display_name: query.display_name, auth: query.auth ?? query.method }, { namespace: home, signal });
+  return preview.look(criteria.ofHolder(query), { namespace: home, signal });
 }
 
 // leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
@@ -132,7 +135,6 @@ async function history(place, { prefix, mount, role, auth, display_name, accesso
 // similarNames returns the display names with leases that contain a sought one, or else those that resemble it: {names, isWhole,
 // meant}. People type "sam" for "oidc-sam@example.com". isWhole means that all names were compared. meant is the result of onlyNameOf.
 async function similarNames(place, { auth, display_name }, signal) {
-  const statsPath = "sys/leases/stats";
   const may = await capabilities([statsPath], signal);
 
   let groups = [];
@@ -153,6 +155,19 @@ async function similarNames(place, { auth, display_name }, signal) {
 
   const { found } = await preview.look({ auth, display_name }, { namespace: place.namespace, signal });
   return { names: found?.nearest_names ?? [], isWhole, meant: "" };
+}
+
+// loginsNamed returns the logins with leases that a text stands for, such as "approle/mailer" for itself and for "mailer".
+async function loginsNamed(text, signal) {
+  const may = await capabilities([statsPath], signal);
+  if (!may(statsPath, "read", "sudo")) return [];
+
+  const query = { by: "auth", limit: counted, include_child_namespaces: true };
+  const { found } = await dataAndWarning("GET", statsPath, { query, signal, accept: [403] });
+  const logins = new Set((found?.groups ?? []).map((group) => who.login(group.key)));
+
+  const sought = text.toLowerCase();
+  return [...logins].filter((login) => login.includes("/") && (login === sought || login.endsWith(`/${sought}`))).slice(0, suggested);
 }
 
 // spellings returns a name in lower case, with and without a domain.

@@ -14,6 +14,8 @@ import * as who from "../who.js";
 import * as criteria from "./criteria.js";
 import { forget } from "./finding.js";
 
+const newLogin = "This does not stop a new login: for that, remove the account where it logs in.";
+
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
 export function draw({ rows, holdings, remains }, place) {
@@ -22,7 +24,7 @@ export function draw({ rows, holdings, remains }, place) {
 
   const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
   const hasGuests = criteria.isOfName(place) && holdings.list.some((holding) => holding.guests || !holding.method);
-  const offer = isOnlyHere && !hasGuests ? here(holdings, place) : byNamespace(holdings, place);
+  const offer = isOnlyHere && !hasGuests && !hasNamesakes(holdings, place) ? here(holdings, place) : byNamespace(holdings, place);
 
   // Whoever looks for one person must not meet the button that ends everybody's access first.
   const requesters = new Set(rows.map((lease) => who.inFull(lease.requester)));
@@ -62,16 +64,15 @@ function ofOneHolder(holdings, remains, place) {
   const where = `${place.query.auth ?? "This person"} logs in at ${namespaces.name(home)}.`;
   if (!remains) return section(verdict(where, "That is above this namespace, and only a revocation there ends their login."));
 
-  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
-  if (holding) {
-    return section(
-      verdict(where, "Revoking there ends all that they hold, also what is not listed here: in namespaces below, or with child tokens."),
-      h("ul", { class: "rows" }, row(holding, holdings, place)));
-  }
-
+  // Without the right to a preview, the login has to be among the matches.
   const { found, warning, reason } = remains;
+  const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
+  if (found ? found.leases : holding) {
+    return section(
+      verdict(where, "Revoking there also ends what is not listed here: in namespaces below, or with child tokens."),
+      h("ul", { class: "rows" }, rowOfHolder(home, found?.leases ?? holding.living, holdings, place)));
+  }
   if (!found) return section(verdict(where, `What they still hold is not known. ${reason}`));
-  if (found.leases) return section(verdict(where, "Their login is not among what was counted. Open a lease of theirs to revoke it."));
 
   if (found.undestroyed || /still to be destroyed/.test(warning)) {
     return section(
@@ -80,7 +81,19 @@ function ofOneHolder(holdings, remains, place) {
         h("a", { href: href("leases", "", { status: "ended" }, home) }, "Show the leases that have ended")));
   }
   return section(verdict(where, "They are not logged in now, and no lease of theirs is left."),
-    h("p", { class: "hint" }, "That does not stop a new login, and says nothing of a credential that was given up."));
+    h("p", { class: "hint" }, "That does not stop a new login. It says nothing of orphan tokens, nor of credentials that were given up."));
+}
+
+// rowOfHolder has the button that revokes one holder, who has a number of leases, in the namespace of their login.
+function rowOfHolder(home, total, holdings, place) {
+  const name = namespaces.name(home);
+  const isListed = holdings?.list.some(({ namespace }) => namespace === home);
+  const reason = isListed ? lackIn(home, holdings) : "";
+  const click = () => revokeIn(home, criteria.ofHolder(place.query), { total, more: true }, [newLogin]);
+
+  return h("li", { key: `/${home}`, "data-holding": name },
+    h("span", { class: "breaks" }, h("strong", null, name), `: ${plural(total, "lease")}`),
+    button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason, click }));
 }
 
 function byNamespace(holdings, place) {
@@ -92,15 +105,19 @@ function byNamespace(holdings, place) {
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
 }
 
-function advice({ list }, place) {
-  const withLogin = list.filter((holding) => holding.method).map((holding) => holding.namespace);
-  const people = new Set([...withLogin, ...list.flatMap((holding) => [...holding.homes])]).size;
+// homesIn returns the namespaces in which the holders of the matches have logged in.
+const homesIn = ({ list }) => new Set(list.flatMap(({ namespace, method, homes }) => (method ? [namespace, ...homes] : [...homes])));
+
+const hasNamesakes = (holdings, place) => criteria.isOfHolders(place) && homesIn(holdings).size > 1;
+
+function advice(holdings, place) {
   const ofLogin = "Revoking a login also ends all that it holds in the namespaces below.";
 
-  if (criteria.isOfHolders(place) && people > 1) {
-    return h("p", { class: "warn-text" }, `This name has logins in ${people} namespaces, which may be different people. ${ofLogin}`);
+  if (hasNamesakes(holdings, place)) {
+    const n = homesIn(holdings).size;
+    return h("p", { class: "warn-text" }, `This name has logins in ${n} namespaces, which may be different people. ${ofLogin}`);
   }
-  if (criteria.isOfName(place) && !withLogin.length) {
+  if (criteria.isOfName(place) && !holdings.list.some((holding) => holding.method)) {
     return h("p", { class: "warn-text" }, "No login with this name was found here. It may be in a namespace above, and can then take ",
       "new credentials until it is revoked there.");
   }
@@ -131,7 +148,7 @@ function ofGuests({ guests, method, homes }) {
   return "The login is in another namespace. Revoking here ends these leases, but not the login.";
 }
 
-async function begin(holding, holdings, place) {
+function begin(holding, holdings, place) {
   const chosen = criteria.parameters(place);
 
   // The auth method keeps the revocation from somebody of the same name who has logged in above.
@@ -140,14 +157,19 @@ async function begin(holding, holdings, place) {
 
   const afterwards = [];
   if (holdings.list.length > 1 || holding.guests) afterwards.push("Close this to see whether other matches remain.");
-  if (chosen.display_name) afterwards.push("This does not stop a new login: for that, remove the account where it logs in.");
+  if (chosen.display_name) afterwards.push(newLogin);
 
   // This number is for a token without previews. A login may hold more in the namespaces below.
   const spared = criteria.isOfName(place) && chosen.auth ? holding.guests : 0;
   const known = { total: holding.living + holding.ended - spared, more: !holdings.isWhole || Boolean(holding.method) };
 
+  return revokeIn(holding.namespace, chosen, known, afterwards);
+}
+
+// revokeIn opens the dialog of a revocation. afterwards has the sentences that it shows when that is done.
+async function revokeIn(namespace, chosen, known, afterwards) {
   await revoke.found(chosen, {
-    namespace: holding.namespace,
+    namespace,
     shown: Object.entries(chosen).map(([name, value]) => `${name}=${value}`).join(" "),
     known,
     afterwards: afterwards.join(" "),

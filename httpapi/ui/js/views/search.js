@@ -30,9 +30,10 @@ export async function load(place, signal) {
 // token behind. The rest of the address only tells the requester from others who are called the same.
 export function holderAddress(r, widest) {
   const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
-  if (who.ownName(r)) return href("leases", "", { display_name: r.display_name, home, method: who.login(r.auth ?? "") }, widest);
+  if (!who.ownName(r)) return who.criteria(r) && href("leases", "", { ...who.criteria(r), home }, widest);
 
-  return who.criteria(r) && href("leases", "", { ...who.criteria(r), home }, widest);
+  const login = who.person(r) ? { method: who.login(r.auth ?? "") } : { login: who.name(r) };
+  return href("leases", "", { display_name: r.display_name, home, ...login }, widest);
 }
 
 export function content(found, place) {
@@ -58,11 +59,15 @@ function fromAbove({ namespace, query }, widest) {
     h("a", { href: href("leases", "", { ...query, after: "" }, widest) }, `Search from ${namespaces.name(widest)}`));
 }
 
-function nothing({ next, similar, warning }, place) {
+function nothing({ next, similar, logins, warning }, place) {
   if (next) return empty("Nothing found yet", "No index covers this search, so the leases are scanned in batches.");
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
 
   const none = warning ? "No lease that was searched" : "No lease here or in a namespace below";
+  if (logins.length) {
+    const link = (auth, i) => [i ? ", " : null, h("a", { href: href("leases", "", { auth }) }, auth)];
+    return empty("Do you mean a login?", `${none} meets the filter.`, h("p", { class: "breaks" }, "These have leases: ", logins.map(link)));
+  }
   if (!similar) return empty("No match", `${none} meets all of the filters.`);
 
   const link = (name, i) => [i ? ", " : null, h("a", { href: criteria.changed(place, { display_name: name }) }, name)];
