@@ -4,7 +4,7 @@ ARG GO_IMAGE=golang:1.27
 FROM ${GO_IMAGE} AS build
 WORKDIR /src
 COPY . .
-RUN mkdir -p /out/data && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /out/leasehold ./cmd/leasehold
+RUN mkdir -p /out/data && CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -ldflags "-s -w" -o /out/leasehold ./cmd/leasehold
 
 # A static binary, which contains the certificates of public CAs, and empty directories for the data, audit files and snapshots.
 FROM scratch

@@ -5,7 +5,9 @@
 #   scripts/build.sh [FILE]    default: bin/leasehold. GOOS and GOARCH select another platform.
 set -eu
 cd "$(dirname "$0")/.."
-export CGO_ENABLED=0
+. scripts/goflags.sh
+GOFLAGS="$compile_flags $(go env GOFLAGS 2>/dev/null || true)"
+export GOFLAGS
 export GOGC="${GOGC:-400}" GOMEMLIMIT="${GOMEMLIMIT:-1GiB}" # the compiler collects less garbage
 binary=${1:-bin/leasehold}
 command -v go >/dev/null || { echo "This needs Go 1.26 or later. With only Docker, run: docker compose up" >&2; exit 1; }
@@ -15,11 +17,10 @@ if [ -e .git ] && commit=$(git rev-parse --short=12 HEAD 2>/dev/null); then
   [ -z "$(git status --porcelain)" ] || commit=$commit-dirty
 else
   commit=""
-  GOFLAGS="$(go env GOFLAGS) -buildvcs=false"
-  export GOFLAGS
+  GOFLAGS="$GOFLAGS -buildvcs=false"
 fi
 
-build() { go build -trimpath -ldflags "-s -w -X main.commit=$commit" -o "$binary" "$@" ./cmd/leasehold; }
+build() { go build -ldflags "-s -w -X main.commit=$commit" -o "$binary" "$@" ./cmd/leasehold; }
 
 # progress counts the packages that "go build -v" names, and passes on everything else. It succeeds if the last line says so.
 progress() {
@@ -38,7 +39,7 @@ progress() {
   return 1
 }
 
-todo=$(go list -trimpath -deps -f '{{if .Stale}}{{.ImportPath}}{{end}}' ./cmd/leasehold | grep -c . || true)
+todo=$(go list -deps -f '{{if .Stale}}{{.ImportPath}}{{end}}' ./cmd/leasehold | grep -c . || true)
 if [ "$todo" -lt 150 ]; then
   build
   exit

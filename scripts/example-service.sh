@@ -23,7 +23,7 @@ start() {
   ! running || return 0
 
   mkdir -p "$dir"
-  CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$program" ./examples/webhook-go
+  (source scripts/goflags.sh && GOFLAGS=$compile_flags go build -buildvcs=false -o "$program" ./examples/webhook-go)
   [[ -s $dir/secret ]] || (umask 077; head -c 16 /dev/urandom | od -An -tx1 | tr -d ' \n' >"$dir/secret")
 
   # In a session of its own, it outlives the terminal. The log is emptied first, so that an earlier start does not pass for this one.

@@ -7,7 +7,7 @@ provide() {
   elif git -C "$root" cat-file -e "$2^{commit}" 2>/dev/null; then
     mkdir "$work/$1.src"
     git -C "$root" archive "$2" | tar -x -C "$work/$1.src"
-    (cd "$work/$1.src" && CGO_ENABLED=0 go build -trimpath -o "../$1" ./cmd/leasehold)
+    (source "$root/scripts/goflags.sh" && cd "$work/$1.src" && GOFLAGS=$compile_flags go build -o "../$1" ./cmd/leasehold)
   else
     echo "${0##*/}: $2 is neither a binary nor a commit" >&2
     exit 1

@@ -4,7 +4,8 @@
 # to that file.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w"
+source scripts/goflags.sh
+export GOFLAGS=$test_flags
 commit=$(tail -n 1 scripts/upgrade-from)
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT

@@ -5,7 +5,8 @@
 #   scripts/renewals.sh [FIRST_SEED [SCENARIOS]]    tune the client only with seeds below the default, 1000000
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -buildvcs=false"
+source scripts/goflags.sh
+export GOFLAGS=$test_flags
 release=8e601d54 first=${1:-1000000} scenarios=${2:-2000}
 
 earlier=$(mktemp -d)

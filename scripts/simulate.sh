@@ -11,7 +11,8 @@
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w" # as in scripts/test.sh
+source scripts/goflags.sh
+export GOFLAGS=$test_flags
 
 usage() {
   echo "usage: scripts/simulate.sh [replay | coverage | failover] [FIRST_SEED [COUNT]] | build FILE" >&2

@@ -8,14 +8,14 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The settings of "make build", so that the steps share its build cache. Vet is a step of its own.
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w -buildvcs=false"
+source scripts/goflags.sh
+export GOFLAGS=$test_flags
 unset CDPATH "${!VAULT_@}" "${!BAO_@}" # no test may reach the user's own servers
 export GORACE=atexit_sleep_ms=0 # or each test binary would wait for a second before it exits
 
 # bcrypt shares no data between goroutines, and takes thirty times as long with the race detector, so it is not instrumented. Do not
 # exclude packages that use generic types of the standard library: the linker may use their uninstrumented copy of that code
-# everywhere, and the detector would report races in sync.Map. Leaving out the debugger's data saves a tenth of the compilation.
+# everywhere, and the detector would report races in sync.Map. One -gcflags replaces that of GOFLAGS, which is therefore repeated.
 detector=(-race -gcflags=all=-dwarf=false -gcflags=golang.org/x/crypto/blowfish=-race=false)
 
 root=$PWD

@@ -6,7 +6,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 ((EUID == 0)) || { echo "These tests mount file systems: run them as root." >&2; exit 1; }
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w -buildvcs=false" # as in scripts/test.sh
+source scripts/goflags.sh
+export GOFLAGS=$test_flags
 unset CDPATH "${!VAULT_@}" "${!BAO_@}"
 
 folder=$(realpath -m "${LEASEHOLD_SERVERS:-/var/cache/leasehold-servers}")

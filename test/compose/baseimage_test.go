@@ -54,8 +54,8 @@ func (c *clone) withLibraries(programs ...string) []string {
 // repository and their entries in the build cache.
 func (c *clone) dependencyFiles(buildCache, moduleCache string) (files []string) {
 	c.t.Helper()
-	list := json.NewDecoder(strings.NewReader(c.run("env", "CGO_ENABLED=0", "go", "list", "-trimpath", "-deps", "-export",
-		"-json=Dir,Export,BuildID,Module,EmbedFiles", "./cmd/leasehold")))
+	list := json.NewDecoder(strings.NewReader(c.run("env", "CGO_ENABLED=0", "go", "list", "-trimpath", "-gcflags=all=-dwarf=false",
+		"-deps", "-export", "-json=Dir,Export,BuildID,Module,EmbedFiles", "./cmd/leasehold")))
 	for list.More() {
 		var pkg struct {
 			Dir, Export, BuildID string

@@ -71,7 +71,7 @@ func (r Release) Build(t *testing.T, dir string) string {
 	// "go run" keeps the linked binary in the build cache, which "go build" does not. Instead of running it, cp copies it.
 	binary := filepath.Join(dir, "leasehold")
 	build := exec.Command("go", "run", "-trimpath", "-ldflags=-s -w -X main.version=before", "-exec=cp", "./cmd/leasehold", binary)
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-gcflags=all=-dwarf=false")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", r.Commit, err, out)
 	}

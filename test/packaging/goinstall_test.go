@@ -27,7 +27,8 @@ func TestGoInstallAndGoGet(t *testing.T) {
 	dir := t.TempDir()
 	env := []string{
 		"GOPROXY=file://" + publish(t) + ",file://" + downloads, "GOSUMDB=off", "GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir,
-		"GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0", "GOTOOLCHAIN=local", "PATH=" + goroot + "/bin:" + os.Getenv("PATH"),
+		"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -modcacherw",
+		"CGO_ENABLED=0", "GOTOOLCHAIN=local", "PATH=" + goroot + "/bin:" + os.Getenv("PATH"),
 	}
 	line := func(page, start string) string {
 		return regexp.MustCompile(`(?m)^` + start + ` .*$`).FindString(read(t, filepath.Join(root, page)))

@@ -66,8 +66,14 @@ func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []str
 		t.Fatal(err)
 	}
 
+	flags, err := os.ReadFile("scripts/goflags.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	files := maps.Clone(tinyModule)
 	maps.Copy(files, other)
+	files["scripts/goflags.sh"] = string(flags)
 	files["scripts/test.sh"] = strings.Replace(string(script), "\nlogs=", emptiedSteps+"logs=", 1)
 	dir, records := t.TempDir(), t.TempDir()
 	for name, text := range files {
