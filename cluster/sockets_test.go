@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/gossip"
+	"github.com/leasehold/leasehold/internal/porttest"
 )
 
 // These tests run on the wall clock, for what the simulated network cannot show: gossip's own UDP and TCP, and writes that block
@@ -20,7 +21,7 @@ func putOnLeader(t *testing.T, c *clustertest.Cluster, name, text string) {
 
 func TestSockets_NodesFindEachOtherByGossip(t *testing.T) {
 	t.Parallel()
-	seeds := map[string]string{"n1": clustertest.FreeAddr(t), "n2": clustertest.FreeAddr(t), "n3": clustertest.FreeAddr(t)}
+	seeds := map[string]string{"n1": porttest.FreeAddr(t), "n2": porttest.FreeAddr(t), "n3": porttest.FreeAddr(t)}
 	c := clustertest.Start(t, 3, clustertest.Options{TCP: true, Configure: func(cfg *cluster.Config) {
 		cfg.Bootstrap, cfg.BootstrapExpect = nil, 3
 		cfg.GossipBind, cfg.GossipKeys = seeds[cfg.NodeID], [][]byte{make([]byte, gossip.KeySize)}

@@ -16,11 +16,15 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // Patience is how long the Wait functions wait before they fail the test. It only ends a test that hangs.
 const Patience = time.Minute
+
+// firstSimulatedPort is where the ports of nodes on the simulated network begin.
+const firstSimulatedPort = 20000
 
 // PeerKeys returns the key by which the nodes prove to each other who they are, as servers without certificates do.
 func PeerKeys() ([][]byte, error) { return [][]byte{[]byte("the key of the cluster")}, nil }
@@ -147,10 +151,10 @@ func (c *Cluster) config(id string) cluster.Config {
 // NewAddr returns an unused address for a node. On the simulated network, it is one that no node has had.
 func (c *Cluster) NewAddr() string {
 	if c.opts.TCP {
-		return FreeAddr(c.t)
+		return porttest.FreeAddr(c.t)
 	}
 	c.ports++
-	return fmt.Sprintf("127.0.0.1:%d", firstPort+c.ports)
+	return fmt.Sprintf("127.0.0.1:%d", firstSimulatedPort+c.ports)
 }
 
 // Dir returns the directory with the nodes' data directories, which are named after the nodes. It requires Options.Disk.

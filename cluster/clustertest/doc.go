@@ -12,5 +12,5 @@
 // The nodes are real, and have the timeouts of production. Time passes only while all goroutines wait, so a busy machine causes no
 // election, and a test may sleep and measure durations. A goroutine that waits for a mutex or a real socket stops the clock.
 //
-// Options.TCP runs the nodes on real sockets instead, outside of a bubble. FreeAddr, Wait and Logger serve any test.
+// Options.TCP runs the nodes on real sockets instead, outside of a bubble. Wait and Logger serve any test.
 package clustertest

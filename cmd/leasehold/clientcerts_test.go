@@ -17,8 +17,8 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -39,7 +39,7 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 	c := &tlsNodes{pki: newPKI(t)}
 	var gossip []string
 	for range 3 {
-		gossip = append(gossip, clustertest.FreeAddr(t))
+		gossip = append(gossip, porttest.FreeAddr(t))
 	}
 	c.WriteFile("gossip.key", []byte(base64.StdEncoding.EncodeToString([]byte("a gossip key of thirty-two bytes"))))
 
@@ -287,7 +287,7 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 
 // throughNginx logs in through an nginx that terminates TLS, configured as in docs/auth/cert.md.
 func (c *tlsNodes) throughNginx(nodes []string) {
-	t, addr, dir := c.t, clustertest.FreeAddr(c.t), c.t.TempDir()
+	t, addr, dir := c.t, porttest.FreeAddr(c.t), c.t.TempDir()
 	t.Helper()
 	conf := "daemon off;\nerror_log stderr;\npid " + dir + "/pid;\n"
 	if os.Geteuid() == 0 {

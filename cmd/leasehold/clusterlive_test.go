@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -24,7 +24,7 @@ func newStaleSite(t *testing.T) *staleSite {
 	s.check(os.CopyFS(s.path("etc"), os.DirFS(s.path("cluster/n1"))))
 	s.expect(0, "", "tls", "cert", "create", "-ca=cluster/ca.pem", "-ca-key=cluster/ca-key.pem", "-node=n1", "-name=balancer")
 	s.expect(0, "", "tls", "cert", "install", "n1.pem", "etc/tls/node.pem")
-	api, peers, gossip := clustertest.FreeAddr(t), clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+	api, peers, gossip := porttest.FreeAddr(t), porttest.FreeAddr(t), porttest.FreeAddr(t)
 	node := startServer(t, "-config="+s.path("etc/leasehold.hcl"), "-bootstrap-expect=1", "-bootstrap-root-token=root-of-n1",
 		"-listener-address="+api, "-api-addr=https://"+api, "-listener-cluster-address="+peers, "-cluster-addr="+peers,
 		"-gossip-address="+gossip, "-gossip-advertise-addr="+gossip, "-gossip-retry-join=", "-storage-snapshot-dir="+s.path("backups"),

@@ -15,8 +15,8 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -37,7 +37,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 	}
 	var gossip []string
 	for range 4 {
-		gossip = append(gossip, clustertest.FreeAddr(t))
+		gossip = append(gossip, porttest.FreeAddr(t))
 	}
 
 	run := func(of pki, i, expect int) *process {

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -115,7 +115,7 @@ func (c *collector) text() string {
 // the backend. The trace has the route and the method, but no lease, path or token.
 func TestOneTraceSpansTwoNodes(t *testing.T) {
 	c := newCollector(t)
-	gossip := []string{clustertest.FreeAddr(t), clustertest.FreeAddr(t)}
+	gossip := []string{porttest.FreeAddr(t), porttest.FreeAddr(t)}
 	var addrs []string
 	for i := range 2 {
 		args, _ := single(t, key(1))

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/porttest"
 )
 
 // ownerID is the user and the group that own the clones. Neither has to exist.
@@ -45,7 +45,7 @@ func emptyClone(t *testing.T) *clone {
 	c.must(os.Mkdir(c.dir, 0o755))
 	var env strings.Builder
 	for node := range 5 {
-		_, port, err := net.SplitHostPort(clustertest.FreeAddr(t))
+		_, port, err := net.SplitHostPort(porttest.FreeAddr(t))
 		c.must(err)
 		c.ports = append(c.ports, port)
 		fmt.Fprintf(&env, "N%d_PORT=%s\n", node+1, port)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+	"github.com/leasehold/leasehold/internal/porttest"
 )
 
 // TestSingleSignOnGuide follows the page with a provider on this machine, and curl as the browser.
@@ -20,12 +21,7 @@ func TestSingleSignOnGuide(t *testing.T) {
 		w.Besides = jwttest.Claims{"groups": []string{"everybody", "shop"}}
 	})
 
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(free.Addr().String())
-	free.Close()
+	_, port, _ := net.SplitHostPort(porttest.FreeAddr(t))
 
 	sh, postgres := postgresShell(t)
 	sh.run(fmt.Sprintf(`printf %%s '%s' >client-secret; echo '%s' >ca.pem

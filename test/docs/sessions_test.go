@@ -4,7 +4,6 @@ package docs
 
 import (
 	"bytes"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -49,12 +49,7 @@ func TestDevelopmentServer(t *testing.T) {
 // startDevelopmentServer runs the manual's command for it until the end of the test, and returns the server's host and port.
 func startDevelopmentServer(t *testing.T) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	listener.Close()
+	address := porttest.FreeAddr(t)
 
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {

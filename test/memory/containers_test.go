@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/porttest"
 )
 
 const rootToken = "root-token-of-the-memory-test"
@@ -72,15 +72,15 @@ func start(t *testing.T, limits ...int) *cluster {
 	c := &cluster{t: t}
 	var gossip []string
 	for range limits {
-		gossip = append(gossip, clustertest.FreeAddr(t))
+		gossip = append(gossip, porttest.FreeAddr(t))
 	}
 
 	for i, limit := range limits {
-		name, api, size := fmt.Sprintf("%s-n%d", image, i+1), clustertest.FreeAddr(t), fmt.Sprintf("%dm", limit)
+		name, api, size := fmt.Sprintf("%s-n%d", image, i+1), porttest.FreeAddr(t), fmt.Sprintf("%dm", limit)
 		docker(t, "run", "-d", "--name", name, "--network", "host", "--memory", size, "--memory-swap", size, "--no-healthcheck",
 			"-v", keys+":/keys:ro", image, "server", fmt.Sprintf("-node-id=n%d", i+1), "-bootstrap-expect=3",
 			"-bootstrap-root-token="+rootToken, "-seal-key-file=/keys/key", "-gossip-key-file=/keys/key",
-			"-listener-address="+api, "-listener-cluster-address="+clustertest.FreeAddr(t),
+			"-listener-address="+api, "-listener-cluster-address="+porttest.FreeAddr(t),
 			"-gossip-address="+gossip[i], "-gossip-retry-join="+strings.Join(gossip, ","),
 			"-storage-trailing-logs=16", // so that a node that was down gets a snapshot
 			"-storage-snapshot-threshold=256", "-storage-snapshot-interval=5s",

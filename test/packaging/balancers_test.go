@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -93,7 +93,7 @@ func nodesOf(c *cluster) []string {
 }
 
 func haproxy(t *testing.T, c *cluster, more ...string) balancer {
-	dir, addr := t.TempDir(), clustertest.FreeAddr(t)
+	dir, addr := t.TempDir(), porttest.FreeAddr(t)
 	cert, key, joint := filepath.Join(dir, "public.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "joint.pem")
 	publicCertificate(t, cert, key, joint)
 	admin := socketPath(t)
@@ -118,7 +118,7 @@ func socketPath(t *testing.T) string {
 // plainTCP starts a balancer that works like a Kubernetes Service: it passes new connections to the nodes that are ready, repeats
 // nothing, and leaves open connections alone.
 func plainTCP(t *testing.T, c *cluster) balancer {
-	file, addr, admin := filepath.Join(t.TempDir(), "tcp.cfg"), clustertest.FreeAddr(t), socketPath(t)
+	file, addr, admin := filepath.Join(t.TempDir(), "tcp.cfg"), porttest.FreeAddr(t), socketPath(t)
 	write(t, file, fmt.Sprintf(`global
     maxconn 1000
     stats socket %s level admin
@@ -142,7 +142,7 @@ listen nodes
 }
 
 func nginx(t *testing.T, c *cluster) balancer {
-	dir, addr := t.TempDir(), clustertest.FreeAddr(t)
+	dir, addr := t.TempDir(), porttest.FreeAddr(t)
 	cert, key := filepath.Join(dir, "public.pem"), filepath.Join(dir, "key.pem")
 	publicCertificate(t, cert, key, filepath.Join(dir, "joint.pem"))
 	text := example(t, "nginx.conf", append(nodesOf(c), "listen 8200 ", "listen "+addr+" ", "/etc/nginx/leasehold.pem", cert,
@@ -164,7 +164,7 @@ func nginx(t *testing.T, c *cluster) balancer {
 }
 
 func caddy(t *testing.T, c *cluster) balancer {
-	dir, addr := t.TempDir(), clustertest.FreeAddr(t)
+	dir, addr := t.TempDir(), porttest.FreeAddr(t)
 	cert, key := filepath.Join(dir, "public.pem"), filepath.Join(dir, "key.pem")
 	publicCertificate(t, cert, key, filepath.Join(dir, "joint.pem"))
 	host, port, err := net.SplitHostPort(addr)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -160,13 +160,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	}
 	file := write("prometheus.yml", "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"+text)
 
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := prometheus{t, l.Addr().String()}
-	l.Close()
-
+	p := prometheus{t, porttest.FreeAddr(t)}
 	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address="+p.address)
 	var log strings.Builder

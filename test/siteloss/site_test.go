@@ -21,11 +21,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -108,7 +108,7 @@ func (o *outside) machines(count int) *cluster {
 	for i := range count {
 		id := fmt.Sprint("n", i+1)
 		n := &node{dir: filepath.Join(t.TempDir(), id),
-			api: clustertest.FreeAddr(t), peer: clustertest.FreeAddr(t), gossip: clustertest.FreeAddr(t)}
+			api: porttest.FreeAddr(t), peer: porttest.FreeAddr(t), gossip: porttest.FreeAddr(t)}
 		must(t, os.Mkdir(n.dir, 0o700))
 		must(t, os.WriteFile(filepath.Join(n.dir, "gossip.key"), []byte(base64.StdEncoding.EncodeToString(gossipKey)), 0o600))
 		pki.Write(id, cert.Request{Node: id})

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+	"github.com/leasehold/leasehold/internal/porttest"
 )
 
 // commandRedirect is the redirect address at which the commands of Vault and OpenBao listen.
@@ -151,12 +152,7 @@ func TestEveryPathOfOIDC(t *testing.T) {
 func TestCommandLogsInByTheBrowser(t *testing.T) {
 	provider := jwttest.NewProvider(t)
 	path := staff(t, "oidc", provider, nil)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(free.Addr().String())
-	free.Close()
+	_, port, _ := net.SplitHostPort(porttest.FreeAddr(t))
 
 	login := func(args ...string) string {
 		cmd := exec.Command(cluster.Bin, append([]string{"login", "-no-store", "-method=oidc", "-path=" + path}, args...)...)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/internal/porttest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -268,21 +269,18 @@ func (o *office) openTerminal(p *person, connect string) {
 	if err := os.WriteFile(filepath.Join(home, "ca.pem"), []byte(o.database.CA), 0o600); err != nil {
 		o.t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		o.t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(free.Addr().String())
-	free.Close()
+	_, port, _ := net.SplitHostPort(porttest.FreeAddr(o.t))
 
 	p.screen = filepath.Join(home, "screen")
 	p.terminal = o.shell(`unset VAULT_TOKEN; exec script --quiet --return --flush --command "$COMMANDS" "$HOME/screen"`)
 	p.terminal.Env = append(p.terminal.Env, "HOME="+home, "PGSSLROOTCERT="+home+"/ca.pem", "TERM=dumb", "PSQL_PAGER=cat", "SHELL=/bin/sh",
 		"BROWSER=curl --silent --location --output /dev/null", "COMMANDS=leasehold login -method=oidc -port="+port+" </dev/null && exec "+connect)
 
-	if p.keyboard, err = p.terminal.StdinPipe(); err != nil {
+	keyboard, err := p.terminal.StdinPipe()
+	if err != nil {
 		o.t.Fatal(err)
 	}
+	p.keyboard = keyboard
 	startTerminal(o.t, p.terminal)
 }
 

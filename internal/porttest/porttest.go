@@ -1,4 +1,6 @@
-package clustertest
+// Package porttest gives tests ports of loopback for programs that will listen on them later. A port that the kernel has chosen would not
+// do: any connection could be given the same one in the meantime.
+package porttest
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package clustertest
+package porttest
 
 import (
 	"net"
@@ -15,11 +15,13 @@ func TestFreeAddr(t *testing.T) {
 		}
 		seen[addr] = true
 	}
+
 	used, err := net.ListenPacket("udp", FreeAddr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer used.Close()
+
 	for range blockSize {
 		if addr := FreeAddr(t); addr == used.LocalAddr().String() {
 			t.Fatalf("%s was given while somebody listens there", addr)
