@@ -100,3 +100,15 @@ func TestTheHistoryAtATimeFailsIfPoliciesHideSomeOfIt(t *testing.T) {
 		})
 	}
 }
+
+// A caller who cannot list the leases is refused even if none has ended, so the refusal does not show whether one has.
+func TestTheHistoryAtATimeNeedsTheRightToListEvenIfItIsEmpty(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newScopeWorld(t)
+		searcher := w.policyToken("searcher", `path "sys/leases/search" { capabilities = ["read", "sudo"] }`)
+
+		got := w.call("GET", w.existedAt()+"&mount=one", searcher, "")
+
+		want(t, "for a token that searches, but lists nothing", got, 403)
+	})
+}
