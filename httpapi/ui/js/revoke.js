@@ -26,6 +26,7 @@ const upgrading = /feature level/; // what the server says of at_most while some
 //   count(self)           returns {found: {total, more}, warning}, for a node or a token without previews
 //   send(most, self)      begins the revocation of at most so many leases, or of all for 0
 //   hasOlderRoute         send works without a limit also while members of an earlier version cannot keep one
+//   caution               a sentence for the confirmation, about what its numbers do not show
 //   afterwards            a sentence for the result, about what was not covered
 
 // prefix revokes all leases below a prefix, in the namespace that the page shows.
@@ -48,13 +49,14 @@ export function prefix(path) {
 
 // found revokes all leases that a search finds in a namespace. shown describes its criteria. known is {total, more}: how many leases are
 // known to meet them there.
-export function found(criteria, { namespace, shown, known, afterwards }) {
+export function found(criteria, { namespace, shown, known, caution, afterwards }) {
   return begin({
     title: "Revoke what was found", where: "with", shown,
     label: "To continue, type this word:", want: "revoke",
     criteria,
     count: async () => ({ found: known }),
     send: (most, self) => call("PUT", searchPath, { body: { ...criteria, at_most: most || undefined }, namespace: self.namespace }),
+    caution,
     afterwards,
   }, namespace);
 }
@@ -140,6 +142,7 @@ function confirming(self, state) {
   return h("div", { key: "confirm" },
     retry ? h("p", { class: "error", role: "alert" }, retry.notice) : null,
     h("p", { class: "big" }, h("strong", { "data-count": ahead.total }, number), " ", selected(selection)),
+    selection.caution ? h("p", { class: "warn-text breaks", "data-caution": true }, selection.caution) : null,
     ahead.found ? preview.draw(ahead.found) : byStatus(ahead.stats),
     h("p", null, "They become invalid at once. Their credentials are destroyed right after, in the background. This cannot be undone."),
     h("p", { class: "hint", "data-most": ahead.most }, limit),

@@ -20,6 +20,9 @@ export function criteria(r) {
   return r?.display_name && login(r.auth ?? "") === plainTokens ? { auth: plainTokens, display_name: r.display_name } : null;
 }
 
+// isNameless reports whether a requester is a token without a login and without a name, which only its accessor tells from others.
+export const isNameless = (r) => !r?.auth_role && r?.display_name === plainTokens;
+
 // person returns a requester's display name if that says more than its login, and otherwise "".
 export function person(r) {
   // A child token has its ancestor's login, but a name of its own, which the children of other people share.

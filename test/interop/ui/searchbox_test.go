@@ -233,7 +233,7 @@ func TestALoginThatIsTypedIntoTheSearchBoxIsOffered(t *testing.T) {
 	p.goTo("overview?namespace=typed")
 	p.isIn("typed")
 	p.search("userpass/judy")
-	p.sees("Do you mean a login?")
+	p.sees("Who do you mean?")
 
 	p.press("main .state", "userpass/judy")
 	p.sees("judy: a login at userpass")

@@ -16,6 +16,7 @@ const counted = 10_000; // matches that are counted by namespace, and names that
 const suggested = 10;
 const statsPath = "sys/leases/stats";
 const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
+const noSuchMethod = "no such auth method is here or below. If it is in a namespace above, search there, and follow the name of a holder";
 
 let kept = null; // {of, address, at, found}
 
@@ -99,6 +100,9 @@ async function search(place, parameters, signal) {
     } while (query.after && result.rows.length < page && (query.username || performance.now() - begin < patience));
   } catch (fault) {
     if (fault.status === 404 && !/namespace/.test(fault.message)) return null;
+
+    // The overview also counts the leases of those who have logged in above, and links to this search.
+    if (fault.status === 400 && /no auth method at/.test(fault.message)) return { ...result, warning: noSuchMethod };
     throw fault;
   }
 

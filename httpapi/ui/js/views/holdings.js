@@ -15,6 +15,8 @@ import * as criteria from "./criteria.js";
 import { forget } from "./finding.js";
 
 const newLogin = "This does not stop a new login: for that, remove the account where it logs in.";
+const otherLogins = "If they also log in by another method, or in another namespace, search for their name and revoke that too.";
+const whatRemains = "Close this to see whether anything of theirs may still work.";
 
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
@@ -81,7 +83,8 @@ function ofOneHolder(holdings, remains, place) {
         h("a", { href: href("leases", "", { status: "ended" }, home) }, "Show the leases that have ended")));
   }
   return section(verdict(where, "They are not logged in now, and no lease of theirs is left."),
-    h("p", { class: "hint" }, "That does not stop a new login. It says nothing of orphan tokens, nor of credentials that were given up."));
+    h("p", { class: "hint" }, "That does not stop a new login. It says nothing of orphan tokens, nor of credentials that were given up."),
+    h("p", { class: "hint" }, otherLogins));
 }
 
 // rowOfHolder has the button that revokes one holder, who has a number of leases, in the namespace of their login.
@@ -89,7 +92,7 @@ function rowOfHolder(home, total, holdings, place) {
   const name = namespaces.name(home);
   const isListed = holdings?.list.some(({ namespace }) => namespace === home);
   const reason = isListed ? lackIn(home, holdings) : "";
-  const click = () => revokeIn(home, criteria.ofHolder(place.query), { total, more: true }, [newLogin]);
+  const click = () => revokeIn(home, criteria.ofHolder(place.query), { total, more: true }, [whatRemains, newLogin]);
 
   return h("li", { key: `/${home}`, "data-holding": name },
     h("span", { class: "breaks" }, h("strong", null, name), `: ${plural(total, "lease")}`),
@@ -163,15 +166,16 @@ function begin(holding, holdings, place) {
   const spared = criteria.isOfName(place) && chosen.auth ? holding.guests : 0;
   const known = { total: holding.living + holding.ended - spared, more: !holdings.isWhole || Boolean(holding.method) };
 
-  return revokeIn(holding.namespace, chosen, known, afterwards);
+  return revokeIn(holding.namespace, chosen, known, afterwards, criteria.isOfName(place) ? ofGuests(holding) : "");
 }
 
-// revokeIn opens the dialog of a revocation. afterwards has the sentences that it shows when that is done.
-async function revokeIn(namespace, chosen, known, afterwards) {
+// revokeIn opens the dialog of a revocation. It shows caution before that, and the sentences of afterwards when it is done.
+async function revokeIn(namespace, chosen, known, afterwards, caution = "") {
   await revoke.found(chosen, {
     namespace,
     shown: Object.entries(chosen).map(([name, value]) => `${name}=${value}`).join(" "),
     known,
+    caution,
     afterwards: afterwards.join(" "),
   });
 

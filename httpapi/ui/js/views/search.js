@@ -29,6 +29,8 @@ export async function load(place, signal) {
 // name if that is the requester's own, and otherwise by the login. It has no other filter: whoever revokes what it finds must not leave the
 // token behind. The rest of the address only tells the requester from others who are called the same.
 export function holderAddress(r, widest) {
+  if (who.isNameless(r)) return r.accessor ? href("leases", "", { accessor: r.accessor }, widest) : null;
+
   const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
   if (!who.ownName(r)) return who.criteria(r) && href("leases", "", { ...who.criteria(r), home }, widest);
 
@@ -53,7 +55,7 @@ export function content(found, place) {
 
 // fromAbove offers to repeat a search in the namespace above. Whoever has looked at one team may not notice that they are still in it.
 function fromAbove({ namespace, query }, widest) {
-  if (widest === namespace || !(query.q || query.display_name)) return null;
+  if (widest === namespace || !(query.q || query.display_name || query.auth)) return null;
 
   return h("p", { class: "breaks", key: "above" }, `This covers only ${namespace} and the namespaces below it. `,
     h("a", { href: href("leases", "", { ...query, after: "" }, widest) }, `Search from ${namespaces.name(widest)}`));
@@ -64,19 +66,22 @@ function nothing({ next, similar, logins, warning }, place) {
   if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
 
   const none = warning ? "No lease that was searched" : "No lease here or in a namespace below";
-  if (logins.length) {
-    const link = (auth, i) => [i ? ", " : null, h("a", { href: href("leases", "", { auth }) }, auth)];
-    return empty("Do you mean a login?", `${none} meets the filter.`, h("p", { class: "breaks" }, "These have leases: ", logins.map(link)));
-  }
-  if (!similar) return empty("No match", `${none} meets all of the filters.`);
+  if (!similar && !logins.length) return empty("No match", `${none} meets all of the filters.`);
 
-  const link = (name, i) => [i ? ", " : null, h("a", { href: criteria.changed(place, { display_name: name }) }, name)];
-  const names = h("p", { class: "breaks", "data-nearest": true }, "The nearest display names that have leases: ", similar.names.map(link));
+  // The login "userpass/sam" is the name "userpass-sam", and a search by the name finds more.
+  const names = similar?.names ?? [];
+  const otherLogins = logins.filter((login) => !names.includes(login.replaceAll("/", "-")));
   const whole = "Not all names could be compared, so type the whole display name, such as oidc-sam@example.com.";
 
-  return empty(similar.names.length ? "Who do you mean?" : "No match", `${none} has exactly this name.`,
-    similar.names.length ? names : null,
-    similar.isWhole ? null : h("p", null, whole));
+  return empty(names.length || logins.length ? "Who do you mean?" : "No match", `${none} has exactly this name.`,
+    choices("The nearest display names that have leases: ", names, (name) => criteria.changed(place, { display_name: name })),
+    choices("Logins that have leases: ", otherLogins, (auth) => href("leases", "", { auth })),
+    similar && !similar.isWhole ? h("p", null, whole) : null);
+}
+
+function choices(lead, texts, addressOf) {
+  const link = (text, i) => [i ? ", " : null, h("a", { href: addressOf(text) }, text)];
+  return texts.length ? h("p", { class: "breaks", "data-nearest": true }, lead, texts.map(link)) : null;
 }
 
 // column is a title that sorts by its column: at first as given, then the other way.
