@@ -4,9 +4,16 @@ package docs
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
+
+// withSharedServer adds to a page's check of a connection the warnings about a small server that several teams share.
+var withSharedServer = []string{
+	"can create and end logins.\n",
+	"can create and end logins.\nWARNING! …\n\n  * clients can use up max_connections, …\n…\n",
+}
 
 func TestAnOutageInACrowdedCluster(t *testing.T) {
 	t.Parallel()
@@ -28,10 +35,10 @@ func TestAnOutageInACrowdedCluster(t *testing.T) {
 	var listed []string
 	c.follow(guide{
 		page: page,
-		with: append([]string{
+		with: slices.Concat([]string{
 			"revoking    0s     root ", "revoking    0s     token ",
 			"mark        1\n", "mark        6\nof those, leased by other mounts    5\n",
-		}, outageAtLoopback...),
+		}, outageAtLoopback, withSharedServer),
 		sql: func(query string) { listed = strings.Fields(c.admin(query)) },
 		before: map[string]func(){
 			"# after the outage": func() {
@@ -76,8 +83,8 @@ func TestABrokenRoleInACrowdedCluster(t *testing.T) {
 		}
 		c.run("leasehold write " + prefix + "postgresql/config/main allowed_roles=readonly,reports\n" +
 			"leasehold write " + prefix + `postgresql/roles/reports db_name=main ` +
-			`creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; ` +
-			`GRANT ` + group + ` TO \"{{name}}\""`)
+			`creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}' ` +
+			`CONNECTION LIMIT 20; GRANT ` + group + ` TO \"{{name}}\""`)
 	}
 
 	// The hint for a mistyped role lists the team's roles, although the path alone has chosen the namespace.
@@ -90,7 +97,7 @@ func TestABrokenRoleInACrowdedCluster(t *testing.T) {
 	c.run("leasehold delete shop/postgresql/roles/ours")
 
 	c.chooseNamespace(page, team)
-	c.follow(guide{page: page, with: atLoopback, sql: func(statements string) { c.admin(statements) }})
+	c.follow(guide{page: page, with: slices.Concat(atLoopback, withSharedServer), sql: func(statements string) { c.admin(statements) }})
 	c.run("leasehold operator members -namespace=root")
 
 	c.wantNeighboursUnharmed()
