@@ -65,7 +65,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 	// A search by login leaves out a login in a namespace above, although the leases of that login show the same name here.
 	if of := coverage.criteria; of != nil && p.lessor.HasGuests(c.ctx, c.ns.ID, *of, c.basis.now, coverage.foundNone) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
-			"revoke them in the namespace of that login")
+			"if that is the same person, revoke them in the namespace of that login")
 	}
 
 	// A name from another namespace can explain an empty result or a removal that had nothing to do. A stream is checked at its beginning,
