@@ -20,13 +20,14 @@ export function criteria(r) {
   return r?.display_name && login(r.auth ?? "") === plainTokens ? { auth: plainTokens, display_name: r.display_name } : null;
 }
 
-// isNameless reports whether a requester is a token without a login and without a name, which only its accessor tells from others.
-export const isNameless = (r) => !r?.auth_role && r?.display_name === plainTokens;
+// isToken reports whether a requester is a token that another token has created. Only its accessor tells it from others: anybody can give
+// a token any name, and the login of its ancestor may be that of a whole department.
+export const isToken = (r) => /^token(-|$)/.test(r?.display_name ?? "");
 
 // person returns a requester's display name if that says more than its login, and otherwise "".
 export function person(r) {
   // A child token has its ancestor's login, but a name of its own, which the children of other people share.
-  if (!r?.auth_role || !r.display_name || /^token(-|$)/.test(r.display_name)) return "";
+  if (!r?.auth_role || !r.display_name || isToken(r)) return "";
 
   const method = methodIn(r);
   return [method, `${method}-${r.auth_role}`].includes(r.display_name) ? "" : r.display_name;
@@ -34,7 +35,7 @@ export function person(r) {
 
 // ownName returns a requester's display name if its login has given it to one person or service, and otherwise "".
 export function ownName(r) {
-  const isOfLogin = r?.auth_role && r.display_name?.startsWith(`${methodIn(r)}-`) && !/^token-/.test(r.display_name);
+  const isOfLogin = r?.auth_role && r.display_name?.startsWith(`${methodIn(r)}-`) && !isToken(r);
   return isOfLogin ? r.display_name : person(r);
 }
 

@@ -4,6 +4,8 @@ package ui
 
 import (
 	"fmt"
+	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -33,32 +35,65 @@ func TestANameOffersEveryLoginOfAPerson(t *testing.T) {
 	p.sees("They are not logged in now", "If they also log in by another method")
 }
 
-func TestTheHolderOfATokenWithoutANameIsThatTokenAlone(t *testing.T) {
-	team(t, "nameless", "db")
-	ask(t, 204, "PUT", "nameless/sys/policies/acl/app", fmt.Sprintf(`{"policy":%q}`, issuesAnywhere))
-	newToken := func() string {
-		auth, _ := ask(t, 200, "POST", "nameless/auth/token/create", `{"policies":["app"],"ttl":"1h"}`)["auth"].(map[string]any)
-		return fmt.Sprint(auth["client_token"])
-	}
-	token := newToken()
-	sought, other := issueAs(t, token, "nameless/db/sought", "1h"), issueAs(t, newToken(), "nameless/db/other", "1h")
+// createToken has a token create another in a namespace.
+func createToken(t *testing.T, parent, namespace string, flags ...string) string {
+	t.Helper()
+	create := exec.Command(cluster.Bin, append([]string{"token", "create", "-namespace=" + namespace, "-field=token"}, flags...)...)
+	create.Env = append(cluster.Env(), "VAULT_TOKEN="+parent)
 
+	token, err := create.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(token))
+}
+
+// Tokens share their names, and the login of their ancestor.
+func TestTheLinkOfATokenCoversThatTokenAlone(t *testing.T) {
+	team(t, "tokens", "db")
+	ask(t, 204, "POST", "tokens/sys/auth/userpass", `{"type":"userpass"}`)
+	person := logInByPassword(t, "tokens/", "pat", issuesAnywhere)
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
-	p.goTo("leases?namespace=nameless&prefix=db/sought")
-	p.until("the holder", `document.querySelector("td.drop a")`)
-	js[bool](p, `(document.querySelector("td.drop a").click(), true)`)
-	p.press(".holdings", "Revoke in nameless …")
-	p.typeInto("dialog input", "revoke")
-	p.press("dialog", "Revoke 2 leases")
-	p.until("the result", `document.querySelector("dialog [data-done]")`)
 
-	if lives(t, "nameless", sought) {
-		t.Error("the token's lease lives")
+	for _, c := range []struct{ what, parent, name string }{
+		{"without a name", cluster.Token, ""},
+		{"with a name", cluster.Token, "deploy"},
+		{"of a person", person, "laptop"},
+	} {
+		newToken := func() string { return createToken(t, c.parent, "tokens", "-policy=pat", "-ttl=1h", "-display-name="+c.name) }
+		token := newToken()
+		sought, other := issueAs(t, token, "tokens/db/app", "30m"), issueAs(t, newToken(), "tokens/db/app", "30m")
+
+		p.goTo("lease/" + sought + "?namespace=tokens")
+		p.sees(sought)
+		p.press("main", "Find or revoke all that this token holds")
+		p.press(".holdings", "Revoke in tokens …")
+		p.typeInto("dialog input", "revoke")
+		p.press("dialog", "Revoke 2 leases")
+		p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+		if lives(t, "tokens", sought) {
+			t.Errorf("a token %s: its lease lives", c.what)
+		}
+		ask(t, 403, "POST", "tokens/auth/token/lookup", fmt.Sprintf(`{"token":%q}`, token))
+		if !lives(t, "tokens", other) {
+			t.Errorf("a token %s: the lease of another was revoked", c.what)
+		}
 	}
-	ask(t, 403, "POST", "nameless/auth/token/lookup", fmt.Sprintf(`{"token":%q}`, token))
-	if !lives(t, "nameless", other) {
-		t.Error("the lease of the other token was revoked")
+}
+
+func TestNoLinkLeadsToTheRevocationOfTheRootToken(t *testing.T) {
+	team(t, "byroot", "db")
+	id := issue(t, "byroot/db/app", "1h")
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo("leases?namespace=byroot&prefix=db")
+	p.sees(id)
+
+	if js[bool](p, `Boolean(document.querySelector("table.found td a"))`) {
+		t.Errorf("the root token has a link:\n%s", p.shown())
 	}
 }
 

@@ -168,8 +168,7 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
-	p.goTo("lease/" + id + "?namespace=lent")
-	p.press("main", "Find or revoke all that this login holds")
+	p.goTo("leases?namespace=lent&auth=userpass/bo&home=lent")
 	p.sees("userpass/bo logs in at lent.", "somebody else: logged in at lent/eu")
 	offered := js[string](p, `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`)
 	if offered != "lent" {

@@ -185,15 +185,20 @@ function timeLeft(lease) {
   return lease.expire_time ? duration(lease.token_ttl ?? lease.ttl) : "no end";
 }
 
+// kindOf says what the link to a requester's leases covers.
+function kindOf(r) {
+  if (who.isToken(r)) return "token";
+  return who.ownName(r) ? "person" : "login";
+}
+
 // requester says who asked for a lease, as far as it is known.
 function requester(r, widest) {
   if (!r) return null;
 
   const name = who.name(r);
 
-  // A token that a person has created has a name of its own, but the person's login.
-  const link = `Find or revoke all that this ${who.ownName(r) ? "person" : "login"} holds`;
-  const holdings = r.auth_role ? h("a", { class: "sub", href: holderAddress(r, widest) }, link) : null;
+  const address = holderAddress(r, widest);
+  const holdings = address ? h("a", { class: "sub", href: address }, `Find or revoke all that this ${kindOf(r)} holds`) : null;
 
   return [
     h("strong", { class: "breaks" }, name || "somebody"),

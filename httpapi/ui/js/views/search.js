@@ -25,14 +25,17 @@ export async function load(place, signal) {
   return found && { ...found, widest };
 }
 
-// holderAddress returns the search for all that a requester holds, from the namespace widest; null if there is none. It is by a display
-// name if that is the requester's own, and otherwise by the login. It has no other filter: whoever revokes what it finds must not leave the
-// token behind. The rest of the address only tells the requester from others who are called the same.
+// holderAddress returns the search for all that a requester holds, from the namespace widest; null if there is none. It is by the
+// accessor for a token, by a display name if that is the requester's own, and otherwise by the login. It has no other filter: whoever
+// revokes what it finds must not leave the token behind. The rest of the address only tells the requester from others of the same name.
 export function holderAddress(r, widest) {
-  if (who.isNameless(r)) return r.accessor ? href("leases", "", { accessor: r.accessor }, widest) : null;
+  if (who.isToken(r)) return r.accessor ? href("leases", "", { accessor: r.accessor }, widest) : null;
+
+  // That leaves out the root token, whose end would be that of the operators' tokens too.
+  if (!r?.auth_role) return null;
 
   const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
-  if (!who.ownName(r)) return who.criteria(r) && href("leases", "", { ...who.criteria(r), home }, widest);
+  if (!who.ownName(r)) return href("leases", "", { auth: who.name(r), home }, widest);
 
   const login = who.person(r) ? { method: who.login(r.auth ?? "") } : { login: who.name(r) };
   return href("leases", "", { display_name: r.display_name, home, ...login }, widest);
@@ -136,8 +139,10 @@ function requester({ requester: r, namespace }, place, { widest }) {
   const address = holderAddress(r, widest);
   if (!address) return who.name(r) || h("span", { class: "quiet" }, "not known");
 
-  const role = who.person(r) ? h("span", { class: "sub quiet" }, who.name(r)) : null;
-  return [h("a", { href: address }, who.ownName(r) || who.name(r)), role, homeOf(r, namespace, place)];
+  const own = who.isToken(r) ? r.display_name : who.ownName(r);
+  const sharesLogin = who.person(r) || (who.isToken(r) && r.auth_role);
+  const login = sharesLogin ? h("span", { class: "sub quiet" }, who.name(r)) : null;
+  return [h("a", { href: address }, own || who.name(r)), login, homeOf(r, namespace, place)];
 }
 
 // homeOf says where the requester of a lease in a namespace has logged in, if that is elsewhere or tells people of one name apart.
