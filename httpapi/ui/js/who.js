@@ -3,7 +3,7 @@
 
 import * as namespaces from "./namespaces.js";
 
-const plainTokens = "token";
+export const plainTokens = "token"; // the auth method of tokens that come from no login
 
 // home returns the namespace in which a requester has logged in. It is null for what an earlier version has recorded.
 export const home = (r) => (r?.auth_namespace ? namespaces.parse(r.auth_namespace) : null);

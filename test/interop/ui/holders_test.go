@@ -111,7 +111,23 @@ func TestADialogSaysThatItEndsTheLeasesOfTwoNamesakes(t *testing.T) {
 	p.goTo("leases?namespace=pair&display_name=userpass-bob")
 	p.press(".holdings", "Revoke in pair/shop/eu …")
 
-	p.until("the caution", `document.querySelector("dialog [data-caution]")?.textContent.includes("These are of 2 people")`)
+	p.until("the caution", `document.querySelector("dialog [data-caution]")?.textContent.includes("These are of 2 holders")`)
+}
+
+func TestADialogDoesNotPromiseToSpareATokenOfTheSameName(t *testing.T) {
+	team(t, "nightly")
+	team(t, "nightly/pay", "db")
+	for _, home := range []string{"nightly", "nightly/pay"} {
+		ask(t, 204, "PUT", home+"/sys/policies/acl/job", fmt.Sprintf(`{"policy":%q}`, issuesAnywhere))
+		issueAs(t, createToken(t, cluster.Token, home, "-policy=job", "-ttl=1h", "-display-name=job"), "nightly/pay/db/app", "30m")
+	}
+
+	p := newTab(t, cluster.Nodes[1])
+	p.logIn(cluster.Token)
+	p.goTo("leases?namespace=nightly&display_name=token-job")
+	p.press(".holdings", "Revoke in nightly/pay …")
+
+	p.until("the caution", `document.querySelector("dialog [data-caution]")?.textContent.includes("These are of 2 holders")`)
 }
 
 func TestTheOverviewLeadsToALoginOfANamespaceAbove(t *testing.T) {

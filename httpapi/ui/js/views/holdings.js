@@ -142,12 +142,15 @@ function row(holding, holdings, place) {
     button(`Revoke in ${name} …`, { kind: "small danger", key: "revoke", reason, click: () => begin(holding, holdings, place) }));
 }
 
+// sparesGuests reports whether an auth method keeps a revocation from the logins of other namespaces. That of tokens is the same in all.
+const sparesGuests = (method) => Boolean(method) && method !== who.plainTokens;
+
 // ofGuests says what a revocation in a namespace does to the leases of a login in another.
 function ofGuests({ guests, method, homes }) {
   if (!guests) return "";
 
-  if (method) return `Revoking here leaves ${plural(guests, "lease")} of a login of this name in another namespace.`;
-  if (homes.size > 1) return `These are of ${homes.size} people, who log in at ${[...homes].map(namespaces.name).join(" and ")}.`;
+  if (sparesGuests(method)) return `Revoking here leaves ${plural(guests, "lease")} of a login of this name in another namespace.`;
+  if (homes.size > 1) return `These are of ${homes.size} holders, who log in at ${[...homes].map(namespaces.name).join(" and ")}.`;
   return "The login is in another namespace. Revoking here ends these leases, but not the login.";
 }
 
@@ -156,7 +159,7 @@ function begin(holding, holdings, place) {
 
   // The auth method keeps the revocation from somebody of the same name who has logged in above.
   const mayHaveGuests = holding.guests > 0 || holding.unplaced > 0 || !holdings.isWhole;
-  if (criteria.isOfName(place) && holding.method && mayHaveGuests) chosen.auth = holding.method;
+  if (criteria.isOfName(place) && sparesGuests(holding.method) && mayHaveGuests) chosen.auth = holding.method;
 
   const afterwards = [];
   if (holdings.list.length > 1 || holding.guests) afterwards.push("Close this to see whether other matches remain.");
