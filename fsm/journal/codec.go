@@ -22,9 +22,12 @@ const (
 	textAddress
 	textCause
 	textError
-	textLoginNamespace // written only if a flag says so, since earlier releases have none
-	sharedTexts        // the number of these fields
+	sharedTexts // the number of these fields
 )
+
+// beforeLoginNamespace joins the namespace of a login to the path of its auth method, which has no control characters. With a field of its
+// own, releases up to feature level 11 would call a snapshot damaged, because they read its records before they check its level.
+const beforeLoginNamespace = "\x00"
 
 // encoder writes the records of one chunk. The bytes depend only on the records of the chunk, not on when the encoder was made.
 type encoder struct {
@@ -38,6 +41,9 @@ type encoder struct {
 	// address is the client's address in the last record, and bytes is its encoding.
 	address netip.Addr
 	bytes   string
+
+	// auth and loginNamespace are those of the last record, and joined is their encoding.
+	auth, loginNamespace, joined string
 }
 
 // newEncoder returns the encoder for a new chunk, in which the empty text has the number 0.
@@ -72,6 +78,19 @@ func (e *encoder) text(buf []byte, field int, s string) []byte {
 	return buf
 }
 
+// authText returns the text that holds the auth method of a requester, and the namespace of its login if that is known.
+func (e *encoder) authText(from *lease.Origin) string {
+	if from.LoginNamespace == "" {
+		return from.Auth
+	}
+
+	if from.Auth != e.auth || from.LoginNamespace != e.loginNamespace {
+		e.joined = from.Auth + beforeLoginNamespace + from.LoginNamespace
+		e.auth, e.loginNamespace, _ = strings.Cut(e.joined, beforeLoginNamespace)
+	}
+	return e.joined
+}
+
 // appendText writes the length of s, and then s.
 func appendText(buf []byte, s string) []byte {
 	return append(binary.AppendUvarint(buf, uint64(len(s))), s...)
@@ -90,7 +109,7 @@ func appendTime(buf []byte, t, base lease.Time) []byte {
 
 // append writes a record. decoder.record reads the fields in the same order.
 func (e *encoder) append(buf []byte, r *Record) []byte {
-	// The flags hold the booleans, and whether the record has the digest of a name, and the namespace of the login.
+	// The flags hold the booleans, and whether the digest of a name follows.
 	var flags byte
 	if r.Plain {
 		flags |= 1
@@ -106,9 +125,6 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		flags |= 8
 		name = r.Name[:]
 	}
-	if r.From.LoginNamespace != "" {
-		flags |= 16
-	}
 
 	buf = append(buf, byte(r.Kind), flags)
 	buf = append(buf, name...)
@@ -121,15 +137,12 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 		e.address, e.bytes = r.From.Address, string(r.From.Address.AsSlice())
 	}
 
-	for field, s := range [textLoginNamespace]string{
+	for field, s := range [sharedTexts]string{
 		textDirectory: r.ID[:cut], textNamespace: r.Namespace, textMount: r.Mount, textRole: r.Role,
-		textAccessor: r.From.Accessor, textDisplayName: r.From.DisplayName, textAuth: r.From.Auth, textAuthRole: r.From.Role,
+		textAccessor: r.From.Accessor, textDisplayName: r.From.DisplayName, textAuth: e.authText(&r.From), textAuthRole: r.From.Role,
 		textAddress: e.bytes, textCause: string(r.Cause), textError: r.Error,
 	} {
 		buf = e.text(buf, field, s)
-	}
-	if r.From.LoginNamespace != "" {
-		buf = e.text(buf, textLoginNamespace, r.From.LoginNamespace)
 	}
 	buf = appendText(buf, r.ID[cut:])
 
@@ -224,11 +237,9 @@ func (d *decoder) record(number uint64) Record {
 	directory := d.text()
 	r.Namespace, r.Mount, r.Role = d.text(), d.text(), d.text()
 	r.From.Accessor, r.From.DisplayName, r.From.Auth, r.From.Role = d.text(), d.text(), d.text(), d.text()
+	r.From.Auth, r.From.LoginNamespace, _ = strings.Cut(r.From.Auth, beforeLoginNamespace)
 	r.From.Address, _ = netip.AddrFromSlice([]byte(d.text()))
 	r.Cause, r.Error = lease.Cause(d.text()), d.text()
-	if head[1]&16 != 0 {
-		r.From.LoginNamespace = d.text()
-	}
 	r.ID = directory + d.take(d.number())
 
 	r.Issued, r.Expires, r.LastRenewal, r.Ended = d.time(r.Time), d.time(r.Time), d.time(r.Time), d.time(r.Time)
