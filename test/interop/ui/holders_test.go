@@ -61,7 +61,9 @@ func TestTheLinkOfATokenCoversThatTokenAlone(t *testing.T) {
 		{"with a name", cluster.Token, "deploy"},
 		{"of a person", person, "laptop"},
 	} {
-		newToken := func() string { return createToken(t, c.parent, "tokens", "-policy=pat", "-ttl=1h", "-display-name="+c.name) }
+		newToken := func() string {
+			return createToken(t, c.parent, "tokens", "-policy=pat", "-ttl=1h", "-display-name="+c.name)
+		}
 		token := newToken()
 		sought, other := issueAs(t, token, "tokens/db/app", "30m"), issueAs(t, newToken(), "tokens/db/app", "30m")
 
