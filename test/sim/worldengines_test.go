@@ -123,8 +123,14 @@ func (e *exercise) blockSlot() {
 	e.refused(400, "sys/leases/revoke", params{"lease_id": list[0].id(), "sync": true})
 	e.refused(409, ownCreds, params{"wait": "1s"})
 	repair()
-	e.put("sys/leases/retry", params{"mount": homePath})
+
+	// A retry leaves out a lease whose attempt is running, and that attempt may be the last before the lease is irrevocable.
+	e.soon(dueLimit, "the lease is retried", func() bool {
+		retried := e.put("sys/leases/retry", params{"mount": homePath}).number("data.lease_count")
+		return retried == 1 || !e.lookup(list[0].id()).ok()
+	})
 	e.expectDestroyed(time.Second+dueLimit, list[0])
+
 	repair = e.override("issue", webhook.Override{Status: 422})
 	refusal := e.try("POST", ownCreds, nil)
 	e.checkTimed(refusal.status == 400, "the service refuses: %v", refusal)
