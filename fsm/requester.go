@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -110,6 +112,32 @@ func (c *core) inheritLogin(t *lease.Token) {
 // LoginOf returns the login that a token descends from, and the ID of its namespace.
 func (v *View) LoginOf(t *lease.Token) (login lease.Login, namespace string) {
 	return v.c.mounts.LoginOf(t, v.Lease(t.LeaseID)), v.c.mounts.LoginNamespace(t)
+}
+
+// LoginOfLeases reads a path as that of an auth method and an optional role, such as "auth/oidc/staff", by the logins that have leases in a
+// namespace. Their method may be in a namespace above. The longest path of a method wins, and the result is zero if no such login has any.
+func (v *View) LoginOfLeases(namespace, path string) lease.Login {
+	hasLeases := func(login lease.Login) (has bool) {
+		v.c.leases.Principals(namespace, "", login, func(*leases.Principal) bool {
+			has = true
+			return false
+		})
+		return has
+	}
+
+	path += "/"
+	for end := len(path); end > len(mounts.AuthPath); end = strings.LastIndexByte(path[:end-1], '/') + 1 {
+		method := path[:end]
+		if !hasLeases(lease.Login{Auth: method}) {
+			continue
+		}
+
+		login := lease.Login{Auth: method, Role: lease.StoredName(method, strings.TrimSuffix(path[end:], "/"))}
+		if hasLeases(login) {
+			return login
+		}
+	}
+	return lease.Login{}
 }
 
 // HasGuests reports whether a namespace has living leases of a login in a namespace above, whose auth path and role are those of login.

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -134,6 +135,80 @@ func TestASearchByLoginTellsOfANamesakeAboveAlsoIfItFindsSomething(t *testing.T)
 		r.root("PUT", "team/sys/leases/revoke/"+ofGuest, "")
 		if got := note(); got != "" {
 			t.Errorf("after the end of that lease, the note is %q, want none", got)
+		}
+	})
+}
+
+// searchAcrossByLogin is a search that includes the namespaces below, and returns a table of IDs. It lacks the value of auth.
+const searchAcrossByLogin = "sys/leases/search?include_child_namespaces=true&format=csv&fields=id&auth="
+
+func TestASearchByLoginAcrossNamespacesFindsWhatItHoldsBelow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		want(t, "the namespace", r.root("POST", "team/sys/namespaces/eu", ""), 200)
+		want(t, "the engine", r.root("POST", "team/eu/sys/mounts/db", `{"type":"fake"}`), 204)
+		guest, local := r.logInAlex(""), r.logInAlex("team/")
+
+		// The namespace team/eu has no auth method, and the root namespace has no engine db.
+		inTeam := []string{r.issue("team/db/creds/app", guest, ""), r.issue("team/db/creds/app", local, "")}
+		inEU := []string{r.issue("team/eu/db/creds/app", guest, ""), r.issue("team/eu/db/creds/app", local, "")}
+		all := slices.Concat(inTeam, inEU)
+		r.issue("team/eu/db/creds/app", lessortest.RootToken, "")
+
+		for from, wanted := range map[string][]string{"": all, "team/": all, "team/eu/": inEU} {
+			for _, order := range []string{"id", "-issue_time", "expire_time"} {
+				got := r.root("GET", from+searchAcrossByLogin+"userpass/Alex&mount=db&sort="+order, "")
+
+				ids := slices.Sorted(slices.Values(strings.Fields(got.text)[1:]))
+				if !slices.Equal(ids, slices.Sorted(slices.Values(wanted))) {
+					t.Errorf("from %q by %s: got %q, want %q", from, order, ids, wanted)
+				}
+				if note := got.header.Get(client.NotCoveredHeader); note != "" {
+					t.Errorf("from %q by %s: the note is %q, want none", from, order, note)
+				}
+			}
+		}
+
+		want(t, "a misspelt method", r.root("GET", searchAcrossByLogin+"userpas/alex", ""), 400)
+	})
+}
+
+func TestAMethodWithAShorterPathHidesNoLoginAbove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		r.logInAlex("")
+		want(t, "the team's method", r.root("POST", "team/sys/auth/corp", `{"type":"userpass"}`), 204)
+		want(t, "the method above", r.root("POST", "sys/auth/corp/prod", `{"type":"userpass"}`), 204)
+		want(t, "the user", r.root("POST", "auth/corp/prod/users/alex", `{"password":"secret","policies":"staff"}`), 204)
+		login := r.call("POST", "auth/corp/prod/login/alex", "", `{"password":"secret"}`)
+		want(t, "the login", login, 200)
+		id := r.issue("team/db/creds/app", login.body["auth"].(map[string]any)["client_token"].(string), "")
+
+		for _, auth := range []string{"corp/prod", "auth/corp/prod/alex/"} {
+			if got := r.root("GET", searchAcrossByLogin+auth, ""); !strings.Contains(got.text, id) {
+				t.Errorf("%s: got %s, want it with %s", auth, got.text, id)
+			}
+		}
+	})
+}
+
+func TestAPolicyDeniesEverySpellingOfALoginAbove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigForAlex(t, feature.Current)
+		id := r.issue("team/db/creds/app", r.logInAlex(""), "")
+		token := r.policyToken("auditor", `
+			path "sys/leases/search" { capabilities = ["read", "sudo"] }
+			path "team/sys/leases/search" {
+				capabilities      = ["read", "sudo"]
+				denied_parameters = { "auth" = ["userpass/alex"] }
+			}`)
+
+		want(t, "in the team", r.call("GET", "team/"+searchAcrossByLogin+"userpass/ALEX", token, ""), 403)
+
+		got := r.call("GET", searchAcrossByLogin+"userpass/ALEX", token, "")
+		want(t, "from above", got, 200)
+		if strings.Contains(got.text, id) {
+			t.Errorf("from above: got %s, want it without the team's lease", got.text)
 		}
 	})
 }

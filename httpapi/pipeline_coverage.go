@@ -36,6 +36,9 @@ type callCoverage struct {
 	hint string
 }
 
+// coversBelow reports whether the request is a read that includes the namespaces below its own.
+func (v *callCoverage) coversBelow() bool { return v.scope != nil && v.scope.ChildNamespaces }
+
 // tellNoneFound records whether a search has found nothing.
 func (c *call) tellNoneFound(none bool) { c.handler.coverage.foundNone = none }
 
@@ -62,8 +65,9 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 		}
 	}
 
-	// A search by login leaves out a login in a namespace above, although the leases of that login show the same name here.
-	if of := coverage.criteria; of != nil && p.lessor.HasGuests(c.ctx, c.ns.ID, *of, c.basis.now, coverage.foundNone) {
+	// In one namespace, a search by login leaves out a login above, although the leases of that login show the same name here.
+	of := coverage.criteria
+	if of != nil && !coverage.coversBelow() && p.lessor.HasGuests(c.ctx, c.ns.ID, *of, c.basis.now, coverage.foundNone) {
 		c.tellNotCovered("this namespace has leases of a login with the same name in a namespace above, which -auth does not cover here: " +
 			"if that is the same person, revoke them in the namespace of that login")
 	}
@@ -92,8 +96,7 @@ func (p *pipeline) explainCoverage(c *call, resp *response, err error) {
 // explainUnsearched tells a caller that the namespaces below were not searched, if it might take the result for that of all.
 func (p *pipeline) explainUnsearched(c *call) {
 	coverage := &c.handler.coverage
-	coveredBelow := coverage.scope != nil && coverage.scope.ChildNamespaces
-	if coveredBelow || (!coverage.foundNone && !coverage.readsAsComplete) {
+	if coverage.coversBelow() || (!coverage.foundNone && !coverage.readsAsComplete) {
 		return
 	}
 

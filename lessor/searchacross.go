@@ -1,6 +1,7 @@
 package lessor
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -11,8 +12,9 @@ import (
 )
 
 // SearchAcross is Search for several namespaces, which must be sorted by path. The order of IDs becomes that of namespaces, and then of
-// IDs. A mount or an auth method of the criteria need only exist in one of them.
+// IDs. A mount or an auth method of the criteria need only exist in one of them. A login is matched by its names, wherever it took place.
 func (l *Lessor) SearchAcross(ctx context.Context, in []*fsm.Namespace, req SearchRequest, now lease.Time) (*SearchResult, error) {
+	req.Guests = true
 	page, err := l.newPage(req, now)
 	if err != nil {
 		return nil, err
@@ -44,8 +46,15 @@ func (l *Lessor) resolveAcross(in []*fsm.Namespace, k Criteria) (map[string]*fsm
 		var err error
 		var absent bool
 		l.replica.Read(func(v *fsm.View) {
-			s.Criteria, s.Accessor, err = l.resolve(v, ns.ID, k)
-			absent = err != nil && l.namesAbsentMount(v, ns.ID, k)
+			// A login that has leases here needs no auth method here.
+			rest, login := k, l.router.NamesIn(v, ns.ID).LoginOfLeases(k.Auth)
+			if login != (lease.Login{}) {
+				rest.Auth = ""
+			}
+
+			s.Criteria, s.Accessor, err = l.resolve(v, ns.ID, rest)
+			s.Criteria.Login = cmp.Or(login, s.Criteria.Login)
+			absent = err != nil && l.namesAbsentMount(v, ns.ID, rest)
 		})
 
 		switch {

@@ -143,7 +143,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	explainSearch(c, covered, req, len(found.Leases) == 0 && found.Next == "")
+	explainSearch(c, req, len(found.Leases) == 0 && found.Next == "")
 
 	// A short page that has a successor means that the search has stopped early.
 	warnings := in.Warnings()
@@ -176,7 +176,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 }
 
 // explainSearch records what a search has not covered. none means that it is over, and has found nothing.
-func explainSearch(c route.Call, covered *route.Scope, req lessor.SearchRequest, none bool) {
+func explainSearch(c route.Call, req lessor.SearchRequest, none bool) {
 	c.TellNoneFound(none)
 	c.TellReadsAsComplete()
 	explainUsername(c, req.Name, none)
@@ -184,11 +184,6 @@ func explainSearch(c route.Call, covered *route.Scope, req lessor.SearchRequest,
 	// A search by user name finds ended leases too, and is about no token that could have left others.
 	if req.Name.IsZero() {
 		c.TellCriteria(req.Criteria)
-	}
-
-	if req.Auth != "" && len(covered.Namespaces) > 1 {
-		c.TellNotCovered("-auth may miss what a login holds in namespaces below its own: " +
-			"leave it out, and filter -format=csv by its columns auth_namespace, auth and auth_role")
 	}
 }
 

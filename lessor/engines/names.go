@@ -1,6 +1,7 @@
 package engines
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
@@ -83,7 +84,7 @@ func (n Names) QuotaPath(path string) string {
 // Login parses the path of an auth method, with or without "auth/", and an optional role after it. A method's path may have several
 // segments. The result is zero if there is no such method.
 func (n Names) Login(name string) lease.Login {
-	path := "auth/" + strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
+	path := authPath(name)
 	m := n.v.MountOf(n.ns, path)
 	if m == nil || !strings.HasPrefix(m.Path, "auth/") {
 		return lease.Login{}
@@ -93,10 +94,20 @@ func (n Names) Login(name string) lease.Login {
 	return lease.Login{Auth: m.Path, Role: lease.StoredName(m.Path, path[min(len(m.Path), len(path)):])}
 }
 
-// LoginPath returns the canonical spelling of what Login parses, such as "kubernetes/builds". If there is no such method, name only loses
-// its "auth/" and the slashes at its ends.
+// LoginOfLeases is Login for the logins that have leases in the namespace, wherever their method is. The result is zero if none has.
+func (n Names) LoginOfLeases(name string) lease.Login {
+	return n.v.LoginOfLeases(n.ns, authPath(name))
+}
+
+// authPath returns a name with "auth/" before it, and without a slash at its end.
+func authPath(name string) string {
+	return "auth/" + strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
+}
+
+// LoginPath returns the canonical spelling of what Login or LoginOfLeases parses, such as "kubernetes/builds". If neither does, name only
+// loses its "auth/" and the slashes at its ends.
 func (n Names) LoginPath(name string) string {
-	if login := n.Login(name); login.Auth != "" {
+	if login := cmp.Or(n.Login(name), n.LoginOfLeases(name)); login.Auth != "" {
 		name = login.Auth + login.Role
 	}
 	return strings.TrimPrefix(strings.Trim(name, "/"), "auth/")

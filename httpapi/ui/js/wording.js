@@ -10,8 +10,6 @@ const rewrites = [
   [/, and a path within that namespace/, ""],
   [/"leasehold lease search -namespace=(\S+) -status=ended"/g, "the ended leases of $1"],
   [/"leasehold lease search" finds the leases that still exist, .*? such as lh-0a1b2c3d-([,;] )?/, ""], // the page searches both
-  [/-auth may miss what a login holds in namespaces below its own: .*? auth and auth_role/,
-    "the filter Who misses what a login holds in namespaces below its own: search for the person instead"],
   [/which -auth does not cover here/, "which the filter Who does not cover here"],
 ];
 
