@@ -30,7 +30,7 @@ func TestANameOffersEveryLoginOfAPerson(t *testing.T) {
 
 	// The end of one login is no all-clear for the other.
 	ask(t, 204, "PUT", "twice/sys/leases/revoke-prefix/auth/userpass", `{"sync":true}`)
-	p.goTo("leases?namespace=twice&display_name=userpass-kim&home=twice&login=userpass/kim")
+	p.goTo("leases?namespace=twice&auth=userpass/kim&home=twice")
 
 	p.sees("They are not logged in now", "If they also log in by another method")
 }
@@ -140,12 +140,90 @@ func TestTheOverviewLeadsToALoginOfANamespaceAbove(t *testing.T) {
 
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
-	p.expect("status of 400") // the search for a method that the team does not have
 	p.goTo("overview?namespace=guest/shop")
 	p.isIn("guest/shop")
 	p.press(".most", "userpass/eve")
-	p.sees("No such auth method is here or below.")
-	p.press("main", "Search from root")
+	p.sees("eve: db/app", "1 lease that a login holds below its own namespace")
+	if shown := p.shown(); strings.Contains(shown, "Revoke") {
+		t.Errorf("the team offers a revocation that would end nothing:\n%s", shown)
+	}
 
-	p.sees("eve: a login at userpass")
+	p.press("table.found td:has(a)", "userpass-eve")
+	p.sees("userpass/eve logs in at guest.", "eve: a login at userpass", "Revoke in guest …")
+}
+
+func TestThePageOfALoginExportsWhatItsChildTokensHoldInATeam(t *testing.T) {
+	team(t, "whole")
+	team(t, "whole/shop", "db")
+	ask(t, 204, "POST", "whole/sys/auth/userpass", `{"type":"userpass"}`)
+	person := logInByPassword(t, "whole/", "ida", issuesAnywhere)
+	own := issueAs(t, person, "whole/shop/db/app", "30m")
+	ofChild := issueAs(t, createToken(t, person, "whole", "-display-name=terraform"), "whole/shop/db/app", "30m")
+
+	p := newTab(t, cluster.Nodes[1])
+	p.logIn(cluster.Token)
+	p.goTo("lease/" + own + "?namespace=whole/shop")
+	p.press("main", "Find or revoke all that this person holds")
+	p.sees("userpass/ida logs in at whole.", own, ofChild)
+
+	p.press("main", "Export")
+	p.sees("Saved 4 leases")
+}
+
+func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {
+	team(t, "roam")
+	team(t, "roam/bank", "db")
+	team(t, "roam/shop", "db")
+	for _, home := range []string{"roam/", "roam/bank/"} {
+		ask(t, 204, "POST", home+"sys/auth/userpass", `{"type":"userpass"}`)
+	}
+	guest := logInByPassword(t, "roam/", "uma", issuesAnywhere)
+	issueAs(t, guest, "roam/shop/db/app", "30m")
+	ofGuest := issueAs(t, guest, "roam/bank/db/app", "30m")
+	issueAs(t, logInByPassword(t, "roam/bank/", "uma", issuesAnywhere), "roam/bank/db/app", "30m")
+
+	p := newTab(t, cluster.Nodes[2])
+	p.logIn(cluster.Token)
+	p.goTo("leases?namespace=roam&auth=userpass/uma")
+	p.sees("Also found: 2 leases that a login holds below its own namespace.")
+
+	const buttons = `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`
+	if offered := js[string](p, buttons); offered != "roam,roam/bank" {
+		t.Errorf("a revocation is offered in %q, want it in roam and roam/bank", offered)
+	}
+
+	p.press(".holdings", "Revoke in roam/bank …")
+	p.typeInto("dialog input", "revoke")
+	p.press("dialog", "Revoke 2 leases")
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+	if !lives(t, "roam/bank", ofGuest) {
+		t.Error("the lease of the login above was revoked")
+	}
+}
+
+func TestThePageOfALoginGivesNoAllClearWhileItsSeparatedTokenLivesInATeam(t *testing.T) {
+	team(t, "apart")
+	team(t, "apart/shop", "db")
+	ask(t, 204, "POST", "apart/sys/auth/userpass", `{"type":"userpass"}`)
+	const mayCreate = `path "*" { capabilities = ["create", "update", "sudo"] }`
+	ask(t, 204, "PUT", "apart/shop/sys/policies/acl/ned", fmt.Sprintf(`{"policy":%q}`, issuesAnywhere))
+	parent := logInByPassword(t, "apart/", "ned", mayCreate)
+	id := issueAs(t, createToken(t, parent, "apart/shop", "-policy=ned", "-display-name=job"), "apart/shop/db/app", "30m")
+	ask(t, 204, "POST", "apart/auth/token/revoke-orphan", fmt.Sprintf(`{"token":%q}`, parent))
+
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	p.goTo("leases?namespace=apart&auth=userpass/ned&home=apart")
+	p.sees("a token that they have created still holds leases below")
+
+	p.press("table.found td:has(a)", "token-job")
+	p.press(".holdings", "Revoke in apart/shop …")
+	p.typeInto("dialog input", "revoke")
+	p.press("dialog", "Revoke 2 leases")
+	p.until("the result", `document.querySelector("dialog [data-done]")`)
+
+	if lives(t, "apart/shop", id) {
+		t.Error("the lease of the separated token lives")
+	}
 }

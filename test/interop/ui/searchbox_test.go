@@ -4,7 +4,6 @@ package ui
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -75,7 +74,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at alike/shop.", "somebody else: logged in at alike")
+	p.sees("userpass/alex logs in at alike/shop.", "somebody else: logged in at alike")
 	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
@@ -103,7 +102,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.sees("logged in at alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at alike/shop.", "They are not logged in now")
+	p.sees("userpass/alex logs in at alike/shop.", "They are not logged in now")
 
 	// From within the team, the other login cannot be seen, and the page says so.
 	p.goTo("leases?namespace=alike/shop&display_name=userpass-alex")
@@ -134,7 +133,7 @@ func TestALeaseThatIsGoneLeadsToThePersonsNewLogin(t *testing.T) {
 	p.expect("status of 400") // the lookup of a lease that is gone
 	p.goTo("lease/" + gone + "?namespace=again/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("This person logs in at again.")
+	p.sees("userpass/kim logs in at again.")
 	p.press(".holdings", "Revoke in again …")
 	p.typeInto("dialog input", "revoke")
 	p.press("dialog", "Revoke 2 leases")
@@ -158,13 +157,8 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	s := newTarget(t)
 	s.hooksIn(t, "lent/", "vpn", "staff")
 
-	child := exec.Command(cluster.Bin, "token", "create", "-namespace=lent", "-field=token")
-	child.Env = append(cluster.Env(), "VAULT_TOKEN="+logInByPassword(t, "lent/", "bo", `path "*" { capabilities = ["create", "update"] }`))
-	token, err := child.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	id := issueAs(t, strings.TrimSpace(string(token)), "lent/vpn/creds/staff", "30m")
+	child := createToken(t, logInByPassword(t, "lent/", "bo", issuesAnywhere), "lent")
+	id := issueAs(t, child, "lent/vpn/creds/staff", "30m")
 
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
@@ -180,7 +174,7 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	ask(t, 202, "PUT", "lent/sys/leases/revoke-prefix/auth/userpass", `{"sync":false}`)
 	harness.Eventually(t, "an irrevocable lease", func() bool { return irrevocables(t) > before })
 
-	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&login=userpass/bo")
+	p.goTo("leases?namespace=lent&display_name=userpass-bo&home=lent&method=userpass")
 	p.sees("Credentials that may be theirs have ended, but may work until they are destroyed.")
 
 	// Giving up removes the lease, and leaves the credential.
@@ -197,14 +191,7 @@ func TestRevokingAPersonEndsAChildTokenThatHasLostItsParent(t *testing.T) {
 	team(t, "orphaned", "db")
 	ask(t, 204, "POST", "orphaned/sys/auth/userpass", `{"type":"userpass"}`)
 	parent := logInByPassword(t, "orphaned/", "hank", everywhere)
-	child := exec.Command(cluster.Bin, "token", "create", "-namespace=orphaned", "-field=token")
-	child.Env = append(cluster.Env(), "VAULT_TOKEN="+parent)
-	token, err := child.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	ofChild := issueAs(t, strings.TrimSpace(string(token)), "orphaned/db/app", "1h")
+	ofChild := issueAs(t, createToken(t, parent, "orphaned"), "orphaned/db/app", "1h")
 	ask(t, 204, "POST", "orphaned/auth/token/revoke-orphan", fmt.Sprintf(`{"token":%q}`, parent))
 	own := issueAs(t, logInByPassword(t, "orphaned/", "hank", everywhere), "orphaned/db/app", "1h")
 
@@ -242,13 +229,7 @@ func TestATokenThatAPersonHasCreatedIsNotSoughtElsewhere(t *testing.T) {
 	team(t, "handed", "db")
 	ask(t, 204, "POST", "handed/sys/auth/userpass", `{"type":"userpass"}`)
 	admin := logInByPassword(t, "handed/", "admin", `path "*" { capabilities = ["create", "update"] }`)
-	child := exec.Command(cluster.Bin, "token", "create", "-namespace=handed", "-display-name=contractor", "-field=token")
-	child.Env = append(cluster.Env(), "VAULT_TOKEN="+admin)
-	contractor, err := child.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	issueAs(t, strings.TrimSpace(string(contractor)), "handed/db/app", "1h")
+	issueAs(t, createToken(t, admin, "handed", "-display-name=contractor"), "handed/db/app", "1h")
 
 	p := newTab(t, cluster.Nodes[2])
 	p.logIn(cluster.Token)

@@ -53,13 +53,11 @@ export const isOfName = (place) => onlyCriterion(place) === "display_name";
 export const isOfHolders = (place) => isOfName(place) || onlyCriterion(place) === "auth";
 
 // isOfOneHolder reports whether such a search has come from the link of a lease's holder. That also has the namespace of the login, as
-// "home", and beside a display name either the person's own login, as "login", or the auth method of a shared one, as "method".
+// "home", and beside a display name the path of its auth method, as "method".
 export const isOfOneHolder = (place) => Boolean(place.query.home) && isOfHolders(place);
 
 // ofHolder returns the criteria that end all that one holder has. A login also covers tokens that have been separated from their parent.
-export function ofHolder({ auth, login, display_name, method }) {
-  return auth || login ? { auth: auth || login } : { display_name, auth: method };
-}
+export const ofHolder = ({ auth, display_name, method }) => (auth ? { auth } : { display_name, auth: method });
 
 export const unknownHome = "?"; // no namespace can have this name
 

@@ -16,7 +16,7 @@ const counted = 10_000; // matches that are counted by namespace, and names that
 const suggested = 10;
 const statsPath = "sys/leases/stats";
 const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
-const noSuchMethod = "no such auth method is here or below. If it is in a namespace above, search there, and follow the name of a holder";
+const noSuchMethod = "no such auth method is here or below, and no such login has leases there";
 
 let kept = null; // {of, address, at, found}
 
@@ -101,7 +101,7 @@ async function search(place, parameters, signal) {
   } catch (fault) {
     if (fault.status === 404 && !/namespace/.test(fault.message)) return null;
 
-    // The overview also counts the leases of those who have logged in above, and links to this search.
+    // The method may be in a namespace above, and its last lease here may be gone.
     if (fault.status === 400 && /no auth method at/.test(fault.message)) return { ...result, warning: noSuchMethod };
     throw fault;
   }
@@ -191,28 +191,34 @@ async function onlyNameOf(person, names, signal) {
   return [candidates[0].toLowerCase(), ...spellings(holder)].includes(person) ? candidates[0] : "";
 }
 
-// countByNamespace returns where the matches of a search are: {list, isWhole, may}. The list is that of holdingsOf. may reports
-// whether the token may revoke in a namespace.
+// countByNamespace returns where the matches of a search are: {list, beyond, isWhole, may}. The list is that of holdingsOf. beyond are
+// the living matches that no revocation with these criteria would end. may reports whether the token may revoke in a namespace.
 async function countByNamespace(place, living, parameters, signal) {
   let { rows, next } = living;
 
   // One page tells only of the first namespaces, and some orders leave out the leases that have ended.
   if (next || place.query.after || place.query.sort) {
-    const fields = living.warning === onlyThisNamespace ? "status,mount,auth" : "namespace,status,mount,auth,auth_namespace";
+    const fields = living.warning === onlyThisNamespace ? "status,mount,auth" : "namespace,status,mount,auth,auth_role,auth_namespace";
     const query = { ...parameters, fields, limit: counted, include_child_namespaces: true };
     const { found } = await dataAndWarning("GET", "sys/leases/search", { query, signal });
     rows = leasesOf(found, query, place);
     next = found?.next;
   }
 
-  const list = holdingsOf(rows, living.rows);
+  // A search finds a login's leases in the namespaces below its own too, but a revocation by login matches only those in its own.
+  const isBeyond = (lease) => Boolean(parameters.auth) && isOfLoginAbove(lease);
+  const list = holdingsOf(rows.filter((lease) => !isBeyond(lease)), living.rows.filter((lease) => !isBeyond(lease)));
+  const beyond = rows.filter((lease) => isBeyond(lease) && !hasEnded(lease));
 
   const pathIn = (namespace) => namespaces.prefixFrom(place.namespace, namespace) + searchPath;
   const may = await capabilities(list.map(({ namespace }) => pathIn(namespace)), signal);
-  return { list, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
+  return { list, beyond, isWhole: !next, may: (namespace) => may(pathIn(namespace), "update", "sudo") };
 }
 
 const hasEnded = (lease) => ["revoking", "irrevocable"].includes(lease.status);
+
+// isOfLoginAbove reports whether a lease was taken with a login in another namespace. A token without a role comes from no login.
+const isOfLoginAbove = ({ requester, namespace }) => Boolean(requester?.auth_role) && ![null, namespace].includes(who.home(requester));
 
 // isLogin reports whether a lease is that of a valid token, whether a login or another token has created it.
 const isLogin = (lease) => !hasEnded(lease) && Boolean(lease.requester && lease.mount?.startsWith("auth/"));

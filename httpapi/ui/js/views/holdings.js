@@ -23,8 +23,9 @@ let unfoldedAt = ""; // the address of the search whose offer for everybody is u
 export function draw({ rows, holdings, remains }, place) {
   if (criteria.isOfOneHolder(place)) return ofOneHolder(holdings, remains, place);
   if (!holdings) return null;
+  if (!holdings.list.length) return ofLoginsAbove(holdings);
 
-  const isOnlyHere = holdings.isWhole && holdings.list.every(({ namespace }) => namespace === place.namespace);
+  const isOnlyHere = holdings.isWhole && !holdings.beyond.length && holdings.list.every(({ namespace }) => namespace === place.namespace);
   const hasGuests = criteria.isOfName(place) && holdings.list.some((holding) => holding.guests || !holding.method);
   const offer = isOnlyHere && !hasGuests && !hasNamesakes(holdings, place) ? here(holdings, place) : byNamespace(holdings, place);
 
@@ -76,6 +77,12 @@ function ofOneHolder(holdings, remains, place) {
   }
   if (!found) return section(verdict(where, `What they still hold is not known. ${reason}`));
 
+  // A token that has been separated from its parent does not end with the login, and a revocation does not find it in another namespace.
+  if (holdings?.beyond.some((lease) => who.home(lease.requester) === home)) {
+    return section(verdict(where, "They are not logged in now, but a token that they have created still holds leases below."),
+      h("p", { class: "warn-text" }, "Follow the name of that token in the list, and revoke it."));
+  }
+
   if (found.undestroyed || /still to be destroyed/.test(warning)) {
     return section(
       verdict(where, "They are not logged in now."),
@@ -105,7 +112,17 @@ function byNamespace(holdings, place) {
   return h("section", { class: "panel holdings", key: "holdings", "aria-label": "Matches by namespace" },
     advice(holdings, place),
     h("ul", { class: "rows" }, holdings.list.map((holding) => row(holding, holdings, place))),
+    ofLoginsAbove(holdings),
     holdings.isWhole ? null : h("p", { class: "hint" }, uncounted));
+}
+
+// ofLoginsAbove names the matches that are in none of the rows, since their login is not in their own namespace.
+function ofLoginsAbove({ beyond, isWhole }) {
+  if (!beyond.length) return null;
+
+  const number = `${isWhole ? "" : "at least "}${plural(beyond.length, "lease")}`;
+  return h("p", { class: "warn-text", key: "beyond" }, `Also found: ${number} that a login holds below its own namespace. `,
+    "A revocation with these filters does not match them. To end them with their login, follow the name of their holder.");
 }
 
 // homesIn returns the namespaces in which the holders of the matches have logged in.

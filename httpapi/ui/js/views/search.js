@@ -26,7 +26,7 @@ export async function load(place, signal) {
 }
 
 // holderAddress returns the search for all that a requester holds, from the namespace widest; null if there is none. It is by the
-// accessor for a token, by a display name if that is the requester's own, and otherwise by the login. It has no other filter: whoever
+// accessor for a token, by the display name for a person who shares a login, and otherwise by the login. It has no other filter: whoever
 // revokes what it finds must not leave the token behind. The rest of the address only tells the requester from others of the same name.
 export function holderAddress(r, widest) {
   if (who.isToken(r)) return r.accessor ? href("leases", "", { accessor: r.accessor }, widest) : null;
@@ -35,10 +35,8 @@ export function holderAddress(r, widest) {
   if (!r?.auth_role) return null;
 
   const home = who.home(r) === null ? criteria.unknownHome : namespaces.name(who.home(r));
-  if (!who.ownName(r)) return href("leases", "", { auth: who.name(r), home }, widest);
-
-  const login = who.person(r) ? { method: who.login(r.auth ?? "") } : { login: who.name(r) };
-  return href("leases", "", { display_name: r.display_name, home, ...login }, widest);
+  const holder = who.person(r) ? { display_name: r.display_name, method: who.login(r.auth ?? "") } : { auth: who.name(r) };
+  return href("leases", "", { ...holder, home }, widest);
 }
 
 export function content(found, place) {
