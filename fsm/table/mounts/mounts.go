@@ -67,6 +67,9 @@ func (t *Table) IDAt(namespace, path string) string { return t.paths[table.Key(n
 // At returns the mount that serves a path: the one with the longest path with which path begins. path may also be a mount's path without
 // its last slash. At returns nil if there is no such mount.
 func (t *Table) At(namespace, path string) *lease.Mount {
+	// The time grows with the square of the path's length. What is left is still longer than the path of any mount, with its slash.
+	path = path[:min(len(path), lease.MaxIDLen+2)]
+
 	// This is table.Key of the path and a slash. Nearly every request gets here, and for a usual path nothing is allocated.
 	key := append(append(append(append(make([]byte, 0, 128), namespace...), 0), path...), '/')
 
