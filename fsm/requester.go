@@ -114,27 +114,22 @@ func (v *View) LoginOf(t *lease.Token) (login lease.Login, namespace string) {
 	return v.c.mounts.LoginOf(t, v.Lease(t.LeaseID)), v.c.mounts.LoginNamespace(t)
 }
 
-// LoginOfLeases reads a path as that of an auth method and an optional role, such as "auth/oidc/staff", by the logins that have leases in a
-// namespace. Their method may be in a namespace above. The longest path of a method wins, and the result is zero if no such login has any.
+// LoginOfLeases reads a path as that of an auth method and an optional role, such as "auth/oidc/staff". It goes by the methods whose logins
+// have leases in a namespace, which may be mounted above it. The longest path of one wins, and the result is zero if there is none.
 func (v *View) LoginOfLeases(namespace, path string) lease.Login {
-	hasLeases := func(login lease.Login) (has bool) {
-		v.c.leases.Principals(namespace, "", login, func(*leases.Principal) bool {
-			has = true
+	path += "/"
+
+	// No method has a path that is longer than a lease ID.
+	longest := strings.LastIndexByte(path[:min(len(path), lease.MaxIDLen+1)], '/') + 1
+	for end := longest; end > len(mounts.AuthPath); end = strings.LastIndexByte(path[:end-1], '/') + 1 {
+		method, hasLeases := path[:end], false
+		v.c.leases.Principals(namespace, "", lease.Login{Auth: method}, func(*leases.Principal) bool {
+			hasLeases = true
 			return false
 		})
-		return has
-	}
 
-	path += "/"
-	for end := len(path); end > len(mounts.AuthPath); end = strings.LastIndexByte(path[:end-1], '/') + 1 {
-		method := path[:end]
-		if !hasLeases(lease.Login{Auth: method}) {
-			continue
-		}
-
-		login := lease.Login{Auth: method, Role: lease.StoredName(method, strings.TrimSuffix(path[end:], "/"))}
-		if hasLeases(login) {
-			return login
+		if hasLeases {
+			return lease.Login{Auth: method, Role: lease.StoredName(method, strings.TrimSuffix(path[end:], "/"))}
 		}
 	}
 	return lease.Login{}

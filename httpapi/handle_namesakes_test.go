@@ -200,10 +200,10 @@ func TestAPolicyDeniesEverySpellingOfALoginAbove(t *testing.T) {
 			path "sys/leases/search" { capabilities = ["read", "sudo"] }
 			path "team/sys/leases/search" {
 				capabilities      = ["read", "sudo"]
-				denied_parameters = { "auth" = ["userpass/alex"] }
+				denied_parameters = { "auth" = ["userpass/Al*"] }
 			}`)
 
-		want(t, "in the team", r.call("GET", "team/"+searchAcrossByLogin+"userpass/ALEX", token, ""), 403)
+		want(t, "in the team", r.call("GET", "team/"+searchAcrossByLogin+"userpass/aLEX", token, ""), 403)
 
 		got := r.call("GET", searchAcrossByLogin+"userpass/ALEX", token, "")
 		want(t, "from above", got, 200)

@@ -94,7 +94,7 @@ func (n Names) Login(name string) lease.Login {
 	return lease.Login{Auth: m.Path, Role: lease.StoredName(m.Path, path[min(len(m.Path), len(path)):])}
 }
 
-// LoginOfLeases is Login for the logins that have leases in the namespace, wherever their method is. The result is zero if none has.
+// LoginOfLeases is Login for the methods whose logins have leases in the namespace, also if they are mounted above it.
 func (n Names) LoginOfLeases(name string) lease.Login {
 	return n.v.LoginOfLeases(n.ns, authPath(name))
 }
@@ -104,10 +104,10 @@ func authPath(name string) string {
 	return "auth/" + strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
 }
 
-// LoginPath returns the canonical spelling of what Login or LoginOfLeases parses, such as "kubernetes/builds". If neither does, name only
+// LoginPath returns the canonical spelling of what LoginOfLeases or Login parses, such as "kubernetes/builds". If neither does, name only
 // loses its "auth/" and the slashes at its ends.
 func (n Names) LoginPath(name string) string {
-	if login := cmp.Or(n.Login(name), n.LoginOfLeases(name)); login.Auth != "" {
+	if login := cmp.Or(n.LoginOfLeases(name), n.Login(name)); login.Auth != "" {
 		name = login.Auth + login.Role
 	}
 	return strings.TrimPrefix(strings.Trim(name, "/"), "auth/")
