@@ -61,7 +61,8 @@ function name(group, by, namespace) {
   const key = by === "auth" ? who.login(group.key) : group.key;
   if (by === "auth" && group.key.endsWith("/")) return `${key}, without a role`;
 
-  return h("a", { href: href("leases", "", { [by]: key, mount: by === "role" ? group.mount : "" }, namespace) }, key);
+  const filters = by === "role" ? { role: key, mount: group.mount } : { [by]: key };
+  return h("a", { href: href("leases", "", filters, namespace) }, key);
 }
 
 // countCells returns the cells with the share of a group in a total, its leases, and those that are irrevocable.
