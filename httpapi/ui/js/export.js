@@ -16,13 +16,16 @@ const columns = ["namespace", "engine", "mount", "role", "username", "display_na
   "address", "issue_time", "status", "expire_time", "end_time", "id"];
 const nameColumns = 8; // so many, from the first, hold names that users have chosen
 
-// exportButton saves the leases that a search with these parameters finds. With a reason, it is disabled.
-export const exportButton = (parameters, reason) => button("Export", { key: "export", reason, click: () => begin(parameters) });
+// exportButton saves the leases that a search with these parameters finds, unless isOfNamesake holds for their auth_namespace. With a
+// reason, it is disabled.
+export function exportButton(parameters, isOfNamesake, reason) {
+  return button("Export", { key: "export", reason, click: () => begin(parameters, isOfNamesake) });
+}
 
 const stages = { reading, saved, none, tooMany, failed };
 
-function begin(parameters) {
-  const state = { stage: "reading", parameters, rows: 0, warning: "", fault: null, name: "" };
+function begin(parameters, isOfNamesake) {
+  const state = { stage: "reading", parameters, isOfNamesake, homes: new Set(), rows: 0, warning: "", fault: null, name: "" };
 
   const start = async (self) => {
     try {
@@ -54,11 +57,12 @@ async function readAll(self, state) {
       throw new Failure(400, ["this node cannot cover the namespaces below, because it runs an earlier version"]);
     }
 
-    const rows = rowsOf(answer.body).slice(1);
+    const rows = rowsOf(answer.body).slice(1).filter((cells) => !state.isOfNamesake(homeIn(cells)));
     state.rows += rows.length;
     if (state.rows > mostRows) return null;
 
-    parts.push(rows.join(""));
+    for (const cells of rows) state.homes.add(homeIn(cells));
+    parts.push(rows.map((cells) => `${cells.join(",")}\n`).join(""));
     state.warning ||= warningOf(answer);
     query.after = answer.headers.get("X-Leasehold-Next");
     self.redraw();
@@ -67,7 +71,10 @@ async function readAll(self, state) {
   return parts;
 }
 
-// rowsOf returns the rows of a CSV text, each with its line end, and with its names protected from conversion.
+// homeIn returns the auth_namespace of a row, without the apostrophe that the server puts before what looks like a formula.
+const homeIn = (cells) => cells[columns.indexOf("auth_namespace")].replace(/^'/, "");
+
+// rowsOf returns the cells of each row of a CSV text, as they are written there, but with the names protected from conversion.
 function rowsOf(text) {
   const rows = [];
   let cells = [];
@@ -77,7 +84,7 @@ function rowsOf(text) {
     length += whole.length;
     cells.push(cells.length < nameColumns ? asText(cell) : cell);
     if (end === "\n") {
-      rows.push(`${cells.join(",")}\n`);
+      rows.push(cells);
       cells = [];
     }
   }
@@ -118,13 +125,14 @@ function reading(self, { rows }) {
     h("div", { class: "dialog-actions" }, button("Cancel", { click: self.close, key: "cancel" })));
 }
 
-function saved(self, { rows, name, warning, parameters }) {
+function saved(self, { rows, name, warning, parameters, homes }) {
+  const hasNamesakes = (parameters.display_name || parameters.auth) && homes.size > 1;
   const namesakes = "It has everybody who is called so: the column auth_namespace tells them apart.";
 
   return h("div", { key: "saved" },
     h("p", { class: "big", role: "status", "data-done": true }, `Saved ${plural(rows, "lease")} as `, h("code", null, name)),
     h("p", { class: "hint" }, "It has those of this namespace and below that the token may search, and none that are gone."),
-    parameters.display_name || parameters.auth ? h("p", { class: "hint" }, namesakes) : null,
+    hasNamesakes ? h("p", { class: "hint" }, namesakes) : null,
     parameters.display_name ? h("p", { class: "hint" }, "It lacks what they hold with child tokens, which have other names.") : null,
     note(warning),
     closeButton(self, "primary"));

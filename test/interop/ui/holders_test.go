@@ -152,10 +152,13 @@ func TestTheOverviewLeadsToALoginOfANamespaceAbove(t *testing.T) {
 	p.sees("userpass/eve logs in at guest.", "eve: a login at userpass", "Revoke in guest …")
 }
 
-func TestThePageOfALoginExportsWhatItsChildTokensHoldInATeam(t *testing.T) {
+func TestThePageOfALoginHasItsChildTokensAndNoNamesake(t *testing.T) {
 	team(t, "whole")
 	team(t, "whole/shop", "db")
-	ask(t, 204, "POST", "whole/sys/auth/userpass", `{"type":"userpass"}`)
+	for _, home := range []string{"whole/", "whole/shop/"} {
+		ask(t, 204, "POST", home+"sys/auth/userpass", `{"type":"userpass"}`)
+	}
+	issueAs(t, logInByPassword(t, "whole/shop/", "ida", issuesAnywhere), "whole/shop/db/app", "30m")
 	person := logInByPassword(t, "whole/", "ida", issuesAnywhere)
 	own := issueAs(t, person, "whole/shop/db/app", "30m")
 	ofChild := issueAs(t, createToken(t, person, "whole", "-display-name=terraform"), "whole/shop/db/app", "30m")
@@ -168,6 +171,14 @@ func TestThePageOfALoginExportsWhatItsChildTokensHoldInATeam(t *testing.T) {
 
 	p.press("main", "Export")
 	p.sees("Saved 4 leases")
+	p.press("dialog", "Close")
+
+	// A revocation by these filters would end only the namesake's lease.
+	p.goTo("leases?namespace=whole&auth=userpass/ida&home=whole&mount=db")
+	p.sees("This is a part of what one holder has.", own, ofChild)
+	if shown := p.shown(); strings.Contains(shown, "Revoke") {
+		t.Errorf("a revocation is offered for a part:\n%s", shown)
+	}
 }
 
 func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {
@@ -225,5 +236,22 @@ func TestThePageOfALoginGivesNoAllClearWhileItsSeparatedTokenLivesInATeam(t *tes
 
 	if lives(t, "apart/shop", id) {
 		t.Error("the lease of the separated token lives")
+	}
+}
+
+func TestTheOverviewLeadsToTheLeasesOfAnEngine(t *testing.T) {
+	team(t, "busiest", "orders", "ledger")
+	sought, other := issue(t, "busiest/orders/app", "1h"), issue(t, "busiest/ledger/app", "1h")
+
+	p := newTab(t, cluster.Nodes[1])
+	p.logIn(cluster.Token)
+	p.goTo("overview?namespace=busiest")
+	p.isIn("busiest")
+	p.press(`[aria-label="Count by"]`, "Engine")
+	p.press(".most", "orders/")
+
+	p.sees(sought)
+	if shown := p.shown(); strings.Contains(shown, other) {
+		t.Errorf("the lease of another engine is listed:\n%s", shown)
 	}
 }

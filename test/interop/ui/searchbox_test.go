@@ -74,7 +74,10 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	p.goTo("lease/" + ofLocal + "?namespace=alike/shop")
 	p.press("main", "Find or revoke all that this person holds")
-	p.sees("userpass/alex logs in at alike/shop.", "somebody else: logged in at alike")
+	p.sees("userpass/alex logs in at alike/shop.", ofLocal)
+	if shown := p.shown(); strings.Contains(shown, ofGuest) {
+		t.Errorf("the namesake's lease is listed:\n%s", shown)
+	}
 	if n := js[int](p, `document.querySelectorAll("[data-holding]").length`); n != 1 {
 		t.Errorf("%d revocations are offered, want that of the lease's login", n)
 	}
@@ -92,7 +95,7 @@ func TestRevokingAPersonSparesANamesakeWhoLogsInAbove(t *testing.T) {
 
 	// Only the namesake is left, who must not be taken for the person.
 	p.press("dialog", "Close")
-	p.sees("They are not logged in now, and no lease of theirs is left.", "somebody else: logged in at alike")
+	p.sees("They are not logged in now, and no lease of theirs is left.")
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("the namesake's revocation is offered:\n%s", shown)
 	}
@@ -163,7 +166,7 @@ func TestAPersonsPageGivesNoAllClearForACredentialOfTheirChildToken(t *testing.T
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
 	p.goTo("leases?namespace=lent&auth=userpass/bo&home=lent")
-	p.sees("userpass/bo logs in at lent.", "somebody else: logged in at lent/eu")
+	p.sees("userpass/bo logs in at lent.")
 	offered := js[string](p, `[...document.querySelectorAll("[data-holding]")].map((row) => row.dataset.holding).join()`)
 	if offered != "lent" {
 		t.Errorf("a revocation is offered in %q, want it only in lent", offered)

@@ -3,6 +3,7 @@
 import { h } from "../dom.js";
 import { isDuration } from "../format.js";
 import { redraw } from "../live.js";
+import * as namespaces from "../namespaces.js";
 import { button, icon } from "../parts.js";
 import { go, href } from "../routes.js";
 
@@ -60,6 +61,12 @@ export const isOfOneHolder = (place) => Boolean(place.query.home) && isOfHolders
 export const ofHolder = ({ auth, display_name, method }) => (auth ? { auth } : { display_name, auth: method });
 
 export const unknownHome = "?"; // no namespace can have this name
+
+// isOfNamesake returns a test for the auth_namespace of a match: whether it shows that the match is not of the holder that a place names.
+export function isOfNamesake({ query: { home } }) {
+  if (!home || home === unknownHome) return () => false;
+  return (authNamespace) => Boolean(authNamespace) && namespaces.parse(authNamespace) !== namespaces.parse(home);
+}
 
 // canRevoke reports whether a revocation can be limited to just what a search finds. It takes no times, status or user's name.
 export function canRevoke(query) {

@@ -16,7 +16,7 @@ const counted = 10_000; // matches that are counted by namespace, and names that
 const suggested = 10;
 const statsPath = "sys/leases/stats";
 const onlyThisNamespace = "this node runs an earlier version, so the namespaces below this one are not included";
-const noSuchMethod = "no such auth method is here or below, and no such login has leases there";
+const noSuchMethod = "no such auth method is here or below, and none above has leases there";
 
 let kept = null; // {of, address, at, found}
 
@@ -73,12 +73,17 @@ function previewOfHolder({ query, namespace }, signal) {
   return preview.look(criteria.ofHolder(query), { namespace: home, signal });
 }
 
-// leasesOf returns the leases of a response, each with its namespace. An older node would return those of all users for the name of one.
+// leasesOf returns the leases of a response, each with its namespace, and without those of a holder's namesakes. An older node would return
+// those of all users for the name of one.
 function leasesOf(found, query, place) {
   if (query.username && !found?.username) {
     throw new Failure(400, ["this node cannot search by a user's name, because it runs an earlier version"]);
   }
-  return (found?.leases ?? []).map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
+
+  const isOfNamesake = criteria.isOfNamesake(place);
+  return (found?.leases ?? [])
+    .filter((lease) => !isOfNamesake(lease.requester?.auth_namespace))
+    .map((lease) => ({ ...lease, namespace: namespaces.parse(lease.namespace ?? place.namespace) }));
 }
 
 // warningIn returns what a response does not cover. An older node answers for its own namespace, and does not always say so.

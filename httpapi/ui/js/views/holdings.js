@@ -2,6 +2,7 @@
 //
 // A name does not identify a person: each namespace can have its own "userpass-alex". So the link of a lease's holder also names the
 // namespace of the login, as "home", and then only that is offered. If the lease does not say it, the page does not guess, and offers none.
+// Nor does it with further filters, which would spare the login, and could match a namesake.
 
 import { h } from "../dom.js";
 import { count, plural } from "../format.js";
@@ -16,12 +17,14 @@ import { forget } from "./finding.js";
 
 const newLogin = "This does not stop a new login: for that, remove the account where it logs in.";
 const otherLogins = "If they also log in by another method, or in another namespace, search for their name and revoke that too.";
+const onlyAsAWhole = "This is a part of what one holder has. To revoke all of it, remove the other filters.";
 const whatRemains = "Close this to see whether anything of theirs may still work.";
 
 let unfoldedAt = ""; // the address of the search whose offer for everybody is unfolded
 
 export function draw({ rows, holdings, remains }, place) {
   if (criteria.isOfOneHolder(place)) return ofOneHolder(holdings, remains, place);
+  if (place.query.home) return h("p", { class: "hint" }, onlyAsAWhole);
   if (!holdings) return null;
   if (!holdings.list.length) return ofLoginsAbove(holdings);
 
@@ -72,13 +75,13 @@ function ofOneHolder(holdings, remains, place) {
   const holding = holdings?.list.find(({ namespace, method }) => namespace === home && method);
   if (found ? found.leases : holding) {
     return section(
-      verdict(where, "Revoking there also ends what is not listed here: in namespaces below, or with child tokens."),
+      verdict(where, "Revoking there also ends what they hold in namespaces below, and with child tokens."),
       h("ul", { class: "rows" }, rowOfHolder(home, found?.leases ?? holding.living, holdings, place)));
   }
   if (!found) return section(verdict(where, `What they still hold is not known. ${reason}`));
 
   // A token that has been separated from its parent does not end with the login, and a revocation does not find it in another namespace.
-  if (holdings?.beyond.some((lease) => who.home(lease.requester) === home)) {
+  if (holdings?.beyond.length) {
     return section(verdict(where, "They are not logged in now, but a token that they have created still holds leases below."),
       h("p", { class: "warn-text" }, "Follow the name of that token in the list, and revoke it."));
   }
@@ -122,7 +125,7 @@ function ofLoginsAbove({ beyond, isWhole }) {
 
   const number = `${isWhole ? "" : "at least "}${plural(beyond.length, "lease")}`;
   return h("p", { class: "warn-text", key: "beyond" }, `Also found: ${number} that a login holds below its own namespace. `,
-    "A revocation with these filters does not match them. To end them with their login, follow the name of their holder.");
+    "They end with that login, and have no revocation of their own here. To end the login, follow the name of their holder.");
 }
 
 // homesIn returns the namespaces in which the holders of the matches have logged in.

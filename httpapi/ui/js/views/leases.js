@@ -71,7 +71,7 @@ export function draw(view, place) {
     : body(view, (found) => content(found, place), { needs: needsToBrowse });
 
   // The file has its own order. One by the end would leave out the leases that have ended.
-  const saveResult = exportButton(criteria.parameters(place), cannotExport(view, place));
+  const saveResult = exportButton(criteria.parameters(place), criteria.isOfNamesake(place), cannotExport(view, place));
 
   return [
     h("header", { class: "leases-head", key: "head" }, trail(place), saveResult),

@@ -149,9 +149,6 @@ function homeOf(r, namespace, place) {
   if (home === null) return null;
 
   const text = `logged in at ${namespaces.name(home)}`;
-  const isSought = criteria.isOfOneHolder(place) && place.query.home !== criteria.unknownHome;
-  if (isSought && home !== namespaces.parse(place.query.home)) return h("strong", { class: "sub" }, `somebody else: ${text}`);
-
   const isAboutWho = criteria.isOfHolders(place) || place.query.username;
   return isAboutWho || home !== namespace ? h("span", { class: "sub quiet" }, text) : null;
 }
