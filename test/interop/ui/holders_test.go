@@ -70,6 +70,7 @@ func TestTheLinkOfATokenCoversThatTokenAlone(t *testing.T) {
 		p.goTo("lease/" + sought + "?namespace=tokens")
 		p.sees(sought)
 		p.press("main", "Find or revoke all that this token holds")
+		p.sees("with the token itself")
 		p.press(".holdings", "Revoke in tokens …")
 		p.typeInto("dialog input", "revoke")
 		p.press("dialog", "Revoke 2 leases")
@@ -179,6 +180,12 @@ func TestThePageOfALoginHasItsChildTokensAndNoNamesake(t *testing.T) {
 	if shown := p.shown(); strings.Contains(shown, "Revoke") {
 		t.Errorf("a revocation is offered for a part:\n%s", shown)
 	}
+
+	// A display name is one more filter, and its removal leads back to the holder.
+	p.goTo("leases?namespace=whole&auth=userpass/ida&home=whole&display_name=userpass-ida")
+	p.sees("This is a part of what one holder has.")
+	p.press(".chips", "Display name userpass-ida")
+	p.sees("userpass/ida logs in at whole.", ofChild)
 }
 
 func TestASearchByLoginOffersNoRevocationThatWouldEndNothing(t *testing.T) {

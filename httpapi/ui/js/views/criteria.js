@@ -76,8 +76,9 @@ export function canRevoke(query) {
 
 // changed returns the address of a search with other values, from its first page.
 export function changed(place, changes) {
-  // Where one person logs in says nothing about another.
-  const home = "display_name" in changes || "auth" in changes ? "" : place.query.home;
+  // Where one holder logs in says nothing about another. Any other filter only narrows what the holder has.
+  const naming = place.query.method ? "display_name" : "auth";
+  const home = naming in changes ? "" : place.query.home;
   return href("leases", changes.prefix ? "" : place.rest, { ...place.query, after: "", filter: "", home, ...changes });
 }
 

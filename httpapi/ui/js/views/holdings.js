@@ -152,7 +152,7 @@ function row(holding, holdings, place) {
   const reason = lackIn(holding.namespace, holdings);
 
   const facts = [`${holdings.isWhole ? "" : "at least "}${count(holding.living)} active`];
-  if (holding.method) facts.push("with a login");
+  if (holding.method) facts.push(place.query.accessor ? "with the token itself" : "with a login");
   if (holding.ended) facts.push(`${count(holding.ended)} ended but not yet destroyed`);
 
   const remark = criteria.isOfName(place) ? ofGuests(holding) : "";
