@@ -38,6 +38,9 @@ need /usr/sbin/pgbouncer pgbouncer
 need /usr/sbin/pgpool pgpool2
 need redis-server redis-server
 need redis-sentinel redis-sentinel
+need psql postgresql-client # "leasehold connect" starts this client, and the next two
+need mariadb mariadb-client-core
+need redis-cli redis-tools
 need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
 need aws awscli # checks the stand-in for AWS
 need prometheus prometheus
