@@ -91,8 +91,8 @@ type Spec struct {
 	// NodeUses returns what the settings of a mount use of the nodes. It is set if they can use anything, and writes of such settings call
 	// Request.AdmitNodeUses.
 	NodeUses func(Store) ([]NodeUse, error)
-	// FindDefect returns what is wrong with the stored settings of a mount, for "operator diagnose"; nil if nothing is. It may be nil.
-	FindDefect func(Store) *Defect
+	// FindDefects returns the stored objects of a mount that a write would refuse, for "operator diagnose". It may be nil.
+	FindDefects func(Store) []Defect
 	// NodeFiles returns the files of the node that a mount can read by default. No new audit device may write to them. It may be nil.
 	NodeFiles func() []string
 

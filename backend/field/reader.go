@@ -177,6 +177,13 @@ func (r *Reader) Failf(format string, args ...any) {
 	}
 }
 
+// FailUnsafef is Failf for a refusal that is marked lease.Error.Unsafe.
+func (r *Reader) FailUnsafef(format string, args ...any) {
+	if r.err == nil {
+		r.err = lease.Unsafef(format, args...)
+	}
+}
+
 // Err returns the first error as a *lease.Error with code Invalid, or nil.
 func (r *Reader) Err() error {
 	if r.err == nil {

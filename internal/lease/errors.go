@@ -43,6 +43,10 @@ type Error struct {
 	ErrorCode ErrorCode // for programs, may be empty
 	Subcode   Subcode   // tells cases of the ErrorCode apart, may be empty
 	Hint      string    // what to do, if Message cannot say it because clients match its text; may be empty
+
+	// Unsafe marks the refusal of an object that Vault would store, but that admits more than its author is likely to mean. It depends
+	// only on the object, so "leasehold import" can find it in a dry run.
+	Unsafe bool
 }
 
 // ErrEntrySize is the cause of the refusal of a command that does not fit into a log entry.
@@ -77,6 +81,13 @@ func Errorf(code Code, format string, args ...any) *Error {
 
 // Invalidf returns an Error with the code Invalid.
 func Invalidf(format string, args ...any) *Error { return Errorf(Invalid, format, args...) }
+
+// Unsafef returns an Error with the code Invalid that is marked Unsafe.
+func Unsafef(format string, args ...any) *Error {
+	refusal := Invalidf(format, args...)
+	refusal.Unsafe = true
+	return refusal
+}
 
 // CodeOf returns the code of the Error in err's chain, 0 if there is none.
 func CodeOf(err error) Code {

@@ -6,10 +6,10 @@ import "github.com/leasehold/leasehold/backend"
 func (r *Router) Defects() (found []backend.Defect) {
 	for _, m := range r.allMounts() {
 		b := r.backends.Of(m.Mount)
-		if b == nil || b.FindDefect == nil {
+		if b == nil || b.FindDefects == nil {
 			continue
 		}
-		if defect := b.FindDefect(r.barrier.Store(m.ID)); defect != nil {
+		for _, defect := range b.FindDefects(r.barrier.Store(m.ID)) {
 			found = append(found, backend.Defect{Path: m.name.String() + defect.Path, What: defect.What, Remedy: defect.Remedy})
 		}
 	}

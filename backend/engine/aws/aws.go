@@ -77,7 +77,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Roles:  roles.Names,
 		Target: b, Limits: b.Limits, IssueLimits: b.issueLimits, Inventory: b.Inventory, HasItem: b.HasItem,
 		Outlasting: sessions, Accounts: b, Probe: b.probe, Close: b.Close,
-		Rotators: []backend.Rotator{b.rootRotator()}, NodeUses: nodeUses, FindDefect: findDefect,
+		Rotators: []backend.Rotator{b.rootRotator()}, NodeUses: nodeUses, FindDefects: findDefects,
 	}
 }
 

@@ -69,18 +69,18 @@ func (r *root) identityFor(p purpose) (identity, error) {
 	return theNodes, nil
 }
 
-// findDefect reports a config that has a secret key but no key ID. It is Spec.FindDefect. Up to release 0.7.0, a rotation could store such
+// findDefects reports a config that has a secret key but no key ID. It is Spec.FindDefects. Up to release 0.7.0, a rotation could store such
 // a config, which then meant the nodes' identity.
-func findDefect(store backend.Store) *backend.Defect {
+func findDefects(store backend.Store) []backend.Defect {
 	r, err := rootConfig.Get(store, "")
 	if err != nil || r == nil || r.AccessKey != "" || r.isKeyless() {
 		return nil
 	}
 
-	return &backend.Defect{
+	return []backend.Defect{{
 		Path: rootKey,
 		What: "has a secret_key but no access_key, so the mount makes no calls. Earlier releases used the nodes' AWS credentials for it",
 		Remedy: "replace the nodes' AWS credentials and what the mount has issued with them, and write both parts of a key: " +
 			"docs/engines/aws.md",
-	}
+	}}
 }

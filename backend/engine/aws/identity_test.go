@@ -110,8 +110,8 @@ func TestT33_ARotationNeedsTheIDOfTheNewKey(t *testing.T) {
 
 func TestT33_ASecretWithoutAnIDIsNoGrant(t *testing.T) {
 	m := newEndpointMount(t, respondEmpty)
-	if defect := m.Spec.FindDefect(m.Store); defect != nil {
-		t.Errorf("a whole key has the defect %v", defect)
+	if defects := m.Spec.FindDefects(m.Store); len(defects) > 0 {
+		t.Errorf("a whole key has the defects %v", defects)
 	}
 
 	stored := fmt.Sprintf(`{"secret_key":"new","iam_endpoint":%[1]q,"sts_endpoint":%[1]q,"max_retries":-1}`, m.url)
@@ -128,7 +128,7 @@ func TestT33_ASecretWithoutAnIDIsNoGrant(t *testing.T) {
 		}
 	}
 	m.wantNoNodesCalls()
-	if m.Spec.FindDefect(m.Store) == nil {
+	if len(m.Spec.FindDefects(m.Store)) == 0 {
 		t.Error("the mount has no defect")
 	}
 
@@ -136,8 +136,8 @@ func TestT33_ASecretWithoutAnIDIsNoGrant(t *testing.T) {
 	m.TenantMayNot("config/root", fields{"access_key": "", "secret_key": ""})
 	m.grantNodes()
 	backendtest.WantNeedsRootNamespace(t, m.issue())
-	if defect := m.Spec.FindDefect(m.Store); defect != nil {
-		t.Errorf("a mount without a key has the defect %v", defect)
+	if defects := m.Spec.FindDefects(m.Store); len(defects) > 0 {
+		t.Errorf("a mount without a key has the defects %v", defects)
 	}
 }
 
