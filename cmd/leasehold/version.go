@@ -6,7 +6,7 @@ import (
 )
 
 // version is the product's semantic version. It is the same for every kind of build. scripts/versions.sh reads it from this line.
-const version = "0.9.0"
+const version = "0.10.0"
 
 // commit is the commit that the binary was built from. scripts/build.sh sets it, also where Go is told not to record it. It is empty in
 // other builds.

@@ -49,7 +49,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: leasehold
-          image: leasehold:0.9.0
+          image: leasehold:0.10.0
           imagePullPolicy: IfNotPresent
           args: [server]
           ports:
