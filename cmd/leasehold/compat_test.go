@@ -99,9 +99,7 @@ func TestTheReleasedInterfaceStays(t *testing.T) {
 		}
 	}
 
-	for _, b := range o.breaks(parseOffer(string(text))) {
-		t.Error(b)
-	}
+	checkBreaks(t, "interface-breaks.txt", o.breaks(parseOffer(string(text))))
 }
 
 func TestBreaksAreFound(t *testing.T) {

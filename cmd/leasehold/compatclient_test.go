@@ -21,9 +21,14 @@ func TestTheReleasedClientStays(t *testing.T) {
 	cmd := exec.Command("go", "tool", "-modfile=scripts/tools.mod", "apidiff", "-incompatible", released, "./client")
 	cmd.Dir, cmd.Stderr = "../..", &complaints
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.Output(); err != nil {
+	out, err := cmd.Output()
+	if err != nil {
 		t.Fatalf("apidiff: %v\n%s", err, &complaints)
-	} else if len(out) > 0 {
-		t.Errorf("package client has incompatible changes:\n%s", out)
 	}
+
+	var found []string
+	for line := range strings.Lines(string(out)) {
+		found = append(found, strings.TrimSpace(strings.TrimPrefix(line, "- ")))
+	}
+	checkBreaks(t, "client-breaks.txt", found)
 }
