@@ -30,7 +30,7 @@ type Facts struct {
 	Defects  []Defect
 }
 
-// Defect is a stored setting that an operator must deal with.
+// Defect is a stored object that a write would refuse. It keeps working, so only the diagnosis makes an operator deal with it.
 type Defect struct {
 	Path         string // where the setting is; it begins with the path of the namespace
 	What, Remedy string
@@ -59,7 +59,7 @@ func Judge(f Facts) client.Diagnosis {
 		r.addNodeUse(use)
 	}
 	for _, defect := range f.Defects {
-		r.other.add(warning, "", defect.Path+" "+defect.What, defect.Remedy)
+		r.other.add(failure, "", defect.Path+" "+defect.What, defect.Remedy)
 	}
 
 	return client.Diagnosis{

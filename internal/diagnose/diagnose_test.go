@@ -148,4 +148,7 @@ func TestADefectOfAMountNeedsAnOperator(t *testing.T) {
 	if _, found := f.judge(t); found != "team/aws/config/root has half a key\n" {
 		t.Errorf("got the findings %q, want the defect", found)
 	}
+	if other := diagnose.Judge(f.Facts).Other; other[0].Level != client.FindingFailure {
+		t.Errorf("got the level %s, want a failure", other[0].Level)
+	}
 }

@@ -13,7 +13,7 @@ import (
 
 // These are the exit codes of "operator diagnose". It exits with 1 on any error, so that they always describe the cluster.
 const (
-	exitNotPrepared kit.ExitCode = 2 // at least one of the three answers is not yes
+	exitNotPrepared kit.ExitCode = 2 // one of the three answers is not yes, or another check has failed
 	exitWarnings    kit.ExitCode = 3 // all answers are yes, but there are warnings
 )
 
@@ -24,10 +24,11 @@ func diagnoseCommand(conn *kit.Connection, out *kit.Output, rep *kit.Reporter) *
 		Long: `Answers three questions: does the cluster survive the loss of a node, would every node start again,
 and could it be recovered from the newest backup? Each member reads its configuration and files and
 tries its key sources, and the newest backup is read and verified. Each finding has a remedy, and
-what no node can check is listed. It needs read and sudo on sys/diagnose.
+what no node can check is listed. So is each stored role, policy or setting that a write would refuse.
+It needs read and sudo on sys/diagnose.
 
-The exit code is 0 if all is well, 2 unless all three answers are yes, 3 if there are only warnings,
-and 1 if the cluster could not be asked.`,
+The exit code is 0 if all is well, 2 if an answer is not yes or such an object exists, 3 if there are
+only warnings, and 1 if the cluster could not be asked.`,
 		Example: `  leasehold operator diagnose
   leasehold operator diagnose -format=json`,
 	}
@@ -89,6 +90,10 @@ func exitOfDiagnosis(d client.Diagnosis) error {
 			return exitNotPrepared
 		}
 		all = slices.Concat(all, v.Findings)
+	}
+
+	if slices.ContainsFunc(d.Other, func(f client.Finding) bool { return f.Level == client.FindingFailure }) {
+		return exitNotPrepared
 	}
 
 	// Findings that only say what no node can check do not count as warnings.
