@@ -1,5 +1,5 @@
-// Package dryrun finds out whether a write exceeds an engine's size limits, without a server. It runs the engine's own code, on an empty
-// store in memory and without a network, so that the limits need not be written down a second time.
+// Package dryrun finds out whether an engine would refuse a write as too large or unsafe, without a server. It runs the engine's own code,
+// on an empty store in memory and without a network, so that the rules need not be written down a second time.
 package dryrun
 
 import (
@@ -24,8 +24,8 @@ import (
 var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d|up to \d+ bytes|` +
 	`(give|send) \d+ to \d|is not a valid (group name|Kubernetes name|ARN)|is not an (IAM path|ARN|MFA device)`)
 
-// Check makes writes to a new mount, and returns an error if the last one exceeds a size limit. Other refusals are ignored: they may
-// depend on this machine's files and environment, or on objects that only a server has.
+// Check makes writes to a new mount, and returns an error if the last one exceeds a size limit or is unsafe. Other refusals are ignored:
+// they may depend on this machine's files and environment, or on objects that only a server has.
 //
 // The earlier writes create what the last one depends on. If one of them fails, or the type of the mount is unknown, nothing can be said
 // and the result is nil. Only Path and Params of each request are used. No target can be reached, so the writes must not ask to verify one.
@@ -54,7 +54,7 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 		}
 
 		// The first error ends the run, and counts only if it is that of the last write.
-		if own, ok := errors.AsType[*lease.Error](err); ok && i == len(writes)-1 && isAboutSize(own) {
+		if own, ok := errors.AsType[*lease.Error](err); ok && i == len(writes)-1 && (own.Unsafe || isAboutSize(own)) {
 			return own
 		}
 		break

@@ -51,7 +51,7 @@ type API struct {
 	// CheckWrite returns why a write outside of mounts would be refused, for the routes that it can check. namespace is a path with its
 	// final slash, or empty.
 	CheckWrite func(namespace, path string, params map[string]any) error
-	// DryRun makes writes to an empty mount in memory, and returns an error if the last one exceeds a size limit.
+	// DryRun makes writes to an empty mount in memory, and returns an error if the last one is too large or unsafe.
 	DryRun func(ctx context.Context, mount lease.Mount, writes ...backend.Request) error
 	// Plugins are the values that plugin_name of a database connection can have.
 	Plugins []string

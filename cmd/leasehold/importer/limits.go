@@ -64,10 +64,10 @@ func (p *Plan) checkWrite(item *Item, at *location, path string, body values) {
 	}
 }
 
-// checkInEngine applies the size limits of a mount's engine to an object, by a dry run. configs are the settings and connections of m.
+// checkInEngine refuses an object that is too large or unsafe for the engine of its mount, by a dry run. configs are the settings and
+// connections of m.
 func (p *Plan) checkInEngine(ctx context.Context, m *mount, item *Item, configs []*Item) {
-	// The objects of another Leasehold have passed these checks already.
-	if m.spec == nil || p.from.leasehold || !p.wouldWrite(item) {
+	if m.spec == nil || !p.wouldWrite(item) {
 		return
 	}
 
