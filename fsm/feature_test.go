@@ -14,8 +14,7 @@ const lastOfLevelOne = 56
 // TestT30_EveryCommandHasItsLevel: every command added later has a level that this build understands, and some command or the
 // stored data needs the level of the build.
 func TestT30_EveryCommandHasItsLevel(t *testing.T) {
-	highest := max(LevelOf(&command.CreateToken{Token: &command.Token{InQuotas: true}}),
-		LevelOf(&InCall{Command: commandTypes[0].new()}))
+	highest := uint32(feature.RoleCreation)
 	for i, row := range commandTypes {
 		number, level := row.number, LevelOf(row.new())
 		if byNumber[number] != &commandTypes[i] {

@@ -18,16 +18,16 @@ import (
 )
 
 // The results of the golden logs must never change: every later version must apply an old entry in the same way. Otherwise nodes
-// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 14, are released, so the
+// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 15, are released, so the
 // test no longer writes them. The last one grows until its level is released.
 const (
 	goldenOldest = "golden"
-	goldenNext   = "golden/level15"
+	goldenNext   = "golden/level16"
 )
 
 var goldenDirs = []string{
 	goldenOldest, "golden/level3", "golden/level4", "golden/level5", "golden/level6", "golden/level7", "golden/level8",
-	"golden/level9", "golden/level10", "golden/level12", "golden/level13", "golden/level14", goldenNext,
+	"golden/level9", "golden/level10", "golden/level12", "golden/level13", "golden/level14", "golden/level15", goldenNext,
 }
 
 // goldenLog returns the entries of the oldest golden log.
@@ -53,7 +53,7 @@ func readLog(t testing.TB, dir string) [][]byte {
 // TestS18_GoldenLog: logs that earlier versions wrote, with every type of command, are replayed.
 func TestS18_GoldenLog(t *testing.T) {
 	if *update {
-		writeGolden(t, goldenNext, levelFifteenWorld(t))
+		writeGolden(t, goldenNext, levelSixteenWorld(t))
 	}
 
 	for _, dir := range goldenDirs {
@@ -164,18 +164,11 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelFifteenWorld applies what feature level 15 has added.
-func levelFifteenWorld(t *testing.T) *world {
+// levelSixteenWorld raises the feature level to 16, which changes no command.
+func levelSixteenWorld(t *testing.T) *world {
 	w := levelFive(t, 2)
-	w.must(&command.SetFeatureLevel{Level: 15}, createNamespace("n1", "team/"),
-		&command.PutQuota{Kind: uint32(fsm.LeaseCount), Name: "team", Namespace: "n1", MaxLeases: 1},
-		wrapInQuotas("own", "n1"), wrapToken("response", "n1", time.Hour, "x"))
-	w.do(wrapInQuotas("refused", "n1"))
-
-	rewrapped := wrapInQuotas("rewrapped", "n1")
-	rewrapped.QuotaExempt = true
-	w.must(rewrapped, &command.PutQuota{Kind: uint32(fsm.Storage), Name: "team", Namespace: "n1", MaxBytes: 1},
-		&command.PutPolicy{Namespace: "n1", Name: "beyond-the-limit", Text: "x"})
+	w.must(&command.SetFeatureLevel{Level: 16})
+	w.token("t1", rootHash, time.Hour)
 	return w
 }
 

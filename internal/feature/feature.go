@@ -7,7 +7,7 @@ package feature
 
 // Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
 // does.
-const Current = 15
+const Current = 16
 
 // The feature levels. The heading of a level says what its new commands are for, and its constants name the other changes.
 const (
@@ -106,4 +106,8 @@ const (
 	WrapsInQuotas   = 15 // the tokens of sys/wrapping/wrap count in lease quotas
 	StorageQuotas   = 15 // a quota may limit the bytes of a tenant, which an older leader would ignore
 	LoginNamespaces = 15 // ended leases, events and history keep the namespace in which the requester has logged in
+
+	// Level 16: no commands.
+
+	RoleCreation = 16 // a role or user keeps when it was created, which an older leader would ignore at a renewal, and drop at a write
 )
