@@ -118,9 +118,7 @@ func TestAnAppRoleHasOneNameInEverySpelling(t *testing.T) {
 		want(t, "past a denial", r.call("POST", "auth/apps/role/Jenkins/secret-id", token, ""), 403)
 
 		// The path of a rule stays literal, so one with a capital matches nothing.
-		for capability, rest := range map[string]string{"deny": "+", "update": "secret*"} {
-			rule := `path "auth/apps/role/Jenkins/` + rest + `" { capabilities = ["` + capability + `"] }`
-			wantAdvice(t, capability, r.root("PUT", "sys/policies/acl/capital", policyBody(rule)), "write the name in lower case")
-		}
+		rule := `path "auth/apps/role/Jenkins/secret*" { capabilities = ["update"] }`
+		wantAdvice(t, "a grant", r.root("PUT", "sys/policies/acl/capital", policyBody(rule)), "write the name in lower case")
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/accessapi"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/keysource"
@@ -19,7 +20,7 @@ func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 		Starts: make(map[string]diagnose.Start), Backups: make(map[string]diagnose.Backup),
 		MayUpload: n.cluster.AnyMemberMaySet(config.BucketSetting), NodeUses: n.describeNodeUses(),
 	}
-	for _, defect := range n.core.Router.Defects() {
+	for _, defect := range slices.Concat(n.core.Router.Defects(), accessapi.PolicyDefects(ctx, n.state, n.core.Router)) {
 		facts.Defects = append(facts.Defects, diagnose.Defect(defect))
 	}
 	n.state.Read(func(v *fsm.View) {

@@ -174,6 +174,18 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 	runImport(old.side, here, 0).says(`auth/approle/role/billing | withheld | restriction on secret/*`)
 }
 
+func TestImportNamesThePoliciesThatWouldBeRefused(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`LIST sys/policies/acl {"keys":["star","versioned","fine"]}
+		GET sys/policies/acl/star ` + policyBody(`path "kv1/*/pay" { capabilities = ["deny"] }`) + `
+		GET sys/policies/acl/versioned ` + policyBody(`path "secret/pay" { capabilities = ["deny"] }`) + `
+		GET sys/policies/acl/fine ` + policyBody(`path "kv1/pay" { capabilities = ["deny"] }`))
+
+	runImport(old.side, here, 0).says(`sys/policies/acl/star | unsupported | denies nothing | kv1/+/pay
+		sys/policies/acl/versioned | unsupported | denies nothing | secret/data/pay
+		sys/policies/acl/fine | new`)
+}
+
 // refuse answers requests below a path with an error.
 func refuse(w http.ResponseWriter, r *http.Request, path string, status int) bool {
 	hit := strings.HasPrefix(r.URL.Path, "/v1/"+path)

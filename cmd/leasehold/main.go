@@ -89,13 +89,16 @@ func readNode(file string) (operatorcmd.Node, error) {
 	}, err
 }
 
-// checkPolicy parses a policy as the server does, and returns its warnings.
+// checkPolicy checks a policy as the server does, and returns its warnings.
 func checkPolicy(text string) ([]string, error) {
 	p, err := policy.Parse("", text)
 	if err != nil {
 		return nil, err
 	}
-	return append(p.Warnings, p.Overruled()...), nil
+	if flaws := p.Flaws(); len(flaws) > 0 {
+		return nil, flaws[0].Err()
+	}
+	return p.Warnings, nil
 }
 
 // importAPI describes to the importer what the server accepts.

@@ -1,13 +1,13 @@
 package accessapi
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
@@ -51,6 +51,14 @@ type policyInput struct {
 type policyText struct {
 	Name           string `json:"name"`
 	Policy         string `json:"policy"`
+	AllowSlashes   bool   `json:"allow_slashes_in_identity_templates,omitempty"`
+	AllowWildcards bool   `json:"allow_wildcards_in_identity_templates,omitempty"`
+}
+
+// oldPolicyText is the data of a read of sys/policy/:name. Unlike client.Policy, it has rules even if they are empty.
+type oldPolicyText struct {
+	Name           string `json:"name"`
+	Rules          string `json:"rules"`
 	AllowSlashes   bool   `json:"allow_slashes_in_identity_templates,omitempty"`
 	AllowWildcards bool   `json:"allow_wildcards_in_identity_templates,omitempty"`
 }
@@ -116,7 +124,7 @@ func (h *policyHandlers) readPolicyOld(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	data := client.Policy{Name: p.Name, Rules: p.Text, AllowSlashes: p.AllowSlashes, AllowWildcards: p.AllowWildcards}
+	data := oldPolicyText{p.Name, p.Text, p.AllowSlashes, p.AllowWildcards}
 	return route.Response{Data: data, TopLevel: true, MountType: route.SystemType}, nil
 }
 
@@ -144,6 +152,9 @@ func (h *policyHandlers) writePolicy(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
+	if err := refuseVisibleFlaw(c, review.flaws); err != nil {
+		return route.Response{}, err
+	}
 
 	// Older members cannot read templates or their settings, so PutTemplated first checks the cluster's feature level.
 	if review.templated || allow != (policy.Allow{}) {
@@ -164,8 +175,9 @@ func (h *policyHandlers) writePolicy(c route.Call) (route.Response, error) {
 // policyReview is what a write needs to know of a valid policy.
 type policyReview struct {
 	templated bool
-	warnings  []string // for the body of the response
-	advice    []string // for its headers
+	flaws     []policy.Flaw // those that the mounts show
+	warnings  []string      // for the body of the response
+	advice    []string      // for its headers
 }
 
 // review parses a policy that is to be written. That counts as a compilation, so all that needs the parsed form is done here, and none of
@@ -180,18 +192,32 @@ func (h *policyHandlers) review(c route.Call, text string) (policyReview, error)
 	}
 	defer share.Release()
 
-	parsed, err := policy.Parse(c.Captured(), text)
+	parsed, err := parseForWrite(text)
 	if err != nil {
-		refusal := lease.Invalidf("failed to parse policy: %s", err)
-		refusal.Hint = policy.Hint(err)
-		return policyReview{}, refusal
+		return policyReview{}, err
 	}
 
 	return policyReview{
 		templated: parsed.Templated(),
-		warnings:  slices.Concat(parsed.Warnings, parsed.Overruled(), h.unknownMounts(c, parsed)),
+		flaws:     parsed.FlawsAt(placesIn(h.state, h.engines, c.Namespace().ID)),
+		warnings:  slices.Concat(parsed.Warnings, h.unknownMounts(c, parsed)),
 		advice:    h.adviceOnRules(c, may, parsed),
 	}, nil
+}
+
+// parseForWrite parses a policy, and refuses it if its text shows a flaw.
+func parseForWrite(text string) (*policy.Policy, error) {
+	parsed, err := policy.Parse("", text)
+	if err != nil {
+		refusal := lease.Invalidf("failed to parse policy: %s", err)
+		refusal.Hint = policy.Hint(err)
+		return nil, refusal
+	}
+
+	if flaws := parsed.Flaws(); len(flaws) > 0 {
+		return nil, flaws[0].Err()
+	}
+	return parsed, nil
 }
 
 // unknownMounts returns a warning for each auth mount that a template names and that cannot give it a value: one that the call's namespace
@@ -249,5 +275,15 @@ func (h *policyHandlers) deletePolicy(c route.Call) (route.Response, error) {
 	return route.Remove(c, h.state, exists, func() error { return h.policies.Delete(c.Context(), c.Namespace().ID, c.Captured()) })
 }
 
-// checkPolicy is the column Check for policies. It leaves their text to the server.
-func checkPolicy(_, name string, _ *field.Reader) error { return mounts.CheckPolicyName(name) }
+// checkPolicy is the column Check for policies.
+func checkPolicy(_, name string, in *field.Reader) error {
+	if err := mounts.CheckPolicyName(name); err != nil {
+		return err
+	}
+
+	text, err := plainPolicy(cmp.Or(in.String("policy"), in.String("rules")))
+	if err == nil {
+		_, err = parseForWrite(text)
+	}
+	return err
+}

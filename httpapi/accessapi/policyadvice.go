@@ -33,14 +33,14 @@ func (h *policyHandlers) adviceOnRules(c route.Call, may listingRights, p *polic
 
 	folders := h.foldersOf(c)
 	for _, r := range p.Rules {
-		if strings.Contains(r.Path, "{{") || len(advice) == hints.MaxAdvice {
+		if r.Capabilities == policy.Deny || strings.Contains(r.Path, "{{") || len(advice) == hints.MaxAdvice {
 			continue
 		}
 
-		// Beyond its spelling, a rule is judged only if it grants something, and has no wildcard before its end.
+		// Beyond its spelling, a rule is judged only if it has no wildcard before its end.
 		fault := h.faultOfSpelling(c, may, r.Path)
 		isPlain := !strings.ContainsAny(strings.TrimSuffix(r.Path, "*"), "+*")
-		if fault == "" && isPlain && !r.Capabilities.Has(policy.Deny) {
+		if fault == "" && isPlain {
 			fault = h.faultOfRule(c, may, folders, r)
 		}
 		if fault != "" {

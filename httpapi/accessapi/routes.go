@@ -123,7 +123,7 @@ func (h *policyHandlers) routes() []route.Row {
 			Input: policyNameOnly, Output: client.Policy{}, Form: apidoc.AtTop, Serve: h.readPolicyOld, LowerCase: true,
 			Help: "Reads a policy, by its old path."},
 		{Path: "sys/policy/{name}", Operation: route.Write, Canonical: "sys/policies/acl", Where: route.OnLeader,
-			Input: policyFields, Body: policyInput{}, Serve: h.writePolicy, LowerCase: true,
+			Input: policyFields, Body: policyInput{}, Serve: h.writePolicy, Check: checkPolicy, LowerCase: true,
 			Help: "Writes a policy, by its old path."},
 		{Path: "sys/policy/{name}", Operation: route.Delete, Canonical: "sys/policies/acl", Where: route.OnLeader,
 			Input: policyNameOnly, Serve: h.deletePolicy, LowerCase: true,

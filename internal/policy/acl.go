@@ -12,6 +12,7 @@ type ACL struct {
 	parts     []Part
 	root      bool
 	templated bool
+	coverable bool // a grant could cover and outrank one of its denies
 	size      int64
 	depth     int // number of segments of the longest pattern with a "+" and no template
 
@@ -52,6 +53,7 @@ func Join(parts []Part) *ACL {
 		}
 		a.size += o.size
 		a.templated = a.templated || o.templated
+		a.coverable = a.coverable || o.coverable
 		a.depth = max(a.depth, int(o.depth))
 	}
 	return a

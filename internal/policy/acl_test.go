@@ -52,7 +52,7 @@ func TestTheMostSpecificPatternCounts(t *testing.T) {
 		for top := range tt.patterns {
 			var text strings.Builder
 			for i := len(tt.patterns) - 1; i >= top; i-- {
-				capability := "deny"
+				capability := "update"
 				if i == top {
 					capability = "read"
 				}

@@ -39,6 +39,7 @@ var checkPaths = map[string]string{
 	"prefix":     "team-500/deep/deep/deep/x/y/z",
 	"plus":       "team-500/x/svc-95/creds/role",
 	"plus first": "mount/app-85/team-500/role",
+	"private":    "team-500/x/private/y",
 	"none":       "elsewhere/app-1/creds/role/xyz",
 	"long":       "team-500/" + strings.Repeat("deep/", 200),
 }
@@ -46,6 +47,23 @@ var checkPaths = map[string]string{
 func BenchmarkCheck(b *testing.B) {
 	a := policy.NewACL(thousandPolicies(b)...)
 	for name, path := range checkPaths {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				a.Check(policy.Request{Path: path, Capability: policy.Read})
+			}
+		})
+	}
+}
+
+// withCoveredDeny returns the ACL of thousandPolicies and a deny that their grant for team-500/* covers.
+func withCoveredDeny(t testing.TB) *policy.ACL {
+	return policy.NewACL(append(thousandPolicies(t), mustParse(t, `path "team-500/+/private/*" { policy = "deny" }`))...)
+}
+
+func BenchmarkCheckBesideACoveredDeny(b *testing.B) {
+	a := withCoveredDeny(b)
+	for name, path := range map[string]string{"allowed": "team-500/x/public/y", "denied": "team-500/x/private/y"} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
@@ -77,6 +95,25 @@ func BenchmarkCheckWhereAllMatch(b *testing.B) {
 	}
 }
 
+// BenchmarkCheckWhereAllCoverADeny has 2,048 matching grants, and as many matching denies as a grant is compared with.
+func BenchmarkCheckWhereAllCoverADeny(b *testing.B) {
+	var rules []string
+	for i := range 15 {
+		rules = append(rules, "+/"+strings.Repeat("+/", 20+i)+"* deny")
+	}
+	rules = append(rules, "+/"+strings.Repeat("a/", 11)+strings.Repeat("+/", 20)+"* deny")
+	for i := range 1 << 11 {
+		segments := strings.NewReplacer("0", "a/", "1", "+/").Replace(fmt.Sprintf("%011b", i))
+		rules = append(rules, "+/"+segments+"* read")
+	}
+
+	a := policy.NewACL(rulesOf(b, rules...))
+	path := strings.Repeat("a/", 40)
+	for b.Loop() {
+		a.Check(policy.Request{Path: path, Capability: policy.Read})
+	}
+}
+
 func BenchmarkNewACL(b *testing.B) {
 	policies := thousandPolicies(b)
 	for b.Loop() {
@@ -95,7 +132,7 @@ func BenchmarkParse(b *testing.B) {
 
 // TestCheckDoesNotAllocate protects the hot path: every request is checked.
 func TestCheckDoesNotAllocate(t *testing.T) {
-	a := policy.NewACL(thousandPolicies(t)...)
+	a := withCoveredDeny(t)
 	for name, path := range checkPaths {
 		if n := testing.AllocsPerRun(100, func() {
 			a.Check(policy.Request{Path: path, Capability: policy.Read})

@@ -132,9 +132,9 @@ func (r *rule) check(req *Request) Decision {
 	return d
 }
 
-// checkRestrictions returns why the constraints of the rule that applies refuse a request, as restrictions.check does.
-func (e *evaluation) checkRestrictions(res *resolution, req *Request) (refusal Refusal, parameter string) {
-	r := restrictions{evaluation: *e, rule: res.rule, from: res.from, to: res.to, query: res.query, filled: res.filledConstraints}
+// checkRestrictions returns why the constraints of a match in res refuse a request, as restrictions.check does.
+func (e *evaluation) checkRestrictions(m *match, res *resolution, req *Request) (refusal Refusal, parameter string) {
+	r := restrictions{evaluation: *e, rule: m.rule, from: m.from, to: m.to, query: res.query, filled: res.filledConstraints}
 	if r.from < r.to {
 		r.key = r.rule.key()
 	}

@@ -22,6 +22,9 @@
 // up, deny removes all of them, and a restriction remains even if the other rule has none. If both have one, their
 // parameters are joined and the shorter wrapping times apply.
 //
+// Where a deny matches, each grant that covers all of that deny's paths is left out of this order. If another grant applies instead, it
+// allows only what the one of the highest rank allows too, so a deny never adds a right.
+//
 // A LIST of p is checked as "p/". Since people often forget that slash, rules that match only p are considered too, in the
 // same order, but only if they grant or deny list. So the default policy's update on sys/leases/lookup does not hide an
 // operator's list on sys/leases/* (which it does in Vault: hashicorp/vault#9556).
@@ -48,6 +51,11 @@
 // A token that lacks a value may do no more than it could with any value. So the rule grants nothing. If it is a deny, it denies
 // every path that it could match, whatever its rank. Otherwise, wherever it could have had priority, a request must satisfy it
 // as well as the rule that applies.
+//
+// # Flaws
+//
+// Parse accepts rules that leave access wider than they seem to, such as a deny that never matches, because stored policies have them.
+// Whoever stores a policy refuses it if Flaws or FlawsAt finds one.
 //
 // # Memory
 //

@@ -1,5 +1,7 @@
 package policy
 
+import "strings"
+
 // outline is what an ACL knows of a policy without loading it.
 type outline struct {
 	// folders is a Bloom filter of the folders that the patterns begin with. It lets a check skip most policies of a token that has many.
@@ -8,6 +10,7 @@ type outline struct {
 	depth     int32 // number of segments of the longest pattern with a "+" and no template
 	root      bool
 	templated bool
+	coverable bool // it has a deny that isCoverable, or that values could make so
 }
 
 // folderDepth is how many leading segments of a pattern its folder has at most.
@@ -18,6 +21,7 @@ func (o *outline) describe(c *Compiled) {
 	for i := range c.tree.rules {
 		r := &c.tree.rules[i]
 		o.addFolder(r.pattern[:r.firstWildcard])
+		o.coverable = o.coverable || r.isCoverable()
 		if r.plusCount > 0 {
 			o.depth = max(o.depth, int32(segmentCount(r.pattern)))
 		}
@@ -27,6 +31,11 @@ func (o *outline) describe(c *Compiled) {
 		o.templated = true
 		for _, g := range c.templates.groups {
 			o.addFolder(g.prefix)
+		}
+		for i := range c.templates.rules {
+			t := &c.templates.rules[i]
+			mayHavePlus := t.allow.Wildcards || strings.Contains(t.path, "+")
+			o.coverable = o.coverable || (t.capabilities == Deny && mayHavePlus)
 		}
 	}
 }

@@ -196,29 +196,21 @@ func (r *Rule) sample() string {
 	return r.template.sample()
 }
 
-// warnAbout adds warnings for patterns that Vault accepts too, but in which a wildcard is an ordinary character or reaches too far.
+// warnAbout adds warnings for patterns that Vault accepts too, but in which a wildcard is an ordinary character. Such a rule grants
+// nothing. If it is meant to restrict, it is a Flaw.
 func (p *Policy) warnAbout(r *Rule) {
-	matchesLongerValues := r.template != nil && r.template.matchesLongerValues()
-	if matchesLongerValues && r.Capabilities != Deny {
-		afterValue := strings.TrimSuffix(r.template.lastLiteral(), "*")
-		longerValue := "a" + shorten(afterValue) + "b"
-		p.warnf(r, `a login with the value "a" also reaches the paths of one with %q; put a / between the template and the *`, longerValue)
-	}
-
 	body := strings.TrimSuffix(r.sample(), "*")
 	if strings.Contains(body, "*") {
-		p.warnf(r, "a * before the end matches only a literal *; use + to match one segment")
+		p.warn(r, "a * before the end matches only a literal *; use + to match one segment")
 	}
 	if hasLiteralPlus(body) {
-		p.warnf(r, "a + that is not a whole segment matches only a literal +")
+		p.warn(r, "a + that is not a whole segment matches only a literal +")
 	}
 }
 
-// warnf adds a warning that begins with the path and the line of a rule.
-func (p *Policy) warnf(r *Rule, format string, args ...any) {
-	problem := fmt.Sprintf(format, args...)
-	warning := fmt.Sprintf("path %q on line %d: %s", shorten(r.Path), r.Line, problem)
-	p.Warnings = append(p.Warnings, warning)
+// warn adds a warning that begins with the path and the line of a rule.
+func (p *Policy) warn(r *Rule, problem string) {
+	p.Warnings = append(p.Warnings, r.describe()+": "+problem)
 }
 
 // hasLiteralPlus reports whether a pattern has a "+" that is only a part of a segment.

@@ -15,7 +15,62 @@ import (
 // are collected, sorted and merged.
 type reference []policy.Rule
 
+// check applies the rules that cover no matching deny. They allow nothing that the rule of the highest rank refuses.
 func (ref reference) check(req policy.Request) policy.Decision {
+	path, list := strings.TrimLeft(req.Path, "/"), req.Capability&policy.List != 0
+	d := ref.withoutCovering(path, list).checkByRank(req)
+	if highest := ref.checkByRank(req); d.Allowed && !highest.Allowed {
+		return highest
+	}
+	return d
+}
+
+// withoutCovering returns the rules without the grants that cover a deny which matches a path. The other rules keep only the capabilities
+// of the rule of the highest rank.
+func (ref reference) withoutCovering(path string, list bool) (rest reference) {
+	highest, _ := ref.pattern(path, list)
+	all, unscoped := ref.merged(highest)
+	if !slices.ContainsFunc(ref, func(r policy.Rule) bool { return r.Capabilities == policy.Deny }) {
+		return ref
+	}
+
+	for _, r := range ref {
+		coversDeny := slices.ContainsFunc(ref, func(deny policy.Rule) bool {
+			_, matches := reference{deny}.pattern(path, list)
+			return deny.Capabilities == policy.Deny && matches && covers(r.Path, deny.Path)
+		})
+
+		switch {
+		case r.Capabilities != policy.Deny && coversDeny:
+		case r.Capabilities == policy.Deny || r.Path == highest:
+			rest = append(rest, r)
+		default:
+			// One rule becomes two, since the highest may limit only some capabilities to own leases.
+			scoped := policy.Rule{Path: r.Path, Capabilities: r.Capabilities & all, Own: true}
+			r.Capabilities &= unscoped
+			rest = append(rest, r, scoped)
+		}
+	}
+	return rest
+}
+
+// covers reports whether one pattern matches all paths of another. It tries text that no pattern has in place of the wildcards.
+func covers(wide, narrow string) bool {
+	segments := strings.Split(strings.TrimSuffix(narrow, "*"), "/")
+	for i, s := range segments {
+		if s == "+" {
+			segments[i] = "~"
+		}
+	}
+
+	path := strings.Join(segments, "/")
+	if isGlob(narrow) && !expression(wide).MatchString(path+strings.Repeat("~/", 10)) {
+		return false
+	}
+	return expression(wide).MatchString(path)
+}
+
+func (ref reference) checkByRank(req policy.Request) policy.Decision {
 	pattern, found := ref.pattern(strings.TrimLeft(req.Path, "/"), req.Capability&policy.List != 0)
 	d := policy.Decision{Rule: pattern}
 	if req.Sudo {
@@ -59,7 +114,10 @@ func (ref reference) check(req policy.Request) policy.Decision {
 
 // capabilities returns the response of sys/capabilities.
 func (ref reference) capabilities(path string) []string {
-	pattern, found := ref.pattern(strings.TrimLeft(path, "/"), strings.HasSuffix(path, "/"))
+	list := strings.HasSuffix(path, "/")
+	path = strings.TrimLeft(path, "/")
+	ref = ref.withoutCovering(path, list)
+	pattern, found := ref.pattern(path, list)
 	all, _ := ref.merged(pattern)
 	if !found || all == 0 || all&policy.Deny != 0 {
 		return []string{"deny"}
@@ -193,6 +251,54 @@ func TestDecisionsAreThoseOfANaiveReference(t *testing.T) {
 		}
 
 		checkRules(t, a.Rules(), ref)
+	})
+}
+
+// TestCoveredDeniesAreThoseOfANaiveReference uses patterns that all match one path and mostly have their first wildcard at its beginning,
+// where grants both cover and outrank denies. Some name their "a" by a template.
+func TestCoveredDeniesAreThoseOfANaiveReference(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var ref reference
+		var policies []*policy.Policy
+		for range rapid.IntRange(1, 3).Draw(t, "policies") {
+			var rules []policy.Rule
+			for range rapid.IntRange(1, 4).Draw(t, "rules") {
+				segments := rapid.SliceOfN(rapid.SampledFrom([]string{"a/", "+/", loginName + "/"}), 0, 3).Draw(t, "segments")
+				r := drawRule(t, "")
+				r.Path = rapid.SampledFrom([]string{"+/", "+/", "+/", ""}).Draw(t, "first") + strings.Join(segments, "") + "*"
+				if rapid.IntRange(0, 3).Draw(t, "more denies") == 0 {
+					r.Capabilities = policy.Deny
+				}
+				rules = append(rules, r)
+
+				r.Path = strings.ReplaceAll(r.Path, loginName, "a")
+				ref = append(ref, r)
+			}
+
+			p, err := policy.Parse("drawn", printRules(rules, false))
+			if err != nil {
+				t.Fatal(err)
+			}
+			policies = append(policies, p)
+		}
+		a := policy.NewACL(policies...).For(loginAs("a"))
+
+		for range 8 {
+			req := drawRequest(t, nil)
+			req.Path = strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "a", "a", "b"}), 3, 5).Draw(t, "path"), "/")
+
+			// If several required parameters are absent, another one may be named.
+			got, want := a.Check(req), ref.check(req)
+			if want.Parameter = got.Parameter; got != want {
+				t.Fatalf("%+v:\n got %+v\nwant %+v\nrules %+v", req, got, want, []policy.Rule(ref))
+			}
+			if got, want := a.Capabilities(req.Path), ref.capabilities(req.Path); !slices.Equal(got, want) {
+				t.Fatalf("capabilities on %q: got %v, want %v\nrules %+v", req.Path, got, want, []policy.Rule(ref))
+			}
+			if got.Allowed && !a.ByRankAlone().Check(req).Allowed {
+				t.Fatalf("%+v is allowed only because of a deny\nrules %+v", req, []policy.Rule(ref))
+			}
+		}
 	})
 }
 

@@ -135,8 +135,8 @@ func (s *reachSearch) literalReaches(r *rule, _ string) bool {
 		return false
 	}
 
-	// A rule that lacks a value can take away what any other grants, so with templates the path has to be checked.
-	if s.templated {
+	// A rule that lacks a value can take away what any other grants, and so can a deny that the rule covers. Then the path is checked.
+	if s.templated || s.coverable {
 		return s.anyGranted(r.body()) || s.grantedBelow(r.body()+unusedSegment)
 	}
 

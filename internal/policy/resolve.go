@@ -20,6 +20,9 @@ type resolution struct {
 	match // the rule that applies, of those that have all their values
 	query
 
+	// ignored is the grant of the highest rank, if it covers a deny and another grant applies instead. Its restrictions still hold.
+	ignored match
+
 	hasGaps           bool // some rule that lacks a value may match
 	filledConstraints bool // some rule with a template that matches has constraints
 }
@@ -80,6 +83,9 @@ func (e *evaluation) resolve(res *resolution, path string, in scope) {
 
 	if e.templated {
 		e.rankTemplates(res)
+	}
+	if e.coverable {
+		e.ignoreCoveringGrants(res)
 	}
 }
 
@@ -279,10 +285,14 @@ func (e *evaluation) checkRule(r *rule, found bool, res *resolution, req *Reques
 	}
 
 	decision := r.check(req)
-	mayBeRestricted := res.to > 0 || res.filledConstraints
-	if decision.Allowed && mayBeRestricted {
-		if refusal, parameter := e.checkRestrictions(res, req); refusal != NotRefused {
-			return Decision{Sudo: decision.Sudo, Refusal: refusal, Parameter: parameter, Rule: decision.Rule}
+	for _, m := range [...]*match{&res.match, &res.ignored} {
+		mayBeRestricted := m.found && (m.to > 0 || res.filledConstraints)
+		if !decision.Allowed || !mayBeRestricted {
+			continue
+		}
+
+		if refusal, parameter := e.checkRestrictions(m, res, req); refusal != NotRefused {
+			return Decision{Sudo: decision.Sudo, Refusal: refusal, Parameter: parameter, Rule: m.rule.pattern}
 		}
 	}
 	return decision

@@ -145,10 +145,39 @@ func (t *template) sample() string { return strings.Join(t.literals, "x") }
 // lastLiteral returns the text after the last selector.
 func (t *template) lastLiteral() string { return t.literals[len(t.literals)-1] }
 
-// matchesLongerValues reports whether the last value is followed by the closing "*" in the same segment.
-func (t *template) matchesLongerValues() bool {
+// separator returns the text between the last selector and the closing "*".
+func (t *template) separator() string { return strings.TrimSuffix(t.lastLiteral(), "*") }
+
+// doubleDash separates a value from the rest of a name that cannot have a slash. A value that would make it ambiguous counts as missing.
+const doubleDash = "--"
+
+// endsInDoubleDash reports whether the last value is followed by doubleDash and the closing "*" in the same segment.
+func (t *template) endsInDoubleDash() bool {
+	return t.endsInSameSegment() && strings.HasPrefix(t.lastLiteral(), doubleDash)
+}
+
+// endsInSameSegment reports whether the last value is followed by the closing "*" in the same segment.
+func (t *template) endsInSameSegment() bool {
 	last := t.lastLiteral()
 	return strings.HasSuffix(last, "*") && !strings.Contains(last, "/")
+}
+
+// matchesLongerValues reports whether the pattern with one value also matches the paths that it has with a longer one.
+func (t *template) matchesLongerValues() bool {
+	if !t.endsInSameSegment() || t.endsInDoubleDash() {
+		return false
+	}
+
+	// Kubernetes limits the characters of its names, and its UIDs all have one length.
+	switch t.selectors[len(t.selectors)-1].key {
+	case "service_account_namespace":
+		return !strings.ContainsAny(t.separator(), "_.")
+	case "service_account_name":
+		return !strings.Contains(t.separator(), "_")
+	case "service_account_uid":
+		return false
+	}
+	return true
 }
 
 // Templated reports whether the policy has a template.

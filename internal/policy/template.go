@@ -140,6 +140,9 @@ func (t *templateRule) insert(buf []byte, login *Login, refusal func(value strin
 		s := &t.template.selectors[i]
 		value := login.value(s)
 		reason := refusal(value)
+		if isLast := i == len(t.template.selectors)-1; isLast && reason == "" && t.isAmbiguous(value) {
+			reason = "the -- after the template does not separate the token's value"
+		}
 
 		if reason == "" {
 			buf = append(buf, value...)
@@ -152,6 +155,12 @@ func (t *templateRule) insert(buf []byte, login *Login, refusal func(value strin
 		buf = append(buf, t.template.literals[i+1]...)
 	}
 	return buf, firstGap
+}
+
+// isAmbiguous reports whether the rule's last value would give it paths of a shorter value, as "a--b" has those of "a" in "{{…}}--*".
+func (t *templateRule) isAmbiguous(value string) bool {
+	hasSeparator := strings.Contains(value, doubleDash) || strings.HasSuffix(value, "-")
+	return hasSeparator && t.capabilities != Deny && t.template.endsInDoubleDash()
 }
 
 // gapFor returns the byte that stands for a value that is missing or refused.

@@ -2,7 +2,6 @@ package policy_test
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -134,15 +133,7 @@ func TestADroppedRuleLimitsTheWayAroundLeaseScope(t *testing.T) {
 }
 
 func TestWarningsAboutTemplates(t *testing.T) {
-	for text, want := range map[string]string{
-		`path "creds/` + loginName + `-*" { policy = "read" }`:                                          `the paths of one with "a-b"`,
-		`path "creds/` + loginName + `/a*" { policy = "read" }`:                                         "",
-		`path "{{identity.entity.aliases.a+b.name}}" { policy = "read" }`:                               "",
-		`path "` + loginName + `/*" { policy = "read" } path "` + loginName + `/+/x/*" {policy="deny"}`: "denies nothing",
-	} {
-		p := mustParse(t, text)
-		if got := append(p.Warnings, p.Overruled()...); (want == "") != (len(got) == 0) || !strings.Contains(fmt.Sprint(got), want) {
-			t.Errorf("%s: got %q, want %q", text, got, want)
-		}
+	if w := mustParse(t, `path "{{identity.entity.aliases.a+b.name}}" { policy = "read" }`).Warnings; w != nil {
+		t.Errorf("got the warnings %q, want none for a + in a selector", w)
 	}
 }

@@ -25,6 +25,7 @@ func (p *Plan) sort() {
 func (p *Plan) settle() {
 	p.reportIdentities()
 	p.sort()
+	p.refuseFlawsAtMounts()
 
 	// The items are sorted, so what an item needs has been handled before it. Login roles come last, in the loop below, because the
 	// policies that they need can still be withheld there.

@@ -36,7 +36,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, grantees []grantee) *login {
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
 		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.lostListings(l),
-			lostWithoutSudo(l.rulesWithout(nil)))
+			lostWithoutSudo(l.rulesWithout(nil)), lostToDenies(l.rulesWithout(nil)))
 	}
 
 	// A guard never works here, so needing one withholds the role.
@@ -383,7 +383,7 @@ func (l *login) restriction(further *aclPolicy) string {
 			with = []rootedRule{{Rule: policy.Rule{Path: r.Path, Capabilities: policy.Deny}}}
 		}
 		for _, at := range r.meetings(own, more) {
-			if grantsMore(at.acl(own), at.acl(own, with), at.path) {
+			if grantsMore(at.acl(own), at.acl(own, with).ByRankAlone(), at.path) {
 				return "the restriction on " + r.Path
 			}
 		}

@@ -142,6 +142,68 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 	p.checkWrite(item, &ns.location, item.Path, request(table, want, have))
 }
 
+// refuseFlawsAtMounts refuses the policies that this server would refuse once the mounts exist. checkWrite has found the other flaws.
+func (p *Plan) refuseFlawsAtMounts() {
+	for _, ns := range p.namespaces {
+		for _, acl := range ns.policies {
+			if acl.rules == nil || acl.name == policy.DefaultName || !p.wouldWrite(acl.item) {
+				continue
+			}
+
+			// A policy that would be written has been parsed before.
+			parsed, _ := policy.Parse("", acl.item.old.text("policy"))
+			if flaws := parsed.FlawsAt(func(path string) policy.Place { return p.placeOf(ns, path) }); len(flaws) > 0 {
+				p.refuse(acl.item, flaws[0].Err())
+			}
+		}
+	}
+}
+
+// placeOf returns where a path of a namespace's policy leads here.
+func (p *Plan) placeOf(from *namespace, path string) policy.Place {
+	path = from.path + path
+	ns := p.namespaceOf(path)
+	place := policy.Place{Namespace: strings.TrimPrefix(ns.path, from.path)}
+
+	if m := ns.mountOf(path); m != nil && m.spec != nil && m.item.works() {
+		place.Mount = strings.TrimPrefix(m.path, ns.path)
+		for _, r := range m.spec.Routes() {
+			place.Routes = append(place.Routes, r.Path)
+		}
+	}
+	return place
+}
+
+// namespaceOf returns the innermost namespace on a path.
+func (p *Plan) namespaceOf(path string) *namespace {
+	ns := p.namespaces[0]
+	for _, other := range p.namespaces {
+		if strings.HasPrefix(path, other.path) && len(other.path) > len(ns.path) {
+			ns = other
+		}
+	}
+	return ns
+}
+
+// lostToDenies returns the denies among a token's rules that take effect only here, because in Vault a wider grant outranks them.
+func lostToDenies(rules []rootedRule) (lost []string) {
+	for _, r := range rules {
+		// No other deny can be outranked by a grant that covers it.
+		if r.Capabilities != policy.Deny || !r.isGlob() || !strings.Contains(r.Path, "+") {
+			continue
+		}
+
+		takesAway := func(at meeting) bool {
+			here := at.acl(rules)
+			return here.Check(policy.Request{Path: at.path}).Rule == at.pattern(r) && grantsMore(here.ByRankAlone(), here, at.path)
+		}
+		if slices.ContainsFunc(r.meetings(rules, nil), takesAway) {
+			lost = append(lost, "the deny for "+asWritten(r.Path)+" takes effect here, while a wider rule overrides it at the old server")
+		}
+	}
+	return lost
+}
+
 // checkForeignTemplates reports whether the templates in a policy of Vault or OpenBao grant no more here than there. If they do grant more,
 // it withholds the policy.
 func checkForeignTemplates(ns *namespace, item *Item, parsed *policy.Policy) bool {

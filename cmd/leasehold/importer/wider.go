@@ -220,6 +220,7 @@ func folderPaths(r, other rootedRule) (paths []string) {
 // listRuleOfVault returns the pattern by which Vault decides a LIST. It takes the first match, whatever that grants: the exact path
 // with its slash, then without it, then a wildcard for the path with its slash, then without it.
 func listRuleOfVault(acl *policy.ACL, folder string) string {
+	acl = acl.ByRankAlone()
 	bare := strings.TrimSuffix(folder, "/")
 
 	// A read is checked only to find the rule that ranks highest for each form of the path.
@@ -233,14 +234,7 @@ func listRuleOfVault(acl *policy.ACL, folder string) string {
 
 // listable reports whether a folder may have a list here. In doubt it may.
 func (p *Plan) listable(folder string) bool {
-	// The folder belongs to the innermost namespace on its path.
-	ns := p.namespaces[0]
-	for _, other := range p.namespaces {
-		if strings.HasPrefix(folder, other.path) && len(other.path) > len(ns.path) {
-			ns = other
-		}
-	}
-
+	ns := p.namespaceOf(folder)
 	path, m := strings.TrimPrefix(folder, ns.path), ns.mountOf(folder)
 	switch {
 	case strings.HasPrefix(path, "identity/"), strings.HasPrefix(path, "cubbyhole/"), m != nil && !m.item.works():

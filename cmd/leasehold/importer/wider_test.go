@@ -155,3 +155,21 @@ func TestWarningsOfWritesMatchBruteForce(t *testing.T) {
 		})
 	}
 }
+
+func TestADenyThatVaultOverridesIsALoss(t *testing.T) {
+	const read, deny = `capabilities = ["read"]`, `capabilities = ["deny"]`
+	for _, test := range []struct {
+		granted, denied string
+		lost            bool
+	}{
+		{"kv/*", "kv/+/private/*", true},
+		{"kv/*", "kv/+/private", false},
+		{"kv/*", "kv/shop/+/private/*", false},
+		{"kv/shop/*", "kv/+/private/*", false},
+	} {
+		rules := append(policyIn(t, "", test.granted, read).rooted(), policyIn(t, "", test.denied, deny).rooted()...)
+		if lost := lostToDenies(rules); (lost != nil) != test.lost {
+			t.Errorf("%+v: got the losses %q", test, lost)
+		}
+	}
+}

@@ -28,7 +28,7 @@ func policyWriteCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *c
 		Use:   "write NAME FILE",
 		Short: "Create or replace a policy",
 		Long: `Creates or replaces a policy from a file; - is standard input. It applies at once, also to existing
-tokens. The command warns about misleading rules, such as a deny that never applies.`,
+tokens. A policy with a deny that can never match is refused.`,
 		Example: `  leasehold policy write app app.hcl
   echo 'path "lease/*" { capabilities = ["update"] }' | leasehold policy write app -`,
 	}

@@ -17,8 +17,7 @@ func policyFmtCommand(out *kit.Output, checkPolicy func(text string) (warnings [
 		Use:   "fmt FILE",
 		Short: "Format a policy file",
 		Long: `Rewrites a policy file, HCL or JSON, with standard indentation. Only white space changes, and
-nothing is sent. A file with a syntax error is left alone. The command warns about misleading rules,
-such as a deny that never applies.`,
+nothing is sent. A file with a syntax error, or with a deny that can never match, is left alone.`,
 		Example: `  leasehold policy fmt app.hcl`,
 	}
 
