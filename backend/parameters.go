@@ -46,11 +46,11 @@ func ListKeys(req *Request, prefix string) (*Response, error) {
 	}
 
 	in := field.Paging.Read(req.Params)
-	data, warnings := in.Page(names)
+	data := in.Page(names)
 	if err := in.Err(); err != nil || data == nil {
 		return nil, err
 	}
-	return &Response{Data: data, Warnings: append(warnings, in.Warnings()...)}, nil
+	return &Response{Data: data}, nil
 }
 
 // MaxTTLRestriction is the restriction of the maximum TTL of a role, or of all roles of a mount.

@@ -149,6 +149,8 @@ type Auth struct {
 	ClientCerts bool
 	// FoldsDisplayNames means that the display names of tokens end in a name as lease.FoldName writes it.
 	FoldsDisplayNames bool
+	// LocksOut means that the method follows the options of a mount that begin with "lockout_".
+	LocksOut bool
 }
 
 // Spec returns s, so that a Spec is a Backend.

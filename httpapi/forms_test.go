@@ -227,27 +227,6 @@ func TestHelpOfWhatLeadsOn(t *testing.T) {
 	})
 }
 
-// TestWritesWarnOfWhatNobodyReads checks that a misspelt restriction causes a warning.
-func TestWritesWarnOfWhatNobodyReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		want(t, "a token", r.root("POST", "auth/token/create", `{"id":"other"}`), 200)
-		for _, c := range [][2]string{
-			{"auth/token/roles/ci", `{"allowed_policy":"dev"}`},
-			{"sys/policies/acl/p", `{"policy":"path \"x\" { policy = \"read\" }","allowed_policy":1}`},
-			{"sys/mounts/locks", `{"type":"lease","allowed_policy":1}`}, {"sys/mounts/locks/tune", `{"allowed_policy":"1h"}`},
-			{"sys/mounts/more", `{"type":"lease","config":{"allowed_policy":"1h"}}`},
-			{"auth/token/revoke", `{"token":"other","allowed_policy":true}`},
-		} {
-			got := r.root("POST", c[0], c[1])
-			want(t, c[0], got, 200)
-			if !strings.Contains(fmt.Sprint(got.body["warnings"]), "allowed_policy") {
-				t.Errorf("%s: got %s, want a warning that names the parameter", c[0], got.text)
-			}
-		}
-	})
-}
-
 // TestSettingsOfMountsAreReadBack checks that settings that exist in Vault but have no effect here are stored. Otherwise
 // Terraform would try to change them on every run.
 func TestSettingsOfMountsAreReadBack(t *testing.T) {
@@ -396,15 +375,15 @@ func TestMetadataIsAnyText(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		const text = "two\nlines,\u00a0👩\u200d💻\u202e\x1b"
-		encoded, _ := json.Marshal(map[string]any{"meta": map[string]string{"note": text}, "labels": map[string]string{"note": text},
-			"custom_metadata": map[string]string{"note": text}, "description": text})
+		encoded, _ := json.Marshal(text)
+		noted := func(name string) string { return fmt.Sprintf(`{%q:{"note":%s}}`, name, encoded) }
 
-		made := r.root("POST", "auth/token/create", string(encoded))
+		made := r.root("POST", "auth/token/create", noted("meta"))
 		want(t, "a token", made, 200)
 		token := made.body["auth"].(map[string]any)["client_token"].(string)
-		id := r.issue("locks/a", "root", string(encoded))
-		want(t, "a namespace", r.root("POST", "sys/namespaces/team", string(encoded)), 200)
-		want(t, "a mount", r.root("POST", "sys/mounts/more", `{"type":"lease",`+string(encoded[1:])), 200)
+		id := r.issue("locks/a", "root", noted("labels"))
+		want(t, "a namespace", r.root("POST", "sys/namespaces/team", noted("custom_metadata")), 200)
+		want(t, "a mount", r.root("POST", "sys/mounts/more", fmt.Sprintf(`{"type":"lease","description":%s}`, encoded)), 204)
 
 		for what, got := range map[string]any{
 			"meta":            r.call("GET", "auth/token/lookup-self", token, "").data()["meta"].(map[string]any)["note"],

@@ -246,7 +246,7 @@ func TestAContinuedRenewalSaysThatItWasTheLast(t *testing.T) {
 func TestACommittedCallReachesNoOtherRoute(t *testing.T) {
 	for name, c := range map[string]struct{ path, body string }{
 		"a write":   {"plain/sys/leases/revoke-prefix/own", ""},
-		"a preview": {"plain/sys/leases/revoke-prefix/own", `{"preview":true}`},
+		"a preview": {"plain/sys/leases/revoke-prefix/own", `{"preview":false}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFailover(t, func(t *testing.T, f *failover) {

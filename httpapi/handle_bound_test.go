@@ -180,7 +180,6 @@ func TestARoleWhoseMaximumItsMountCutsGetsAdvice(t *testing.T) {
 		advice     string
 	}{
 		{"db/roles/", ofDatabase + `"max_ttl":"87600h"}`, 204, `after 768h: to allow more, run "leasehold secrets` + tune + `db"`},
-		{"db/roles/", ofDatabase + `"max_ttl":"87600h","misspelt":1}`, 200, "after 768h"},
 		{"db/roles/", ofDatabase + `"max_ttl":"768h"}`, 204, ""},
 		{"auth/people/users/", ofUser + `"token_max_ttl":"87600h"}`, 204, "leasehold auth" + tune + "people"},
 		{"auth/people/users/", ofUser + `"token_max_ttl":"8h","token_explicit_max_ttl":"87600h"}`, 204, ""},

@@ -149,7 +149,7 @@ func TestQuotaInput(t *testing.T) {
 			`"enable_rate_limit_response_headers":true`, `"sys/health"`, `"warn_at":50`)
 		says(t, "no exceptions", r.root("POST", "sys/quotas/config", `{"rate_limit_exempt_paths":[]}`), 204)
 		says(t, "none", r.root("GET", "sys/quotas/config", ""), 200, `"rate_limit_exempt_paths":[]`)
-		says(t, "misspelt", r.root("POST", "sys/quotas/config", `{"warnat":70}`), 200, "unrecognized parameters: [warnat]")
+		says(t, "misspelt", r.root("POST", "sys/quotas/config", `{"warnat":70}`), 400, "did you mean")
 		says(t, "nonsense", r.root("POST", "sys/quotas/config", `{"warn_at":500}`), 400, "from 1 to 100")
 	})
 }

@@ -173,20 +173,3 @@ func TestAPrefixIgnoresNoCriterion(t *testing.T) {
 		want(t, "hvac repeats the prefix", r.root("PUT", "sys/leases/revoke-prefix/locks/", `{"prefix":"locks/"}`), 202)
 	})
 }
-
-// TestAnAcceptedRevocationNamesWhatItIgnored: the caller may have meant it to narrow the revocation.
-func TestAnAcceptedRevocationNamesWhatItIgnored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, ids := newSearchRig(t)
-		for _, c := range []struct{ path, body, warning string }{
-			{"sys/leases/revoke", `{"lease_id":"` + ids["bot"] + `","sync":false,"preview":false}`, ""},
-			{"sys/leases/revoke-prefix/locks", `{"only":"x"}`, "Endpoint ignored these unrecognized parameters: [only]"},
-		} {
-			if got := r.root("PUT", c.path, c.body); got.status != 202 {
-				t.Errorf("%s: got %d %s, want 202", c.path, got.status, got.text)
-			} else if got.header.Get(client.WarningHeader) != c.warning {
-				t.Errorf("%s: got %v, want the warning %q", c.path, got.header, c.warning)
-			}
-		}
-	})
-}

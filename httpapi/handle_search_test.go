@@ -216,12 +216,12 @@ func TestRevokeSearch(t *testing.T) {
 		r, ids := newSearchRig(t)
 
 		for body, message := range map[string]string{
-			``:                                    "no criteria are given",
-			`{"prefix":""}`:                       "no criteria are given",
-			`{"mount":"locks","status":"active"}`: "status: a revocation cannot be limited by this parameter",
-			`{"mount":"locks","expires_before":"+1h"}`: "expires_before: a revocation cannot be limited by this parameter",
-			`{"mount":"locks","lable":"team:core"}`:    "nothing was revoked: Endpoint ignored these unrecognized parameters: [lable]",
-			`{"accessor":"gone"}`:                      `no token has the accessor "gone"`,
+			``:                                      "no criteria are given",
+			`{"prefix":""}`:                         "no criteria are given",
+			`{"mount":"locks","status":"active"}`:   `"status" is not known here`,
+			`{"mount":"locks","expires_before":""}`: "expires_before: a revocation cannot be limited by this parameter",
+			`{"mount":"locks","lable":"team:core"}`: `did you mean "label"?`,
+			`{"accessor":"gone"}`:                   `no token has the accessor "gone"`,
 		} {
 			a := r.root("POST", "sys/leases/revoke-search", body)
 			if a.status != 400 {

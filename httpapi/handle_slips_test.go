@@ -2,18 +2,15 @@ package httpapi_test
 
 import (
 	"bytes"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"math/big"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
@@ -57,7 +54,7 @@ func (r *rig) wantSteps(t *testing.T, steps ...step) {
 	}
 }
 
-func TestALiftedRestrictionIsAdviceAndIsLoggedOnce(t *testing.T) {
+func TestALiftedRestrictionIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "auth/jwt")
 		var log bytes.Buffer
@@ -67,7 +64,7 @@ func TestALiftedRestrictionIsAdviceAndIsLoggedOnce(t *testing.T) {
 			step{"auth/jwt/role/open", `{` + openRole + `,"bound_claims":""}`, ""},
 			step{"auth/jwt/role/ci", `{` + openRole + `,"bound_claims":{"repository":"acme/shop","bound_subject":"a claim"}}`, ""},
 			step{"auth/jwt/role/ci", `{"token_ttl":"10m"}`, ""},
-			step{"auth/jwt/role/CI", `{"bound_claims":""}`, "bound_claims was removed: the role now admits every token of the issuer"},
+			step{"auth/jwt/role/CI", `{"bound_claims":{}}`, ""},
 			step{"auth/jwt/role/ci", `{"bound_claims":""}`, ""})
 
 		got := log.String()
@@ -99,9 +96,9 @@ func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testi
 func TestTheDeletionOfAFieldLiftsItsRestrictionAndThatOfARoleNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "auth/approle")
-		r.wantSteps(t, step{"auth/approle/role/a", `{"secret_id_bound_cidrs":"10.0.0.0/8","token_bound_cidrs":"10.0.0.0/8"}`, ""})
+		r.wantSteps(t, step{"auth/approle/role/a", `{"secret_id_ttl":"1h","token_max_ttl":"1h"}`, ""})
 
-		wantAdvice(t, "the field", r.root("DELETE", "auth/approle/role/a/secret-id-bound-cidrs", ""), "logins from any address")
+		wantAdvice(t, "the field", r.root("DELETE", "auth/approle/role/a/secret-id-ttl", ""), "valid for ever")
 		wantAdvice(t, "the role", r.root("DELETE", "auth/approle/role/a", ""), "")
 	})
 }
@@ -122,7 +119,7 @@ func TestOnlyTheLastPolicyOfAnAssumedRoleIsARestriction(t *testing.T) {
 	})
 }
 
-func TestEveryRestrictionOfATokenRoleIsReported(t *testing.T) {
+func TestEveryRestrictionOfATokenRoleIsKeptOrReported(t *testing.T) {
 	const path = "auth/token/roles/a"
 
 	for _, row := range httpapi.Rows() {
@@ -146,7 +143,13 @@ func TestEveryRestrictionOfATokenRoleIsReported(t *testing.T) {
 
 			r := newRig(t)
 			want(t, f.Name, r.root("POST", path, string(body)), 204)
-			wantAdvice(t, f.Name, r.root("POST", path, `{"`+f.Name+`":""}`), f.Warning())
+
+			got := r.root("POST", path, `{"`+f.Name+`":""}`)
+			if f.Empty() == "" {
+				wantAdvice(t, f.Name, got, f.Warning())
+			} else {
+				says(t, f.Name, got, 400, f.Name+" is blank")
+			}
 		}
 	}
 }
@@ -209,9 +212,6 @@ func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
 		r := newRigWithMounts(t, "auth/userpass", "auth/jwt", "mounts/database")
 		r.wantSteps(t,
 			step{"auth/userpass/users/ann", `{"password":"secret","token_ttl":"30s"}`, ""},
-			step{"auth/userpass/users/ann", `{"token_ttl":600}`, ""},
-			step{"auth/userpass/users/ann", `{"ttl":"30"}`, "ttl=30 means 30 seconds"},
-			step{"auth/token/roles/a", `{"token_explicit_max_ttl":24}`, "token_explicit_max_ttl=24 means 24 seconds"},
 
 			step{"auth/userpass/users/ann", `{"password":"secret\n"}`, "ends with a line end"},
 			step{"auth/userpass/users/ann/password", `{"password":"secret\r\n"}`, "ends with a line end"},
@@ -230,24 +230,6 @@ func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
 			if strings.Contains(role, "has no bound_issuer") != advised {
 				t.Errorf("with the issuer %q: got %q for a role, want advice about bound_issuer: %v", bound, role, advised)
 			}
-		}
-	})
-}
-
-func TestLostPartsOfPEMAreAdviceOrExplainARefusal(t *testing.T) {
-	ca := certtest.Sign(x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true}, nil).PEM()
-	body := func(text string) string { return fmt.Sprintf(`{"certificate":%q}`, text) }
-
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWithMounts(t, "auth/cert")
-		r.wantSteps(t,
-			step{"auth/cert/certs/a", body(charset.Mark + ca + ca), ""},
-			step{"auth/cert/certs/a", body(charset.Mark + ca + charset.Mark + ca), "part 2 begins with a byte-order mark"})
-
-		got := r.root("POST", "auth/cert/certs/a", body(strings.TrimSpace(ca)+ca))
-		want(t, "no part that can be read", got, 400)
-		if !strings.Contains(got.str("hint"), "part 1 has no line end") {
-			t.Errorf("got %s", got.text)
 		}
 	})
 }
@@ -294,7 +276,7 @@ func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		for body, warned := range map[string]bool{
-			`{"policies":[""]}`: true, `{"policies":""}`: true, `{"policy":"default"}`: true,
+			`{"policies":[""]}`: true, `{"policies":""}`: true,
 			`{}`: false, `{"policies":null}`: false, `{"policies":[]}`: false, `{"policies":["default"]}`: false,
 		} {
 			got := r.root("POST", "auth/token/create", body)
@@ -306,46 +288,6 @@ func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
 				t.Errorf("%s: got %s, want nothing about no_default", body, got.text)
 			}
 		}
-	})
-}
-
-func TestARemovalWithAnUncertainResultIsStillReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWithMounts(t, "auth/jwt")
-		var log bytes.Buffer
-		r.server = newServer(r.node, func(cfg *httpapi.Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-		r.wantSteps(t, step{"auth/jwt/role/ci", `{` + openRole + `,"bound_claims":{"repository":"acme/shop"}}`, ""})
-
-		r.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.LoseAfter })
-		want(t, "the write", r.root("POST", "auth/jwt/role/ci", `{"bound_claims":""}`), 504)
-
-		got := log.String()
-		if !strings.Contains(got, "may have removed a restriction") {
-			t.Errorf("got the log %s, want a restriction that may have been removed", got)
-		}
-		if !strings.Contains(got, "field=bound_claims") {
-			t.Errorf("got the log %s, want the field bound_claims", got)
-		}
-	})
-}
-
-func TestATokenRoleThatBecomesNarrowerIsNotCalledWider(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		r.root("POST", "auth/token/roles/a", `{"disallowed_policies":"admin","token_explicit_max_ttl":"1h"}`)
-
-		got := r.root("POST", "auth/token/roles/a", `{"disallowed_policies":"","allowed_policies":"ci"}`)
-
-		want(t, "a token with admin", r.root("POST", "auth/token/create/a", `{"policies":["admin"]}`), 400)
-		wantAdvice(t, "the write that follows the advice", got, "")
-	})
-}
-
-func TestAPolicyThatIsAllowedAndNoLongerDisallowedIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		newRig(t).wantSteps(t,
-			step{"auth/token/roles/a", `{"allowed_policies":"ci,admin","disallowed_policies":"admin","token_explicit_max_ttl":"1h"}`, ""},
-			step{"auth/token/roles/a", `{"disallowed_policies":""}`, "disallowed_policies was removed"})
 	})
 }
 
@@ -373,14 +315,5 @@ func TestAShorterMaximumOfAMountIsNoRemoval(t *testing.T) {
 		newRigWithMounts(t, "mounts/database").wantSteps(t,
 			step{"sys/mounts/database/tune", `{"max_lease_ttl":"8760h"}`, ""},
 			step{"sys/mounts/database/tune", `{"max_lease_ttl":"system"}`, ""})
-	})
-}
-
-func TestTopicsThatAreEmptiedBelowTheirHostAreReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const hosts = `"vhosts":{"/":{"write":".*"}}`
-		newRigWithMounts(t, "mounts/rabbitmq").wantSteps(t,
-			step{"rabbitmq/roles/a", `{` + hosts + `,"vhost_topics":{"/":{"orders":{"write":"^shop","read":"^shop"}}}}`, ""},
-			step{"rabbitmq/roles/a", `{` + hosts + `,"vhost_topics":{"/":{}}}`, "vhost_topics was removed"})
 	})
 }

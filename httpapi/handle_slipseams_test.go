@@ -29,26 +29,6 @@ func TestAdviceAloneGivesAWriteNothingToWrap(t *testing.T) {
 	})
 }
 
-func TestAdviceBesideASecretIsWrappedWithIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWithMounts(t, "auth/approle")
-		r.wantSteps(t, step{"auth/approle/role/ci", `{}`, ""})
-
-		wrapped := r.root("POST", "auth/approle/role/ci/secret-id", `{"ttl":30}`, wrappedForAMinute)
-		opened := r.call("POST", "sys/wrapping/unwrap", wrapped.wrapInfo("token"), "")
-
-		if wrapped.data() != nil {
-			t.Errorf("the wrapped response has data: %s", wrapped.text)
-		}
-		if opened.data()["secret_id"] == nil {
-			t.Errorf("got %s, want the secret ID", opened.text)
-		}
-		if !strings.Contains(fmt.Sprint(opened.body["warnings"]), "ttl=30 means 30 seconds") {
-			t.Errorf("got %s, want the advice about the ttl", opened.text)
-		}
-	})
-}
-
 func TestAnAppRoleNameWithCapitalsMeetsTheWrappingRuleOfItsRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "auth/approle")

@@ -32,8 +32,8 @@ func TestGoldenTokenRoles(t *testing.T) {
 
 		s.say("old names", "POST", "auth/token/roles/old", `{"period":60,"explicit_max_ttl":"1h","bound_cidrs":"10.0.0.0/8"}`)
 		s.say("are shown again", "GET", "auth/token/roles/old", "")
-		s.say("old and new names, and what means nothing here", "POST",
-			"auth/token/roles/old", `{"period":60,"token_period":120,"token_ttl":"1h"}`)
+		s.say("old and new names", "POST",
+			"auth/token/roles/old", `{"period":60,"token_period":120}`)
 		s.say("the new one counts", "GET", "auth/token/roles/old", "")
 
 		s.say("list", "LIST", "auth/token/roles", "")

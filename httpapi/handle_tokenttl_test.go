@@ -40,7 +40,7 @@ func TestTokenTTLComesWithItsWarning(t *testing.T) {
 
 			const hour = `"ttl":"1h"`
 			for _, path := range []string{"locks/a", "db/creds/app"} {
-				id := `"lease_id":"` + post(path, token, hour+`,"unknown":1`).str("lease_id") + `"`
+				id := `"lease_id":"` + post(path, token, hour).str("lease_id") + `"`
 				post("sys/leases/renew", token, id)
 				post("sys/leases/lookup", token, id)
 				post("sys/wrapping/unwrap", p.wrapped("POST", path, token, "{"+hour+"}"), "")

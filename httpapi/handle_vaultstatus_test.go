@@ -27,7 +27,6 @@ func TestVaultStatusCodes(t *testing.T) {
 			}{
 				{"sys/leases/revoke", `"lease_id":"ID"`, withoutSync, client.RevokedHeader},
 				{"sys/leases/revoke", `"lease_id":"ID","sync":null`, withoutSync, ""},
-				{"sys/leases/revoke", `"lease_id":"ID","snyc":true`, withoutSync, client.WarningHeader},
 				{"sys/leases/revoke", `"lease_id":"ID","sync":false`, 202, ""},
 				{"sys/leases/revoke/ID", "", withoutSync, ""},
 				{"sys/leases/revoke/ID", `"preview":true`, 200, ""},

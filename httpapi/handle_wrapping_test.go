@@ -82,7 +82,7 @@ func TestWrappingEveryKindOfAnswer(t *testing.T) {
 			{"a list without keys", "LIST", "sys/leases/lookup/none", "", `"data":null`},
 			{"a renewal", "PUT", "sys/leases/renew", `{"lease_id":"` + id + `","increment":77}`, `"lease_duration":77`},
 			{"a lookup", "POST", "sys/leases/lookup", `{"lease_id":"` + id + `"}`, `"id":"locks/old/`},
-			{"what the engine warns of", "POST", "locks/a", `{"odd":1}`, `unrecognized parameters: [odd]`},
+			{"a warning", "POST", "locks/a", `{"ttl":"87600h"}`, `"warnings":["`},
 		} {
 			got := r.root(c.method, c.path, c.body, wrapFor("90s"))
 			want(t, c.what, got, 200)

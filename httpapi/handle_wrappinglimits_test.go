@@ -108,7 +108,7 @@ func TestOnlyLoginsWrapWithoutAToken(t *testing.T) {
 	})
 }
 
-func TestTheWarningAboutUnknownParametersIsBounded(t *testing.T) {
+func TestMessagesAboutUnknownParametersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		var unknown strings.Builder
@@ -116,17 +116,12 @@ func TestTheWarningAboutUnknownParametersIsBounded(t *testing.T) {
 			fmt.Fprintf(&unknown, `"%03d%s":1,`, i, strings.Repeat("x", 1000))
 		}
 
-		for path, known := range map[string]string{
-			"auth/token/create": `"ttl":"1h"`,
-			"sys/leases/batch":  `"items":[{"operation":"lookup","lease_id":"a/b"}]`,
-		} {
-			got := r.root("POST", path, "{"+unknown.String()+known+"}")
-			says(t, path, got, 200, "Endpoint ignored these unrecognized parameters: [000x", "] and 68 more")
+		for path, status := range map[string]int{"auth/token/create": 400, "auth/token/lookup": 200} {
+			got := r.root("POST", path, "{"+unknown.String()+`"ttl":0}`)
+			says(t, path, got, status, "000x", " and 92 more")
 			if len(got.text) > 8<<10 {
 				t.Errorf("%s: the response has %d bytes", path, len(got.text))
 			}
-
-			says(t, path, r.root("POST", path, `{"zz":1,"yy":1,`+known+"}"), 200, `unrecognized parameters: [yy zz]"`)
 		}
 	})
 }

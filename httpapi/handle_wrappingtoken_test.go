@@ -153,7 +153,7 @@ func TestWrappingTokensAreNotMade(t *testing.T) {
 		}
 
 		forged := r.root("POST", "auth/token/create",
-			`{"policies":["root"],"path":"sys/wrapping/wrap","creation_path":"sys/wrapping/wrap","num_uses":1,
+			`{"policies":["root"],"num_uses":1,
 		"meta":{"creation_path":"sys/mounts"},"display_name":"wrapping","type":"service"}`)
 		want(t, "a path forged", forged, 200)
 		bearer, _ := forged.object("auth")["client_token"].(string)

@@ -51,7 +51,7 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 					_ = any(canary).(int)
 				})
 
-				a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
+				a := r.root("POST", "db/creds/app", `{"mount_point":"`+canary+`"}`)
 				want(t, "the answer", a, 500, multi("internal error"))
 
 				said := log.String()

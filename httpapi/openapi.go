@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
-	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 )
 
@@ -21,7 +20,7 @@ type specHandlers struct {
 func (h *specHandlers) routes() []route.Row {
 	return []route.Row{
 		{Path: specPath, Operation: route.Read, Access: route.AnyToken,
-			Input: field.NewTable(param.Ignored("generic_mount_paths")), Query: []string{"generic_mount_paths boolean"},
+			Input: field.NewTable().Harmless("generic_mount_paths"), Query: []string{"generic_mount_paths boolean"},
 			Form: apidoc.Bare, Serve: h.openAPI, Help: "Describes this API as an OpenAPI document."},
 	}
 }

@@ -380,12 +380,10 @@ func (p *pipeline) conclude(c *call, resp response, err error) (response, error)
 
 	if err == nil {
 		p.warnOfPause(c, &resp)
+		c.warnOfExtras(&resp)
 
-		// A 204 means that a revocation has waited for its target. That is noted first, because a warning about unread parameters changes
-		// the status.
-		waited := resp.Status == http.StatusNoContent
-		resp = c.warnAboutUnread(resp)
-		if waited {
+		// A 204 means that a revocation has waited for its target.
+		if resp.Status == http.StatusNoContent {
 			p.warnOfTarget(c, &resp)
 		}
 
@@ -396,7 +394,9 @@ func (p *pipeline) conclude(c *call, resp response, err error) (response, error)
 	// If the leader has served the call, its response has been relayed with these warnings.
 	if !errors.Is(err, errResponseWritten) {
 		p.explainCoverage(c, &resp, err)
-		c.warnOfIgnoredQuery()
+		if err == nil || !c.refusesExtras() {
+			c.warnOfIgnoredQuery()
+		}
 		resp.Warnings = c.inNamespace(resp.Warnings)
 	}
 

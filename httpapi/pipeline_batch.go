@@ -88,7 +88,7 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 	if c.wrapTTL != 0 {
 		return response{}, errWrappedBatch
 	}
-	texts, warnings, err := splitBatch(c.body)
+	texts, err := splitBatch(c.body)
 	if err != nil {
 		return response{}, err
 	}
@@ -100,7 +100,7 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, err
 	}
 
-	resp := h.respond(c, parts, len(texts), warnings)
+	resp := h.respond(c, parts, len(texts))
 
 	h.endTurnBeforeResponse(c, parts)
 	return resp, nil
@@ -254,26 +254,33 @@ func anyProposed(items []batchItem) bool {
 	return false
 }
 
-// splitBatch returns the JSON text of each item in a body, and a warning if the body has other parameters.
-func splitBatch(body []byte) (texts [][]byte, warnings []string, err error) {
+// splitBatch returns the JSON text of each item in a body, which must have no other parameters.
+func splitBatch(body []byte) (texts [][]byte, err error) {
 	if body, err = charset.Decode(body); err != nil {
-		return nil, nil, lease.Errorf(lease.Invalid, decodePrefix+"the body %s", err)
+		return nil, lease.Errorf(lease.Invalid, decodePrefix+"the body %s", err)
 	}
 
-	// An unknown parameter is only worth a warning, except for these two: ignoring them would revoke what the caller wants to protect.
-	texts, unknown, err := jsoncodec.Elements(body, "items", maxBatchItems)
-	switch {
-	case err == jsoncodec.ErrTooMany:
-		return nil, nil, errTooManyItems
-	case err != nil:
-		return nil, nil, lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
-	case slices.Contains(unknown, "preview"), slices.Contains(unknown, "at_most"):
-		return nil, nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: " +
-			"set preview in each item that revokes")
-	case len(unknown) > 0:
-		warnings = []string{field.UnknownWarning(unknown)}
+	texts, others, err := jsoncodec.Elements(body, "items", maxBatchItems)
+	if err == jsoncodec.ErrTooMany {
+		return nil, errTooManyItems
 	}
-	return texts, warnings, nil
+	if err != nil {
+		return nil, lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
+	}
+
+	params, err := jsoncodec.DecodeParameters(others)
+	if err != nil {
+		return nil, decodeError(err)
+	}
+
+	// These two are refused with any value: ignoring them would revoke what the caller wants to protect.
+	if params["preview"] != nil || params["at_most"] != nil {
+		return nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: set preview in each item that revokes")
+	}
+	if refusal := batchFields.Unknown(params).Refusal(); refusal != nil {
+		return nil, refusal
+	}
+	return texts, nil
 }
 
 // carryOut calls the handler of an admitted item. If the item has joined the commands that are proposed together, it gets its result later.

@@ -56,7 +56,7 @@ func (p *pipeline) countItems(c *call) error {
 	}
 
 	// An error is ignored here, because the handler refuses a batch that cannot be read.
-	texts, _, _ := splitBatch(c.body)
+	texts, _ := splitBatch(c.body)
 
 	// The rules that have counted the batch itself are noted, for withoutCounted.
 	b := &batch{call: c, counted: make(map[string]bool)}

@@ -40,7 +40,7 @@ func (p *batchPart) shrink() {
 }
 
 // respond records the remaining results of a batch and returns its response.
-func (h *batchHandlers) respond(c *call, parts []*batchPart, count int, warnings []string) response {
+func (h *batchHandlers) respond(c *call, parts []*batchPart, count int) response {
 	refused, unrecorded := 0, 0
 	for _, part := range parts {
 		h.recordPart(part)
@@ -51,7 +51,7 @@ func (h *batchHandlers) respond(c *call, parts []*batchPart, count int, warnings
 	return response{
 		list:     func(w io.Writer) error { return writeResults(w, parts, count) },
 		encoded:  fmt.Appendf(nil, `{"items":%d,"refused":%d,"unrecorded":%d}`, count, refused, unrecorded),
-		Response: route.Response{Warnings: warnings, MountType: route.SystemType},
+		Response: route.Response{MountType: route.SystemType},
 		undo: func() {
 			for _, part := range parts {
 				for _, l := range part.newLeases {

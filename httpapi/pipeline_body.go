@@ -123,8 +123,8 @@ func readAtMost(body io.Reader, announced, limit int64, charge func(more int) er
 	return text, nil
 }
 
-// readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it, other methods
-// can have a body too, since Vault's own documentation uses `curl -X GET -d`, and a write can have a query.
+// readParams decodes the parameters: from the body for writes, from the query for reads, and from both for a deletion. If the route table
+// allows it, a read can have a body too, since Vault's own documentation uses `curl -X GET -d`, and a write can have a query.
 func (c *call) readParams() error {
 	// The handler of a batch splits the body itself, and each item has decoded its own part.
 	if c.item != nil || c.sendsBatch() {
@@ -149,8 +149,8 @@ func (c *call) readParams() error {
 // readAllParams takes the parameters from the query, from the body, or from both.
 func (c *call) readAllParams() error {
 	writes := c.op.SendsData()
-	readWithBody := c.route != nil && c.route.BodyOnRead && len(c.body) > 0
-	if !writes && !readWithBody {
+	takesBody := c.op == route.OpDelete || (c.route != nil && c.route.BodyOnRead)
+	if !writes && (!takesBody || len(c.body) == 0) {
 		if c.query != nil {
 			c.params = formParams(c.query)
 		}
@@ -168,7 +168,7 @@ func (c *call) readAllParams() error {
 		return c.addQuery(c.query)
 	}
 
-	// Other writes ignore the query, with a warning, except for preview and sync. If preview were ignored, the request would revoke.
+	// Other writes take only preview and sync from the query.
 	if c.route.Preview != nil && c.query.Has("preview") {
 		if err := c.addQuery(url.Values{"preview": c.query["preview"]}); err != nil {
 			return err
@@ -178,11 +178,11 @@ func (c *call) readAllParams() error {
 }
 
 // addQuery adds parameters of the query to those of the body. Policies, the audit log and the handler all get the result. If both
-// have a parameter, the query counts for a read, as in Vault; for anything else they must agree.
+// have a parameter, the query counts for a read, as in Vault; for a call that changes something they must agree.
 func (c *call) addQuery(query url.Values) error {
 	fromQuery := formParams(query)
-	fields := c.route.Input
-	mustAgree := c.op != route.OpRead && c.op != route.OpList
+	fields := c.fields()
+	mustAgree := c.refusesExtras()
 
 	for _, name := range slices.Sorted(maps.Keys(fromQuery)) {
 		value := fromQuery[name]

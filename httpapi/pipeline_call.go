@@ -191,7 +191,7 @@ type callAudit struct {
 }
 
 // callHandler is what the handler has read and done. The handler and the code around it set it (handleConfirmed, wrap). The pipeline
-// reads it to decide whether a result must be confirmed, whether the call may be repeated, and which parameters were ignored.
+// reads it to decide whether a result must be confirmed, and whether the call may be repeated.
 type callHandler struct {
 	// fieldReader reads the parameters, and keeps the first error among them; nil until the handler asks for it.
 	fieldReader *field.Reader

@@ -155,7 +155,7 @@ func TestALargeIssuanceEndsItsTurnBeforeItWaits(t *testing.T) {
 
 		heal := w.Fake.Hang(fake.Create)
 		defer heal()
-		padded := `{"padding":"` + strings.Repeat("x", 512<<10) + `"}`
+		padded := `{"padding":"` + strings.Repeat(" ", 512<<10) + `"}`
 		for range 3 {
 			w.start(node, "POST", "loud/db/creds/r", w.loud, padded)
 		}

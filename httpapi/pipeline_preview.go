@@ -59,7 +59,7 @@ func (p *pipeline) preview(c *call, of lessor.Criteria) (route.Response, error) 
 	for _, m := range found.Waiting {
 		out.Waiting = append(out.Waiting, describe.MountHealth(m, p.namespaceOfMount(c, m.Namespace), c.basis.now))
 	}
-	return route.Response{Data: out, Warnings: c.reader().Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: out, MountType: route.SystemType}, nil
 }
 
 // describeMountGroups describes the mounts or the roles of a preview. The leases of a token may be in namespaces below, whose mounts

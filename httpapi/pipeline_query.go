@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/hints"
-	"github.com/leasehold/leasehold/httpapi/route"
 )
 
 // addSync takes the parameter sync of a write from the query. Otherwise a client that sends it there would take a queued revocation for a
@@ -36,15 +35,9 @@ func (c *call) warnOfIgnoredQuery() {
 		return
 	}
 
-	// Below a mount, the engine has the fields. A scan is served by this package, and has those of its route.
-	fields := c.route.Input
-	if c.mount != nil && c.op != route.OpScan {
-		fields, _ = c.engines.Fields(c.mount, c.op.Backend(), c.pathInMount)
-	}
-
 	// Each name is cut, so that the names together take about half of hints.MaxLength at most.
 	var ignored []string
-	sent := formParams(c.query)
+	fields, sent := c.fields(), formParams(c.query)
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if !c.usesQuery(fields, name, sent[name]) {
 			ignored = append(ignored, hints.OneLine(name, hints.MaxLength/(2*hints.MaxNames)))

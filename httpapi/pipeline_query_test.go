@@ -98,15 +98,10 @@ func TestIgnoredParametersOfAQueryAreNamedInTheHeader(t *testing.T) {
 			status             int
 			ignored            string
 		}{
-			{"POST", "names/a?ttl=1m", "", 200, "ttl"},
 			{"POST", "sys/leases/renew?increment=1m&x=1", `{"lease_id":"` + kept + `"}`, 200, "increment, x"},
-			{"POST", "sys/leases/revoke?lease_id=" + kept, "", 400, "lease_id"},
-			{"POST", "sys/leases/revoke/none?lease_id=" + kept, "", 202, "lease_id"},
-			{"POST", "auth/token/revoke?sync=true", `{"token":"hvs.none"}`, 204, "sync"},
-			{"POST", "sys/leases/batch?sync=true", batchBody(item("revoke", "lease_id", "none")), 200, "sync"},
-			{"DELETE", "sys/mounts/none?force=true", "", 204, "force"},
 			{"GET", "sys/mounts?a%0d%0ab=1", "", 200, "a"},
 
+			{"POST", "sys/leases/revoke/none?lease_id=" + kept, "", 400, ""},
 			{"POST", "sys/leases/revoke/none?preview=true&consistency=stale", "", 200, ""},
 			{"POST", "sys/leases/preview?prefix=names", "", 200, ""},
 			{"GET", "sys/leases/lookup?list=true&limit=1", "", 200, ""},

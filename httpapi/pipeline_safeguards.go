@@ -15,8 +15,10 @@ func (p *pipeline) perform(c *call) (response, error) {
 	if err := c.refuseIdleSafeguards(); err != nil {
 		return response{}, err
 	}
+	if err := c.refuseExtras(); err != nil {
+		return response{}, err
+	}
 
-	// The reader is made only if preview was sent. Once it exists, unknown parameters cause a warning, even if the handler reads none.
 	if c.route.Preview != nil && c.params["preview"] != nil {
 		in := c.reader()
 		wanted := in.Bool("preview", false)
@@ -48,7 +50,8 @@ func (p *pipeline) perform(c *call) (response, error) {
 
 // refuseIdleSafeguards refuses a change with a parameter that is meant to limit or prevent it, such as preview or at_most, if the route
 // would ignore that parameter. Many routes revoke indirectly, such as a remount, a thaw or a restore, so this applies to all routes that
-// the leader serves. Below a mount, where the parameters are the engine's, it applies only to a DELETE.
+// the leader serves. Below a mount, where the parameters are the engine's, it applies only to a DELETE. Unlike refuseExtras,
+// it also refuses 0 and blank values: at_most=0 is a limit, and a blank criterion comes from a variable that was not set.
 func (c *call) refuseIdleSafeguards() error {
 	if c.route.Where != route.OnLeader || (c.mount != nil && c.op != route.OpDelete) {
 		return nil

@@ -131,18 +131,18 @@ func (h *wrappingHandlers) routes() []tableRow {
 		{own: h.unwrap, Row: route.Row{
 			Path: "sys/wrapping/unwrap", Operation: route.Write, Unwraps: true, Where: route.OnLeader,
 			Input: field.NewTable(param.Token), Body: client.TokenRequest{}, Form: apidoc.Unwrapped,
-			Help: "Returns the wrapped response, once: token, or the wrapping token as the caller's own. " +
+			IgnoresExtras: true, Help: "Returns the wrapped response, once: token, or the wrapping token as the caller's own. " +
 				"A wrapping token can also read cubbyhole/response, which has that response as JSON in a string.",
 		}},
 		{own: h.rewrap, Row: route.Row{
 			Path: "sys/wrapping/rewrap", Operation: route.Write, Unwraps: true, Where: route.OnLeader,
 			Input: field.NewTable(param.Token), Body: client.TokenRequest{}, Form: apidoc.Wrapped,
-			Help: "Moves a wrapped response to a new wrapping token: token.",
+			IgnoresExtras: true, Help: "Moves a wrapped response to a new wrapping token: token.",
 		}},
 		{own: h.lookupWrapping, Row: route.Row{
 			Path: "sys/wrapping/lookup", Operation: route.Read | route.Write, Access: route.Open,
 			Input: field.NewTable(param.Token), Body: client.TokenRequest{}, Output: client.WrapLookup{},
-			Help: "Returns when and for which path a wrapping token was created: token.",
+			IgnoresExtras: true, Help: "Returns when and for which path a wrapping token was created: token.",
 		}},
 	}
 }
@@ -236,7 +236,7 @@ func (h *wrappingHandlers) lookupWrapping(c *call) (response, error) {
 	if err != nil {
 		return response{}, h.failures.count(c, err)
 	}
-	return response{Response: route.Response{MountType: route.SystemType, Warnings: c.reader().Warnings(), Data: map[string]any{
+	return response{Response: route.Response{MountType: route.SystemType, Data: map[string]any{
 		"creation_path": w.CreationPath, "creation_time": w.Token.Created.Std().Format(time.RFC3339Nano),
 		"creation_ttl": describe.Seconds(w.Token.TTL),
 	}}}, nil

@@ -36,34 +36,6 @@ type response struct {
 	undo func()
 }
 
-// warnAboutUnread adds a warning to the empty response of a write if some parameters were not read: a misspelt restriction
-// must not be ignored silently.
-func (c *call) warnAboutUnread(resp response) response {
-	reader := c.handler.fieldReader
-	if c.op != route.OpWrite || reader == nil || resp.hasBody() {
-		return resp
-	}
-
-	switch resp.Status {
-	case http.StatusAccepted:
-		// A 202 keeps its status, which says that the work goes on. The warning goes into a header, and is cut because clients and
-		// proxies limit the size of headers.
-		if unread := reader.Warnings(); len(unread) > 0 {
-			resp.Warnings = append(resp.Warnings, unread...)
-			c.advise(fmt.Sprintf("%.300s", unread[0]))
-		}
-	case http.StatusNoContent:
-		// A 204 cannot have a body, so it becomes a 200.
-		resp.Warnings = reader.Warnings()
-		if len(resp.Warnings) > 0 {
-			resp.Status = 0
-			resp.Enveloped = true
-			resp.MountType = c.auditMount().Type
-		}
-	}
-	return resp
-}
-
 // hasBody reports whether there is an envelope or another value to encode. A stream does not count.
 func (r *response) hasBody() bool {
 	return r.Enveloped || r.Data != nil || r.list != nil || r.Unenveloped != nil ||

@@ -50,6 +50,7 @@ var seamRules = []seamRule{
 	{"audit", (*seamTrial).audited},
 	{"empty parameter", (*seamTrial).emptyParameters},
 	{"repeated parameter", (*seamTrial).repeatedParameter},
+	{"unknown parameter", (*seamTrial).unknownParameter},
 	{"safeguard preview", func(x *seamTrial) (string, string) { return x.safeguard("preview", true) }},
 	{"safeguard at_most", func(x *seamTrial) (string, string) { return x.safeguard("at_most", 1) }},
 	{"largest request", (*seamTrial).largest},
@@ -318,6 +319,19 @@ func (x *seamTrial) repeatedParameter() (got, want string) {
 	x.params["items"] = []any{}
 	x.mangle = func(body string) string { return `{"items":[],` + body[1:] }
 	return fmt.Sprint(x.send(x.home.admin).status, ", changed: ", x.changed()), "400, changed: false"
+}
+
+// unknownParameter checks that a call with a parameter that nobody knows changes nothing, unless it is a login or a renewal.
+func (x *seamTrial) unknownParameter() (got, want string) {
+	isExempt := strings.Contains(x.route.Pattern, "renew") || strings.Contains(x.route.path, "login") ||
+		strings.HasPrefix(x.route.Pattern, "sys/wrapping/")
+	if !x.route.Leader || x.route.Streamed || x.route.Pattern == "sys/leases/batch" || isExempt {
+		return "none", "none"
+	}
+
+	x.params["dry_run"] = true
+	x.send(x.home.admin)
+	return fmt.Sprint("changed: ", x.changed()), "changed: false"
 }
 
 // safeguard checks that no lease ends beyond what the parameter allows.

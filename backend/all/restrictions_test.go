@@ -82,7 +82,7 @@ func (o object) checkLifting(t *testing.T, needs map[string]any, f field.Field, 
 	}
 
 	p := o.prepare(t)
-	if !slices.ContainsFunc(values, func(value any) bool { return p.roundTrip(t, needs, f, value) }) {
+	if !slices.ContainsFunc(values, func(value any) bool { return field.HasValue(value) && p.roundTrip(t, needs, f, value) }) {
 		return false
 	}
 

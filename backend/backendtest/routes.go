@@ -17,10 +17,9 @@ import (
 type Write struct{ Path, Params string }
 
 // Routes compares an engine with its table of routes: each route is served with its class, its path supports no other operations, and the
-// engine neither reads a field that the table lacks nor warns about one that it has. It returns how many writes have warned about an
-// unknown parameter. The writes in fixtures are sent before each route is called, so that the calls find what they need. Each name in a
-// path is "a".
-func Routes(t *testing.T, engine *backend.Spec, fixtures ...Write) (warned int) {
+// engine reads no field that the table lacks. The writes in fixtures are sent before each route is called, so that the calls find what they
+// need. Each name in a path is "a".
+func Routes(t *testing.T, engine *backend.Spec, fixtures ...Write) {
 	operations := []backend.Operation{backend.Read, backend.List, backend.Write, backend.Patch, backend.Delete}
 
 	// routed has the operations that the table lists for each path.
@@ -49,11 +48,7 @@ func Routes(t *testing.T, engine *backend.Spec, fixtures ...Write) (warned int) 
 			continue
 		}
 
-		m := mountOf(t, engine, fixtures)
-		m.checkFields(&r, path)
-		if m.warnsOfUnknown(&r, path) {
-			warned++
-		}
+		mountOf(t, engine, fixtures).checkFields(&r, path)
 	}
 
 	// Every other operation on these paths must be refused as unsupported.
@@ -70,7 +65,6 @@ func Routes(t *testing.T, engine *backend.Spec, fixtures ...Write) (warned int) 
 			}
 		}
 	}
-	return warned
 }
 
 // examplePath returns the path of a route with "a" in place of its first placeholder.
@@ -95,7 +89,7 @@ func mountOf(t *testing.T, engine *backend.Spec, fixtures []Write) *mount {
 	for _, w := range fixtures {
 		params, err := field.ParseObject([]byte(w.Params))
 		if err == nil {
-			_, err = m.ask(backend.Write, w.Path, params)
+			err = m.ask(backend.Write, w.Path, params)
 		}
 		if err != nil {
 			t.Fatalf("%s %s: %v", engine.Type, w.Path, err)
@@ -104,8 +98,8 @@ func mountOf(t *testing.T, engine *backend.Spec, fixtures []Write) *mount {
 	return m
 }
 
-// ask lets the engine serve a request according to its class, and returns the warnings. A panic becomes an error.
-func (m *mount) ask(op backend.Operation, path string, params map[string]any) (warnings []string, err error) {
+// ask lets the engine serve a request according to its class. A panic becomes an error.
+func (m *mount) ask(op backend.Operation, path string, params map[string]any) (err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			err = fmt.Errorf("panic: %v", fault)
@@ -119,26 +113,17 @@ func (m *mount) ask(op backend.Operation, path string, params map[string]any) (w
 	switch {
 	case err != nil:
 	case class == backend.Issue:
-		var plan *backend.Plan
-		if plan, err = m.engine.Prepare(m.Context(), req); plan != nil {
-			warnings = plan.Warnings
-		}
+		_, err = m.engine.Prepare(m.Context(), req)
 	case class == backend.Login:
-		var plan *backend.LoginPlan
-		if plan, err = m.engine.Auth.Login(m.Context(), req); plan != nil {
-			warnings = plan.Warnings
-		}
+		_, err = m.engine.Auth.Login(m.Context(), req)
 	default:
-		var resp *backend.Response
-		if resp, err = m.engine.Handle(m.Context(), req); resp != nil {
-			warnings = resp.Warnings
-		}
+		_, err = m.engine.Handle(m.Context(), req)
 	}
-	return warnings, err
+	return err
 }
 
 // checkFields calls a route once without parameters, and once with all fields of its table set to null. That shows where table and code
-// differ, because an engine panics if it reads a field that its table does not have, and warns about parameters that it does not know.
+// differ, because an engine panics if it reads a field that its table does not have.
 func (m *mount) checkFields(r *backend.Route, path string) {
 	none, every := map[string]any{}, map[string]any{}
 	for _, f := range r.Input.Fields() {
@@ -153,7 +138,7 @@ func (m *mount) checkFields(r *backend.Route, path string) {
 	}
 
 	for _, params := range []map[string]any{none, every} {
-		warnings, err := m.ask(r.Operation, path, params)
+		err := m.ask(r.Operation, path, params)
 		var e *lease.Error
 		switch {
 		case err != nil && strings.HasPrefix(err.Error(), "panic: "):
@@ -162,32 +147,6 @@ func (m *mount) checkFields(r *backend.Route, path string) {
 		// A Query or Change without a Serve function has to be served by the engine's own Handle.
 		case r.Serve == nil && r.Class < backend.Issue && errors.As(err, &e) && e.Code == lease.Unsupported:
 			m.Errorf("%s %s is in the table and not served: %v", m.engine.Type, path, err)
-
-		case strings.Contains(strings.Join(warnings, " "), "unrecognized"):
-			m.Errorf("%s %s: the table has the fields, and the engine says %q", m.engine.Type, path, warnings)
 		}
 	}
-}
-
-// warnsOfUnknown checks that a write warns about an unknown parameter, because nobody would notice a misspelt restriction otherwise. It
-// reports whether it could check that: the route must be a write with fields outside its path, and the write must succeed.
-func (m *mount) warnsOfUnknown(r *backend.Route, path string) bool {
-	takes := slices.ContainsFunc(r.Input.Fields(), func(f field.Field) bool { return !f.InPath })
-	if r.Operation != backend.Write || !takes {
-		return false
-	}
-
-	params := map[string]any{"no_such_thing": "x"}
-	if r.Input.Find("verify_connection") != nil {
-		params["verify_connection"] = false
-	}
-
-	warnings, err := m.ask(r.Operation, path, params)
-	if err != nil {
-		return false
-	}
-	if !strings.Contains(strings.Join(warnings, " "), "[no_such_thing]") {
-		m.Errorf("%s %s: got the warnings %q, want one of no_such_thing", m.engine.Type, path, warnings)
-	}
-	return true
 }

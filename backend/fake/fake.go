@@ -132,7 +132,6 @@ func (*Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan,
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 

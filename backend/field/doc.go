@@ -28,6 +28,9 @@
 // An engine's schemas in the OpenAPI document come from its tables, including those of responses: see the last part of Field. Its
 // backend.RouteTable assigns the tables to paths; the tables of the API's own routes are in package httpapi.
 //
+// The server refuses a write with a parameter that its table does not have, before the handler runs: see Table.Unknown. Names that may be
+// ignored are declared with Table.Harmless.
+//
 // A write that changes only the fields that were sent has one call of Update for each:
 //
 //	field.Update(in, "default_ttl", &role.DefaultTTL)

@@ -161,17 +161,6 @@ func TestReaderKeepsTheFirstFaultAndNamesTheField(t *testing.T) {
 	}
 }
 
-func TestReaderWarnsOfWhatNobodyAskedFor(t *testing.T) {
-	in := readerFields.Read(map[string]any{"b": 1, "a\n": 2, "ttl": "1h"})
-	in.Duration("ttl")
-	want := []string{
-		"Endpoint ignored these unrecognized parameters: [a  b]",
-	}
-	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %q\nwant %q", got, want)
-	}
-}
-
 func TestPage(t *testing.T) {
 	keys := []string{"a", "b", "c", "d"}
 	tests := []struct {
@@ -188,13 +177,13 @@ func TestPage(t *testing.T) {
 
 	for _, test := range tests {
 		in := field.Paging.Read(test.params)
-		if got, _ := in.Page(keys); !reflect.DeepEqual(got, test.want) || in.Err() != nil {
+		if got := in.Page(keys); !reflect.DeepEqual(got, test.want) || in.Err() != nil {
 			t.Errorf("%v: got %v, %v; want %v", test.params, got, in.Err(), test.want)
 		}
 	}
 
 	in := field.Paging.Read(map[string]any{"limit": "x"})
-	if got, _ := in.Page(keys); got != nil || in.Err() == nil {
+	if got := in.Page(keys); got != nil || in.Err() == nil {
 		t.Errorf("limit x: got %v, %v; want only an error", got, in.Err())
 	}
 
@@ -202,12 +191,12 @@ func TestPage(t *testing.T) {
 	for i := range many {
 		many[i] = string(rune('a' + i))
 	}
-	got, warnings := field.Paging.Read(nil).Page(many)
-	if n := len(got["keys"].([]string)); n != field.MaxPage {
-		t.Errorf("a long list: got %d keys, want %d", n, field.MaxPage)
-	}
-	if len(warnings) != 1 {
-		t.Errorf("a long list: warnings = %q, want one", warnings)
+	for limit, served := range map[int]bool{0: false, -1: false, field.MaxPage + 1: false, field.MaxPage: true} {
+		in := field.Paging.Read(map[string]any{"limit": limit})
+		in.Page(many)
+		if (in.Err() == nil) != served {
+			t.Errorf("a long list with the limit %d: got the error %v, want it served: %v", limit, in.Err(), served)
+		}
 	}
 }
 
@@ -332,16 +321,6 @@ func text(err error) string {
 		return ""
 	}
 	return err.Error()
-}
-
-func TestWarningsNameTheFieldThatIsMeant(t *testing.T) {
-	in := table.Read(map[string]any{"polices": "a", "Hosts": "b", "token-ttl": 1, "renewable": true, "renewabel": true, "zoo": 1})
-	want := []string{"Endpoint ignored these unrecognized parameters: [Hosts polices renewabel token-ttl zoo]",
-		`"Hosts" is not known here: did you mean "hosts"?`, `"polices" is not known here: did you mean "policies"?`,
-		`"token-ttl" is not known here: did you mean "token_ttl"?`}
-	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %q\nwant %q", got, want)
-	}
 }
 
 func TestLeeways(t *testing.T) {

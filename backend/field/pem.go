@@ -4,8 +4,10 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
@@ -20,30 +22,60 @@ func (f Field) TakingPEM() Field {
 	return f
 }
 
-// LostPEM returns a warning for each parameter in PEM of which fewer parts can be read than begin in it. Readers of PEM skip such a part in
-// silence. They still do, so that an upgrade trusts no key that was not trusted before.
-func (t *Table) LostPEM(params map[string]any) (warnings []string) {
+// HasPEM reports whether a field of the table takes PEM.
+func (t *Table) HasPEM() bool {
+	return slices.ContainsFunc(t.Fields(), func(f Field) bool { return f.PEM })
+}
+
+// RefuseLostPEM returns an error if a write would leave an object with PEM of which a part cannot be read, since readers of PEM skip such a
+// part in silence. stored is the object as a read shows it, nil if there is none. What the write does not replace of it must be sound too.
+func (t *Table) RefuseLostPEM(stored Shown, params map[string]any) error {
+	in := t.Read(params)
 	for _, f := range t.Fields() {
 		if !f.PEM {
 			continue
 		}
 
-		// The error is ignored, because the handler reports it. A single text counts as a list of one.
-		in := t.Read(params)
-		texts, _ := ParseTexts(in.Raw(f.Name))
-
-		var parts []string
-		for _, text := range texts {
-			if f.Normal != nil {
-				text = f.Normal(text)
-			}
-			parts = append(parts, faultsOfParts(text)...)
+		if lost := f.lostPEM(in.Raw(f.Name)); lost != "" {
+			return lease.Unsafef("%s: %s", f.Name, lost)
 		}
-		if warning := describeLost(parts); warning != "" {
-			warnings = append(warnings, f.Name+": "+warning)
+
+		isReplaced := slices.ContainsFunc(t.Names(f.Name), in.Has)
+		if lost := f.lostPEM(t.shownValue(stored, &f)); lost != "" && !isReplaced {
+			return lease.Unsafef("%s must be sent again, because of its stored value %s", f.Name, lost)
 		}
 	}
-	return warnings
+	return nil
+}
+
+// LostPEM describes each field of a stored object of whose PEM a part is not used. Readers still skip such a part, so that an upgrade
+// trusts no key that was not trusted before.
+func (t *Table) LostPEM(stored Shown) (faults []string) {
+	for _, f := range t.Fields() {
+		if lost := f.lostPEM(t.shownValue(stored, &f)); lost != "" {
+			faults = append(faults, f.Name+": "+lost)
+		}
+	}
+	return faults
+}
+
+// lostPEM says which parts of a value cannot be read; "" if all can, or if the field takes no PEM.
+func (f *Field) lostPEM(value any) string {
+	if !f.PEM {
+		return ""
+	}
+
+	// The error is ignored, because the handler reports it. A single text counts as a list of one.
+	texts, _ := ParseTexts(value)
+
+	var parts []string
+	for _, text := range texts {
+		if f.Normal != nil {
+			text = f.Normal(text)
+		}
+		parts = append(parts, faultsOfParts(text)...)
+	}
+	return describeLost(parts)
 }
 
 // describeLost names the first part that has a fault, and counts the others. It returns "" if all are sound.
@@ -60,7 +92,7 @@ func describeLost(faults []string) string {
 	if lost == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d parts in PEM cannot be read, and are not used: part %d %s", lost, len(faults), first+1, faults[first])
+	return fmt.Sprintf("%d of %d parts in PEM cannot be read: part %d %s", lost, len(faults), first+1, faults[first])
 }
 
 // faultsOfParts returns, for each part that begins in a text, why it is not read; "" for one that is.

@@ -23,8 +23,8 @@ func TestALostPartOfPEMIsNamedWithItsCause(t *testing.T) {
 		{keyPart + keyPart, ""},
 		{"  " + windows + "A comment\n" + strings.TrimSpace(keyPart), ""},
 
-		{strings.TrimSpace(keyPart) + keyPart + keyPart, "2 of 3 parts in PEM cannot be read, and are not used: part 1 has no line end"},
-		{windows + charset.Mark + windows, "1 of 2 parts in PEM cannot be read, and are not used: part 2 begins with a byte-order mark"},
+		{strings.TrimSpace(keyPart) + keyPart + keyPart, "2 of 3 parts in PEM cannot be read: part 1 has no line end"},
+		{windows + charset.Mark + windows, "1 of 2 parts in PEM cannot be read: part 2 begins with a byte-order mark"},
 		{keyPart + indented, "part 2 is indented"},
 		{keyPart + "key=" + keyPart, "part 2 does not begin on a new line"},
 		{keyPart + strings.ReplaceAll(keyPart, "PUBLIC KEY", "PKCS7"), "part 2 is a bundle in PKCS #7"},
@@ -38,7 +38,7 @@ func TestALostPartOfPEMIsNamedWithItsCause(t *testing.T) {
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%q: got %q, want %q in it", c.text, got, c.want)
 		} else if (got == "") != (c.want == "") {
-			t.Errorf("%q: got %q, want no warning", c.text, got)
+			t.Errorf("%q: got %q, want no fault", c.text, got)
 		}
 	}
 }
@@ -47,7 +47,7 @@ func TestThePartsOfAListAreCountedThroughAllItsTexts(t *testing.T) {
 	got := pemFields.LostPEM(map[string]any{"keys": []any{keyPart, keyPart + charset.Mark + keyPart}})
 
 	if len(got) != 1 {
-		t.Fatalf("got %q, want one warning", got)
+		t.Fatalf("got %q, want one fault", got)
 	}
 	if !strings.HasPrefix(got[0], "keys: 1 of 3 parts") {
 		t.Errorf("got %q, want it to count 1 of 3 parts of keys", got[0])
@@ -57,7 +57,7 @@ func TestThePartsOfAListAreCountedThroughAllItsTexts(t *testing.T) {
 	}
 }
 
-// A text has a warning exactly if the decoder finds fewer parts than begin in it.
+// A text has a fault exactly if the decoder finds fewer parts than begin in it.
 func FuzzLostPEM(f *testing.F) {
 	f.Add(keyPart + keyPart)
 	f.Add(strings.ReplaceAll(keyPart, "PUBLIC KEY", "PKCS7"))
@@ -74,7 +74,7 @@ func FuzzLostPEM(f *testing.F) {
 
 		begun := strings.Count(text, "-----BEGIN ")
 		if got := pemFields.LostPEM(map[string]any{"ca": text}); (got != nil) != (read < begun) {
-			t.Errorf("%q: %d of %d parts are read, and the warnings are %q", text, read, begun, got)
+			t.Errorf("%q: %d of %d parts are read, and the faults are %q", text, read, begun, got)
 		}
 	})
 }

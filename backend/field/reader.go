@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
 // MaxPage is the maximum number of keys in one response to a LIST.
@@ -20,9 +19,8 @@ const MaxPage = 100_000
 // panics if the table does not have it, or if it is read as another type than that of its kind.
 type Reader struct {
 	table  *Table
-	params map[string]any  // the parameters as they were sent, by name
-	marked map[string]bool // the parameters that are not in the table, but that MarkKnown was called for
-	err    *lease.Error    // the first error
+	params map[string]any // the parameters as they were sent, by name
+	err    *lease.Error   // the first error
 }
 
 // Read returns a Reader for decoded parameters, whose numbers are json.Number.
@@ -79,14 +77,6 @@ func (r *Reader) Sent(name string) bool {
 func (r *Reader) Raw(name string) any {
 	name, _ = r.SentAs(name)
 	return r.params[name]
-}
-
-// MarkKnown marks a parameter that is not a field as known, so that Warnings leaves it out.
-func (r *Reader) MarkKnown(name string) {
-	if r.marked == nil {
-		r.marked = make(map[string]bool)
-	}
-	r.marked[name] = true
 }
 
 // Duration reads a duration in whole seconds; zero when absent.
@@ -192,98 +182,24 @@ func (r *Reader) Err() error {
 	return r.err
 }
 
-// Warnings returns Vault's texts about unknown parameters and about those that the path overrides; nil if there are none. Call it after any
-// MarkKnown.
-func (r *Reader) Warnings() []string {
-	var unknown, replaced, warnings []string
-	for name := range r.params {
-		switch known, inPath := r.known(name); {
-		case inPath:
-			replaced = append(replaced, name)
-		case !known:
-			unknown = append(unknown, name)
-		}
-	}
-
-	if len(unknown) > 0 {
-		warnings = append(warnings, UnknownWarning(unknown))
-		warnings = append(warnings, r.suggestions(firstNames(unknown))...)
-	}
-	if len(replaced) > 0 {
-		warnings = append(warnings,
-			"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: "+bracket(replaced))
-	}
-	return warnings
-}
-
-// UnknownWarning returns Vault's warning about parameters that a route does not have. Its length is bounded, however many names there are
-// and however long they are. It sorts names in place.
-func UnknownWarning(names []string) string {
-	return "Endpoint ignored these unrecognized parameters: " + bracket(names)
-}
-
-// suggestions returns suggestions for unknown parameters that look like misspelt fields. Fields that were sent as well are not
-// suggested.
-func (r *Reader) suggestions(unknown []string) (warnings []string) {
-	var free []string
-	for _, f := range r.table.Fields() {
-		if _, sent := r.SentAs(f.Name); !sent && !f.InPath && f.Kind != Any {
-			free = append(free, append([]string{f.Name}, f.Aliases...)...)
-		}
-	}
-
-	for _, name := range unknown {
-		if field := spelling.Field(name, free); field != "" {
-			warnings = append(warnings, fmt.Sprintf("%q is not known here: did you mean %q?", name, field))
-		}
-	}
-	return warnings
-}
-
-// known reports whether a parameter is known, and whether its value is taken from the path. It is known if it is a field or was marked, and
-// always in a free-form table.
-func (r *Reader) known(name string) (known, inPath bool) {
-	f := r.table.Find(name)
-	return f != nil || r.table.open || r.marked[name], f != nil && f.InPath
-}
-
-// These limit what a warning repeats of a request, so that nobody can make a response large, which wrapping would store.
-const (
-	maxWarnedNames = 32  // the number of names
-	maxWarnedName  = 128 // the characters of each
-)
-
-// bracket returns the first names as Vault lists them in a warning, "[a b]", and counts the others. It sorts the slice in place.
-func bracket(names []string) string {
-	shown := firstNames(names)
-	text := "[" + strings.Join(shown, " ") + "]"
-	if more := len(names) - len(shown); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
-}
-
-// firstNames sorts names in place, and returns those that a warning shows, cut and cleaned.
-func firstNames(names []string) []string {
-	slices.Sort(names)
-
-	shown := make([]string, min(len(names), maxWarnedNames))
-	for i := range shown {
-		shown[i] = CleanText(fmt.Sprintf("%.*s", maxWarnedName, names[i]))
-	}
-	return shown
-}
-
 // Limit returns the requested number of keys of a list, 0 for all. OpenBao's command line sends -1 for all, together with
 // "after".
 func (r *Reader) Limit() int { return max(r.Int("limit", 0), 0) }
 
+// RequirePaging is for a list of which keys are left out. It records an error unless the caller has asked for a page that one response can
+// hold. Any other caller expects all keys, and most clients show neither a warning nor the field "next".
+func (r *Reader) RequirePaging() {
+	if limit := r.Limit(); limit == 0 || limit > MaxPage {
+		r.Failf("the list is too long for one response: send a limit of at most %d, and the next of each page as after", MaxPage)
+	}
+}
+
 // Page returns the part of a sorted list of keys that the parameters "after" and "limit" select. The result is the data of a LIST
 // response, with "next" if there are more keys. It is nil if no keys are left, which Vault answers with 404.
-func (r *Reader) Page(keys []string) (data map[string]any, warnings []string) {
+func (r *Reader) Page(keys []string) map[string]any {
 	after, limit := r.String("after"), r.Limit()
 	if r.err != nil {
-		return nil, nil
+		return nil
 	}
 
 	// The page begins behind the key "after", which need not exist.
@@ -293,21 +209,16 @@ func (r *Reader) Page(keys []string) (data map[string]any, warnings []string) {
 	}
 	keys = keys[from:]
 	if len(keys) == 0 {
-		return nil, nil
+		return nil
 	}
 
-	asked := limit
 	if limit == 0 || limit > MaxPage {
 		limit = MaxPage
 	}
 	if len(keys) <= limit {
-		return map[string]any{"keys": keys}, nil
+		return map[string]any{"keys": keys}
 	}
 
-	// A caller that has chosen a limit within MaxPage expects a page. Any other is warned that keys are missing.
-	if asked == 0 || asked > MaxPage {
-		warnings = []string{fmt.Sprintf("only the first %d keys are listed: page with 'after' and 'limit'", MaxPage)}
-	}
-	keys = keys[:limit]
-	return map[string]any{"keys": keys, "next": keys[limit-1]}, warnings
+	r.RequirePaging()
+	return map[string]any{"keys": keys[:limit], "next": keys[limit-1]}
 }

@@ -1,13 +1,17 @@
 package field
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Restriction marks a field whose empty value means "no restriction". A script that fails sends such a value without anybody having chosen
-// it, so a write that empties the field is reported.
+// it. So a blank is refused for a list or a map, which has a deliberate spelling: see Table.RefuseBlanks. A write that empties any other
+// field is reported.
 type Restriction struct {
 	// Without says who or what is admitted when the field is empty, as a clause: "tokens can now be used from any address".
 	Without string
@@ -53,8 +57,57 @@ func (t *Table) Lifted(before, after Shown) (lifted []Field) {
 	return lifted
 }
 
-// isSet reports whether a read shows a value for one of the table's fields.
-func (t *Table) isSet(shown Shown, f *Field) bool {
+// RefuseBlanks returns an error if a write would lift a restriction of the stored object by a blank in the place of a list or a map. Where
+// nothing is stored, a blank passes, because hvac sends it for lists that are not set.
+func (t *Table) RefuseBlanks(stored Shown, params map[string]any) error {
+	in := t.Read(params)
+
+	// Some restrictions depend on other fields, so the whole object is compared with what the write would make of it.
+	after := Shown{}
+	maps.Copy(after, stored)
+	for _, f := range t.Fields() {
+		switch {
+		case f.isBlank(in.Raw(f.Name)):
+			after[f.Name] = nil
+		case in.Has(f.Name):
+			after[f.Name] = t.Value(f.Name, in.Raw(f.Name))
+		}
+	}
+
+	for _, f := range t.Lifted(stored, after) {
+		if f.isBlank(in.Raw(f.Name)) {
+			name, _ := in.SentAs(f.Name)
+			return lease.Invalidf("nothing was done: %[1]s is blank, and would lose its stored value: "+
+				"leave it out to keep that, or send %[1]s=%[2]s to remove it", name, f.Empty())
+		}
+	}
+	return nil
+}
+
+// Empty returns how a list or a map without entries is spelt; "" if the field is neither.
+func (f *Field) Empty() string {
+	switch f.Kind {
+	case Strings, Set, Texts, Numbers:
+		return "[]"
+	case Map, Object:
+		return "{}"
+	}
+	return ""
+}
+
+// isBlank reports whether the value of a list or a map consists only of blank texts, as when it was made of variables that were not set.
+func (f *Field) isBlank(sent any) bool {
+	switch v := sent.(type) {
+	case string:
+		return f.Empty() != "" && strings.TrimSpace(strings.ReplaceAll(v, ",", "")) == ""
+	case []any:
+		return len(v) > 0 && !slices.ContainsFunc(v, func(entry any) bool { return entry != nil && !f.isBlank(entry) })
+	}
+	return false
+}
+
+// shownValue returns what a read shows for one of the table's fields; nil if it has nothing.
+func (t *Table) shownValue(shown Shown, f *Field) any {
 	// Only the objects that are no fields of the write are searched. The keys of the others are a user's, such as the names of claims.
 	value, found := shown[f.Name]
 	for name, nested := range shown {
@@ -62,6 +115,12 @@ func (t *Table) isSet(shown Shown, f *Field) bool {
 			value, found = details[f.Name]
 		}
 	}
+	return value
+}
+
+// isSet reports whether a read shows a value for one of the table's fields.
+func (t *Table) isSet(shown Shown, f *Field) bool {
+	value := t.shownValue(shown, f)
 
 	// Some reads show a duration as a text, such as "0s".
 	text, isText := value.(string)

@@ -61,7 +61,7 @@ type Field struct {
 	Fields *Table
 	// Globs means that the texts are patterns in which "*" matches any text, so that each covers all names that match it.
 	Globs bool
-	// PEM means that the texts are certificates, keys or revocation lists in PEM: see Table.LostPEM.
+	// PEM means that the texts are certificates, keys or revocation lists in PEM: see Table.RefuseLostPEM.
 	PEM bool
 	// Restriction is set if the empty value means "no restriction": see Table.Lifted.
 	Restriction *Restriction
@@ -99,6 +99,11 @@ var Unchanged = asBefore{}
 func (f *Field) Value(v any) (any, error) {
 	if s, ok := v.(string); ok && f.Normal != nil && f.Kind == Duration {
 		v = f.Normal(s)
+	}
+
+	// The command line sends only texts, and a blank one does not clear a restriction.
+	if f.Restriction != nil && f.Empty() == "[]" && v == "[]" {
+		v = nil
 	}
 
 	if v == nil && f.Null != nil {
@@ -175,6 +180,8 @@ type Table struct {
 	open   bool                // the table is free-form: no parameter is unknown
 	schema string              // the name in the OpenAPI document; see Named
 
+	// harmless are the names of Harmless.
+	harmless []string
 	// says is the function of WithImplied; nil if the table has none.
 	says func(params map[string]any) map[string]any
 }
@@ -223,7 +230,7 @@ func (t *Table) WithImplied(says func(params map[string]any) map[string]any) *Ta
 
 // With returns a new table with the fields of t and the given ones. It does not keep what Named and WithImplied have set.
 func (t *Table) With(fields ...Field) *Table {
-	return NewTable(append(slices.Clip(t.Fields()), fields...)...)
+	return NewTable(slices.Concat(t.fields, fields)...).Harmless(t.harmless...)
 }
 
 // Pick returns copies of the fields with these names. It panics if the table lacks one.

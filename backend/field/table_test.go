@@ -68,11 +68,6 @@ func TestReaderWritesTextsAsTheyAreKept(t *testing.T) {
 		t.Errorf("max_ttl within config: got %v, want 1h", got)
 	}
 
-	want := []string{"Endpoint ignored these unrecognized parameters: [other]",
-		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [name]"}
-	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
-		t.Errorf("warnings: got %q, want %q", got, want)
-	}
 	if in.Err() != nil {
 		t.Errorf("the reader's error = %v, want none", in.Err())
 	}

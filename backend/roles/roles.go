@@ -129,7 +129,7 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 			return err
 		}
 
-		warnings = append(in.Warnings(), R(role).Warnings(req.Mount)...)
+		warnings = R(role).Warnings(req.Mount)
 		if withAdvice, ok := any(role).(advised); ok {
 			advice = withAdvice.Advice(req.Store)
 		}

@@ -187,6 +187,10 @@ func (r *reader) sent(name string) (string, bool) {
 // writtenList returns a list as it was sent, with show applied to its entries, because Terraform takes each difference for a
 // change. It returns nil if that is the stored list, or has more than limit entries.
 func writtenList(in *field.Reader, name string, stored []string, limit int, show func(string) string) []string {
+	if len(stored) == 0 {
+		return nil
+	}
+
 	// The error is ignored, because reading the stored form has reported it.
 	list, _ := field.ParseStrings(in.Raw(name))
 	for i := range list {

@@ -167,16 +167,6 @@ func TestOldNames(t *testing.T) {
 	}
 }
 
-func TestUnknownNamesAreWarnedOf(t *testing.T) {
-	in := field.NewTable(tokenparams.Fields("policies", "ttl")...).
-		Read(object(t, `{"token_ttl": 1, "ttl": 1, "policies": "a", "period": 2}`))
-	new(tokenparams.Params).Read(in)
-	want := []string{"Endpoint ignored these unrecognized parameters: [period]", `"period" is not known here: did you mean "token_period"?`}
-	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 func TestRefusals(t *testing.T) {
 	conversion := func(name string) string {
 		return `Field validation failed: error converting input for field "` + name + `": `

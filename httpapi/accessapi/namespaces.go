@@ -38,9 +38,11 @@ type namespaceHandlers struct {
 
 var (
 	namespacePath        = param.InPath("path", "The path of the namespace.")
-	namespaceFields      = field.NewTable(namespacePath, param.Texts("custom_metadata", "Metadata, by key."))
+	namespaceFields      = field.NewTable(namespacePath, param.Texts("custom_metadata", "Metadata, by key.")).Harmless(shownOfNamespace...)
 	namespacePatchFields = field.NewTable(namespacePath,
-		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata to set, by key; null removes an entry."})
+		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata to set, by key; null removes an entry."},
+	).Harmless(shownOfNamespace...)
+	shownOfNamespace = []string{"id", "uuid", "locked", "tainted"}
 )
 
 // namespaceInput describes the body of a write or a patch in the OpenAPI document.
@@ -112,7 +114,7 @@ func (h *namespaceHandlers) writeNamespace(c route.Call) (route.Response, error)
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.Response{Data: describeNamespace(made), Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: describeNamespace(made), MountType: route.SystemType}, nil
 }
 
 // patchNamespace serves sys/namespaces/:path with PATCH.
@@ -145,7 +147,7 @@ func (h *namespaceHandlers) patchNamespace(c route.Call) (route.Response, error)
 	if changed == nil {
 		return route.Response{}, route.ErrNoData
 	}
-	return route.Response{Data: describeNamespace(changed), Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: describeNamespace(changed), MountType: route.SystemType}, nil
 }
 
 // deleteNamespace serves sys/namespaces/:path with DELETE. When it returns, nothing in the namespace can be used any more.

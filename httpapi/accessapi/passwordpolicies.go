@@ -80,7 +80,7 @@ func (h *passwordPolicyHandlers) writePasswordPolicy(c route.Call) (route.Respon
 	if err := h.policies.PutPassword(c.Context(), c.Namespace().ID, c.Captured(), text); err != nil {
 		return route.Response{}, err
 	}
-	return route.NoContentOrWarnings(in.Warnings()), nil
+	return route.NoContent, nil
 }
 
 // deletePasswordPolicy serves sys/policies/password/:name with DELETE.

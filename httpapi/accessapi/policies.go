@@ -169,7 +169,7 @@ func (h *policyHandlers) writePolicy(c route.Call) (route.Response, error) {
 	for _, advice := range review.advice {
 		c.Advise(advice)
 	}
-	return route.NoContentOrWarnings(slices.Concat(review.warnings, in.Warnings())), nil
+	return route.NoContentOrWarnings(review.warnings), nil
 }
 
 // policyReview is what a write needs to know of a valid policy.

@@ -172,26 +172,22 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 
 	// The role before and after the change is kept for the advice below.
 	var before field.Shown
-	var stored, written tokens.Role
+	var written tokens.Role
 	err := h.roles.Put(c.Context(), c.Namespace().ID, c.Captured(), func(r *tokens.Role) error {
-		stored, before = *r, describeRole(r)
+		before = describeRole(r)
+		if err := c.Input().RefuseBlanks(before, c.Params()); err != nil {
+			return err
+		}
+
 		err := changeRole(r, c.Reader())
 		written = *r
 		return err
 	})
-	fields := c.Input()
 	if err != nil {
-		hints.ReportUncertain(c, h.log, fields, before, err)
 		return route.Response{}, err
 	}
 
-	// Whoever replaces the disallowed policies with a list of allowed ones has lifted nothing.
-	if written.ExcludesRefusalsOf(&stored) {
-		delete(before, "disallowed_policies")
-		delete(before, "disallowed_policies_glob")
-	}
-
-	advice := slices.Concat(hints.ReportLifted(c, h.log, fields, before, describeRole(&written)), hints.OnSeconds(fields, c.Params()))
+	advice := hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written))
 	if written.GrantsAllOthers() {
 		advice = append(advice, adviceOnDenyList)
 	}
@@ -211,7 +207,7 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 	if len(warnings) == 0 {
 		return route.NoContent, nil
 	}
-	return route.Response{Enveloped: true, Warnings: append(warnings, c.Reader().Warnings()...), MountType: route.TokenType}, nil
+	return route.Response{Enveloped: true, Warnings: warnings, MountType: route.TokenType}, nil
 }
 
 // changeRole applies the fields that were sent to a role, and returns the first error among them.

@@ -81,7 +81,7 @@ func (h *tokenHandlers) makeToken(c route.Call, req tokens.Request) (route.Respo
 
 	return route.Response{IsNew: true, Auth: describe.Auth(h.state, made.Token, made.Lease, made.Bearer), MountType: route.TokenType,
 		TokenTTL: describe.TokenTTL(h.state, made.Lease, made.Lease.IssueTime, made.Warnings),
-		Warnings: slices.Concat(made.Warnings, warnOfLostPolicies(c, req, made.Token), c.Reader().Warnings())}, nil
+		Warnings: slices.Concat(made.Warnings, warnOfLostPolicies(c, req, made.Token))}, nil
 }
 
 // warnOfLostPolicies warns if a request seems meant to name policies, but names none. The new token then has those of its creator or its
@@ -90,11 +90,10 @@ func warnOfLostPolicies(c route.Call, req tokens.Request, made *lease.Token) []s
 	// Clients send null or an empty list when they mean none. A blank name comes from a variable that was not set.
 	list, _ := c.Params()["policies"].([]any)
 	_, isText := c.Params()["policies"].(string)
-	misnamed := c.Params()["policy"] != nil || c.Params()["token_policies"] != nil
-	if len(req.Policies) > 0 || (len(list) == 0 && !isText && !misnamed) {
+	if len(req.Policies) > 0 || (len(list) == 0 && !isText) {
 		return nil
 	}
-	return []string{fmt.Sprintf("the field policies is empty or misspelt, so the token has got the policies %s: "+
+	return []string{fmt.Sprintf("the field policies is empty, so the token has got the policies %s: "+
 		"if you meant fewer, revoke it and name them", hints.SomeNames(made.Policies))}
 }
 
@@ -180,7 +179,7 @@ func (h *tokenHandlers) byAccessor(c route.Call) (tokenDetails, bool, error) {
 
 // tokenResponse returns the response to the lookup of a token of ns. bearer is its secret, "" if the caller has not sent that.
 func (h *tokenHandlers) tokenResponse(c route.Call, ns route.Namespace, d tokenDetails, bearer string) route.Response {
-	return route.Response{Data: d.lookup(bearer, ns.Path, c.Now()), Warnings: c.Reader().Warnings(), MountType: route.TokenType}
+	return route.Response{Data: d.lookup(bearer, ns.Path, c.Now()), MountType: route.TokenType}
 }
 
 // lookupSelf serves auth/token/lookup-self.
@@ -251,7 +250,7 @@ func (h *tokenHandlers) renew(c route.Call, t *lease.Token, bearer string) (rout
 		return route.Response{}, err
 	}
 	return route.Response{Auth: describe.Auth(h.state, t, l, bearer), TokenTTL: describe.TokenTTL(h.state, l, l.LastRenewal, warnings),
-		MountType: route.TokenType, Warnings: append(warnings, in.Warnings()...)}, nil
+		MountType: route.TokenType, Warnings: warnings}, nil
 }
 
 // renewSelf serves auth/token/renew-self.

@@ -24,7 +24,7 @@ func (w Shape) successStatuses(method string) []string {
 	case method == "GET", method == "LIST", method == "HEAD", w.Output != nil, w.Form != InData:
 		return []string{"200"}
 	case method == "POST" && w.Body != nil && w.engine == "":
-		// The 200 is for warnings about unknown parameters. Whether an engine returns those is in its Statuses already.
+		// The 200 is for warnings. Whether an engine returns those is in its Statuses already.
 		return []string{"200w", "204"}
 	}
 	return []string{"204"}

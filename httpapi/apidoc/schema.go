@@ -114,7 +114,7 @@ func (s *schemas) structure(t reflect.Type) object {
 }
 
 // request returns the schema of a request body. The server accepts more than the client's types: numbers and booleans as
-// strings, comma-separated lists, durations in seconds or in Go's format. It returns a warning for unknown parameters.
+// strings, comma-separated lists, durations in seconds or in Go's format.
 func (s *schemas) request(t reflect.Type) object {
 	fields := object{}
 	for _, f := range reflect.VisibleFields(t) {

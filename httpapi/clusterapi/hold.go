@@ -141,5 +141,5 @@ func (h *holdHandlers) extend(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 	h.log.Warn("leases were extended by the time that the held state had missed", "request_id", c.ID(), "leases", extended)
-	return route.Response{Data: client.LeaseExtension{Leases: extended}, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: client.LeaseExtension{Leases: extended}, MountType: route.SystemType}, nil
 }

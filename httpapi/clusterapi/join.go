@@ -20,7 +20,6 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/httpapi/hints"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -61,21 +60,17 @@ type joinInput struct {
 
 var joinFields = field.NewTable(param.Text("leader_api_addr", "The URL of a member's API."),
 	param.Text("leader_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the system.").TakingPEM(),
-	param.Ignored("retry"), param.Ignored("leader_client_cert"), param.Ignored("leader_client_key"), param.Ignored("leader_tls_servername"),
-	param.Ignored("auto_join"), param.Ignored("auto_join_scheme"), param.Ignored("auto_join_port"), param.Ignored("non_voter"))
+).Harmless("retry", "leader_client_cert", "leader_client_key", "auto_join_scheme", "auto_join_port")
 
 // joinCluster serves sys/storage/raft/join on a node that does not belong to a cluster yet. The node then asks to be
 // admitted for a while; the leader of that cluster decides.
 func (h *joinHandlers) joinCluster(c route.Call) (route.Response, error) {
 	in := c.Reader()
 	addr, ca := in.String("leader_api_addr"), in.String("leader_ca_cert")
-
-	// Vault's client also sends these parameters. They have no effect.
-	for _, name := range []string{"retry", "leader_client_cert", "leader_client_key", "leader_tls_servername",
-		"auto_join", "auto_join_scheme", "auto_join_port", "non_voter"} {
-		in.Has(name)
-	}
 	if err := in.Err(); err != nil {
+		return route.Response{}, err
+	}
+	if err := joinFields.RefuseLostPEM(nil, c.Params()); err != nil {
 		return route.Response{}, err
 	}
 
@@ -102,11 +97,7 @@ func (h *joinHandlers) joinCluster(c route.Call) (route.Response, error) {
 		h.log.Warn("the cluster to join cannot be reached", "err", cause, "client", c.Addr())
 	}
 	if err != nil {
-		return route.Response{}, hints.WithPEM(err, joinFields, c.Params())
-	}
-
-	for _, lost := range joinFields.LostPEM(c.Params()) {
-		c.Advise(lost)
+		return route.Response{}, err
 	}
 	return route.Response{Unenveloped: client.RaftJoin{Joined: h.node.HasState()}}, nil
 }

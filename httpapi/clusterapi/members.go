@@ -48,7 +48,7 @@ type removePeerInput struct {
 }
 
 var (
-	removePeerFields = field.NewTable(param.Text("server_id", "The name of the member."), param.Ignored("dr_operation_token"))
+	removePeerFields = field.NewTable(param.Text("server_id", "The name of the member.")).Harmless("dr_operation_token")
 	autopilotFields  = field.NewTable(
 		field.Field{Name: "cleanup_dead_servers", Kind: field.Bool, Null: field.Unchanged, Help: "Whether to remove dead members."},
 		param.Duration("dead_server_last_contact_threshold", "How long a member can be out of contact before it counts as dead."),

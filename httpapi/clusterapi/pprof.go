@@ -52,11 +52,11 @@ func (h *profileHandlers) listProfiles(c route.Call) (route.Response, error) {
 		return route.Response{}, errPprofOff
 	}
 
-	data, warnings := c.Reader().Page(profileNames())
+	data := c.Reader().Page(profileNames())
 	if err := c.Reader().Err(); err != nil {
 		return route.Response{}, err
 	}
-	return route.Response{Data: data, Warnings: warnings}, nil
+	return route.Response{Data: data}, nil
 }
 
 // profile serves sys/pprof/:name. A CPU profile or a trace slows the process, so only one of them can be taken at a time.

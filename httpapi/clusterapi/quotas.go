@@ -32,7 +32,7 @@ var (
 	leaseQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quotaScope)],
 		param.Number("max_leases", "The maximum number of leases at the same time."),
 		param.Flag("include_secrets", "For a role: whether to also count and limit the leases of its logins."),
-		param.Ignored("type"), param.Ignored("counter"))...)
+	)...).Harmless("type", "counter")
 	quotaConfigFields = field.NewTable(
 		param.Flag("enable_rate_limit_audit_logging", "Whether the audit log contains requests that a rate limit refused."),
 		param.Flag("enable_rate_limit_response_headers", "Whether responses contain the number of remaining requests."),
@@ -114,7 +114,7 @@ func (h *quotaHandlers) writeLeaseQuota(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.NoContentOrWarnings(append(h.alreadyFull(c), in.Warnings()...)), nil
+	return route.NoContentOrWarnings(h.alreadyFull(c)), nil
 }
 
 // readQuotaScope applies the fields that say what a quota is for, if they were sent. Null changes nothing.
@@ -172,7 +172,7 @@ func (h *quotaHandlers) writeConfig(c route.Call) (route.Response, error) {
 	if err := in.Err(); err != nil {
 		return route.Response{}, err
 	}
-	return route.NoContentOrWarnings(in.Warnings()), h.rules.Configure(c.Context(), change)
+	return route.NoContent, h.rules.Configure(c.Context(), change)
 }
 
 // changedFlag reads a boolean setting to change; nil if the parameter is absent or null.
@@ -237,7 +237,7 @@ func (h *quotaHandlers) usage(c route.Call) (route.Response, error) {
 		})
 	}
 
-	return route.Response{Data: out, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: out, MountType: route.SystemType}, nil
 }
 
 // describeQuotaUsers returns the largest users of a quota as responses show them, with the paths of their namespaces.

@@ -23,7 +23,7 @@ var rateQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quot
 	field.Field{Name: "secondary_rate", Kind: field.Any, Help: "The rate for requests without a token or role, if group_by requires one."},
 	param.Flag("cluster", "Whether the rate applies to all nodes together."),
 	param.Flag("additive", "Whether the rule applies in addition to the most specific one."),
-	param.Ignored("type"))...)
+)...).Harmless("type")
 
 // readRateQuota serves sys/quotas/rate-limit/:name.
 func (h *quotaHandlers) readRateQuota(c route.Call) (route.Response, error) {
@@ -66,7 +66,7 @@ func (h *quotaHandlers) writeRateQuota(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.NoContentOrWarnings(in.Warnings()), nil
+	return route.NoContent, nil
 }
 
 // readRates applies the fields that say how a rate limit counts, if they were sent. The rate is always replaced, by 0 if it is absent.

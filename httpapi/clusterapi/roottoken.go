@@ -46,6 +46,10 @@ func (h *rootTokenHandlers) generateRoot(c route.Call) (route.Response, error) {
 	return route.Response{MountType: route.SystemType, Data: client.RootToken{Accessor: token.Accessor}}, nil
 }
 
+// initFields ignores what Vault's clients send about unseal keys, since there are none.
+var initFields = field.NewTable().Harmless("secret_shares", "secret_threshold", "stored_shares", "pgp_keys",
+	"recovery_shares", "recovery_threshold", "recovery_pgp_keys")
+
 // initialize serves sys/init with PUT and POST.
 func (h *rootTokenHandlers) initialize(c route.Call) (route.Response, error) {
 	token, err := h.core.Init(c.Context(), "", "")

@@ -41,7 +41,7 @@ func (h *statusHandlers) routes() []route.Row {
 func (h *rootTokenHandlers) routes() []route.Row {
 	return []route.Row{
 		{Path: "sys/init", Operation: route.Write, Access: route.Open, GivesRootToken: true, Where: route.OnLeader,
-			Output: client.InitResponse{}, Form: apidoc.Bare, Serve: h.initialize,
+			Input: initFields, Output: client.InitResponse{}, Form: apidoc.Bare, Serve: h.initialize,
 			Help: "Initializes the cluster and returns the root token."},
 		{Path: "sys/generate-root", Operation: route.Write, Access: route.Open, GivesRootToken: true, Where: route.OnLeader,
 			Input: rootTokenFields, Body: client.RootRequest{}, Output: client.RootToken{}, Serve: h.generateRoot,
@@ -137,8 +137,7 @@ func (h *holdHandlers) routes() []route.Row {
 				"and which connections of engines do not work in the restored state."},
 		{Path: "sys/storage/raft/hold", Operation: route.Delete, Access: route.Sudo, Where: route.OnLeader,
 			Input: field.NewTable(restore, force), Query: []string{"restore string", "force boolean"}, Serve: h.releaseHold,
-			BodyOnRead: true,
-			Help:       "Releases the hold, so that credentials of ended leases are destroyed."},
+			Help: "Releases the hold, so that credentials of ended leases are destroyed."},
 		{Path: "sys/storage/raft/hold/preview", Operation: route.Read, Access: route.Sudo,
 			Output: client.ReleasePreview{}, Serve: h.preview, Slow: true,
 			Help: "Returns what the release of the hold would end, and whether the cluster that the snapshot came from still responds."},

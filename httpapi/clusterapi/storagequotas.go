@@ -58,7 +58,7 @@ func (h *quotaHandlers) writeStorageQuota(c route.Call) (route.Response, error) 
 	if err := h.rules.LimitStorage(c.Context(), c.Captured(), maxBytes); err != nil {
 		return route.Response{}, err
 	}
-	return route.NoContentOrWarnings(append(h.storageAlreadyFull(c.Captured()), in.Warnings()...)), nil
+	return route.NoContentOrWarnings(h.storageAlreadyFull(c.Captured())), nil
 }
 
 // storageAlreadyFull returns a warning if a tenant has reached the storage quota that was just written.

@@ -1,6 +1,7 @@
 package jsoncodec
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -8,14 +9,15 @@ import (
 )
 
 // Elements returns the texts of the elements of the list that an object has under name, without decoding them, so that a fault in one of
-// them does not affect the others. Other members of the object are skipped; their names are returned as unknown. If the list has more than
+// them does not affect the others. Other members of the object are returned as the text of an object. If the list has more than
 // limit elements, the error is ErrTooMany.
-func Elements(data []byte, name string, limit int) (elements [][]byte, unknown []string, err error) {
+func Elements(data []byte, name string, limit int) (elements [][]byte, others []byte, err error) {
 	d := &decoder{data: data}
 	if !d.take('{') {
 		return nil, nil, fmt.Errorf("no object that begins with {%q: [", name)
 	}
 
+	var members [][]byte
 	found := false
 	for first := true; !d.take('}'); first = false {
 		if !first && !d.take(',') {
@@ -27,6 +29,7 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 		if d.at == len(data) || data[d.at] != '"' {
 			return nil, nil, d.invalid()
 		}
+		start := d.at
 		member, err := d.text()
 		if err != nil {
 			return nil, nil, err
@@ -37,8 +40,8 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 
 		switch {
 		case member != name:
-			unknown = append(unknown, member)
 			_, err = d.skip()
+			members = append(members, data[start:d.at])
 		case found:
 			err = fmt.Errorf("%q appears twice", field.CleanText(name))
 		default:
@@ -57,7 +60,7 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 	if !found {
 		return nil, nil, fmt.Errorf("%q is missing", name)
 	}
-	return elements, unknown, nil
+	return elements, fmt.Appendf(nil, "{%s}", bytes.Join(members, []byte(","))), nil
 }
 
 // ErrTooMany means that a list has more elements than allowed.

@@ -114,7 +114,7 @@ func TestAppendMembers(t *testing.T) {
 func TestElements(t *testing.T) {
 	tests := []struct{ body, want string }{
 		{`{"items":[{"a":"]}\""},[1,{}], 7 ,"x"]}`, `{"a":"]}\""}|[1,{}]|7 |"x"`},
-		{` {"note":{"items":[1]},"items":[]} `, `; unknown note`},
+		{` {"note":{"items":[1]},"items":[]} `, `; others {"note":{"items":[1]}}`},
 		{`{"items":[{"a":nonsense}, {"b":1}]}`, `{"a":nonsense}|{"b":1}`}, // the fault belongs to the first alone
 		{`{"items":[1,2,3,4,5]}`, `error: too many elements`},
 		{`{"items":[{"a":1`, `error: unexpected EOF`},
@@ -127,10 +127,10 @@ func TestElements(t *testing.T) {
 	}
 
 	for _, tt := range tests {
-		list, unknown, err := jsoncodec.Elements([]byte(tt.body), "items", 4)
+		list, others, err := jsoncodec.Elements([]byte(tt.body), "items", 4)
 		got := string(bytes.Join(list, []byte("|")))
-		if len(unknown) > 0 {
-			got += "; unknown " + strings.Join(unknown, ",")
+		if string(others) != "{}" {
+			got += "; others " + string(others)
 		}
 		if err != nil {
 			got = "error: " + err.Error()

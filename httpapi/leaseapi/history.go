@@ -35,7 +35,8 @@ var errHistoryOfOthers = route.Denied("existed_at needs all leases that match: "
 	"that takes read and sudo on sys/leases/search, and list and sudo on sys/leases/lookup and below it")
 
 var historyFields = field.NewTable(param.Duration("duration", "How long the history of a lease is kept."),
-	param.Number("max_bytes", "The maximum memory for the history on each node, in bytes.")).Named("History")
+	param.Number("max_bytes", "The maximum memory for the history on each node, in bytes.")).
+	Harmless("bytes", "leases").Named("History")
 
 // readHistory serves sys/leases/history/:id.
 func (h *eventHandlers) readHistory(c route.Call) (route.Response, error) {
@@ -157,7 +158,7 @@ func (h *eventHandlers) listHistory(c route.Call) (route.Response, error) {
 	}
 
 	explainHistory(c, search, len(page.Leases) == 0 && next == 0)
-	return route.Response{Data: page, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType}, nil
 }
 
 // readHistoryPosition reads the parameter after. The history goes from new to old, so it names the record before which a page begins.

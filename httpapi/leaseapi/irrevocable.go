@@ -52,8 +52,7 @@ func (h *leaseHandlers) countLeases(c route.Call) (route.Response, error) {
 	if counts == nil {
 		counts = map[string]int{}
 	}
-	return route.Response{Data: client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts},
-		Warnings: c.Reader().Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: client.LeaseCount{LeaseCount: total, TotalCount: total, Counts: counts}, MountType: route.SystemType}, nil
 }
 
 // defaultIrrevocable is the default limit for a list of irrevocable leases.
@@ -98,7 +97,7 @@ func (h *leaseHandlers) listIrrevocable(c route.Call) (route.Response, error) {
 	}
 	page.Mounts = h.mountHealth(c, found)
 
-	warnings := c.Reader().Warnings()
+	var warnings []string
 	if len(found) < total {
 		warnings = append(warnings, fmt.Sprintf(listCut, len(found), total))
 	}

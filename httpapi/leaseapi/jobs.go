@@ -35,7 +35,7 @@ func (h *leaseHandlers) listJobs(c route.Call) (route.Response, error) {
 		list.Jobs = append(list.Jobs, describeJob(j))
 	}
 	c.TellNoneFound(len(list.Jobs) == 0)
-	return route.Response{Data: list, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: list, MountType: route.SystemType}, nil
 }
 
 // jobID returns the ID of the job that the path names.
@@ -91,7 +91,7 @@ func (h *leaseHandlers) paceJob(c route.Call) (route.Response, error) {
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.Response{Data: describeJob(j), Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: describeJob(j), MountType: route.SystemType}, nil
 }
 
 func describeJob(j *lease.Job) client.Job {

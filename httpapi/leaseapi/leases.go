@@ -2,7 +2,6 @@ package leaseapi
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -45,8 +44,10 @@ var (
 	leaseList    = field.NewTable(append(field.Paging.Fields(), param.Flag("details", "Whether to describe each lease."))...)
 	renewFields  = field.NewTable(leaseID, param.Increment)
 	revokeFields = field.NewTable(leaseID, syncField, param.Preview)
-	prefixFields = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), syncField, param.Preview)
-	prefixOnly   = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), param.Preview)
+
+	// The client node-vault repeats the prefix as path_prefix.
+	prefixFields = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), syncField, param.Preview).Harmless("path_prefix")
+	prefixOnly   = field.NewTable(param.InPath("prefix", "The prefix of the lease IDs."), param.Preview).Harmless("path_prefix", "sync")
 )
 
 // lookupLease serves sys/leases/lookup.
@@ -73,7 +74,7 @@ func (h *leaseHandlers) lookupLease(c route.Call) (route.Response, error) {
 		}
 	}
 
-	warnings := append(found.Lease.TokenWarnings(c.Now(), found.TokenEnd), c.Reader().Warnings()...)
+	warnings := found.Lease.TokenWarnings(c.Now(), found.TokenEnd)
 	resp := route.Response{
 		Data:      lookup,
 		TopLevel:  true,
@@ -116,16 +117,11 @@ func (h *leaseHandlers) listLeases(c route.Call) (route.Response, error) {
 		page.KeyInfo = h.keyInfo(c, keys)
 	}
 
-	warnings := in.Warnings()
 	if more {
+		in.RequirePaging()
 		page.Next = keys[len(keys)-1]
-
-		// A caller who has asked for more than one response can hold must learn that the list was cut.
-		if limit == 0 || limit > lessor.MaxListKeys {
-			warnings = append(warnings, "only the first "+strconv.Itoa(len(keys))+" keys are listed: page with 'after' and 'limit'")
-		}
 	}
-	return route.Response{Data: page, Warnings: warnings, MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType}, in.Err()
 }
 
 // maxDetails is the maximum number of leases in a list with details.
@@ -193,7 +189,7 @@ func (h *leaseHandlers) renewed(c route.Call, le *lease.Lease, warnings []string
 		Renewable:     le.Renewable,
 		LeaseDuration: describe.Seconds(ttl),
 		TokenTTL:      describe.TokenTTL(h.state, le, le.LastRenewal, warnings),
-		Warnings:      append(warnings, c.Reader().Warnings()...),
+		Warnings:      warnings,
 		MountType:     route.SystemType,
 	}
 
@@ -273,7 +269,7 @@ func (h *leaseHandlers) tidyLeases(c route.Call) (route.Response, error) {
 	resp := route.Accepted(job)
 	resp.Enveloped = true
 	resp.MountType = route.SystemType
-	resp.Warnings = append([]string{tidyStarted}, c.Reader().Warnings()...)
+	resp.Warnings = []string{tidyStarted}
 	return resp, nil
 }
 

@@ -43,7 +43,7 @@ func (h *ownHandlers) listLeases(c route.Call) (route.Response, error) {
 	for i := range found.Leases {
 		page.Leases[i] = *describeFound(&found.Leases[i], c.Now())
 	}
-	return route.Response{Data: page, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType}, nil
 }
 
 // listVisibleNamespaces serves sys/internal/ui/namespaces. It names only those that the caller could find in other ways (T29).
@@ -58,7 +58,7 @@ func (h *ownHandlers) listVisibleNamespaces(c route.Call) (route.Response, error
 	if err != nil {
 		return route.Response{}, err
 	}
-	return route.Response{Data: client.KeyList{Keys: visible}, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: client.KeyList{Keys: visible}, MountType: route.SystemType}, nil
 }
 
 // listOffers serves sys/internal/ui/credentials. An offer is a role for which the caller may get a lease. The response names only roles
@@ -83,7 +83,7 @@ func (h *ownHandlers) listOffers(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	found := route.Response{Data: list.Offers, Warnings: append(in.Warnings(), list.unread...), MountType: route.SystemType}
+	found := route.Response{Data: list.Offers, Warnings: list.unread, MountType: route.SystemType}
 	return found.OrPartial(list.firstErr)
 }
 

@@ -22,10 +22,10 @@ func (h *leaseHandlers) routes() []route.Row {
 	renamed := []route.Row{
 		{Path: "sys/leases/renew", Operation: route.Write, OneLease: "renew", Where: route.OnLeader, Finish: route.Finished,
 			Input: renewFields, Body: client.LeaseRequest{}, Statuses: "200", Serve: h.renewLease, Output: new(client.LockRenewal),
-			Help: "Extends a lease: lease_id, increment (from now)."},
+			IgnoresExtras: true, Help: "Extends a lease: lease_id, increment (from now)."},
 		{Path: "sys/leases/renew/{lease_id}", Operation: route.Write, OneLease: "renew", Where: route.OnLeader, Finish: route.Finished,
 			Input: renewFields, Body: client.LeaseRequest{}, Statuses: "200", Serve: h.renewLease, Output: new(client.LockRenewal),
-			Help: "Extends the lease in the path: increment (from now)."},
+			IgnoresExtras: true, Help: "Extends the lease in the path: increment (from now)."},
 		{Path: "sys/leases/revoke", Operation: route.Write, OneLease: "revoke", Where: route.OnLeader, Finish: route.Finished,
 			Input: revokeFields, Body: client.LeaseRequest{}, Output: client.RevocationPreview{}, Statuses: route.QueuedOrPreview,
 			Serve: h.revokeLease, Preview: oneLeaseID, Slow: true, SlowIfSync: true, Vault204: true,
@@ -50,8 +50,8 @@ func (h *leaseHandlers) routes() []route.Row {
 	return slices.Concat([]route.Row{
 		{Path: "sys/leases/lookup", Operation: route.Write, OneLease: "lookup",
 			Input: field.NewTable(leaseID), Body: client.LeaseRequest{}, Output: client.LeaseLookup{}, Form: apidoc.AtTop,
-			Serve: h.lookupLease,
-			Help:  "Describes a lease: lease_id."},
+			Serve:         h.lookupLease,
+			IgnoresExtras: true, Help: "Describes a lease: lease_id."},
 		{Path: "sys/leases/lookup", Operation: route.List, Access: route.Sudo,
 			Input: leaseList, Output: client.LeaseList{}, Serve: h.listLeases,
 			Help: "Lists one level of lease IDs: after, limit, details."},

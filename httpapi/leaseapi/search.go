@@ -146,7 +146,7 @@ func (h *leaseHandlers) searchLeases(c route.Call) (route.Response, error) {
 	explainSearch(c, req, len(found.Leases) == 0 && found.Next == "")
 
 	// A short page that has a successor means that the search has stopped early.
-	warnings := in.Warnings()
+	var warnings []string
 	if found.Next != "" && len(found.Leases) < req.Limit {
 		warnings = append(warnings,
 			"no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
@@ -235,11 +235,6 @@ func (h *leaseHandlers) revokeFound(c route.Call) (route.Response, error) {
 	}
 	if err := in.Err(); err != nil {
 		return route.Response{}, err
-	}
-
-	// An unknown parameter is an error here, because a misspelt criterion would revoke more than was meant.
-	if unknown := in.Warnings(); len(unknown) > 0 {
-		return route.Response{}, lease.Errorf(lease.Invalid, "nothing was revoked: %s", strings.Join(unknown, ". "))
 	}
 
 	c.TellOutlasting(h.lessor.Outlasting(c.Namespace().ID, k))

@@ -51,7 +51,7 @@ func (h *leaseHandlers) leaseStats(c route.Call) (route.Response, error) {
 	out.Scope = covered.Scope
 	c.TellNoneFound(out.Total == 0)
 	c.TellReadsAsComplete()
-	return route.Response{Data: out, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: out, MountType: route.SystemType}, nil
 }
 
 // countPaths counts the leases below a prefix, in total and for a page of the segments below it.

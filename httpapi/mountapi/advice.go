@@ -2,7 +2,6 @@ package mountapi
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -57,35 +56,6 @@ func (h *engineHandlers) adviseOnMissingPolicies(c route.Call, parameter string,
 			hints.SomeNames(names))
 		c.Advise(hints.OneLine(text, hints.MaxLength))
 	}
-}
-
-// misplacedParameters returns warnings for the parameters that a write has ignored, and that another path of the mount stores.
-func (h *engineHandlers) misplacedParameters(c route.Call) (warnings []string) {
-	fields, _ := h.engines.Fields(c.Mount(), c.Operation().Backend(), c.PathInMount())
-	if c.Operation() != route.OpWrite || fields == nil {
-		return nil
-	}
-
-	for _, name := range slices.Sorted(maps.Keys(c.Params())) {
-		if fields.Find(name) != nil {
-			continue
-		}
-
-		// These are the paths of the mount whose writes store a parameter of this name.
-		var paths []string
-		for _, r := range h.engines.Routes(c.Mount()) {
-			if r.Operation != backend.Write || r.Class != backend.Change || r.Input == nil {
-				continue
-			}
-			if f := r.Input.Find(name); f != nil && !f.InPath {
-				paths = append(paths, c.Mount().Path+r.Path)
-			}
-		}
-		if len(paths) > 0 && len(warnings) < hints.MaxAdvice {
-			warnings = append(warnings, fmt.Sprintf("%q belongs to %s", field.CleanText(name), hints.SomeNames(paths)))
-		}
-	}
-	return warnings
 }
 
 // adviseOnMount warns if the default TTL of a mount that was just written is the system's or longer, so that only a role or a caller could

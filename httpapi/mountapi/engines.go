@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
-	"github.com/leasehold/leasehold/httpapi/hints"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
@@ -37,9 +36,7 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 	before := h.shownIfRestricted(c)
 	result, err := h.engines.Handle(c.Context(), req)
 	if err != nil {
-		fields, _ := h.engines.Fields(c.Mount(), req.Operation, req.Path)
-		hints.ReportUncertain(c, h.log, fields, before, err)
-		return route.Response{}, hints.WithPEM(err, fields, c.Params())
+		return route.Response{}, err
 	}
 
 	result = result.WithAdvice(h.adviceOnSlips(c, before))
@@ -56,7 +53,7 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 
 	// The read of a lock is completed with its holders, which the state has.
 	if result.Holders != nil {
-		return h.locks.holders(c, result.Holders, result.Warnings)
+		return h.locks.holders(c, result.Holders)
 	}
 
 	// Advice alone goes into a header, so that the status stays the 204 that programs expect.
@@ -71,18 +68,12 @@ func (h *engineHandlers) handleMount(c route.Call) (route.Response, error) {
 
 	h.adviseOnRole(c, result.Warnings)
 
-	// Parameters that the engine has ignored cause a warning, so misplaced ones are only looked for if there is one.
-	var misplaced []string
-	if len(result.Warnings) > 0 {
-		misplaced = h.misplacedParameters(c)
-	}
-
 	resp := route.Response{
 		Enveloped:     true,
 		Data:          orNull(result.Data),
 		LeaseDuration: describe.Seconds(result.Duration),
 		MountType:     c.Mount().Type,
-		Warnings:      slices.Concat(result.Warnings, misplaced, result.Advice),
+		Warnings:      slices.Concat(result.Warnings, result.Advice),
 		Accessor:      result.Accessor,
 	}
 	if result.Gone {

@@ -76,7 +76,7 @@ func (h *lockHandlers) listLocks(c route.Call) (route.Response, error) {
 	}
 
 	c.TellNoneFound(len(page.Locks) == 0)
-	return route.Response{Data: page, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: page, MountType: route.SystemType}, nil
 }
 
 // breakLock serves sys/locks/break.
@@ -96,12 +96,12 @@ func (h *lockHandlers) breakLock(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 	c.TellNoneFound(n == 0)
-	return route.Response{Data: client.LocksBroken{Broken: n}, Warnings: in.Warnings(), MountType: route.SystemType}, nil
+	return route.Response{Data: client.LocksBroken{Broken: n}, MountType: route.SystemType}, nil
 }
 
 // holders serves the read of a lock below its mount. It responds once the lock's index differs from the one that the caller has seen, or
-// its wait is over. warnings are those of the engine.
-func (h *lockHandlers) holders(c route.Call, asked *backend.Holders, warnings []string) (route.Response, error) {
+// its wait is over.
+func (h *lockHandlers) holders(c route.Call, asked *backend.Holders) (route.Response, error) {
 	path := c.Mount().Path + c.PathInMount()
 	ctx, cancel := context.WithTimeout(c.Context(), asked.Wait)
 	defer cancel()
@@ -115,7 +115,7 @@ func (h *lockHandlers) holders(c route.Call, asked *backend.Holders, warnings []
 		if l.Index != asked.Index || ctx.Err() != nil {
 			stop()
 			shown, err := h.describeLock(c, l)
-			return route.Response{Data: shown, Warnings: warnings, MountType: c.Mount().Type}, err
+			return route.Response{Data: shown, MountType: c.Mount().Type}, err
 		}
 
 		// When the wait is over, the lock is read once more, for the response.

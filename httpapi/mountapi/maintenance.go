@@ -1,6 +1,7 @@
 package mountapi
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,11 +55,11 @@ func (h *maintenanceHandlers) reconcile(c route.Call) (route.Response, error) {
 	if err != nil && (r == nil || !r.IsPartial()) {
 		return route.Response{}, err
 	}
-	return describeReconciliation(c, r, fix, in.Warnings()).OrPartial(err)
+	return describeReconciliation(c, r, fix).OrPartial(err)
 }
 
-// describeReconciliation returns the response for a report. It adds to warnings what the report leaves open, and when to call again.
-func describeReconciliation(c route.Call, r *reconcile.Report, fix bool, warnings []string) route.Response {
+// describeReconciliation returns the response for a report. Its warnings say what the report leaves open, and when to call again.
+func describeReconciliation(c route.Call, r *reconcile.Report, fix bool) route.Response {
 	data := client.Reconciliation{
 		Mount: r.Mount.Path, Items: r.Items, Leases: r.Leases, Orphans: describe.List(r.Orphans), OrphanCount: r.Orphaned,
 		Young: r.Young, Destroyed: r.Destroyed, Failed: r.Failed, Missing: describe.List(r.Missing), MissingCount: r.Missed, Error: r.Error,
@@ -70,7 +71,7 @@ func describeReconciliation(c route.Call, r *reconcile.Report, fix bool, warning
 		data.NotCompared = append(data.NotCompared, client.NotCompared{Path: r.Mount.Path + f.Path, Error: cause})
 	}
 
-	warnings = append(warnings, r.Warnings...)
+	warnings := slices.Clone(r.Warnings)
 	if max(r.Orphaned, r.Missed, r.KeptCount) > reconcile.MaxReported || data.DifferenceCount > len(data.Differences) {
 		warnings = append(warnings, "only the first "+strconv.Itoa(reconcile.MaxReported)+" names of each kind are listed")
 	}
@@ -129,7 +130,7 @@ func (h *maintenanceHandlers) retryLeases(c route.Call) (route.Response, error) 
 	c.TellNothingProposed(n == 0)
 	c.TellNoneFound(n == 0)
 	return route.Response{Status: 202, Data: client.RetryCount{LeaseCount: n},
-		Warnings: append(warnings, in.Warnings()...), MountType: route.SystemType}, nil
+		Warnings: warnings, MountType: route.SystemType}, nil
 }
 
 // freezeMount serves sys/mounts/:path/freeze.
@@ -168,7 +169,7 @@ func (h *maintenanceHandlers) remount(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 	return route.Response{Job: job, Data: client.Migration{ID: strconv.FormatUint(job, 10)}, TopLevel: true,
-		Warnings: in.Warnings(), MountType: route.SystemType}, nil
+		MountType: route.SystemType}, nil
 }
 
 // remountStatus serves sys/remount/status/:id.

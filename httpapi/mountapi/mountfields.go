@@ -54,15 +54,28 @@ var mountFields = field.NewTable(param.InPath("path", "The path at which to moun
 	param.Text("description", "A description."),
 	param.Texts("options", "Options of the type, by name."),
 	field.Field{
-		Name: "config", Kind: field.Object, Fields: field.NewTable(append(configFields, param.Ignored("options"))...),
+		Name: "config", Kind: field.Object, Fields: field.NewTable(configFields...).Harmless(idleSettings...).Harmless("description"),
 		Help: "The settings of the mount.",
 	},
 	param.Flag("local", "Stored and shown, without effect."), param.Flag("seal_wrap", "Stored and shown, without effect."),
-	param.Flag("external_entropy_access", "Stored and shown, without effect.")).WithImplied(lockoutInOptions)
+	param.Flag("external_entropy_access", "Stored and shown, without effect."),
+).Harmless(idleSettings...).Harmless(shownOfMount...).WithImplied(lockoutInOptions)
+
+// idleSettings are Vault's settings of mounts for features that do not exist here. None of them restricts anything.
+var idleSettings = []string{
+	"plugin_name", "plugin_version", "allowed_managed_keys", "delegated_auth_accessors", "identity_token_key",
+	"trim_request_trailing_slashes",
+}
+
+// shownOfMount are the fields that only a read of a mount has.
+var shownOfMount = []string{
+	"accessor", "uuid", "deprecation_status", "running_plugin_version", "running_sha256", "frozen", "moving_to", "target", "target_down",
+}
 
 // tuneFields are the fields for changes of settings. The value "system" means the system's default duration.
 var tuneFields = field.NewTable(append(withSystemDefault(configFields), param.InPath("path", "The current path of the mount."),
-	param.Text("description", "A description."), param.Texts("options", "Options of the type, by name."))...).WithImplied(lockoutInOptions)
+	param.Text("description", "A description."), param.Texts("options", "Options of the type, by name."),
+)...).Harmless(idleSettings...).WithImplied(lockoutInOptions)
 
 // lockoutInOptions returns the fields of user_lockout_config that a request sets through its parameter options, so that policy rules for
 // these fields apply there too.

@@ -3,7 +3,6 @@ package mountapi
 import (
 	"log/slog"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,7 +121,6 @@ func (h *mountHandlers) enableMount(c route.Call) (route.Response, error) {
 		readFlag(in, options, flag)
 	}
 
-	settings := in.Object("config")
 	config := in.Inner("config")
 	req.Config = mountConfig(config)
 	readLockout(config, options)
@@ -131,8 +129,6 @@ func (h *mountHandlers) enableMount(c route.Call) (route.Response, error) {
 	// An empty value means that an option is not set, and a new mount has nothing to clear.
 	maps.DeleteFunc(options, func(_, value string) bool { return value == "" })
 
-	ignoreEmptyPlugin(in, c.Params())
-	ignoreEmptyPlugin(config, settings)
 	if err := firstErr(in, config); err != nil {
 		return route.Response{}, err
 	}
@@ -147,16 +143,7 @@ func (h *mountHandlers) enableMount(c route.Call) (route.Response, error) {
 		c.Advise("this mount reads back as " + made.Type + ", because the cluster's feature level is too low: " +
 			"give it that type in Terraform, or each apply replaces it and deletes its values")
 	}
-	return route.NoContentOrWarnings(slices.Concat(warnings, config.Warnings(), in.Warnings())), nil
-}
-
-// ignoreEmptyPlugin keeps the parameters about plugins from causing a warning if they are empty, and so do not request a plugin.
-func ignoreEmptyPlugin(in *field.Reader, params map[string]any) {
-	for _, name := range [...]string{"plugin_name", "plugin_version"} {
-		if v := params[name]; v == nil || v == "" {
-			in.MarkKnown(name)
-		}
-	}
+	return route.NoContentOrWarnings(warnings), nil
 }
 
 // mountConfig reads the settings of a new mount. Those that were not sent are 0.
@@ -219,7 +206,6 @@ func (h *mountHandlers) tuneMount(c route.Call) (route.Response, error) {
 	}
 	readLockout(in, set)
 	warnings := readKept(in, set)
-	ignoreEmptyPlugin(in, c.Params())
 
 	// An empty description clears the stored one, so it differs from none.
 	if in.Has("description") {
@@ -232,18 +218,16 @@ func (h *mountHandlers) tuneMount(c route.Call) (route.Response, error) {
 
 	before := maxTTLOf(h.mountAtPath(c))
 	if err := h.mounts.Tune(c.Context(), c.Namespace().ID, c.MountPath(), req); err != nil {
-		hints.ReportUncertain(c, h.log, tuneFields, before, err)
 		return route.Response{}, err
 	}
 
 	var tuned *lease.Mount
 	h.state.Read(func(v *fsm.View) { tuned = v.MountOf(c.Namespace().ID, c.MountPath()) })
-	lifted := hints.ReportLifted(c, h.log, tuneFields, before, maxTTLOf(tuned))
-	for _, text := range slices.Concat(lifted, hints.OnSeconds(tuneFields, c.Params())) {
+	for _, text := range hints.ReportLifted(c, h.log, tuneFields, before, maxTTLOf(tuned)) {
 		c.Advise(text)
 	}
 	h.adviseOnMount(c, tuned)
-	return route.NoContentOrWarnings(append(warnings, in.Warnings()...)), nil
+	return route.NoContentOrWarnings(warnings), nil
 }
 
 // maxTTLOf returns the one restriction among a mount's settings. A read would show the default for an empty one. It returns nil if there

@@ -35,7 +35,7 @@ func (h *mountHandlers) routes() []route.Row {
 			Help: "Enables a secrets engine: type, description, config, options."},
 		{Path: "sys/mounts/{path}", Operation: route.Delete, OnlyEngines: true, Where: route.OnLeader,
 			Input: field.NewTable(mountPath, param.Preview), Output: client.RevocationPreview{}, Statuses: route.DoneOrPreview,
-			Serve: h.disableMount, Preview: h.mountToDisable, Slow: true, BodyOnRead: true,
+			Serve: h.disableMount, Preview: h.mountToDisable, Slow: true,
 			Help: "Revokes all leases of a mount and disables it."},
 		{Path: "sys/mounts/{path}/tune", Operation: route.Read,
 			Output: client.MountConfig{}, Form: apidoc.AtTop, Serve: h.readTune,
@@ -54,7 +54,7 @@ func (h *mountHandlers) routes() []route.Row {
 			Help: "Enables an auth method: type, description, config, options."},
 		{Path: "sys/auth/{path}", Operation: route.Delete, Access: route.Sudo, Where: route.OnLeader,
 			Input: field.NewTable(mountPath, param.Preview), Output: client.RevocationPreview{}, Statuses: route.DoneOrPreview,
-			Serve: h.disableMount, Preview: h.mountToDisable, Slow: true, BodyOnRead: true,
+			Serve: h.disableMount, Preview: h.mountToDisable, Slow: true,
 			Help: "Revokes all tokens of an auth method and disables it."},
 		{Path: "sys/auth/{path}/tune", Operation: route.Read, Access: route.Sudo,
 			Output: client.MountConfig{}, Form: apidoc.AtTop, Serve: h.readTune,
@@ -119,12 +119,14 @@ func (h *maintenanceHandlers) routes() []route.Row {
 func (h *engineHandlers) routes() route.MountRows {
 	return route.MountRows{
 		ByClass: map[backend.Class]route.Row{
-			backend.Query:  {Path: "<mount>", Serve: h.handleMount},
+			backend.Query:  {Path: "<mount>", IgnoresExtras: true, Serve: h.handleMount},
 			backend.Change: {Path: "<mount>", Where: route.OnLeader, Serve: h.handleMount},
-			backend.Issue:  {Path: "<mount>", Where: route.OnLeader, Finish: route.Finished, Serve: h.issue, Class: backend.Issue},
+			// Clients differ in where they put the parameters of a credential: hvac sends a PUT with a query.
+			backend.Issue: {Path: "<mount>", Where: route.OnLeader, Finish: route.Finished, Serve: h.issue, Class: backend.Issue,
+				BodyOnRead: true, QueryOnWrite: true},
 			backend.Login: {Path: "<mount>", Where: route.OnLeader, Access: route.Open, Finish: route.FinishedWithToken,
-				Serve: h.login, Class: backend.Login},
-			backend.Open: {Path: "<mount>", Access: route.Open, Serve: h.handleWithoutToken, Class: backend.Open},
+				IgnoresExtras: true, Serve: h.login, Class: backend.Login},
+			backend.Open: {Path: "<mount>", Access: route.Open, IgnoresExtras: true, Serve: h.handleWithoutToken, Class: backend.Open},
 		},
 		Scan: route.Row{Path: "<mount>", Input: field.Paging, Serve: h.scanMount},
 	}

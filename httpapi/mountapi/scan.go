@@ -3,6 +3,7 @@ package mountapi
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -64,7 +65,7 @@ func (w *recursiveList) list(dir string) error {
 			return nil
 		}
 
-		req.Params = map[string]any{"after": after}
+		req.Params = map[string]any{"after": after, "limit": field.MaxPage}
 		resp, err := w.engines.Handle(w.call.Context(), req)
 		if err != nil || resp == nil {
 			return err

@@ -1,8 +1,6 @@
 package mountapi
 
 import (
-	"slices"
-
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/hints"
@@ -32,17 +30,11 @@ func (h *engineHandlers) shownIfRestricted(c route.Call) field.Shown {
 }
 
 // adviceOnSlips returns the advice for a call to a mount that has succeeded. before is the result of shownIfRestricted before that call.
-func (h *engineHandlers) adviceOnSlips(c route.Call, before field.Shown) (advice []string) {
-	if before == nil && c.Operation() != route.OpWrite {
+func (h *engineHandlers) adviceOnSlips(c route.Call, before field.Shown) []string {
+	if before == nil {
 		return nil
 	}
 
 	fields, _ := h.engines.Fields(c.Mount(), backend.Write, c.PathInMount())
-	if before != nil {
-		advice = hints.ReportLifted(c, h.log, fields, before, h.shownIfRestricted(c))
-	}
-	if c.Operation() == route.OpWrite {
-		advice = slices.Concat(advice, fields.LostPEM(c.Params()), hints.OnSeconds(fields, c.Params()))
-	}
-	return advice
+	return hints.ReportLifted(c, h.log, fields, before, h.shownIfRestricted(c))
 }

@@ -46,11 +46,6 @@ func Path(name, help string) field.Field {
 
 func withoutSlash(path string) string { return strings.TrimSuffix(path, "/") }
 
-// Ignored is a field that clients send but that has no effect here.
-func Ignored(name string) field.Field {
-	return field.Field{Name: name, Kind: field.Any, Help: "Accepted, without effect."}
-}
-
 // PolicyNames is a field with names of policies, which are stored in lower case.
 func PolicyNames(name, help string) field.Field {
 	return field.Field{Name: name, Kind: field.Set, Normal: strings.ToLower, Help: help}

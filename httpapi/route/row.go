@@ -45,10 +45,14 @@ type Row struct {
 
 	Stream       bool // the handler reads the body, which may be large
 	Batch        bool // the body may be larger, and the handler decodes it
-	BodyOnRead   bool // parameters in a body count even if the method is GET or DELETE
+	BodyOnRead   bool // parameters in a body count even if the method is GET
 	QueryOnWrite bool // parameters in the query count even if the method is POST
 	LowerCase    bool // the part that matches the braces is a name, which is converted to lower case
 	Scans        bool // the list can be recursive
+
+	// IgnoresExtras marks Vault's logins, lookups and renewals, to which clients add parameters of their own. Any other write is refused
+	// if it has a parameter that Input does not know.
+	IgnoresExtras bool
 
 	// The following says who is served, and when.
 

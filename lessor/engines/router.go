@@ -125,6 +125,11 @@ func (r *Router) IsOnce(mount *lease.Mount, op backend.Operation, path string) b
 	return route != nil && route.Once
 }
 
+// HasRoute reports whether the engine of mount has a route for an operation on a path.
+func (r *Router) HasRoute(mount *lease.Mount, op backend.Operation, path string) bool {
+	return r.find(mount, op, path) != nil
+}
+
 // find returns the route of an operation on a path within mount, or nil.
 func (r *Router) find(mount *lease.Mount, op backend.Operation, path string) *backend.Route {
 	b := r.backends.Of(mount)
@@ -178,6 +183,10 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	backendReq := r.BackendRequest(req)
 	if b.LargeValues {
 		backendReq.Store = r.barrier.StoreWith(req.Mount.ID, req.BeforeOpening)
+	}
+
+	if err := b.Admit(ctx, backendReq); err != nil {
+		return nil, err
 	}
 
 	// If the caller may only create, the store keeps the write from replacing what another call has created since the check.

@@ -137,6 +137,9 @@ func (t *Table) checkOptions(ctx context.Context, mountType, description string,
 		return err
 	}
 
+	if err := b.RefuseIdleOptions(options); err != nil {
+		return err
+	}
 	if b.CheckOptions != nil {
 		if err := b.CheckOptions(options); err != nil {
 			return lease.InvalidError(err)

@@ -256,14 +256,6 @@ func (r *Role) allows() bool { return len(r.AllowedPolicies)+len(r.AllowedPolici
 // GrantsAllOthers reports whether the role only disallows policies, so that its users can ask for any other.
 func (r *Role) GrantsAllOthers() bool { return r.disallows() && !r.allows() }
 
-// ExcludesRefusalsOf reports whether the role's list of allowed names keeps out every policy that another role disallows.
-func (r *Role) ExcludesRefusalsOf(other *Role) bool {
-	byNameOnly := len(r.AllowedPolicies) > 0 && len(r.AllowedPoliciesGlob) == 0
-
-	// A token gets the default policy although the list does not name it.
-	return byNameOnly && !slices.ContainsFunc(r.AllowedPolicies, other.refuses) && !other.refuses("default")
-}
-
 // disallows reports whether the role has a list of disallowed policies.
 func (r *Role) disallows() bool {
 	return len(r.DisallowedPolicies)+len(r.DisallowedPoliciesGlob) > 0

@@ -69,9 +69,8 @@ func (b *Backend) Spec() *backend.Spec {
 // request is a call to one of the paths.
 type request struct {
 	*backend.Request
-	name     string        // the name of the role in the path; "" if the path has none
-	in       *field.Reader // reads the parameters
-	warnings []string      // about unknown parameters of a role; set by edit
+	name string        // the name of the role in the path; "" if the path has none
+	in   *field.Reader // reads the parameters
 }
 
 // serve returns a Handler that checks the name of the role in the path before it calls f.

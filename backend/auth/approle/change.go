@@ -90,7 +90,6 @@ func (r *request) edit(ro *role, exists bool, absent ifAbsent, params map[string
 
 	in := roleFields.Read(params)
 	ro.read(in)
-	r.warnings = in.Warnings()
 	return in.Err()
 }
 

@@ -144,7 +144,7 @@ func (b *Backend) writeRole(ctx context.Context, r *request) (*backend.Response,
 	}
 	sweepAlong(ctx, r, maxByWrite)
 
-	warnings := r.warnings
+	var warnings []string
 	if limit := maxTTL(r.Mount); ro.Token.MaxTTL > limit {
 		warnings = append(warnings, fmt.Sprintf(
 			"token_max_ttl of %v is longer than the mount's limit of %v, which tokens will get", ro.Token.MaxTTL, limit))
@@ -174,7 +174,7 @@ func (b *Backend) changeOnly(ctx context.Context, r *request, names ...string) (
 	if _, err := b.change(ctx, r, onlyUpdate, only(r.Params, names...)); err != nil {
 		return nil, err
 	}
-	return backend.Done(r.in.Warnings()), nil
+	return nil, nil
 }
 
 // only returns the parameters with the given names.
@@ -208,14 +208,10 @@ func listLevel(r *request, prefix string) (*backend.Response, error) {
 		return nil, nil
 	}
 
-	// If the limit is the server's and not the caller's, the caller may not expect a partial list, and gets a warning.
-	response := &backend.Response{Data: map[string]any{"keys": keys}, Warnings: in.Warnings()}
+	data := map[string]any{"keys": keys}
 	if more {
-		response.Data["next"] = keys[len(keys)-1]
-		if limit != asked {
-			response.Warnings = append(response.Warnings,
-				fmt.Sprintf("only the first %d keys are listed: page with 'after' and 'limit'", field.MaxPage))
-		}
+		in.RequirePaging()
+		data["next"] = keys[len(keys)-1]
 	}
-	return response, nil
+	return &backend.Response{Data: data}, in.Err()
 }

@@ -317,18 +317,4 @@ func TestARestrictionIsNotLost(t *testing.T) {
 	if got := r.must(read, "role/ci/local-secret-ids", nil); !reflect.DeepEqual(got, params{"local_secret_ids": false}) {
 		t.Errorf("local-secret-ids: got %v, want false", got)
 	}
-
-	for path, sent := range map[string]params{
-		"role/ci":           {"token_bound_cidr": "10.0.0.0/8"},
-		"role/ci/token-ttl": {"token_ttl": "1h", "token_bound_cidr": "10.0.0.0/8"},
-		"role/ci/role-id":   {"role_id": "mine", "token_bound_cidr": "10.0.0.0/8"},
-		"role/ci/secret-id": {"token_bound_cidr": "10.0.0.0/8"},
-	} {
-		resp, err := r.method.Handle(context.Background(), r.request(write, path, sent))
-		if err != nil {
-			t.Errorf("%s: %v", path, err)
-		} else if resp == nil || !strings.Contains(fmt.Sprint(resp.Warnings), "unrecognized parameters: [token_bound_cidr]") {
-			t.Errorf("%s: got %+v, want a warning of token_bound_cidr", path, resp)
-		}
-	}
 }

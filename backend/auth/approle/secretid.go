@@ -129,7 +129,7 @@ func addSecretID(ctx context.Context, r *request, id string) (*backend.Response,
 	}
 	sweepAlong(ctx, r, maxByWrite)
 
-	return &backend.Response{Warnings: append(warnings, r.in.Warnings()...), Accessor: accessor, Data: map[string]any{
+	return &backend.Response{Warnings: warnings, Accessor: accessor, Data: map[string]any{
 		"secret_id":          id,
 		"secret_id_accessor": accessor,
 		"secret_id_ttl":      seconds(s.TTL),
@@ -248,7 +248,6 @@ type entry struct {
 	key      string // its key in the store
 	accessor string
 	found    *secretID // the stored entry; nil if there is none that is valid
-	warnings []string  // about unknown parameters of the request
 }
 
 // bySecretID finds the entry by the secret_id in the request.
@@ -273,7 +272,6 @@ func bySecretID(r *request) (entry, error) {
 	if n.found != nil && !n.found.is(key.digest(ro.Generation, id)) {
 		n.found = nil
 	}
-	n.warnings = in.Warnings()
 	return n, err
 }
 
@@ -294,7 +292,6 @@ func byAccessor(r *request) (entry, error) {
 	if err == nil && n.found == nil {
 		err = lease.Errorf(lease.NotFound, "failed to find accessor entry for secret_id_accessor: %q", field.CleanText(accessor))
 	}
-	n.warnings = in.Warnings()
 	return n, err
 }
 
@@ -311,7 +308,7 @@ func lookUp(n entry, err error) (*backend.Response, error) {
 	if n.found == nil || err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: n.found.shown(n.accessor), Accessor: n.accessor, Warnings: n.warnings}, nil
+	return &backend.Response{Data: n.found.shown(n.accessor), Accessor: n.accessor}, nil
 }
 
 // destroy removes the secret_id that bySecretID or byAccessor has found, or returns their error. If there is neither, it does nothing.

@@ -40,12 +40,6 @@ func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 	if id == accessor {
 		t.Errorf("the accessor is the secret_id itself, %s", id)
 	}
-	if want := []string{
-		"Endpoint ignored these unrecognized parameters: [zoo]",
-		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [role_name]",
-	}; !reflect.DeepEqual(resp.Warnings, want) {
-		t.Errorf("warnings: got %q, want %q", resp.Warnings, want)
-	}
 
 	want := params{
 		"secret_id_accessor": accessor, "secret_id_num_uses": 5, "secret_id_ttl": int64(60),

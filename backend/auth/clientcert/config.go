@@ -48,5 +48,5 @@ func writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.
 	if err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), nil
+	return nil, nil
 }

@@ -163,5 +163,5 @@ func writeCRL(ctx context.Context, req *backend.Request, name string) (*backend.
 	if err := revocationLists.Put(ctx, req.Store, name, c); err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), nil
+	return nil, nil
 }

@@ -17,7 +17,7 @@ var (
 		field.Field{Name: "disable_binding", Kind: field.Bool,
 			Help: "Whether tokens can be renewed without the certificate of their login."},
 		field.Field{Name: aliasMetaField, Kind: field.Bool, Help: "Whether templates in policies can use the metadata of a login."},
-	).Named("CertConfig")
+	).Harmless("ocsp_cache_size", "role_cache_size", "enable_metadata_on_failures").Named("CertConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
 		field.Trimmed("certificate", "The CA whose certificates can log in, or individual client certificates, in PEM.").TakingPEM(),
@@ -38,14 +38,14 @@ var (
 		field.Field{Name: "ocsp_query_all_servers", Kind: field.Bool, Help: "OCSP is not supported; always false."},
 		field.Field{Name: "ocsp_ca_certificates", Kind: field.Text, Help: "OCSP is not supported; always empty."},
 		field.Field{Name: "ocsp_servers_override", Kind: field.Strings, Help: "OCSP is not supported; always empty."},
-	)...).Named("CertRole")
+	)...).Harmless("ocsp_max_retries", "ocsp_this_update_max_age", "alias_metadata").Named("CertRole")
 
 	crlName   = field.Field{Name: "name", Kind: field.Text, InPath: true, Help: "The name of the list."}
 	onlyCRL   = field.NewTable(crlName)
 	crlFields = field.NewTable(crlName,
 		field.Trimmed("crl", "The revocation list, in PEM.").TakingPEM(),
 		field.Trimmed("url", "Not supported, always empty: send the list itself in crl."),
-	).Named("CertCRL")
+	).Harmless("serials").Named("CertCRL")
 	shownCRL = field.NewTable(
 		field.Field{Name: "serials", Kind: field.Object, Help: "The revoked certificates, by serial number."},
 	).Named("CertCRL")

@@ -83,7 +83,7 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 
 	plan := r.Plan()
 	plan.Alias = backend.Alias{Name: chain[0].Subject.CommonName, HasMeta: c.AliasMeta}
-	plan.Role, plan.Meta, plan.Warnings = name, r.metadata(name, chain[0]), loginFields.Read(req.Params).Warnings()
+	plan.Role, plan.Meta = name, r.metadata(name, chain[0])
 	plan.Warnings = append(plan.Warnings, warnOfEnd(chain[0], b.now())...)
 
 	plan.DisplayName = roles.DisplayName(req.Mount) + "-" + name

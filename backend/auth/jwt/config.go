@@ -110,7 +110,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 		return nil, err
 	}
 
-	warnings := in.Warnings()
+	var warnings []string
 	i, err := b.newIssuer(req, c)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func (b *Backend) explain(ctx context.Context, req *backend.Request, _ string) (
 		return nil, err
 	}
 
-	return &backend.Response{Data: data, Warnings: b.reader(req).Warnings()}, nil
+	return &backend.Response{Data: data}, nil
 }
 
 // tryLogin carries out the steps of the login that the parameters describe. The role is "" if it fails before it has a login to check. The

@@ -1,7 +1,6 @@
 package jwt
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -37,7 +36,7 @@ var (
 			"redirect URIs do not need a namespace here."},
 		field.Field{Name: "skip_jwks_validation", Kind: field.Bool, WriteOnly: true,
 			Help: "Whether to store the config even if the issuer does not respond."},
-	).Named("JwtConfig")
+	).Harmless("provider_config", "status", "unsupported_critical_cert_extensions").Named("JwtConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
 		field.Trimmed("role_type", "The type of the role: jwt for machines, oidc for people with a browser."),
@@ -66,7 +65,8 @@ var (
 		field.Field{Name: "max_age", Kind: field.Duration,
 			Help:        "The maximum time since the user's login at the identity provider; 0: no limit.",
 			Restriction: field.Restricts("the role now admits users however long ago they logged in at the identity provider")},
-	)...).Named("JwtRole")
+	)...).Harmless("name", "alias_metadata", "verbose_oidc_logging", "oauth2_metadata", "callback_mode", "poll_interval",
+		"oidc_disable_confirmation").Named("JwtRole")
 
 	groupPoliciesOfRole = field.Field{Name: groupPoliciesField, Kind: field.Object, ShownEmpty: true, CanReplace: "token_policies",
 		Help:        "The policies that each group grants, in addition to token_policies. Somebody in none of these groups is refused.",
@@ -149,38 +149,8 @@ func normalClaimsType(t string) string {
 	return t
 }
 
-// ignoredFields are parameters of Vault without an effect here. Clients send them with empty values.
-var ignoredFields = []string{"provider_config", "verbose_oidc_logging"}
-
 // reader returns a reader of a request's parameters.
 func (b *Backend) reader(req *backend.Request) *field.Reader {
 	fields, _ := b.Fields(req.Operation, req.Path)
-	return read(fields, req.Params)
-}
-
-func readRole(params map[string]any) *field.Reader { return read(roleFields, params) }
-
-// read returns a reader of params that does not warn about ignoredFields with empty values. Other values get the usual warning about an
-// unknown parameter.
-func read(fields *field.Table, params map[string]any) *field.Reader {
-	in := fields.Read(params)
-	for _, name := range ignoredFields {
-		switch value := params[name].(type) {
-		case nil:
-			in.MarkKnown(name)
-		case []any:
-			if len(value) == 0 {
-				in.MarkKnown(name)
-			}
-		case map[string]any:
-			if len(value) == 0 {
-				in.MarkKnown(name)
-			}
-		default:
-			if value == "" || value == false || value == json.Number("0") {
-				in.MarkKnown(name)
-			}
-		}
-	}
-	return in
+	return fields.Read(req.Params)
 }

@@ -72,7 +72,7 @@ func New(opts Options) *Backend {
 	}
 
 	initial := func() *role { return newRole(opts.Type) }
-	b := &Backend{Roles: roles.Of("role", initial, readRole), dialer: opts.Dialer, kind: opts.Type, now: opts.Now,
+	b := &Backend{Roles: roles.Of("role", initial, roleFields.Read), dialer: opts.Dialer, kind: opts.Type, now: opts.Now,
 		issuers: make(map[string]*issuer)}
 	b.RouteTable = backend.NewRouteTable(b.routes())
 	b.ctx, b.close = context.WithCancel(context.Background())

@@ -112,7 +112,6 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	if err != nil {
 		return nil, err
 	}
-	plan.Warnings = b.reader(req).Warnings()
 	return plan, nil
 }
 

@@ -68,7 +68,7 @@ func (b *Backend) authURL(ctx context.Context, req *backend.Request, _ string) (
 	if err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: map[string]any{"auth_url": address}, Warnings: in.Warnings()}, nil
+	return &backend.Response{Data: map[string]any{"auth_url": address}}, nil
 }
 
 // providerUnavailable returns the error while the identity provider is unavailable.
@@ -143,8 +143,6 @@ func (b *Backend) loginPerson(ctx context.Context, req *backend.Request) (*backe
 	if err != nil {
 		return nil, err
 	}
-
-	plan.Warnings = b.reader(req).Warnings()
 
 	// The state is used up last. Of concurrent callbacks with the same state, only the one that stores the mark gets a token.
 	return plan, l.grant.loginState.finish(ctx, req)

@@ -107,7 +107,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 		return nil, err
 	}
 
-	warnings := in.Warnings()
+	var warnings []string
 	if len(c.PublicKeys) > 0 {
 		warnings = append(warnings, "pem_keys has no effect: the API server checks each token")
 	}

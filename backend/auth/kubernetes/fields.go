@@ -26,7 +26,7 @@ var (
 			"the API server checks each token."},
 		field.Trimmed("issuer", "Stored and shown, without effect."),
 		field.Field{Name: "disable_iss_validation", Kind: field.Bool, Null: true, Help: "Stored and shown, without effect."},
-	).Named("KubernetesConfig")
+	).Harmless("token_reviewer_jwt_set", "use_annotations_as_alias_metadata").Named("KubernetesConfig")
 	shownConfig = configFields.With(
 		field.Field{Name: "token_reviewer_jwt_set", Kind: field.Bool, Help: "Whether there is a token_reviewer_jwt."},
 	).Named("KubernetesConfig")
@@ -40,7 +40,7 @@ var (
 			field.Restricts("the role now admits its service accounts' tokens for any audience, also those for other services")),
 		field.Field{Name: "alias_name_source", Kind: field.Text, Normal: normalSource,
 			Help: "The name of a login in templates: serviceaccount_uid, or serviceaccount_name for namespace/name."},
-	)...).Named("KubernetesRole")
+	)...).Harmless("alias_metadata").Named("KubernetesRole")
 
 	loginFields = field.NewTable(
 		field.Field{Name: "role", Kind: field.Text, Normal: roles.NormalName, Help: "The role to log in with."},

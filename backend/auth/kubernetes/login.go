@@ -107,7 +107,6 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 		plan.Alias.Name = who.namespace + "/" + who.name
 	}
 
-	plan.Warnings = in.Warnings()
 	return &plan, nil
 }
 

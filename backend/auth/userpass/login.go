@@ -43,7 +43,6 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	plan.DisplayName = displayName(req.Mount.Path, name)
 	plan.Meta = map[string]string{"username": name}
 	plan.Alias = backend.Alias{Name: name}
-	plan.Warnings = in.Warnings()
 	return &plan, nil
 }
 

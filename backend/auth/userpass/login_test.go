@@ -27,8 +27,6 @@ func TestLoginEarnsTheTokenOfTheUser(t *testing.T) {
 		Role: "alice", DisplayName: "userpass-alice", Policies: []string{"dev"}, Meta: map[string]string{"username": "alice"},
 		LoginLimits:     backend.LoginLimits{TTL: time.Hour, MaxTTL: 2 * time.Hour, Period: 3 * time.Hour},
 		NoDefaultPolicy: true, ExplicitMaxTTL: 4 * time.Hour, NumUses: 5, BoundCIDRs: []string{"192.0.2.0/24"},
-		Warnings: []string{"Endpoint ignored these unrecognized parameters: [x]",
-			"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [username]"},
 	}
 	want.Alias = backend.Alias{Name: "alice"}
 	if err != nil || !reflect.DeepEqual(got, want) {

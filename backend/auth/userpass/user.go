@@ -107,7 +107,7 @@ func (b *Backend) writeUser(ctx context.Context, req *backend.Request, name stri
 			return nil, err
 		}
 	}
-	return backend.Advised(in.Warnings(), secret.advice()), nil
+	return backend.Advised(nil, secret.advice()), nil
 }
 
 // writePassword sets a user's password, which also unlocks the name.
@@ -141,7 +141,7 @@ func (b *Backend) writePassword(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(in.Warnings(), secret.advice()), forget(ctx, req, name)
+	return backend.Advised(nil, secret.advice()), forget(ctx, req, name)
 }
 
 // writePolicies changes only the policies of an existing user.
@@ -157,7 +157,7 @@ func writePolicies(ctx context.Context, req *backend.Request, name string) (*bac
 	if err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), nil
+	return nil, nil
 }
 
 // unlockUser ends a lock-out early.

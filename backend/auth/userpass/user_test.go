@@ -228,12 +228,7 @@ func TestPoliciesPathChangesNothingElse(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p", "token_policies": "a", "token_ttl": 60}`)
 
-	resp, err := w.handle(backend.Write, "users/alice/policies", `{"policies": ["x", "Y"], "token_ttl": 120, "username": "bob"}`)
-	want := []string{"Endpoint ignored these unrecognized parameters: [token_ttl]",
-		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [username]"}
-	if err != nil || !reflect.DeepEqual(resp.Warnings, want) {
-		t.Errorf("got %+v, %v; want the warnings %q", resp, err, want)
-	}
+	w.write("users/alice/policies", `{"policies": ["x", "Y"], "token_ttl": 120, "username": "bob"}`)
 
 	got := w.read("alice")
 	if !reflect.DeepEqual(got["token_policies"], []string{"x", "Y"}) {

@@ -50,7 +50,7 @@ func New() *Backend {
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "userpass", CheckOptions: b.CheckMount, API: b, NormalizePath: b.NormalizePath, Exists: b.Exists,
-		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, FoldsDisplayNames: true},
+		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, FoldsDisplayNames: true, LocksOut: true},
 	}
 }
 
@@ -89,7 +89,8 @@ var (
 	passwordFields = field.NewTable(nameField, password, hash).Named("Password")
 	policiesFields = field.NewTable(nameField, tokenparams.Policies("policies")).Named("Policies")
 	// userFields are the fields of a user. Some are also accepted under their deprecated names.
-	userFields = passwordFields.With(tokenparams.Fields("policies", "ttl", "max_ttl", "bound_cidrs")...).Named("UserpassUser")
+	userFields = passwordFields.With(tokenparams.Fields("policies", "ttl", "max_ttl", "bound_cidrs")...).
+			Harmless("alias_metadata").Named("UserpassUser")
 )
 
 // NormalizePath returns the path with the name of the user in lower case.

@@ -68,8 +68,8 @@ func TestConfigRoot(t *testing.T) {
 			t.Errorf("plain http: %v", err)
 		case resp == nil:
 			t.Error("plain http: got no response, want warnings")
-		case len(resp.Warnings) != 2:
-			t.Errorf("plain http: warnings = %q, want one of it and one of the unknown field", resp.Warnings)
+		case len(resp.Warnings) != 1:
+			t.Errorf("plain http: warnings = %q, want one", resp.Warnings)
 		case !strings.Contains(resp.Warnings[0], "plain http"):
 			t.Errorf("plain http: first warning = %q, want it to name plain http", resp.Warnings[0])
 		}

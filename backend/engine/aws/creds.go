@@ -89,7 +89,6 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 		return nil, err
 	}
 	plan.ExternalName = b.namer(conf, kind, req, name).name
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 

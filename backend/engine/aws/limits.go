@@ -79,7 +79,7 @@ func writeLimits(ctx context.Context, req *backend.Request, _ string) (*backend.
 		return nil, lease.Errorf(lease.Invalid, "lease: %v is longer than lease_max %v: make it shorter, or lease_max longer", ttl, maxTTL)
 	}
 
-	return backend.Done(in.Warnings()), leaseConfig.Update(ctx, req.Store, "", func(l *limits, _ bool) error {
+	return nil, leaseConfig.Update(ctx, req.Store, "", func(l *limits, _ bool) error {
 		// A write that repeats the default must not count as a change of it, because a change affects the renewals of existing leases.
 		if l.Default != ttl {
 			l.DefaultSince = req.Now

@@ -128,7 +128,6 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		r.read(in)
 		warnings = r.readLegacy(in)
 		r.check(in)
-		warnings = append(warnings, in.Warnings()...)
 		advice = r.advice()
 
 		// Only a tenant's change needs a further check.

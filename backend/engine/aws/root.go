@@ -160,7 +160,7 @@ func (r *root) edit(req *backend.Request, in *field.Reader) ([]string, error) {
 				"their IAM users can be deleted only if the new key belongs to the same account", n))
 		}
 	}
-	return append(warnings, in.Warnings()...), nil
+	return warnings, nil
 }
 
 // read applies the fields that were sent. It returns a warning if a new key ends an unfinished rotation.

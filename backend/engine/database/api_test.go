@@ -267,24 +267,3 @@ func TestStatementsInBase64(t *testing.T) {
 		}
 	}
 }
-
-// TestMisspeltFieldsAreNamed checks that unknown fields cause a warning: otherwise nobody would notice a missing restriction.
-func TestMisspeltFieldsAreNamed(t *testing.T) {
-	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, nil)
-	for path, sent := range map[string]map[string]any{
-		"config/main": {"allowed_role": "a", "verify_connection": false}, "roles/app": {
-			"db_name": "main", "allowed_role": "a",
-			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`},
-	} {
-		resp, err := m.do(backend.Write, path, sent)
-		want := []string{"Endpoint ignored these unrecognized parameters: [allowed_role]"}
-		if path == "config/main" {
-			want = append(want, `"allowed_role" is not known here: did you mean "allowed_roles"?`)
-		}
-		must(t, err)
-		if resp == nil || !reflect.DeepEqual(resp.Warnings, want) {
-			t.Errorf("%s: got %+v, want a warning of allowed_role alone", path, resp)
-		}
-	}
-}

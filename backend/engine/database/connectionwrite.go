@@ -68,6 +68,9 @@ func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool)
 	if err := c.check(w.in); err != nil {
 		return err
 	}
+	if err := c.refuseIdleRestrictions(); err != nil {
+		return err
+	}
 	w.usernameAdvice, err = c.checkUsername(w.in)
 	if err != nil {
 		return err
@@ -163,6 +166,6 @@ func (w *connectionWrite) response(serverAdvice []string) *backend.Response {
 		w.scheduleAdvice,
 	)
 
-	warnings := slices.Concat(w.moveWarnings, c.foreignOptions(w.in), w.in.Warnings())
+	warnings := slices.Concat(w.moveWarnings, c.warnOfForeignOptions(w.in))
 	return backend.Advised(warnings, advice)
 }

@@ -106,7 +106,6 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if err != nil {
 		return nil, err
 	}
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 

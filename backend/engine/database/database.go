@@ -102,7 +102,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Target: b, Limits: b.Limits, Inventory: b.Inventory, InventoryParts: b.inventoryParts,
 		Accounts: b, Probe: b.probe, Close: b.Close,
 		SilentInFreeze: b.isSQL, LostChanges: b, NodeUses: b.nodeUses, NodeFiles: nodeFiles,
-		Roles: roles.Names, Offers: offerRoles,
+		Roles: roles.Names, Offers: offerRoles, FindDefects: b.findDefects,
 
 		// Every login is issued as renewable, and only one that the server no longer has is refused (see renewLogin).
 		IsGone: func(string) bool { return true },

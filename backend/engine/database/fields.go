@@ -107,7 +107,8 @@ func (reg *registry) connectionTables() (written, shown *field.Table) {
 	}
 
 	// An account inside connection_url counts as username and password when an access policy is checked.
-	written = written.With(options...).With(rotation.Fields...).WithImplied(reg.accountInURL)
+	written = written.With(options...).With(rotation.Fields...).WithImplied(reg.accountInURL).
+		Harmless("connection_details", "plugin_version", "running_plugin_version", "tls_skip_verify")
 	shown = shown.With(
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Fields: field.NewTable(details...),

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Options are the fields that a dialect adds to connections. A connection stores those of all dialects, whichever dialect it has. What the
@@ -104,25 +106,68 @@ func (c *connection) secretOptions() (secrets []string) {
 	return secrets
 }
 
-// foreignOptions returns a warning if options of another dialect were sent. An operator must not believe that tls=true has an effect.
-func (c *connection) foreignOptions(in *field.Reader) (warnings []string) {
+// foreignOption is an option that has no effect on a connection, because it belongs to another dialect.
+type foreignOption struct {
+	dialect.Option
+	products string // the products that use it
+}
+
+// foreignOptions returns the options of the other dialects.
+func (c *connection) foreignOptions() (foreign []foreignOption) {
 	for _, d := range c.dialects.all {
-		other, ok := d.(dialect.Configurable)
-		if !ok || d == c.dialect() {
+		if other, ok := d.(dialect.Configurable); ok && d != c.dialect() {
+			options, products := other.Options()
+			for _, o := range options {
+				foreign = append(foreign, foreignOption{o, products})
+			}
+		}
+	}
+	return foreign
+}
+
+// refuseIdleRestrictions returns an error if the connection has a restriction of another dialect. An operator must not believe that
+// tls=true has an effect.
+func (c *connection) refuseIdleRestrictions() error {
+	for _, o := range c.foreignOptions() {
+		if o.Restriction != nil && c.Options[o.Key] != nil {
+			return lease.Unsafef("%s has no effect, since only %s use it: leave it out or clear it; "+
+				"TLS is set with connection_url and tls_ca", o.Name, o.products)
+		}
+	}
+	return nil
+}
+
+// warnOfForeignOptions returns a warning if other options of another dialect were sent with a value.
+func (c *connection) warnOfForeignOptions(in *field.Reader) []string {
+	var names []string
+	var products string
+	for _, o := range c.foreignOptions() {
+		if field.HasValue(in.Raw(o.Name)) {
+			names, products = append(names, o.Name), o.products
+		}
+	}
+
+	if names == nil {
+		return nil
+	}
+	return []string{"these parameters have no effect, since only " + products + " use them: " + strings.Join(names, ", ")}
+}
+
+// findDefects reports the connections that refuseIdleRestrictions refuses. It is Spec.FindDefects.
+func (b *Backend) findDefects(store backend.Store) (found []backend.Defect) {
+	// What cannot be read fails wherever it is used, and is not reported here.
+	names, _ := connections.Names(store)
+	for _, name := range names {
+		c, _, err := b.dialects.loadConnection(store, name)
+		if c == nil || err != nil || c.dialect() == nil {
 			continue
 		}
 
-		var sent []string
-		options, products := other.Options()
-		for _, o := range options {
-			if in.Sent(o.Name) {
-				sent = append(sent, o.Name)
-			}
-		}
-
-		if sent != nil {
-			warnings = append(warnings, "these parameters have no effect, since only "+products+" use them: "+strings.Join(sent, ", "))
+		if err := c.refuseIdleRestrictions(); err != nil {
+			found = append(found, backend.Defect{
+				Path: "config/" + name, What: "has a restriction that is not enforced", Remedy: err.Error(),
+			})
 		}
 	}
-	return warnings
+	return found
 }

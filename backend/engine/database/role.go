@@ -117,7 +117,7 @@ func (b *Backend) writeRole(ctx context.Context, req *backend.Request, name stri
 		}
 
 		ofStatements := r.advice(account, candidates)
-		resp = backend.Advised(in.Warnings(), slices.Concat(ofStatements, ofPolicy, ofCreation, r.adviceOnConnection(req, name, c)))
+		resp = backend.Advised(nil, slices.Concat(ofStatements, ofPolicy, ofCreation, r.adviceOnConnection(req, name, c)))
 
 		// The role's leases still need a connection that it has just left. If it keeps its connection, there is none to record.
 		if was == r.Connection {

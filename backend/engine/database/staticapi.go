@@ -141,7 +141,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
+	return backend.Advised(s.warnings, s.advice), nil
 }
 
 // errInOverlap returns the error for a requested rotation that would end the former password before its time.

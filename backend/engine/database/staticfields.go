@@ -40,7 +40,7 @@ var (
 		field.Field{Name: "skip_import_rotation", WriteOnly: true, Null: field.Unchanged, Kind: field.Bool,
 			Help: "Whether a new role keeps the account's password. The default is the connection's skip_static_role_import_rotation."},
 		field.Field{Name: "password", WriteOnly: true, Kind: field.Text, Help: "The password of an account that is taken over."},
-	)...).Named("DatabaseStaticRole")
+	)...).Harmless(lastRotationField.Name, "overlap_ends").Named("DatabaseStaticRole")
 
 	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
 		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),

@@ -94,7 +94,7 @@ func (b *Backend) tryWriteStaticRole(ctx context.Context, req *backend.Request, 
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
+	return backend.Advised(s.warnings, s.advice), nil
 }
 
 // changeStaticRole stores the new settings of a role that exists. password is unknownPassword if none was sent.

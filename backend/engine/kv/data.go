@@ -23,8 +23,8 @@ var (
 	writeFields = field.NewTable(secretPath,
 		field.Field{Name: "data", Kind: field.Object, Help: "The value: a JSON object."},
 		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: field.NewTable(
-			field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."})}).
-		Named("KvSecret")
+								field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."})}).
+		Harmless("metadata", "cas").Named("KvSecret") // for cas, see refuseMisplacedCAS
 
 	// These are the fields of responses.
 	deletionFields = []field.Field{
@@ -140,6 +140,23 @@ func checkCAS(r *request, m *metadata, s *settings) error {
 	return nil
 }
 
+// refuseMisplacedCAS refuses a cas outside of options, where it would not protect the secret. It passes if options has the same value. So
+// does 0 beside an object of options, which Terraform's provider always sends.
+func refuseMisplacedCAS(r *request) error {
+	sent := r.Params["cas"]
+	if sent == nil || sent == "" {
+		return nil
+	}
+
+	_, hasOptions := r.Params["options"].(map[string]any)
+	options := r.in.Inner("options")
+	n, err := field.ParseInt(sent)
+	if err == nil && ((n == 0 && hasOptions) || (options.Has("cas") && n == options.Int("cas", 0))) {
+		return nil
+	}
+	return lease.Invalidf(`nothing was done: "cas" has no effect here: it belongs inside options, as in {"options": {"cas": 0}}`)
+}
+
 // writeData adds a version.
 func (v *Versioned) writeData(ctx context.Context, r *request) (*backend.Response, error) {
 	if !r.in.Has("data") {
@@ -165,6 +182,9 @@ var errNoData = lease.Errorf(lease.Invalid, "no data provided").
 
 // addVersion adds a version with the value that next returns, if the caller's conditions are fulfilled.
 func (v *Versioned) addVersion(ctx context.Context, r *request, next func(*metadata) ([]byte, error)) (*backend.Response, error) {
+	if err := refuseMisplacedCAS(r); err != nil {
+		return nil, err
+	}
 	s, _, err := lookSettings(r)
 	if err != nil {
 		return nil, err
@@ -185,7 +205,7 @@ func (v *Versioned) addVersion(ctx context.Context, r *request, next func(*metad
 	if m == nil {
 		return nil, err
 	}
-	return written(m.describeVersion(m.version(m.Current)), err, r.in.Warnings()...)
+	return written(m.describeVersion(m.version(m.Current)), err)
 }
 
 // patchData adds a version: the latest one with the request's changes, which are a JSON merge patch.

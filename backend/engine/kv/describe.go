@@ -21,10 +21,12 @@ const (
 var (
 	deleteAfterField = field.Field{Name: "delete_version_after", Kind: field.Duration, ShownAs: field.Text,
 		Help: "How long versions are kept; 0: as set for the mount."}
-	metadataFields      = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField, customField).Named("KvMetadata")
+	metadataFields = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField, customField).
+			Harmless(onlyShown...).Named("KvMetadata")
 	metadataPatchFields = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField,
 		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata of the secret, by name; null removes an entry."}).
-		Named("KvMetadataPatch")
+		Harmless(onlyShown...).Named("KvMetadataPatch")
+	onlyShown     = []string{"versions", "current_version", "oldest_version", "created_time", "updated_time"}
 	shownMetadata = metadataFields.With(
 		field.Field{Name: "versions", Kind: field.Objects, Fields: field.NewTable(deletionFields...),
 			Help: "The versions that are kept, by number."},
@@ -111,7 +113,7 @@ func (v *Versioned) changeMetadata(ctx context.Context, r *request, f func(*meta
 	// A request without any setting changes nothing, and does not create the secret.
 	sent := func(name string) bool { return r.in.Has(name) }
 	if !slices.ContainsFunc([]string{"max_versions", "cas_required", "delete_version_after", "custom_metadata"}, sent) {
-		return written(nil, nil, r.in.Warnings()...)
+		return nil, nil
 	}
 
 	s, _, err := lookSettings(r)
@@ -119,7 +121,7 @@ func (v *Versioned) changeMetadata(ctx context.Context, r *request, f func(*meta
 		return nil, err
 	}
 
-	warnings := r.in.Warnings()
+	var warnings []string
 	if s.CASRequired && sent("cas_required") && !cas {
 		warnings = append(warnings, `"cas_required" is false here and true for the whole mount, which takes precedence`)
 	}

@@ -202,11 +202,11 @@ func list(req *backend.Request) (*backend.Response, error) {
 		return nil, err
 	}
 
-	data, warnings := in.Page(keys)
+	data := in.Page(keys)
 	if err := in.Err(); err != nil || data == nil {
 		return nil, err
 	}
-	return &backend.Response{Data: data, Warnings: append(warnings, in.Warnings()...)}, nil
+	return &backend.Response{Data: data}, nil
 }
 
 // level returns the first want keys of a level that sort after the key after.

@@ -63,19 +63,17 @@ func TestList(t *testing.T) {
 
 	_, err := m.handle(backend.List, "", map[string]any{"limit": "x"})
 	wantCode(t, "limit x", err, lease.Invalid, `for field "limit"`)
-
-	resp, err := m.handle(backend.List, "", map[string]any{"zebra": "1"})
-	if err != nil || !slices.Equal(resp.Warnings, []string{"Endpoint ignored these unrecognized parameters: [zebra]"}) {
-		t.Errorf("an unknown parameter: got %v, %v; want a warning", resp, err)
-	}
 }
 
-func TestAListWithoutLimitIsCutAndSaysSo(t *testing.T) {
+func TestALongListIsServedOnlyInPages(t *testing.T) {
 	s := &numbers{n: field.MaxPage + 1}
 	m := newMount()
 	m.store = s
 
-	resp, err := m.handle(backend.List, "", nil)
+	_, err := m.handle(backend.List, "", nil)
+	wantCode(t, "without a limit", err, lease.Invalid, "send a limit of at most 100000")
+
+	resp, err := m.handle(backend.List, "", map[string]any{"limit": field.MaxPage})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,9 +84,6 @@ func TestAListWithoutLimitIsCutAndSaysSo(t *testing.T) {
 	}
 	if resp.Data["next"] != keys[field.MaxPage-1] {
 		t.Errorf("next = %v, want the last key, %q", resp.Data["next"], keys[field.MaxPage-1])
-	}
-	if len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "only the first 100000 keys are listed") {
-		t.Errorf("warnings = %q, want one that only the first 100000 keys are listed", resp.Warnings)
 	}
 
 	for i, key := range keys {

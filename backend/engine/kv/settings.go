@@ -93,7 +93,7 @@ func (v *Versioned) writeConfig(ctx context.Context, r *request) (*backend.Respo
 
 		// If the settings have changed since they were read, the loop starts again.
 		if err = r.Store.CompareAndSwap(ctx, settingsKey, seen, encoded, 0); !errors.Is(err, lease.ErrChanged) {
-			return written(nil, err, r.in.Warnings()...)
+			return written(nil, err)
 		}
 	}
 	return nil, errBusy

@@ -84,7 +84,6 @@ func (*Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan,
 	if keep {
 		plan.Keep = kept
 	}
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 

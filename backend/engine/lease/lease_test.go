@@ -40,7 +40,7 @@ func TestPrepareReadsEveryField(t *testing.T) {
 	got, err := prepare("build/42", map[string]any{
 		"ttl": "10m", "max_ttl": json.Number("7200"), "renewable": false, "keep_data": "1",
 		"labels": map[string]any{"team": "core", "n": json.Number("3")},
-		"data":   data, "zebra": 1, "ant": 2,
+		"data":   data,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,6 @@ func TestPrepareReadsEveryField(t *testing.T) {
 		Path: "build/42", TTL: 10 * time.Minute, MaxTTL: 2 * time.Hour,
 		Labels:       map[string]string{"team": "core", "n": "3"},
 		ResponseData: data, Keep: []byte(`{"host":"ci-7","n":12,"tag":"<a&b>"}`),
-		Warnings: []string{"Endpoint ignored these unrecognized parameters: [ant zebra]"},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

@@ -102,7 +102,6 @@ func (*Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan,
 		return nil, err
 	}
 
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 
@@ -122,5 +121,5 @@ func read(_ context.Context, req *backend.Request, _ string) (*backend.Response,
 	}
 
 	// The engine cannot see the holders. The response asks the server to look them up, and to wait for a change if that was requested.
-	return &backend.Response{Holders: &backend.Holders{Index: uint64(index), Wait: wait}, Warnings: in.Warnings()}, nil
+	return &backend.Response{Holders: &backend.Holders{Index: uint64(index), Wait: wait}}, nil
 }

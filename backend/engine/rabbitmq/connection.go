@@ -112,7 +112,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 		if u, _ := url.Parse(c.URI); u.Scheme == "http" && !outgoing.IsLoopback(u.Hostname()) {
 			advice = append(advice, "connection_uri is plain http: the account's password is sent unencrypted")
 		}
-		resp = backend.Advised(append(warnings, in.Warnings()...), append(advice, ofPolicy...))
+		resp = backend.Advised(warnings, append(advice, ofPolicy...))
 		return nil
 	})
 	if err != nil {

@@ -54,7 +54,7 @@ func writeLimits(ctx context.Context, req *backend.Request, _ string) (*backend.
 	if err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), nil
+	return nil, nil
 }
 
 // limitsOf returns the current TTLs of a role; nil if it does not exist.

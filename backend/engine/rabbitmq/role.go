@@ -79,7 +79,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 
 		r.read(in)
 		r.check(in)
-		resp = backend.Advised(in.Warnings(), r.advice())
+		resp = backend.Advised(nil, r.advice())
 		return in.Err()
 	})
 	if err != nil {

@@ -59,7 +59,7 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	in := credsFields.Read(req.Params)
 	plan := &backend.Plan{
 		Path: req.Path, Role: name, TTL: in.Duration("ttl"), DefaultTTL: l.DefaultTTL, MaxTTL: l.MaxTTL,
-		Renewable: true, Target: true, ExternalName: n.name, Warnings: in.Warnings(),
+		Renewable: true, Target: true, ExternalName: n.name,
 	}
 	if err := in.Err(); err != nil {
 		return nil, err

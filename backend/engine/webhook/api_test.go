@@ -65,12 +65,6 @@ func TestConfigIsMergedAndNeverShowsTheKey(t *testing.T) {
 
 	m.write("config", map[string]any{"allowed_hosts": "a.test, b.test:8443", "timeout": "1m", "ca_cert": cert})
 	m.write("config", map[string]any{"max_answer": "2048", "tls_server_name": "hooks.internal"})
-	resp, err := m.handle(backend.Write, "config", map[string]any{"time_out": "60s", "nonsense": 1})
-	if err != nil || resp == nil {
-		t.Errorf("what the config does not have: got %+v, %v; want warnings", resp, err)
-	} else if len(resp.Warnings) != 2 {
-		t.Errorf("what the config does not have: warnings = %q, want two", resp.Warnings)
-	}
 	show(map[string]any{
 		"allowed_hosts": []string{"a.test", "b.test:8443"}, "ca_cert": cert, "client_cert": "",
 		"tls_server_name": "hooks.internal", "timeout": int64(60), "max_answer": 2048,
@@ -232,14 +226,6 @@ func TestPrepare(t *testing.T) {
 	}
 	if plan.Keep != nil {
 		t.Errorf("kept %q, want nothing", plan.Keep)
-	}
-
-	wantWarnings := []string{
-		"Endpoint ignored these unrecognized parameters: [zoo]",
-		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [name]",
-	}
-	if !reflect.DeepEqual(plan.Warnings, wantWarnings) {
-		t.Errorf("warnings: got %q, want %q", plan.Warnings, wantWarnings)
 	}
 
 	refusals := map[string]map[string]any{

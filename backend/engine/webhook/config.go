@@ -90,7 +90,7 @@ func writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.
 	if err := settings.Update(ctx, req.Store, "", func(c *config, _ bool) error { return c.edit(in) }); err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), nil
+	return nil, nil
 }
 
 // edit applies the fields that were sent and checks the result.

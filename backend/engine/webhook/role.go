@@ -124,7 +124,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		}
 
 		r.check(in, cfg, req)
-		warnings = append(r.warnMoved(req, name, before), in.Warnings()...)
+		warnings = r.warnMoved(req, name, before)
 		if r.MaxHolders > 0 && r.InventoryURL == "" {
 			warnings = append(warnings, "max_holders without an inventory_url: after a restore, "+
 				"holders that the snapshot does not know cannot be found, and the role issues nothing until an operator breaks its lock")

@@ -132,7 +132,6 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if plan.Internal, err = newLeaseData(*r, params, req.DevMode).encode(); err != nil {
 		return nil, err
 	}
-	plan.Warnings = in.Warnings()
 	return plan, nil
 }
 

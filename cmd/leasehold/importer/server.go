@@ -10,11 +10,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/sleep"
 )
@@ -200,7 +202,14 @@ func (s *server) query(ctx context.Context, path string, query url.Values) (data
 // list returns the keys below a path, from all pages, and what the server says about each.
 func (s *server) list(ctx context.Context, path string) (keys []string, about values, err error) {
 	about = values{}
-	for query := (url.Values{"list": {"true"}}); ; {
+
+	// Leasehold returns a long list only to a caller who asks for pages.
+	query := url.Values{"list": {"true"}}
+	if s.leasehold {
+		query.Set("limit", strconv.Itoa(field.MaxPage))
+	}
+
+	for {
 		page, err := s.query(ctx, path, query)
 		if err != nil {
 			return keys, about, err
