@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -27,6 +28,9 @@ type Place struct {
 	Routes    []string // the paths of the mount's routes, such as "data/{path}"
 }
 
+// isVersioned reports whether the place is in a mount of versioned secrets.
+func (p Place) isVersioned() bool { return slices.Contains(p.Routes, "data/{path}") }
+
 // Flaws returns the flaws that the text of the policy shows by itself.
 func (p *Policy) Flaws() []Flaw {
 	flaws := p.deadRules(respellText)
@@ -40,12 +44,46 @@ func (p *Policy) Flaws() []Flaw {
 
 // FlawsAt returns the further flaws that the existing mounts show. placeOf returns where a path leads.
 func (p *Policy) FlawsAt(placeOf func(path string) Place) []Flaw {
-	return p.deadRules(func(pattern string) respelling {
+	dead := p.deadRules(func(pattern string) respelling {
 		if respellText(pattern).meant != "" {
 			return respelling{}
 		}
 		return respellAt(pattern, placeOf)
 	})
+	return append(dead, p.outrankedDenies(placeOf)...)
+}
+
+// outrankedDenies returns the flaws of denies such as "kv/+/private/*", whose "+" stands for every route of a mount of versioned secrets,
+// beside a grant such as "kv/data/*". That grant does not cover the deny and ranks higher, so the secrets that are meant stay open.
+func (p *Policy) outrankedDenies(placeOf func(path string) Place) (flaws []Flaw) {
+	rules := sync.OnceValue(p.maskedRules)
+	for i := range p.Rules {
+		r := &p.Rules[i]
+		mount, secrets, hasPlus := strings.Cut(r.masked(), "/+/")
+		if r.Capabilities != Deny || !hasPlus {
+			continue
+		}
+		place := placeOf(mount + "/")
+		if !place.isVersioned() || place.Namespace+place.Mount != mount+"/" {
+			continue
+		}
+
+		for _, route := range []string{"/data/", "/metadata/"} {
+			meant := newRule(mount+route+secrets, Deny, false)
+			grant := rules().all.find(meant.body(), allPatterns)
+
+			// A grant for exactly these secrets is a deliberate exception, and one that covers the deny is ignored.
+			if !grant.grants() || grant.pattern == meant.pattern || !strings.HasPrefix(grant.pattern, mount+route) {
+				continue
+			}
+			flaws = append(flaws, Flaw{
+				Problem: fmt.Sprintf("%s denies nothing below %s, because %q takes precedence", r.describe(), route[1:], shorten(grant.pattern)),
+				Remedy:  fmt.Sprintf("deny %q too", meant.pattern),
+				Place:   place,
+			})
+		}
+	}
+	return flaws
 }
 
 func longerValuesFlaw(r *Rule) Flaw {
@@ -225,7 +263,7 @@ func respellAt(pattern string, placeOf func(path string) Place) respelling {
 
 	prefix := place.Namespace + place.Mount
 	inMount, ok := strings.CutPrefix(pattern, prefix)
-	versioned := slices.Contains(place.Routes, "data/{path}")
+	versioned := place.isVersioned()
 
 	var why string
 	switch {

@@ -86,6 +86,28 @@ func TestOrdinaryDeniesAreNoFlaws(t *testing.T) {
 	}
 }
 
+func TestADenyForEveryRouteIsAFlawBesideAGrantForOne(t *testing.T) {
+	const deny = "kv/+/private/* deny"
+
+	for grant, right := range map[string]string{"kv/data/* read": "kv/data/private/*", "kv/metadata/* list": "kv/metadata/private/*"} {
+		if flaws := flawsOf(t, grant, deny); len(flaws) != 1 || !strings.Contains(flaws[0].Remedy, right) {
+			t.Errorf("beside %s: got %+v, want one flaw that suggests %s", grant, flaws, right)
+		}
+		if flaws := flawsOf(t, grant, deny, right+" deny"); flaws != nil {
+			t.Errorf("beside %s, with %s: got %+v, want no flaw", grant, right, flaws)
+		}
+	}
+
+	for _, grant := range []string{"kv/* read", "kv/+/* read", "kv/data/shop/* read", "kv/data/private/* read", "kv/data/private/mine read"} {
+		if flaws := flawsOf(t, grant, deny); flaws != nil {
+			t.Errorf("beside %s: got %+v, want no flaw", grant, flaws)
+		}
+	}
+	if flaws := flawsOf(t, "s/data/* read", "s/+/private/* deny"); flaws != nil {
+		t.Errorf("at another engine: got %+v, want no flaw", flaws)
+	}
+}
+
 func TestADeadRestrictionIsAFlawBesideAWiderGrant(t *testing.T) {
 	for _, limit := range []string{" update denied_parameters = { x = [] }", ` update lease_scope = "own"`, " ,"} {
 		if flaws := flawsOf(t, "s/* update", "s/*/config"+limit); len(flaws) != 1 {
