@@ -57,7 +57,7 @@
 //	body, bodybudget, sizes                 the body and the parameters; the memory for large ones; which field is too large
 //	loginqueue, waiting, targetcalls        limits for logins, for calls that wait for locks, and for those that wait for targets
 //	consistency, leaderless                 which node serves a request, and from which state
-//	authenticate, failures                  the token; the limit for failed attempts
+//	authenticate                            the token
 //	authorize, aclcache, reading, memory    policies; their cache; how they see parameters; who may act while memory is low
 //	authmethods                             auth methods on the paths for secrets engines
 //	grant, scope, capabilities              what else the policies allow; reads of the namespaces below; the answer to sys/capabilities

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -148,14 +147,6 @@ const MaxConns = maxConns
 // LimitConnections returns the listener with which a server takes the connections of clients.
 func LimitConnections(l net.Listener) net.Listener { return newClientListener(l, time.Now) }
 
-// These are the limits for failures.
-const (
-	FailureBurst     = failureBurst
-	FailureRate      = int(failureRate)
-	FailureAddresses = failureAddresses
-	LoginCost        = loginFailureWeight
-)
-
 // These are the limits for streams.
 const (
 	MaxStreams      = maxEventStreams
@@ -171,19 +162,6 @@ func HoldStreams(s *Server, tenant, holder string, n int) error {
 		}
 	}
 	return nil
-}
-
-// CountFailure records one failure of an address and reports whether the limit is exceeded.
-func CountFailure(s *Server, addr netip.Addr) bool {
-	return s.pipeline.authenticate.failures.exceeded(addr, 1)
-}
-
-// FailingAddresses returns how many addresses with failures are stored.
-func FailingAddresses(s *Server) int {
-	f := s.pipeline.authenticate.failures
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.byAddress)
 }
 
 // HoldProfiling blocks other profiles until done is called. It has the handler accept a request for one, whose response never begins.

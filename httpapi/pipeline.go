@@ -140,7 +140,6 @@ func newPipeline(cfg *Config, m *metrics) *pipeline {
 		consistency: &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
 		authenticate: &authenticator{
 			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward,
-			failures: &failureLimiter{now: cfg.Now},
 		},
 		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log, cfg.MemoryLimit),
 		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},

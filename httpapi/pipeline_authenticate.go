@@ -58,12 +58,11 @@ func (c *call) hashToken(b *barrier.Barrier) (string, error) {
 
 // authenticator identifies the token of a request.
 type authenticator struct {
-	state    *fsm.State
-	barrier  *barrier.Barrier
-	tokens   *tokens.Store
-	log      *slog.Logger
-	forward  *forwarder
-	failures *failureLimiter
+	state   *fsm.State
+	barrier *barrier.Barrier
+	tokens  *tokens.Store
+	log     *slog.Logger
+	forward *forwarder
 }
 
 // tokenLookup is what one consistent view of the state has about the token of a request.
@@ -132,8 +131,7 @@ func (a *authenticator) chargeToken(c *call) error {
 	return a.consumeUse(c)
 }
 
-// identify sets the token of a call if it is valid and may be used from the client's address. Otherwise it counts a failure and returns the
-// refusal.
+// identify sets the token of a call if it is valid and may be used from the client's address. Otherwise it returns the refusal.
 func (a *authenticator) identify(c *call) error {
 	secret := c.bearer()
 	hash, err := c.hashToken(a.barrier)
@@ -144,11 +142,7 @@ func (a *authenticator) identify(c *call) error {
 	found := a.lookUp(c, hash)
 	valid := secret != "" && found.alive && tokenparams.Permits(found.token.BoundCIDRs, c.clientAddr())
 	if !valid {
-		// A call may be decided twice, and must count as one failure.
-		if c.caller.badToken == nil {
-			c.caller.badToken = a.failures.count(c, c.tokenRefusal(secret))
-		}
-		return c.caller.badToken
+		return c.tokenRefusal(secret)
 	}
 
 	c.caller.token = found.token

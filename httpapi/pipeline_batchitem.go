@@ -84,9 +84,8 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 	c.basis.term = parent.basis.term
 	c.basis.confirmed = b.confirmed.Load()
 
-	// Each item looks the token up for itself. One that ends during its batch was not guessed, so it counts as no failure.
+	// Each item looks the token up for itself.
 	c.caller.hashed = parent.caller.hashed
-	c.caller.badToken = lease.ErrDenied
 
 	// The item's commands are labelled with its number, so that the next leader knows which items are committed.
 	c.continuation = parent.continuation

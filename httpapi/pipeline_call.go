@@ -150,8 +150,6 @@ type callCaller struct {
 	pathToTokenNS string
 	// hashed is the last result of hashToken.
 	hashed hashedToken
-	// badToken is the error for an invalid token. It is kept so that a call that is decided twice counts as one failure.
-	badToken error
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
 }

@@ -29,21 +29,6 @@ func TestTheAuditLogNamesTheClientBehindAProxy(t *testing.T) {
 	})
 }
 
-func TestAClientBehindAProxyLocksOutOnlyItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFailover(t, "n1", "n1")
-		f.trustProxies()
-		fail := func(addr string) reply {
-			return f.ask("GET", "sys/mounts", "lhs.outdated", "", viaProxy, forwardedFor(addr))
-		}
-		for range httpapi.FailureBurst {
-			fail("198.51.100.7")
-		}
-		want(t, "that client", fail("198.51.100.7"), 429, tooMany)
-		want(t, "another one", fail("198.51.100.8"), 403)
-	})
-}
-
 func TestABatchKeepsTheClientBehindAProxyThroughAFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailover(t, "n2", "n1")

@@ -186,13 +186,6 @@ func (c handlerCall) AwaitCompilation(text string) (*fair.Share, error) {
 	return c.pipeline.authorize.acls.admit(c.ctx, lease.Tenant(c.ns.Path), "writes in "+c.ns.ID, workOn(text))
 }
 
-func (c handlerCall) CountFailedLogin(refusal error) error {
-	if c.pipeline.authenticate.failures.exceeded(c.clientAddr(), loginFailureWeight) {
-		return errTooManyFailures
-	}
-	return refusal
-}
-
 func (c handlerCall) Preview(of lessor.Criteria) (route.Response, error) {
 	return c.pipeline.preview(c.call, of)
 }

@@ -314,11 +314,14 @@ func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count 
 	return n
 }
 
+// clientNetwork is the length of the prefix by which an IPv6 client is counted, since it usually controls that whole network.
+const clientNetwork = 64
+
 // addressGroup returns the group of the client's address, for IPv6 that of its network.
 func addressGroup(c *call) string {
 	addr := c.clientAddr()
 	if addr.Is6() {
-		network, _ := addr.Prefix(failureNetwork)
+		network, _ := addr.Prefix(clientNetwork)
 		addr = network.Addr()
 	}
 	return "ip " + addr.String()

@@ -118,7 +118,6 @@ func unwrappedResponse(of *tokens.Unwrapped) response {
 // wrappingHandlers serve the paths of wrapped responses.
 type wrappingHandlers struct {
 	wrapping *tokens.Wrapping
-	failures *failureLimiter
 }
 
 func (h *wrappingHandlers) routes() []tableRow {
@@ -229,12 +228,12 @@ func (h *wrappingHandlers) lookupWrapping(c *call) (response, error) {
 
 	if !c.nsKnown {
 		// A caller without a token must not learn which namespaces exist.
-		return response{}, h.failures.count(c, tokens.ErrBadWrapping)
+		return response{}, tokens.ErrBadWrapping
 	}
 
 	w, err := h.wrapping.Lookup(c.ns.ID, bearer, c.basis.now)
 	if err != nil {
-		return response{}, h.failures.count(c, err)
+		return response{}, err
 	}
 	return response{Response: route.Response{MountType: route.SystemType, Data: map[string]any{
 		"creation_path": w.CreationPath, "creation_time": w.Token.Created.Std().Format(time.RFC3339Nano),

@@ -83,7 +83,7 @@ func (s *Server) installRoutes(cfg *Config) {
 		leases:  leases,
 
 		batch:    &batchHandlers{pipeline: p, lessor: cfg.Core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},
-		wrapping: &wrappingHandlers{wrapping: cfg.Core.Wrapping, failures: p.authenticate.failures},
+		wrapping: &wrappingHandlers{wrapping: cfg.Core.Wrapping},
 		spec:     &specHandlers{spec: specOf(routes)},
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
 	"github.com/leasehold/leasehold/httpapi/route"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -139,11 +138,7 @@ func (h *engineHandlers) login(c route.Call) (route.Response, error) {
 		return route.Response{}, route.ErrNoNamespace
 	}
 
-	// A refused login counts against the client's address. Once that has too many failures, a refusal says only that.
 	made, err := h.tokens.Login(c.Context(), c.MountRequest())
-	if code := lease.CodeOf(err); code == lease.Denied || code == lease.Invalid {
-		err = c.CountFailedLogin(err)
-	}
 	if err != nil {
 		return route.Response{}, err
 	}

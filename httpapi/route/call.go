@@ -150,8 +150,6 @@ type Services interface {
 	// AwaitCompilation waits until there is memory to parse a policy that is to be written. The caller must release the share, and must
 	// not use the caller's policies until then.
 	AwaitCompilation(text string) (*fair.Share, error)
-	// CountFailedLogin counts the refusal of a login against the client's address, and returns the error that the client gets.
-	CountFailedLogin(refusal error) error
 
 	// Together returns the commands of a batch that the call's command may join; nil if the handler has to propose it. A handler that has
 	// joined returns ErrJoined, and passes its result to Joined once the commands have been proposed.

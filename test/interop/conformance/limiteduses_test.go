@@ -40,7 +40,7 @@ func (r *limitedUse) call(node int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), err == nil && response.status == 429,
+	case errors.Is(err, syscall.ECONNREFUSED),
 		// The use of a token is counted before the rest of the call, which may then fail for lack of a leader.
 		err == nil && response.status == 503 && r.kind != "call":
 		r.noEffect++
@@ -81,22 +81,8 @@ type limitedUses struct {
 
 	mu     sync.Mutex // guards the fields below
 	served []*limitedUse
-	pause  time.Time // no logins are created until then, because too many failed ones from the same address are refused
 }
 
-// next returns the kind that a worker creates in its nth turn.
-func (k *limitedUses) next(n int) string {
-	kind := kinds[n%3]
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if kind == "login" && time.Now().Before(k.pause) {
-		return kinds[1+n%2]
-	}
-	if kind == "login" {
-		k.pause = time.Now().Add(80 * time.Millisecond)
-	}
-	return kind
-}
 
 func anything(*reply) string { return "" }
 
@@ -148,7 +134,7 @@ var kinds = []string{"login", "call", "unwrap"}
 // compete is one worker. It creates things with limited uses and races for them until ctx ends.
 func (k *limitedUses) compete(ctx context.Context, worker int) {
 	for n := worker; ctx.Err() == nil; n++ {
-		r := k.make(k.next(n), n/3%3+1)
+		r := k.make(kinds[n%3], n/3%3+1)
 		if r == nil {
 			time.Sleep(20 * time.Millisecond) // a killed node refuses connections at once
 			continue
