@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/lease"
@@ -146,8 +145,8 @@ type Request struct {
 
 	// Now is the log time of the request; expiry is judged by it.
 	Now lease.Time
-	// ClientAddr is the address of the client's connection, or the one that a trusted proxy reports. It is invalid if unknown.
-	ClientAddr netip.Addr
+	// ClientAddr is what bound networks are checked against, with tokenparams.Permits.
+	ClientAddr ClientAddr
 	Random     io.Reader // source of unpredictable values; safe for concurrent use
 
 	// Live returns the number of leases that a role of this mount has, including intents and leases that are ending. If role is "", it

@@ -100,7 +100,7 @@ func (p *pipeline) hintOf(c *call, err error) string {
 	if c.mount != nil && c.path != c.fullPath && strings.Contains(hint, c.mount.Path) && !strings.Contains(hint, `"leasehold `) {
 		hint += " (in the namespace " + c.ns.Path + ")"
 	}
-	return cmp.Or(hint, c.hintOfLogin(err), p.hintOfWaiting(err))
+	return c.withProxyHint(cmp.Or(hint, c.hintOfLogin(err), p.hintOfWaiting(err)), err)
 }
 
 // hintOfWaiting says what keeps this node from finding the others, if it waits for them and has seen a reason.

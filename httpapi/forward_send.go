@@ -223,6 +223,7 @@ func (q *request) outgoing(ctx context.Context, leader string) *http.Request {
 	out.Header[headerClientAddr] = []string{q.addr}
 	out.Header[headerRequestID] = []string{q.id}
 	out.Header[headerEntry] = []string{q.entryNode}
+	q.forwardProxy(out.Header)
 	q.forwardCertificates(out.Header)
 	return out.WithContext(ctx)
 }

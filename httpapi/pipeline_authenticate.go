@@ -140,7 +140,7 @@ func (a *authenticator) identify(c *call) error {
 	}
 
 	found := a.lookUp(c, hash)
-	valid := secret != "" && found.alive && tokenparams.Permits(found.token.BoundCIDRs, c.clientAddr())
+	valid := secret != "" && found.alive && tokenparams.Permits(found.token.BoundCIDRs, c.origin())
 	if !valid {
 		return c.tokenRefusal(secret)
 	}

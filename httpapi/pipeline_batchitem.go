@@ -76,6 +76,7 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 	c.id = parent.id + "." + strconv.Itoa(index)
 	c.position = c.id[len(parent.id):]
 	c.addr = parent.addr
+	c.untrustedProxy = parent.untrustedProxy
 	c.entryNode = parent.entryNode
 	c.fromPeer = parent.fromPeer
 	c.askedNS = parent.namedNS

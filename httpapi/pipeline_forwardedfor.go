@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -27,22 +30,49 @@ func (p Proxies) contains(addr netip.Addr) bool {
 	return slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(addr.Unmap()) })
 }
 
-// findClient replaces the address of a trusted proxy by that of its client. Each proxy appends the address that it was called from, so the
-// client is the last entry that is not a trusted proxy. The entries before that one are ignored, because the client can forge them.
+// findClient replaces the address of a trusted proxy by that of its client, and notes if anybody else has sent X-Forwarded-For.
 func (p Proxies) findClient(c *call) error {
-	// A forwarded request has the address that its entry node has found, and an item has that of its batch.
-	if len(p) == 0 || c.fromPeer || c.item != nil || !p.trusts(c.r.RemoteAddr) {
+	// An item has the result of its batch.
+	if c.item != nil {
+		return nil
+	}
+	entries := forwardedEntries(c.r.Header)
+	if len(entries) == 0 {
 		return nil
 	}
 
-	// The header may have several lines, which form one list. If all entries are trusted proxies, the first one is the client.
-	entries := strings.Split(strings.Join(c.r.Header[headerForwardedFor], ","), ",")
-	for _, entry := range slices.Backward(entries) {
-		entry = strings.TrimSpace(entry)
-		if entry == "" {
-			continue
-		}
+	switch {
+	case c.fromPeer:
+		// The entry node has decided by its own settings. If it has trusted the proxy, it reports one of the entries as the client.
+		c.untrustedProxy = !slices.ContainsFunc(entries, func(entry string) bool {
+			from, ok := parseForwarded(entry)
+			return ok && from.String() == c.addr
+		})
+	case p.trusts(c.r.RemoteAddr):
+		return p.takeClient(c, entries)
+	default:
+		c.untrustedProxy = true
+	}
+	return nil
+}
 
+// forwardedEntries returns the entries of X-Forwarded-For. The header may have several lines, which form one list.
+func forwardedEntries(h http.Header) (entries []string) {
+	for _, line := range h[headerForwardedFor] {
+		for entry := range strings.SplitSeq(line, ",") {
+			if entry = strings.TrimSpace(entry); entry != "" {
+				entries = append(entries, entry)
+			}
+		}
+	}
+	return entries
+}
+
+// takeClient sets the client's address from the entries that a trusted proxy has sent. Each proxy appends the address that it was called
+// from, so the client is the last entry that is not a trusted proxy. The entries before that one are ignored, because the client can forge
+// them. If all entries are trusted proxies, the first one is the client.
+func (p Proxies) takeClient(c *call, entries []string) error {
+	for _, entry := range slices.Backward(entries) {
 		from, ok := parseForwarded(entry)
 		if !ok {
 			return errForwardedFor
@@ -64,4 +94,25 @@ func parseForwarded(entry string) (_ netip.AddrPort, ok bool) {
 		addr, err = netip.ParseAddr(strings.Trim(entry, "[]"))
 	}
 	return netip.AddrPortFrom(addr.Unmap().WithZone(""), at.Port()), err == nil
+}
+
+// forwardProxy prepares the headers of a request to the leader. The entries of an untrusted proxy are replaced, since one that names the
+// proxy's own connection would look as if this node had trusted it.
+func (q *request) forwardProxy(h http.Header) {
+	if q.untrustedProxy {
+		h.Set(headerForwardedFor, "unknown")
+	}
+}
+
+// withProxyHint extends the hint for a token or a login that was refused behind an untrusted proxy. Every such refusal gets the same
+// words, so they do not reveal whether the credentials are valid, or bound.
+func (c *call) withProxyHint(hint string, err error) string {
+	code := lease.CodeOf(err)
+	refusesLogin := c.route != nil && c.route.Class == backend.Login && (code == lease.Denied || code == lease.Invalid)
+	if !c.untrustedProxy || !(refusesLogin || c.refusesToken(err)) {
+		return hint
+	}
+
+	return cmp.Or(hint, "check the credentials, or log in again") + ". If they are bound to networks, the nodes must trust the proxy " +
+		"that has sent X-Forwarded-For: list it in x_forwarded_for_authorized_addrs, and set x_forwarded_for_client_addr = true"
 }

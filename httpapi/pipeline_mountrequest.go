@@ -24,7 +24,7 @@ func (c *call) mountRequest() engines.Request {
 		Path:       c.pathInMount,
 		Params:     c.params,
 		Token:      c.caller.token,
-		ClientAddr: c.clientAddr(),
+		ClientAddr: c.origin(),
 		Now:        c.basis.now,
 		Earlier:    c.earlier(),
 		CreateOnly: c.grant.createOnly,

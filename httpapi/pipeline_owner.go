@@ -67,7 +67,7 @@ func (a *authenticator) lookUpOwner(c *call) {
 
 	var found tokenLookup
 	a.state.Read(func(v *fsm.View) { found.find(v, hash, v.Now()) })
-	if found.alive && (len(found.token.BoundCIDRs) == 0 || tokenparams.Permits(found.token.BoundCIDRs, c.clientAddr())) {
+	if found.alive && (len(found.token.BoundCIDRs) == 0 || tokenparams.Permits(found.token.BoundCIDRs, c.origin())) {
 		c.chargeTo(found.namespace)
 	}
 }

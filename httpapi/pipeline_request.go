@@ -21,6 +21,8 @@ type request struct {
 	addr      string // the address of the client
 	entryNode string // the node that received the request from the client
 	fromPeer  bool   // another node forwarded it
+	// untrustedProxy means that addr has sent X-Forwarded-For without being trusted for it.
+	untrustedProxy bool
 
 	op            route.Operation
 	help          bool       // the request only asks for the help text of the path
@@ -48,6 +50,11 @@ func (q *request) clientAddr() netip.Addr {
 		return netip.Addr{}
 	}
 	return at.Addr().Unmap()
+}
+
+// origin returns the client's address as bound networks are checked against it.
+func (q *request) origin() backend.ClientAddr {
+	return backend.ClientAddr{Addr: q.clientAddr(), UntrustedProxy: q.untrustedProxy}
 }
 
 // resource is what the path of a request leads to: a namespace and, in it, a route or a path of a mount. The locator sets it, and

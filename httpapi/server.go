@@ -70,7 +70,7 @@ type Config struct {
 	TLS *tls.Config
 	// ProxyCertificate configures how a proxy passes on clients' certificates.
 	ProxyCertificate ProxyCertificate
-	// ForwardedFor are the proxies whose X-Forwarded-For names the client; nil means that the header is ignored.
+	// ForwardedFor are the proxies whose X-Forwarded-For names the client; from anybody else, the header passes no bound network.
 	ForwardedFor Proxies
 
 	// Audit records this node's requests and responses; nil disables auditing.

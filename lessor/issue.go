@@ -155,7 +155,7 @@ func (l *Lessor) newGrant(req engines.Request, plan *backend.Plan, random string
 		MaxTtl:     int64(plan.MaxTTL),
 		Renewable:  plan.Renewable,
 		Labels:     plan.Labels,
-		Address:    l.replica.ClientAddress(req.ClientAddr),
+		Address:    l.replica.ClientAddress(req.ClientAddr.Addr),
 	}
 	if plan.Connection != "" && l.replica.FeatureLevel() >= feature.Connections {
 		grant.Connection = plan.Connection

@@ -40,7 +40,7 @@ func NewAuthMount[M backend.Backend](t testing.TB, method M) *AuthMount[M] {
 // Request returns a request to the mount, from the address From and without a token.
 func (m *AuthMount[M]) Request(op backend.Operation, path string, params map[string]any) *backend.Request {
 	return &backend.Request{Mount: m.Mount, Operation: op, Path: path, Params: params, Store: m.Store, Now: m.Now,
-		ClientAddr: netip.MustParseAddr(m.From), Random: rand.Reader}
+		ClientAddr: backend.ClientAddr{Addr: netip.MustParseAddr(m.From)}, Random: rand.Reader}
 }
 
 // Handle sends a request that is not a login.

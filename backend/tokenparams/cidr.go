@@ -6,21 +6,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// Permits reports whether a client at addr is allowed by cidrs, which are addresses and networks in the form of Params. An empty
-// list allows everybody. An invalid addr, for a client whose address is unknown, is refused by every list that is not empty. An
-// IPv4 address mapped into IPv6 counts as IPv4; a zone is ignored.
-func Permits(cidrs []string, addr netip.Addr) bool {
+// Permits reports whether a client is allowed by cidrs, which are addresses and networks in the form of Params. An empty list allows
+// everybody. A client whose address is unknown is refused by every other list, and one behind an untrusted proxy by every network but /0.
+// An IPv4 address mapped into IPv6 counts as IPv4; a zone is ignored.
+func Permits(cidrs []string, client backend.ClientAddr) bool {
 	if len(cidrs) == 0 {
 		return true
 	}
-	addr = addr.Unmap().WithZone("")
+	addr := client.Unmap().WithZone("")
 
 	return slices.ContainsFunc(cidrs, func(text string) bool {
 		network, err := ParseCIDR(text)
-		return err == nil && network.Contains(addr)
+		return err == nil && network.Contains(addr) && (!client.UntrustedProxy || network.Bits() == 0)
 	})
 }
 

@@ -276,7 +276,7 @@ func TestPermits(t *testing.T) {
 		if test.addr != "" {
 			addr = netip.MustParseAddr(test.addr)
 		}
-		if got := tokenparams.Permits(cidrs, addr); got != test.want {
+		if got := tokenparams.Permits(cidrs, backend.ClientAddr{Addr: addr}); got != test.want {
 			t.Errorf("%q for %q: got %v, want %v", test.cidrs, test.addr, got, test.want)
 		}
 	}
@@ -369,7 +369,7 @@ func FuzzPermits(f *testing.F) {
 			return
 		}
 
-		got := tokenparams.Permits([]string{network}, addr)
+		got := tokenparams.Permits([]string{network}, backend.ClientAddr{Addr: addr})
 		if _, err := tokenparams.ParseCIDR(network); err != nil {
 			if got {
 				t.Errorf("%q is refused and yet permits %q", network, client)

@@ -57,7 +57,7 @@ func (w *roleWorld) write(m *lease.Mount, path string, p params) {
 func (w *roleWorld) logIn() *lease.Token {
 	w.t.Helper()
 	made, err := w.Tokens.Login(w.t.Context(), engines.Request{Mount: w.login, Operation: backend.Write, Path: "login",
-		Params: params{"role_id": "r"}, ClientAddr: netip.MustParseAddr("192.0.2.7")})
+		Params: params{"role_id": "r"}, ClientAddr: backend.ClientAddr{Addr: netip.MustParseAddr("192.0.2.7")}})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package engines
 
 import (
 	"context"
-	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -61,7 +60,7 @@ type Request struct {
 	KeyAttempt     uint32           // the client's number of this attempt with the key; 0 if it does not count them
 	Earlier        replica.Progress // how far the call had come before a failover; for Issue and Login
 
-	ClientAddr netip.Addr // the client's address; invalid if unknown
+	ClientAddr backend.ClientAddr
 	Now        lease.Time // log time of the request; 0 for the node's current log time
 	// Reauthorize is called at the end of a wait, and returns why the caller may no longer make the request. It may be nil.
 	Reauthorize func() error

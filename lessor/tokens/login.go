@@ -71,7 +71,7 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	}
 
 	made, err := s.propose(ctx, nil, t, r.Earlier.Bearer, &command.CreateToken{
-		Ttl: int64(plan.TTL), MountId: r.Mount.ID, MaxTtl: int64(plan.MaxTTL), Address: s.replica.ClientAddress(r.ClientAddr),
+		Ttl: int64(plan.TTL), MountId: r.Mount.ID, MaxTtl: int64(plan.MaxTTL), Address: s.replica.ClientAddress(r.ClientAddr.Addr),
 	})
 	if err != nil {
 		return nil, written.loginError(err)

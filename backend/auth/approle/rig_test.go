@@ -47,7 +47,8 @@ func newRig(t testing.TB) *rig {
 func (r *rig) request(op backend.Operation, path string, p params) *backend.Request {
 	from, _ := netip.ParseAddr(r.from)
 	return &backend.Request{
-		Mount: r.mount, Operation: op, Path: path, Params: p, Store: r.use, Now: r.now, ClientAddr: from, Random: rand.Reader,
+		Mount: r.mount, Operation: op, Path: path, Params: p, Store: r.use, Now: r.now, Random: rand.Reader,
+		ClientAddr: backend.ClientAddr{Addr: from},
 	}
 }
 

@@ -52,7 +52,8 @@ func (w *world) request(op backend.Operation, path, body string) *backend.Reques
 		}
 	}
 	return &backend.Request{
-		Mount: w.mount, Operation: op, Path: path, Params: params, Store: w.store, Now: w.now, ClientAddr: w.addr, Random: rand.Reader,
+		Mount: w.mount, Operation: op, Path: path, Params: params, Store: w.store, Now: w.now, Random: rand.Reader,
+		ClientAddr: backend.ClientAddr{Addr: w.addr},
 	}
 }
 
