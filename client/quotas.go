@@ -14,7 +14,7 @@ type LeaseQuota struct {
 
 	Path        string `json:"path"`        // the scope: "" is the whole cluster; else a namespace, a mount or a path below it
 	Role        string `json:"role"`        // limits the quota to logins with this role; Path is then the auth method
-	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below
+	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below; false is sent too
 
 	MaxLeases int `json:"max_leases"`
 
@@ -31,7 +31,7 @@ type RateQuota struct {
 
 	Path        string `json:"path"`        // the scope, as in LeaseQuota; with a "*" at the end it is a prefix
 	Role        string `json:"role"`        // limits the quota to logins with this role; Path is then the auth method
-	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below
+	Inheritable bool   `json:"inheritable"` // the quota also applies to the namespaces below; false is sent too
 
 	Rate          float64 `json:"rate"`           // requests in each interval
 	Interval      int64   `json:"interval"`       // the length of an interval; 0 in a request means one second

@@ -121,7 +121,7 @@ func TestAWriteOfSomeFieldsKeepsAQuotasOthers(t *testing.T) {
 		says(t, "the cluster", r.root("GET", leases, ""), 200,
 			`"path":"","role":"","inheritable":true,"max_leases":9,"include_secrets":false`)
 		want(t, "to a namespace", r.root("POST", leases, `{"path":"team","max_leases":9}`), 204)
-		says(t, "a namespace", r.root("GET", leases, ""), 200, `"path":"team/","role":"","inheritable":false`)
+		says(t, "a namespace", r.root("GET", leases, ""), 200, `"path":"team/","role":"","inheritable":true`)
 
 		want(t, "create", r.root("POST", rate, `{"path":"auth/userpass/login/*","rate":5}`), 204)
 		var wg sync.WaitGroup

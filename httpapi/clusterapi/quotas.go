@@ -27,7 +27,7 @@ var (
 	quotaScope = []field.Field{quotaName,
 		param.Path("path", "The scope: empty for the whole cluster, else a namespace, a mount or a path below it."),
 		param.LoginRole("role", "Limits the logins with this role; path is then the auth method."),
-		param.Flag("inheritable", "Whether it also applies to child namespaces."),
+		param.Flag("inheritable", "Whether it also applies to child namespaces. Default for a namespace: true."),
 	}
 	leaseQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quotaScope)],
 		param.Number("max_leases", "The maximum number of leases at the same time."),
@@ -93,8 +93,8 @@ func (h *quotaHandlers) readLeaseQuota(c route.Call) (route.Response, error) {
 // as they are: without its path, a quota would be one for the whole cluster.
 func (h *quotaHandlers) writeLeaseQuota(c route.Call) (route.Response, error) {
 	in := c.Reader()
-	err := h.rules.Write(c.Context(), fsm.LeaseCount, c.Captured(), func(q *fsm.Quota, path *string) error {
-		readQuotaScope(in, q, path)
+	err := h.rules.Write(c.Context(), fsm.LeaseCount, c.Captured(), func(q *fsm.Quota, scope *quotas.Scope) error {
+		readQuotaScope(in, q, scope)
 		q.MaxLeases = in.Int("max_leases", 0)
 
 		// A quota without a role does not keep a stored include_secrets, so that a write can remove the role without also sending this
@@ -118,15 +118,15 @@ func (h *quotaHandlers) writeLeaseQuota(c route.Call) (route.Response, error) {
 }
 
 // readQuotaScope applies the fields that say what a quota is for, if they were sent. Null changes nothing.
-func readQuotaScope(in *field.Reader, q *fsm.Quota, path *string) {
+func readQuotaScope(in *field.Reader, q *fsm.Quota, scope *quotas.Scope) {
 	if in.Raw("path") != nil {
-		*path = in.String("path")
+		scope.Path = in.String("path")
 	}
 	if in.Raw("role") != nil {
 		q.Role = in.String("role")
 	}
 	if in.Raw("inheritable") != nil {
-		q.Inheritable = in.Bool("inheritable", false)
+		scope.Inheritable = new(in.Bool("inheritable", false))
 	}
 }
 

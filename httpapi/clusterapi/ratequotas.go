@@ -48,8 +48,8 @@ var groupings = []string{"ip", "none", "token", "role", "entity_then_ip", "entit
 // writeRateQuota serves sys/quotas/rate-limit/:name with POST. It requires the rate; other fields that are left out stay as they are.
 func (h *quotaHandlers) writeRateQuota(c route.Call) (route.Response, error) {
 	in := c.Reader()
-	err := h.rules.Write(c.Context(), fsm.RateLimit, c.Captured(), func(q *fsm.Quota, path *string) error {
-		readQuotaScope(in, q, path)
+	err := h.rules.Write(c.Context(), fsm.RateLimit, c.Captured(), func(q *fsm.Quota, scope *quotas.Scope) error {
+		readQuotaScope(in, q, scope)
 		readRates(in, q)
 		q.Interval, q.GroupBy = cmp.Or(q.Interval, time.Second), cmp.Or(q.GroupBy, groupings[0])
 

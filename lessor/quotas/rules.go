@@ -28,31 +28,40 @@ type Rules struct {
 // NewRules returns a Rules.
 func NewRules(r *replica.Replica) *Rules { return &Rules{r, backend.NewKeyedLock(maxWriters)} }
 
-// Write creates or changes a quota. change is called with the stored quota, or an empty one, and may modify it and its path. The path is in
-// the form that users write: "" for the whole cluster, "team/" for a namespace, "team/database" for a mount, or a path below a mount.
-func (s *Rules) Write(ctx context.Context, kind fsm.QuotaKind, name string, change func(q *fsm.Quota, path *string) error) error {
+// Scope is what a quota applies to, as users write it.
+type Scope struct {
+	// Path is "" for the whole cluster, "team/" for a namespace, "team/database" for a mount, or a path below a mount.
+	Path string
+	// Inheritable is nil if the write does not say whether the namespaces below use the quota too.
+	Inheritable *bool
+}
+
+// Write creates or changes a quota. change is called with the stored quota, or an empty one, and may modify it and its scope.
+func (s *Rules) Write(ctx context.Context, kind fsm.QuotaKind, name string, change func(q *fsm.Quota, scope *Scope) error) error {
 	done, err := s.writers.Lock(ctx, "", name)
 	if err != nil {
 		return err
 	}
 	defer done()
 
-	q, path := fsm.Quota{Kind: kind, Name: name}, ""
+	q, scope := fsm.Quota{Kind: kind, Name: name}, Scope{}
 	s.replica.Read(func(v *fsm.View) {
 		if stored := v.Quota(kind, name); stored != nil {
-			q, path = *stored, Path(v, stored)
+			q, scope.Path = *stored, Path(v, stored)
 			q.Seq, q.Pressure = 0, fsm.Relaxed
 
-			// The quota of the whole cluster is always inheritable. That was not the user's choice, so it must not carry over if the path
-			// changes.
-			q.Inheritable = q.Inheritable && !q.Global()
+			// The quota of the whole cluster is inheritable whatever the user has chosen, so that must not carry over to another path.
+			keepsChoice := isOfNamespace(stored) || (stored.Inheritable && !stored.Global())
+			if keepsChoice {
+				scope.Inheritable = new(stored.Inheritable)
+			}
 		}
 	})
 
-	if err := change(&q, &path); err != nil {
+	if err := change(&q, &scope); err != nil {
 		return err
 	}
-	return s.put(ctx, q, path)
+	return s.put(ctx, q, scope)
 }
 
 // CheckName returns an error if name is not valid for a quota.
@@ -63,12 +72,12 @@ func CheckName(name string) error {
 	return nil
 }
 
-// put stores a quota, after it has derived the quota's Namespace, MountID, Path and PathEnd from path.
-func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
+// put stores a quota, after it has derived the quota's Namespace, MountID, Path, PathEnd and Inheritable from scope.
+func (s *Rules) put(ctx context.Context, q fsm.Quota, scope Scope) error {
 	if err := CheckName(q.Name); err != nil {
 		return err
 	}
-	if err := field.CheckText(path); err != nil {
+	if err := field.CheckText(scope.Path); err != nil {
 		return lease.Invalidf("the path %s: use plain text", err)
 	}
 
@@ -76,12 +85,14 @@ func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
 	var end string
 	s.replica.Read(func(v *fsm.View) {
 		q.PathEnd = ""
-		err = place(v, &q, path)
-		end = pathEnd(path, Path(v, &q))
+		err = place(v, &q, scope.Path)
+		end = pathEnd(scope.Path, Path(v, &q))
 	})
 	if err != nil {
 		return err
 	}
+
+	q.Inheritable = isInheritable(&q, scope.Inheritable)
 
 	// The end of the path is stored because Terraform replaces a quota whose path does not read back as it was written. While an upgrade is
 	// under way, the quota is stored without it rather than refused.
@@ -95,6 +106,22 @@ func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
 	}
 	_, err = s.replica.Propose(ctx, cmd)
 	return err
+}
+
+// isOfNamespace reports whether q is for a namespace as a whole, other than the root.
+func isOfNamespace(q *fsm.Quota) bool { return !q.Global() && q.MountID == "" && q.Path == "" }
+
+// isInheritable reports whether the namespaces below use q too. chosen is what its author has said, or nil.
+func isInheritable(q *fsm.Quota, chosen *bool) bool {
+	switch {
+	case q.Global():
+		return true
+	case chosen != nil:
+		return *chosen
+	}
+
+	// Otherwise a team could leave its quota by creating a child namespace.
+	return isOfNamespace(q)
 }
 
 // pathEnd returns the slash or the wildcard that a path was written with, and that its stored form lacks.
@@ -117,8 +144,6 @@ func place(v *fsm.View, q *fsm.Quota, path string) error {
 
 	ns, rest := v.NamespaceAt(nil, path)
 	q.Namespace, q.MountID, q.Path = ns.ID, "", strings.Trim(rest, "/")
-	// The quota of the whole cluster applies to all namespaces.
-	q.Inheritable = q.Inheritable || path == ""
 
 	// A path within the namespace must lead to a mount. Only a rate limit may also name a path of sys/, which is no mount.
 	m := v.MountOf(ns.ID, q.Path)

@@ -58,8 +58,8 @@ const (
 var (
 	passwordPolicies = kind{name: "password policy", path: "sys/policies/password/", stage: policyStage}
 	quotas           = []kind{
-		{name: "quota", path: "sys/quotas/rate-limit/", stage: quotaStage},
-		{name: "quota", path: "sys/quotas/lease-count/", stage: quotaStage},
+		{name: "quota", path: "sys/quotas/rate-limit/", stage: quotaStage, adjust: keepUninherited},
+		{name: "quota", path: "sys/quotas/lease-count/", stage: quotaStage, adjust: keepUninherited},
 	}
 )
 
@@ -134,5 +134,13 @@ func sortAccounts(v values) {
 	if names := v.texts("usernames"); len(names) > 0 {
 		slices.Sort(names)
 		v["username"], v["usernames"] = names[0], names
+	}
+}
+
+// keepUninherited spells out that a quota is not inheritable if the old server does not know the field. Here, the quota of a namespace
+// would be inheritable by default.
+func keepUninherited(v values) {
+	if _, known := v["inheritable"]; !known && v.text("path") != "" {
+		v["inheritable"] = false
 	}
 }
