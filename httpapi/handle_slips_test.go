@@ -202,22 +202,15 @@ func TestATokenRoleThatOnlyDisallowsPoliciesGetsAdvice(t *testing.T) {
 }
 
 func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
-	const (
-		connection = `"plugin_name":"postgresql-database-plugin","verify_connection":false,` +
-			`"username":"a","password":"b","allowed_roles":"*"`
-		discovery = `"oidc_discovery_url":"https://id.example"`
-	)
+	const discovery = `"oidc_discovery_url":"https://id.example"`
 
 	synctest.Test(t, func(t *testing.T) {
-		r := newRigWithMounts(t, "auth/userpass", "auth/jwt", "mounts/database")
+		r := newRigWithMounts(t, "auth/userpass", "auth/jwt")
 		r.wantSteps(t,
 			step{"auth/userpass/users/ann", `{"password":"secret","token_ttl":"30s"}`, ""},
 
 			step{"auth/userpass/users/ann", `{"password":"secret\n"}`, "ends with a line end"},
-			step{"auth/userpass/users/ann/password", `{"password":"secret\r\n"}`, "ends with a line end"},
-
-			step{"database/config/a", `{` + connection + `,"connection_url":"postgresql://{{username}}:{{password}}@db/a?sslpassword=c"}`,
-				"private_key"})
+			step{"auth/userpass/users/ann/password", `{"password":"secret\r\n"}`, "ends with a line end"})
 		want(t, "the password as it was sent", r.call("POST", "auth/userpass/login/ann", "", `{"password":"secret\r\n"}`), 200)
 
 		// The issuer does not respond, so these writes have a warning, which the advice follows.

@@ -35,7 +35,7 @@ func (b *Backend) readConnection(_ context.Context, req *backend.Request, name s
 // details returns the connection_details of a read. A field that was written has that value, even if another one is in effect.
 func (c *connection) details() map[string]any {
 	details := map[string]any{
-		"connection_url": c.URL, "username": c.Username, "client_url": c.ClientURL, "replicas": notNil(c.Replicas),
+		"username": c.Username, "client_url": c.ClientURL, "replicas": notNil(c.Replicas),
 		"plain_usernames": c.PlainNames, "max_open_connections": c.maxOpen(), "max_idle_connections": c.MaxIdle,
 		"max_connection_lifetime": c.MaxLifetime.String(), "max_connection_idle_time": c.IdleTime.String(),
 	}
@@ -58,6 +58,7 @@ func (c *connection) details() map[string]any {
 		details["username"] = ""
 	}
 	maps.Copy(details, c.Sent.Details)
+	details["connection_url"] = maskURL(c.writtenURL())
 	c.showOptions(details)
 	return details
 }

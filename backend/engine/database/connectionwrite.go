@@ -56,8 +56,13 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 
 // apply changes c, the stored connection or an empty one, as the request asks. After an error, c is not stored.
 func (w *connectionWrite) apply(ctx context.Context, c *connection, exists bool) (err error) {
+	params, err := c.unmaskParams(w.req.Params)
+	if err != nil {
+		return err
+	}
+
 	before := *c
-	w.in = w.engine.dialects.connectionFields.Read(w.req.Params)
+	w.in = w.engine.dialects.connectionFields.Read(params)
 	w.conn = c
 	w.isNew = !exists
 
@@ -155,7 +160,6 @@ func (w *connectionWrite) response(serverAdvice []string) *backend.Response {
 	advice := slices.Concat(
 		w.usernameAdvice,
 		w.passwordAdvice,
-		adviceOnKeyPassword(w.in),
 		w.nodeUseAdvice,
 		w.policyAdvice,
 		w.staticRoleAdvice,

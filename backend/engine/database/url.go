@@ -2,7 +2,6 @@ package database
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -45,18 +44,6 @@ func (c *connection) checkUsername(in *field.Reader) (advice []string, err error
 	}
 	return nil, lease.Errorf(lease.Invalid, "username: connection_url has {{username}}, so it must not be empty")
 }
-
-// adviceOnKeyPassword warns of a URL that was sent with the password of its client key. Unlike that of the account, it stays in the URL.
-func adviceOnKeyPassword(in *field.Reader) []string {
-	if !keyPassword.MatchString(in.String("connection_url")) {
-		return nil
-	}
-	return []string{"connection_url has sslpassword, which reads of the connection show: " +
-		"send the decrypted key as private_key instead, which they do not show, with its tls_certificate"}
-}
-
-// keyPassword matches the parameter sslpassword in both forms of PostgreSQL's connection strings.
-var keyPassword = regexp.MustCompile(`(^|[?&\s])sslpassword\s*=`)
 
 // accountInURL returns the account in the connection_url of a request as values of the fields username and password, so that policies on
 // those fields apply to it. If no known plugin is sent, the URL is read by the rules of every plugin, so each value is a list.
