@@ -49,8 +49,10 @@ type Spec struct {
 	// LargeValues means that its reads decode stored values that can be large, and wait for nothing. They then take turns at the CPUs.
 	LargeValues bool
 	// StoresData reports whether a write to a path has a user's data, whose texts are stored as they are, even with a byte-order mark.
-	// Nil: none has.
+	// Nil: none has. The audit log hashes the numbers in the requests and responses of such a path.
 	StoresData func(path string) bool
+	// Metadata names the parameters and response fields of those paths that only describe the data. Their numbers are not hashed.
+	Metadata []string
 
 	// Auth makes the engine an auth method, which is mounted below auth/.
 	Auth *Auth

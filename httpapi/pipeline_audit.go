@@ -243,6 +243,7 @@ func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 		Data:      c.auditData(),
 		Node:      c.entryNode,
 	}
+	r.UserData, r.Metadata = c.userData()
 	r.UserAgent = r.UserAgent[:min(len(r.UserAgent), maxUserAgent)]
 
 	// A request may have been refused before its path was parsed.
@@ -273,6 +274,21 @@ func (s *resource) auditMount() audit.Mount {
 		return audit.Mount{Path: "auth/token/", Type: route.TokenType}
 	}
 	return audit.Mount{}
+}
+
+// userData reports whether a call may carry the data of a user, and which of its fields only describe that: see audit.Request.UserData.
+func (c *call) userData() (has bool, metadata []string) {
+	switch {
+	case c.route == nil:
+		// This may be a secret that was sent to a misspelt path.
+		return true, nil
+	case c.route.Unwraps, c.route.Path == wrapPath:
+		// Any response can be wrapped.
+		return true, nil
+	case c.mount != nil && c.engines.StoresData(c.mount, c.pathInMount):
+		return true, c.engines.Metadata(c.mount)
+	}
+	return false, nil
 }
 
 // auditData returns the parameters as JSON, nil if there are none. Parameters that could not be parsed are not recorded.

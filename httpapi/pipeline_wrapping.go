@@ -115,6 +115,9 @@ func unwrappedResponse(of *tokens.Unwrapped) response {
 	return response{Response: route.Response{IsNew: of.New, LeaseID: e.LeaseID, Auth: e.Auth}}
 }
 
+// wrapPath wraps whatever parameters it is given.
+const wrapPath = "sys/wrapping/wrap"
+
 // wrappingHandlers serve the paths of wrapped responses.
 type wrappingHandlers struct {
 	wrapping *tokens.Wrapping
@@ -123,7 +126,7 @@ type wrappingHandlers struct {
 func (h *wrappingHandlers) routes() []tableRow {
 	return []tableRow{
 		{own: h.wrapParams, Row: route.Row{
-			Path: "sys/wrapping/wrap", Operation: route.Write, Where: route.OnLeader,
+			Path: wrapPath, Operation: route.Write, Where: route.OnLeader,
 			Input: field.FreeForm(), Form: apidoc.Wrapped,
 			Help: "Wraps the given parameters for the TTL in the header X-Vault-Wrap-TTL.",
 		}},

@@ -23,6 +23,12 @@ func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 	for _, defect := range slices.Concat(n.core.Router.Defects(), accessapi.PolicyDefects(ctx, n.state, n.core.Router)) {
 		facts.Defects = append(facts.Defects, diagnose.Defect(defect))
 	}
+	for path, other := range n.core.AuditDevices.SharedFiles() {
+		facts.Defects = append(facts.Defects, diagnose.Defect{
+			Path: "sys/audit/" + path, What: "writes to the same file as " + other + ", which breaks the chain of their records",
+			Remedy: "disable it, and enable it again with a file_path of its own",
+		})
+	}
 	n.state.Read(func(v *fsm.View) {
 		origin, change := v.Origin(), v.Cluster().SealChange
 		facts.Held, facts.Drill, facts.SealKeyChanges = origin.Held, origin.Drill, change != nil && change.Finished == 0

@@ -98,16 +98,7 @@ func (h *auditHandlers) enableAudit(c route.Call) (route.Response, error) {
 		for _, text := range warnings {
 			c.Advise(text)
 		}
-		if err != nil {
-			return err
-		}
-
-		// Released versions accept a shared file, so it is not refused.
-		if other := h.open.WithSameFile(d); other != "" {
-			c.Advise("the audit device " + other + " writes to the same file, so audit verify will find the chain broken: " +
-				"give each device its own file")
-		}
-		return nil
+		return err
 	})
 }
 

@@ -94,7 +94,7 @@ func (l *line) accessor(name, value string) {
 
 // data appends a member with JSON whose strings are hashed, unless the device has log_raw. isList means that text is the response to a
 // list request.
-func (l *line) data(name string, text []byte, isList bool) {
+func (l *line) data(name string, req *Request, text []byte, isList bool) {
 	if text == nil {
 		return
 	}
@@ -102,7 +102,8 @@ func (l *line) data(name string, text []byte, isList bool) {
 		text = elided(text)
 	}
 
-	var copier jsonHasher
+	// A list has only names, or the number of them.
+	copier := jsonHasher{allNumbers: req.UserData && !isList, metadata: req.Metadata}
 	if !l.raw {
 		copier.hash = l.hash
 	}
@@ -216,7 +217,7 @@ func (l *line) requestMember(req *Request) {
 	l.accessor(`,"client_token_accessor":`, req.Accessor)
 	l.namespace(req.Namespace)
 	l.text(`,"path":`, req.Path)
-	l.data(`,"data":`, req.Data, false)
+	l.data(`,"data":`, req, req.Data, false)
 	l.remote(req.Remote)
 
 	if req.WrapTTL > 0 {
@@ -261,7 +262,7 @@ func (l *line) response(req *Request, resp *Response, node string, at time.Time)
 	l.begin("response", at)
 	l.callFields(req)
 	if resp.Error == "" {
-		l.responseMember(req.Mount, resp)
+		l.responseMember(req, resp)
 	}
 	l.text(`,"error":`, resp.Error)
 	l.end(node, req.Node, resp.Status)
@@ -269,7 +270,8 @@ func (l *line) response(req *Request, resp *Response, node string, at time.Time)
 }
 
 // responseMember appends the member "response".
-func (l *line) responseMember(mount Mount, resp *Response) {
+func (l *line) responseMember(req *Request, resp *Response) {
+	mount := req.Mount
 	l.literal(`,"response":{"mount_type":`)
 	l.quoted(mount.Type)
 	l.text(`,"mount_point":`, mount.Path)
@@ -280,7 +282,7 @@ func (l *line) responseMember(mount Mount, resp *Response) {
 		l.text(`,"secret":{"lease_id":`, resp.LeaseID)
 		l.literal(`}`)
 	}
-	l.data(`,"data":`, resp.Data, resp.List)
+	l.data(`,"data":`, req, resp.Data, resp.List)
 	l.wrap(resp.Wrap)
 	l.texts(`,"warnings":`, resp.Warnings)
 	l.text(`,"redirect":`, resp.Redirect)

@@ -24,6 +24,10 @@ type Request struct {
 	Node      string        // the node that received the request from the client
 	Auth      *Auth         // nil if there was no valid token, or none is required
 	Owner     fair.Owner    // whom the devices' queues charge for its records; it is not recorded
+	// UserData means that the data of the request and of its response may have a user's secrets under any name, so numbers are hashed too.
+	// Metadata names the members at their top level to which that does not apply.
+	UserData bool
+	Metadata []string
 	// InGroup lets Request and Response return before their record is written, so that the records of many requests can share a write.
 	// The caller must then get the results from AwaitRequest and AwaitResponse.
 	InGroup bool

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"unicode"
 	"unicode/utf16"
@@ -77,7 +78,7 @@ func appendTexts(b []byte, list []string) []byte {
 }
 
 // secretNumbers are the names whose numeric values are hashed: clients send a password of digits as a string or as a
-// number. All other numbers are not hashed, as in Vault.
+// number. Other numbers are hashed only in a user's data.
 var secretNumbers = map[string]bool{
 	"password": true, "passphrase": true, "pin": true, "token": true, "secret": true, "secret_id": true,
 	"secret_key": true, "private_key": true, "input": true,
@@ -87,8 +88,14 @@ var secretNumbers = map[string]bool{
 // omitted.
 type jsonHasher struct {
 	hash *hasher // nil if nothing is hashed
-	in   []byte
-	pos  int // the offset of the first byte that has not been read
+	// allNumbers means that every number is hashed, except in the members at the top level that metadata names.
+	allNumbers bool
+	metadata   []string
+
+	in         []byte
+	pos        int  // the offset of the first byte that has not been read
+	depth      int  // how many objects and lists are open
+	inMetadata bool // pos is in a member that metadata names
 }
 
 // append appends the hashed form of text to b.
@@ -138,8 +145,8 @@ func (j *jsonHasher) value(b []byte, name string) []byte {
 
 	default:
 		word := j.readWord()
-		isSecret := secretNumbers[name] && isNumber(word)
-		if hashing && isSecret {
+		isSecret := secretNumbers[name] || (j.allNumbers && !j.inMetadata)
+		if hashing && isSecret && isNumber(word) {
 			return j.hash.appendQuoted(b, string(word))
 		}
 		return append(b, word...)
@@ -173,6 +180,9 @@ func (j *jsonHasher) members(b []byte, end byte) []byte {
 	b = append(b, j.in[j.pos])
 	j.pos++
 
+	j.depth++
+	defer func() { j.depth-- }()
+
 	for first := true; ; first = false {
 		next := j.peek()
 		if next == end || next == 0 {
@@ -194,6 +204,10 @@ func (j *jsonHasher) members(b []byte, end byte) []byte {
 			j.skip(':')
 			b = appendText(b, name)
 			b = append(b, ':')
+		}
+
+		if j.depth == 1 {
+			j.inMetadata = slices.Contains(j.metadata, name)
 		}
 
 		valueStart := j.pos

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -133,27 +132,6 @@ func (l *Log) ProbeNew(d Device) error {
 		}
 	}
 	return l.Probe(d)
-}
-
-// WithSameFile returns the path of a running device that writes to the same file as d would, or "" if there is none. It compares only the
-// names, because the file of a running device may hang.
-func (l *Log) WithSameFile(d Device) string {
-	s, err := parseSettings(d)
-	if err != nil {
-		return ""
-	}
-	file, isFile := s.newSink(l.cfg).(*fileSink)
-	if !isFile {
-		return ""
-	}
-
-	for _, other := range *l.devices.Load() {
-		used, isFile := other.sink.(*fileSink)
-		if isFile && filepath.Clean(used.path) == filepath.Clean(file.path) {
-			return other.Path
-		}
-	}
-	return ""
 }
 
 // Probe opens and closes a device, and returns why it cannot be used. It does not open a device that a drill diverts.

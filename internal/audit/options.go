@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,6 +76,16 @@ func parseSettings(d Device) (settings, error) {
 		err = s.parseFile(d.Options)
 	}
 	return s, err
+}
+
+// FileOf returns the name of the file that a device with this type and these options writes to, or "" if there is none. It does not
+// follow links, because the file of a running device may hang.
+func FileOf(kind string, options map[string]string) string {
+	s, err := parseSettings(Device{Type: kind, Options: options})
+	if err != nil || kind != TypeFile || s.path == toStdout || s.path == toDiscard {
+		return ""
+	}
+	return filepath.Clean(s.path)
 }
 
 // checkOptionNames refuses an unknown type of device. An unknown option is an error too: whoever sets it expects it to have an effect.

@@ -98,6 +98,14 @@ func (r *Router) StoresData(mount *lease.Mount, path string) bool {
 	return b != nil && b.StoresData != nil && b.StoresData(path)
 }
 
+// Metadata returns the fields that describe the data of mount: see backend.Spec.Metadata.
+func (r *Router) Metadata(mount *lease.Mount) []string {
+	if b := r.backends.Of(mount); b != nil {
+		return b.Metadata
+	}
+	return nil
+}
+
 // HasTarget reports whether the leases of mount have credentials in an external system.
 func (r *Router) HasTarget(mount *lease.Mount) bool {
 	return r.backends.HasTarget(mount.Type)

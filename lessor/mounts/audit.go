@@ -3,8 +3,10 @@ package mounts
 import (
 	"context"
 	"io"
+	"iter"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
@@ -17,6 +19,9 @@ import (
 // auditKeySize is the size of an audit device's hash key, in bytes.
 const auditKeySize = 32
 
+// maxEnabling limits the callers that enable audit devices, or wait to do so.
+const maxEnabling = 100
+
 // AuditRequest describes an audit device to enable on all nodes.
 type AuditRequest struct {
 	Path, Type, Description string // Path may have slashes at its ends
@@ -28,11 +33,12 @@ type AuditRequest struct {
 type AuditDevices struct {
 	replica *replica.Replica
 	barrier *barrier.Barrier
+	files   *backend.KeyedLock // held by the name of its file while a device is enabled
 }
 
 // NewAuditDevices returns an AuditDevices.
 func NewAuditDevices(r *replica.Replica, b *barrier.Barrier) *AuditDevices {
-	return &AuditDevices{r, b}
+	return &AuditDevices{r, b, backend.NewKeyedLock(maxEnabling)}
 }
 
 // Enable creates an audit device. probe checks whether the members could use it; the caller gets its error as Invalid.
@@ -46,8 +52,18 @@ func (a *AuditDevices) Enable(ctx context.Context, req AuditRequest, probe func(
 		return err
 	}
 
-	// A path that is in use is refused before the probe, which would open the existing device a second time.
-	if err := a.checkFree(path); err != nil {
+	// Of two devices with one file that are enabled at once, the second must see the first.
+	file := audit.FileOf(d.Type, d.Options)
+	if file != "" {
+		done, err := a.files.Lock(ctx, "", file)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+
+	// A path or a file that is in use is refused before the probe, which would open the existing device a second time.
+	if err := a.checkFree(path, file); err != nil {
 		return err
 	}
 	if err := probe(d); err != nil {
@@ -69,16 +85,50 @@ func (a *AuditDevices) Enable(ctx context.Context, req AuditRequest, probe func(
 	return err
 }
 
-// checkFree refuses a path that is equal to, above or below that of another device. The state machine checks it again.
-func (a *AuditDevices) checkFree(path string) (err error) {
-	a.replica.Read(func(v *fsm.View) {
-		for _, d := range v.AuditDevices() {
-			if strings.HasPrefix(d.Path, path) || strings.HasPrefix(path, d.Path) {
-				err = lease.Invalidf("path already in use")
+// checkFree refuses a path that is equal to, above or below that of another device, which the state machine checks again. It also refuses
+// the file of another device. file is "" if the new one has none.
+func (a *AuditDevices) checkFree(path, file string) error {
+	devices := a.stored()
+	for _, d := range devices {
+		if strings.HasPrefix(d.Path, path) || strings.HasPrefix(path, d.Path) {
+			return lease.Invalidf("path already in use")
+		}
+	}
+
+	if other := writerOf(file, devices); other != "" {
+		return lease.Invalidf("the audit device %s writes to this file already, and a second one would break the chain of its records: "+
+			"give each device its own file_path", other)
+	}
+	return nil
+}
+
+// SharedFiles returns the paths of the devices that write to the file of another one, each with the path of that.
+func (a *AuditDevices) SharedFiles() iter.Seq2[string, string] {
+	return func(yield func(path, other string) bool) {
+		devices := a.stored()
+		for i, d := range devices {
+			other := writerOf(audit.FileOf(d.Type, d.Options), devices[:i])
+			if other != "" && !yield(d.Path, other) {
+				return
 			}
 		}
-	})
-	return err
+	}
+}
+
+// writerOf returns the path of the first of devices that writes to file; "" if there is none, or if file is "".
+func writerOf(file string, devices []*fsm.AuditDevice) string {
+	for _, d := range devices {
+		if file != "" && audit.FileOf(d.Type, d.Options) == file {
+			return d.Path
+		}
+	}
+	return ""
+}
+
+// stored returns the devices in the state.
+func (a *AuditDevices) stored() (devices []*fsm.AuditDevice) {
+	a.replica.Read(func(v *fsm.View) { devices = v.AuditDevices() })
+	return devices
 }
 
 // Disable removes an audit device. An unknown one is not an error.
@@ -105,10 +155,7 @@ func auditPath(path string) (string, error) {
 func (a *AuditDevices) List() (list []audit.Device, version uint64, err error) {
 	// The version is read before the list, so that a change in between is noticed next time.
 	version = a.replica.State.AuditChanges()
-	var devices []*fsm.AuditDevice
-	a.replica.Read(func(v *fsm.View) { devices = v.AuditDevices() })
-
-	for _, d := range devices {
+	for _, d := range a.stored() {
 		key, err := a.barrier.Open(seal.AuditPath(d.ID), d.Key)
 		if err != nil {
 			return nil, 0, err
