@@ -28,7 +28,7 @@ configuration has errors, it lists them instead.
 				return err
 			}
 			for _, name := range l.Unknown {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+config.UnknownVariable(name))
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+name+" is not a setting")
 			}
 
 			// Both forms of the output are built, since kit.Print chooses between them by -format.

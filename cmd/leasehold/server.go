@@ -51,7 +51,7 @@ func runServer(cmd *cobra.Command, from *sources) error {
 	}
 	defer out.close()
 	for _, name := range loaded.Unknown {
-		out.log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
+		out.log.Warn("an environment variable is ignored, because it is not a setting", "name", name)
 	}
 
 	reload := reloader{
@@ -100,7 +100,8 @@ it checks the variables alone, as a container has them.`,
 			if flagged != "" {
 				return kit.Usagef("Name the configuration file once: as an argument, or with -config.")
 			}
-			return kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).Validate(cmd, args)
+			_, err := kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).First(args)
+			return err
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if flagged != "" {
@@ -134,10 +135,7 @@ func validate(cmd *cobra.Command, args []string) error {
 	}
 
 	for _, name := range loaded.Unknown {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+config.UnknownVariable(name))
-	}
-	for _, w := range loaded.Config.Warnings() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s %s\n", w.Key, w.Text)
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+name+" is not a setting")
 	}
 
 	if err := loaded.Report(server.CheckFiles(loaded.Config)); err != nil {

@@ -37,6 +37,7 @@ func quotable(address string) string {
 func (c *Config) Validate() []Fault {
 	check := &checker{Config: c}
 	check.names()
+	check.paths()
 	check.bootstrap()
 	check.binds()
 	check.tls()

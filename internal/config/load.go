@@ -22,7 +22,7 @@ var blockLabels = map[string]string{"listener": "tcp", "storage": "raft", "seal"
 // and records where each value came from, so that faults show the place.
 type Loader struct {
 	Config  Config   // the result of all sources
-	Unknown []string // the names of LEASEHOLD_ variables that are not settings
+	Unknown []string // the names of LEASEHOLD_ variables that are not settings, and resemble none
 
 	file    string            // the path of the file; "" if there is none
 	src     []byte            // the text of the file
@@ -370,22 +370,6 @@ func (l *Loader) keyOf(outer string, b *hcl.Block) (key string, known bool) {
 	}
 	l.faults = append(l.faults, l.located(b.LabelRanges[0], fmt.Sprintf("%s %q is unknown: %s", b.Type, b.Labels[0], advice)))
 	return key, false
-}
-
-// loadEnv sets the keys that have a variable in environ, and notes the LEASEHOLD_ variables that are not settings.
-func (l *Loader) loadEnv(environ []string) {
-	for _, pair := range environ {
-		name, value, _ := strings.Cut(pair, "=")
-		if !strings.HasPrefix(name, envPrefix) {
-			continue
-		}
-
-		if i := slices.IndexFunc(Settings, func(s Setting) bool { return envName(s.Key) == name }); i >= 0 {
-			l.set(Settings[i].Key, value, name)
-		} else if !serviceLink.MatchString(pair) {
-			l.Unknown = append(l.Unknown, name)
-		}
-	}
 }
 
 // set sets a key from the text of a variable or flag.

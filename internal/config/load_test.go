@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -342,41 +341,6 @@ func TestUnreadableFiles(t *testing.T) {
 	} {
 		if _, _, err := readConfig(Default(), path, nil, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", filepath.Base(path), err, want)
-		}
-	}
-}
-
-func TestUnknownVariables(t *testing.T) {
-	_, unknown, err := readConfig(validConfig(), "",
-		[]string{"LEASEHOLD_STORAGE_PATH=/x", "LEASEHOLD_LOGLEVEL=x", "LEASEHOLD_COLOUR_OF_MOON=x", "PATH=/bin",
-			"LEASEHOLD_SERVICE_HOST=10.0.0.1", "LEASEHOLD_SERVICE_PORT=8200", "LEASEHOLD_SERVICE_PORT_API=8200",
-			"LEASEHOLD_PORT=tcp://10.0.0.1:8200", "LEASEHOLD_PORT_8200_TCP=tcp://10.0.0.1:8200", "LEASEHOLD_PORT_8200_TCP_ADDR=10.0.0.1",
-			"LEASEHOLD_UI_PORT_80_TCP_PROTO=tcp"}, nil)
-	if err != nil {
-		t.Fatalf("an unknown variable stops a node: %v", err)
-	}
-
-	got := make(map[string]string)
-	for _, name := range unknown {
-		got[name] = UnknownVariable(name)
-	}
-	want := map[string]string{
-		"LEASEHOLD_STORAGE_PATH":   "LEASEHOLD_STORAGE_PATH is not a setting; is LEASEHOLD_STORAGE__PATH meant?",
-		"LEASEHOLD_LOGLEVEL":       "LEASEHOLD_LOGLEVEL is not a setting; is LEASEHOLD_LOG_LEVEL meant?",
-		"LEASEHOLD_COLOUR_OF_MOON": "LEASEHOLD_COLOUR_OF_MOON is not a setting",
-	}
-	if !maps.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestDistance(t *testing.T) {
-	for _, tt := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"", "ab", 2}, {"kitten", "sitting", 3}, {"A__B", "A_B", 1}, {"ab", "ba", 2}} {
-		if got := distance(tt.a, tt.b); got != tt.want {
-			t.Errorf("distance(%q, %q): got %d, want %d", tt.a, tt.b, got, tt.want)
 		}
 	}
 }

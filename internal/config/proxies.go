@@ -37,17 +37,6 @@ func (c *Config) trustedProxies() (proxies httpapi.Proxies) {
 	return proxies
 }
 
-// Warnings returns the settings that are valid, but probably a mistake.
-func (c *Config) Warnings() (warnings []Fault) {
-	for _, network := range c.trustedProxies() {
-		if network.Bits() == 0 {
-			warnings = append(warnings, Fault{trustedProxiesSetting, "has " + network.String() + ", so every client that reaches " +
-				"this node directly can forge what the proxies report: list only the addresses of the proxies"})
-		}
-	}
-	return warnings
-}
-
 // encoding returns the first of a list of decoders, in upper case. Settings that were written for Vault or OpenBao may have DER or PEM
 // after it, which has no effect here. With anything else after it, the result is "".
 func encoding(decoders string) string {
@@ -71,8 +60,11 @@ func (c *checker) proxies() {
 
 	l := c.Listener
 	for _, text := range l.AuthorizedAddrs {
-		if _, err := tokenparams.ParseCIDR(text); err != nil {
+		switch network, err := tokenparams.ParseCIDR(text); {
+		case err != nil:
 			c.fault(addrs, "%q %s", text, err)
+		case network.Bits() == 0:
+			c.fault(addrs, "has %s, so every client could claim any address or certificate: list only the addresses of the proxies", text)
 		}
 	}
 

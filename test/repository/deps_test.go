@@ -60,7 +60,7 @@ var allowedImports = map[string][]string{
 	"internal/composekeys":   {"internal/cert", "internal/textfile"},
 	"internal/config": {
 		"internal/cert", "internal/lease/charset", "internal/telemetry", "internal/textfile", "backend/tokenparams", "httpapi",
-		"lessor", "internal/keysource", "internal/backup/bucket", "internal/awsconfig", "backend/outgoing",
+		"lessor", "internal/keysource", "internal/backup/bucket", "internal/awsconfig", "backend/outgoing", "internal/lease/spelling",
 	},
 	"internal/dial":           {},
 	"internal/dial/dialtest":  {"internal/dial", "internal/simnet"},
