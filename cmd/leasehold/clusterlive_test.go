@@ -27,7 +27,8 @@ func newStaleSite(t *testing.T) *staleSite {
 	api, peers, gossip := porttest.FreeAddr(t), porttest.FreeAddr(t), porttest.FreeAddr(t)
 	node := startServer(t, "-config="+s.path("etc/leasehold.hcl"), "-bootstrap-expect=1", "-bootstrap-root-token=root-of-n1",
 		"-listener-address="+api, "-api-addr=https://"+api, "-listener-cluster-address="+peers, "-cluster-addr="+peers,
-		"-gossip-address="+gossip, "-gossip-advertise-addr="+gossip, "-gossip-retry-join=", "-storage-snapshot-dir="+s.path("backups"),
+		"-gossip-address="+gossip, "-gossip-advertise-addr="+gossip, "-gossip-retry-join="+gossip,
+		"-storage-snapshot-dir="+s.path("backups"),
 		"-listener-x-forwarded-for-client-addr", "-listener-x-forwarded-for-authorized-addrs=10.0.0.9")
 	s.url = node.awaitURL()
 	s.env = []string{"VAULT_ADDR=" + s.url, "VAULT_TLS_SERVER_NAME=localhost", "VAULT_CACERT=etc/tls/ca.pem", "VAULT_TOKEN=root-of-n1"}

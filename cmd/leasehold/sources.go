@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/config"
 )
 
@@ -33,6 +34,7 @@ func (s *sources) register(cmd *cobra.Command) {
 	// All settings are taken as text, which package config parses. A boolean one may be given without a value.
 	for _, set := range config.Settings {
 		s.flagged[set.Key] = f.String(config.FlagName(set.Key), "", set.Help)
+		kit.InsteadOfEmpty(f, config.FlagName(set.Key), "To turn the setting off, leave it out of the file and the environment too.")
 		if _, ok := set.Field(new(config.Config)).(*bool); ok {
 			f.Lookup(config.FlagName(set.Key)).NoOptDefVal = "true"
 		}

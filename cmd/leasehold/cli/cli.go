@@ -81,14 +81,7 @@ func Run(ctx context.Context, args []string, options Options) int {
 	root, rep := newRoot(options, args)
 	helpOnCommands(root)
 
-	// The parser needs two dashes before a long flag, so the arguments are rewritten.
-	if shellcmd.IsCompletion(args) {
-		root.SetArgs(shellcmd.CompletionArgs(root, args))
-	} else {
-		root.SetArgs(kit.LongFlags(root, args))
-	}
-
-	ran, err := root.ExecuteContextC(ctx)
+	ran, err := execute(ctx, root, args)
 	code := rep.Report(ran, stdout.OrWriteError(err))
 
 	// Report itself prints the request of a dry run, and that write can fail too.
@@ -96,6 +89,23 @@ func Run(ctx context.Context, args []string, options Options) int {
 		code = rep.Report(ran, stdout.OrWriteError(nil))
 	}
 	return code
+}
+
+// execute runs the command that args name, and returns it.
+func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Command, error) {
+	if shellcmd.IsCompletion(args) {
+		root.SetArgs(shellcmd.CompletionArgs(root, args))
+		return root.ExecuteContextC(ctx)
+	}
+
+	// The parser needs two dashes before a long flag, so the arguments are rewritten.
+	args = kit.LongFlags(root, args)
+	if cmd, err := kit.RefuseEmptyFlags(root, args); err != nil {
+		return cmd, err
+	}
+
+	root.SetArgs(args)
+	return root.ExecuteContextC(ctx)
 }
 
 // inheritedFlags matches the section for the global flags in cobra's help. A subcommand shows globalFlagsLine in its place, because the
@@ -154,7 +164,7 @@ terminal. It has an engine at demo/.`,
 	root.CompletionOptions.DisableDefaultCmd = true
 
 	out := &kit.Output{Stdout: options.Stdout, Stderr: options.Stderr}
-	in := &kit.Input{Stdin: options.Stdin, Stderr: options.Stderr}
+	in := &kit.Input{Stdin: options.Stdin}
 	conn := kit.NewConnection(out, options.NeedsSudo)
 	rep := kit.NewReporter(conn, out, options.MountTypes)
 

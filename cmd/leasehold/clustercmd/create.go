@@ -101,7 +101,7 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 
 			// The default directory for snapshots is made by the Debian package, so it cannot be assumed with another layout.
 			if !cmd.Flags().Changed("snapshot-dir") && !c.hasPackagePaths() {
-				snapshotDir = ""
+				snapshotDir = noSnapshots
 			}
 			if err := errors.Join(checkNodeDir(c.Dir), checkNodeDir(c.Data), c.scheduleSnapshots(snapshotDir)); err != nil {
 				return err
@@ -130,7 +130,8 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
 	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
 	f.StringVar(&c.Data, "data-dir", config.Default().Storage.Path, "where the node keeps its data")
-	f.StringVar(&snapshotDir, "snapshot-dir", config.PackageSnapshotDir, "where the leader saves scheduled snapshots; empty: none")
+	f.StringVar(&snapshotDir, "snapshot-dir", config.PackageSnapshotDir, "where the leader saves scheduled snapshots, or "+noSnapshots)
+	kit.InsteadOfEmpty(f, "snapshot-dir", "For no scheduled snapshots, write -snapshot-dir="+noSnapshots+".")
 	return cmd
 }
 
@@ -168,15 +169,18 @@ func checkNodeDir(dir string) error {
 	return nil
 }
 
-// scheduleSnapshots sets storage.snapshot_dir, unless dir is empty.
+// noSnapshots is the value of -snapshot-dir for a cluster without scheduled snapshots.
+const noSnapshots = "none"
+
+// scheduleSnapshots sets storage.snapshot_dir, unless dir is noSnapshots.
 func (c *newCluster) scheduleSnapshots(dir string) error {
-	if dir == "" {
+	if dir == noSnapshots {
 		return nil
 	}
 
 	switch err := checkNodeDir(dir); {
 	case err != nil:
-		return fmt.Errorf("-snapshot-dir: %w, or an empty value for no scheduled snapshots", err)
+		return fmt.Errorf("-snapshot-dir: %w, or %s for no scheduled snapshots", err, noSnapshots)
 	case config.Inside(c.Data, dir):
 		return fmt.Errorf("-snapshot-dir %q is inside -data-dir, and would be lost together with it: name a directory elsewhere", dir)
 	case config.Inside(dir, c.Dir):

@@ -43,6 +43,8 @@ func tuneCommand(
 	var options map[string]string
 	optionsFlag(cmd, &options)
 	cmd.Flags().StringVar(&description, "description", "", kind.purpose)
+	kit.InsteadOfEmpty(cmd.Flags(), "description",
+		"To remove the description: leasehold write sys/mounts/"+kind.below+"PATH/tune description=")
 
 	cmd.RunE = conn.AtPath(kind.arg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		written, err := c.WriteTuning(cmd.Context(), kind.below+path, tuned(cmd, settings(), description, options))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,15 +32,13 @@ type Connection struct {
 	coverage  *coverage                // the notes that the responses have brought, for printing after the result
 	timeout   time.Duration            // the timeout of a request, unless the user has set one; 0 is the client's default
 
-	// These are shared with the copies of the connection.
-	login     *atomic.Pointer[string] // describes the login that the command has made for its token, if any
-	variables *sync.Once              // warns of misnamed variables
+	// login describes the login that the command has made for its token, if any. It is shared with the copies of the connection.
+	login *atomic.Pointer[string]
 }
 
 // NewConnection returns a connection whose flags are set by Register. needsSudo is only called for -output-policy.
 func NewConnection(out *Output, needsSudo func(*http.Request) bool) *Connection {
-	return &Connection{out: out, needsSudo: needsSudo, coverage: new(coverage), login: new(atomic.Pointer[string]),
-		variables: new(sync.Once)}
+	return &Connection{out: out, needsSudo: needsSudo, coverage: new(coverage), login: new(atomic.Pointer[string])}
 }
 
 // Register adds the flags that every command has to root.
@@ -67,6 +64,10 @@ func (conn *Connection) Register(root *cobra.Command) {
 	flags.BoolVar(&g.outputCurl, "output-curl-string", false,
 		"print the equivalent curl command, without the token, instead of sending the request")
 	flags.BoolVar(&g.outputPolicy, "output-policy", false, "print the policy that the request needs, instead of sending it")
+
+	for _, name := range []string{"namespace", "ns"} {
+		InsteadOfEmpty(flags, name, "The root namespace is -namespace=root.")
+	}
 
 	// The help of -namespace mentions -ns already. MarkHidden cannot fail, because the flag was registered above.
 	_ = flags.MarkHidden("ns")
@@ -180,14 +181,16 @@ func (conn *Connection) Config() (client.Config, error) {
 		return config, Local(err, "reading the environment", "Correct or unset the variable.")
 	}
 
-	conn.variables.Do(conn.warnOfVariables)
+	if err := conn.checkVariables(); err != nil {
+		return config, err
+	}
 
 	// A person or a script should see a failure at once, so there are no retries unless the environment asks for them.
 	if config.MaxRetries == 0 {
 		config.MaxRetries = client.NoRetries
 	}
 
-	// Flags take precedence over the environment, unless they are empty or 0.
+	// Flags take precedence over the environment, if they are given.
 	g := &conn.flags
 	for _, set := range []struct{ flag, into *string }{
 		{&g.address, &config.Address},

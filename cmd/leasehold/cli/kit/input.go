@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,9 +19,8 @@ const maxInput = 32 << 20
 
 // Input reads the arguments of a command, and what they refer to: standard input and files.
 type Input struct {
-	Stdin  io.Reader
-	Stderr io.Writer         // for warnings about what was read; may be nil
-	kept   map[string]string // the text that was read from standard input and pipes, by argument; nil before KeepStreams
+	Stdin io.Reader
+	kept  map[string]string // the text that was read from standard input and pipes, by argument; nil before KeepStreams
 }
 
 // KeepStreams makes Input remember what it reads from standard input and pipes for an argument, so that the argument can be resolved again.
@@ -57,32 +57,27 @@ func (in *Input) ParseData(args []string) (map[string]any, error) {
 			return nil, Usagef("Invalid key/value pair %s: the key is missing.", Quote(arg))
 		}
 		text, err := in.Text(value)
+		if empty, ok := errors.AsType[*Failure](err); ok && errors.Is(empty.Err, errEmpty) {
+			empty.Try += " To send an empty value, write " + key + "= with nothing after it."
+		}
 		if err != nil {
 			return nil, err
-		}
-
-		// A failed step of a script leaves an empty file. The value is still sent, since that is also a way to clear a field.
-		if IsSource(value) && strings.TrimSpace(text) == "" {
-			in.warnf("%s is empty, so %s is sent with an empty value", nameOfSource(value), key)
 		}
 		merge(data, key, text)
 	}
 	return data, nil
 }
 
-// warnf prints a warning about what was read.
-func (in *Input) warnf(format string, args ...any) {
-	if in.Stderr != nil {
-		fmt.Fprintf(in.Stderr, "Warning: "+format+".\n", args...)
-	}
-}
+// errEmpty refuses input that has nothing but white space. A failed step of a script leaves such a file, whose content would replace a
+// secret or lift a restriction.
+var errEmpty = errors.New("it is empty, so nothing was done")
 
-// nameOfSource describes "-" or "@file" for a message.
-func nameOfSource(source string) string {
-	if source == "-" {
-		return "standard input"
+// refuseEmpty returns the text that was read from a source, unless it is empty.
+func refuseEmpty(text []byte, source string) (string, error) {
+	if len(bytes.TrimSpace(text)) == 0 {
+		return "", Local(errEmpty, "reading "+source, "check the step that should have filled it.")
 	}
-	return "the file " + source[1:]
+	return string(text), nil
 }
 
 // IsSource reports whether a value stands for standard input or a file.
@@ -112,13 +107,17 @@ func (in *Input) Object(arg string) (map[string]any, error) {
 	}
 
 	var object map[string]any
-	if err := Decode([]byte(text), &object); err != nil {
+	err = Decode([]byte(text), &object)
+	if err == nil && object == nil {
+		err = errors.New("it is null")
+	}
+	if err != nil {
 		return nil, Local(fmt.Errorf("not a JSON object: %w", err), "reading "+arg, "an object such as {\"key\": \"value\"}.")
 	}
 
 	// Decode stops after the first value. What follows may be a restriction from a second file.
 	if !json.Valid([]byte(text)) {
-		in.warnf("%s has more after its first JSON object, which is not sent: merge them, as with \"jq -s add\"", nameOfSource(arg))
+		return nil, Local(errors.New("it has more after its first JSON object"), "reading "+arg, `merge the objects, as with "jq -s add".`)
 	}
 	return object, nil
 }
@@ -156,7 +155,7 @@ func (in *Input) source(arg string) (text string, err error) {
 	return text, err
 }
 
-// ReadStdin reads text from standard input.
+// ReadStdin reads text from standard input, which must not be empty.
 func (in *Input) ReadStdin() (string, error) {
 	// One byte more than the limit is read, to find out whether the input is too long.
 	content, err := io.ReadAll(io.LimitReader(in.Stdin, maxInput+1))
@@ -171,10 +170,10 @@ func (in *Input) ReadStdin() (string, error) {
 	if err != nil {
 		return "", Local(fmt.Errorf("standard input %w", err), "reading standard input", "")
 	}
-	return string(text), nil
+	return refuseEmpty(text, "standard input")
 }
 
-// ReadFile reads a text file that the user has named.
+// ReadFile reads a text file that the user has named, which must not be empty.
 func ReadFile(name string) (string, error) {
 	text, err := textfile.Read(name, maxInput)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
@@ -183,7 +182,7 @@ func ReadFile(name string) (string, error) {
 	if err != nil {
 		return "", Local(err, "reading "+name, "")
 	}
-	return string(text), nil
+	return refuseEmpty(text, name)
 }
 
 // OneLine resolves a value as Text does. It removes the line ending that files and standard input have, because that

@@ -23,6 +23,7 @@ func mountFlag(cmd *cobra.Command, mount *string) {
 type kvKey struct {
 	mount, key string // the path of the mount, and that of the key within it; if mount is "", key is the whole path
 	versioned  bool   // the mount is of version 2
+	flagged    bool   // the mount was given with -mount
 }
 
 // path returns the key's path in the API. In a mount of version 2, kind, such as "data" or "metadata", stands between mount and key.
@@ -38,7 +39,8 @@ func (k kvKey) path(kind string) string {
 // paths and another format for keys.
 func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount, key string) (kvKey, error) {
 	at, path := kvKey{mount: kit.CleanPath(mount), key: kit.CleanPath(key)}, kit.CleanPath(mount)
-	if path == "" {
+	at.flagged = path != ""
+	if !at.flagged {
 		path = at.key
 	}
 
@@ -62,10 +64,27 @@ func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount,
 	at.versioned = found.Data.Options["version"] == "2"
 
 	// Without -mount, the key's path begins with that of the mount, which only the server knows.
-	if at.mount == "" {
-		at.mount, at.key = splitMount(at.key, kit.CleanPath(found.Data.Path))
+	served := kit.CleanPath(found.Data.Path)
+	if !at.flagged {
+		at.mount, at.key = splitMount(at.key, served)
+	} else if meant, rest := splitMount(at.mount, served); at.versioned && slices.Contains(apiSegments, rest) {
+		return at, kit.Usagef("The kv commands add %s/ themselves, so nothing was done: write -mount=%s.", rest, meant)
 	}
 	return at, nil
+}
+
+// apiSegments stand between the mount and the key in the API's paths, from where people copy them into a kv command.
+var apiSegments = []string{"data", "metadata"}
+
+// checkForChange refuses to change a key whose path looks like one of the API, since the key that was meant would stay as it is. A key that
+// really has such a name is given with -mount.
+func (k kvKey) checkForChange() error {
+	first, meant, found := strings.Cut(k.key, "/")
+	if !k.versioned || k.flagged || !found || !slices.Contains(apiSegments, first) {
+		return nil
+	}
+	return kit.Usagef("The kv commands add %s/ themselves, so nothing was done: write %s/%s.\nIf the key's name begins with %[1]s/, "+
+		"write -mount=%[2]s %[4]s.", first, k.mount, meant, k.key)
 }
 
 // mountFailure returns the error for a failed search for the mount of a key. The server does not say whether a mount is missing or
@@ -115,9 +134,18 @@ func oneKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount s
 	return findKey(ctx, c, conn, mount, key)
 }
 
-// versionsOnly finds the key as oneKey does, and fails unless its mount is of version 2.
-func versionsOnly(ctx context.Context, c *client.Client, conn *kit.Connection, mount string, args []string) (kvKey, error) {
+// keyToChange finds the key as oneKey does, for a command that writes or deletes.
+func keyToChange(ctx context.Context, c *client.Client, conn *kit.Connection, mount string, args []string) (kvKey, error) {
 	at, err := oneKey(ctx, c, conn, mount, args)
+	if err != nil {
+		return at, err
+	}
+	return at, at.checkForChange()
+}
+
+// versionsOnly finds the key as keyToChange does, and fails unless its mount is of version 2.
+func versionsOnly(ctx context.Context, c *client.Client, conn *kit.Connection, mount string, args []string) (kvKey, error) {
+	at, err := keyToChange(ctx, c, conn, mount, args)
 	if err != nil {
 		return at, err
 	}

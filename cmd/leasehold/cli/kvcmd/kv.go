@@ -177,7 +177,7 @@ Give a whole JSON object as @FILE or as - (standard input).`,
 			return err
 		}
 
-		at, err := findKey(cmd.Context(), c, conn, mount, args[0])
+		at, err := keyToChange(cmd.Context(), c, conn, mount, args[:1])
 		if err != nil {
 			return err
 		}
@@ -188,11 +188,6 @@ Give a whole JSON object as @FILE or as - (standard input).`,
 				return at.needVersions()
 			}
 			return kit.WritePath(cmd.Context(), c, out, at.path(""), data)
-		}
-
-		// A user who knows the API's paths may have typed "data/" as a part of the key.
-		if key, doubled := strings.CutPrefix(at.key, "data/"); doubled {
-			fmt.Fprintf(out.Stderr, "Warning: the kv commands add data/ themselves, so this is the key %q, and not %q.\n", at.key, key)
 		}
 
 		secret, err := c.Write(cmd.Context(), at.path("data"), kvBody(data, cas))
@@ -251,7 +246,7 @@ the latest version, or those in -versions, and "leasehold kv undelete" brings th
 	versionsFlag(cmd, &versions)
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		at, err := oneKey(cmd.Context(), c, conn, mount, args)
+		at, err := keyToChange(cmd.Context(), c, conn, mount, args)
 		if err != nil {
 			return err
 		}

@@ -34,8 +34,11 @@ func kvMetadataGetCommand(conn *kit.Connection, out *kit.Output) *cobra.Command 
 	mountFlag(cmd, &mount)
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		at, err := versionsOnly(cmd.Context(), c, conn, mount, args)
+		at, err := oneKey(cmd.Context(), c, conn, mount, args)
 		if err != nil {
+			return err
+		}
+		if err := at.needVersions(); err != nil {
 			return err
 		}
 

@@ -38,10 +38,6 @@ API's response.`,
 	flags.StringVar(&page.After, "after", "", "continue a list: the value of next from the previous page")
 
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if err := refuseEmptyUsername(cmd, username); err != nil {
-			return err
-		}
-
 		// Any filter, or the lack of an ID, asks for the list.
 		if filter != (client.LeaseFilter{}) || username != "" || len(args) == 0 {
 			if len(args) > 0 {

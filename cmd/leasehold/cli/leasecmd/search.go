@@ -1,7 +1,6 @@
 package leasecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,7 +38,6 @@ func requesterFlags(cmd *cobra.Command, auth, displayName, accessor, address, mo
 type addressValue struct {
 	cmd       *cobra.Command
 	requester *string // gets every value that is not a URL
-	selects   bool    // requester was set, if only to ""
 	node      string  // the URL, if one was given
 }
 
@@ -50,13 +48,13 @@ func (a *addressValue) Set(value string) error {
 		return a.cmd.Root().PersistentFlags().Set("address", value)
 	}
 
-	*a.requester, a.selects = value, true
+	*a.requester = value
 	return nil
 }
 
-// String implements pflag.Value. The requester's address takes precedence, so that refuseEmptyCriteria sees an empty one.
+// String implements pflag.Value. The requester's address takes precedence, so that refuseEmptyCriteria sees it.
 func (a *addressValue) String() string {
-	if a.selects {
+	if *a.requester != "" {
 		return *a.requester
 	}
 	return a.node
@@ -70,21 +68,12 @@ func usernameFlag(flags *pflag.FlagSet, username *string) {
 	flags.StringVar(username, "username", "", "of the database user with this name, which may be cut short")
 }
 
-// refuseEmptyUsername returns an error if -username was given without a value. The result would then have everybody's leases, and be taken
-// for those of one user.
-func refuseEmptyUsername(cmd *cobra.Command, username string) error {
-	if cmd.Flags().Changed("username") && username == "" {
-		return kit.Usagef("-username has no value: give one, or leave the flag out.")
-	}
-	return nil
-}
-
-// refuseEmptyCriteria returns an error if a flag that narrows a command was given without a value, as by a shell variable that is not
-// set. Requests leave empty criteria out, so the command would act on more leases than were meant.
+// refuseEmptyCriteria returns an error if a flag that narrows a command has only slashes, as "$MOUNT/" has if the variable is not set.
+// Requests leave empty criteria out, so the command would act on more leases than were meant.
 func refuseEmptyCriteria(cmd *cobra.Command) error {
 	for _, name := range []string{"auth", "display-name", "accessor", "address", "mount", "role", "label", "prefix", "error"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && kit.CleanPath(f.Value.String()) == "" {
-			return kit.Usagef("-%s has no value, so nothing was done: give one, or leave the flag out.", name)
+			return kit.EmptyFlag(f)
 		}
 	}
 	return nil
@@ -136,7 +125,7 @@ sys/leases/lookup too.
 		if which.Prefix, err = onePrefix(args); err != nil {
 			return err
 		}
-		if err := cmp.Or(checkPage(how.Page), refuseEmptyUsername(cmd, how.Username)); err != nil {
+		if err := checkPage(how.Page); err != nil {
 			return err
 		}
 

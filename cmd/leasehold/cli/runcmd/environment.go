@@ -36,7 +36,7 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 			continue
 		}
 
-		name := variableName(flags.prefix + field)
+		name := flags.variableOf(field)
 		if other, taken := from[name]; taken {
 			return nil, envError(fmt.Errorf("the fields %s and %s would both set %s", kit.Quote(other), kit.Quote(field), name))
 		}
@@ -148,4 +148,12 @@ func variableText(field string, value any) (string, error) {
 		return "", envError(fmt.Errorf("the field %s contains a NUL byte, which an environment variable cannot hold", kit.Quote(field)))
 	}
 	return text, nil
+}
+
+// variableOf returns the name of the variable for a field.
+func (f *runFlags) variableOf(field string) string {
+	if f.prefix == noPrefix {
+		return variableName(field)
+	}
+	return variableName(f.prefix + field)
 }

@@ -24,6 +24,8 @@ const (
 const (
 	// runPrefix is the default prefix of the variables' names.
 	runPrefix = "LEASE_"
+	// noPrefix is the value of -prefix for names without one.
+	noPrefix = "none"
 	// defaultKillAfter is the default time between SIGTERM and SIGKILL.
 	defaultKillAfter = 10 * time.Second
 )
@@ -119,7 +121,8 @@ func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.R
 	set.StringArrayVar(&flags.paths, "path", nil, "`path` to read a lease from, such as the creds of a role")
 	set.StringArrayVar(&flags.leases, "lease", nil, "`path` to write to for a lease, such as one of the lease engine")
 	flags.register(cmd)
-	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names")
+	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names, or "+noPrefix)
+	kit.InsteadOfEmpty(set, "prefix", "For names without a prefix, write -prefix="+noPrefix+".")
 	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
 	set.StringArrayVar(&flags.envURL, "env-url", nil, "NAME=URL: also set this variable, with each {{FIELD}} filled in; may be repeated")
 	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease ends without a replacement: kill or ignore")
