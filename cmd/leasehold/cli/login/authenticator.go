@@ -92,6 +92,11 @@ func (auth *Authenticator) refusedLogin(err error, method loginMethod, given map
 				f.Try += " If the user or role is in a namespace, add -namespace."
 			}
 
+			// Only the server knows of some causes, such as a proxy that it does not trust.
+			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Hint != "" {
+				f.Try += " " + kit.Sentence(refused.Hint)
+			}
+
 			// A forgotten "@" explains the refusal, so this advice replaces the other.
 			if name := credentialNamingAFile(given); name != "" {
 				f.Try = name + "=@FILE, with an @: the name of a file was sent instead of its content."
