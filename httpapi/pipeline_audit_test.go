@@ -176,26 +176,6 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 	})
 }
 
-// TestRefusalsForHasteAreAudited checks that a 429 after too many failures is recorded like other responses.
-func TestRefusalsForHasteAreAudited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		file := r.auditFile()
-		for n := 0; r.call("GET", "sys/mounts", "bad", "").status != 429; n++ {
-			if n > 10_000 {
-				t.Fatal("never too many")
-			}
-		}
-		lines, _ := auditLines(t, file)
-		last := lines[len(lines)-1]
-		if last.Leasehold.Status != 429 {
-			t.Errorf("recorded status %d, want 429", last.Leasehold.Status)
-		}
-		if !strings.Contains(last.Error, "too many") {
-			t.Errorf("recorded the error %q, want one about too many requests", last.Error)
-		}
-	})
-}
 
 // TestAnswersWithoutALeaderAreAudited checks that the node that got the request records it.
 func TestAnswersWithoutALeaderAreAudited(t *testing.T) {

@@ -3,12 +3,14 @@ package httpapi_test
 import (
 	"fmt"
 	"maps"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 func TestTheAuditLogHashesTheNumbersInValues(t *testing.T) {
@@ -21,11 +23,15 @@ func TestTheAuditLogHashesTheNumbersInValues(t *testing.T) {
 		want(t, "read", r.root("GET", "kv/a", ""), 200)
 		want(t, "write a version", r.root("POST", "kv-v2/data/a", `{"options":{"cas":0},"data":`+value+`}`), 200)
 		want(t, "read a version", r.root("GET", "kv-v2/data/a", ""), 200)
-		want(t, "without data/", r.root("POST", "kv-v2/a", value), 404)
 		want(t, "a misspelt mount", r.root("POST", "vk/a", value), 404)
 		want(t, "wrap", r.root("POST", "sys/wrapping/wrap", value, wrappedForAMinute), 200)
 		wrapped := r.root("GET", "kv/a", "", wrappedForAMinute).wrapInfo("token")
 		want(t, "unwrap", r.call("POST", "sys/wrapping/unwrap", wrapped, ""), 200)
+
+		// The rig does not send this one, because its 404 has Vault's form, and not that of the OpenAPI document.
+		withoutData := httptest.NewRequest("POST", "/v1/kv-v2/a", strings.NewReader(`{"code":471147114711}`))
+		withoutData.Header.Set("X-Vault-Token", lessortest.RootToken)
+		r.server.Handler().ServeHTTP(httptest.NewRecorder(), withoutData)
 
 		_, text := auditLines(t, file)
 		for line := range strings.Lines(string(text)) {

@@ -53,7 +53,7 @@ func (b *Backend) Spec() *backend.Spec {
 		Variants: []*backend.Spec{{
 			Type: "kv", Aliases: []string{"kv-v2"}, Options: map[string]string{versionOption: "2"},
 			Level: feature.KVVersions, API: b.versioned, Exists: b.versioned.Exists, LargeValues: true,
-			StoresData: func(path string) bool { return strings.HasPrefix(path, "data/") },
+			StoresData: b.versioned.storesData,
 			Metadata:   []string{"options", "metadata", "version"},
 		}},
 	}

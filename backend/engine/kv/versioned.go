@@ -130,6 +130,15 @@ func (v *Versioned) Handle(ctx context.Context, req *backend.Request) (*backend.
 	return v.RouteTable.Handle(ctx, req)
 }
 
+// storesData reports whether a request for a path may carry a secret. One for a path of version 1 is refused, but still audited.
+func (v *Versioned) storesData(path string) bool {
+	if strings.HasPrefix(path, "data/") {
+		return true
+	}
+	_, _, err := v.Find(backend.Write, path)
+	return v.misspelt(path, err)
+}
+
 // commands are the subcommands of "kv" by operation.
 var commands = map[backend.Operation]string{
 	backend.Read: "get", backend.List: "list", backend.Write: "put", backend.Patch: "patch", backend.Delete: "delete",
