@@ -71,6 +71,13 @@ type LoginLimits struct {
 	Period time.Duration // if set, granted on each renewal in place of TTL, and MaxTTL does not apply
 }
 
+// CurrentRole is the role or user of a token as it is now. The server decides by it whether the token is renewed.
+type CurrentRole struct {
+	LoginLimits
+	Created lease.Time               // a token from before this time belongs to an earlier role of the same name; 0: none does
+	Grants  func(policy string) bool // reports whether the role still grants a policy to this token
+}
+
 // LoginRenewal is a request to renew a login's token.
 type LoginRenewal struct {
 	Mount *lease.Mount
@@ -183,6 +190,9 @@ type Request struct {
 	// CheckLogin returns an error if the token of a plan would be refused. An auth method calls it before it uses up a credential. It
 	// is set only for a Login, and may be nil in tests.
 	CheckLogin func(*LoginPlan) error
+	// RevokeLogins revokes the tokens of the logins at a path within the mount, with their children and leases. It is set only for a
+	// Delete, and may be nil in tests.
+	RevokeLogins func(ctx context.Context, path string) error
 	// CacheStore is the same store as Store, for copies of outside data. A write through it does not count as using up a credential, so a
 	// login that fails afterwards can still be retried. It is set only for a Login, and may be nil in tests.
 	CacheStore Store

@@ -142,11 +142,14 @@ type Auth struct {
 	// Login checks the credentials in a request of class Login and returns the token to issue. It should refuse an unknown user or role
 	// like wrong credentials: with the same error, and after the same time.
 	Login func(ctx context.Context, req *Request) (*LoginPlan, error)
-	// Renew returns the current limits for renewing a token that Login made. Any error refuses the renewal.
-	Renew func(ctx context.Context, r *LoginRenewal) (*LoginLimits, error)
+	// Renew returns the role of a token that Login made, nil if it is gone. Any error refuses the renewal.
+	Renew func(ctx context.Context, r *LoginRenewal) (*CurrentRole, error)
 	// Role returns the role that Login would use, which may not exist; "" if there is none. It changes nothing. Rate limits count
 	// by it before the login is checked.
 	Role func(ctx context.Context, req *Request) (string, error)
+	// RevokesOnDelete means that deleting a role revokes its tokens. That misses a login in progress, so the server also calls Renew for
+	// each new token before it hands it out. Renew must return nil from before the call of Request.RevokeLogins on.
+	RevokesOnDelete bool
 	// ClientCerts means that logins need the client's certificate, so listeners ask for one while such a mount exists.
 	ClientCerts bool
 	// FoldsDisplayNames means that the display names of tokens end in a name as lease.FoldName writes it.

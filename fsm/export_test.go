@@ -87,10 +87,5 @@ func (v *View) OwnedBy(hash string, fn func(*lease.Lease) bool) {
 // OwnerCounts returns the number of a token's secrets by stored status.
 func (v *View) OwnerCounts(hash string) Tally { return v.c.leases.OwnerCounts(hash) }
 
-// CountPrefix returns how many leases prefix covers. It does not scan them.
-func (v *View) CountPrefix(namespace, prefix string) int {
-	return v.c.leases.CountPrefix(namespace, prefix)
-}
-
 // SearchWithin is View.Search that looks at no more than budget leases.
 func (v *View) SearchWithin(s *Search, budget int) Found { return v.search(s, budget) }

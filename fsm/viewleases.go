@@ -26,6 +26,11 @@ func (v *View) IrrevocableFrom(first *lease.Lease, fn func(*lease.Lease) bool) {
 // Counts returns the number of all leases by stored status.
 func (v *View) Counts() Tally { return v.c.leases.Counts() }
 
+// CountPrefix returns how many leases of a namespace a prefix covers. It does not scan them.
+func (v *View) CountPrefix(namespace, prefix string) int {
+	return v.c.leases.CountPrefix(namespace, prefix)
+}
+
 // MountCounts returns the number of a mount's leases by stored status.
 func (v *View) MountCounts(mountID string) Tally { return v.c.leases.MountCounts(mountID) }
 

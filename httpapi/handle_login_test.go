@@ -64,7 +64,8 @@ func TestLoginMakesALeasedToken(t *testing.T) {
 		}
 
 		want(t, "other policies", r.root("POST", "auth/userpass/users/ann/policies", `{"token_policies":"ops"}`), 204)
-		want(t, "renew after that", r.call("POST", "auth/token/renew-self", token, ""), 400, "policies have changed, not renewing")
+		want(t, "renew after that", r.call("POST", "auth/token/renew-self", token, ""), 400,
+			`policies have changed, not renewing: "ann" no longer grants dev`)
 	})
 }
 

@@ -82,7 +82,6 @@ func TestALiftedRestrictionIsReportedThroughAFollowerForItsOwnNamespace(t *testi
 		f.must("POST", "team/auth/sso/role/a", `{"bound_subject":"ann","token_ttl":"10m"}`)
 		wantAdvice(t, "the team's role", f.must("POST", "team/auth/sso/role/a", `{"bound_subject":""}`), "bound_subject was removed")
 
-		// This write has always had a warning in its body, which is not repeated as advice.
 		got := f.must("POST", "auth/sso/role/a", `{"bound_subject":"","groups_claim":"","group_policies":{}}`)
 		if strings.Count(got.text, "group_policies was removed") != 1 {
 			t.Errorf("the neighbour's role: got %s, want one warning about group_policies", got.text)
@@ -136,7 +135,12 @@ func TestEveryRestrictionOfATokenRoleIsKeptOrReported(t *testing.T) {
 			if own := ownObjects[row.Pattern].values[f.Name]; own != nil {
 				values = own
 			}
-			body, err := json.Marshal(params{f.Name: values[0]})
+			// A role needs an allowed list for some of its fields. The two such lists replace each other, so each is tested alone.
+			role := params{f.Name: values[0]}
+			if !strings.HasPrefix(f.Name, "allowed_policies") {
+				role["allowed_policies_glob"] = "*"
+			}
+			body, err := json.Marshal(role)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -191,42 +195,6 @@ func TestTheCAOfRedisIsRemovedByTerraformsZero(t *testing.T) {
 	})
 }
 
-func TestATokenRoleThatOnlyDisallowsPoliciesGetsAdvice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		newRig(t).wantSteps(t,
-			step{"auth/token/roles/a", `{"token_explicit_max_ttl":"1h"}`, ""},
-			step{"auth/token/roles/a", `{"disallowed_policies_glob":"prod*"}`, "every policy that it does not disallow"},
-			step{"auth/token/roles/a", `{"allowed_policies":"ci","allowed_policies_glob":"ci-*"}`, ""},
-			step{"auth/token/roles/a", `{"allowed_policies":""}`, ""})
-	})
-}
-
-func TestValuesThatRarelyMeanWhatTheySayGetAdvice(t *testing.T) {
-	const discovery = `"oidc_discovery_url":"https://id.example"`
-
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWithMounts(t, "auth/userpass", "auth/jwt")
-		r.wantSteps(t,
-			step{"auth/userpass/users/ann", `{"password":"secret","token_ttl":"30s"}`, ""},
-
-			step{"auth/userpass/users/ann", `{"password":"secret\n"}`, "ends with a line end"},
-			step{"auth/userpass/users/ann/password", `{"password":"secret\r\n"}`, "ends with a line end"})
-		want(t, "the password as it was sent", r.call("POST", "auth/userpass/login/ann", "", `{"password":"secret\r\n"}`), 200)
-
-		// The issuer does not respond, so these writes have a warning, which the advice follows.
-		for bound, advised := range map[string]bool{"": true, "https://id.example": false} {
-			got := r.root("POST", "auth/jwt/config", `{`+discovery+`,"skip_jwks_validation":true,"bound_issuer":"`+bound+`"}`)
-			role := r.root("POST", "auth/jwt/role/a", `{`+openRole+`}`).header.Get(client.WarningHeader)
-			if strings.Contains(got.text, "has no bound_issuer") != advised {
-				t.Errorf("with the issuer %q: got %s, want advice about bound_issuer: %v", bound, got.text, advised)
-			}
-			if strings.Contains(role, "has no bound_issuer") != advised {
-				t.Errorf("with the issuer %q: got %q for a role, want advice about bound_issuer: %v", bound, role, advised)
-			}
-		}
-	})
-}
-
 func TestASecretKeepsItsByteOrderMark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithMounts(t, "mounts/kv")
@@ -260,25 +228,6 @@ func TestAReadOfAConnectionNeverShowsThePasswordOfItsURL(t *testing.T) {
 			}
 			if strings.Contains(got.text, "hunter2") {
 				t.Errorf("%s: got %s, want it without the password", plugin, got.text)
-			}
-		}
-	})
-}
-
-func TestATokenWhosePoliciesWereLostSaysWhichItHas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		for body, warned := range map[string]bool{
-			`{"policies":[""]}`: true, `{"policies":""}`: true,
-			`{}`: false, `{"policies":null}`: false, `{"policies":[]}`: false, `{"policies":["default"]}`: false,
-		} {
-			got := r.root("POST", "auth/token/create", body)
-			want(t, body, got, 200)
-			if strings.Contains(got.text, "so the token has got the policies root") != warned {
-				t.Errorf("%s: got %s, want a warning that names the policies: %v", body, got.text, warned)
-			}
-			if strings.Contains(got.text, "no_default") {
-				t.Errorf("%s: got %s, want nothing about no_default", body, got.text)
 			}
 		}
 	})

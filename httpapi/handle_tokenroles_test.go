@@ -118,7 +118,7 @@ func TestT5_RolesAreNoWayToRoot(t *testing.T) {
 		r.Lead()
 		const name = "create-orphan" // the end of a path that creates orphans
 		want(t, "role", r.root("POST", "auth/token/roles/"+name, `{"allowed_policies":["root"]}`), 204)
-		want(t, "role", r.root("POST", "auth/token/roles/any", `{"disallowed_policies":["x"]}`), 204)
+		want(t, "role", r.root("POST", "auth/token/roles/any", `{"allowed_policies_glob":"*","disallowed_policies":["x"]}`), 204)
 		caller := r.policyToken("caller", `path "auth/token/create/*" { capabilities = ["update"] }`)
 		sudo := r.policyToken("sudoer", `path "auth/token/create/*" { capabilities = ["update", "sudo"] }`)
 
@@ -130,10 +130,7 @@ func TestT5_RolesAreNoWayToRoot(t *testing.T) {
 		}
 
 		got := r.call("POST", "auth/token/create/any", caller, `{"policies":["default"],"no_parent":true}`)
-		want(t, "a child", got, 200)
-		if auth, _ := got.body["auth"].(map[string]any); auth["orphan"] != false {
-			t.Errorf("no_parent made an orphan by a role that makes none: %s", got.text)
-		}
+		want(t, "an orphan by a role that makes none", got, 400)
 
 		for _, body := range []string{`{"id":"mine"}`, `{"period":"1h"}`} {
 			want(t, body, r.call("POST", "auth/token/create/any", caller, body), 400)
@@ -220,6 +217,34 @@ func TestTokenRolesOfTenants(t *testing.T) {
 			if !slices.Equal(tok.Policies, []string{"default", tenants["a/"].policy}) {
 				t.Errorf("from above: policies = %v, want default and the role's", tok.Policies)
 			}
+		}
+	})
+}
+
+func TestNoSlipYieldsARootTokenThatNeverExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		want(t, "a role without lists", r.root("POST", "auth/token/roles/plain", `{"orphan":true}`), 204)
+		want(t, "a role with a blank name", r.root("POST", "auth/token/roles/blank", `{"allowed_policies":[""]}`), 400)
+
+		for _, c := range []struct {
+			path, body string
+			status     int
+		}{
+			{"create", `{"policies":[""]}`, 400},
+			{"create", `{"policies":["app"," "],"ttl":"1h"}`, 400},
+			{"create-orphan", `{"policies":""}`, 400},
+			{"create", `{"policies":[]}`, 400},
+			{"create/plain", `{}`, 400},
+
+			// These inherit on purpose, as Terraform does, or ask for root.
+			{"create", `{}`, 200},
+			{"create", `{"policies":null}`, 200},
+			{"create", `{"policies":[],"ttl":"20m"}`, 200},
+			{"create/plain", `{"ttl":"20m"}`, 200},
+			{"create/plain", `{"policies":["root"]}`, 200},
+		} {
+			want(t, c.path+" "+c.body, r.root("POST", "auth/token/"+c.path, c.body), c.status)
 		}
 	})
 }

@@ -42,17 +42,17 @@ func TestT29_LoginsFailAlike(t *testing.T) {
 		}
 
 		base := "auth/" + n.auth + "/role/ci"
-		want(t, "a secret to be destroyed", r.root("POST", base+"/custom-secret-id", `{"secret_id":"once-was-good"}`), 200)
-		want(t, "destroy it", r.root("POST", base+"/secret-id/destroy", `{"secret_id":"once-was-good"}`), 204)
-		want(t, "a secret for one use", r.root("POST", base+"/custom-secret-id", `{"secret_id":"spent-by-now","num_uses":1}`), 200)
+		want(t, "a secret to be destroyed", r.root("POST", base+"/custom-secret-id", `{"secret_id":"it-once-was-good"}`), 200)
+		want(t, "destroy it", r.root("POST", base+"/secret-id/destroy", `{"secret_id":"it-once-was-good"}`), 204)
+		want(t, "a secret for one use", r.root("POST", base+"/custom-secret-id", `{"secret_id":"it-is-spent-by-now","num_uses":1}`), 200)
 		body := func(role, secret string) string { return fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, role, secret) }
-		want(t, "spend it", r.call("PUT", "auth/"+n.auth+"/login", "", body(proof.RoleID, "spent-by-now")), 200)
+		want(t, "spend it", r.call("PUT", "auth/"+n.auth+"/login", "", body(proof.RoleID, "it-is-spent-by-now")), 200)
 
 		seen := map[string]string{}
 		for what, text := range map[string]string{
 			"no such role":   body("unknown", proof.SecretID),
 			"a wrong secret": body(proof.RoleID, "unknown"), "both wrong": body("unknown", "unknown"),
-			"a destroyed secret": body(proof.RoleID, "once-was-good"), "a spent secret": body(proof.RoleID, "spent-by-now"),
+			"a destroyed secret": body(proof.RoleID, "it-once-was-good"), "a spent secret": body(proof.RoleID, "it-is-spent-by-now"),
 			"a role's name for its ID": body("ci", proof.SecretID),
 		} {
 			got := r.call("PUT", "auth/"+n.auth+"/login", "", text)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	openRole      = `"role_type":"jwt","user_claim":"sub","bound_audiences":"x"`
+	openRole      = `"role_type":"jwt","user_claim":"sub","bound_audiences":"x","token_bound_cidrs":["10.0.0.0/8"]`
 	writtenBack   = `{` + openRole + `,"group_policies":{},"token_ttl":60}`
 	writeBackRule = `path "*" {
 		capabilities = ["read", "create", "update"]

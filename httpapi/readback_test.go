@@ -52,7 +52,7 @@ func authTuneValues() map[string][]any {
 
 // ownObjects are by the pattern of their route.
 var ownObjects = map[string]ownObject{
-	"auth/token/roles/{name}": {path: "auth/token/roles/a", values: map[string][]any{
+	"auth/token/roles/{name}": {path: "auth/token/roles/a", needs: params{"allowed_policies_glob": "*"}, values: map[string][]any{
 		"token_type": {"service"}, "path_suffix": {"v2.0"}, "token_bound_cidrs": {[]any{"10.0.0.0/8", "192.0.2.7"}},
 		"allowed_entity_aliases": {}, // refused unless it is empty
 	}},

@@ -20,7 +20,8 @@ func (n *Node) Diagnose(ctx context.Context) client.Diagnosis {
 		Starts: make(map[string]diagnose.Start), Backups: make(map[string]diagnose.Backup),
 		MayUpload: n.cluster.AnyMemberMaySet(config.BucketSetting), NodeUses: n.describeNodeUses(),
 	}
-	for _, defect := range slices.Concat(n.core.Router.Defects(), accessapi.PolicyDefects(ctx, n.state, n.core.Router)) {
+	defects := slices.Concat(n.core.Router.Defects(), n.core.Roles.Defects(), accessapi.PolicyDefects(ctx, n.state, n.core.Router))
+	for _, defect := range defects {
 		facts.Defects = append(facts.Defects, diagnose.Defect(defect))
 	}
 	for path, other := range n.core.AuditDevices.SharedFiles() {

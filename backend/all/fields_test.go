@@ -53,14 +53,15 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 	jwtConfig := []p{{"jwt_validation_pubkeys": []any{publicKey}}, discovery, {"jwks_url": issuer, "skip_jwks_validation": true},
 		{"oidc_discovery_url": issuer, "skip_jwks_validation": true, "oidc_client_id": "id", "oidc_client_secret": "secret"}}
 	jwtRole := []p{{"role_type": "jwt", "user_claim": "sub", "bound_subject": "s"},
-		{"role_type": "oidc", "user_claim": "sub", "allowed_redirect_uris": "https://app.example/", "groups_claim": "groups"}}
+		{"role_type": "oidc", "user_claim": "sub", "allowed_redirect_uris": "https://app.example/", "groups_claim": "groups",
+			"token_bound_cidrs": "10.0.0.0/8"}}
 	certificate, key := clientCertificate()
 
 	return map[string][]p{
 		"jwt config": jwtConfig, "oidc config": jwtConfig, "jwt role/a": jwtRole, "oidc role/a": jwtRole,
 		"kubernetes config": {{"kubernetes_host": issuer}},
 		"kubernetes role/a": {{"bound_service_account_names": "a", "bound_service_account_namespaces": "b"}},
-		"cert certs/a":      {{"certificate": authority}},
+		"cert certs/a":      {{"certificate": authority, "allowed_names": "*"}, {"certificate": authority, "allowed_dns_sans": "*"}},
 		"webhook config":    {{}, {"client_cert": certificate, "client_key": key}},
 		"database config/a": {{"verify_connection": false},
 			{"verify_connection": false, "tls_certificate": certificate, "private_key": key},

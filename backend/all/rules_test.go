@@ -30,7 +30,7 @@ var writablePaths = []struct{ engine, path, needs string }{
 	{"kubernetes", "config", `{"kubernetes_host": "https://10.0.0.1"}`},
 	{"kubernetes", "role/r", `{"bound_service_account_names": "a", "bound_service_account_namespaces": "b"}`},
 	{"cert", "config", `{}`},
-	{"cert", "certs/r", `{"certificate": "` + strings.ReplaceAll(authority, "\n", `\n`) + `"}`},
+	{"cert", "certs/r", `{"allowed_names": "*", "certificate": "` + strings.ReplaceAll(authority, "\n", `\n`) + `"}`},
 	{"webhook", "config", `{}`},
 	{"database", "roles/r", `{"db_name": "main", "creation_statements": "CREATE ROLE \"{{name}}\""}`},
 	{"aws", "roles/r", `{"credential_type": "iam_user", "policy_arns": "arn:aws:iam::aws:policy/ReadOnlyAccess"}`},

@@ -19,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // A leader of the last release drops a field that it does not know when it rewrites the value, and does not obey it. So an engine must
@@ -33,7 +35,9 @@ const storedRecord = "testdata/released-stored-fields"
 const notStored = 0
 
 // newFields has the feature level of each field that the last release lacks.
-var newFields = map[string]uint32{}
+var newFields = map[string]uint32{
+	"tokenparams Params role_created": feature.RoleCreation,
+}
 
 func TestT30_EveryNewStoredFieldHasItsLevel(t *testing.T) {
 	if *recordStored != "" {

@@ -8,7 +8,6 @@ package roles
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -28,7 +27,10 @@ type Role[T any] interface {
 	Read(in *field.Reader)                // applies the fields that were sent, and checks the whole role
 	Data(name string) map[string]any      // returns the role as responses show it
 	Warnings(mount *lease.Mount) []string // returns warnings about settings that are valid but rarely intended
-	Limits() backend.LoginLimits          // returns the limits of the tokens that logins get
+
+	// These come with tokenparams.Params.
+	NoteCreation(req *backend.Request)
+	Current(further ...string) *backend.CurrentRole
 }
 
 // leveled is implemented by a Role that can have settings which older leaders would ignore.
@@ -36,9 +38,17 @@ type leveled interface {
 	FeatureLevel() uint32 // returns the feature level that the role's settings need; 0 if any will do
 }
 
-// advised is implemented by a Role that has advice (see backend.Response.Advice) which depends on the mount's other settings.
-type advised interface {
-	Advice(store backend.Store) []string
+// fallible is implemented by a Role whose settings can be valid and yet admit more than its author is likely to mean.
+type fallible interface {
+	Defect() *backend.Defect // returns why a write is refused, without the Path; nil if the role is sound
+}
+
+// defectOf returns the defect of a role, nil if it has none.
+func defectOf(role any) *backend.Defect {
+	if r, ok := role.(fallible); ok {
+		return r.Defect()
+	}
+	return nil
 }
 
 // Roles handles the roles of a method. It keeps no state and is safe for concurrent use.
@@ -121,18 +131,22 @@ func (r Roles[T, R]) show(_ context.Context, req *backend.Request, name string) 
 
 // write creates a role, or changes the fields that were sent if it exists.
 func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	var warnings, advice []string
-	err := r.items.Update(ctx, req.Store, name, func(role *T, _ bool) error {
+	var warnings []string
+	err := r.items.Update(ctx, req.Store, name, func(role *T, exists bool) error {
+		if !exists {
+			R(role).NoteCreation(req)
+		}
+
 		in := r.read(req.Params)
 		R(role).Read(in)
+		if d := defectOf(role); d != nil {
+			in.FailUnsafef("the role %s: %s", d.What, d.Remedy)
+		}
 		if err := in.Err(); err != nil {
 			return err
 		}
 
 		warnings = R(role).Warnings(req.Mount)
-		if withAdvice, ok := any(role).(advised); ok {
-			advice = withAdvice.Advice(req.Store)
-		}
 
 		// The role is stored only if the cluster has the feature level that its settings need.
 		if newer, ok := any(role).(leveled); ok {
@@ -143,7 +157,7 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(warnings, advice), nil
+	return backend.Done(warnings), nil
 }
 
 // Exists reports whether the role that a write names exists, so that policies can tell its creation from an update. For any other path it
@@ -156,16 +170,29 @@ func (r Roles[T, R]) Exists(_ context.Context, req *backend.Request) (bool, erro
 	return r.items.Exists(req.Store, name)
 }
 
-// RenewLogin returns the current limits of the role that a token has logged in with. If the role was deleted, it refuses the renewal.
-func (r Roles[T, R]) RenewLogin(_ context.Context, renewal *backend.LoginRenewal) (*backend.LoginLimits, error) {
-	role, err := r.Load(renewal.Store, renewal.Token.Role)
-	if err != nil {
-		return nil, fmt.Errorf("renew a login: %w", err)
-	}
-	if role == nil {
-		return nil, lease.Errorf(lease.Invalid, "role %s does not exist during renewal: log in with another one", renewal.Token.Role)
-	}
+// FindDefects returns the stored roles that a write would refuse as unsafe. It is backend.Spec.FindDefects.
+func (r Roles[T, R]) FindDefects(store backend.Store) (found []backend.Defect) {
+	// A role that cannot be read admits nobody, so errors are no defects.
+	names, _ := r.Names(store)
+	for _, name := range names {
+		role, _ := r.Load(store, name)
+		if role == nil {
+			continue
+		}
 
-	limits := role.Limits()
-	return &limits, nil
+		if d := defectOf(role); d != nil {
+			d.Path = r.path + "/" + name
+			found = append(found, *d)
+		}
+	}
+	return found
+}
+
+// RenewLogin returns the role that a token has logged in with, nil if it is gone. It is backend.Auth.Renew.
+func (r Roles[T, R]) RenewLogin(_ context.Context, renewal *backend.LoginRenewal) (*backend.CurrentRole, error) {
+	role, err := r.Load(renewal.Store, renewal.Token.Role)
+	if role == nil || err != nil {
+		return nil, err
+	}
+	return role.Current(), nil
 }

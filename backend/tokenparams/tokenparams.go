@@ -12,7 +12,7 @@
 //	data := u.Data()              // for a read's response
 //	plan := u.Plan()              // for a login; the method adds Role, DisplayName, Meta and Alias
 //
-// The package reads no clock and does no I/O.
+// The package does no I/O.
 package tokenparams
 
 import (
@@ -24,6 +24,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -48,12 +49,18 @@ type Params struct {
 	BoundCIDRs      []string      `json:"token_bound_cidrs,omitempty"` // addresses and networks in their shortest form
 	Type            string        `json:"token_type,omitempty"`        // "service" or "default-service"; empty for "default"
 
+	// Created is when the role or user was created; see NoteCreation. Zero counts as older than every token. No update changes it.
+	Created lease.Time `json:"role_created,omitempty"`
+
 	// WrittenPolicies and WrittenCIDRs are the lists as responses show them, if that differs from the form above.
 	WrittenPolicies []string `json:"written_policies,omitempty"`
 	WrittenCIDRs    []string `json:"written_cidrs,omitempty"`
 	// Old has the deprecated names under which fields were last sent: responses then show these fields under both names.
 	Old []string `json:"old_names,omitempty"`
 }
+
+// defaultPolicy is the policy that a token gets unless NoDefaultPolicy is set.
+const defaultPolicy = "default"
 
 // prefix begins the name of each field. A deprecated name is the same without it.
 const prefix = "token_"
@@ -168,6 +175,10 @@ func (r *reader) sent(name string) (string, bool) {
 		under = false
 	}
 
+	if under && r.Sent(name) {
+		r.refuseConflict(f, short)
+	}
+
 	// The list goes into a new slice, since a copy of the Params may share the old one.
 	var shown []string
 	for _, name := range r.params.Old {
@@ -182,6 +193,21 @@ func (r *reader) sent(name string) (string, bool) {
 	r.params.Old = shown
 
 	return r.SentAs(name)
+}
+
+// refuseConflict records an error if a field was sent under both its names, and something would be lost by ignoring the deprecated one.
+// Nothing is if that is empty or has the stored value, as when a client changes what it has read and writes it back.
+func (r *reader) refuseConflict(f *field.Field, short string) {
+	// A value that cannot be converted counts as empty. Under the main name, it is reported when the field is read.
+	normal := func(value any) string {
+		converted, _ := f.Value(value)
+		return fmt.Sprint(converted)
+	}
+
+	harmless := []string{normal(nil), normal(r.Raw(f.Name)), normal(r.params.Data()[f.Name])}
+	if !slices.Contains(harmless, normal(r.Raw(short))) {
+		r.Failf("%s and its deprecated name %s have different values: send only %[1]s", f.Name, short)
+	}
 }
 
 // writtenList returns a list as it was sent, with show applied to its entries, because Terraform takes each difference for a
@@ -205,6 +231,7 @@ func writtenList(in *field.Reader, name string, stored []string, limit int, show
 // readPolicies reads a list of policies, and checks it against the limits.
 func readPolicies(in *field.Reader, name string) []string {
 	policies := in.Strings(name)
+	RefuseBlankPolicy(in, name, in.Raw(name))
 	checkPolicies(in, name, policies)
 	return policies
 }
@@ -216,8 +243,34 @@ func ParsePolicies(in *field.Reader, name string, sent any) []string {
 	if err != nil {
 		in.Failf("%s needs a list of policies: %s", name, err)
 	}
+	RefuseBlankPolicy(in, name, sent)
 	checkPolicies(in, name, policies)
 	return append([]string{}, policies...)
+}
+
+// RefuseBlankPolicy records an error in the Reader if a list of policies, as it was sent, has a blank name. That comes from a variable
+// that was not set, and a list without it may mean more rights. The empty text passes, because hvac sends it for a list that is not set.
+func RefuseBlankPolicy(in *field.Reader, name string, sent any) {
+	var names []string
+	switch sent := sent.(type) {
+	case string:
+		if sent != "" {
+			names = strings.Split(sent, ",")
+		}
+	case []string:
+		names = sent
+	case []any:
+		for _, item := range sent {
+			// An item that is no text is reported when the list is converted.
+			if text, err := field.ParseString(item); err == nil {
+				names = append(names, text)
+			}
+		}
+	}
+
+	if slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" }) {
+		in.FailUnsafef("%s: a policy name is blank, as from a variable that is not set: name the policy, or leave it out", name)
+	}
 }
 
 // checkPolicies records an error in the Reader if there are too many policies, or a name is too long or not plain text.
@@ -338,4 +391,20 @@ func (p *Params) LongLived(mount *lease.Mount) []string {
 // Limits returns the limits for a renewal of the token.
 func (p *Params) Limits() backend.LoginLimits {
 	return backend.LoginLimits{TTL: p.TTL, MaxTTL: p.MaxTTL, Period: p.Period}
+}
+
+// NoteCreation records that req creates the role, so that it does not renew the tokens of an earlier role with the same name.
+func (p *Params) NoteCreation(req *backend.Request) {
+	if req.HasLevel(feature.RoleCreation) {
+		p.Created = req.CurrentTime()
+	}
+}
+
+// Current returns the role for the renewal of a token. further are policies that it grants to this token besides its own.
+func (p *Params) Current(further ...string) *backend.CurrentRole {
+	grants := func(name string) bool {
+		isDefault := name == defaultPolicy && !p.NoDefaultPolicy
+		return isDefault || slices.Contains(p.Policies, name) || slices.Contains(further, name)
+	}
+	return &backend.CurrentRole{LoginLimits: p.Limits(), Created: p.Created, Grants: grants}
 }

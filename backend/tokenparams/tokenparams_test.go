@@ -38,7 +38,7 @@ func object(t *testing.T, text string) map[string]any {
 func TestReadTakesEveryField(t *testing.T) {
 	var p tokenparams.Params
 	err := read(&p, object(t, `{"token_ttl": "10m", "token_max_ttl": 7200, "token_explicit_max_ttl": "1d",
-		"token_period": "5m", "token_num_uses": 3, "token_policies": [" B", "a", "b", "ROOT", ""],
+		"token_period": "5m", "token_num_uses": 3, "token_policies": [" B", "a", "b", "ROOT"],
 		"token_no_default_policy": true, "token_bound_cidrs": "10.1.2.3/8, 192.0.2.7/32,10.0.0.0/8,2001:DB8::1",
 		"token_type": "service"}`))
 	if err != nil {
@@ -133,8 +133,8 @@ func TestOldNames(t *testing.T) {
 		t.Errorf("policies = %q, want x", p.Policies)
 	}
 
-	// If both names are sent, the current one applies, and responses show both, as in Vault.
-	if err := read(&p, object(t, `{"policies": "y", "token_policies": "z"}`), allOld...); err != nil {
+	// If a read is written back with a change, the current name applies, and responses show both, as in Vault.
+	if err := read(&p, object(t, `{"policies": "x", "token_policies": "z"}`), allOld...); err != nil {
 		t.Fatal(err)
 	}
 	if data = p.Data(); !reflect.DeepEqual(data["policies"], []string{"z"}) {
@@ -393,4 +393,32 @@ func FuzzPermits(f *testing.F) {
 			t.Errorf("%q for %q: got %v, want %v", network, client, got, want)
 		}
 	})
+}
+
+func TestAValueUnderADeprecatedNameIsNeverLost(t *testing.T) {
+	for body, refused := range map[string]bool{
+		`{"bound_cidrs": "192.0.2.0/24", "token_bound_cidrs": []}`: true,
+		`{"policies": "a", "token_policies": "a,b"}`:               true,
+		`{"max_ttl": "5m", "token_max_ttl": 3600}`:                 true,
+		`{"max_ttl": "5m", "token_max_ttl": 300}`:                  false,
+		`{"max_ttl": 3600, "token_max_ttl": "5m"}`:                 false,
+		`{"max_ttl": 0, "token_max_ttl": "5m"}`:                    false,
+		`{"policies": "", "token_policies": "c"}`:                  false,
+	} {
+		p := tokenparams.Params{MaxTTL: time.Hour, Policies: []string{"a", "b"}}
+		if err := read(&p, object(t, body), allOld...); (err != nil) != refused {
+			t.Errorf("%s: got %v; want a refusal: %t", body, err, refused)
+		}
+	}
+}
+
+func TestABlankPolicyNameIsRefused(t *testing.T) {
+	for list, refused := range map[string]bool{
+		`[""]`: true, `["a", " "]`: true, `[null]`: true, `"a,"`: true, `"a,,b"`: true, `" "`: true,
+		`""`: false, `[]`: false, `null`: false, `"a, b"`: false,
+	} {
+		if err := read(new(tokenparams.Params), object(t, `{"policies": `+list+`}`), allOld...); (err != nil) != refused {
+			t.Errorf("%s: got %v; want a refusal: %t", list, err, refused)
+		}
+	}
 }

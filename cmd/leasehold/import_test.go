@@ -133,7 +133,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		GET identity/group/id/helpers {"id":"helpers","name":"helpers","policies":["more"],"member_entity_ids":["loser"]}
 		GET auth/token/roles/nomad {"allowed_policies_glob":["gu*"]}
 		GET auth/cert/certs/web {"certificate":"x","ocsp_enabled":true}
-		GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_audiences":["vault"]}
+		GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_subject":"ci","bound_audiences":["vault"]}
 		LIST kv1 {"keys":["creds/"]}`)
 
 	before := here.read("sys/policies/acl/default")
@@ -390,7 +390,7 @@ func BenchmarkImport(b *testing.B) {
 }
 
 func TestAnOverwriteDoesNotOpenARoleInSilence(t *testing.T) {
-	const role = `"role_type":"jwt","user_claim":"sub","bound_audiences":"leasehold"`
+	const role = `"role_type":"jwt","user_claim":"sub","bound_subject":"ann"`
 	old, here := startSide(t), startSide(t)
 	old.write(`sys/auth/sso {"type":"jwt"}
 		auth/sso/role/claim {` + role + `,"groups_claim":"groups"}

@@ -128,6 +128,9 @@ func startOpenBao(t *testing.T) *openBao {
 		t.Fatal(err)
 	}
 
+	// The recorded role of jwt has only an audience, and would be refused.
+	text = bytes.Replace(text, []byte(`"bound_subject":""`), []byte(`"bound_subject":"ci"`), 1)
+
 	b := &openBao{answers: map[string]recorded{}}
 	for line := range bytes.Lines(text) {
 		var r recorded

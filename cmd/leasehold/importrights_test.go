@@ -116,7 +116,7 @@ func TestImportRedirectsNoRoleThatIsOnlyHere(t *testing.T) {
 	const role = `{"creation_statements":"CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'","db_name":`
 	here.write(`sys/auth/jwt {"type":"jwt"}
 		auth/jwt/config {"jwks_url":"https://127.0.0.1:1/keys","skip_jwks_validation":true}
-		auth/jwt/role/admin {"role_type":"jwt","user_claim":"sub","bound_audiences":"vault"}
+		auth/jwt/role/admin {"role_type":"jwt","user_claim":"sub","bound_subject":"admin"}
 		sys/mounts/database {"type":"database"}
 		database/roles/apart ` + role + `"other"}`)
 	runImport(old.side, here.readOnly(), 0, "-overwrite").says(`auth/jwt/config | withheld | auth/jwt/role/admin

@@ -48,7 +48,7 @@ func TestImportNamesWhatItDoesNotCompare(t *testing.T) {
 
 	here.write(`database/config/main {"max_open_connections":50,"verify_connection":false}
 		secret/config {"max_versions":3}`)
-	old.set(`GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub"}
+	old.set(`GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_subject":"ci"}
 		GET sys/policies/acl/billing {"policy":"path \"a\" { capabilities = [\"read\"] }","cas_required":true}`)
 	runImport(old.side, here.readOnly(), 0, secrets).says(`database/config/main | not compared | max_open_connections
 		secret/ | only the new server has settings at config

@@ -39,7 +39,7 @@ func TestStatedLimitsCanBeReached(t *testing.T) {
 		sys/auth/jwt {"type":"jwt"}
 		sys/auth/approle {"type":"approle"}
 		sys/auth/userpass {"type":"userpass"}
-		auth/jwt/role/staff {"role_type":"jwt","user_claim":"sub","bound_audiences":"leasehold","groups_claim":"groups"}
+		auth/jwt/role/staff {"role_type":"jwt","user_claim":"sub","bound_subject":"ann","groups_claim":"groups"}
 		auth/approle/role/app {}`)
 	if status, text := s.put("db/config/main", postgresAt(servers[0])); status >= 300 {
 		t.Fatalf("the connection: got %d %s", status, text)
@@ -238,7 +238,7 @@ func Test95KiBOfDataCanBeWrapped(t *testing.T) {
 func TestARoleOf250KiBCanBeChanged(t *testing.T) {
 	s := startSide(t)
 	s.write(`sys/auth/jwt {"type":"jwt"}
-		auth/jwt/role/staff {"role_type":"jwt","user_claim":"sub","bound_audiences":"leasehold","groups_claim":"groups"}`)
+		auth/jwt/role/staff {"role_type":"jwt","user_claim":"sub","bound_subject":"ann","groups_claim":"groups"}`)
 	setGroups := func(size int) {
 		const perGroup = 512 // bytes of JSON
 		groups := entries(size/perGroup, perGroup-len(`"":[],`), []string{})

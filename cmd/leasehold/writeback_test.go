@@ -11,7 +11,7 @@ const unverified = `"plugin_name":"postgresql-database-plugin","username":"a","p
 // None of these rules names a field that reads have gained, but each would refuse one.
 func TestARuleForParametersAllowsWritingBackAnEmptyField(t *testing.T) {
 	s := startSide(t)
-	const role = `"role_type":"jwt","user_claim":"sub","bound_audiences":"x","token_policies":["app"]`
+	const role = `"role_type":"jwt","user_claim":"sub","bound_subject":"x","token_policies":["app"]`
 	s.write(`sys/auth/sso {"type":"jwt"}
 		auth/sso/role/ci {` + role + `}
 		auth/sso/role/staff {` + role + `,"groups_claim":"groups","group_policies":{"ops":[]}}

@@ -111,7 +111,7 @@ func TestARoleIsWrittenBackUnderARule(t *testing.T) {
 	t.Run("a copy under another name", func(t *testing.T) {
 		s := startSide(t)
 		s.write(`sys/auth/sso {"type":"jwt"}
-			auth/sso/role/a {"role_type":"jwt","user_claim":"sub","bound_audiences":"x","token_policies":["app"]}`)
+			auth/sso/role/a {"role_type":"jwt","user_claim":"sub","bound_subject":"x","token_policies":["app"]}`)
 		team := teamWithRule(s, "auth/sso/role/*", `allowed_parameters = { "token_policies" = ["app"], "*" = [] }`)
 		wantAccepted(t, team, "auth/sso/role/b", readObject(team, "auth/sso/role/a"))
 	})
@@ -178,7 +178,7 @@ func TestAnImportSeesAnAccountInAURL(t *testing.T) {
 
 func TestWritingBackOpensNoRoleOfANeighbourOrAnotherWriter(t *testing.T) {
 	s := startSide(t)
-	const role = `"role_type":"jwt","user_claim":"sub","bound_audiences":"x","token_policies":["app"]`
+	const role = `"role_type":"jwt","user_claim":"sub","bound_subject":"x","token_policies":["app"]`
 	const groups = `"groups_claim":"g","group_policies":{"ops":[]}`
 	s.write(`sys/namespaces/n {}
 		sys/auth/sso {"type":"jwt"}

@@ -60,15 +60,11 @@ func tokenRoleFields() []field.Field {
 // These are the restrictions of a role's lists of policies. The two allowing lists add to each other, so either one still restricts.
 var (
 	allowList = &field.Restriction{
-		Without: "tokens of the role can now have their creator's policies, or any policy if the role disallows some",
+		Without: "tokens of the role can now have their creator's policies",
 		Holds:   func(role field.Shown) bool { return role.Lacks("allowed_policies", "allowed_policies_glob") },
 	}
 	denyList = field.Restricts("tokens of the role can now have the policies that only this list had refused")
 )
-
-// adviceOnDenyList is for a role that disallows policies and allows none by name. It works like this in Vault too.
-const adviceOnDenyList = "the role has no allowed_policies, so whoever may use it can get every policy that it does not disallow, " +
-	"also those that they do not have themselves: list what tokens may have in allowed_policies"
 
 // globbed marks a field whose texts are patterns, so that policy rules take each for all names that it matches.
 func globbed(f field.Field) field.Field {
@@ -187,27 +183,11 @@ func (h *tokenHandlers) writeTokenRole(c route.Call) (route.Response, error) {
 		return route.Response{}, err
 	}
 
-	advice := hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written))
-	if written.GrantsAllOthers() {
-		advice = append(advice, adviceOnDenyList)
-	}
-	for _, text := range advice {
+	for _, text := range hints.ReportLifted(c, h.log, c.Input(), before, describeRole(&written)) {
 		c.Advise(text)
 	}
 	h.adviseOnRole(c, &written)
-
-	// These warnings have Vault's text.
-	var warnings []string
-	for _, old := range oldRoleFields {
-		if in := c.Reader(); in.Sent(old) && in.Sent("token_"+old) {
-			warnings = append(warnings,
-				fmt.Sprintf("Both 'token_%s' and deprecated '%s' value supplied, ignoring the deprecated value", old, old))
-		}
-	}
-	if len(warnings) == 0 {
-		return route.NoContent, nil
-	}
-	return route.Response{Enveloped: true, Warnings: warnings, MountType: route.TokenType}, nil
+	return route.NoContent, nil
 }
 
 // changeRole applies the fields that were sent to a role, and returns the first error among them.
@@ -218,6 +198,7 @@ func changeRole(r *tokens.Role, in *field.Reader) error {
 	} {
 		if in.Has(name) {
 			*to = in.Strings(name)
+			tokenparams.RefuseBlankPolicy(in, name, in.Raw(name))
 		}
 	}
 

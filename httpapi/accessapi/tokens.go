@@ -1,16 +1,14 @@
 package accessapi
 
 import (
-	"fmt"
 	"log/slog"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/describe"
-	"github.com/leasehold/leasehold/httpapi/hints"
 	"github.com/leasehold/leasehold/httpapi/param"
 	"github.com/leasehold/leasehold/httpapi/route"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -81,20 +79,7 @@ func (h *tokenHandlers) makeToken(c route.Call, req tokens.Request) (route.Respo
 
 	return route.Response{IsNew: true, Auth: describe.Auth(h.state, made.Token, made.Lease, made.Bearer), MountType: route.TokenType,
 		TokenTTL: describe.TokenTTL(h.state, made.Lease, made.Lease.IssueTime, made.Warnings),
-		Warnings: slices.Concat(made.Warnings, warnOfLostPolicies(c, req, made.Token))}, nil
-}
-
-// warnOfLostPolicies warns if a request seems meant to name policies, but names none. The new token then has those of its creator or its
-// role, which are rarely fewer.
-func warnOfLostPolicies(c route.Call, req tokens.Request, made *lease.Token) []string {
-	// Clients send null or an empty list when they mean none. A blank name comes from a variable that was not set.
-	list, _ := c.Params()["policies"].([]any)
-	_, isText := c.Params()["policies"].(string)
-	if len(req.Policies) > 0 || (len(list) == 0 && !isText) {
-		return nil
-	}
-	return []string{fmt.Sprintf("the field policies is empty, so the token has got the policies %s: "+
-		"if you meant fewer, revoke it and name them", hints.SomeNames(made.Policies))}
+		Warnings: made.Warnings}, nil
 }
 
 // tokenRequest reads the parameters of a new token, and notes whether the caller has sudo on the path.
@@ -110,6 +95,14 @@ func (h *tokenHandlers) tokenRequest(c route.Call) (tokens.Request, error) {
 		DisplayName: in.String("display_name"), Meta: in.StringMap("meta"), EntityAlias: in.String("entity_alias"),
 		ClientAddr: c.ClientAddr(),
 	}
+
+	// A token for which no policy is named gets those of its creator. Clients that mean this send no list, null or an empty list.
+	sent := in.Raw("policies")
+	if sent == "" {
+		sent = []string{""}
+	}
+	tokenparams.RefuseBlankPolicy(in, "policies", sent)
+	req.EmptyPolicies = sent != nil && len(req.Policies) == 0
 
 	// Old clients call the TTL "lease".
 	old := in.Duration("lease")

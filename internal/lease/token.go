@@ -46,7 +46,7 @@ type Token struct {
 // Groups are the groups of a login that its role has mapped to policies. They never change.
 type Groups struct {
 	Names []string // the names of the groups, sorted
-	// Policies are those that the groups granted. A token's other policies come from the role, and no renewal depends on them.
+	// Policies are those that the groups granted. A token's other policies come from the role.
 	Policies []string
 }
 

@@ -209,6 +209,7 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	case backend.Delete:
 		// A deletion must work when memory is low, even if it has to write something first.
 		ctx = backend.ForRemoval(ctx)
+		backendReq.RevokeLogins = r.loginRevoker(req.Mount)
 
 	case backend.Write, backend.Patch:
 		r.addWriteCallbacks(ctx, backendReq)

@@ -29,8 +29,8 @@ func logInWith(t *testing.T, plan backend.LoginPlan) (*tokens.Created, error) {
 		Type: "careless", API: backend.NewRouteTable([]backend.Route{{Path: "login", Operation: backend.Write, Class: backend.Login}}),
 		Auth: &backend.Auth{
 			Login: func(context.Context, *backend.Request) (*backend.LoginPlan, error) { return &plan, nil },
-			Renew: func(context.Context, *backend.LoginRenewal) (*backend.LoginLimits, error) {
-				return &plan.LoginLimits, nil
+			Renew: func(context.Context, *backend.LoginRenewal) (*backend.CurrentRole, error) {
+				return nil, nil
 			},
 			Role: func(context.Context, *backend.Request) (string, error) { return "", nil },
 		},

@@ -31,6 +31,24 @@ func (s *Store) authenticator(mount *lease.Mount, path string) (*backend.Auth, e
 // Login creates a token for a request of class Login. The token's lease belongs to the auth method's mount, so disabling
 // the mount or revoking the login path as a prefix revokes it.
 func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) {
+	began := s.replica.Now()
+	made, err := s.login(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+
+	// The mount may be on its way out, and then takes the token with it.
+	if method, _ := s.authenticator(r.Mount, r.Path); method != nil && method.RevokesOnDelete {
+		// A login that is continued after a failover began before its token was created.
+		if err := s.confirmLogin(ctx, r.Mount, made.Token, min(began, made.Token.Created)); err != nil {
+			return nil, err
+		}
+	}
+	return made, nil
+}
+
+// login checks the credentials of a request and creates its token, unless an earlier attempt has done that.
+func (s *Store) login(ctx context.Context, r engines.Request) (*Created, error) {
 	if r.Earlier.Done != nil {
 		return s.createdBefore(r.Earlier.Done, r.Earlier.Bearer)
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/feature"
@@ -17,7 +16,7 @@ import (
 
 // Renew sets the remaining time of a token to increment, or to its period if it has one, within the current limits of its role and mount.
 // For the token of a login, an increment of zero asks for the current TTL of its role, or else of its mount. For other tokens it asks for
-// their original TTL. Renew returns the token with its lease and warnings.
+// their original TTL. Renew returns the token with its lease and warnings. It refuses a token whose role has withdrawn its access.
 func (s *Store) Renew(
 	ctx context.Context, earlier replica.Progress, t *lease.Token, increment time.Duration,
 ) (*lease.Token, *lease.Lease, []string, error) {
@@ -46,16 +45,23 @@ func (s *Store) Renew(
 	return res.Token, res.Lease, append(res.Cap.Warnings(), s.replica.TokenWarnings(res.Lease, res.Lease.LastRenewal)...), nil
 }
 
-// limitByTokenRole gives a renewal the current period of the token's role.
+// limitByTokenRole checks a renewal against the token's role, and gives it the role's current period.
 func (s *Store) limitByTokenRole(t *lease.Token, cmd *command.RenewToken) error {
-	period, err := s.roles.period(t)
-	if err == nil && s.replica.FeatureLevel() >= feature.RoleLimits {
-		cmd.Limits = &command.RoleLimits{Period: int64(period)}
+	role, err := s.roles.current(t)
+	if err != nil {
+		return err
 	}
-	return err
+	if err := checkRole(t, role); err != nil {
+		return err
+	}
+
+	if s.replica.FeatureLevel() >= feature.RoleLimits {
+		cmd.Limits = &command.RoleLimits{Period: int64(role.Period)}
+	}
+	return nil
 }
 
-// limitByLogin gives a renewal the current limits of the auth method that created t.
+// limitByLogin checks a renewal against the role of the login that created t, and gives it the current limits of that role.
 func (s *Store) limitByLogin(ctx context.Context, t *lease.Token, cmd *command.RenewToken) error {
 	var le *lease.Lease
 	var mount *lease.Mount
@@ -69,13 +75,12 @@ func (s *Store) limitByLogin(ctx context.Context, t *lease.Token, cmd *command.R
 		return lease.ErrTokenNotFound
 	}
 
-	method, err := s.authenticator(mount, "")
+	role, err := s.currentRole(ctx, mount, t)
 	if err != nil {
 		return err
 	}
-	role, err := method.Renew(ctx, &backend.LoginRenewal{Mount: mount, Token: t, Store: s.barrier.Store(mount.ID)})
-	if err != nil {
-		return lease.UpstreamError(err)
+	if err := checkRole(t, role); err != nil {
+		return err
 	}
 
 	// Below feature.RoleLimits the command cannot carry the role's limits. A maximum TTL is then enforced by shortening the increment.

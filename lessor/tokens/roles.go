@@ -10,9 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -29,7 +31,7 @@ const (
 )
 
 // Role contains the settings for tokens created at auth/token/create/<name>. Of Params it uses Period, ExplicitMaxTTL, NumUses,
-// NoDefaultPolicy, BoundCIDRs and Type. NoDefaultPolicy has an effect only if the role has a list of allowed or disallowed policies.
+// NoDefaultPolicy, BoundCIDRs, Type and Created.
 type Role struct {
 	Name string `json:"name"`
 
@@ -120,6 +122,8 @@ func (r *Roles) Put(ctx context.Context, ns, name string, change func(*Role) err
 			if role, err = readRole(text); err != nil {
 				return err
 			}
+		} else if r.replica.FeatureLevel() >= feature.RoleCreation {
+			role.Created = r.replica.Now()
 		}
 
 		period := role.Period
@@ -164,20 +168,19 @@ func (r *Roles) asked(req Request) (*Role, error) {
 	return role, err
 }
 
-// period returns the period that the role of t gives it now. A token whose role was deleted is not renewed, because the role
-// defines what the token may do.
-func (r *Roles) period(t *lease.Token) (time.Duration, error) {
+// current returns the role of t for its renewal, nil if it is gone.
+func (r *Roles) current(t *lease.Token) (*backend.CurrentRole, error) {
 	role, err := r.Get(t.Namespace, t.Role)
-	switch {
-	case err != nil:
-		return 0, err
-	case role == nil:
-		return 0, lease.Invalidf("original token role %q could not be found, not renewing", t.Role)
-	// If the role's period has changed since the token was created, it replaces the token's, even if it is longer.
-	case role.PeriodSince > t.Created:
-		return role.Period, nil
+	if role == nil || err != nil {
+		return nil, err
 	}
-	return lease.MinLimit(t.Period, role.Period), nil
+
+	// If the role's period has changed since the token was created, it replaces the token's, even if it is longer.
+	period := lease.MinLimit(t.Period, role.Period)
+	if role.PeriodSince > t.Created {
+		period = role.Period
+	}
+	return &backend.CurrentRole{LoginLimits: backend.LoginLimits{Period: period}, Created: role.Created, Grants: role.grants}, nil
 }
 
 // store returns where a namespace's token roles are stored. They belong to its token mount, so that they are deleted with
@@ -223,6 +226,10 @@ func (r *Role) check() error {
 		}
 	}
 
+	if d := r.defect(); d != nil {
+		return lease.Unsafef("the role %s: %s", d.What, d.Remedy)
+	}
+
 	if r.PathSuffix == "" {
 		return nil
 	}
@@ -253,8 +260,11 @@ func (r *Role) restricts() bool { return r != nil && (r.allows() || r.disallows(
 // allows reports whether the role has a list of allowed policies.
 func (r *Role) allows() bool { return len(r.AllowedPolicies)+len(r.AllowedPoliciesGlob) > 0 }
 
-// GrantsAllOthers reports whether the role only disallows policies, so that its users can ask for any other.
-func (r *Role) GrantsAllOthers() bool { return r.disallows() && !r.allows() }
+// grants reports whether a token of the role may keep a policy. Without a list of allowed policies, its creator has chosen them.
+func (r *Role) grants(name string) bool {
+	listed := slices.Contains(r.AllowedPolicies, name) || matchesAny(r.AllowedPoliciesGlob, name)
+	return !r.refuses(name) && (listed || !r.allows() || name == policy.DefaultName)
+}
 
 // disallows reports whether the role has a list of disallowed policies.
 func (r *Role) disallows() bool {
@@ -300,8 +310,8 @@ func capByRole(asked *time.Duration, has time.Duration, what string) []string {
 }
 
 // decidePolicies returns the policies of a token created with the role. If none are asked for, the token gets the allowed ones, or own,
-// which are the caller's, if the role has no list of allowed policies. own is no limit: a role that only disallows policies lets the caller
-// ask for any other, also for those that it does not have. The order of the checks and the error texts are Vault's.
+// which are the caller's, if the role has no list of allowed policies. own is no limit: a stored role that only disallows policies lets the
+// caller ask for any other, also for those that it does not have. The order of the checks and the error texts are Vault's.
 func (r *Role) decidePolicies(asked, own []string, noDefault bool) ([]string, error) {
 	addDefault := !noDefault && !r.NoDefaultPolicy && !r.refuses(policy.DefaultName)
 	var policies []string

@@ -2,6 +2,7 @@ package tokens_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -11,10 +12,11 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/lessor/replica"
+	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -22,12 +24,45 @@ import (
 func putRole(t *testing.T, w *lessortest.World, name string, role tokens.Role) {
 	t.Helper()
 	err := w.Roles.Put(t.Context(), "", name, func(r *tokens.Role) error {
-		role.Name = r.Name
+		role.Name, role.Created = r.Name, r.Created
 		*r = role
 		return nil
 	})
 	if err != nil {
 		t.Fatalf("put role %s: %v", name, err)
+	}
+}
+
+// storeRole puts a role into the store without any check, as an earlier release may have.
+func storeRole(t *testing.T, w *lessortest.World, name string, role tokens.Role) {
+	t.Helper()
+	role.Name = name
+	text, err := json.Marshal(role)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var mount *lease.Mount
+	w.State.Read(func(v *fsm.View) { mount = v.MountOf("", mounts.TokenPath) })
+	if err := w.Barrier.Store(mount.ID).Put(t.Context(), "role/"+name, text); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestARoleThatGrantsMoreThanItSeemsToIsRefused(t *testing.T) {
+	for want, role := range map[string]tokens.Role{
+		`write allowed_policies_glob="*"`:     {DisallowedPoliciesGlob: []string{"prod*"}},
+		"write token_no_default_policy=false": {Params: tokenparams.Params{NoDefaultPolicy: true}},
+	} {
+		w := lessortest.New(t)
+		putRole(t, w, "sound", tokens.Role{AllowedPoliciesGlob: []string{"*"}, DisallowedPolicies: []string{"prod"}})
+		storeRole(t, w, "old", role)
+
+		if found := w.Roles.Defects(); len(found) != 1 || found[0].Path != "auth/token/roles/old" {
+			t.Errorf("defects = %+v, want one of auth/token/roles/old", found)
+		}
+		err := w.Roles.Put(t.Context(), "", "old", func(*tokens.Role) error { return nil })
+		lessortest.WantError(t, err, lease.Invalid, want)
 	}
 }
 
@@ -43,7 +78,7 @@ func TestTokenRolesAreKept(t *testing.T) {
 		AllowedPoliciesGlob: []string{"dev-*"}, DisallowedPoliciesGlob: []string{"*-admin"}, Orphan: true, PathSuffix: "v1/a",
 		Params: tokenparams.Params{Period: time.Hour, NumUses: 3, BoundCIDRs: []string{"10.0.0.0/8"}, Type: "service"},
 	}
-	want.PeriodSince = w.Clock.Now()
+	want.PeriodSince, want.Created = w.Clock.Now(), w.Clock.Now()
 	given := want
 	given.AllowedPolicies, given.DisallowedPolicies = []string{" Ops", "dev", "dev", ""}, []string{"x", "ROOT"}
 	putRole(t, w, "ci", given)
@@ -223,7 +258,7 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
-			putRole(t, w, "r", tt.role)
+			storeRole(t, w, "r", tt.role)
 			caller := w.Root()
 			if tt.parent != nil {
 				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).
@@ -337,7 +372,10 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 		t.Errorf("a longer period is asked: got warnings %q, want %q", got.Warnings, want)
 	}
 
-	got = by("empty", tokens.Request{NoParent: true, TTL: time.Hour, NumUses: 7})
+	_, err = w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/empty", Role: "empty", NoParent: true})
+	lessortest.WantError(t, err, lease.Invalid, `the role "empty" creates children`)
+
+	got = by("empty", tokens.Request{TTL: time.Hour, NumUses: 7})
 	tok = got.Token
 	if tok.Parent != plain.Hash {
 		t.Errorf("by a role that says nothing: parent = %q, want %q", tok.Parent, plain.Hash)
@@ -377,34 +415,22 @@ func TestBoundNetworksAreInherited(t *testing.T) {
 	bound := byRole(w.Root(), "bound", tokens.Request{Policies: []string{"root"}, TTL: time.Hour})
 	child := w.NewToken(bound, tokens.Request{Policies: []string{"a"}}).Token
 	orphan := w.NewToken(bound, tokens.Request{Policies: []string{"a"}, NoParent: true}).Token
+	endless := byRole(w.Root(), "bound", tokens.Request{Policies: []string{"root"}})
 
-	for name, got := range map[string][]string{"made by the role": bound.BoundCIDRs, "its child": child.BoundCIDRs} {
+	for name, got := range map[string][]string{
+		"made by the role": bound.BoundCIDRs, "its child": child.BoundCIDRs, "a root token that never ends": endless.BoundCIDRs,
+	} {
 		if !slices.Equal(got, []string{"10.0.0.0/8"}) {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
 
 	for name, got := range map[string][]string{"an orphan": orphan.BoundCIDRs,
-		"by a role without":            byRole(bound, "free", tokens.Request{TTL: time.Minute}).BoundCIDRs,
-		"a root token that never ends": byRole(w.Root(), "bound", tokens.Request{}).BoundCIDRs} {
+		"by a role without": byRole(bound, "free", tokens.Request{TTL: time.Minute}).BoundCIDRs} {
 		if len(got) != 0 {
 			t.Errorf("%s: got %q, want none", name, got)
 		}
 	}
-}
-
-func TestTokensOfAGoneRoleAreNotRenewed(t *testing.T) {
-	w := lessortest.New(t)
-	putRole(t, w, "r", tokens.Role{Renewable: true})
-	made := w.NewToken(w.Root(), tokens.Request{Path: "auth/token/create/r", Role: "r", Policies: []string{"a"}, TTL: time.Hour})
-	if _, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, made.Token, 0); err != nil {
-		t.Fatalf("while the role stands: %v", err)
-	}
-	if err := w.Roles.Delete(t.Context(), "", "r"); err != nil {
-		t.Fatal(err)
-	}
-	_, _, _, err := w.Tokens.Renew(t.Context(), replica.Progress{}, made.Token, 0)
-	lessortest.WantError(t, err, lease.Invalid, `original token role "r" could not be found, not renewing`)
 }
 
 // TestTokenRolesOfNamespacesAreKeptApart checks that a namespace has its own roles, and that their tokens get the policies
@@ -422,7 +448,7 @@ func TestTokenRolesOfNamespacesAreKeptApart(t *testing.T) {
 	}
 
 	if err := w.Roles.Put(t.Context(), team.ID, "r", func(r *tokens.Role) error {
-		r.DisallowedPolicies = []string{"of-root"}
+		r.AllowedPoliciesGlob, r.DisallowedPolicies = []string{"*"}, []string{"of-root"}
 		return nil
 	}); err != nil {
 		t.Fatal(err)

@@ -62,15 +62,28 @@ func decideToken(caller *lease.Token, req Request, role *Role, callerExpires boo
 		d.token.BoundCIDRs = caller.BoundCIDRs
 	}
 
-	// Only a root token without any time limit never expires. Such a token is not bound to networks either.
+	// Only a root token without any time limit never expires.
 	d.never = d.token.Root() && req.TTL == 0 && req.Period == 0 && req.ExplicitMaxTTL == 0
-	if d.never && callerExpires {
+	switch {
+	case d.never && callerExpires:
 		return nil, lease.Invalidf("expiring root tokens cannot create non-expiring root tokens")
-	}
-	if d.never {
-		d.token.BoundCIDRs = nil
+	case d.never && inheritsByMistake(req, role):
+		return nil, lease.Invalidf("no policy is named, so this would be a root token that never expires: " +
+			`name its policies, which may be "root"`)
 	}
 	return d, nil
+}
+
+// inheritsByMistake reports whether a request gets the caller's policies although it seems meant to choose some: it has an empty list of
+// them, or leaves them to a role that has none.
+func inheritsByMistake(req Request, role *Role) bool {
+	if len(req.Policies) > 0 {
+		return false
+	}
+	if role != nil {
+		return !role.allows()
+	}
+	return req.EmptyPolicies
 }
 
 // checkRequest refuses requests that are invalid whatever privileges the caller has.
@@ -87,6 +100,9 @@ func checkRequest(caller *lease.Token, req Request, role *Role) error {
 		return lease.Invalidf("invalid 'entity_alias' value")
 	case req.EntityAlias != "":
 		return lease.Invalidf("'entity_alias' is only allowed in combination with token role")
+	case req.NoParent && role != nil && !role.Orphan:
+		return lease.Invalidf("an orphan was asked for, but the role %q creates children: "+
+			"write orphan=true to the role, or do not ask for one", role.Name)
 	case req.NumUses < 0:
 		return lease.Invalidf("number of uses cannot be negative")
 	case req.NumUses > 1<<30:

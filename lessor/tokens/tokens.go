@@ -78,12 +78,13 @@ type Request struct {
 
 	// Sudo means that the caller has sudo on Path. A root caller does not need it.
 	Sudo bool
-	// Orphan means that Path creates orphans. NoParent asks for an orphan, which requires sudo. A role overrides both.
+	// Orphan means that Path creates orphans. NoParent asks for an orphan, which requires sudo, or a role that creates orphans.
 	Orphan, NoParent bool
 
 	ID              string // custom bearer secret, which requires sudo; "" to generate one
 	Type            string // "" or "service"
 	Policies        []string
+	EmptyPolicies   bool // Policies was sent as a list without names
 	NoDefaultPolicy bool
 
 	TTL            time.Duration

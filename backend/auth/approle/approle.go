@@ -39,6 +39,9 @@ const (
 	MaxMetaText = 512     // the longest key or value of metadata
 )
 
+// MinSecretID is the least number of characters in a secret_id that the caller chooses.
+const MinSecretID = 16
+
 const (
 	maxTries   = 8    // attempts at a conditional write
 	maxWaiting = 4096 // requests that hold a lock or wait for one

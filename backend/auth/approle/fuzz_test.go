@@ -17,20 +17,20 @@ import (
 func FuzzLogin(f *testing.F) {
 	r := newRig(f)
 	r.role("ci", params{"role_id": "host-7"})
-	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "testsecretid"})
+	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "secret-id-of-the-test"})
 
-	f.Add("host-7", "testsecretid")
-	f.Add(" host-7\t", "testsecretid\n")
+	f.Add("host-7", "secret-id-of-the-test")
+	f.Add(" host-7\t", "secret-id-of-the-test\n")
 	f.Add("host-7", "")
-	f.Add("", "testsecretid")
+	f.Add("", "secret-id-of-the-test")
 	f.Add("ci", "role/ci")
-	f.Add("host-7/../ci", "testsecretid\x00")
+	f.Add("host-7/../ci", "secret-id-of-the-test\x00")
 
 	before := r.keys("")
 	texts := []string{"missing role_id", "missing secret_id", "invalid role or secret ID"}
 	f.Fuzz(func(t *testing.T, roleID, secretID string) {
 		plan, err := r.login(roleID, secretID)
-		right := strings.TrimSpace(roleID) == "host-7" && strings.TrimSpace(secretID) == "testsecretid"
+		right := strings.TrimSpace(roleID) == "host-7" && strings.TrimSpace(secretID) == "secret-id-of-the-test"
 		var e *lease.Error
 		switch {
 		case right && (err != nil || plan.Role != "ci"):

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
-	"fmt"
 	"maps"
 	"strings"
 
@@ -217,18 +216,13 @@ func (b *Backend) use(ctx context.Context, req *backend.Request, entryKey string
 	return false, stored.ErrBusy
 }
 
-// RenewLogin returns the current limits of the token's role. It refuses the renewal if there is no role of that name any more.
-func (*Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.LoginLimits, error) {
+// RenewLogin returns the token's role, nil if there is no role of that name any more.
+func (*Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.CurrentRole, error) {
 	ro, err := roles.Get(r.Store, r.Token.Role)
-	if err != nil {
-		return nil, fmt.Errorf("renew a login: %w", err)
+	if ro == nil || err != nil {
+		return nil, err
 	}
-
-	if ro == nil {
-		return nil, lease.Errorf(lease.Invalid, "role %q does not exist any more: log in with another one", r.Token.Role)
-	}
-	limits := ro.Token.Limits()
-	return &limits, nil
+	return ro.Token.Current(), nil
 }
 
 // LoginRole returns the name of the role in a login, "" if there is none. It checks no credentials.

@@ -116,7 +116,7 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 	t.Run("a secret_id is registered again, for elsewhere", func(t *testing.T) {
 		r := newRig(t)
 		roleID := r.role("ci", nil)
-		send := params{"secret_id": "x", "num_uses": 9}
+		send := params{"secret_id": "chosen-by-the-test", "num_uses": 9}
 		r.must(write, "role/ci/custom-secret-id", send)
 		r.interrupted("secret-id/", func() {
 			r.must(write, "role/ci/secret-id/destroy", send)
@@ -128,19 +128,19 @@ func TestAnotherLeaderComesBetween(t *testing.T) {
 	t.Run("an expired secret_id is removed, which is registered again", func(t *testing.T) {
 		r := newRig(t)
 		roleID := r.role("ci", nil)
-		r.must(write, "role/ci/custom-secret-id", params{"secret_id": "x", "ttl": 1})
+		r.must(write, "role/ci/custom-secret-id", params{"secret_id": "chosen-by-the-test", "ttl": 1})
 		r.advance(time.Second)
 		expired := r.keys("secret-id/")[0]
 		r.interrupted("secret-id/", func() { r.store.Delete(context.Background(), expired) }).
-			must(write, "role/ci/custom-secret-id", params{"secret_id": "x"})
-		r.loginWorks(roleID, "x", true)
+			must(write, "role/ci/custom-secret-id", params{"secret_id": "chosen-by-the-test"})
+		r.loginWorks(roleID, "chosen-by-the-test", true)
 	})
 
 	t.Run("a role wants the role_id that another is getting", func(t *testing.T) {
 		r := newRig(t)
 		r.interrupted("role/", func() {
-			r.refused(write, "role/cd", params{"role_id": "wanted"}, lease.Invalid, "role_id: already in use")
-		}).must(write, "role/ci", params{"role_id": "wanted"})
+			r.refused(write, "role/cd", params{"role_id": "chosen-by-the-test"}, lease.Invalid, "role_id: already in use")
+		}).must(write, "role/ci", params{"role_id": "chosen-by-the-test"})
 		r.settle()
 	})
 
@@ -216,10 +216,10 @@ func TestOneOfManyGetsARoleID(t *testing.T) {
 	}
 	got := r.concurrently(40, func(i int) error {
 		if i < 20 {
-			_, err := at[i%4].handle(write, fmt.Sprintf("role/old%d/role-id", i), params{"role_id": "wanted"})
+			_, err := at[i%4].handle(write, fmt.Sprintf("role/old%d/role-id", i), params{"role_id": "chosen-by-the-test"})
 			return err
 		}
-		_, err := at[i%4].handle(write, fmt.Sprintf("role/new%d", i), params{"role_id": "wanted"})
+		_, err := at[i%4].handle(write, fmt.Sprintf("role/new%d", i), params{"role_id": "chosen-by-the-test"})
 		return err
 	})
 	if got != 1 {
@@ -264,7 +264,7 @@ func TestOneOfManyRegistersASecretID(t *testing.T) {
 	r := newRig(t)
 	r.role("ci", nil)
 	if got := r.concurrently(50, func(int) error {
-		_, err := r.handle(write, "role/ci/custom-secret-id", params{"secret_id": "wanted"})
+		_, err := r.handle(write, "role/ci/custom-secret-id", params{"secret_id": "chosen-by-the-test"})
 		return err
 	}); got != 1 {
 		t.Errorf("%d requests registered the secret_id, want one", got)

@@ -45,7 +45,10 @@ func newRole(r *request) (*role, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &role{Generation: generation, RoleID: roleID, BindSecretID: true}, nil
+
+	ro := &role{Generation: generation, RoleID: roleID, BindSecretID: true}
+	ro.Token.NoteCreation(r.Request)
+	return ro, nil
 }
 
 // read applies the fields that were sent. Null resets a field to its default, but is an error for role_id.

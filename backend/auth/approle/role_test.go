@@ -273,8 +273,8 @@ func TestListsComeInPages(t *testing.T) {
 	r.refused(list, "role/none/secret-id", nil, lease.NotFound, `role "none" does not exist`)
 }
 
-// renew asks for the limits with which a login's token can be renewed.
-func (r *rig) renew(role string) (*backend.LoginLimits, error) {
+// renew asks for the role by which a login's token is renewed.
+func (r *rig) renew(role string) (*backend.CurrentRole, error) {
 	return r.method.RenewLogin(context.Background(), &backend.LoginRenewal{
 		Mount: r.mount, Token: &lease.Token{Role: role}, Store: r.use,
 	})
@@ -286,13 +286,14 @@ func TestARenewalGoesByTheRoleAsItIsNow(t *testing.T) {
 	r.must(write, "role/ci", params{"token_ttl": "2m", "token_max_ttl": "3m", "token_period": "4m"})
 	got, err := r.renew("ci")
 	want := backend.LoginLimits{TTL: 2 * time.Minute, MaxTTL: 3 * time.Minute, Period: 4 * time.Minute}
-	if err != nil || *got != want {
+	if err != nil || got.LoginLimits != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 	r.must(del, "role/ci", nil)
 	for _, name := range []string{"ci", "", "x/y"} {
-		_, err = r.renew(name)
-		checkError(t, err, lease.Invalid, fmt.Sprintf("role %q does not exist any more", name))
+		if got, err := r.renew(name); got != nil || err != nil {
+			t.Errorf("role %q: got %+v, %v; want no role", name, got, err)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
@@ -98,7 +99,13 @@ func makeSecretID(ctx context.Context, r *request) (*backend.Response, error) {
 
 // makeCustomSecretID stores a secret_id that the caller chose.
 func makeCustomSecretID(ctx context.Context, r *request) (*backend.Response, error) {
-	return addSecretID(ctx, r, readID(r.in, "secret_id"))
+	// Nothing limits the guesses at a login, so the secret_id itself has to withstand them.
+	id := readID(r.in, "secret_id")
+	if length := utf8.RuneCountInString(id); length < MinSecretID {
+		r.in.Failf("secret_id: %d characters can be guessed: choose %d or more, or have one made at role/%s/secret-id",
+			length, MinSecretID, r.name)
+	}
+	return addSecretID(ctx, r, id)
 }
 
 // addSecretID stores id as a secret_id of the role, with the limits that the request asks for, and returns it with its accessor.

@@ -125,10 +125,10 @@ func TestASecretIDWithoutOptionsFollowsItsRole(t *testing.T) {
 func TestACustomSecretID(t *testing.T) {
 	r := newRig(t)
 	roleID := r.role("ci", nil)
-	send := params{"secret_id": "  testsecretid\t", "num_uses": 1}
+	send := params{"secret_id": "  sixteen-is-least\t", "num_uses": 1}
 	data := r.must(write, "role/ci/custom-secret-id", send)
-	if data["secret_id"] != "testsecretid" {
-		t.Errorf("secret_id = %q, want testsecretid without white space", data["secret_id"])
+	if data["secret_id"] != "sixteen-is-least" {
+		t.Errorf("secret_id = %q, want sixteen-is-least without white space", data["secret_id"])
 	}
 	if data["secret_id_num_uses"] != 1 {
 		t.Errorf("secret_id_num_uses = %v, want 1", data["secret_id_num_uses"])
@@ -141,15 +141,15 @@ func TestACustomSecretID(t *testing.T) {
 	if other["secret_id_accessor"] == data["secret_id_accessor"] {
 		t.Errorf("two roles' secret_ids have the accessor %v, which tells that they are alike", other["secret_id_accessor"])
 	}
-	r.loginWorks(roleID, "testsecretid", true)
-	r.loginWorks(roleID, "testsecretid", false)
+	r.loginWorks(roleID, "sixteen-is-least", true)
+	r.loginWorks(roleID, "sixteen-is-least", false)
 	r.must(write, "role/ci/custom-secret-id", send) // after its last use, it may be registered again
 
-	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "short", "ttl": 10})
-	r.refused(write, "role/ci/custom-secret-id", params{"secret_id": "short"}, lease.Invalid, taken)
+	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "lives-ten-seconds", "ttl": 10})
+	r.refused(write, "role/ci/custom-secret-id", params{"secret_id": "lives-ten-seconds"}, lease.Invalid, taken)
 	r.advance(10 * time.Second)
-	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "short"}) // so may an expired one that is not yet removed
-	r.loginWorks(roleID, "short", true)
+	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "lives-ten-seconds"}) // so may an expired one that is not yet removed
+	r.loginWorks(roleID, "lives-ten-seconds", true)
 }
 
 func TestRefusedSecretIDs(t *testing.T) {
@@ -190,6 +190,7 @@ func TestRefusedSecretIDs(t *testing.T) {
 		{"ci/secret-id", params{"metadata": `{"a":"canary"`}, `Field validation failed: error converting input for field "metadata"`},
 		{"ci/custom-secret-id", nil, "missing secret_id"},
 		{"ci/custom-secret-id", params{"secret_id": " "}, "missing secret_id"},
+		{"ci/custom-secret-id", params{"secret_id": " fifteen-is-less "}, "secret_id: 15 characters can be guessed"},
 		{"ci/custom-secret-id", params{"secret_id": strings.Repeat("x", 4097)}, "secret_id: 4097 bytes long"},
 		{"ci/custom-secret-id", params{"secret_id": "canary\x00"}, "secret_id: contains the control character"},
 		{"open/secret-id", nil, "bind_secret_id is not set on the role"},
@@ -253,7 +254,7 @@ func TestT1_OnlyKeyedHashesAreStored(t *testing.T) {
 	roleID := r.role("ci", nil)
 	r.must(write, "role/cd", params{"role_id": "host-7"})
 	made, _ := r.secret("ci", nil)
-	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "canary"})
+	r.must(write, "role/ci/custom-secret-id", params{"secret_id": "canary-of-the-test"})
 
 	for _, key := range r.keys("") {
 		value, _, err := r.store.Get(key)

@@ -219,7 +219,7 @@ func TestRequestsCutOffAtEveryWrite(t *testing.T) {
 		{"a role gets another role_id", write, "role/ci/role-id", params{"role_id": "mine"}},
 		{"a role is deleted", del, "role/ci", nil},
 		{"a secret_id is made", write, "role/ci/secret-id", nil},
-		{"a custom secret_id is made", write, "role/ci/custom-secret-id", params{"secret_id": "x"}},
+		{"a custom secret_id is made", write, "role/ci/custom-secret-id", params{"secret_id": "chosen-by-the-test"}},
 		{"a tidy", write, "tidy/secret-id", nil},
 	}
 

@@ -51,7 +51,7 @@ func New(opts Options) *Backend {
 // Spec declares the auth method.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "cert", API: b, NormalizePath: b.LowerName, Exists: b.Exists,
+		Type: "cert", API: b, NormalizePath: b.LowerName, Exists: b.Exists, FindDefects: b.FindDefects,
 		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, ClientCerts: true},
 	}
 }

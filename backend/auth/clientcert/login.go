@@ -183,31 +183,27 @@ func fingerprint(c *x509.Certificate) string {
 // colonHex formats bytes like certificate tools: 0a:1b.
 func colonHex(id []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", id), " ", ":") }
 
-// RenewLogin returns the current limits of the token's role. It refuses the renewal if the role is gone or its policies have changed.
-// Unless disable_binding is set, the connection must also have the token's certificate, and the role must still accept that.
-func (b *Backend) RenewLogin(ctx context.Context, renewal *backend.LoginRenewal) (*backend.LoginLimits, error) {
-	// A role that is missing or unreadable is left to the embedded Roles, which has the errors for that.
+// RenewLogin returns the token's role, nil if it is gone. Unless disable_binding is set, the connection must have the token's certificate,
+// and the role must still accept that.
+func (b *Backend) RenewLogin(ctx context.Context, renewal *backend.LoginRenewal) (*backend.CurrentRole, error) {
 	r, err := b.Load(renewal.Store, renewal.Token.Role)
-	if err != nil || r == nil {
-		return b.Roles.RenewLogin(ctx, renewal)
+	if r == nil || err != nil {
+		return nil, err
 	}
-
 	c, err := loadConfig(renewal.Store)
 	if err != nil {
 		return nil, err
 	}
-	if !c.Unbound {
-		if err := b.sameClient(ctx, renewal, r); err != nil {
-			return nil, err
-		}
-	}
 
-	if !slices.Equal(granted(r.Policies), granted(renewal.Token.Policies)) {
-		return nil, lease.Errorf(lease.Invalid, "policies have changed, not renewing: log in again")
+	// Terraform replaces a role at each change of its CA. So a role that accepts the certificate renews the tokens of earlier ones too.
+	current := r.Current()
+	switch err := b.sameClient(ctx, renewal, r); {
+	case err == nil:
+		current.Created = 0
+	case !c.Unbound:
+		return nil, err
 	}
-
-	limits := r.Limits()
-	return &limits, nil
+	return current, nil
 }
 
 // sameClient returns an error unless the connection has the certificate of the token's login, and the role still accepts it.
@@ -229,11 +225,4 @@ func (b *Backend) sameClient(ctx context.Context, renewal *backend.LoginRenewal,
 		return &lease.Error{Code: lease.Invalid, Message: refusal + ": the role or a revocation list has changed since the login", Err: err}
 	}
 	return nil
-}
-
-// granted returns the policies sorted, without duplicates, and without "default", which every token may have.
-func granted(policies []string) []string {
-	list := slices.DeleteFunc(slices.Clone(policies), func(p string) bool { return p == "default" })
-	slices.Sort(list)
-	return slices.Compact(list)
 }

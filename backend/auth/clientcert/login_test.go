@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -46,10 +47,8 @@ func TestRulesOfRoles(t *testing.T) {
 				t.Errorf("the log does not tell which rule refused: %s", reason)
 			}
 
-			r.Must(backend.Write, "certs/one", params{name: ""})
-			if _, err := r.login("one", client); err != nil {
-				t.Errorf("without the rule: %v", err)
-			}
+			_, err = r.Handle(backend.Write, "certs/one", params{name: []any{}})
+			backendtest.Refused(t, err, lease.Invalid, "the role admits every certificate of its CA")
 		})
 	}
 }
@@ -59,7 +58,7 @@ func TestWhatATokenGets(t *testing.T) {
 	client := issue(t, ca, web(t))
 
 	resp := r.Must(backend.Write, "certs/web",
-		params{"certificate": ca.pem(), "token_policies": "web", "allowed_metadata_extensions": "1.2.3.45"})
+		params{"certificate": ca.pem(), "allowed_common_names": "*", "token_policies": "web", "allowed_metadata_extensions": "1.2.3.45"})
 	if resp == nil || !strings.Contains(resp.Warnings[0], "token_ttl") {
 		t.Errorf("got %v, want a warning of long lives", resp)
 	}
@@ -119,10 +118,10 @@ func TestLoginWithoutAName(t *testing.T) {
 	client := issue(t, ca, web(t))
 	_, err := r.login("", client)
 	backendtest.Refused(t, err, lease.Invalid, stranger)
-	r.Must(backend.Write, "certs/a", params{"certificate": other.pem()})
+	r.Must(backend.Write, "certs/a", params{"certificate": other.pem(), "allowed_common_names": "*"})
 	r.Must(backend.Write, "certs/b", params{"certificate": ca.pem(), "allowed_common_names": "db"})
 	r.Must(backend.Write, "certs/c", params{"certificate": client.pem()})
-	r.Must(backend.Write, "certs/d", params{"certificate": ca.pem()})
+	r.Must(backend.Write, "certs/d", params{"certificate": ca.pem(), "allowed_common_names": "*"})
 	if plan, err := r.login("", client); err != nil || plan.Role != "c" {
 		t.Errorf("got %+v, %v, want the role c", plan, err)
 	}
@@ -155,8 +154,8 @@ func TestChains(t *testing.T) {
 	r, root := newRig(t), authority(t, nil, "root")
 	middle := authority(t, root, "middle")
 	client := issue(t, middle, web(t))
-	r.Must(backend.Write, "certs/root", params{"certificate": root.pem()})
-	r.Must(backend.Write, "certs/middle", params{"certificate": middle.pem()})
+	r.Must(backend.Write, "certs/root", params{"certificate": root.pem(), "allowed_common_names": "*"})
+	r.Must(backend.Write, "certs/middle", params{"certificate": middle.pem(), "allowed_common_names": "*"})
 
 	for _, test := range []struct {
 		role  string
@@ -184,7 +183,7 @@ func TestRevocationLists(t *testing.T) {
 	r, root := newRig(t), authority(t, nil, "root")
 	middle := authority(t, root, "middle")
 	client, other := issue(t, middle, web(t)), issue(t, root, web(t))
-	r.Must(backend.Write, "certs/root", params{"certificate": root.pem()})
+	r.Must(backend.Write, "certs/root", params{"certificate": root.pem(), "allowed_common_names": "*"})
 	r.Must(backend.Write, "certs/zpinned", params{"certificate": client.pem()})
 
 	both := func(want bool) {
@@ -239,14 +238,15 @@ func TestRevocationLists(t *testing.T) {
 func TestRenewal(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
 	client, again := issue(t, ca, web(t)), issue(t, ca, web(t))
-	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem(), "token_policies": "web,b", "token_ttl": 60})
+	r.Must(backend.Write, "certs/web",
+		params{"certificate": ca.pem(), "allowed_common_names": "*", "token_policies": "web,b", "token_ttl": 60})
 	plan, err := r.login("web", client)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	token := &lease.Token{Role: plan.Role, Meta: plan.Meta, Policies: []string{"b", "default", "web"}}
-	renew := func(chain ...*issuer) (*backend.LoginLimits, error) {
+	renew := func(chain ...*issuer) (*backend.CurrentRole, error) {
 		return r.Method.RenewLogin(over(chain...), &backend.LoginRenewal{Mount: r.Mount, Token: token, Store: r.Store})
 	}
 
@@ -272,12 +272,14 @@ func TestRenewal(t *testing.T) {
 
 	r.Must(backend.Delete, "crls/ca", nil)
 	r.Must(backend.Write, "certs/web", params{"token_policies": "web"})
-	_, err = renew(client)
-	backendtest.Refused(t, err, lease.Invalid, "policies have changed, not renewing")
+	if role, err := renew(client); err != nil || role.Grants("b") {
+		t.Errorf("got %v, %v; want a role that no longer grants b", role, err)
+	}
 
 	r.Must(backend.Delete, "certs/web", nil)
-	_, err = renew(client)
-	backendtest.Refused(t, err, lease.Invalid, "role web does not exist during renewal")
+	if role, err := renew(client); role != nil || err != nil {
+		t.Errorf("got %v, %v; want no role", role, err)
+	}
 }
 
 // A certificate without extended key usages is good for any purpose. One with a usage that Go does not know is not.
@@ -286,7 +288,7 @@ func TestACertificateWithoutExtendedKeyUsagesLogsIn(t *testing.T) {
 	template := x509.Certificate{Subject: pkix.Name{CommonName: "plain"}}
 	plain := issue(t, ca, template)
 	for role, trusted := range map[string]*issuer{"pinned": plain, "issued": ca} {
-		r.Must(backend.Write, "certs/"+role, params{"certificate": trusted.pem(), "token_ttl": 60})
+		r.Must(backend.Write, "certs/"+role, params{"certificate": trusted.pem(), "allowed_common_names": "*", "token_ttl": 60})
 		if _, err := r.login(role, plain); err != nil {
 			t.Errorf("login with the role %s: %v", role, err)
 		}
@@ -320,7 +322,7 @@ func TestRefusedRoles(t *testing.T) {
 
 	// Terraform sends these fields even if OCSP is not configured.
 	r.Must(backend.Write, "certs/x", params{"certificate": ca.pem(), "token_ttl": 60, "ocsp_enabled": false, "ocsp_fail_open": false,
-		"ocsp_ca_certificates": "", "ocsp_servers_override": []any{}})
+		"ocsp_ca_certificates": "", "ocsp_servers_override": []any{}, "allowed_common_names": "*"})
 	got := r.Must(backend.Read, "certs/x", nil).Data
 	if got["display_name"] != "x" {
 		t.Errorf("display_name = %v, want x", got["display_name"])
@@ -338,7 +340,7 @@ func TestRefusedRoles(t *testing.T) {
 
 func TestALoginWarnsInTheLastFifthOfItsCertificatesLife(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
-	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem()})
+	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem(), "allowed_common_names": "*"})
 
 	for left, wantWarning := range map[time.Duration]bool{21 * time.Hour: false, 19 * time.Hour: true} {
 		template := web(t)
@@ -352,4 +354,54 @@ func TestALoginWarnsInTheLastFifthOfItsCertificatesLife(t *testing.T) {
 			t.Errorf("with %v of 100h left: got the warnings %q, want one with the expiry: %v", left, plan.Warnings, wantWarning)
 		}
 	}
+}
+
+func TestOnlyARoleThatAcceptsTheCertificateRenewsTheTokensOfAnEarlierOne(t *testing.T) {
+	r, ca := newRig(t), authority(t, nil, "CA")
+	client := issue(t, ca, web(t))
+	r.Must(backend.Write, "config", params{"disable_binding": true})
+	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem(), "allowed_common_names": "*"})
+	plan, err := r.login("web", client)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	renewsOlderTokens := func(chain ...*issuer) bool {
+		token := &lease.Token{Role: plan.Role, Meta: plan.Meta}
+		role, err := r.Method.RenewLogin(over(chain...), &backend.LoginRenewal{Mount: r.Mount, Token: token, Store: r.Store})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return role.Created == 0
+	}
+	if !renewsOlderTokens(client) {
+		t.Error("with a certificate that the role accepts, its creation time counts")
+	}
+	if renewsOlderTokens() {
+		t.Error("without a certificate, the role's creation time does not count")
+	}
+
+	r.Must(backend.Write, "certs/web", params{"allowed_common_names": "db"})
+	if renewsOlderTokens(client) {
+		t.Error("with a certificate that the role refuses, its creation time does not count")
+	}
+}
+
+func TestAStoredRoleForAWholeCAWorksAndIsADefect(t *testing.T) {
+	r, ca := newRig(t), authority(t, nil, "CA")
+	client := issue(t, ca, web(t))
+	r.Must(backend.Write, "certs/pinned", params{"certificate": client.pem()})
+	if err := r.Store.Put(t.Context(), "role/old", fmt.Appendf(nil, `{"certificate": %q}`, ca.pem())); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := r.login("old", client); err != nil {
+		t.Errorf("login with the stored role: %v", err)
+	}
+	if found := r.Spec.FindDefects(r.Store); len(found) != 1 || found[0].Path != "certs/old" {
+		t.Errorf("defects = %+v, want one of certs/old", found)
+	}
+
+	_, err := r.Handle(backend.Write, "certs/old", params{"token_ttl": 60, "allowed_metadata_extensions": "1.2.3"})
+	backendtest.Refused(t, err, lease.Invalid, "the role admits every certificate of its CA")
 }

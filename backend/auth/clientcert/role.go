@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -140,6 +141,23 @@ func (r *role) check(in *field.Reader) {
 			in.Failf("non-CA certificates should have TLS client authentication set as an extended key usage: "+
 				"have %q issued with clientAuth, or send the certificate of its authority", field.CleanText(c.Subject.String()))
 		}
+	}
+}
+
+// Defect refuses a role that trusts an authority and does not say which of its certificates may log in.
+func (r *role) Defect() *backend.Defect {
+	if len(r.Allowed) > 0 || len(r.Extensions) > 0 {
+		return nil
+	}
+
+	// Individual certificates name their clients themselves.
+	if certs, err := parseCertificates(r.Certificate); err != nil || !certs[0].IsCA {
+		return nil
+	}
+	return &backend.Defect{
+		What: "admits every certificate of its CA",
+		Remedy: "say who may log in with allowed_common_names, allowed_dns_sans or another rule; " +
+			`for everybody, write allowed_common_names="*"`,
 	}
 }
 

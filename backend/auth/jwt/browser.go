@@ -121,8 +121,8 @@ func (r *browserRole) data() map[string]any {
 
 // ofBrowser returns a warning if the role's settings for browsers have no effect, or if a redirect address is not encrypted.
 func (r *role) ofBrowser() []string {
-	if r.Type != typeOIDC && (len(r.RedirectURIs) > 0 || len(r.Scopes) > 0 || r.MaxAge > 0) {
-		return []string{"allowed_redirect_uris, oidc_scopes and max_age are stored, but have no effect unless role_type is oidc"}
+	if r.Type != typeOIDC && (len(r.RedirectURIs) > 0 || len(r.Scopes) > 0) {
+		return []string{"allowed_redirect_uris and oidc_scopes are stored, but have no effect unless role_type is oidc"}
 	}
 
 	for _, uri := range r.RedirectURIs {

@@ -36,8 +36,8 @@ func newPeople(t testing.TB) *people {
 	p.rig = rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Dialer: dialtest.New(t), Type: "oidc"})), p.provider.Issuer}
 	p.Now = lease.At(time.Now())
 	p.Must(backend.Write, "config", p.provider.Config())
-	p.Must(backend.Write, "role/staff",
-		params{"user_claim": "email", "allowed_redirect_uris": []any{ofCommand, ofPage}, "token_policies": "staff", "token_ttl": "8h"})
+	p.Must(backend.Write, "role/staff", params{"user_claim": "email", "bound_subject": "248289761001",
+		"allowed_redirect_uris": []any{ofCommand, ofPage}, "token_policies": "staff", "token_ttl": "8h"})
 	return p
 }
 
@@ -114,7 +114,7 @@ func TestPeopleLogIn(t *testing.T) {
 // TestBeginning checks that a login that is not allowed gets an empty address, as in Vault, and that only the log has the reason.
 func TestBeginning(t *testing.T) {
 	p := newPeople(t)
-	p.Must(backend.Write, "role/ci", params{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "x"})
+	p.Must(backend.Write, "role/ci", params{"role_type": "jwt", "user_claim": "sub", "bound_subject": "x"})
 
 	for _, test := range []struct{ role, redirect, why string }{
 		{"none", ofPage, `role "none" could not be found`},
@@ -282,7 +282,7 @@ func TestRulesForPeople(t *testing.T) {
 // TestIDTokenIsNoLogin checks that machines cannot log in with a person's token.
 func TestIDTokenIsNoLogin(t *testing.T) {
 	p := newPeople(t)
-	token := p.issuer.Token(t, jwttest.Claims{"aud": p.provider.ClientID, "sub": "1", "email": "ann@example.com"})
+	token := p.issuer.Token(t, jwttest.Claims{"aud": p.provider.ClientID, "sub": "248289761001", "email": "ann@example.com"})
 	_, err := p.login("staff", token)
 	if why := backendtest.Refused(t, err, lease.Invalid, "error validating claims"); !strings.Contains(why, "has the type oidc") {
 		t.Error(why)
@@ -304,7 +304,7 @@ func TestTypesOfRoles(t *testing.T) {
 	}
 
 	const uris = "allowed_redirect_uris"
-	machine, person := params{"user_claim": "sub", "bound_audiences": "x"}, params{"user_claim": "sub", uris: ofPage}
+	machine, person := params{"user_claim": "sub", "bound_subject": "job"}, params{"user_claim": "sub", "bound_subject": "ann", uris: ofPage}
 
 	for _, test := range []struct {
 		mount  string
@@ -316,9 +316,9 @@ func TestTypesOfRoles(t *testing.T) {
 		{"oidc", []params{person}, "oidc"},
 		{"oidc", []params{machine}, "'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."},
 		{"oidc", []params{machine, {"role_type": "jwt"}}, "'allowed_redirect_uris' must be set"},
-		{"oidc", []params{{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "x"}, {"token_ttl": "1h"}}, "jwt"},
+		{"oidc", []params{{"role_type": "jwt", "user_claim": "sub", "bound_subject": "job"}, {"token_ttl": "1h"}}, "jwt"},
 		{"oidc", []params{person, {"token_ttl": "1h"}}, "oidc"},
-		{"jwt", []params{person, {"role_type": "jwt"}}, "must have at least one bound constraint"},
+		{"jwt", []params{person, {"role_type": "jwt"}}, "jwt"},
 		{"jwt", []params{{"role_type": "saml", "user_claim": "sub"}}, "invalid 'role_type'"},
 		{"jwt", []params{{"user_claim": "sub", uris: "javascript:alert(1)"}}, "allowed_redirect_uris: "},
 		{"jwt", []params{{"user_claim": "sub", uris: "https://a.test/#/x"}}, "allowed_redirect_uris: "},
@@ -369,6 +369,11 @@ func TestClientSecret(t *testing.T) {
 	}
 
 	p.provider.ClientSecret = "another"
+	_, err = p.end(callbackParams(p.provider.Browse(t, p.begin("staff", ofPage))))
+	backendtest.Refused(t, err, lease.Invalid, "the identity provider rejected this server's client credentials")
+
+	// Auth0 has another code for that.
+	p.provider.Change(func(w *jwttest.World) { w.Stranger = "access_denied" })
 	_, err = p.end(callbackParams(p.provider.Browse(t, p.begin("staff", ofPage))))
 	backendtest.Refused(t, err, lease.Invalid, "the identity provider rejected this server's client credentials")
 

@@ -13,6 +13,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/backend/roles"
@@ -39,7 +40,7 @@ type config struct {
 	PublicKeys   []string      `json:"jwt_validation_pubkeys,omitempty"`
 	DiscoveryCA  string        `json:"oidc_discovery_ca_pem,omitempty"` // trusted CAs for DiscoveryURL; "": the system's
 	KeysCA       string        `json:"jwks_ca_pem,omitempty"`           // trusted CAs for KeysURL; "": the system's
-	BoundIssuer  string        `json:"bound_issuer,omitempty"`          // the required claim iss; "": any
+	BoundIssuer  string        `json:"bound_issuer,omitempty"`          // the required claim iss; "": see checkIssuer
 	Algorithms   []string      `json:"jwt_supported_algs,omitempty"`    // the allowed algorithms; empty: all asymmetric ones
 	DefaultRole  string        `json:"default_role,omitempty"`          // the role of logins that name none
 	Written      field.Written `json:"written,omitempty"`               // texts as they were sent, for responses
@@ -71,6 +72,25 @@ func (c *config) algorithms() []jose.SignatureAlgorithm {
 		list = append(list, jose.SignatureAlgorithm(name))
 	}
 	return list
+}
+
+// checkIssuer returns an error unless the claim iss is bound_issuer or, without that, the discovered issuer. The signature does not prove
+// it, because the tenants of some providers share their keys. A config with neither accepts any issuer.
+func (c *config) checkIssuer(token claims.Claims) error {
+	iss, _ := token["iss"].(string)
+	switch {
+	case c.BoundIssuer != "" && iss != c.BoundIssuer:
+		return fmt.Errorf("it is %q, but bound_issuer is %q", iss, c.BoundIssuer)
+	case c.BoundIssuer == "" && c.DiscoveryURL != "" && !c.discovers(iss):
+		return fmt.Errorf("it is %q, but oidc_discovery_url is %q: to accept another issuer, name it in bound_issuer", iss, c.DiscoveryURL)
+	}
+	return nil
+}
+
+// discovers reports whether iss is the issuer at oidc_discovery_url. Old tokens of Google leave out the scheme.
+func (c *config) discovers(iss string) bool {
+	base := strings.TrimSuffix(c.DiscoveryURL, "/")
+	return strings.TrimSuffix(iss, "/") == base || "https://"+iss == base
 }
 
 // loadConfig returns the config of a mount with its version; nil if none was written.
@@ -106,6 +126,11 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	}
 	skip := in.Bool("skip_jwks_validation", false)
 	c.check(in)
+
+	// A config that cannot be read restricts nothing, and must be replaceable.
+	if old, _, _ := loadConfig(req.Store); old != nil {
+		c.checkOmitted(in, old)
+	}
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
@@ -138,21 +163,29 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	}
 
 	b.keep(req, i, data)
-
-	// A config with a client is for browsers, whose logins always check the issuer. Its roles of type jwt get the advice themselves.
-	if c.ClientID != "" {
-		return backend.Done(warnings), nil
-	}
-	return backend.Advised(warnings, c.adviceOnIssuer()), nil
+	return backend.Done(warnings), nil
 }
 
-// adviceOnIssuer warns if the config names its issuer only for discovery, which looks like a restriction and is none, as in Vault.
-func (c *config) adviceOnIssuer() []string {
-	if c.DiscoveryURL == "" || c.BoundIssuer != "" {
-		return nil
+// checkOmitted records an error in the reader if the write would drop a restriction of the old config by not mentioning it. Terraform sends
+// a field that it removes with an empty value.
+func (c *config) checkOmitted(in *field.Reader, old *config) {
+	// Discovery binds an issuer too. That replaces bound_issuer if it is the same one, or if the write chooses a new one.
+	issuerDiscovered := c.DiscoveryURL != "" && (c.discovers(old.BoundIssuer) || !c.discovers(old.DiscoveryURL))
+
+	for _, setting := range []struct {
+		name, empty string
+		restricts   bool
+	}{
+		{"bound_issuer", `""`, old.BoundIssuer != "" && !issuerDiscovered},
+		{"jwt_supported_algs", "[]", len(old.Algorithms) > 0},
+		{"oidc_discovery_ca_pem", `""`, old.DiscoveryCA != "" && c.DiscoveryURL != ""},
+		{"jwks_ca_pem", `""`, old.KeysCA != "" && c.KeysURL != ""},
+	} {
+		if setting.restricts && !in.Has(setting.name) {
+			in.Failf("%s is set, and would be dropped because a write replaces the whole config: send it again, or send %s to remove it",
+				setting.name, setting.empty)
+		}
 	}
-	return []string{"the config has no bound_issuer, so roles of type jwt admit tokens of any issuer that signs with the same keys, " +
-		"such as another tenant of the provider: add bound_issuer to it"}
 }
 
 // unreachable returns the error for a config whose issuer does not provide its keys. It begins with Vault's text.

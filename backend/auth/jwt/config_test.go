@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -97,9 +98,9 @@ func TestAnIssuerThatIsNotThereYet(t *testing.T) {
 func TestRoles(t *testing.T) {
 	r := newRig(t)
 	bad := map[string]params{
-		"a user claim must be defined on the role":                      {"bound_subject": "s"},
-		"must have at least one bound constraint when creating/updatin": {"user_claim": "sub"},
-		`'allowed_redirect_uris' must be set`:                           {"role_type": "oidc", "user_claim": "sub", "bound_subject": "s"},
+		"a user claim must be defined on the role": {"bound_subject": "s"},
+		"the role admits everybody":                {"user_claim": "sub"},
+		`'allowed_redirect_uris' must be set`:      {"role_type": "oidc", "user_claim": "sub", "bound_subject": "s"},
 		`metadata key "role" is reserved`: {"user_claim": "sub", "bound_subject": "s",
 			"claim_mappings": params{"a": "role"}},
 		`multiple keys are mapped to metadata key "x"`: {"user_claim": "sub", "bound_subject": "s", "claim_mappings": "a=x,b=x"},
@@ -196,5 +197,31 @@ func TestExplain(t *testing.T) {
 		t.Errorf("another branch: reason = %q, want %q", bad["reason"], want)
 	} else if bad["claims"].(params)["actor"] != "ann" {
 		t.Errorf("another branch: claims = %v, want the actor ann", bad["claims"])
+	}
+}
+
+func TestAWriteOfTheConfigDropsNoRestrictionThatItOmits(t *testing.T) {
+	ca := certtest.SelfSigned("ca").PEM()
+	for _, c := range []struct {
+		source, name string
+		value, empty any
+	}{
+		{"jwks_url", "bound_issuer", "https://id.example", ""},
+		{"oidc_discovery_url", "bound_issuer", "https://id.example", ""},
+		{"jwks_url", "jwt_supported_algs", "ES256", []any{}},
+		{"jwks_url", "jwks_ca_pem", ca, ""},
+		{"oidc_discovery_url", "oidc_discovery_ca_pem", ca, ""},
+	} {
+		r := newRig(t)
+		config := params{c.source: r.issuer.URL, "skip_jwks_validation": true}
+		config[c.name] = c.value
+		r.Must(backend.Write, "config", config)
+
+		delete(config, c.name)
+		_, err := r.Handle(backend.Write, "config", config)
+		backendtest.Refused(t, err, lease.Invalid, c.name+" is set, and would be dropped")
+
+		config[c.name] = c.empty
+		r.Must(backend.Write, "config", config)
 	}
 }

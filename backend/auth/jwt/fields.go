@@ -21,8 +21,11 @@ var (
 		caOf("jwks_ca_pem", "jwks_url"),
 		field.Field{Name: "jwt_validation_pubkeys", Kind: field.Texts, Normal: strings.TrimSpace, PEM: true,
 			Help: "The issuer's public keys, in PEM."},
-		field.Trimmed("bound_issuer", "The required value of the claim iss; empty: any.").Restricting(
-			field.Restricts("tokens of any issuer that signs with these keys are now admitted")),
+		field.Trimmed("bound_issuer", "The required value of the claim iss; default: the issuer at oidc_discovery_url, or else any.").
+			Restricting(&field.Restriction{
+				Without: "tokens of any issuer that signs with these keys are now admitted",
+				Holds:   func(config field.Shown) bool { return config.Lacks("oidc_discovery_url") },
+			}),
 		field.Field{Name: "jwt_supported_algs", Kind: field.Strings, Normal: normalAlgorithm,
 			Help:        "The allowed signature algorithms; default: RS, PS, ES and EdDSA.",
 			Restriction: field.Restricts("tokens with any asymmetric signature algorithm are now admitted")},

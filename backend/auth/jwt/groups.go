@@ -43,8 +43,7 @@ func (r *role) readGroups(in *field.Reader, claimBefore string) {
 	r.GroupPolicies = readGroupPolicies(in)
 
 	// Removing the last group looks like closing the role, but opens it. So it is accepted only if the claim is cleared too.
-	r.lostGroups = hadMap && len(r.GroupPolicies) == 0
-	if r.lostGroups && r.GroupsClaim != "" {
+	if hadMap && len(r.GroupPolicies) == 0 && r.GroupsClaim != "" {
 		in.Failf("group_policies: an empty map would not close the role: to close it, delete the role. "+
 			"Clearing both group_policies and groups_claim admits %s", everybody)
 	}
@@ -136,33 +135,16 @@ func (r *role) grantByGroups(c claims.Claims, plan *backend.LoginPlan) error {
 	return nil
 }
 
-// RenewLogin returns the current limits of the role. It refuses a token whose role was deleted, or that has a policy from its groups
-// which the role would no longer give it. Policies that were added to the role arrive with the next login.
-func (b *Backend) RenewLogin(ctx context.Context, renewal *backend.LoginRenewal) (*backend.LoginLimits, error) {
-	token := renewal.Token
-	if token.Groups == nil {
-		return b.Roles.RenewLogin(ctx, renewal)
-	}
-
-	// A role that is missing or unreadable is left to the embedded Roles, which has the errors for that.
-	r, err := b.Load(renewal.Store, token.Role)
+// RenewLogin returns the token's role, nil if it is gone. The role also grants the policies that it now has for the groups of the login.
+func (b *Backend) RenewLogin(_ context.Context, renewal *backend.LoginRenewal) (*backend.CurrentRole, error) {
+	r, err := b.Load(renewal.Store, renewal.Token.Role)
 	if r == nil || err != nil {
-		return b.Roles.RenewLogin(ctx, renewal)
+		return nil, err
 	}
 
-	// The groups are those of the login. Only the role's current policies for them are looked up.
-	current := slices.Concat(r.Policies, r.GroupPolicies.grant(token.Groups.Names).Policies)
-	if !r.NoDefaultPolicy {
-		current = append(current, defaultPolicy)
+	groups := renewal.Token.Groups
+	if groups == nil {
+		return r.Current(), nil
 	}
-
-	withdrawn := slices.DeleteFunc(slices.Clone(token.Groups.Policies), func(policy string) bool {
-		return slices.Contains(current, policy)
-	})
-	if len(withdrawn) > 0 {
-		// The code tells clients that the token still works until it expires.
-		return nil, lease.Errorf(lease.Invalid, "the groups of this token no longer grant the policy %s: log in again",
-			strings.Join(withdrawn, ", ")).WithCode(lease.CodeLeaseNotRenewable)
-	}
-	return new(r.Limits()), nil
+	return r.Current(r.GroupPolicies.grant(groups.Names).Policies...), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -68,7 +69,7 @@ func TestSomebodyInNoMappedGroupIsRefused(t *testing.T) {
 		t.Errorf("explain says %v", reason)
 	}
 
-	r.Must(backend.Write, "role/staff", params{"group_policies": params{}, "groups_claim": ""})
+	r.Must(backend.Write, "role/staff", params{"group_policies": params{}, "groups_claim": "", "bound_claims": params{"groups": "choir"}})
 	plan := r.enter("staff", r.tokenIn("choir"))
 	if plan.Groups != nil {
 		t.Errorf("without a map: groups = %v, want none", plan.Groups)
@@ -100,26 +101,17 @@ func TestRemovingTheLastGroupDoesNotOpenARole(t *testing.T) {
 		t.Error("a member can log in at the deleted role")
 	}
 	token := &lease.Token{Role: "staff", Policies: plan.Policies, Groups: plan.Groups}
-	if _, err := r.Spec.Auth.Renew(t.Context(), &backend.LoginRenewal{Token: token, Store: r.Store}); err == nil {
+	if role, _ := r.Spec.Auth.Renew(t.Context(), &backend.LoginRenewal{Token: token, Store: r.Store}); role != nil {
 		t.Error("a token of the deleted role is renewed")
 	}
 }
 
-func TestOnlyTheWriteThatOpensARoleWarnsOfIt(t *testing.T) {
+func TestARoleThatLosesItsGroupsMustNameSomebodyElse(t *testing.T) {
 	r := newGroupsRig(t)
-	warns := func(change params) bool {
-		resp := r.Must(backend.Write, "role/staff", change)
-		return resp != nil && strings.Contains(fmt.Sprint(resp.Warnings), "admits everybody")
-	}
+	_, err := r.Handle(backend.Write, "role/staff", params{"group_policies": nil, "groups_claim": ""})
+	backendtest.Refused(t, err, lease.Invalid, "the role admits everybody")
 
-	if !warns(params{"group_policies": nil, "groups_claim": ""}) {
-		t.Error("clearing both fields does not warn")
-	}
-	for _, change := range []params{{"group_policies": nil, "groups_claim": ""}, {"groups_claim": "groups"}, {"group_policies": "{}"}} {
-		if warns(change) {
-			t.Errorf("%v warns at a role without a map", change)
-		}
-	}
+	r.Must(backend.Write, "role/staff", params{"group_policies": nil, "groups_claim": "", "bound_subject": "ann"})
 }
 
 func TestExplainKnowsTheLimitOnPolicies(t *testing.T) {
@@ -129,8 +121,8 @@ func TestExplainKnowsTheLimitOnPolicies(t *testing.T) {
 	var groups []string
 	for i := range lease.MaxTokenPolicies - 2 {
 		groups = append(groups, fmt.Sprint("g", i%8))
-		before, _ := byGroup[groups[i]].(string)
-		byGroup[groups[i]] = fmt.Sprint(before, ",p", i)
+		before, _ := byGroup[groups[i]].([]any)
+		byGroup[groups[i]] = append(before, fmt.Sprint("p", i))
 	}
 	groups = groups[:8]
 	r.Must(backend.Write, "role/staff", params{"group_policies": byGroup})
@@ -156,26 +148,22 @@ func TestOnlyAWithdrawnPolicyRefusesARenewal(t *testing.T) {
 	}{
 		{"another group loses all", params{"group_policies": params{"shop": "read,deploy"}}, false},
 		{"the group gains a policy", params{"group_policies": params{"shop": "read,deploy,more"}}, false},
-		{"the role loses its own policy", params{"token_policies": ""}, false},
-		{"a policy moves to the role", params{"group_policies": params{"shop": "read"}, "token_policies": "deploy"}, false},
+		{"the role loses its own policy", params{"token_policies": ""}, true},
+		{"a policy moves to the role", params{"group_policies": params{"shop": "read"}, "token_policies": "base,deploy"}, false},
 		{"the group loses a policy", params{"group_policies": params{"shop": "read", "billing": "deploy"}}, true},
-		{"the map is removed", params{"group_policies": nil, "groups_claim": ""}, true},
+		{"the map is removed", params{"group_policies": nil, "groups_claim": "", "bound_subject": "ann"}, true},
 	} {
 		r := newGroupsRig(t)
 		plan := r.enter("staff", r.tokenIn("shop"))
 		r.Must(backend.Write, "role/staff", c.change)
 
-		renew := func(groups *lease.Groups) error {
-			token := &lease.Token{Role: "staff", Policies: plan.Policies, Groups: groups}
-			_, err := r.Spec.Auth.Renew(t.Context(), &backend.LoginRenewal{Token: token, Store: r.Store})
-			return err
+		token := &lease.Token{Role: "staff", Groups: plan.Groups}
+		role, err := r.Spec.Auth.Renew(t.Context(), &backend.LoginRenewal{Token: token, Store: r.Store})
+		if err != nil {
+			t.Fatal(err)
 		}
-		err := renew(plan.Groups)
-		if refusal, _ := errors.AsType[*lease.Error](err); (refusal != nil && refusal.ErrorCode == lease.CodeLeaseNotRenewable) != c.refused {
-			t.Errorf("%s: got %v, want a refusal: %v", c.what, err, c.refused)
-		}
-		if err := renew(nil); err != nil {
-			t.Errorf("%s: a token from before the map: %v", c.what, err)
+		if withdrawn := slices.DeleteFunc(plan.Policies, role.Grants); (len(withdrawn) > 0) != c.refused {
+			t.Errorf("%s: %q are withdrawn, want a refusal: %v", c.what, withdrawn, c.refused)
 		}
 	}
 }
@@ -211,7 +199,7 @@ func TestT30_GroupPoliciesWaitForTheirLevel(t *testing.T) {
 		return err
 	}
 
-	if err := write(params{"user_claim": "sub", "bound_audiences": "leasehold", "groups_claim": "groups"}); err != nil {
+	if err := write(params{"user_claim": "sub", "bound_subject": "ann", "groups_claim": "groups"}); err != nil {
 		t.Errorf("without a map: %v", err)
 	}
 	if err := write(params{"group_policies": params{"shop": "read"}}); !errors.Is(err, tooLow) {

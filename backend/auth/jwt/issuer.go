@@ -340,9 +340,8 @@ func noKeys(err error) error {
 		Message: "error validating token: the issuer's keys cannot be fetched at the moment: try again"}
 }
 
-// namesIssuer reports whether the claim iss of a token is bound_issuer, without verifying the token. Without bound_issuer, it is true for
-// every token whose claims can be parsed.
+// namesIssuer reports whether the config accepts the claim iss of a token, without verifying the token.
 func (i *issuer) namesIssuer(token *jose.JSONWebSignature) bool {
 	c, err := claims.Parse(token.UnsafePayloadWithoutVerification())
-	return err == nil && (i.BoundIssuer == "" || c["iss"] == i.BoundIssuer)
+	return err == nil && i.checkIssuer(c) == nil
 }

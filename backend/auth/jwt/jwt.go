@@ -18,6 +18,7 @@
 // What the package guarantees:
 //   - A token is accepted only if a key of the configured issuer has signed it with an asymmetric algorithm, whatever its header
 //     contains.
+//   - A role is written only if it says who may log in (defect.go).
 //   - A role that does not exist and a role that refuses the token's claims give the same error (T29, responses that reveal what
 //     exists). The reason is in the server's log, and in the response of "explain". A caller can still learn that a role exists in
 //     other ways: the role's own leeways decide whether a signed token counts as expired, a token that the role accepts gets another
@@ -96,7 +97,7 @@ func (b *Backend) Close() error {
 // Spec declares the auth method.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: b.kind, API: b, NormalizePath: b.LowerName, Exists: b.Exists, Close: b.Close,
+		Type: b.kind, API: b, NormalizePath: b.LowerName, Exists: b.Exists, FindDefects: b.FindDefects, Close: b.Close,
 		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.loginRole},
 	}
 }

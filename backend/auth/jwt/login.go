@@ -134,9 +134,8 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, i *issuer, l 
 	if err != nil {
 		return nil, nil, err
 	}
-	if i.BoundIssuer != "" && c["iss"] != i.BoundIssuer {
-		return nil, c, &lease.Error{Code: lease.Invalid, Message: "error validating token: invalid issuer (iss) claim",
-			Err: fmt.Errorf("it is %q, but bound_issuer is %q", fmt.Sprint(c["iss"]), i.BoundIssuer)}
+	if err := i.checkIssuer(c); err != nil {
+		return nil, c, &lease.Error{Code: lease.Invalid, Message: "error validating token: invalid issuer (iss) claim", Err: err}
 	}
 	if err := c.CheckTimes(b.now(), r.leeways()); err != nil {
 		return nil, c, lease.Errorf(lease.Invalid, "error validating token: %s", err)
@@ -253,5 +252,24 @@ func (r *role) admit(c claims.Claims, clientID string) (*backend.LoginPlan, erro
 	if err := r.BoundClaims.Check(c, r.BoundClaimsType == claimsGlob); err != nil {
 		return nil, err
 	}
+	if err := r.checkEmail(c); err != nil {
+		return nil, err
+	}
 	return &plan, nil
+}
+
+// emailVerifiedClaim says whether the issuer has made sure that the claim email is the user's own address.
+const emailVerifiedClaim = "email_verified"
+
+// checkEmail refuses an address that the issuer has not verified, if the role admits by address and has no rule of its own about that.
+func (r *role) checkEmail(c claims.Claims) error {
+	binds := func(claim string) bool { return r.BoundClaims[claim] != nil || r.BoundClaims["/"+claim] != nil }
+
+	// Some issuers send the value as a text. Others never send it, because their administrators set the addresses.
+	unverified := c[emailVerifiedClaim] == false || c[emailVerifiedClaim] == "false"
+	if unverified && binds("email") && !binds(emailVerifiedClaim) {
+		return errors.New(`the role binds the claim "email", but email_verified is false: ` +
+			"have the address verified, or bind email_verified too")
+	}
+	return nil
 }

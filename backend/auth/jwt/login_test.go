@@ -189,6 +189,7 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 	responses := map[string]bool{}
 	for name, test := range roles {
 		if test.role != nil {
+			test.role["token_bound_cidrs"] = "10.0.0.0/8"
 			r.Must(backend.Write, "role/"+name, test.role)
 		}
 		_, err := r.login(name, r.issuer.Token(t, github))
@@ -292,8 +293,9 @@ func TestRenewalGoesByTheRoleOfNow(t *testing.T) {
 	}
 
 	r.Must(backend.Delete, "role/ci", nil)
-	_, err = r.Method.RenewLogin(t.Context(), renewal)
-	backendtest.Refused(t, err, lease.Invalid, "role ci does not exist during renewal")
+	if role, err := r.Method.RenewLogin(t.Context(), renewal); role != nil || err != nil {
+		t.Errorf("got %v, %v; want no role", role, err)
+	}
 }
 
 // BenchmarkLogin measures a login on this node until the token is issued, with cached keys.
@@ -305,5 +307,46 @@ func BenchmarkLogin(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		r.enter("ci", token)
+	}
+}
+
+func TestATokenMustNameTheDiscoveredIssuer(t *testing.T) {
+	r := newRig(t)
+	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL + "/"})
+	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s"})
+	of := func(issuer any) string { return r.issuer.Token(t, jwttest.Claims{"sub": "s", "iss": issuer}) }
+
+	r.enter("ci", of(r.issuer.URL))
+	for _, other := range []any{r.issuer.URL + "/tenant", "", nil} {
+		_, err := r.login("ci", of(other))
+		backendtest.Refused(t, err, lease.Invalid, "error validating token: invalid issuer (iss) claim")
+	}
+
+	// Some providers name another issuer in their tokens than in their document.
+	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL, "bound_issuer": "https://sts.example/"})
+	r.enter("ci", of("https://sts.example/"))
+}
+
+func TestAnUnverifiedAddressFailsABoundEmail(t *testing.T) {
+	const ann = "ann@example.com"
+	r := newRig(t)
+	for _, c := range []struct {
+		bound    params
+		verified any
+		admitted bool
+	}{
+		{params{"email": ann}, false, false},
+		{params{"/email": ann}, "false", false},
+		{params{"email": ann}, true, true},
+		{params{"email": ann}, nil, true},
+		{params{"email": ann, "email_verified": []any{true, false}}, false, true},
+		{params{"sub": "s"}, false, true},
+	} {
+		r.Must(backend.Write, "role/staff", params{"user_claim": "email", "bound_claims": c.bound})
+
+		_, err := r.login("staff", r.issuer.Token(t, jwttest.Claims{"sub": "s", "email": ann, "email_verified": c.verified}))
+		if (err == nil) != c.admitted {
+			t.Errorf("%v with email_verified=%v: got %v; want a login: %t", c.bound, c.verified, err, c.admitted)
+		}
 	}
 }

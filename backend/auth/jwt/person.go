@@ -153,9 +153,8 @@ func (b *Backend) loginPerson(ctx context.Context, req *backend.Request) (*backe
 func (i *issuer) checkPerson(
 	ctx context.Context, l *login, r *role, now time.Time, c claims.Claims,
 ) (all claims.Claims, lacking, err error) {
-	// The token must name the issuer of the provider's document. Old tokens of Google leave out the scheme.
-	iss, _ := c["iss"].(string)
-	if base := strings.TrimSuffix(i.DiscoveryURL, "/"); strings.TrimSuffix(iss, "/") != base && "https://"+iss != base {
+	// The token must name the issuer of the provider's document, whatever bound_issuer says.
+	if iss, _ := c["iss"].(string); !i.discovers(iss) {
 		return c, nil, lease.Errorf(lease.Invalid, "error validating token: invalid issuer (iss) claim")
 	}
 

@@ -74,7 +74,7 @@ func (i *issuer) redeem(ctx context.Context, p *provider, s *loginState, code st
 
 	byHeader := len(p.Proofs) == 0 || slices.Contains(p.Proofs, "client_secret_basic")
 	resp, err := i.exchange(ctx, p, s, code, byHeader)
-	if err == nil && resp.refusal() == "invalid_client" {
+	if err == nil && resp.refusesClient() {
 		// Some providers do not accept the way that their document lists, so the other one is tried. They check the client before the code,
 		// so the code is still valid.
 		resp, err = i.exchange(ctx, p, s, code, !byHeader)
@@ -88,7 +88,7 @@ func (i *issuer) redeem(ctx context.Context, p *provider, s *loginState, code st
 		return nil, &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at " +
 			"the moment: try again"}
 
-	case resp.refusal() == "invalid_client" || resp.refusal() == "unauthorized_client":
+	case resp.refusesClient() || resp.refusal() == "unauthorized_client":
 		return nil, &lease.Error{Code: lease.Invalid, Err: resp.err(),
 			Message: "the identity provider rejected this server's client credentials: " +
 				"an operator must check oidc_client_id and oidc_client_secret"}
@@ -148,6 +148,12 @@ func (resp *tokenResponse) refusal() string {
 		return ""
 	}
 	return body.Error
+}
+
+// refusesClient reports whether the provider has not accepted the client's ID and secret. Auth0 says so with 401 and "access_denied".
+func (resp *tokenResponse) refusesClient() bool {
+	code := resp.refusal()
+	return code == "invalid_client" || (resp.Status == http.StatusUnauthorized && code != "invalid_grant")
 }
 
 // err returns an error response for the server's log.

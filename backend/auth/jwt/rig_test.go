@@ -22,7 +22,7 @@ type rig struct {
 // newRig returns a mount that finds the issuer's keys by discovery.
 func newRig(t testing.TB) *rig {
 	r := &rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Dialer: dialtest.New(t)})), jwttest.New(t)}
-	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL, "bound_issuer": r.issuer.URL})
+	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL})
 	return r
 }
 

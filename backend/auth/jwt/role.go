@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
@@ -44,7 +43,6 @@ type role struct {
 	tokenparams.Params
 
 	defaultType string // the type of a new role if none was sent
-	lostGroups  bool   // the write that is being applied has removed GroupPolicies
 }
 
 func (r *role) leeways() claims.Leeways {
@@ -101,9 +99,6 @@ func (r *role) check(in *field.Reader) {
 		in.Failf("a user claim must be defined on the role")
 	case r.Type == typeOIDC && len(r.RedirectURIs) == 0:
 		in.Failf("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified.")
-	case r.Type != typeOIDC && len(r.BoundAudiences) == 0 && r.BoundSubject == "" && len(r.BoundClaims) == 0 && len(r.BoundCIDRs) == 0:
-		in.Failf("must have at least one bound constraint when creating/updating a role: bound_audiences, bound_subject, " +
-			"bound_claims or token_bound_cidrs")
 	case len(r.GroupPolicies) > 0 && r.GroupsClaim == "":
 		in.Failf("group_policies needs groups_claim: the name of the claim with the groups, such as groups")
 	case r.BoundClaimsType != claimsString && r.BoundClaimsType != claimsGlob:
@@ -165,21 +160,7 @@ func (r *role) Warnings(mount *lease.Mount) []string {
 	if r.GroupsClaim != "" && len(r.GroupPolicies) == 0 {
 		warnings = append(warnings, "groups_claim: the claim is required at login, but grants no policies: map them in group_policies")
 	}
-
-	// Other lifted restrictions are only advice. This one has always made the status 200, on which programs may rely.
-	if r.lostGroups {
-		warnings = append(warnings, groupPoliciesOfRole.Warning())
-	}
 	return warnings
-}
-
-// Advice returns advice that depends on the config of the mount.
-func (r *role) Advice(store backend.Store) []string {
-	c, _, err := loadConfig(store)
-	if c == nil || err != nil || r.Type == typeOIDC {
-		return nil
-	}
-	return c.adviceOnIssuer()
 }
 
 // Data returns the role as responses show it.

@@ -145,7 +145,8 @@ func (c *cluster) configure(p params) {
 }
 
 func (c *cluster) token(key jose.JSONWebKey) params {
-	return params{"role": "ci", "jwt": jwttest.Sign(c.t, key, jwttest.Claims{"sub": "job", "exp": time.Now().Add(time.Minute).Unix()})}
+	claims := jwttest.Claims{"iss": c.url, "sub": "job", "exp": time.Now().Add(time.Minute).Unix()}
+	return params{"role": "ci", "jwt": jwttest.Sign(c.t, key, claims)}
 }
 
 func (c *cluster) call(op backend.Operation, path string, p params, want lease.Code) {
@@ -464,7 +465,7 @@ func TestSavedKeysWaitForTheirFeatureLevel(t *testing.T) {
 func TestBrowserLoginsWithSavedKeys(t *testing.T) {
 	inCluster(t, 0, func(c *cluster) {
 		const back = "http://localhost:8250/oidc/callback"
-		c.write("role/staff", params{"user_claim": "sub", "allowed_redirect_uris": back})
+		c.write("role/staff", params{"user_claim": "sub", "bound_subject": "ann", "allowed_redirect_uris": back})
 		c.stopIssuer()
 		c.failOver()
 		address, err := url.Parse(c.write("oidc/auth_url", params{"role": "staff", "redirect_uri": back}).Data["auth_url"].(string))

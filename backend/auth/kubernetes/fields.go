@@ -36,8 +36,8 @@ var (
 			Help: "The service accounts that can log in; * matches any text."},
 		field.Field{Name: "bound_service_account_namespaces", Kind: field.Strings, Globs: true,
 			Help: "The allowed namespaces of the service accounts; * matches any text."},
-		field.Trimmed("audience", "The required audience of tokens. Without it, tokens for any service are accepted.").Restricting(
-			field.Restricts("the role now admits its service accounts' tokens for any audience, also those for other services")),
+		field.Trimmed("audience", "The required audience of tokens; default: that of the API server.").Restricting(
+			field.Restricts("the role now admits its service accounts' tokens for the API server, which every pod has")),
 		field.Field{Name: "alias_name_source", Kind: field.Text, Normal: normalSource,
 			Help: "The name of a login in templates: serviceaccount_uid, or serviceaccount_name for namespace/name."},
 	)...).Harmless("alias_metadata").Named("KubernetesRole")

@@ -92,7 +92,7 @@ func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.Log
 	}
 
 	// The claims are still unverified. The API server is asked last, so that a login which fails anyway causes no call.
-	if err := b.review(ctx, c, r, token, claimed, who); err != nil {
+	if err := b.review(ctx, c, r, token, who); err != nil {
 		return nil, err
 	}
 

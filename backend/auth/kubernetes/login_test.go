@@ -229,3 +229,15 @@ func TestAServerThatHangsStopsNoLoginsAtAnother(t *testing.T) {
 		t.Errorf("a login at a server that works: %v", err)
 	}
 }
+
+func TestARoleWithoutAnAudienceRequiresThatOfTheAPIServer(t *testing.T) {
+	r := newRig(t)
+	r.Must(backend.Write, "role/shop", params{"audience": ""})
+
+	if _, err := r.login("shop", r.server.Pod("shop", "billing", "https://kubernetes.default.svc")); err != nil {
+		t.Errorf("login with the pod's ordinary token: %v", err)
+	}
+
+	_, err := r.login("shop", r.server.Pod("shop", "billing", "https://metrics.example.com"))
+	refused(t, err, lease.Denied, "the role has no audience")
+}

@@ -37,7 +37,7 @@ func (r *tenantRig) writePodFile(name, text string) {
 // wantReviewer checks that a login works if the API server accepts only this reviewer: "pod" or "caller".
 func (r *tenantRig) wantReviewer(reviewer string) {
 	r.Helper()
-	token := r.server.Pod("shop", "web", "leasehold")
+	token := r.server.Pod("shop", "web", "https://kubernetes.default.svc")
 	r.server.Reviewers = []string{map[string]string{"pod": "of-the-pod", "caller": token}[reviewer]}
 	if _, err := r.Login(r.Context(), params{"role": "shop", "jwt": token}); err != nil {
 		r.Errorf("with the %s's token as the reviewer: %v", reviewer, err)

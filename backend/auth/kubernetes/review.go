@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -57,15 +56,12 @@ func errUnavailable(reason error) error {
 	}
 }
 
-// review has the API server verify that a token is valid and belongs to the account who. claimed are the token's unverified claims.
-func (b *Backend) review(ctx context.Context, c *config, r *role, token string, claimed claims.Claims, who account) error {
-	// If the role names no audience, the token's own are requested, so a token for any audience is accepted.
-	spec := reviewSpec{Token: token, Audiences: []string{r.Audience}}
-	if r.Audience == "" {
-		spec.Audiences = nil
-		if audiences, err := claimed.Texts("aud"); err == nil {
-			spec.Audiences = audiences
-		}
+// review has the API server verify that a token is valid, is meant for the role's audience, and belongs to the account who.
+func (b *Backend) review(ctx context.Context, c *config, r *role, token string, who account) error {
+	// If no audience is requested, the API server requires its own. So a token that a pod has given to another service is refused.
+	spec := reviewSpec{Token: token}
+	if r.Audience != "" {
+		spec.Audiences = []string{r.Audience}
 	}
 
 	bearer, source := b.reviewer(c, token)
@@ -84,6 +80,9 @@ func (b *Backend) review(ctx context.Context, c *config, r *role, token string, 
 // account who.
 func (s *reviewStatus) confirm(asked []string, who account) error {
 	switch {
+	case s.Error != "" && len(asked) == 0:
+		return denied(fmt.Errorf("the API server rejected the token, which must be for the API server itself "+
+			"because the role has no audience: %s", cleanText(s.Error)))
 	case s.Error != "":
 		return denied(fmt.Errorf("the API server rejected the token: %s", cleanText(s.Error)))
 	case !s.Authenticated:

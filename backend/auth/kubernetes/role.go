@@ -25,7 +25,7 @@ const (
 type role struct {
 	Names      []string      `json:"bound_service_account_names"`      // patterns for the name of the account
 	Namespaces []string      `json:"bound_service_account_namespaces"` // patterns for its namespace
-	Audience   string        `json:"audience,omitempty"`               // the audience that a token must have; empty for any
+	Audience   string        `json:"audience,omitempty"`               // the audience that a token must have; empty for the API server's
 	Source     string        `json:"alias_name_source"`                // sourceUID or sourceName
 	Written    field.Written `json:"written,omitempty"`                // the texts as they were sent, where that differs
 	tokenparams.Params

@@ -2,11 +2,9 @@ package userpass
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -112,7 +110,11 @@ func (b *Backend) compareWithUser(
 	if u != nil {
 		hash = u.Hash
 	}
-	return u, version, b.matches(hash, password, highest), nil
+
+	// The hash may be of a password with its line end: one that was sent as password_hash, or that an earlier release has stored.
+	trimmed := withoutLineEnd(password)
+	matched := b.matches(hash, trimmed, highest) || (trimmed != password && b.matches(hash, password, highest))
+	return u, version, matched, nil
 }
 
 // displayName returns the display name of a token: the mount's path and the user's name.
@@ -121,30 +123,13 @@ func displayName(mountPath, name string) string {
 	return strings.ReplaceAll(method, "/", "-") + "-" + name
 }
 
-// RenewLogin returns the current limits of the user. It returns an error if the user was deleted, or has other policies than the
-// token.
-func (b *Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.LoginLimits, error) {
+// RenewLogin returns the token's user, nil if the user is gone or is being deleted.
+func (b *Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.CurrentRole, error) {
 	u, err := users.Get(r.Store, r.Token.Role)
-	if err != nil {
+	if u == nil || u.Hash == "" || err != nil {
 		return nil, err
 	}
-	if u == nil {
-		return nil, lease.Errorf(lease.Invalid, "user %q does not exist any more, not renewing", field.CleanText(r.Token.Role))
-	}
-
-	if !slices.Equal(withoutDefault(u.Policies), withoutDefault(r.Token.Policies)) {
-		return nil, lease.Errorf(lease.Invalid, "policies have changed, not renewing")
-	}
-	limits := u.Limits()
-	return &limits, nil
-}
-
-// withoutDefault returns the policies sorted, without duplicates, and without "default", which most tokens get in addition to those of
-// their user.
-func withoutDefault(policies []string) []string {
-	list := slices.DeleteFunc(slices.Clone(policies), func(name string) bool { return name == "default" })
-	slices.Sort(list)
-	return slices.Compact(list)
+	return u.Current(), nil
 }
 
 // LoginRole returns the name of the user in a login, who may not exist.

@@ -181,34 +181,64 @@ func TestAnOldPasswordIsWorthNothing(t *testing.T) {
 
 func TestRenewLogin(t *testing.T) {
 	w := newWorld(t)
-	renew := func(policies ...string) (*backend.LoginLimits, error) {
-		return w.b.RenewLogin(context.Background(), &backend.LoginRenewal{
-			Mount: w.mount, Store: w.store, Token: &lease.Token{Role: "alice", Policies: policies},
-		})
+	renew := func() (*backend.CurrentRole, error) {
+		return w.b.RenewLogin(t.Context(), &backend.LoginRenewal{Mount: w.mount, Store: w.store, Token: &lease.Token{Role: "alice"}})
 	}
 
 	w.write("users/alice", `{"password": "p", "token_policies": "dev,ops", "token_ttl": 60}`)
 	w.write("users/alice", `{"token_ttl": 120, "token_max_ttl": 600, "token_period": 30}`)
 	want := backend.LoginLimits{TTL: 2 * time.Minute, MaxTTL: 10 * time.Minute, Period: 30 * time.Second}
-	for _, policies := range [][]string{{"default", "dev", "ops"}, {"dev", "ops"}} {
-		if got, err := renew(policies...); err != nil || *got != want {
-			t.Errorf("%v: got %+v, %v; want the limits of now, %+v", policies, got, err, want)
-		}
-	}
-
-	for _, policies := range [][]string{{"default", "dev"}, {"default", "dev", "ops", "x"}, {"default"}, nil} {
-		_, err := renew(policies...)
-		wantError(t, fmt.Sprint(policies), err, lease.Invalid, "policies have changed, not renewing")
-	}
-
-	w.write("users/alice", `{"token_policies": "default"}`)
-	if _, err := renew("default"); err != nil {
-		t.Errorf("default alone: %v", err)
+	if got, err := renew(); err != nil || got.LoginLimits != want {
+		t.Errorf("got %+v, %v; want the limits of now, %+v", got, err, want)
 	}
 
 	if _, err := w.handle(backend.Delete, "users/alice", ""); err != nil {
 		t.Fatal(err)
 	}
-	_, err := renew("default")
-	wantError(t, "a user who is gone", err, lease.Invalid, `user "alice" does not exist any more, not renewing`)
+	if got, err := renew(); got != nil || err != nil {
+		t.Errorf("got %+v, %v; want no user", got, err)
+	}
+}
+
+func TestTheLineEndOfAPasswordIsDropped(t *testing.T) {
+	w := newWorld(t)
+	longest := strings.Repeat("x", userpass.MaxPassword)
+	w.write("users/alice", `{"password": "secret\n"}`)
+	w.write("users/bob", `{"password": "`+longest+`\r\n"}`)
+
+	for _, password := range []string{`secret`, `secret\n`, `secret\r\n`} {
+		w.want("with or without a line end", "alice", password, in, 1)
+	}
+	w.want("with a space", "alice", `secret `, invalid, 1)
+	w.want("the longest password", "bob", longest+`\n`, in, 1)
+
+	_, err := w.handle(backend.Write, "users/alice/password", `{"password": "\n"}`)
+	wantError(t, "only a line end", err, lease.Invalid, "missing password")
+}
+
+func TestAHashWithALineEndStillMatches(t *testing.T) {
+	w := newWorld(t)
+	hash, err := bcrypt.GenerateFromPassword([]byte("secret\n"), bcrypt.MinCost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.write("users/alice", `{"password_hash": "`+string(hash)+`"}`)
+
+	// These are more logins than would lock the name if the first comparison counted as a failure.
+	w.want("as it was stored", "alice", `secret\n`, in, 6)
+}
+
+func TestANewPasswordStopsTheDeletionOfItsUser(t *testing.T) {
+	w := newWorld(t)
+	w.write("users/alice", `{"password": "old"}`)
+
+	req := w.request(backend.Delete, "users/alice", "")
+	req.RevokeLogins = func(context.Context, string) error {
+		w.want("during the revocation", "alice", "old", invalid, 1)
+		w.write("users/alice/password", `{"password": "new"}`)
+		return nil
+	}
+	_, err := w.b.Handle(t.Context(), req)
+
+	wantError(t, "the deletion", err, lease.Conflict, "the user got a new password")
 }

@@ -52,7 +52,7 @@ func (b *Backend) readSecret(in *field.Reader) secret {
 			in.Failf("password_hash: not a bcrypt hash with a cost from %d to %d: create one, or send the password", b.cost, MaxCost)
 		}
 	case plain:
-		s.password = in.String("password")
+		s.password = withoutLineEnd(in.String("password"))
 		if s.password == "" {
 			in.Failf("missing password")
 		}
@@ -63,14 +63,8 @@ func (b *Backend) readSecret(in *field.Reader) secret {
 	return s
 }
 
-// advice warns of a password that ends with a line end, as one from a file does. It is stored as it was sent, as in Vault.
-func (s secret) advice() []string {
-	if s.password == strings.TrimRight(s.password, "\r\n") {
-		return nil
-	}
-	return []string{"the password ends with a line end, which nobody can type at a prompt: " +
-		"if it comes from a file, remove that line end and write the password again"}
-}
+// withoutLineEnd drops the line end that a password from a file has, and that nobody can type at a prompt.
+func withoutLineEnd(password string) string { return strings.TrimRight(password, "\r\n") }
 
 func errMissingPassword() error { return lease.Errorf(lease.Invalid, "missing password") }
 

@@ -1,6 +1,7 @@
 package userpass
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -24,7 +25,7 @@ var users = stored.Collection[user]{Prefix: "user/", Noun: "user", Unreadable: f
 
 // user is the stored form of a user.
 type user struct {
-	Hash string `json:"hash"` // bcrypt hash of the password
+	Hash string `json:"hash"` // bcrypt hash of the password; "" while the user is being deleted
 	tokenparams.Params
 }
 
@@ -64,17 +65,18 @@ func (b *Backend) writeUser(ctx context.Context, req *backend.Request, name stri
 	in := userFields.Read(req.Params)
 	secret := b.readSecret(in)
 
-	// The fields are tried on an empty user, so that errors are returned before the expensive hash is computed.
-	new(user).Read(in)
+	u, err := users.Get(req.Store, name)
+	if err != nil {
+		return nil, err
+	}
+
+	// The fields are tried on this copy of the user, so that errors are returned before the expensive hash is computed.
+	cmp.Or(u, new(user)).Read(in)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
 
 	// A new user needs a password.
-	u, err := users.Get(req.Store, name)
-	if err != nil {
-		return nil, err
-	}
 	if u == nil && !secret.sent {
 		return nil, errMissingPassword()
 	}
@@ -89,6 +91,9 @@ func (b *Backend) writeUser(ctx context.Context, req *backend.Request, name stri
 		// The user may have been deleted since the check above.
 		if !exists && !secret.sent {
 			return errMissingPassword()
+		}
+		if !exists {
+			u.NoteCreation(req)
 		}
 		if secret.sent {
 			u.Hash = hash
@@ -107,7 +112,7 @@ func (b *Backend) writeUser(ctx context.Context, req *backend.Request, name stri
 			return nil, err
 		}
 	}
-	return backend.Advised(nil, secret.advice()), nil
+	return nil, nil
 }
 
 // writePassword sets a user's password, which also unlocks the name.
@@ -141,7 +146,7 @@ func (b *Backend) writePassword(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(nil, secret.advice()), forget(ctx, req, name)
+	return nil, forget(ctx, req, name)
 }
 
 // writePolicies changes only the policies of an existing user.

@@ -120,14 +120,8 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 		t.Errorf("list: warnings = %q, want none", resp.Warnings)
 	}
 
-	resp, err = w.handle(backend.Delete, "users/alice", "")
-	switch {
-	case err != nil:
-		t.Errorf("delete: %v", err)
-	case resp.Warnings != nil:
-		t.Errorf("delete: warnings = %q, want none", resp.Warnings)
-	case !strings.Contains(resp.Advice[0], "lease revoke -search -auth=userpass/alice"):
-		t.Errorf("delete: advice = %q, want it to be about the user's tokens", resp.Advice)
+	if resp, err := w.handle(backend.Delete, "users/alice", ""); resp != nil || err != nil {
+		t.Errorf("delete: got %v, %v; want nothing", resp, err)
 	}
 
 	if resp, err := w.handle(backend.Delete, "users/alice", ""); resp != nil || err != nil {

@@ -12,6 +12,7 @@
 //     lock-out (T29, responses that reveal what exists). So a failed guess does not show whether the user exists.
 //   - After the configured number of failures a name is locked for a time. The number is exact, however many logins are
 //     concurrent and on whichever node: the caller learns the result of a comparison only if the name was not locked by then.
+//   - Once a user is gone, so are their tokens, even if the deletion was interrupted or a login was in progress (delete.go).
 //   - The number of concurrent password comparisons is limited, and so is that of waiting requests.
 //
 // Names are in lower case. Paths may contain capitals, but authorization, audit log and handler all use the result of
@@ -21,9 +22,7 @@ package userpass
 
 import (
 	"context"
-	"fmt"
 	"runtime"
-	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
@@ -50,7 +49,9 @@ func New() *Backend {
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
 		Type: "userpass", CheckOptions: b.CheckMount, API: b, NormalizePath: b.NormalizePath, Exists: b.Exists,
-		Auth: &backend.Auth{Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, FoldsDisplayNames: true, LocksOut: true},
+		Auth: &backend.Auth{
+			Login: b.Login, Renew: b.RenewLogin, Role: b.LoginRole, RevokesOnDelete: true, FoldsDisplayNames: true, LocksOut: true,
+		},
 	}
 }
 
@@ -66,7 +67,7 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "users/{username}", Operation: backend.Write, Input: userFields, TTLs: tokenparams.TTLs, Serve: b.named(b.writeUser),
 			Help: "Creates or changes a user: password, password_hash, token_policies, token_ttl and the other fields of tokens."},
 		{Path: "users/{username}", Operation: backend.Delete, Input: onlyName, Serve: b.named(deleteUser),
-			Help: "Deletes a user. Tokens of earlier logins stay valid until they expire."},
+			Help: "Deletes a user, and revokes their tokens with all children and leases."},
 		{Path: "users/{username}/password", Operation: backend.Write, Input: passwordFields, Serve: b.named(b.writePassword),
 			Help: "Changes only the password of a user: password, password_hash."},
 		{Path: "users/{username}/policies", Operation: backend.Write, Input: policiesFields, Serve: b.named(writePolicies),
@@ -137,20 +138,4 @@ func (b *Backend) Exists(_ context.Context, req *backend.Request) (bool, error) 
 
 	u, err := users.Get(req.Store, name)
 	return u != nil, err
-}
-
-// deleteUser deletes a user. If the user existed, the response advises that its tokens stay valid, since somebody who removes a person
-// would expect them to end.
-func deleteUser(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	existed, err := users.Exists(req.Store, name)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := users.ServeDelete(ctx, req, name); err != nil || !existed {
-		return nil, err
-	}
-
-	login := strings.TrimPrefix(req.Mount.Path, "auth/") + name
-	advice := fmt.Sprintf(`the user's tokens and their leases live on: "leasehold lease revoke -search -auth=%s" ends them`, login)
-	return backend.Advised(nil, []string{advice}), nil
 }

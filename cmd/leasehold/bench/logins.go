@@ -118,6 +118,7 @@ func (s *loginLoad) prepare() ([]json.RawMessage, error) {
 		}},
 		{"auth/" + s.mount + "/role/pod", map[string]any{
 			"role_type": "jwt", "user_claim": "sub", "bound_audiences": "leasehold", "token_ttl": "10m",
+			"bound_claims_type": "glob", "bound_claims": map[string]any{"sub": "pod-*"},
 		}},
 	} {
 		body, err := json.Marshal(q.body)

@@ -35,8 +35,8 @@ func TestCertInANamespace(t *testing.T) {
 	t.Cleanup(func() { call(t, "DELETE", "sys/namespaces/"+name, nil).want(202) })
 	within := map[string]string{"X-Vault-Namespace": name, certHeader: header}
 	send(t, request{method: "POST", path: "/v1/sys/auth/cert", body: map[string]any{"type": "cert"}, header: within}).want(204)
-	send(t, request{method: "POST", path: "/v1/auth/cert/certs/web", body: map[string]any{"certificate": text, "token_ttl": 60},
-		header: within}).want(204)
+	send(t, request{method: "POST", path: "/v1/auth/cert/certs/web", header: within,
+		body: map[string]any{"certificate": text, "allowed_common_names": "web-*", "token_ttl": 60}}).want(204)
 	for node := 1; node <= 3; node++ {
 		login := request{node: node, method: "PUT", path: "/v1/auth/cert/login", token: anonymous, body: map[string]any{}, header: within}
 		token := send(t, login).want(200).text("auth.client_token")
@@ -68,7 +68,7 @@ func TestEveryPathOfCert(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + authMethod(t, "cert", nil)
 		runSteps(t, at, []step{{"w", path + "/config", map[string]any{"disable_binding": true}}, {"r", path + "/config", nil},
-			{"w", path + "/certs/web", map[string]any{"certificate": text, "token_ttl": "10m"}},
+			{"w", path + "/certs/web", map[string]any{"certificate": text, "allowed_common_names": "web-*", "token_ttl": "10m"}},
 			{"w", path + "/certs/web", map[string]any{"token_ttl": 0}}, {"r", path + "/certs/web", nil},
 			{"l", path + "/certs", nil}, {"w", path + "/crls/ca", map[string]any{"crl": crl}}, {"r", path + "/crls/ca", nil},
 			{"l", path + "/crls", nil}})

@@ -52,7 +52,7 @@ path %q { capabilities = ["read"] }`, values+"/*", versions+"/*", engine+"/creds
 		map[string]any{"kubernetes_host": api.URL, "kubernetes_ca_cert": api.CA(), "token_reviewer_jwt": "reviewer"}).want(204)
 	call(t, "PUT", "auth/"+pods+"/role/shop",
 		map[string]any{"bound_service_account_names": "web", "bound_service_account_namespaces": "shop",
-			"token_policies": rules, "token_ttl": "1h"}).want(204)
+			"audience": "leasehold", "token_policies": rules, "token_ttl": "1h"}).want(204)
 
 	dir := t.TempDir()
 	written, token := filepath.Join(dir, "written"), filepath.Join(dir, "token")

@@ -186,7 +186,7 @@ func TestEveryPathOfAppRole(t *testing.T) {
 			{"l", role + "/secret-id", nil}, {"w", role + "/secret-id/lookup", id}, {"w", role + "/secret-id-accessor/lookup", accessor},
 			// The secret_id no longer exists, which is not an error.
 			{"w", role + "/secret-id/destroy", id}, {"w", role + "/secret-id/lookup", id},
-			{"w", role + "/custom-secret-id", map[string]any{"secret_id": "my own"}},
+			{"w", role + "/custom-secret-id", map[string]any{"secret_id": "a secret ID of my own"}},
 		}
 
 		for property, value := range map[string]any{"policies": map[string]any{"token_policies": "default"},

@@ -65,13 +65,7 @@ func TestFact43_ARenewalAsksTheLoginMethod(t *testing.T) {
 	renew().want(200)
 
 	call(t, "DELETE", user, nil).want(204)
-	renew().wantErrorWith(400, "does not exist any more")
-
-	// The token itself stays valid until its end.
-	ttl := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).number("data.ttl")
-	if ttl > 2400 || ttl < 1000 {
-		t.Errorf("the token lasts %d s after renewals that were refused, want 1000 to 2400", ttl)
-	}
+	renew().want(403)
 }
 
 func TestFact47_ThePeriodBeatsTheMaximumAtALogin(t *testing.T) {

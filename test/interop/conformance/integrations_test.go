@@ -98,7 +98,8 @@ func TestTerraformFields(t *testing.T) {
 	// It sends these even if the user has not set them.
 	write("auth/"+authMethod(t, "kubernetes", nil)+"/config", map[string]any{"kubernetes_host": api.URL, "kubernetes_ca_cert": api.CA(),
 		"token_reviewer_jwt": "reviewer", "use_annotations_as_alias_metadata": false})
-	write("auth/"+authMethod(t, "cert", nil)+"/certs/web", map[string]any{"certificate": ca, "ocsp_enabled": false, "ocsp_max_retries": 4})
+	write("auth/"+authMethod(t, "cert", nil)+"/certs/web",
+		map[string]any{"certificate": ca, "allowed_common_names": "*", "ocsp_enabled": false, "ocsp_max_retries": 4})
 	write("auth/"+authMethod(t, "jwt", nil)+"/config", map[string]any{"oidc_discovery_url": jwttest.New(t).URL, "jwks_pairs": []any{}})
 }
 

@@ -134,7 +134,8 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 
 			// Writing the configuration again removes the known keys.
 			call(t, "POST", "auth/"+path+"/config",
-				map[string]any{"jwks_url": issuer.URL + "/keys", "default_role": "ci", "skip_jwks_validation": true}).want(200)
+				map[string]any{"jwks_url": issuer.URL + "/keys", "bound_issuer": issuer.URL, "default_role": "ci",
+					"skip_jwks_validation": true}).want(200)
 			if r := login(2).want(503); r.header.Get("Retry-After") == "" {
 				t.Errorf("%s: without Retry-After", r.body)
 			}
@@ -165,7 +166,8 @@ func TestEveryPathOfJWT(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + platform(t, issuer, nil)
 		loginData := map[string]any{"role": "ci", "jwt": issuer.Token(t, workload)}
-		runSteps(t, at, []step{{"r", path + "/config", nil}, {"w", path + "/config", map[string]any{"jwks_url": issuer.URL + "/keys"}},
+		runSteps(t, at, []step{{"r", path + "/config", nil},
+			{"w", path + "/config", map[string]any{"jwks_url": issuer.URL + "/keys", "bound_issuer": issuer.URL}},
 			{"r", path + "/role/ci", nil}, {"l", path + "/role", nil}, {"w", path + "/login", loginData},
 			{"w", path + "/explain", loginData}, {"d", path + "/role/ci", nil}})
 	})

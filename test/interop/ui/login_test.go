@@ -42,7 +42,8 @@ func startProvider(t *testing.T, path string) *jwttest.Provider {
 		back = append(back, node+"/ui/vault/auth/"+path+"/oidc/callback")
 	}
 	ask(t, 204, "POST", "auth/"+path+"/role/staff",
-		fmt.Sprintf(`{"user_claim":"email","allowed_redirect_uris":%q,"token_policies":"all","token_ttl":"1h"}`, strings.Join(back, ",")))
+		fmt.Sprintf(`{"user_claim":"email","bound_claims_type":"glob","bound_claims":{"sub":"*"},
+			"allowed_redirect_uris":%q,"token_policies":"all","token_ttl":"1h"}`, strings.Join(back, ",")))
 	return provider
 }
 

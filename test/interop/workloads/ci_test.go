@@ -80,7 +80,8 @@ for at in "github $1" "gitlab $2"; do
   set -- $at
   leasehold auth enable -path=$1 jwt
   leasehold write auth/$1/config oidc_discovery_url=$2 bound_issuer=$2
-  leasehold write auth/$1/role/deploy role_type=jwt user_claim=sub bound_audiences=leasehold token_policies=deploy token_ttl=1h
+  leasehold write auth/$1/role/deploy role_type=jwt user_claim=sub bound_audiences=leasehold token_policies=deploy token_ttl=1h \
+    bound_claims_type=glob bound_claims='{"sub": "*:acme/app*"}'
 done`, github.URL, gitlab.URL)
 	for name, migration := range migrations {
 		t.Run("GitHub "+name, func(t *testing.T) { runGitHub(t, w, github, migration) })

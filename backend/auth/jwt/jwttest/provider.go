@@ -1,6 +1,7 @@
 package jwttest
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -33,6 +34,7 @@ type World struct {
 	Besides  Claims // claims that only /userinfo has
 	InBody   bool   // the client's secret must be in the body, although the discovery document also offers the header
 	Refusal  string // the error that /authorize returns in place of a code; empty for none
+	Stranger string // the error that /token returns for a wrong client secret; empty for invalid_client
 	NoPeople bool   // /userinfo fails
 	Scoped   bool   // as at Dex, /userinfo has the claim groups only if the scope groups was requested
 	Asks     bool   // /authorize shows a page with a link that the person has to follow
@@ -170,7 +172,7 @@ func (p *Provider) isClient(r *http.Request) bool {
 // token exchanges an authorization code for an ID token and an access token.
 func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if !p.isClient(r) {
-		reply(w, http.StatusUnauthorized, Claims{"error": "invalid_client"})
+		reply(w, http.StatusUnauthorized, Claims{"error": cmp.Or(p.world.Stranger, "invalid_client")})
 		return
 	}
 

@@ -135,9 +135,6 @@ func (auth *Authenticator) requiredParameter(ctx context.Context, given map[stri
 	return typed, err
 }
 
-// passwordAsRead is the key under which loginArgs keeps a password from a file with its line end. It is the name of no parameter.
-const passwordAsRead = "password as read"
-
 // loginArgs parses the arguments of a login into parameters by name: KEY=VALUE, KEY=@FILE, KEY=-, and a JSON object as @FILE or -. For the
 // method "token", an argument without "=" is the token itself, or the @FILE or - that has it.
 func (auth *Authenticator) loginArgs(name string, method loginMethod, args []string) (map[string]string, error) {
@@ -158,8 +155,8 @@ func (auth *Authenticator) loginArgs(name string, method loginMethod, args []str
 			// echo.
 			continue
 		case key == "password" && kit.IsSource(value):
-			given[passwordAsRead], err = auth.in.Text(value)
-			pairs[key] = strings.TrimRight(given[passwordAsRead], "\r\n")
+			// The line end is left to the server, which may have a hash that includes it.
+			pairs[key], err = auth.in.Text(value)
 		default:
 			pairs[key], err = auth.in.OneLine(value)
 		}

@@ -91,22 +91,8 @@ func (auth *Authenticator) userpass(ctx context.Context, c *client.Client, given
 	if err != nil {
 		return nil, err
 	}
-	secret, err := c.LoginUserpass(ctx, given["mount"], given["username"], password)
-
-	// A write keeps the line end of a file in the password, as Vault does. So the file that has set a password gets a second try.
-	asRead := given[passwordAsRead]
-	if client.CodeOf(err) != client.Invalid || asRead == "" || asRead == password {
-		return secret, err
-	}
-
-	if secret, err = c.LoginUserpass(ctx, given["mount"], given["username"], asRead); err == nil {
-		auth.out.Warn([]string{warningOfSecondTry})
-	}
-	return secret, err
+	return c.LoginUserpass(ctx, given["mount"], given["username"], password)
 }
-
-const warningOfSecondTry = "the stored password ends with a line end, so the first try of each login fails, and several logins at once " +
-	"can lock the user: write the password again without it"
 
 func (auth *Authenticator) approle(ctx context.Context, c *client.Client, given map[string]string) (*client.Secret, error) {
 	if given["role_id"] == "" {

@@ -70,11 +70,8 @@ func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags cr
 	request.TTL, request.ExplicitMaxTTL, request.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
 	request.Renewable = &flags.renewable
 
-	// These go to standard error in every format, since a script that takes the token from JSON drops the server's warnings.
+	// This goes to standard error in every format, since a script that takes the token from JSON drops the server's warnings.
 	for _, name := range request.Policies {
-		if strings.TrimSpace(name) == "" {
-			fmt.Fprintln(out.Stderr, "Warning: a -policy is empty. A token for which no policy is named gets yours, or those of its role.")
-		}
 		if strings.Contains(name, ",") {
 			fmt.Fprintf(out.Stderr, "Warning: %q is the name of one policy: for several, repeat -policy.\n", name)
 		}
@@ -91,12 +88,13 @@ func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags cr
 		request.Metadata[key] = value
 	}
 
-	// Each way to create a token has its own path. With -role, the flag -orphan is ignored.
+	// Each way to create a token has its own path.
 	var made *client.Secret
 	var err error
 	ctx := cmd.Context()
 	switch {
 	case flags.role != "":
+		request.NoParent = flags.orphan
 		made, err = c.CreateRoleToken(ctx, flags.role, request)
 	case flags.orphan:
 		made, err = c.CreateOrphanToken(ctx, request)
